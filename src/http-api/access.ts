@@ -182,7 +182,10 @@ function roleFor({ method, needsToken }: AccessRequest): ManagementRole {
 function refusalOfHolder(holder: NonNullable<FoundHolder>, needed: ManagementRole): RequestRefusal {
   return 'refusal' in holder
     ? new RequestRefusal(401, holder.refusal)
-    : new RequestRefusal(403, `${holder.name} is ${holder.role} here, and this needs ${needed}`)
+    : new RequestRefusal(
+        403,
+        `${holder.name} has the role ${holder.role}, but this request needs the role ${needed}`,
+      )
 }
 
 /**
@@ -197,7 +200,7 @@ function withoutToken(
   const reasons: Record<ManagementRole, string> = {
     reader: 'monitoring_local_access is off',
     operator: 'it changes the node',
-    admin: 'it shows all that is in the process',
+    admin: 'it exposes the memory of the process',
   }
   const why = needed === 'admin' ? reasons.admin : (notLocal ?? reasons[needed])
   if (wanted !== undefined) {
@@ -243,7 +246,7 @@ export function refuseForeignPage(
   if (!isAllowedOrigin(origin, allowed)) {
     throw new RequestRefusal(
       403,
-      `pages of ${origin} may not ask this node: show the monitoring_token, or add the origin to allowed_origins`,
+      `web pages from ${origin} may not access this node: send the monitoring_token, or add the origin to allowed_origins`,
     )
   }
   if (!isLocalName(host, own)) {

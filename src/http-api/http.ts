@@ -189,7 +189,7 @@ export class OtherMethods {
     if (request.method !== 'OPTIONS')
       throw new RequestRefusal(
         405,
-        `${request.method} is not possible on ${pattern}; ${valid.join(' and ')} are`,
+        `${request.method} is not allowed on ${pattern}; use ${valid.join(' or ')}`,
         valid,
       )
     reply.code(204).send()
@@ -250,7 +250,7 @@ function unknownPath(path: string, known: readonly string[]): RequestRefusal {
   const nearest = nearestName(path, known)
   return new RequestRefusal(
     404,
-    `no path ${path}${nearest === undefined ? '' : `; did you mean ${nearest}?`} GET /endpoints lists all`,
+    `no path ${path}${nearest === undefined ? '' : `; did you mean ${nearest}?`} GET /endpoints lists all paths`,
     known,
   )
 }

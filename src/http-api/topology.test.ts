@@ -148,7 +148,7 @@ describe('topology', () => {
       measured(graph(['a', 'b', 'alone'], [['a', 'b']]), 0),
     )
     expect(recommendations).toContain(
-      'The network is in 2 parts that no link joins: check the links between them.',
+      'The network is split into 2 parts: check the links between them.',
     )
     const linked = topologyAnalysisBody(measured(graph(['a', 'b'], [['a', 'b']]), 0))
     expect(linked.recommendations).toEqual([])

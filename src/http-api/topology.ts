@@ -131,15 +131,13 @@ function recommendations({
   const list: string[] = []
   if (edges === 0 && nodes > 1)
     list.push(
-      `${nodes} nodes are known and no link between any two: check that they can reach one another.`,
+      `${nodes} nodes are known, but none of them are linked: check that they can reach one another.`,
     )
   else if (components !== null && components > 1)
-    list.push(
-      `The network is in ${components} parts that no link joins: check the links between them.`,
-    )
+    list.push(`The network is split into ${components} parts: check the links between them.`)
   if (clustering !== null && clustering < CLUSTERING_LOW && nodes > 2) {
     list.push(
-      `Few neighbours of a node are linked to each other (${clustering.toFixed(2)}): more links would leave more ways around a loss.`,
+      `Few neighbours of a node are linked to each other (${clustering.toFixed(2)}): more links would provide more routes around a failed node.`,
     )
   }
   const [first] = articulationPoints

@@ -136,7 +136,7 @@ describe('CPU profiles and heap snapshots', () => {
       for (const path of ['/debug/profile', '/debug/heap']) {
         const { message, status } = await refusal(await fetch(`${monitoringUrl}${path}`))
         expect(status).toBe(401)
-        expect(message).toContain('it shows all that is in the process')
+        expect(message).toContain('it exposes the memory of the process')
       }
       expect((await fetch(`${monitoringUrl}/health`)).status).toBe(200)
     }

@@ -235,7 +235,7 @@ export class Actors {
     const waitMs = isExempt ? 0 : this.#failures.waitMs(address)
     if (waitMs > 0) {
       throw new TooManyRequests(
-        `${address} has shown too many wrong tokens, so only those of at least ${UNGUESSABLE_CHARACTERS} characters are admitted`,
+        `${address} has sent too many wrong tokens, so only tokens of at least ${UNGUESSABLE_CHARACTERS} characters are accepted from it`,
         waitMs,
       )
     }
@@ -246,7 +246,7 @@ export class Actors {
     this.#failures.tryTake(address)
     throw new RequestRefusal(
       401,
-      `this is not the token of this node: it is the setting monitoring_token, or monitoring_read_token to read only`,
+      `this is not the token of this node: use the value of monitoring_token, or of monitoring_read_token for read-only access`,
     )
   }
 
@@ -275,12 +275,12 @@ export class Actors {
       // An origin includes its scheme (RFC 6454), and anyone on the network can forge such a page.
       throw new RequestRefusal(
         403,
-        `pages of ${origin} have no session here, because this request used TLS and the page did not: open the page over HTTPS, or add the origin to allowed_origins`,
+        `web pages from ${origin} cannot use a session, because this request used TLS and the page did not: open the page over HTTPS, or add the origin to allowed_origins`,
       )
     }
     throw new RequestRefusal(
       403,
-      `pages of ${origin} have no session here, where the Host header names ${asked}: if they come through a proxy, let it pass the Host header on, or add the origin to allowed_origins`,
+      `web pages from ${origin} cannot use a session, because the Host header names ${asked}: if there is a proxy, make it forward the Host header, or add the origin to allowed_origins`,
     )
   }
 

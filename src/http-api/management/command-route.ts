@@ -25,7 +25,7 @@ export function commandRoute(
       if (!isSafe && command.permission !== ACKNOWLEDGE) {
         throw new RequestRefusal(
           403,
-          'changes from other machines need TLS: put a proxy with TLS before the node, list it in trusted_proxies and let it send X-Forwarded-Proto, or set mgmt_allow_insecure',
+          'changes from other machines need TLS: put a proxy with TLS in front of the node, list it in trusted_proxies and let it send X-Forwarded-Proto, or set mgmt_allow_insecure',
         )
       }
       const { name = '', permissions: all = [] } = actor ?? {}

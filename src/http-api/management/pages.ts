@@ -8,8 +8,8 @@ import { type MonitorRequest, queryCount, queryText } from '../route.ts'
 
 /** The descriptions of the query parameters of a paginated route. */
 export const PAGE_QUERY = {
-  limit: 'Largest number of rows; without it 100',
-  cursor: 'The next_cursor of the page before',
+  limit: 'Maximum number of rows; default 100',
+  cursor: 'The next_cursor of the previous page',
 } as const
 
 const LIMIT = 100

@@ -61,7 +61,7 @@ export function createRates(clock: Pick<Clock, 'monotonic'>) {
       const open = streams.get(key) ?? 0
       const most = key === '' ? STREAMS_MAX * ACTORS_OF_THIS_MACHINE : STREAMS_MAX
       if (open >= most)
-        throw new TooManyRequests(`${most} event streams are open already`, STREAM_RETRY_MS)
+        throw new TooManyRequests(`${most} event streams are already open`, STREAM_RETRY_MS)
       streams.set(key, open + 1)
       return () => {
         const left = (streams.get(key) ?? 1) - 1

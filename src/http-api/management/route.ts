@@ -71,7 +71,7 @@ export function queryWords<T extends string>(
   if (wrong !== undefined) {
     throw new RequestRefusal(
       400,
-      `${name} cannot be ${JSON.stringify(wrong)}: it is one of ${known.join(', ')}`,
+      `${name} cannot be ${JSON.stringify(wrong)}: use one of ${known.join(', ')}`,
       known,
     )
   }
@@ -87,5 +87,8 @@ export function queryNumber(request: Asked, name: string): number | undefined {
   if (given === undefined) return undefined
   const number = Number(given)
   if (given.trim() !== '' && Number.isFinite(number) && number >= 0) return number
-  throw new RequestRefusal(400, `${name} must be a number from 0 on, not ${JSON.stringify(given)}`)
+  throw new RequestRefusal(
+    400,
+    `${name} must be a number of at least 0, not ${JSON.stringify(given)}`,
+  )
 }

@@ -231,7 +231,7 @@ class ManagementService {
         const guess = nearest === undefined ? ';' : `; did you mean ${nearest}?`
         throw new RequestRefusal(
           404,
-          `no path ${path}${guess} GET ${MANAGEMENT_ROOT}/openapi.json lists all`,
+          `no path ${path}${guess} GET ${MANAGEMENT_ROOT}/openapi.json lists all paths`,
           nearest === undefined ? [] : [nearest],
         )
       })
@@ -346,12 +346,12 @@ const EVENTS = {
   method: 'GET',
   path: EVENTS_PATH,
   description:
-    'What happens, as server-sent events. A reader that was away sends the last id as Last-Event-ID, and gets what it missed',
+    'Live updates, as server-sent events. A client that reconnects sends the last id as Last-Event-ID to get the events that it missed',
   query: {
-    type: 'Only events of this type; repeated: of any of them',
-    cluster_id: 'Only about this cluster; repeated: about any of them',
-    node_id: 'Only about this node; repeated: about any of them',
-    last_event_id: 'For readers that cannot send Last-Event-ID',
+    type: 'Only events of this type; repeatable',
+    cluster_id: 'Only about this cluster; repeatable',
+    node_id: 'Only about this node; repeatable',
+    last_event_id: 'The last event id, for clients that cannot send Last-Event-ID',
   },
 } as const
 
@@ -381,5 +381,5 @@ function credentialsOf({
 function idempotencyKeyOf({ headers }: FastifyRequest): string | undefined {
   const { 'idempotency-key': key } = headers
   if (key === undefined || (typeof key === 'string' && /^[\x20-\x7e]{1,128}$/.test(key))) return key
-  throw new RequestRefusal(400, 'Idempotency-Key can have 1 to 128 characters, all of them ASCII')
+  throw new RequestRefusal(400, 'Idempotency-Key must have 1 to 128 ASCII characters')
 }

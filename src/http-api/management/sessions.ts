@@ -134,7 +134,7 @@ export function createSessions(deps: SessionDeps) {
       if (!isLocal && isPlain && !allowInsecure) {
         throw new RequestRefusal(
           403,
-          'a session needs HTTPS, and this page came over plain HTTP: put a proxy with TLS before this node, or reach it through "ssh -L" as localhost, or set mgmt_allow_insecure',
+          'a session needs HTTPS, and this page came over plain HTTP: put a proxy with TLS in front of this node, or reach it through "ssh -L" as localhost, or set mgmt_allow_insecure',
         )
       }
       const secret = randomBytes(SECRET_BYTES).toString('base64url')

@@ -13,7 +13,7 @@ import { answer, get } from './answer.ts'
 export function alertRoutes(context: MonitorContext): MonitorRoute[] {
   const { views } = context
   return [
-    get('/alerts', 'Current alerts that nobody has acknowledged', () => {
+    get('/alerts', 'Current alerts that have not been acknowledged', () => {
       const active = views.alerts?.active() ?? []
       return answer(context, {
         active_alerts: active,

@@ -24,9 +24,9 @@ export function evidenceRoutes({ views }: MonitorContext): MonitorRoute[] {
       method: 'GET',
       path: '/debug/profile',
       description:
-        'A processor profile for Chrome DevTools and others (.cpuprofile). Always needs the token',
+        'A CPU profile for Chrome DevTools and similar tools (.cpuprofile). Always needs the token',
       query: {
-        seconds: `For how long, 1 to ${PROFILE_SECONDS_MAX}; without it ${PROFILE_SECONDS}`,
+        seconds: `Duration in seconds, 1 to ${PROFILE_SECONDS_MAX}; default ${PROFILE_SECONDS}`,
       },
       needsToken: true,
       async reply(request) {
@@ -62,7 +62,7 @@ export function evidenceRoutes({ views }: MonitorContext): MonitorRoute[] {
     take: (evidence: EvidenceViews, gone: AbortSignal) => T | Promise<T>,
   ): Promise<T> {
     if (views.evidence === undefined)
-      throw new RequestRefusal(503, 'this node takes no pictures of its process')
+      throw new RequestRefusal(503, 'this node cannot take CPU profiles or heap snapshots')
     const { gone } = request
     try {
       return await take(views.evidence, gone)
@@ -77,5 +77,5 @@ function refusalOf(error: unknown, gone: AbortSignal): unknown {
     return new RequestRefusal(error.code === 'EVIDENCE_BUSY' ? 409 : 503, error.message)
   // The client never sees this refusal. It only prevents a disconnect from being logged as a server
   // failure.
-  return gone.aborted ? new RequestRefusal(400, 'the client is gone') : error
+  return gone.aborted ? new RequestRefusal(400, 'the client has disconnected') : error
 }

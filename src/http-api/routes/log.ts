@@ -12,9 +12,9 @@ import { answer, get } from './answer.ts'
 export const LINES_SHOWN = 200
 /** The query parameters of the routes that return log lines. */
 export const LINES_QUERY = {
-  scope: 'Only lines of scopes that begin so',
+  scope: 'Only lines whose scope starts with this text',
   level: `Only lines of at least this level: ${logLevels.join(', ')}`,
-  limit: `How many at most, up to ${LOG_LINES_MAX}; without it ${LINES_SHOWN}`,
+  limit: `Maximum number of lines, up to ${LOG_LINES_MAX}; default ${LINES_SHOWN}`,
 } as const
 const SCOPES_MAX = 200
 const SCOPE_CHARACTERS_MAX = 200
@@ -27,7 +27,7 @@ export function logRoutes(context: MonitorContext): MonitorRoute[] {
     {
       method: 'POST',
       path: '/log',
-      description: 'Change log level and debug scopes; omitted ones stay',
+      description: 'Change the log level and the debug scopes. Omitted fields keep their values',
       body: logChange,
       answer: monitoringAnswers['/log'],
       reply: async ({ body, by }) =>

@@ -19,7 +19,7 @@ export function timeseriesRoutes(context: MonitorContext): MonitorRoute[] {
       query: {
         metric: `One of ${TIMESERIES_METRICS.join(', ')}; default ${TIMESERIES_METRICS[0]}`,
         duration: 'Hours to look back; default 1',
-        resolution: 'Minutes that become one point, their mean; default 1',
+        resolution: 'Minutes that are averaged into one point; default 1',
       },
       answer: monitoringAnswers['/metrics/timeseries'],
       reply(request) {

@@ -57,7 +57,7 @@ export function toolRoutes(context: MonitorContext): MonitorRoute[] {
     ),
     get(
       '/timelines/{id}',
-      'Events of a request in the order of time, by correlation or tracking id',
+      'Events of a request in chronological order, by correlation or tracking id',
       (request) => {
         const id = pathParameter(request, 'id')
         return answer(context, { id, events: views.timeline(id) })
@@ -95,10 +95,10 @@ function explainFunctionRoute(context: MonitorContext, description: string): Mon
     description,
     query: {
       name: 'The function',
-      version_constraint: 'Versions that will do',
-      resources: 'Resources it must offer, separated by commas',
-      function_id: 'Global id it must have',
-      target_cluster: 'Cluster it must run in',
+      version_constraint: 'Version constraint that the function must satisfy',
+      resources: 'Resources that the function must offer, separated by commas',
+      function_id: 'Global id that the function must have',
+      target_cluster: 'Cluster in which the function must run',
     },
     answer: monitoringAnswers['/explain/function'],
     reply(request) {

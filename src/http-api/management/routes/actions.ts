@@ -8,9 +8,9 @@ export function actionRoutes({ views }: ManagementContext): ManagementRoute[] {
       method: 'GET',
       path: '/actions',
       description:
-        'What the asker may do to nodes, queues and others: each is a POST to /mgmt/v1/{subject}/{id}/{name}',
+        'The actions that the caller may run on nodes, queues and other subjects. Each is a POST to /mgmt/v1/{subject}/{id}/{name}',
       permission: 'read',
-      query: { subject: 'Only actions on this kind of thing; repeated: on any of them' },
+      query: { subject: 'Only actions on this kind of subject; repeatable' },
       answer: managementAnswers['/actions'],
       reply(request) {
         const wanted = queryTexts(request, 'subject')

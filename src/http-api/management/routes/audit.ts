@@ -13,11 +13,11 @@ export function auditRoutes({ views }: ManagementContext, now: () => number): Ma
       method: 'GET',
       path: '/audit',
       description:
-        'Who changed what on the nodes of this cluster, or tried to, the latest first. Without a range: in the last week',
+        'The audit log of this cluster, including failed attempts, newest first. The default range is the last week',
       permission: 'read_changes',
       query: {
-        text: 'Only records with this in their text, or in the name or address of who did it',
-        outcome: `${AUDIT_OUTCOMES.join(', ')}; without it both`,
+        text: 'Only records that contain this in their text, or in the name or address of the actor',
+        outcome: `${AUDIT_OUTCOMES.join(', ')}; default both`,
         ...RANGE_QUERY,
         ...PAGE_QUERY,
       },

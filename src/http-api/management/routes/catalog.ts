@@ -27,12 +27,13 @@ export function catalogRoutes({ views }: ManagementContext): ManagementRoute[] {
     {
       method: 'GET',
       path: '/catalog',
-      description: 'Everything of one type. asked and answered: of how many nodes the numbers are',
+      description:
+        'All catalog entries of one type. The fields asked and answered count the nodes that were asked for numbers, and those that replied',
       permission: 'read',
       query: {
-        type: `${types.join(', ')}; without it functions`,
-        name: 'Only those with this in their name',
-        cluster_id: 'Only of this cluster; repeated: of any of them',
+        type: `${types.join(', ')}; default functions`,
+        name: 'Only entries whose name contains this text',
+        cluster_id: 'Only in this cluster; repeatable',
         ...PAGE_QUERY,
       },
       answer: managementAnswers['/catalog?type=functions'],
@@ -45,8 +46,7 @@ export function catalogRoutes({ views }: ManagementContext): ManagementRoute[] {
     {
       method: 'GET',
       path: '/systems',
-      description:
-        'What systems of the nodes show of themselves: the tables and charts that they declare',
+      description: 'The tables and charts that the systems of the nodes declare',
       permission: 'read',
       answer: managementAnswers['/systems'],
       reply: () => ({ systems: views.systems() }),
@@ -54,9 +54,9 @@ export function catalogRoutes({ views }: ManagementContext): ManagementRoute[] {
     {
       method: 'GET',
       path: '/queues/{cluster}/{name}',
-      description: 'One queue: what happens in it, its consumers, its dead letters by reason',
+      description: 'One queue, with its activity, its consumers and its dead letters by reason',
       permission: 'read',
-      query: { node: 'That of this node, where several have one of the name' },
+      query: { node: 'The node whose queue to show, if several nodes have a queue of this name' },
       answer: managementAnswers['/queues/{cluster}/{name}'],
       async reply(request) {
         const [cluster, name] = [pathParameter(request, 'cluster'), pathParameter(request, 'name')]

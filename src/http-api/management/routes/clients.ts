@@ -13,11 +13,11 @@ export function clientRoutes({ views }: ManagementContext): ManagementRoute[] {
       method: 'GET',
       path: '/clients',
       description:
-        'Clients that are connected to nodes, with their calls and the messages of queues that they have. Those that connected last come first',
+        'Connected clients, with their calls and the queue messages that they hold, newest first',
       permission: 'read',
       query: {
         node: 'Only clients of this node, by its name or URL',
-        text: 'Only clients with this in their address, their program or the name of their token or key',
+        text: 'Only clients whose address, application name, token name or key name contains this text',
         ...PAGE_QUERY,
       },
       answer: managementAnswers['/clients'],

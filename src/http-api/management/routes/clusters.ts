@@ -19,9 +19,9 @@ export function clusterRoutes({ views }: ManagementContext): ManagementRoute[] {
     {
       method: 'GET',
       path: '/topology',
-      description: 'All clusters with the sums of their nodes, and the links between them',
+      description: 'All clusters with totals over their nodes, and the links between them',
       permission: 'read',
-      query: { level: 'cluster, which is also what it is without it', ...PAGE_QUERY },
+      query: { level: 'Level of detail; the only value is cluster', ...PAGE_QUERY },
       answer: managementAnswers['/topology'],
       reply(request) {
         queryWords(request, 'level', ['cluster'])
@@ -32,9 +32,13 @@ export function clusterRoutes({ views }: ManagementContext): ManagementRoute[] {
     {
       method: 'GET',
       path: '/routes/explain',
-      description: 'The way from one cluster to another, the ways not taken, and why',
+      description:
+        'The route from one cluster to another, and why the other routes were not chosen',
       permission: 'read',
-      query: { destination: 'A cluster', from: 'A cluster; without it that of this node' },
+      query: {
+        destination: 'The destination cluster',
+        from: 'The source cluster; default the cluster of this node',
+      },
       answer: managementAnswers['/routes/explain'],
       async reply(request) {
         const to = requiredQuery(request, 'destination')
@@ -49,18 +53,21 @@ export function clusterRoutes({ views }: ManagementContext): ManagementRoute[] {
       method: 'GET',
       path: '/routes/resolve',
       description:
-        'Where a call, a publication or a message would go, who else was considered, and what was refused',
+        'Where a call, a publication or a message would go, and which other candidates were considered or rejected',
       permission: 'read',
       query: {
         function: 'The name of a function',
-        topic: 'Or a topic',
-        queue: 'Or the name of a queue',
+        topic: 'A topic, instead of a function',
+        queue: 'The name of a queue, instead of a function',
         ...Object.fromEntries(
-          explained.map(({ kind, subject }) => [kind, `Or a ${subject} that a system explains`]),
+          explained.map(({ kind, subject }) => [
+            kind,
+            `A ${subject} that a system explains, instead of a function`,
+          ]),
         ),
-        from: 'The cluster of the caller; without it this node',
-        version: 'The version the call asks for, such as ^1.2',
-        resource: 'What the function must have',
+        from: 'The cluster of the caller; by default, the caller is this node',
+        version: 'The version constraint of the call, such as ^1.2',
+        resource: 'A resource that the function must offer',
       },
       answer: managementAnswers['/routes/resolve'],
       async reply(request) {
@@ -71,7 +78,11 @@ export function clusterRoutes({ views }: ManagementContext): ManagementRoute[] {
         })
         const [subject] = named
         if (subject === undefined || named.length > 1)
-          throw new RequestRefusal(400, `name one of ${kinds.join(', ')}`, kinds)
+          throw new RequestRefusal(
+            400,
+            `give exactly one of the parameters ${kinds.join(', ')}`,
+            kinds,
+          )
         const { name } = subject
         const kind = KINDS.find((one) => one === subject.kind)
         if (kind === undefined) {
@@ -79,7 +90,7 @@ export function clusterRoutes({ views }: ManagementContext): ManagementRoute[] {
           if (resolution !== undefined) return { resolution }
           throw new RequestRefusal(
             404,
-            `no node answers that can explain a ${subject.kind}: the system behind it may be switched off everywhere`,
+            `no reachable node can explain a ${subject.kind}: its system may be switched off on all nodes`,
           )
         }
         const [from, version, resource] = (['from', 'version', 'resource'] as const).map((one) =>
@@ -87,7 +98,7 @@ export function clusterRoutes({ views }: ManagementContext): ManagementRoute[] {
         )
         const resolution = await views.resolve({ kind, name, from, version, resource })
         if (resolution === undefined)
-          throw notFound(kind, name, [], 'No node known here has ever had one')
+          throw notFound(kind, name, [], 'No known node has ever had one')
         return { resolution }
       },
     },

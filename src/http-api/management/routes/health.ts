@@ -23,12 +23,13 @@ export function healthRoute({ views }: ManagementContext): ManagementRoute {
   return {
     method: 'GET',
     path: '/health',
-    description: 'How fabric, clusters and nodes are, each with the causes; the pages are of nodes',
+    description:
+      'The health of the fabric, its clusters and its nodes, with the causes. Pagination applies to the nodes',
     permission: 'read',
     query: {
-      only: 'unhealthy: leave out clusters and nodes that are healthy',
-      cluster_id: 'Only this cluster and its nodes; repeated: any of them',
-      node_id: 'Only this node, by its URL or name; repeated: any of them',
+      only: 'Set to unhealthy to omit healthy clusters and nodes',
+      cluster_id: 'Only this cluster and its nodes; repeatable',
+      node_id: 'Only this node, by its URL or name; repeatable',
       ...PAGE_QUERY,
     },
     answer: managementAnswers['/health'],

@@ -29,9 +29,9 @@ export function historyRoutes({ views }: ManagementContext, now: () => number): 
     {
       method: 'GET',
       path: '/calls',
-      description: 'Calls that were refused, failed or took long, the latest first',
+      description: 'Calls that were refused, failed or were slow, newest first',
       permission: 'read',
-      query: { outcome: `${CALL_OUTCOMES.join(', ')}; without it all of them`, ...PAGE_QUERY },
+      query: { outcome: `${CALL_OUTCOMES.join(', ')}; default all`, ...PAGE_QUERY },
       answer: managementAnswers['/calls'],
       async reply(request) {
         const [outcome] = queryWords(request, 'outcome', CALL_OUTCOMES)
@@ -43,8 +43,7 @@ export function historyRoutes({ views }: ManagementContext, now: () => number): 
     {
       method: 'GET',
       path: '/timelines/{id}',
-      description:
-        'The story of one call, by the id of its request or its trace: where the time was spent',
+      description: 'The timeline of one call, by its request id or trace id',
       permission: 'read',
       answer: managementAnswers['/timelines/{id}'],
       async reply(request) {
@@ -53,7 +52,7 @@ export function historyRoutes({ views }: ManagementContext, now: () => number): 
         if (story === undefined)
           throw new RequestRefusal(
             404,
-            `no node that was asked knows of a call ${id}. Calls are kept for a while only`,
+            `no node that was asked knows of a call ${id}. Nodes keep only recent calls`,
           )
         return { id, ...story }
       },
@@ -61,8 +60,7 @@ export function historyRoutes({ views }: ManagementContext, now: () => number): 
     {
       method: 'GET',
       path: '/events/history',
-      description:
-        'What changed in the last 24 hours, the latest first: what the fabric did, and what people did to it',
+      description: 'Events of the fabric and operator actions in the last 24 hours, newest first',
       permission: 'read_changes',
       query: { ...RANGE_QUERY, ...PAGE_QUERY },
       answer: managementAnswers['/events/history'],
@@ -78,12 +76,12 @@ export function historyRoutes({ views }: ManagementContext, now: () => number): 
     {
       method: 'GET',
       path: '/metrics/timeline',
-      description: 'Numbers over time, for a chart: null is a gap',
+      description: 'Time series for a chart. A null value is a gap',
       permission: 'read',
       query: {
-        scope: 'fabric, cluster:ID, node:ID, queue:CLUSTER/NAME or system:NAME; without it fabric',
-        metric: `Names with commas between them: ${TIMELINE_METRICS.join(', ')}`,
-        step: `Seconds between two points; without it so that there are about ${POINTS}`,
+        scope: 'fabric, cluster:ID, node:ID, queue:CLUSTER/NAME or system:NAME; default fabric',
+        metric: `Comma-separated metric names: ${TIMELINE_METRICS.join(', ')}`,
+        step: `Seconds between points; the default gives about ${POINTS} points`,
         ...RANGE_QUERY,
       },
       answer: managementAnswers['/metrics/timeline'],
@@ -91,7 +89,7 @@ export function historyRoutes({ views }: ManagementContext, now: () => number): 
         const question = timelineQuestion(request, rangeOf(request, CHART_SECONDS, now))
         const timeline = await views.timeline(question)
         if (timeline === undefined)
-          throw new RequestRefusal(404, `nothing is known of ${question.scope}`)
+          throw new RequestRefusal(404, `there is no data for ${question.scope}`)
         return { timeline }
       },
     },
@@ -106,7 +104,7 @@ function timelineQuestion(
   if (!/^(?:fabric$|(?:cluster|node|queue|system):.)/.test(scope)) {
     throw new RequestRefusal(
       400,
-      `scope cannot be ${JSON.stringify(scope)}: it is fabric, cluster:ID, node:ID, queue:CLUSTER/NAME or system:NAME`,
+      `scope cannot be ${JSON.stringify(scope)}: use fabric, cluster:ID, node:ID, queue:CLUSTER/NAME or system:NAME`,
     )
   }
   const metrics = namesIn(queryText(request, 'metric') ?? 'calls_per_second')

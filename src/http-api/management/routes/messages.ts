@@ -19,7 +19,7 @@ export function messageRoutes({ views }: ManagementContext): ManagementRoute[] {
       'queue',
       `${cluster}/${name}`,
       [],
-      'Or its node does not answer, or has an older version',
+      'If it exists, its node is unreachable or runs an older release',
     )
 
   return [
@@ -41,9 +41,9 @@ export function messageRoutes({ views }: ManagementContext): ManagementRoute[] {
     {
       method: 'GET',
       path: '/queues/{cluster}/{name}/dead-letters',
-      description: 'Messages that a queue has given up, the oldest first, with what was wrong',
+      description: 'The dead letters of a queue with their errors, oldest first',
       permission: 'operate',
-      query: { error: 'Only those with this error', ...PAGE_QUERY },
+      query: { error: 'Only dead letters with this error', ...PAGE_QUERY },
       answer: managementAnswers['/queues/{cluster}/{name}/dead-letters'],
       async reply(request) {
         const place = placeOf(request)

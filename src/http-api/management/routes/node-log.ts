@@ -14,7 +14,7 @@ export function nodeLogRoute({ views }: ManagementContext): ManagementRoute {
     method: 'GET',
     path: '/nodes/{id}/log',
     description:
-      'The latest log lines of a node of this cluster, oldest first, for those who may read them there',
+      'The latest log lines of a node of this cluster, oldest first. The caller needs permission to read them on that node',
     permission: 'read',
     query: LINES_QUERY,
     answer: managementAnswers['/nodes/{id}/log'],
@@ -28,7 +28,7 @@ export function nodeLogRoute({ views }: ManagementContext): ManagementRoute {
         asker: askerOf(request.actor),
       })
       if (log !== undefined) return { log }
-      throw notFound('log of', id, [], 'The node does not answer, or has an older version')
+      throw notFound('log of', id, [], 'The node is unreachable or runs an older release')
     },
   }
 }

@@ -20,13 +20,13 @@ export function nodeRoutes({ views }: ManagementContext): ManagementRoute[] {
     {
       method: 'GET',
       path: '/nodes',
-      description: 'All nodes with their status, version and latest numbers, by their ids',
+      description: 'All nodes with their status, version and latest numbers, sorted by id',
       permission: 'read',
       query: {
-        as: `rows or columns; columns: one array for each member, for long lists. Then limit may be ${COLUMN_ROWS_MAX}`,
-        cluster_id: 'Only of this cluster; repeated: of any of them',
-        region: 'Only of this region; repeated: of any of them',
-        status: `${MANAGED_STATUSES.join(', ')}; repeated: any of them`,
+        as: `rows or columns. The columns format has one array per field, and allows a limit of up to ${COLUMN_ROWS_MAX}`,
+        cluster_id: 'Only in this cluster; repeatable',
+        region: 'Only in this region; repeatable',
+        status: `${MANAGED_STATUSES.join(', ')}; repeatable`,
         ...PAGE_QUERY,
       },
       answer: managementAnswers['/nodes'],
@@ -62,9 +62,9 @@ export function nodeRoutes({ views }: ManagementContext): ManagementRoute[] {
       method: 'GET',
       path: '/nodes/{id}',
       description:
-        'One node, asked itself where it answers: links, what it does, and what others saw of it',
+        'One node, with its links, its work and what other nodes observed of it. The node itself is asked if it is reachable',
       permission: 'read',
-      query: { detail: 'debug: also what tools for finding faults read of it' },
+      query: { detail: 'Set to debug to include the data that diagnostic tools read' },
       answer: managementAnswers['/nodes/{id}'],
       async reply(request) {
         const id = pathParameter(request, 'id')

@@ -42,11 +42,11 @@ export function problemRoutes(
       method: 'GET',
       path: '/problems',
       description:
-        'How the fabric is, and what is wrong with it: causes, each with what it brings about, the worst first',
+        'The status of the fabric and its problems, each with its consequences, worst first',
       permission: 'read',
       query: {
-        state: `${STATES.join(', ')}; without it those that last. over: those that ended in the last 24 hours, or that lasted into the given range, the latest first`,
-        severity: `${PROBLEM_SEVERITIES.join(', ')}; repeated: any of them`,
+        state: `${STATES.join(', ')}; by default, the ongoing problems. The state over selects those that ended in the last 24 hours or lasted into the given range, newest first`,
+        severity: `${PROBLEM_SEVERITIES.join(', ')}; repeatable`,
         ...RANGE_QUERY,
         ...PAGE_QUERY,
       },
@@ -74,7 +74,7 @@ export function problemRoutes(
     {
       method: 'GET',
       path: '/problems/{id}',
-      description: 'One problem, also one that is over',
+      description: 'One problem, even if it has ended',
       permission: 'read',
       answer: managementAnswers['/problems/{id}'],
       reply(request) {
@@ -88,7 +88,7 @@ export function problemRoutes(
       method: 'POST',
       path: '/problems/{id}/acknowledge',
       description:
-        'Take notice of a problem: it stays until its cause is gone, and is marked as known',
+        'Acknowledge a problem. It is marked as known, and stays listed until its cause is fixed',
       permission: 'acknowledge',
       body: { type: 'object', properties: { note: { type: 'string', maxLength: NOTE_MAX } } },
       answer: managementAnswers['/problems/{id}/acknowledge'],
@@ -97,8 +97,7 @@ export function problemRoutes(
     {
       method: 'DELETE',
       path: '/problems/{id}/acknowledge',
-      description:
-        'Take an acknowledgement back: the problem counts as new again, and so do its alerts',
+      description: 'Undo an acknowledgement. The problem and its alerts count as new again',
       permission: 'acknowledge',
       answer: managementAnswers['/problems/{id}/acknowledge'],
       reply: (request) => changed(request, problems.withdraw),
@@ -107,7 +106,7 @@ export function problemRoutes(
       method: 'GET',
       path: '/silences',
       description:
-        'Planned work: nodes, clusters and kinds of problems that notify nobody, with the end of each',
+        'The silenced nodes, clusters and kinds of problems, and when each silence expires',
       permission: 'read',
       answer: managementAnswers['/silences'],
       reply: () => ({ silences: silences() }),
@@ -120,7 +119,7 @@ function within(past: readonly Problem[], { since, until }: ReturnType<typeof ra
 }
 
 function unknown(id: string): RequestRefusal {
-  const text = `there is no problem ${JSON.stringify(id)}, and was none in the last 30 days`
+  const text = `there is no problem ${JSON.stringify(id)}, and there was none in the last 30 days`
   return new RequestRefusal(404, text)
 }
 
@@ -136,7 +135,7 @@ function noteIn(body: unknown): string | undefined {
     return note.trim() || undefined
   throw new RequestRefusal(
     400,
-    `the body can be {"note": "…"}, with ${NOTE_MAX} characters at most, and nothing else`,
+    `the body must be empty or {"note": "…"}, with a note of at most ${NOTE_MAX} characters`,
   )
 }
 

@@ -6,9 +6,9 @@ import { RequestRefusal } from '../../errors.ts'
 import { type ManagementRequest, queryNumber } from '../route.ts'
 
 export const RANGE_QUERY = {
-  last: 'Seconds until now',
-  from: 'Or from this time, Unix seconds',
-  to: 'Until this time; without it until now',
+  last: 'Length of a range that ends now, in seconds',
+  from: 'Start of the range, in Unix seconds; an alternative to last',
+  to: 'End of the range, in Unix seconds; default now',
 } as const
 
 /**

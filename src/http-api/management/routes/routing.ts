@@ -10,9 +10,9 @@ export function routingRoutes({ identity, views }: ManagementContext): Managemen
     {
       method: 'GET',
       path: '/link-state',
-      description: 'The map of links between clusters: what each node reports of those of its own',
+      description: 'The link-state map: the links that each node reports for its own cluster',
       permission: 'read',
-      query: { area: 'Only of this area; repeated: of any of them', ...PAGE_QUERY },
+      query: { area: 'Only in this area; repeatable', ...PAGE_QUERY },
       answer: managementAnswers['/link-state'],
       reply(request) {
         const areas = queryTexts(request, 'area')
@@ -29,7 +29,7 @@ export function routingRoutes({ identity, views }: ManagementContext): Managemen
       path: '/routes',
       description: 'The route from this node to each other cluster, the routes not taken, and why',
       permission: 'read',
-      query: { destination: 'Only to this cluster; repeated: to any of them', ...PAGE_QUERY },
+      query: { destination: 'Only to this cluster; repeatable', ...PAGE_QUERY },
       answer: managementAnswers['/routes'],
       async reply(request) {
         const destinations = queryTexts(request, 'destination')

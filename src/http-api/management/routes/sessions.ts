@@ -35,7 +35,7 @@ export function sessionRoutes({
     {
       method: 'GET',
       path: '/whoami',
-      description: 'Who asks, by the token or the session shown, and what that allows',
+      description: 'The identity and permissions of the caller, according to its token or session',
       permission: 'read',
       answer: managementAnswers['/whoami'],
       reply: ({ actor }) => whoami(actor as Actor),
@@ -61,7 +61,7 @@ export function sessionRoutes({
       method: 'POST',
       path: '/session/code',
       description:
-        'A code for the token shown. GET /session/enter turns it into a session: once, and within a minute',
+        'Create a single-use sign-in code for the token of the request. GET /session/enter exchanges it for a session within a minute',
       permission: null,
       answer: managementAnswers['/session/code'],
       reply({ credentials }) {
@@ -72,7 +72,7 @@ export function sessionRoutes({
     {
       method: 'GET',
       path: '/session/enter',
-      description: 'For browsers: signs in with a code, and goes on to the dashboard',
+      description: 'For browsers: signs in with a code, and redirects to the dashboard',
       query: { code: 'Of POST /session/code' },
       permission: null,
       reply(request) {

@@ -13,7 +13,7 @@ export function settingsRoutes({ views }: ManagementContext): ManagementRoute[] 
       method: 'GET',
       path: '/nodes/{id}/settings',
       description:
-        'The settings of a node of this cluster as they hold now, and where each comes from. Secrets are masked',
+        'The current settings of a node of this cluster, and where each comes from. Secrets are masked',
       permission: 'read_changes',
       answer: managementAnswers['/nodes/{id}/settings'],
       async reply(request) {
@@ -28,7 +28,7 @@ export function settingsRoutes({ views }: ManagementContext): ManagementRoute[] 
       method: 'GET',
       path: '/settings/differences',
       description:
-        'Settings that differ between the nodes of this cluster. Those that do by nature, such as ports, come last',
+        'Settings that differ between the nodes of this cluster. Those that are expected to differ, such as ports, come last',
       permission: 'read_changes',
       answer: managementAnswers['/settings/differences'],
       reply: () => views.settings.differences(),

@@ -9,7 +9,7 @@ export function tokenRoutes({ views }: ManagementContext): ManagementRoute[] {
       method: 'GET',
       path: '/tokens',
       description:
-        'Signed tokens of persons and programs that the nodes of this cluster know, with their last use. Those that end last come first',
+        'The signed tokens that the nodes of this cluster know, with their last use. Those that expire last come first',
       permission: 'administer',
       query: PAGE_QUERY,
       answer: managementAnswers['/tokens'],

@@ -21,7 +21,7 @@ const WORK_QUERY = {
   kind: `Only work of this kind: ${WORK_KINDS.join(', ')}`,
   name: 'Only the function, queue, topic, lock or namespace with this name',
   node: 'Only work that ran on the node with this name',
-  program: 'Only work that this program did or asked for',
+  program: 'Only work that this application did or requested',
   by: `Split the work by one of ${WORK_SPLITS.join(', ')}`,
   ...RANGE_QUERY,
 }
@@ -55,7 +55,7 @@ export function workRoutes({ views }: ManagementContext, now: () => number): Man
       (request) => {
         const filter = filterOf(request)
         if (filter.kind === undefined)
-          throw new RequestRefusal(400, `kind is missing: it is one of ${WORK_KINDS.join(', ')}`)
+          throw new RequestRefusal(400, `kind is missing: use one of ${WORK_KINDS.join(', ')}`)
         const [by] = queryWords(request, 'by', WORK_SPLITS)
         return views.work.series(filter, rangeOf(request, CHART_SECONDS, now), by)
       },
@@ -79,8 +79,8 @@ export function workRoutes({ views }: ManagementContext, now: () => number): Man
       '/work/moment',
       'What happened at a time: the problems, the changes, and the measures that differed from the hour before',
       {
-        at: 'The time, Unix seconds; without it now',
-        around: `Seconds before and after that time; without it ${AROUND_SECONDS}`,
+        at: 'The time, in Unix seconds; default now',
+        around: `Seconds before and after that time; default ${AROUND_SECONDS}`,
       },
       (request) => views.work.moment(momentOf(request, now()), mayReadChanges(request)),
     ),
