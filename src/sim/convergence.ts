@@ -33,7 +33,7 @@ function peerDifferences({ node_id: viewer, peers }: NodeView, live: LiveNodes):
   const gone = [...listed].filter((id) => !live.has(id))
   return [
     ...missing.map((id) => `${viewer} does not list ${id}`),
-    ...gone.map((id) => `${viewer} lists ${id}, which is gone`),
+    ...gone.map((id) => `${viewer} lists ${id}, which is down`),
   ]
 }
 
@@ -42,10 +42,12 @@ function catalogDifferences({ catalog, node_id: viewer }: NodeView, live: LiveNo
   for (const [owner, entries] of live) {
     const held = catalog.get(owner) ?? []
     if (!sameList(held, entries))
-      found.push(`${viewer} holds of ${owner} ${describeDifference(held, entries)}`)
+      found.push(
+        `${viewer} has a copy of the catalog of ${owner} that ${describeDifference(held, entries)}`,
+      )
   }
   for (const owner of catalog.keys())
-    if (!live.has(owner)) found.push(`${viewer} holds entries of ${owner}, which is gone`)
+    if (!live.has(owner)) found.push(`${viewer} holds entries of ${owner}, which is down`)
   return found
 }
 
@@ -80,9 +82,9 @@ function describeDifference(held: readonly string[], own: readonly string[]): st
   const extra = held.filter((entry) => !own.includes(entry))
   const missing = own.filter((entry) => !held.includes(entry))
   const parts: string[] = []
-  if (missing.length > 0) parts.push(`not ${some(missing)}`)
-  if (extra.length > 0) parts.push(`${some(extra)}, which it does not have`)
-  return parts.join(' but ') || 'the same in another order'
+  if (missing.length > 0) parts.push(`lacks ${some(missing)}`)
+  if (extra.length > 0) parts.push(`has the extra ${some(extra)}`)
+  return parts.join(' and ') || 'has the same entries in another order'
 }
 
 function some(list: readonly string[]): string {

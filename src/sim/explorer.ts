@@ -214,7 +214,7 @@ class Run {
       fabric.fault(
         'not_converged',
         'fabric',
-        fabric.disagreements().slice(0, 5).join('; ') || 'a node neither runs nor has stopped',
+        fabric.disagreements().slice(0, 5).join('; ') || 'a node is still starting or stopping',
       )
   }
 

@@ -233,7 +233,11 @@ function checkRoute(fabric: Fabric, from: string, to: string, body: string | obj
   const path = headers?.routing_path
   if (path === undefined) return
   if (new Set(path).size < path.length)
-    fabric.fault('routing_loop', from, `sends a message on its way ${path.join(' > ')} to ${to}`)
+    fabric.fault(
+      'routing_loop',
+      from,
+      `sends a message with the looping path ${path.join(' > ')} to ${to}`,
+    )
   const budget = headers?.hop_budget
   if (typeof budget === 'number' && path.length - 1 > budget)
     fabric.fault(

@@ -101,7 +101,7 @@ function parseScenario(text: string): Piece[] {
     while (at < lines.length && lines[at] !== SEPARATOR && lines[at]?.trim() !== '') at++
     if (lines[at] !== SEPARATOR)
       throw new CommandError(
-        `line ${first + 1}: the commands have no line '${SEPARATOR}' under them`,
+        `line ${first + 1}: the commands must be followed by a line '${SEPARATOR}'`,
       )
     const commands = lines.slice(first, at)
     const from = ++at
@@ -109,7 +109,7 @@ function parseScenario(text: string): Piece[] {
     pieces.push({ line: first + 1, commands, expected: lines.slice(from, at) })
   }
   if (pieces.every((piece) => 'kept' in piece))
-    throw new CommandError('there are no commands in it')
+    throw new CommandError('the scenario has no commands')
   return pieces
 }
 
@@ -242,7 +242,8 @@ class Session {
   }
 
   async #subscribe(index: number, pattern: string, name: string): Promise<string[]> {
-    if (name === '') throw new CommandError("a subscriber has a name: 'subscribe n0 orders.# shop'")
+    if (name === '')
+      throw new CommandError("a subscriber needs a name, as in 'subscribe n0 orders.# shop'")
     const got: string[] = []
     const client = await this.#running.client(index)
     await this.#running.settle(

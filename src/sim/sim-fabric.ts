@@ -616,7 +616,8 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     const inTime = await this.#drive(() =>
       this.#world.time.runUntil(() => settled || this.#hasNewFault(), limitMs),
     )
-    if (!inTime) throw new Error(`not over within ${limitMs / 1000} virtual seconds`)
+    if (!inTime)
+      throw new Error(`the promise did not settle within ${limitMs / 1000} virtual seconds`)
     return promise
   }
 

@@ -71,7 +71,7 @@ export class SimHost {
 
   /** Starts a new process on the host. */
   boot(): Incarnation {
-    if (this.incarnation !== undefined) throw new Error(`host ${this.name} is up already`)
+    if (this.incarnation !== undefined) throw new Error(`host ${this.name} is already running`)
     this.powered = true
     this.incarnation = new Incarnation(this, ++this.incarnations)
     return this.incarnation
@@ -255,7 +255,11 @@ export class Incarnation implements StepOwner {
       this.#stepsNow = 0
     }
     if (++this.#stepsNow <= STEPS_AT_ONCE_MAX) return false
-    world.fault('livelock', this.host.name, `${STEPS_AT_ONCE_MAX} steps without time going on`)
+    world.fault(
+      'livelock',
+      this.host.name,
+      `${STEPS_AT_ONCE_MAX} steps ran without virtual time advancing`,
+    )
     this.alive = false
     return true
   }

@@ -262,7 +262,7 @@ export class ModelledNetwork implements SimNetwork {
     const port = listenOptions.port === 0 ? this.#nextPort++ : listenOptions.port
     const key = `${owner.host.name}:${port}`
     if (!owner.alive)
-      throw new TransportConnectionError(`Cannot listen on ${key}: the program has ended`, {
+      throw new TransportConnectionError(`Cannot listen on ${key}: the process has ended`, {
         code: 'LISTEN',
       })
     if (this.#listeners.has(key))

@@ -161,7 +161,7 @@ export class Workload {
   #ran(id: number, name: string): void {
     const before = this.#executions.get(id)
     if (before !== undefined)
-      this.#fabric.fault('executed_twice', name, `runs call ${id}, which ran on ${before} already`)
+      this.#fabric.fault('executed_twice', name, `runs call ${id}, which already ran on ${before}`)
     this.#executions.set(id, name)
   }
 

@@ -517,10 +517,10 @@ describe('mpreg debug bundle', () => {
     expect(stdout).toMatch(/refused\.tar\.gz: \d+ answers of 2 nodes\n$/)
     const remedy = 'Pass a token that it accepts with --token-file or MPREG_MONITORING_TOKEN.'
     expect(stderr).toContain(
-      `Missing: the processor profile. ${service.url}/debug/profile?seconds=1 answered 401: this needs the node's monitoring_token. ${remedy}\n`,
+      `Missing: the CPU profile. ${service.url}/debug/profile?seconds=1 answered 401: this needs the node's monitoring_token. ${remedy}\n`,
     )
     expect(stderr, 'all of a kind in one line').toMatch(
-      /\nMissing: \d+ answers that need a token\. .+ answered 401: token required\. Pass/,
+      /\nMissing: \d+ reports that need a token\. .+ answered 401: token required\. Pass/,
     )
     expect(stderr.match(/^Missing/gm)).toHaveLength(3)
     const manifest = JSON.parse(

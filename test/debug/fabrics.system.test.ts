@@ -182,7 +182,7 @@ describe('nodes that leave', { concurrent: true }, () => {
       exitCode: 1,
       report: { success: false, left_without_goodbye: report.departed_urls },
     })
-    expect(lines[0]).toMatch(/^no goodbye of ws:\S+ reached ws:/)
+    expect(lines[0]).toMatch(/^the goodbye of ws:\S+ did not reach ws:/)
   })
 
   it('are readmitted at once as a new process', async () => {
@@ -284,6 +284,6 @@ it('reports the resources that nodes leave open when they stop', async () => {
   for (const server of servers) server.close()
   expect({ exitCode, lines }).toMatchObject({
     exitCode: 1,
-    lines: expect.arrayContaining(['ports: 2 left open by 2 rounds']),
+    lines: expect.arrayContaining(['ports: 2 left open after 2 rounds']),
   })
 })

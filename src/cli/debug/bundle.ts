@@ -42,14 +42,10 @@ interface Gap {
 
 export function declareDebugCommands(debug: Command, version: string): void {
   walkOptions(debug.command('bundle'))
-    .description('Write all diagnostic answers of nodes into one archive.')
+    .description('Collect the diagnostic reports of nodes in one archive.')
     .requiredOption('--out <file>', 'archive to write, such as bundle.tar.gz')
     .option('--all', 'include all nodes that can be found through the named ones')
-    .option(
-      '--profile <seconds>',
-      'also record a processor profile of this length',
-      positiveInteger,
-    )
+    .option('--profile <seconds>', 'also record a CPU profile of this length', positiveInteger)
     .option(
       '--heap',
       'also take a heap snapshot. It contains every secret of the process, and blocks the node meanwhile',
@@ -176,7 +172,7 @@ function gapLines(gaps: readonly Gap[]): string[] {
   return [
     ...(first === undefined
       ? []
-      : [`Missing: ${others.length + 1} answers that need a token. ${first.why}`]),
+      : [`Missing: ${others.length + 1} reports that need a token. ${first.why}`]),
     ...gaps.flatMap(({ what, why }) => (what === undefined ? [] : [`Missing: ${what}. ${why}`])),
   ]
 }

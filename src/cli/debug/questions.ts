@@ -92,7 +92,7 @@ function profileQuestion(seconds: number): Question {
     path: `/debug/profile?seconds=${seconds}`,
     file: 'debug/profile.cpuprofile',
     timeoutMs: seconds * 1000 + PROFILE_GRACE_MS,
-    wanted: 'the processor profile',
+    wanted: 'the CPU profile',
   }
 }
 

@@ -23,7 +23,7 @@ export interface TarEntry {
  */
 export function tarEntry({ content, modifiedAt, name }: TarEntry): Buffer {
   if (content.length > SIZE_MAX)
-    throw new RangeError(`${name}: ${content.length} bytes are more than a tar entry holds`)
+    throw new RangeError(`${name}: ${content.length} bytes is too large for a tar entry`)
   const padding = (BLOCK - (content.length % BLOCK)) % BLOCK
   return Buffer.concat([header(name, content.length, modifiedAt), content, Buffer.alloc(padding)])
 }

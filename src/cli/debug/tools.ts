@@ -47,7 +47,7 @@ function declareTool(command: Command, tool: DebugTool): void {
       command.addOption(declared(option.alias, option).hideHelp())
   }
   command
-    .option('--output-json <file>', 'also write the report here')
+    .option('--output-json <file>', 'also write the report to this file')
     .option('--json', 'print only the report, as JSON')
     .option('--quiet', 'print only the verdict')
     .action(async (values: CommonFlags & Record<string, unknown>) => {

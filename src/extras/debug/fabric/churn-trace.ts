@@ -21,13 +21,13 @@ const URLS_SHOWN = 10
 const GOODBYE_SECONDS_MIN = 0.5
 
 const options = {
-  initialSize: countOption('nodes at the start', 12, 3),
-  replacements: countOption('nodes that leave, and as many new ones', 2, 1),
-  repeat: countOption('how often', 1, 1),
-  kill: { kind: 'switch', help: 'they leave without a goodbye' },
-  return: { kind: 'switch', help: 'the same nodes come back, on their ports' },
-  timeoutSeconds: secondsOption('time for the others to notice', 12, 1),
-  sampleIntervalSeconds: secondsOption('time between two looks', 0.2, 0.05),
+  initialSize: countOption('initial number of nodes', 12, 3),
+  replacements: countOption('number of nodes to replace in each round', 2, 1),
+  repeat: countOption('number of rounds', 1, 1),
+  kill: { kind: 'switch', help: 'crash the nodes, so that they send no goodbye' },
+  return: { kind: 'switch', help: 'restart the same nodes on their old ports' },
+  timeoutSeconds: secondsOption('how long to wait for the other nodes to notice', 12, 1),
+  sampleIntervalSeconds: secondsOption('time between samples', 0.2, 0.05),
 } as const satisfies OptionTable
 
 /** A function that ends a node, for example by stopping or crashing it. */
@@ -218,7 +218,7 @@ function findingOf(watch: HubWatch, flags: ChurnFlags, isSettled: boolean) {
       snapshots,
     },
     lines: [
-      ...withoutGoodbye.map((url) => `no goodbye of ${url} reached ${hub.url}`),
+      ...withoutGoodbye.map((url) => `the goodbye of ${url} did not reach ${hub.url}`),
       ...(last?.departed_in_peer_list ?? []).map((url) => `${url} has left, and is still listed`),
       `Result: success=${success} expected=${expected} last=${last?.peer_count ?? 0}`,
     ],

@@ -27,14 +27,14 @@ interface Restart {
 }
 
 const options = {
-  featureNodes: countOption('nodes with services', 3, 2),
-  duration: secondsOption('how long nodes are restarted', 20, 1),
-  restartInterval: secondsOption('time between two restarts', 5, 0.1),
-  queryInterval: secondsOption('time between two questions', 1, 0.05),
+  featureNodes: countOption('number of nodes that provide services', 3, 2),
+  duration: secondsOption('how long to keep restarting nodes', 20, 1),
+  restartInterval: secondsOption('time between restarts', 5, 0.1),
+  queryInterval: secondsOption('time between queries', 1, 0.05),
   restartResolver: { kind: 'switch', help: 'also restart the node that is queried' },
   summaryScope,
-  seed: countOption('decides which nodes are restarted', 11, 0),
-  maxOutageSeconds: secondsOption('longest time without an answer', 10, 0),
+  seed: countOption('random seed that selects the nodes to restart', 11, 0),
+  maxOutageSeconds: secondsOption('fail if no query is answered for this long', 10, 0),
 } as const satisfies OptionTable
 
 type ChaosFlags = FlagsOf<typeof options>

@@ -12,15 +12,15 @@ import { summaryScope, withMarket } from './market.ts'
 
 export const discoveryLoad = defineTool({
   options: {
-    featureNodes: countOption('nodes with services', 3, 1),
-    resolverNodes: countOption('nodes that answer questions', 1, 0),
-    duration: secondsOption('how long clients ask', 10, 0.5),
-    concurrency: countOption('clients', 5, 1),
-    qps: numberOption('n', 'questions a second of each client', 5, 0.1),
+    featureNodes: countOption('number of nodes that provide services', 3, 1),
+    resolverNodes: countOption('number of resolver nodes', 1, 0),
+    duration: secondsOption('how long the clients send queries', 10, 0.5),
+    concurrency: countOption('number of clients', 5, 1),
+    qps: numberOption('n', 'queries per second for each client', 5, 0.1),
     summaryScope,
-    seed: countOption('decides the order of the questions', 7, 0),
-    maxErrorRate: numberOption('share', 'largest share of errors', 0, 0),
-    maxP99Ms: numberOption('ms', 'longest time of 99 % of the answers; 0: any', 0, 0),
+    seed: countOption('random seed for the order of the queries', 7, 0),
+    maxErrorRate: numberOption('share', 'highest acceptable error rate', 0, 0),
+    maxP99Ms: numberOption('ms', 'highest acceptable p99 latency; 0 means no limit', 0, 0),
   },
   run: (flags, { say, signal }) =>
     withMarket({ ...flags, signal }, async ({ asked, fabric, questions }) => {
@@ -48,7 +48,7 @@ export const discoveryLoad = defineTool({
           await client.close()
         }
       }
-      say(`${flags.concurrency} clients ask for ${flags.duration}s`)
+      say(`${flags.concurrency} clients send queries for ${flags.duration}s`)
       await Promise.all(Array.from({ length: flags.concurrency }, (_, number) => ask(number)))
 
       const rows = [...measured].map(([command, { durations, errors }]) => {

@@ -42,12 +42,12 @@ export const fabricLab = defineTool({
       kind: 'choice',
       choices: shapes,
       default: 'STAR_HUB',
-      help: 'which nodes are dialled first',
+      help: 'topology of the initial connections',
     },
     systems: {
       kind: 'text',
       value: 'file',
-      help: 'module that exports `systems` of your own, which every node then runs',
+      help: 'module that exports your own `systems`, to run on every node',
     },
   },
   async run({ nodes, scenario, systems, topology }, run) {

@@ -28,16 +28,16 @@ interface Observation {
 }
 
 const options = {
-  settleSeconds: secondsOption('longest time for three nodes to find one another', 3, 1),
+  settleSeconds: secondsOption('timeout for the three nodes to discover each other', 3, 1),
   observeSeconds: secondsOption('how long to watch after the goodbye', 10, 1),
-  graceSeconds: secondsOption('how long nodes reject one that said goodbye', 5, 1),
+  graceSeconds: secondsOption('how long a node is rejected after its goodbye', 5, 1),
   reason: {
     kind: 'choice',
     choices: reasons,
     default: 'cluster_rebalance',
     help: 'reason given in the goodbye',
   },
-  newInstance: { kind: 'switch', help: 'the node is restarted after its goodbye' },
+  newInstance: { kind: 'switch', help: 'restart the node after its goodbye' },
 } as const satisfies OptionTable
 
 type GoodbyeFlags = FlagsOf<typeof options>
@@ -58,7 +58,7 @@ export const goodbyeReentry = defineTool({
       await startAll(fabric)
       await fabric.agreement(1000 * settleSeconds)
       const url = fabric.url(LEAVING)
-      say(`${url} is known to both others`)
+      say(`${url} is known to both other nodes`)
 
       const goodbyeAt = Date.now() / 1000
       const startMs = performance.now()
@@ -66,7 +66,9 @@ export const goodbyeReentry = defineTool({
         await fabric.stop(LEAVING)
         await fabric.start(LEAVING)
       } else await fabric.node(LEAVING).sayGoodbye(reason)
-      say(newInstance ? `${url} was restarted` : `${url} said goodbye (${reason}), and stays`)
+      say(
+        newInstance ? `${url} was restarted` : `${url} said goodbye (${reason}), and keeps running`,
+      )
 
       const timeline = await observe(fabric, startMs, flags, signal)
       return findingOf(url, goodbyeAt, timeline, flags)
@@ -125,9 +127,9 @@ function findingOf(
   const problems = newInstance
     ? back
         .filter(({ readmitted_at_seconds: at }) => at === null || at >= graceSeconds)
-        .map(({ observer }) => `${observer} did not take the new process back at once`)
+        .map(({ observer }) => `${observer} did not admit the new process immediately`)
     : breachesOfGrace(url, goodbyeAt, timeline, graceSeconds)
-  const praise = newInstance ? 'the new process was welcome' : 'goodbye was respected'
+  const praise = newInstance ? 'the new process was admitted' : 'goodbye was respected'
   return {
     exitCode: problems.length === 0 ? 0 : 1,
     report: {
@@ -144,7 +146,7 @@ function findingOf(
           `${observer}: ${at === null ? 'not seen again' : `seen again after ${at}s`}`,
       ),
       ...problems,
-      `Result: ${problems.length > 0 ? 'goodbye is not respected' : praise}`,
+      `Result: ${problems.length > 0 ? 'goodbye was not respected' : praise}`,
     ],
   } as const
 }
@@ -174,9 +176,9 @@ function breachesOfGrace(
   for (const sighting of timeline) {
     const { elapsed_seconds: at, last_dial_at: dialed, observer } = sighting
     if (at < ARRIVAL_SECONDS || at >= graceSeconds - POLL_SECONDS) continue
-    if (!sighting.departed_mark) problems.add(`no goodbye of ${url} reached ${observer}`)
+    if (!sighting.departed_mark) problems.add(`the goodbye of ${url} did not reach ${observer}`)
     if (sighting.in_peer_list || sighting.in_directory || sighting.linked)
-      problems.add(`${observer} took ${url} back within the ${graceSeconds} s of grace`)
+      problems.add(`${observer} readmitted ${url} within the grace period of ${graceSeconds} s`)
     if (dialed !== null && dialed > goodbyeAt + ARRIVAL_SECONDS)
       problems.add(`${observer} dialled ${url} within the grace period`)
   }

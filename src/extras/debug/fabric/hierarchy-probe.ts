@@ -15,9 +15,13 @@ import {
 import { type HierarchyReport, probeHierarchy } from './hierarchy.ts'
 
 const common = {
-  sampleIntervalSeconds: secondsOption('time between two looks', 0.5, 0.1),
-  propagationDurationSeconds: secondsOption('longest time for news to reach all', 8, 0.1),
-  postFaultDurationSeconds: secondsOption('the same, after coordinators have failed', 8, 0.1),
+  sampleIntervalSeconds: secondsOption('time between samples', 0.5, 0.1),
+  propagationDurationSeconds: secondsOption('timeout for an update to reach all nodes', 8, 0.1),
+  postFaultDurationSeconds: secondsOption(
+    'timeout for an update after the coordinators have failed',
+    8,
+    0.1,
+  ),
   failureMode: {
     kind: 'choice',
     choices: ['disconnect', 'shutdown'],
@@ -32,14 +36,17 @@ const common = {
   ),
   postFaultThreshold: numberOption(
     'share',
-    'share of the survivors that must know the next one',
+    'share of the surviving nodes that must know a function added after the failure',
     0.6,
     0,
   ),
 } as const
 
 export const hierarchyProbe = defineTool({
-  options: { initialConvergenceSeconds: secondsOption('time to settle', 3, 0), ...common },
+  options: {
+    initialConvergenceSeconds: secondsOption('time allowed for convergence', 3, 0),
+    ...common,
+  },
   async run(flags, run) {
     const report = await probeHierarchy(flags, run)
     const isGood = hasSpread(report, flags)
@@ -63,12 +70,15 @@ export const hierarchySweep = defineTool({
     convergenceSeconds: {
       kind: 'list',
       value: 'seconds',
-      help: 'time to settle; repeatable',
+      help: 'time allowed for convergence; repeatable',
       isRequired: true,
     },
-    runsPerConvergence: countOption('runs for each', 4, 1),
+    runsPerConvergence: countOption('number of runs for each convergence time', 4, 1),
     ...common,
-    outputDir: folderOption('where the reports go', 'artifacts/evidence/hierarchical_probe_sweep'),
+    outputDir: folderOption(
+      'directory for the reports',
+      'artifacts/evidence/hierarchical_probe_sweep',
+    ),
   },
   async run(flags, run) {
     const { convergenceSeconds, outputDir, runsPerConvergence } = flags
@@ -123,7 +133,7 @@ export const hierarchySweep = defineTool({
     const verdict =
       bad.length === 0
         ? 'all scenarios passed'
-        : `failed with ${bad.map((one) => `${one.initial_convergence_seconds}s`).join(', ')} to settle`
+        : `failed with convergence times of ${bad.map((one) => `${one.initial_convergence_seconds}s`).join(', ')}`
     return { exitCode: bad.length === 0 ? 0 : 1, report, lines: [`report_json=${file}`, verdict] }
   },
 })

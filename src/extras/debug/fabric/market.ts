@@ -18,7 +18,7 @@ type Scope = (typeof scopes)[number]
 export const summaryScope = {
   kind: 'text',
   value: 'scope',
-  help: `scope of the summaries: ${scopes.join(', ')}; "": ask for none`,
+  help: `scope of the summaries: ${scopes.join(', ')}; "" requests no summaries`,
   default: 'global',
 } as const
 

@@ -14,11 +14,11 @@ const SHARE = 0.8
 export const multiHub = defineTool({
   options: {
     nodes: countOption('number of nodes', 50, 2),
-    durationSeconds: secondsOption('longest time to wait', 140, 10),
-    sampleIntervalSeconds: secondsOption('time between two looks', 5, 0.5),
+    durationSeconds: secondsOption('maximum time to wait', 140, 10),
+    sampleIntervalSeconds: secondsOption('time between samples', 5, 0.5),
     gossipInterval: secondsOption('gossip interval of the nodes', 1, 0.1),
     logLevel: { kind: 'text', value: 'level', help: 'log level of the nodes', default: 'ERROR' },
-    peerDialDiagnostics: { kind: 'switch', help: 'also write what nodes dial to standard error' },
+    peerDialDiagnostics: { kind: 'switch', help: 'also log connection attempts to standard error' },
   },
   run(flags, run) {
     const { durationSeconds, nodes } = flags

@@ -18,20 +18,20 @@ const FUNCTION = 'scale_test'
 const REQUIRED_SHARE = 0.7
 
 const options = {
-  sizes: { kind: 'text', value: 'n,…', help: 'numbers of nodes', default: '5,8,12,16' },
-  startupDelaySeconds: secondsOption('pause between two starts', 0.05, 0),
+  sizes: { kind: 'text', value: 'n,…', help: 'cluster sizes to test', default: '5,8,12,16' },
+  startupDelaySeconds: secondsOption('delay between node starts', 0.05, 0),
   startupWaitFactor: secondsOption(
-    'longest time to settle for each node; at least 2 s in all',
+    'time allowed for convergence, per node; the total is at least 2 s',
     0.15,
     0,
   ),
   baselinePropagationFactor: secondsOption(
-    'time until the first look, for each node; at least 1 s in all',
+    'delay before the first sample, per node; the total is at least 1 s',
     0.05,
     0,
   ),
-  extendedPropagationTimeoutSeconds: secondsOption('longest time to wait', 12, 1),
-  sampleIntervalSeconds: secondsOption('time between two looks', 0.25, 0.05),
+  extendedPropagationTimeoutSeconds: secondsOption('maximum time to wait', 12, 1),
+  sampleIntervalSeconds: secondsOption('time between samples', 0.25, 0.05),
   gossipIntervalSeconds: secondsOption('gossip interval of the nodes', 0.5, 0.1),
   logLevel: { kind: 'text', value: 'level', help: 'log level of the nodes', default: 'ERROR' },
 } as const satisfies OptionTable
@@ -147,7 +147,7 @@ function numbersIn(text: string, option: string): number[] {
   const numbers = text.split(',').map(Number)
   if (numbers.some((number) => !Number.isInteger(number) || number < 2)) {
     throw new CannotJudgeError(
-      `${option} '${text}': expected numbers of nodes from 2 on, such as 5,8,12`,
+      `${option} '${text}': expected cluster sizes of at least 2, such as 5,8,12`,
     )
   }
   return numbers

@@ -145,7 +145,7 @@ function verdictOf({
   failure_classes: classes,
 }: DialOutcomes): string {
   if (failures + successes === 0)
-    return 'The log has no lines of connections: start the node with MPREG_DEBUG_PEER_DIAL=1.'
+    return 'The log has no connection attempts: start the node with MPREG_DEBUG_PEER_DIAL=1.'
   const [most] = Object.entries(classes).sort(([, a], [, b]) => b - a)
   return `${failures} of ${failures + successes} attempts to connect failed${most === undefined ? '.' : `, ${most[1]} of them with ${most[0]}.`}`
 }

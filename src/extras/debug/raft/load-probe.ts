@@ -13,22 +13,37 @@ import {
 import { electedWithin, type GroupLab, logGaps, withGroup } from './group-lab.ts'
 
 const options = {
-  clusterSizes: { kind: 'text', value: 'n,…', help: 'members of each group', default: '5,7,11' },
+  clusterSizes: {
+    kind: 'text',
+    value: 'n,…',
+    help: 'sizes of the groups to test',
+    default: '5,7,11',
+  },
   commandsPerBatch: countOption(
-    'commands of each program; there are as many programs as members',
+    'number of commands per client; there is one client for each member',
     10,
     1,
   ),
-  commandTimeoutSeconds: secondsOption('longest time for a command', 5, 0.1),
-  leaderLookupTimeoutSeconds: secondsOption('longest time to find the leader for it', 1, 0.05),
-  postLoadReplicationWaitSeconds: secondsOption(
-    'longest time for the last entries to arrive',
-    2,
+  commandTimeoutSeconds: secondsOption('timeout for each command', 5, 0.1),
+  leaderLookupTimeoutSeconds: secondsOption('timeout for finding the leader', 1, 0.05),
+  postLoadReplicationWaitSeconds: secondsOption('timeout for replicating the last entries', 2, 0),
+  consistencyGapTolerance: countOption(
+    'number of entries by which a member may lag at the end',
+    5,
     0,
   ),
-  consistencyGapTolerance: countOption('entries that a member may lack then', 5, 0),
-  consistencyThreshold: numberOption('share', 'members that must lack no more, 0 to 1', 0.8, 0),
-  successThreshold: numberOption('share', 'commands that must succeed, 0 to 1', 0.7, 0),
+  consistencyThreshold: numberOption(
+    'share',
+    'share of the members that must be within that lag, 0 to 1',
+    0.8,
+    0,
+  ),
+  successThreshold: numberOption(
+    'share',
+    'share of the commands that must succeed, 0 to 1',
+    0.7,
+    0,
+  ),
   simulateXdist: {
     kind: 'switch',
     help: 'wait four times as long for a leader, as when tests run in parallel',
@@ -43,7 +58,7 @@ export const raftLoadProbe = defineTool({
     const sizes = flags.clusterSizes.split(',').map(Number)
     if (!sizes.every((size) => Number.isInteger(size) && size > 0))
       throw new CannotJudgeError(
-        `--cluster-sizes: ${flags.clusterSizes} is not a list of whole numbers from 1`,
+        `--cluster-sizes: ${flags.clusterSizes} is not a list of positive integers`,
       )
     const limits = {
       ...flags,

@@ -8,13 +8,13 @@ import { countOption, defineTool, type FlagsOf, type OptionTable, secondsOption 
 import { electedWithin, type GroupLab, logGaps, withGroup } from './group-lab.ts'
 
 const options = {
-  clusterSize: countOption('members of the group', 13, 1),
-  startupTimeoutSeconds: secondsOption('longest time until all nodes run', 60, 1),
-  electionTimeoutSeconds: secondsOption('longest time until there is a leader', 30, 1),
-  commandCount: countOption('commands, one after the other', 20, 0),
-  commandTimeoutSeconds: secondsOption('longest time for a command', 10, 0.5),
-  replicationWaitSeconds: secondsOption('longest time for the last entries to arrive', 3, 0),
-  sampleIntervalSeconds: secondsOption('time between two looks', 0.2, 0.05),
+  clusterSize: countOption('number of members', 13, 1),
+  startupTimeoutSeconds: secondsOption('timeout for starting all nodes', 60, 1),
+  electionTimeoutSeconds: secondsOption('timeout for electing a leader', 30, 1),
+  commandCount: countOption('number of commands, which are sent in sequence', 20, 0),
+  commandTimeoutSeconds: secondsOption('timeout for each command', 10, 0.5),
+  replicationWaitSeconds: secondsOption('timeout for replicating the last entries', 3, 0),
+  sampleIntervalSeconds: secondsOption('time between samples', 0.2, 0.05),
 } as const satisfies OptionTable
 
 export const raftSizeProbe = defineTool({

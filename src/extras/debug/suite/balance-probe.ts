@@ -28,11 +28,11 @@ export const balanceProbe = defineTool({
       help: 'test to repeat',
       default: 'test/debug/hierarchy.long.test.ts',
     },
-    repeats: countOption('how often', 6, 1),
-    timeoutSeconds: secondsOption('longest time of a run', 900, 30),
+    repeats: countOption('number of runs', 6, 1),
+    timeoutSeconds: secondsOption('timeout for each run', 900, 30),
     runnerArg: { kind: 'list', value: 'arg', help: 'argument for Vitest; repeatable' },
     outputDir: folderOption(
-      'where the evidence goes',
+      'directory for the logs and reports',
       'artifacts/debug/advanced_topology_load_balance_probe',
     ),
     enablePlatformDiag: {

@@ -37,7 +37,7 @@ const options = {
   manifest: {
     kind: 'text',
     value: 'file',
-    help: 'what to run; cannot be combined with other run options',
+    help: 'manifest that lists the tests to run; cannot be combined with other run options',
   },
   test: {
     kind: 'list',
@@ -45,15 +45,15 @@ const options = {
     help: 'test as FILE::SUITE::TEST, a suite or a file; repeatable',
   },
   preset: { kind: 'text', value: 'name', help: 'list of tests: auto20-only, auto20-chain' },
-  repeat: countOption('cycles', 1, 1),
+  repeat: countOption('number of times to run the tests', 1, 1),
   runMode: {
     kind: 'choice',
     choices: ['single', 'batch'],
     default: 'single',
     help: 'one process for each test, or one for all',
   },
-  timeout: secondsOption('longest time of a run', 120, 1),
-  outputDir: folderOption('where the evidence goes', OUTPUT_DIR),
+  timeout: secondsOption('timeout for each run', 120, 1),
+  outputDir: folderOption('directory for the logs and reports', OUTPUT_DIR),
   runnerArg: {
     kind: 'list',
     value: 'arg',
@@ -61,7 +61,7 @@ const options = {
     alias: 'pytest-arg',
   },
   env: { kind: 'list', value: 'key=value', help: 'environment variable; repeatable' },
-  stopOnFailure: { kind: 'switch', help: 'end after the first run that fails' },
+  stopOnFailure: { kind: 'switch', help: 'stop after the first run that fails' },
   findLeaks: {
     kind: 'switch',
     help: 'also fail a run if its tests leave ports, timers or processes open',
@@ -79,7 +79,9 @@ export const evidenceHarness = defineTool({
       ([name, value]) => String(value) !== String(unchanged[name]),
     )
     if (changed !== undefined)
-      throw argumentError(`--manifest stands alone: put ${changed[0]} into the manifest`)
+      throw argumentError(
+        `--manifest cannot be combined with other run options: put ${changed[0]} into the manifest`,
+      )
     const { plan, warnings } = await readManifest(flags.manifest, { output_dir: OUTPUT_DIR })
     for (const warning of warnings) run.say(`warning: ${warning}`)
     return gatherEvidence(plan, run)

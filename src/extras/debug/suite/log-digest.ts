@@ -15,7 +15,7 @@ const SIGNATURES = [
 export const logDigest = defineTool({
   options: {
     log: { kind: 'text', value: 'file', help: 'output of Vitest or pytest', isRequired: true },
-    jsonOut: { kind: 'text', value: 'file', help: 'also write the report here' },
+    jsonOut: { kind: 'text', value: 'file', help: 'also write the report to this file' },
   },
   async run({ jsonOut, log }) {
     const found = await readRunnerLog(log, { signatures: SIGNATURES })

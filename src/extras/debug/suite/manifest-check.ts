@@ -14,7 +14,7 @@ const TEXT_LINES = 3
 export const manifestCheck = defineTool({
   options: {
     manifest: { kind: 'text', value: 'file', help: 'the manifest to check', isRequired: true },
-    outputDir: folderOption('where the report goes', 'artifacts/debug/manifest_validation'),
+    outputDir: folderOption('directory for the report', 'artifacts/debug/manifest_validation'),
   },
   async run({ manifest, outputDir }, run) {
     const { plan, warnings } = await readManifest(manifest)

@@ -63,12 +63,12 @@ const isBoolean: Kind = (value) => typeof value === 'boolean'
 const isTextOrNull: Kind = (value) => value === null || typeof value === 'string'
 
 const members: Readonly<Record<keyof Plan, readonly [Kind, string]>> = {
-  preset: [isTextOrNull, 'a text or null'],
+  preset: [isTextOrNull, 'a string or null'],
   tests: [isTexts, 'a list of test ids'],
   run_mode: [(value) => value === 'single' || value === 'batch', '"single" or "batch"'],
   repeat_count: [(value) => Number.isInteger(value), 'a whole number'],
   timeout_seconds: [isNumber, 'a number'],
-  output_dir: [isTextOrNull, 'a text or null'],
+  output_dir: [isTextOrNull, 'a string or null'],
   runner_args: [isTexts, 'a list of strings'],
   env_overrides: [isTexts, 'a list of "KEY=VALUE"'],
   stop_on_failure: [isBoolean, 'true or false'],

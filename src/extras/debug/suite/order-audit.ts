@@ -16,7 +16,7 @@ import { vitestFolder } from './vitest.ts'
 
 export const orderAudit = defineTool({
   options: {
-    file: { kind: 'list', value: 'file', help: 'file of tests; at least two', isRequired: true },
+    file: { kind: 'list', value: 'file', help: 'test file; give at least two', isRequired: true },
     runnerArg: {
       kind: 'list',
       value: 'arg',
@@ -24,11 +24,12 @@ export const orderAudit = defineTool({
       alias: 'pytest-arg',
     },
     execute: countOption('also run the tests: in both orders, and in n shuffled ones', -1, -1),
-    outputDir: folderOption('where the report goes', 'artifacts/debug/collection_order_audit'),
+    outputDir: folderOption('directory for the report', 'artifacts/debug/collection_order_audit'),
   },
   async run({ execute, file, outputDir, runnerArg: runnerArgs }, run) {
     const files = file.map(normalTestId)
-    if (files.length < 2) throw argumentError('an order needs at least two files')
+    if (files.length < 2)
+      throw argumentError('give --file at least twice, so that there are orders to compare')
     vitestFolder()
     const folder = openSession(outputDir)
     const answers = new Map<string, OrderAnswer['tests']>()

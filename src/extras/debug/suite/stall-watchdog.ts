@@ -32,11 +32,15 @@ const options = {
     help: 'tests to run, in batch mode',
     isRequired: true,
   },
-  outputDir: folderOption('where the evidence goes', OUTPUT_DIR),
+  outputDir: folderOption('directory for the logs and reports', OUTPUT_DIR),
   stallSeconds: secondsOption('time without output that counts as a stall', 90, 10),
-  pollIntervalSeconds: secondsOption('time between two looks at the log', 5, 0.5),
-  sampleSeconds: secondsOption('length of the processor profile', 5, 1),
-  timeoutSeconds: secondsOption('longest time of the whole run; 0: that of the manifest', 0, 0),
+  pollIntervalSeconds: secondsOption('time between checks of the log', 5, 0.5),
+  sampleSeconds: secondsOption('length of the CPU profile', 5, 1),
+  timeoutSeconds: secondsOption(
+    'timeout for the whole run; 0 uses the timeout of the manifest',
+    0,
+    0,
+  ),
 } as const satisfies OptionTable
 
 type StallFlags = FlagsOf<typeof options>
@@ -281,7 +285,7 @@ async function openInspector(pid: number, log: string): Promise<string> {
   for (;;) {
     const url = await inspectorUrl(log, size)
     if (url !== undefined) return url
-    if (performance.now() > deadline) throw new Error('it did not open its inspector')
+    if (performance.now() > deadline) throw new Error('the process did not open its inspector')
     await sleep(POLL_MS)
   }
 }

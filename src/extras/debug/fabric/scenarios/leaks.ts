@@ -37,7 +37,7 @@ export const leaks: Scenario = async ({ lab, say }) => {
     lines: [
       ...growing.map(
         ({ kind, left_open: count }) =>
-          `${meanings[kind] ?? kind}: ${count} left open by ${ROUNDS - 1} rounds`,
+          `${meanings[kind] ?? kind}: ${count} left open after ${ROUNDS - 1} rounds`,
       ),
       growing.length === 0
         ? 'nothing is left open'

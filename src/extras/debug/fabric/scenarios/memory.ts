@@ -20,7 +20,7 @@ export const memory: Scenario = ({ lab, say }) => {
   return withFabric({ ...lab, prepare }, async (fabric) => {
     await startAll(fabric)
     await fabric.agreement()
-    say(`${fabric.size} nodes know the ${FUNCTIONS * fabric.size} functions of all`)
+    say(`${fabric.size} nodes know all ${FUNCTIONS * fabric.size} functions`)
     const connects = createDurations()
     for (const index of fabric.live) {
       for (let number = 0; number < CONNECTIONS; number++) {
