@@ -140,11 +140,11 @@ export function systemRows(
         ...{
           mark: 'warning',
           name: 'gamma',
-          state: 'none of its nodes can be reached, and no other cluster leads there',
+          state: 'none of its nodes can be reached, directly or through another cluster',
           since: now - 95,
         },
         ...{
-          remedy: 'dials again and again, with growing pauses',
+          remedy: 'retries with increasing delays',
           next: 'dials ws://10.2.0.10:7400 in 12 s',
         },
       }),
@@ -249,7 +249,7 @@ export function systemRows(
           organisation: 'council',
           proposed_by: 'beta',
         },
-        state: 'over, and nobody has counted it: 3 for and 0 against',
+        state: 'ended, but not counted yet: 3 for and 0 against',
       }),
     ],
     shared_settings: [row(0, { name: 'shop/', keys: 14, characters: 2_210, changed: 10_480 })],

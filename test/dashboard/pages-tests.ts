@@ -300,7 +300,7 @@ export function testPages(at: Looking): void {
     await page.getByRole('heading', { level: 1, name: 'Coordination' }).waitFor()
     await page.getByRole('row', { name: /nightly clean-up/ }).waitFor()
     await page.getByRole('status').getByText('nightly cannot be reached from').waitFor()
-    await finding('oslo', /^vote New hub in Oslo over, and nobody/)
+    await finding('oslo', /^vote New hub in Oslo ended, but not counted/)
     await page.getByRole('heading', { level: 1, name: 'Ledger' }).waitFor()
     expect(await page.getByRole('searchbox').inputValue()).toBe('New hub in Oslo')
     await finding('bergen', /^cluster bergen/)

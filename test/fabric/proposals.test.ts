@@ -96,7 +96,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
     const { code, stdout } = await mpreg(['explain', 'proposal', 'colour', ...monitoring()])
     expect(code).toBe(0)
     expect(stdout).toMatch(
-      /^proposal colour: timeout since .+\nit had 1 of 2 votes it needs when its time was over\n/,
+      /^proposal colour: timeout since .+\nit had 1 of 2 votes it needs when it timed out\n/,
     )
     expect(stdout).toContain(id)
     const missing = [url(0), url(1)]
@@ -109,7 +109,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
     expect(() => at(0).propose('', 1)).toThrow('a proposal needs a key')
     expect(() => at(0).propose('text', 'x'.repeat(70_000))).toThrow('at most 65536 can be proposed')
     expect(() => at(0).propose('share', 1, { threshold: 60 })).toThrow(
-      'a share of the nodes, above 0 and up to 1, not 60',
+      'a share of the nodes, above 0 and at most 1, not 60',
     )
   })
 

@@ -111,13 +111,11 @@ describe('recovery', { shuffle: false }, () => {
     expect(await alpha.node.call('where')).toBe('beta')
     const text = await explain('delta')
     expect(text).toMatch(
-      /^recovery delta: unreachable since .+\nnone of its nodes can be reached, and no other cluster leads there\n/,
+      /^recovery delta: unreachable since .+\nnone of its nodes can be reached, directly or through another cluster\n/,
     )
     expect(text).toMatch(/ failed +\S+: its link ended: .+ failed: .+nothing listens there/)
     expect(text).toMatch(/ next +dials ws:/)
-    expect(text).toMatch(
-      / ago +exponential_backoff: unreachable: dials again and again, with growing pauses\n/,
-    )
+    expect(text).toMatch(/ ago +exponential_backoff: unreachable: retries with increasing delays\n/)
   })
 
   it('ends for a cluster when it answers again, and neither earlier nor for other clusters', async () => {
@@ -194,7 +192,7 @@ describe('recovery in virtual time', () => {
     await built.fabric.until(() => aboutBeta(built)?.condition === 'rerouted', 30_000)
     expect(aboutBeta(built)).toMatchObject({
       step: 'failover',
-      doing: 'sends by another way: alpha > gamma > beta',
+      doing: 'sends over another route: alpha > gamma > beta',
     })
     expect(await built.callFrom(0, 'beta')).toBe('beta')
     built.fabric.heal()
@@ -207,7 +205,7 @@ describe('recovery in virtual time', () => {
     await built.fabric.until(() => aboutBeta(built)?.condition === 'silent', 29_000)
     expect(aboutBeta(built)).toMatchObject({
       step: 'circuit_breaker',
-      next: 'sends again with the first answer',
+      next: 'resumes sending when a probe is answered',
     })
     await built.fabric.until(() => aboutBeta(built) === undefined, 60_000)
   })

@@ -91,7 +91,7 @@ describe('a node with a ledger', { shuffle: false }, () => {
       hash: made.hash,
     })
     await expect(client.call('ledger_submit', new RawJson(transactionJson(made)))).rejects.toThrow(
-      'it is not signed, and has to be',
+      'it is not signed, but a signature is required',
     )
     const { body } = await (running as MonitoredNode).json('/systems/ledger')
     expect(body.snapshot).toMatchObject({ height, refused: 1 })

@@ -211,7 +211,7 @@ describe('a node that is asked about the systems of other nodes', () => {
     const [late] = await shown(front, 'ledger_votes', 1, ({ mark }) => mark === 'warning')
     expect(late).toMatchObject({
       name: 'Paint',
-      state: 'over, and nobody has counted it: 1 for and 0 against',
+      state: 'ended, but not counted yet: 1 for and 0 against',
       organisation: 'council',
     })
   })
@@ -261,7 +261,7 @@ describe('a cluster that uses a hub', () => {
     const silent = `ws://127.0.0.1:${silentPort}`
     const [trouble] = await shown(leaf, 'recoveries', 1, ({ name }) => name === silent)
     expect(trouble).toMatchObject({
-      remedy: expect.stringContaining('dials again'),
+      remedy: expect.stringMatching(/dials again|retries/),
       node_id: leaf.node.url,
     })
     const { resolution } = await read(leaf, `/routes/resolve?recovery=${silent}`)

@@ -29,7 +29,7 @@ export const ledgerSystem: SystemDefinition<NodeLedger, LedgerSnapshot | undefin
     {
       kind: 'block',
       subject: 'block',
-      summary: 'What a block of the ledger says, who signed it, and whether it was changed.',
+      summary: 'What a block of the ledger contains, who signed it, and whether it was changed.',
     },
   ],
   isOn: ({ enableLedger }) => enableLedger,

@@ -56,12 +56,12 @@ export const proposalsDoctor = doctorOf(proposalFacts, [
         ? `The proposal of node ${proposer} for '${key}' cannot get its votes: it has ${votes} of ${required}.`
         : `The proposal of node ${proposer} for '${key}' did not get its votes in time: it had ${votes} of ${required}.`,
     evidence: ({ by, missing }) => [
-      `${by.node_id}: no vote of ${missing.length === 0 ? 'any further node' : missing.join(', ')}`,
+      `${by.node_id}: no vote from ${missing.length === 0 ? 'any further node' : missing.join(', ')}`,
     ],
     remedy: ({ gone, key }) =>
       gone.length > 0
         ? `Start ${gone.join(', ')} again, and repeat the proposal.`
-        : `Have the programs on these nodes vote on '${key}' (node.proposals.judge), and repeat the proposal.`,
+        : `Make the applications on these nodes vote on '${key}' (node.proposals.judge), and repeat the proposal.`,
     command: ({ gone: [first], id }) =>
       first === undefined
         ? shellCommand('mpreg explain proposal', id)

@@ -46,14 +46,14 @@ export function explainProposal(deps: ProposalExplainerDeps, asked: string): Exp
     against: against.join(', ') || 'nobody',
     'no vote':
       missing.map((node) => (isGone(node) ? `${node} (does not answer)` : node)).join(', ') ||
-      'nobody is left',
+      'no node is left',
   }
   const reasons = {
     pending: `it has none of the ${frame.required_votes} votes it needs, and ends in ${duration(endsAt - now)}`,
     proposed: `it has ${votes}, and ends in ${duration(endsAt - now)}`,
     committed: `it got the ${frame.required_votes === 1 ? 'vote' : `${frame.required_votes} votes`} it needed`,
     rejected: `so many nodes voted against it that it could not get its ${frame.required_votes} votes`,
-    timeout: `it had ${votes} when its time was over`,
+    timeout: `it had ${votes} when it timed out`,
   }
   return {
     kind: 'proposal',
@@ -89,7 +89,7 @@ function unknown({ ballots }: ProposalExplainerDeps, asked: string): Explanation
     kind: 'proposal',
     name: asked,
     verdict: 'unknown',
-    reason: `this node has heard of no such proposal, and of none for such a key${didYouMean(asked, names)}${
+    reason: `this node knows no proposal with this id or key${didYouMean(asked, names)}${
       latest.length === 0 ? '' : `. The latest: ${latest.join(', ')}`
     }`,
     since: null,

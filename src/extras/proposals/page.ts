@@ -15,14 +15,14 @@ export const proposalsPage: SystemPage = {
       row: 'proposal',
       columns: {
         name: 'The key that gets the value',
-        state: 'How it stands, or ended',
+        state: 'Its current state or outcome',
         value: 'What is proposed',
         votes_for: 'Nodes that voted for it',
         votes_against: 'Nodes that voted against it',
         proposed_by: 'The node that made it',
-        ends_at: 'When it ends at the latest, or ended',
+        ends_at: 'Its deadline, or when it ended',
       },
-      none: 'Nothing was proposed since the nodes started.',
+      none: 'Nothing has been proposed since the nodes started.',
       explain: {
         kind: 'proposal',
         question: 'Which votes does a proposal have, and which does it lack?',

@@ -576,11 +576,11 @@ function checkProposal(
     )
   if (!(threshold > 0 && threshold <= 1))
     throw new ProposalError(
-      `the threshold is a share of the nodes, above 0 and up to 1, not ${threshold}`,
+      `the threshold must be a share of the nodes, above 0 and at most 1, not ${threshold}`,
     )
   if (!(timeoutSeconds > 0 && timeoutSeconds <= TIMEOUT_SECONDS_MAX))
     throw new ProposalError(
-      `a proposal is open for up to ${TIMEOUT_SECONDS_MAX} s, not ${timeoutSeconds}`,
+      `a proposal can stay open for at most ${TIMEOUT_SECONDS_MAX} s, not ${timeoutSeconds}`,
     )
 }
 

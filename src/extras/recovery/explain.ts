@@ -20,11 +20,11 @@ export const REASONS: Readonly<Record<Condition, string>> = {
   healthy: 'its nodes answer',
   slow: 'it answers, but slowly',
   partial: 'some of its nodes cannot be reached',
-  rerouted: 'no link to it is left, but another cluster leads there',
+  rerouted: 'it has no direct link, but can be reached through another cluster',
   refused: 'its nodes refuse the link',
-  silent: 'its link is open, and nothing answers',
-  unreachable: 'none of its nodes can be reached, and no other cluster leads there',
-  awaited: 'its links are gone, and only its own nodes make new ones',
+  silent: 'its link is open, but it does not answer',
+  unreachable: 'none of its nodes can be reached, directly or through another cluster',
+  awaited: 'its links are down, and only its own nodes can reconnect',
 }
 
 /**
@@ -113,8 +113,8 @@ function unknown(
     .join(', ')
   const reason =
     asked === ownCluster
-      ? 'it is the own cluster of this node: mpreg doctor and mpreg explain peer show what is wrong in it'
-      : `this node has no link to a cluster or node of this name, and looks for none${nearest === undefined ? '' : `. Did you mean '${nearest}'?`}`
+      ? 'this node belongs to that cluster: mpreg doctor and mpreg explain peer show what is wrong in it'
+      : `this node has no link to a cluster or node of this name, and is not trying to connect to one${nearest === undefined ? '' : `. Did you mean '${nearest}'?`}`
   return {
     kind: 'recovery',
     name: asked,

@@ -118,40 +118,35 @@ export function judge(
       )
     if (lost.length === 0) return { ...HEALTHY, roundTripMs }
     const reached = usable.length === 1 ? 'the one node' : `the ${usable.length} nodes`
-    const doing = `sends to ${reached} of it that can be reached`
+    const doing = `sends only to ${reached} that can be reached`
     return judged('partial', 'failover', doing, nextDial(lost, now))
   }
   if (lost.length === 0) return HEALTHY
   if (way !== undefined) {
-    const doing = `sends by another way: ${way.join(' > ')}`
+    const doing = `sends over another route: ${way.join(' > ')}`
     return judged('rerouted', 'failover', doing, nextDial(lost, now))
   }
   if (lost.some(({ isLinked }) => isLinked)) {
-    const doing = 'sends nothing over the open link, and goes on probing'
-    return judged('silent', 'circuit_breaker', doing, 'sends again with the first answer')
+    const doing = 'sends nothing over the open link, and keeps probing'
+    return judged('silent', 'circuit_breaker', doing, 'resumes sending when a probe is answered')
   }
   const dialed = lost.filter(({ dial }) => dial !== undefined)
   if (dialed.length === 0)
     return judged(
       'awaited',
       undefined,
-      'waits: no bridge leads there',
+      'waits: no bridge to that cluster is configured',
       'continues when one of its nodes dials this one; a bridge (explicit_bridges) lets this node dial, too',
     )
   const next = nextDial(dialed, now)
   if (dialed.every(({ isRefused }) => isRefused)) {
     const doing =
-      'dials less and less often: a refusal lasts until a setting changes there, or here'
+      'retries with increasing delays, because a refusal lasts until a setting changes on either side'
     return judged('refused', 'exponential_backoff', doing, next)
   }
   return dialed.every(({ dial }) => dial?.consecutive_failures === 0)
     ? judged('unreachable', 'immediate_retry', 'dials again at once', next)
-    : judged(
-        'unreachable',
-        'exponential_backoff',
-        'dials again and again, with growing pauses',
-        next,
-      )
+    : judged('unreachable', 'exponential_backoff', 'retries with increasing delays', next)
 }
 
 export const HEALTHY: Judgement = {
@@ -189,7 +184,8 @@ function nextDial(nodes: readonly SeenNode[], now: number): string {
     const at = dial.next_attempt_at ?? now
     if (soonest === undefined || at < soonest.at) soonest = { nodeId, at }
   }
-  if (soonest === undefined) return 'waits until they dial this node: no bridge leads there'
+  if (soonest === undefined)
+    return 'waits until they dial this node: no bridge to that cluster is configured'
   const seconds = soonest.at - now
   return `dials ${soonest.nodeId} ${seconds <= 0.05 ? 'now' : `in ${seconds < 10 ? seconds.toFixed(1) : Math.round(seconds)} s`}`
 }
@@ -201,7 +197,7 @@ export function troubleOf(node: SeenNode, slowMs: number): string | undefined {
     return roundTripMs !== null && roundTripMs > slowMs
       ? `a round trip takes ${Math.round(roundTripMs)} ms`
       : undefined
-  if (isSilent) return 'its link is open, and it does not answer'
+  if (isSilent) return 'its link is open, but it does not answer'
   const failures = dial?.consecutive_failures ?? 0
   const parts = [
     lostBy === '' ? '' : `its link ended: ${lostBy}`,

@@ -16,14 +16,14 @@ export const recoveryPage: SystemPage = {
       title: 'Recovery',
       row: 'cluster',
       columns: {
-        name: 'The cluster in trouble; the address of a node that never answered',
+        name: 'The affected cluster, or the address of a node that has never answered',
         state: 'What is wrong with it',
         remedy: 'What is done about it',
         next: 'What comes next',
-        node: 'The node that sees it so',
-        since: 'Since when it is so',
+        node: 'The node that reports it',
+        since: 'When it began',
       },
-      none: 'Every cluster that was linked can be reached, and so it was since the nodes started.',
+      none: 'No linked cluster has had a fault since the nodes started.',
       explain: {
         kind: 'recovery',
         question: 'What failed, what was tried, and what is next?',

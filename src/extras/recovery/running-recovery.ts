@@ -298,7 +298,7 @@ export class RunningRecovery implements System<NodeRecovery> {
     }
     if (judgement.condition === 'slow') fabric?.avoid(subject, false)
     if (judgement.condition !== 'healthy')
-      this.#end(recovery, 'gone', 'its nodes have left, or are not looked for any more', now)
+      this.#end(recovery, 'gone', 'its nodes have left, or are no longer dialled', now)
     recovery.judgement = HEALTHY
     recovery.nodes = []
   }

@@ -77,7 +77,7 @@ describe('a bridge between queues', () => {
     await env.advance(8 * 86_400_000)
     await bridge.governance.finalize(id)
     await bridge.executeGlobalPolicy(id)
-    await expect(bridge.executeGlobalPolicy(id)).rejects.toThrow('is in force already')
+    await expect(bridge.executeGlobalPolicy(id)).rejects.toThrow('is already in force')
     const later = await bridge.integrate(hub('port', 'regional', 'eu'))
     expect(
       [queue, later].map(({ policies }) =>

@@ -295,7 +295,7 @@ function fieldProblem(given: BlockParts): string | undefined {
     return 'Timestamp cannot be negative'
   return previous_hash === '' || isHash(previous_hash)
     ? undefined
-    : 'the hash of the block before has 64 hex digits'
+    : 'the hash of the previous block must have 64 hex digits'
 }
 
 const HASH = /^[0-9a-f]{64}$/
@@ -309,7 +309,7 @@ function sealProblem(block: Block, previous: Block | undefined): string | undefi
   if (!isSealed)
     return block.header_hash === undefined
       ? undefined
-      : 'it has a header hash, and the blocks before it have none'
+      : 'it has a header hash, but the blocks before it have none'
   const header = headerHash(block, previous?.header_hash ?? '')
   return header === block.header_hash
     ? undefined
@@ -317,8 +317,9 @@ function sealProblem(block: Block, previous: Block | undefined): string | undefi
 }
 
 function firstProblem({ height, previous_hash, vector_clock }: Block): string | undefined {
-  if (height !== 0) return `the first block has height 0, not ${height}`
-  if (previous_hash !== '') return `there is no block before it, and it follows ${previous_hash}`
+  if (height !== 0) return `the first block must have height 0, not ${height}`
+  if (previous_hash !== '')
+    return `it is the first block, but names ${previous_hash} as its predecessor`
   return Object.keys(vector_clock).length === 0
     ? undefined
     : 'the clock of the first block is empty'
@@ -327,9 +328,9 @@ function firstProblem({ height, previous_hash, vector_clock }: Block): string | 
 function successorProblem(block: Block, previous: Block): string | undefined {
   const { height, previous_hash: follows, timestamp, vector_clock } = block
   if (height !== previous.height + 1)
-    return `it has height ${height}, and ${previous.height + 1} is next`
+    return `it has height ${height}, but ${previous.height + 1} is next`
   if (follows !== previous.block_hash)
-    return `it follows ${follows || '""'}, and block ${previous.height} here is ${previous.block_hash}`
+    return `it follows ${follows || '""'}, but block ${previous.height} here is ${previous.block_hash}`
   if (!happensBefore(previous.vector_clock, vector_clock))
     return `its clock is not after that of block ${previous.height}`
   return timestamp > previous.timestamp

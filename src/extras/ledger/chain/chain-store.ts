@@ -161,11 +161,11 @@ function blockIn(row: BlockRow): Block {
   const block = decodeBlockAt(height, text)
   if (block.height !== height) throw differs(`it says that its height is ${block.height}`)
   if (block.block_hash !== block_hash)
-    throw differs(`it has the hash ${block.block_hash}, and is stored with ${block_hash}`)
+    throw differs(`it has the hash ${block.block_hash}, but is stored with ${block_hash}`)
   if (block.timestamp !== timestamp)
-    throw differs(`it is of ${block.timestamp}, and is stored with ${timestamp}`)
+    throw differs(`it has the timestamp ${block.timestamp}, but is stored with ${timestamp}`)
   if (isAsPrinted(text, block)) return block
-  throw differs('its text is not as it was written')
+  throw differs('its text differs from what was written')
 }
 
 /**

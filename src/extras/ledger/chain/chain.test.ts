@@ -92,7 +92,7 @@ describe('a chain', () => {
   it('refuses unsigned content if signatures are required, and always refuses a modified transaction', () => {
     const strict = createChain(world, { crypto: { require_signatures: true } })
     expect(() => extended(world, strict, 'm', [transfer('a')])).toThrow(
-      'at height 1: transaction a: it is not signed, and has to be',
+      'at height 1: transaction a: it is not signed, but a signature is required',
     )
     expect(extended(world, strict, 'm', [signTransaction(transfer('a'), signer)]).height).toBe(1)
     const changed = createTransaction(world, {
@@ -100,7 +100,7 @@ describe('a chain', () => {
       fee: 500,
     })
     expect(() => extended(world, createChain(world), 'm', [changed])).toThrow(
-      'its signature does not fit',
+      'its signature does not match',
     )
   })
 
@@ -122,10 +122,10 @@ describe('a chain', () => {
   it('refuses a duplicate transaction, in another block or in the same one', () => {
     const chain = chainOf(3)
     expect(() => extended(world, chain, 'm', [transfer('more-2')])).toThrow(
-      'transaction more-2 is in block 2 already',
+      'transaction more-2 is already in block 2',
     )
     expect(() => extended(world, chain, 'm', [transfer('x'), transfer('x')])).toThrow(
-      'transaction x is in block 4 already',
+      'transaction x is already in block 4',
     )
   })
 
@@ -138,16 +138,16 @@ describe('a chain', () => {
       [],
     )
     const last = nextBlock(world, foreign.latest, { miner: 'm' })
-    const message = `Invalid block: cannot be added to chain at height 3: it follows ${last.previous_hash}, and block 2 here is ${chain.latest.block_hash}`
+    const message = `Invalid block: cannot be added to chain at height 3: it follows ${last.previous_hash}, but block 2 here is ${chain.latest.block_hash}`
     expect(() => chain.add(last, world.now)).toThrow(
       expect.objectContaining({ name: 'BlockError', height: 3, message }),
     )
     expect(() => chain.add(chain.at(1) as Block, world.now)).toThrow(
-      'it has height 1, and 3 is next',
+      'it has height 1, but 3 is next',
     )
     const strict = createChain(world, { rules: { authorities: ['oak'] } })
     expect(() => extended(world, strict, 'elm', [])).toThrow(
-      'elm is none of the authorities that may make blocks',
+      'elm is not one of the authorities that may create blocks',
     )
     const work = createChain(world, { consensus: { consensus_type: 'proof_of_work' } })
     expect(() => extended(world, work, 'elm', [])).toThrow('does not begin with 0000')
@@ -238,8 +238,8 @@ describe('a chain', () => {
       expect(chainJson(decodeChain(text, world.now))).toBe(text)
       expect(chainJson(decodeChain(JSON.parse(text), world.now))).toBe(text)
     }
-    expect(() => decodeChain('[]', 0)).toThrow('a chain is a JSON object')
-    expect(() => decodeChain('{', 0)).toThrow('a chain is a JSON object: ')
+    expect(() => decodeChain('[]', 0)).toThrow('a chain must be a JSON object')
+    expect(() => decodeChain('{', 0)).toThrow('a chain must be a JSON object: ')
   })
 
   it('is refused if blocks are missing, reordered or duplicated', () => {

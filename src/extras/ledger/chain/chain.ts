@@ -290,7 +290,7 @@ export function ruleProblem(
   const { authorities } = rules
   const { miner, transactions } = block
   if (authorities !== undefined && !authorities.includes(miner))
-    return `${miner} is none of the authorities that may make blocks`
+    return `${miner} is not one of the authorities that may create blocks`
   if (consensus_type === 'proof_of_work' && !hasWork(block))
     return `its hash ${block.block_hash} does not begin with 0000`
   if (transactions.length > most)
@@ -298,7 +298,7 @@ export function ruleProblem(
   const own = new Set<string>()
   for (const { transaction_id: id } of transactions) {
     const height = own.has(id) ? block.height : heightOf(id)
-    if (height !== undefined) return `transaction ${id} is in block ${height} already`
+    if (height !== undefined) return `transaction ${id} is already in block ${height}`
     own.add(id)
   }
   return undefined
@@ -383,7 +383,7 @@ export function decodeChain(given: unknown, now: number, rules: ChainRules = {})
   const fields = fieldsOf(given, 'a chain', ChainError)
   const { blocks, chain_id: id, consensus_config, crypto_config, genesis_block } = fields
   if (typeof id !== 'string' || !Array.isArray(blocks))
-    throw new ChainError('a chain has a chain_id, a genesis_block and a list of blocks')
+    throw new ChainError('a chain must have a chain_id, a genesis_block and a list of blocks')
   const parts = { consensus: consensusOf(consensus_config), crypto: cryptoOf(crypto_config) }
   const chain = begun({ id, genesis: decodeBlockAt(0, genesis_block), ...parts, rules }, now)
   return blocks.reduce<Chain>((held, block) => held.restore(block), chain)

@@ -86,12 +86,12 @@ export function configJson(config: ConsensusConfig | CryptoConfig): string {
  */
 function filled<T extends object>(defaults: T, given: unknown): T {
   if (given === undefined) return defaults
-  if (!isObject(given)) throw new ChainError('the configuration of a chain is a JSON object')
+  if (!isObject(given)) throw new ChainError('the configuration of a chain must be a JSON object')
   const filledIn = Object.entries(defaults).map(([name, fallback]) => {
     const value = given[name] ?? fallback
     if (typeof value === typeof fallback) return [name, value]
     throw new ChainError(
-      `'${name}' of a chain is a ${typeof fallback}, not ${JSON.stringify(value)}`,
+      `'${name}' of a chain must be a ${typeof fallback}, not ${JSON.stringify(value)}`,
     )
   })
   return Object.fromEntries(filledIn) as T

@@ -76,6 +76,6 @@ describe('a ledger', () => {
     expect(again.chain.latest).toEqual(await next)
     expect([ledger.chain.id, ledger.chain.rules]).toEqual(['x', begun.rules])
     const stranger = extended(env, createChain(env, { genesis: begun.genesis }), 'ash', [])
-    await expect(ledger.replace(stranger)).rejects.toThrow('ash is none of the authorities')
+    await expect(ledger.replace(stranger)).rejects.toThrow('ash is not one of the authorities')
   })
 })

@@ -126,7 +126,9 @@ export function createLedger({ env, rows }: LedgerDeps, initial: Chain): Ledger 
     },
     async replace(other) {
       if (isWriting)
-        throw new ChainError(`blocks of chain ${chain.id} are being written: replace it after that`)
+        throw new ChainError(
+          `blocks of chain ${chain.id} are being written: wait for that to finish before you replace the chain`,
+        )
       const next = chain.following(other)
       isWriting = true
       // Blocks that are added during the write must follow the new chain.

@@ -43,10 +43,12 @@ export function fieldsOf(
   try {
     if (typeof text === 'string') record = parseRecord(text)
   } catch (error) {
-    throw new Refused(`${what} is a JSON object: ${(error as Error).message}`, { cause: error })
+    throw new Refused(`${what} must be a JSON object: ${(error as Error).message}`, {
+      cause: error,
+    })
   }
   if (isObject(record)) return record
-  throw new Refused(`${what} is a JSON object`)
+  throw new Refused(`${what} must be a JSON object`)
 }
 
 /** Reads a record's timestamp. The result is NaN if the value is not a valid timestamp. */

@@ -78,7 +78,7 @@ describe('a transaction', () => {
         require_signatures: false,
         keys: { 'node-a': other },
       }),
-    ).toBe(`it is signed with the key ${key}, and node-a has the key ${other}`)
+    ).toBe(`it is signed with the key ${key}, but node-a has the key ${other}`)
   })
 
   it.each<[object, string]>([
@@ -144,7 +144,7 @@ describe('a transaction', () => {
       fc.property(changes, (change) => {
         const changed = createTransaction(world, { ...signed, ...change(signed) })
         expect(transactionProblem(changed, world.now, anybody)).toContain(
-          'its signature does not fit',
+          'its signature does not match',
         )
       }),
     )

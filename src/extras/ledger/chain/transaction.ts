@@ -90,7 +90,7 @@ export function createTransaction(
   )
   if (ambiguous !== undefined)
     throw new TransactionError(
-      `'${ambiguous}' cannot be a name: the text that is signed would have two meanings`,
+      `'${ambiguous}' cannot be a name: the signed text would be ambiguous`,
     )
   return transactionOf(made, made)
 }
@@ -164,7 +164,7 @@ const signatureProblem: CheckSignature = (transaction) =>
     : wrongSignature(transaction)
 
 export function wrongSignature({ public_key: key }: Transaction): string {
-  return `its signature does not fit what it says and the key ${key}`
+  return `its signature does not match its content and the key ${key}`
 }
 
 /**
@@ -182,9 +182,11 @@ export function trustProblem(
     return `it is dated ${Math.ceil(timestamp - now)} s ahead, and at most ${AHEAD_SECONDS_MAX} s are allowed`
   const known = keys !== undefined && Object.hasOwn(keys, sender) ? keys[sender] : undefined
   if (signature === '')
-    return require_signatures || known !== undefined ? 'it is not signed, and has to be' : undefined
+    return require_signatures || known !== undefined
+      ? 'it is not signed, but a signature is required'
+      : undefined
   if (known !== undefined && known !== key)
-    return `it is signed with the key ${key}, and ${sender} has the key ${known}`
+    return `it is signed with the key ${key}, but ${sender} has the key ${known}`
   return checkSignature(transaction)
 }
 

@@ -128,7 +128,7 @@ function chosen<T extends { readonly chain_id: string }>(
   if (row === undefined)
     throw new ChainError(
       id === undefined
-        ? 'there is no chain in it'
+        ? 'it contains no chain'
         : `Chain ${id} not found${names && `: there is ${names}`}`,
     )
   if (id === undefined && rows.length > 1)

@@ -115,7 +115,7 @@ describe('an organisation', () => {
     world.now += 2 * DAY
     const done = passed.execute('1', 'b')
     expect(() => done.execute('1', 'b')).toThrow('Proposal cannot be executed yet')
-    expect(() => done.finalize('1')).toThrow('Proposal 1 has ended already: it is executed')
+    expect(() => done.finalize('1')).toThrow('Proposal 1 has already ended: it is executed')
   })
 
   it('returns deposits and freezes the total power used for the quorum, if its rules say so', () => {

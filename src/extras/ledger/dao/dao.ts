@@ -238,7 +238,7 @@ export class Dao implements Organisation {
     } = given
     const id = given.proposal_id ?? `prop_${uuid(this.#env.random)}`
     if (!id || !title || !description)
-      throw new DaoError('a proposal has an id, a title and a description')
+      throw new DaoError('a proposal must have an id, a title and a description')
     if (!PROPOSAL_TYPES.includes(proposal_type))
       throw new DaoError(
         `'${proposal_type}' is not a type of proposal: use one of ${PROPOSAL_TYPES.join(', ')}`,
@@ -352,7 +352,7 @@ export class Dao implements Organisation {
     const proposal = this.#proposal(proposalId)
     if (now <= proposal.voting_ends_at) throw new DaoError('Voting period has not ended')
     if (proposal.status !== 'active')
-      throw new DaoError(`Proposal ${proposalId} has ended already: it is ${proposal.status}`)
+      throw new DaoError(`Proposal ${proposalId} has already ended: it is ${proposal.status}`)
     const { proposal_passed: passed, quorum_reached, ...votes } = this.result(proposalId)
     const { votes_abstain, votes_against, votes_for } = votes
     const proposals = withEntry(this.proposals, proposalId, {

@@ -170,13 +170,12 @@ export function decodeDao(
 /** Returns the first inconsistency in an organisation, or undefined if there is none. */
 export function daoProblem({ members, proposals, votes }: Dao): string | undefined {
   for (const member of members.values())
-    if (!(powerOf(member) >= 0)) return `Member ${member.member_id} has less than no voting power`
+    if (!(powerOf(member) >= 0)) return `Member ${member.member_id} has negative voting power`
   for (const { proposal_id, proposer_id } of proposals.values())
     if (!members.has(proposer_id))
-      return `Proposal ${proposal_id} is of ${proposer_id}, who is not a member`
+      return `Proposal ${proposal_id} was made by ${proposer_id}, who is not a member`
   for (const { proposal_id, voter_id } of [...votes.values()].flat()) {
-    if (!proposals.has(proposal_id))
-      return `there is a vote on ${proposal_id}, and no such proposal`
+    if (!proposals.has(proposal_id)) return `there is a vote on the unknown proposal ${proposal_id}`
     if (!members.has(voter_id)) return `Voter ${voter_id} is not a member`
   }
   return undefined

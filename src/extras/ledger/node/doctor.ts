@@ -36,10 +36,10 @@ export const ledgerDoctor = doctorOf(
       severity: 'critical',
       subject: ({ place }) => place,
       summary: ({ node }) =>
-        `Node ${node} can put nothing on record: programs get errors, and votes are not counted.`,
+        `Node ${node} cannot write to its ledger: applications get errors, and votes are not counted.`,
       evidence: ({ error, node }) => [`${node}: ${error}`],
       remedy: ({ place }) =>
-        `Free space on the disk of ${place}, and let the node write there. The next record shows whether it can.`,
+        `Free some space on the disk of ${place}, and check that the node may write there. The problem ends when the next record is written.`,
       command: ({ place }) => commands.storageBeside(place),
       machine: ({ node }) => node,
       nodes: ({ node }) => [node],

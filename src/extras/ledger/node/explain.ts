@@ -37,7 +37,7 @@ export function explainBlock(chain: Chain, asked: string): Explanation {
     name: asked,
     verdict: problem === undefined ? 'sound' : 'changed',
     reason:
-      problem ?? `it has the hash that follows from what it says, and the blocks beside it fit`,
+      problem ?? `its hash matches its content, and it links correctly to the neighbouring blocks`,
     since: timestamp,
     evidence: [
       { what: 'block', at: null, text: `${height} of chain ${chain.id}, made by ${miner}` },
@@ -62,7 +62,7 @@ function linkProblem(
 ): string | undefined {
   const before = chain.at(height - 1)
   if (before !== undefined && before.block_hash !== previous_hash)
-    return `it follows ${previous_hash}, and block ${height - 1} is ${before.block_hash}`
+    return `it follows ${previous_hash}, but block ${height - 1} is ${before.block_hash}`
   const after = chain.at(height + 1)
   return after === undefined || after.previous_hash === block_hash
     ? undefined

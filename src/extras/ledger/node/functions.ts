@@ -46,13 +46,13 @@ export function ledgerFunctions(deps: LedgerFunctionsDeps): SystemFunction[] {
       run: (height: number, count: number) =>
         new RawJson(`[${blockTexts(chain(), height, count).join(', ')}]`),
       options: {
-        doc: 'Returns blocks of the chain from a height on.',
+        doc: 'Returns blocks of the chain, starting at a given height.',
         params: {
-          height: { type: 'int', default: 0, doc: 'of the first one' },
+          height: { type: 'int', default: 0, doc: 'height of the first block' },
           count: {
             type: 'int',
             default: BLOCKS_MAX,
-            doc: `how many, at most ${BLOCKS_MAX}; fewer if they are large`,
+            doc: `number of blocks, at most ${BLOCKS_MAX}; fewer if they are large`,
           },
         },
         returns: 'list',

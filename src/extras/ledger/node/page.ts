@@ -16,17 +16,17 @@ export const ledgerPage: SystemPage = {
       columns: {
         state: 'Whether the node can add records',
         latest_at: 'When the latest block was made',
-        blocks: 'How many it has, the first one included',
-        size_bytes: 'Of its file',
+        blocks: 'Number of blocks, including the genesis block',
+        size_bytes: 'Size of the ledger file',
         checked_at:
-          'When the node has checked every block: it does that when it starts, and does not start if one was changed',
-        refused: 'Records of programs that the node refused since its start',
-        chain: 'What mpreg ledger verify calls it',
+          'When the node last verified all blocks. It does so at start, and does not start if a block was changed',
+        refused: 'Records from applications that the node has refused since it started',
+        chain: 'The id of the chain, as used by mpreg ledger verify',
       },
-      none: 'No node keeps a ledger: mpreg server start --enable-ledger begins one.',
+      none: 'No node keeps a ledger: mpreg server start --enable-ledger creates one.',
       explain: {
         kind: 'block',
-        question: 'What does a block say, and was it changed?',
+        question: 'What does a block contain, and was it changed?',
         example: '17',
       },
     },
@@ -37,10 +37,10 @@ export const ledgerPage: SystemPage = {
       columns: {
         name: 'Its id on the ledger',
         open_votes: 'Proposals on which members can vote now',
-        members: 'How many may vote',
+        members: 'Number of members who may vote',
         decided: 'Proposals whose vote has ended',
       },
-      none: 'No program votes on a ledger: node.ledger.govern() begins that.',
+      none: 'No application votes on a ledger. Call node.ledger.govern() to start.',
     },
     {
       type: 'ledger_votes',
@@ -48,7 +48,7 @@ export const ledgerPage: SystemPage = {
       row: 'vote',
       columns: {
         name: 'What is proposed',
-        state: 'How the vote stands, or what is left to do',
+        state: 'The state of the vote, or what remains to be done',
         ends_at: 'When it ends, or ended',
         organisation: 'Who votes',
         proposed_by: 'Who proposed it',

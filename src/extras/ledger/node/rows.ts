@@ -40,7 +40,7 @@ function stateOfLedger({ isKept, problem }: LedgerState): Pick<SystemTableRow, '
   if (isKept) return { mark: 'ok', state: 'takes records' }
   return {
     mark: 'info',
-    state: 'takes records, and loses them when the node stops: set persistence_config',
+    state: 'takes records, but loses them when the node stops: set persistence_config',
   }
 }
 
@@ -90,14 +90,14 @@ function stateOf(
     const votes = `${votes_for} for and ${votes_against} against${hasQuorum ? '' : ', too few took part'}`
     return now <= voting_ends_at
       ? ({ mark: 'info', state: `open: ${votes}` } as const)
-      : ({ mark: 'warning', state: `over, and nobody has counted it: ${votes}` } as const)
+      : ({ mark: 'warning', state: `ended, but not counted yet: ${votes}` } as const)
   }
   if (status !== 'passed') return undefined
   const { error_message: error } = dao.executions.get(id) ?? {}
   if (error)
-    return { mark: 'warning', state: `agreed, and could not be carried out: ${error}` } as const
+    return { mark: 'warning', state: `agreed, but could not be carried out: ${error}` } as const
   return {
     mark: 'info',
-    state: now < execution_time ? 'agreed, and not due yet' : 'agreed, and not carried out yet',
+    state: now < execution_time ? 'agreed, but not due yet' : 'agreed, but not carried out yet',
   } as const
 }

@@ -133,7 +133,7 @@ export function queueRoute({ random }: Pick<Env, 'random'>, given: QueueRouteIni
     ...given,
   }
   if (!route.source_hub || !route.destination_hub)
-    throw new LedgerQueueError('a route has a source_hub and a destination_hub')
+    throw new LedgerQueueError('a route must have a source_hub and a destination_hub')
   if (!(route.latency_ms >= 0)) throw new LedgerQueueError('Latency cannot be negative')
   if (!(route.reliability_score >= 0 && route.reliability_score <= 1))
     throw new LedgerQueueError('Reliability score must be between 0 and 1')

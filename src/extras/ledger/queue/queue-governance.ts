@@ -62,7 +62,7 @@ export function createQueueGovernance(deps: QueueGovernanceDeps): QueueGovernanc
   ): QueueGovernance['proposeRouting'] {
     return async (proposerId, spec, metadata) => {
       if (!spec.name || !spec.description)
-        throw new LedgerQueueError('a policy has a name and a description')
+        throw new LedgerQueueError('a policy must have a name and a description')
       const made = await governance.propose(proposerId, {
         proposal_type: 'parameter_change',
         data: spec,
@@ -117,7 +117,7 @@ function decisionsBy(deps: QueueGovernanceDeps): QueueGovernance['decide'] {
     if (proposal.status !== 'passed')
       throw new LedgerQueueError('Only passed proposals can be executed')
     if (decided.has(proposalId))
-      throw new LedgerQueueError(`Proposal ${proposalId} is in force already`)
+      throw new LedgerQueueError(`Proposal ${proposalId} is already in force`)
     decided.add(proposalId)
     const policy = policyOf(env, proposal, specOf(proposal))
     const step = {
