@@ -11,7 +11,7 @@ import { OTHER_WORK, type WorkCell, type WorkLabels } from '../../wire/index.ts'
 import { groupRows } from './cells.ts'
 import type { TableKind, TableRow } from './kinds.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
-import { type FailedName, type NotedFailure, NotedFailures } from './noted-failures.ts'
+import { type IntervalNotes, type NotedFailure, NotedFailures } from './noted-failures.ts'
 import { Tally } from './tally.ts'
 
 const TRACKED_ROWS_MAX = 2_000
@@ -89,14 +89,14 @@ export class KindRows<Kind extends TableKind = TableKind> {
     if (rows !== undefined) this.#noted.note(name, tally, rows.values(), failure)
   }
 
-  /** Returns the noted failures of the open interval. */
-  failed(): FailedName[] {
-    return this.#noted.list()
+  /** Returns the notes of the open interval. */
+  notes(): IntervalNotes {
+    return this.#noted.read((name) => this.#names.get(name)?.values() ?? [])
   }
 
   /** Ends the interval, and returns the rows to report. */
   take(node: string): TableRow<Kind>[] {
-    this.#noted.clear()
+    this.#noted.endInterval()
     const active: Candidate[] = []
     for (const [name, rows] of this.#names) {
       for (const tally of rows.values()) {

@@ -8,15 +8,14 @@ import { HOUR_MS, MINUTE_MS, RECENT_MS } from '../metrics/constants.ts'
 import { mergeCells } from './cells.ts'
 import type { KindRows } from './kind-rows.ts'
 import type { TableRow } from './kinds.ts'
-import type { FailedName } from './noted-failures.ts'
+import type { FailedName, IntervalNotes } from './noted-failures.ts'
 import { WORK_INTERVAL_SECONDS } from './work-feed.ts'
 
-export interface RecentInterval {
+export interface RecentInterval extends IntervalNotes {
   /** The monotonic times at which the interval began and ended. An open interval ends now. */
   readonly startMs: number
   readonly endMs: number
   readonly rows: readonly TableRow[]
-  readonly failed: readonly FailedName[]
 }
 
 type IntervalCount = Pick<RecentInterval, 'endMs' | 'startMs'> & { readonly count: number }
@@ -42,11 +41,11 @@ export class RecentRows {
   }
 
   /** The table calls this at the end of each interval. */
-  add(rows: readonly TableRow[], failed: readonly FailedName[]): void {
+  add(rows: readonly TableRow[], notes: IntervalNotes): void {
     const span = { startMs: this.#openedMs, endMs: this.#clock.monotonic() }
     this.#openedMs = span.endMs
-    this.#ended.push({ ...span, rows, failed })
-    noteLast(this.#lastFailed, failed)
+    this.#ended.push({ ...span, rows, ...notes })
+    noteLast(this.#lastFailed, notes.failed)
     if (rows.length === 0) return
     this.#counts.push({ ...span, count: countIn(rows) })
     this.#lifetime = mergeCells([this.#lifetime, ...rows.map(({ cell }) => cell)])
@@ -60,7 +59,7 @@ export class RecentRows {
   /** Returns the intervals that began in the last five minutes. The last one is still open. */
   intervals(): RecentInterval[] {
     const endMs = this.#clock.monotonic()
-    const open = { rows: this.#open.peek(), failed: this.#open.failed() }
+    const open = { rows: this.#open.peek(), ...this.#open.notes() }
     return [
       ...this.ended().filter(({ startMs }) => endMs - startMs <= RECENT_MS),
       { startMs: this.#openedMs, endMs, ...open },
@@ -100,7 +99,7 @@ export class RecentRows {
   /** Returns the last noted failure of each name that failed within the last hour. */
   lastFailures(): FailedName[] {
     const all = new Map(this.#lastFailed)
-    noteLast(all, this.#open.failed())
+    noteLast(all, this.#open.notes().failed)
     const nowMs = this.#clock.monotonic()
     return [...all.values()].filter(({ last }) => nowMs - last.atMs <= HOUR_MS)
   }

@@ -64,6 +64,10 @@ export class Tally {
       )
   }
 
+  get operations(): number {
+    return this.#count
+  }
+
   get successes(): number {
     return this.#count - this.#failures
   }

@@ -156,9 +156,9 @@ export class WorkTable implements WorkFeed {
     const take = <Kind extends TableKind>(kind: Kind) => {
       const open = this.#rows.get(kind) as KindRows<Kind>
       const recent = this.#recent.get(kind)
-      const failed = recent === undefined ? [] : open.failed()
+      const notes = recent && open.notes()
       const rows = open.take(node)
-      recent?.add(rows, failed)
+      if (notes !== undefined) recent?.add(rows, notes)
       return rows
     }
     for (const kind of LOCAL_KINDS) take(kind)

@@ -9,20 +9,22 @@ function setUp() {
   const calls = table.recent('call')
   const watch = new FailingFunctions(env.clock, calls)
   /** Calls, one a second, and whether they succeed. */
-  const call = async (times: number, isWell: boolean, caller = 'shop') => {
+  const call = async (times: number, isWell: boolean, ...callers: string[]) => {
     for (let time = 0; time < times; time++) {
       await env.advance(1_000)
-      const meter = table.meter('call', 'pay', { program: caller })
-      const error = `Error: no ${time}`
-      if (isWell) meter.done(1)
-      else {
-        meter.note({ error, at: env.clock.wall(), atMs: env.clock.monotonic() })
-        meter.failed(error, 1)
+      for (const program of callers.length > 0 ? callers : ['shop']) {
+        const meter = table.meter('call', 'pay', { program })
+        const error = `Error: no ${time}`
+        if (isWell) meter.done(1)
+        else {
+          meter.note({ error, at: env.clock.wall(), atMs: env.clock.monotonic() })
+          meter.failed(error, 1)
+        }
       }
     }
   }
   const isWell = () => watch.list().every((one) => !isFailing(one, env.clock.wall()))
-  return { env, calls, watch, call, isWell }
+  return { env, calls, watch, call, isWell, table }
 }
 
 describe('a function that throws', () => {
@@ -34,6 +36,33 @@ describe('a function that throws', () => {
       { name: 'pay', calls: 12, failed: 12, callers: 1, callers_failed: 1, error: 'Error: no 11' },
     ])
     expect(isWell()).toBe(false)
+  })
+
+  it.each([33, 64, 140, 400])('is counted exactly with %i callers', async (callers) => {
+    const { call, isWell, watch } = setUp()
+    for (let round = 0; round < 25; round++)
+      await call(1, false, ...Array.from({ length: callers }, (_, index) => `shop-${index}`))
+    expect(watch.list()).toMatchObject([{ calls: 25 * callers, failed: 25 * callers }])
+    expect(isWell()).toBe(false)
+  })
+
+  it('keeps its successes on a node with more functions than the table reports', async () => {
+    const { call, isWell, table, watch } = setUp()
+    const amongBusyOnes = async (times: number, succeeds: boolean) => {
+      for (let time = 0; time < times; time++) {
+        await call(1, succeeds)
+        for (let fun = 0; fun < 260; fun++) table.meter('call', `busy-${fun}`).allDone(40, 5)
+      }
+    }
+    for (let round = 0; round < 5; round++) {
+      await amongBusyOnes(1, false)
+      await amongBusyOnes(29, true)
+      expect(isWell()).toBe(true)
+    }
+    await amongBusyOnes(30, false)
+    await amongBusyOnes(25, true)
+    expect(watch.list()).toMatchObject([{ calls_since: 25 }])
+    expect(isWell()).toBe(true)
   })
 
   it('fails soon after it began to, also if it failed once a while ago', async () => {

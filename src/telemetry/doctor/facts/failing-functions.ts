@@ -134,9 +134,8 @@ function callsAfter(name: string, atMs: number, intervals: readonly RecentInterv
   return Math.max(0, calls)
 }
 
-function callsIn({ rows }: RecentInterval, name: string): Count[] {
-  const named = rows.filter((row) => row.name === name)
-  return ranHere(named).map((row) => countOf(row, row.cell.count, 0))
+function callsIn({ counts }: RecentInterval, name: string): Count[] {
+  return ranHere(counts.get(name) ?? []).map((row) => countOf(row, row.count, 0))
 }
 
 /** Rows with an operation are calls that were refused here, or that ran on another node. */
