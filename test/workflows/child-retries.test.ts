@@ -1,6 +1,7 @@
 /** Tests what the retry of a run does with a child that has failed. */
 import { describe, expect, it } from 'vitest'
 import type { WorkflowRun } from '../../src/index.ts'
+import { JobNotRetryableError } from '../../src/systems/queue/front/jobs/job-errors.ts'
 import { setUp } from './sim-world.ts'
 
 const OPTIONS = { cancellation: 'unwind', steps: { retries: 0 }, onError() {} } as const
@@ -40,6 +41,22 @@ describe('the retry of a parent', () => {
   it.each<Family>([{}, { id: 'o-1' }, { user: 'ada' }])('continues its child: %o', async (one) => {
     const { ran, retry } = await failedParent(one)
     expect(await retry()).toBe('shipped')
+    expect(ran).toEqual(['charge', 'ship', 'ship'])
+  })
+
+  it('waits for a child that cannot be retried for a moment, and starts no second one', async () => {
+    const { node, ran, retry } = await failedParent({})
+    let asked = 0
+    // The first request is for the parent. The text is that of release 0.4.0.
+    node.use({
+      before({ fun }) {
+        if (fun !== 'queue_job_retry' || ++asked !== 2) return
+        const why = 'its queue is being merged; ask again in a moment'
+        throw new JobNotRetryableError('workflow.order', 'o-1', why)
+      },
+    })
+    expect(await retry()).toBe('shipped')
+    expect(asked).toBe(3)
     expect(ran).toEqual(['charge', 'ship', 'ship'])
   })
 
