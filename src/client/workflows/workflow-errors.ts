@@ -1,5 +1,5 @@
 /** The errors of workflows. */
-import { MpregError, restoredError, type StoredError } from '../../wire/browser.ts'
+import { MpregError, restoredError, type StepRecord } from '../../wire/browser.ts'
 
 /**
  * A step has failed for good. Its `cause` has the name, message, code, stack trace and causes of
@@ -12,7 +12,7 @@ export class StepFailedError extends MpregError {
   readonly step: string
   declare readonly cause: Error & { readonly code?: string }
 
-  constructor(step: string, error: StoredError) {
+  constructor(step: string, error: NonNullable<StepRecord['error']>) {
     super(`step '${step}' failed: ${error.message}`, { cause: restoredError(error) })
     this.step = step
   }

@@ -52,7 +52,7 @@ export class LegacyQueues implements Queues {
     this.autoCreates = registry.autoCreates
     this.changes = changesOf(local ?? registry, registry)
     this.durable = durableQueues(owner)
-    this.moving = local && localQueues(local, registry)
+    this.moving = local && withOwnMethods(new LocalQueues(local, registry))
     if (local === undefined) this.lookFor = registry.lookFor.bind(registry)
   }
 
@@ -221,38 +221,135 @@ function durableQueues(owner: Owner): DurableQueues {
   }
 }
 
-function localQueues(local: LocalCatalog, registry: QueueRegistry): LocalQueues {
-  return {
-    create: (name, given) => local.create(name, given),
-    update: (name, given) => local.update(name, given),
-    reconfigure: (queue, config) => local.open.reconfigure(queue, config),
-    adopt: (queue) => local.open.add(queue),
-    remove: (name) => local.remove(name),
-    restore: () => local.restore(),
-    observe: (observer) => observe(registry, observer),
-    close: () => local.close(),
-    get: (name) => legacyQueueOf(registry, name),
-    list: () => registry.list().map(legacyQueue),
-    send: (isBlocking, name, ...args) =>
-      isBlocking
-        ? sendBlocking(registry, name, messageOf(...args))
-        : registry.send(name, messageOf(...args)),
-    shareTopic: (pattern, name, share, guarantee) =>
-      local.route(name, { pattern, guarantee, share }),
-    unrouteTopic: (pattern, name) => local.unroute(name, pattern),
-    schedule: (name, init) => local.schedule(name, init),
-    unschedule: (name, schedule) => local.unschedule(name, schedule),
-    info: (name) => registry.info(name),
-    snapshot: () => registry.snapshot(),
-    totals: () => registry.totals(),
-    depth: () => registry.depth(),
-    sourcesOf: (name) => local.sourcesOf(name),
-    takeSources: (name) => local.takeSources(name),
-    addSources: (name, sources) => local.addSources(name, sources),
-    release: (name) => local.release(name),
-    has: (queue) => local.has(queue),
-    takeBack: (queue) => local.takeBack(queue),
-    end: (queue) => local.end(queue),
+/** The value of {@link Queues.moving}. */
+class LocalQueues {
+  readonly #local: LocalCatalog
+  readonly #registry: QueueRegistry
+
+  constructor(local: LocalCatalog, registry: QueueRegistry) {
+    this.#local = local
+    this.#registry = registry
+  }
+
+  addSources(name: string, sources: QueueSources): void {
+    this.#local.addSources(name, sources)
+  }
+
+  adopt(queue: Queue): void {
+    this.#local.open.add(queue)
+  }
+
+  close(): void {
+    this.#local.close()
+  }
+
+  create(name: string, given?: Partial<QueueConfig>): boolean {
+    return this.#local.create(name, given)
+  }
+
+  depth(): number {
+    return this.#registry.depth()
+  }
+
+  end(queue: Queue): void {
+    this.#local.end(queue)
+  }
+
+  get(name: string): Queue | undefined {
+    return legacyQueueOf(this.#registry, name)
+  }
+
+  has(queue: Queue): boolean {
+    return this.#local.has(queue)
+  }
+
+  info(name: string): QueueInfo | undefined {
+    return this.#registry.info(name)
+  }
+
+  list(): readonly Queue[] {
+    return this.#registry.list().map(legacyQueue)
+  }
+
+  observe(observer: QueuesObserver): () => void {
+    return observe(this.#registry, observer)
+  }
+
+  reconfigure(queue: Queue, config: QueueConfig): void {
+    this.#local.open.reconfigure(queue, config)
+  }
+
+  release(name: string): void {
+    this.#local.release(name)
+  }
+
+  remove(name: string): boolean {
+    return this.#local.remove(name)
+  }
+
+  restore(): void {
+    this.#local.restore()
+  }
+
+  schedule(name: string, init: ScheduleInit): QueueSchedule | undefined {
+    return this.#local.schedule(name, init)
+  }
+
+  send(
+    isBlocking: boolean,
+    name: string,
+    topic: string,
+    payload: unknown,
+    guarantee?: QueueMessageGuarantee,
+    options?: QueueSendOptions,
+    id?: string,
+    repeatKey?: string,
+  ): QueueSendResult | Promise<QueueSendResult> {
+    const message = messageOf(topic, payload, guarantee, options, id, repeatKey)
+    return isBlocking
+      ? sendBlocking(this.#registry, name, message)
+      : this.#registry.send(name, message)
+  }
+
+  shareTopic(
+    pattern: string,
+    name: string,
+    share: RouteShare,
+    given?: QueueMessageGuarantee,
+  ): boolean {
+    return this.#local.route(name, { pattern, guarantee: given, share })
+  }
+
+  snapshot(): QueuesSnapshot {
+    return this.#registry.snapshot()
+  }
+
+  sourcesOf(name: string): QueueSources {
+    return this.#local.sourcesOf(name)
+  }
+
+  takeBack(queue: Queue): void {
+    this.#local.takeBack(queue)
+  }
+
+  takeSources(name: string): QueueSources {
+    return this.#local.takeSources(name)
+  }
+
+  totals(): QueueTotals {
+    return this.#registry.totals()
+  }
+
+  unrouteTopic(pattern: string, name: string): boolean {
+    return this.#local.unroute(name, pattern)
+  }
+
+  unschedule(name: string, schedule: string): boolean {
+    return this.#local.unschedule(name, schedule)
+  }
+
+  update(name: string, given: OptionsToSet): QueueOptionChanges | undefined {
+    return this.#local.update(name, given)
   }
 }
 
@@ -513,48 +610,4 @@ interface AnyQueueChanges
    *   at the same moment.
    */
   update(name: string, given: OptionsToSet): Promise<QueueOptionChanges | undefined>
-}
-
-/** The type of {@link Queues.moving}. */
-interface LocalQueues {
-  addSources(name: string, sources: QueueSources): void
-  adopt(queue: Queue): void
-  close(): void
-  create(name: string, given?: Partial<QueueConfig>): boolean
-  depth(): number
-  end(queue: Queue): void
-  get(name: string): Queue | undefined
-  has(queue: Queue): boolean
-  info(name: string): QueueInfo | undefined
-  list(): readonly Queue[]
-  observe(observer: QueuesObserver): () => void
-  reconfigure(queue: Queue, config: QueueConfig): void
-  release(name: string): void
-  remove(name: string): boolean
-  restore(): void
-  schedule(name: string, init: ScheduleInit): QueueSchedule | undefined
-  send(
-    isBlocking: boolean,
-    name: string,
-    topic: string,
-    payload: unknown,
-    guarantee?: QueueMessageGuarantee,
-    options?: QueueSendOptions,
-    id?: string,
-    repeatKey?: string,
-  ): QueueSendResult | Promise<QueueSendResult>
-  shareTopic(
-    pattern: string,
-    name: string,
-    share: RouteShare,
-    given?: QueueMessageGuarantee,
-  ): boolean
-  snapshot(): QueuesSnapshot
-  sourcesOf(name: string): QueueSources
-  takeBack(queue: Queue): void
-  takeSources(name: string): QueueSources
-  totals(): QueueTotals
-  unrouteTopic(pattern: string, name: string): boolean
-  unschedule(name: string, schedule: string): boolean
-  update(name: string, given: OptionsToSet): QueueOptionChanges | undefined
 }
