@@ -4,6 +4,7 @@
  */
 import type { NestedWork, TraceSpan, User, WorkScope, WorkSite } from '../base/index.ts'
 import type { WorkMeter, WorkOrigin } from '../telemetry/index.ts'
+import type { WorkSpan } from '../wire/index.ts'
 import type { Reporter } from './execution/partial-results.ts'
 
 /** The caller on whose behalf a request runs. */
@@ -164,6 +165,8 @@ export class RunningCall implements Call, WorkScope {
   origin: WorkOrigin | undefined
   /** The row in which the call is recorded. It is set while a measured function runs here. */
   meter: WorkMeter | undefined
+  /** The span that was kept when the call ended. Most fast calls have none. */
+  example: WorkSpan | undefined
   /** When the function began, in monotonic milliseconds. */
   startedMs = 0
   /** When the call sent its first partial result, in monotonic milliseconds. */

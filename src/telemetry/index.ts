@@ -90,10 +90,7 @@ export { type FactsOf, factsOf } from './doctor/facts/facts-shape.ts'
 export { FailingFunctions, isFailing } from './doctor/facts/failing-functions.ts'
 export {
   dialFailureOf,
-  nodesNamedIn,
   particularsOf,
-  type WorkFailureCode,
-  workFailureIn,
 } from './doctor/facts/failure-texts.ts'
 export {
   type AddressState,
@@ -281,9 +278,16 @@ export * from './tracing/index.ts'
 export { groupRows, mergeCells } from './work/cells.ts'
 export { bucketOf, bucketStartMs, countOf, mergeDurations, quantileMs } from './work/durations.ts'
 export { errorKind, foldIds } from './work/names.ts'
+export type { FailureSource } from './work/noted-failures.ts'
 export type { WorkOrigin, WorkOrigins } from './work/origins.ts'
 export type { RecentInterval, RecentRows } from './work/recent-rows.ts'
-export { EXAMPLE_MS_MIN, idsBelow } from './work/trace-examples.ts'
+export {
+  EXAMPLE_MS_MIN,
+  idsBelow,
+  type ListedCall,
+  SLOW_CALL_MS,
+  type TraceExamples,
+} from './work/trace-examples.ts'
 export { WORK_INTERVAL_SECONDS, type WorkFeed } from './work/work-feed.ts'
 export type { WorkMeter, WorkSeries } from './work/work-meter.ts'
 export { WorkTable } from './work/work-table.ts'

@@ -70,7 +70,7 @@ export interface WantedFunction {
 
 /** What the doctor needs to know from the detail of a refusal. */
 export interface RefusalParticulars {
-  /** The node that connected, that sent the route, or that last offered the function. */
+  /** The node that connected, that sent the route, or that offers or offered the function. */
   readonly node?: string | undefined
   /** The name that this node gave itself. */
   readonly name?: string | undefined

@@ -9,8 +9,8 @@ import {
   mergeDurations,
   quantileMs,
   WORK_INTERVAL_SECONDS,
-  workFailureIn,
 } from '../../telemetry/index.ts'
+import { CONSUMER_SILENT } from '../../wire/index.ts'
 import { type Contribution, type Degradation, dominantValue, type Levels } from './degradation.ts'
 import {
   attemptsIn,
@@ -86,8 +86,8 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     levels: levelsOf(shown, others ?? [], inSlice, past),
     affected: bad,
     operations: total,
-    error,
-    errorCode: error === undefined ? undefined : workFailureIn(error),
+    error: error?.example,
+    isConsumerSilent: error?.fingerprint === CONSUMER_SILENT,
     reason: measure.name === 'loads' ? commonestReason(shown) : undefined,
     isStanding: inSlice.past === undefined,
     isNested: measure === TIME && past !== undefined ? isNested(shown, past) : undefined,
@@ -216,11 +216,15 @@ function isNested(rows: readonly JudgedRow[], past: Slice): boolean | undefined 
   return total === undefined || own === undefined ? undefined : own < total / 2
 }
 
-function commonestError(rows: readonly JudgedRow[], measure: Measure): string | undefined {
+function commonestError(
+  rows: readonly JudgedRow[],
+  measure: Measure,
+): { readonly fingerprint: string; readonly example: string } | undefined {
   const cells = rows
     .filter((row) => proportionIn([row], measure, 0).bad > 0)
     .map(({ cell }) => cell)
-  return Object.values(mergeCells(cells).errors ?? {})[0]?.example
+  const [commonest] = Object.entries(mergeCells(cells).errors ?? {})
+  return commonest && { fingerprint: commonest[0], example: commonest[1].example }
 }
 
 function commonestReason(rows: readonly JudgedRow[]): string | undefined {

@@ -159,8 +159,8 @@ function alongCalls(degradation: Degradation): Links {
  * Connections that keep breaking in turn explain why the work of their program has stopped.
  */
 function withinProgram(degradation: Degradation): Links {
-  const { errorCode, series, symptom } = degradation
-  const isConsumerLost = series.operation === 'handle' && errorCode === 'consumer_silent'
+  const { isConsumerSilent, series, symptom } = degradation
+  const isConsumerLost = series.operation === 'handle' && isConsumerSilent === true
   const programs = isConsumerLost ? affectedValues(degradation, 'program') : []
   const isUnsteady =
     series.kind === 'connection' && (symptom === 'failures' || symptom === 'surged')

@@ -1,6 +1,5 @@
 /** What the detectors found about one measure of one series, with its explanation. */
 
-import type { WorkFailureCode } from '../../telemetry/index.ts'
 import type { WorkChange, WorkLabels } from '../../wire/index.ts'
 import type { MeasureName } from './measures.ts'
 import type { Scope, Series } from './slices.ts'
@@ -43,7 +42,8 @@ export interface Degradation {
   readonly operations: number
   /** The most frequent error of the affected operations. */
   readonly error?: string | undefined
-  readonly errorCode?: WorkFailureCode | undefined
+  /** Whether that error is a delivery without an answer, as when the consumer has crashed. */
+  readonly isConsumerSilent?: boolean | undefined
   /** Why most of the missed cache entries had to be loaded, if they share a reason. */
   readonly reason?: string | undefined
   /** Whether the additional time is spent in nested calls. Absent if own time is not measured. */

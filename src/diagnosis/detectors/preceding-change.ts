@@ -31,7 +31,7 @@ export function precedingChanges(
   changes: readonly WorkChange[],
   healthyAt: number,
 ): WorkChange[] {
-  const { errorCode, isStanding, scope, series } = degradation
+  const { isConsumerSilent, isStanding, scope, series } = degradation
   const isConnection = series.kind === 'connection'
   // A sibling that has always been worse may owe that to a difference of any age.
   const isRecent = ({ at, kind }: WorkChange): boolean =>
@@ -39,7 +39,7 @@ export function precedingChanges(
       ? kind === LASTING[scope.label]
       : at >= healthyAt - (kind === 'start' ? START_BEFORE_SECONDS : BEFORE_SECONDS)
   // A program that dies is started again, so its start is a result and not a cause.
-  const hasDied = isConnection || errorCode === 'consumer_silent'
+  const hasDied = isConnection || isConsumerSilent === true
   const isResult = ({ kind, labels }: WorkChange): boolean =>
     kind === 'start' && labels.program !== undefined && hasDied
   const recent = changes.filter((change) => isRecent(change) && !isResult(change))

@@ -335,19 +335,23 @@ describe('a cache that misses more often', () => {
 })
 
 describe('the broken connections of a program', () => {
-  const rows = (failures: number, example: string): WorkRow[] => [
+  const rows = (failures: number, error: string): WorkRow[] => [
     { kind: 'connection', name: 'worker', labels: {}, cell: { count: 5, failures } },
     {
       kind: 'message',
       name: 'images',
       labels: { operation: 'handle', program: 'worker' },
-      cell: { ...timed(80, 30), failures, errors: { first: { count: failures, example } } },
+      cell: {
+        ...timed(80, 30),
+        failures,
+        errors: { [error]: { count: failures, example: `${error} (message m-666)` } },
+      },
     },
   ]
   const listedWith = (error: string) => afterHealthyMinute(rows(0, '')).run(8, rows(5, error))
 
   it('are explained by the messages that it left unanswered', () => {
-    expect(listedWith(`${CONSUMER_SILENT} (message m-666)`)).toEqual([
+    expect(listedWith(CONSUMER_SILENT)).toEqual([
       expect.stringMatching(/messages of queue 'images' at worker fail.*m-666/),
     ])
   })

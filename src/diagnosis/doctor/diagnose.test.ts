@@ -478,13 +478,21 @@ const CASES: Readonly<Record<string, Case>> = {
   'a critical alert about calls that needed a node which is gone': {
     facts: alarmed(
       {
-        contributor: { function: 'queue_receive', last_at: NOW - 2 },
-        message:
-          "8 of 8 failures are 'queue_receive': queue invoices is on b, which cannot be asked",
+        contributor: { function: 'queue_receive', last_at: NOW - 2, nodes: ['b'] },
       },
       { peers: [gonePeer('b', 20)] },
     ),
     finds: ['critical peer_vanished b b'],
+  },
+  'a critical alert whose error only happens to contain the name of a node which is gone': {
+    facts: alarmed(
+      { ...ofQuote, message: "In cluster alpha, 8 of 8 failures are 'quote': plan b has expired" },
+      { peers: [gonePeer('b', 20)] },
+    ),
+    finds: [
+      'critical peer_vanished b b',
+      'critical alert_active a error_rate_percent of cluster alpha',
+    ],
   },
   'a critical alert about calls of a function that went with its node': {
     facts: alarmed(ofQuote, {
@@ -512,8 +520,7 @@ const CASES: Readonly<Record<string, Case>> = {
             contributor: { function: 'price.of', last_at: NOW - 2 },
           }),
           alert({
-            message: "Critical error rate: 4 of 5 failures are 'tax.of': the link to b broke",
-            contributor: { function: 'tax.of', last_at: NOW - 2 },
+            contributor: { function: 'tax.of', last_at: NOW - 2, nodes: ['b'] },
           }),
         ],
         peers: [samplePeer('b', { address: 'unanswered' })],

@@ -3,10 +3,10 @@ import { withFunctions } from './blocking-calls.ts'
 
 it('names the functions that ran for as long as the event loop was blocked, in the order in which they ended', () => {
   const calls = [
-    { function: 'patient', at: 900, duration_ms: 200_000 },
-    { function: 'waited', at: 1_000.1, duration_ms: 8_100 },
-    { function: 'block', at: 1_000, duration_ms: 8_000 },
-    { function: 'earlier', at: 990, duration_ms: 2_000 },
+    { name: 'patient', at: 900, ms: 200_000 },
+    { name: 'waited', at: 1_000.1, ms: 8_100 },
+    { name: 'block', at: 1_000, ms: 8_000 },
+    { name: 'earlier', at: 990, ms: 2_000 },
   ]
   expect(withFunctions({ at: 1_008, ms: 7_800 }, calls)).toEqual({
     at: 1_008,

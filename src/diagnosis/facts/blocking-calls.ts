@@ -3,7 +3,7 @@
  * at the same time as the stall that it caused.
  */
 import type { Stall } from '../../telemetry/index.ts'
-import type { CallRow } from '../../wire/index.ts'
+import type { WorkSpan } from '../../wire/index.ts'
 
 /**
  * How far a call's start or end may be from the stall's, as a fraction of the stall's duration.
@@ -20,14 +20,14 @@ const FUNCTIONS_MAX = 3
 /** @param calls Slow calls, newest first. */
 export function withFunctions(
   stall: Stall,
-  calls: readonly Pick<CallRow, 'at' | 'duration_ms' | 'function'>[],
+  calls: readonly Pick<WorkSpan, 'at' | 'ms' | 'name'>[],
 ): Stall {
   const seconds = stall.ms / 1000
   const tolerance = Math.max(TOLERANCE_MIN_SECONDS, TOLERANCE * seconds)
-  const ran = calls.filter(({ at, duration_ms: ms }) => {
-    const endedAt = at + (ms ?? 0) / 1000
+  const ran = calls.filter(({ at, ms }) => {
+    const endedAt = at + ms / 1000
     return at <= stall.at - seconds + tolerance && Math.abs(endedAt - stall.at) <= tolerance
   })
-  const functions = [...new Set(ran.map((call) => call.function).reverse())].slice(0, FUNCTIONS_MAX)
+  const functions = [...new Set(ran.map((call) => call.name).reverse())].slice(0, FUNCTIONS_MAX)
   return functions.length === 0 ? stall : { ...stall, functions }
 }

@@ -5,7 +5,7 @@ import type {
   MemberSummary,
   ReconnectHistory,
 } from '../../fabric/index.ts'
-import type { CallNotes, Fabric, LostNodes, NodeHost, RunningFabric } from '../../host/index.ts'
+import type { Fabric, LostNodes, NodeHost, RunningFabric } from '../../host/index.ts'
 import { SOFTWARE_VERSION } from '../../host/index.ts'
 import type { Registry } from '../../rpc/index.ts'
 import type { QueueNodeFacts } from '../../systems/queue/index.ts'
@@ -16,12 +16,14 @@ import type {
   DestinationFacts,
   NodeFacts as FabricFacts,
   KeyFacts,
+  ListedCall,
   PeerDialFacts,
   PeerFacts,
   PeerLinkFacts,
   Refusal,
   RouteFacts,
 } from '../../telemetry/index.ts'
+import type { WorkSpan } from '../../wire/index.ts'
 import type { NodeTelemetry } from '../thresholds/telemetry.ts'
 import { withFunctions } from './blocking-calls.ts'
 import { hangingAmong } from './hanging-functions.ts'
@@ -69,7 +71,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
   const { fabric, host, nodeId } = running
   const { env, meters, refusals, registry, settings } = host
   const { max_ms, p99_ms } = running.stalls.delays()
-  const refusedCallers = meters?.calls.refusedCallers()
+  const refusedCalls = host.work.examples.listed().filter(({ outcome }) => outcome === 'refused')
   const stalls = running.stalls.stalls()
   const functions = registry.list()
   const hanging = hangingAmong(functions, host)
@@ -112,7 +114,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
     keys: keyFacts(fabric),
     refusals: refusals
       .list(REFUSALS_REPORTED_MAX)
-      .map((refusal) => withCallers(refusal, refusedCallers)),
+      .map((refusal) => withCallers(refusal, refusedCalls)),
     slow_consumers: running.slowConsumers.list(),
     functions: functions.map((fn) => ({
       name: fn.name,
@@ -133,19 +135,20 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
  */
 function slowCalls(
   functions: ReturnType<Registry['list']>,
-  { declarations, meters }: NodeHost,
-): ReturnType<CallNotes['ran']> {
+  { declarations, work }: NodeHost,
+): WorkSpan[] {
   const { isBuiltin } = declarations.builtins
   const own = new Set(functions.map(({ name }) => name).filter((name) => !isBuiltin(name)))
-  return meters?.calls.ran().filter((call) => own.has(call.function)) ?? []
+  return work.examples.notable().filter(({ name }) => own.has(name))
 }
 
-function withCallers(
-  refusal: Refusal,
-  refusedCallers: ReturnType<CallNotes['refusedCallers']> | undefined,
-): Refusal {
-  const callers = refusal.kind === 'call' ? refusedCallers?.get(refusal.subject) : undefined
-  return callers === undefined ? refusal : { ...refusal, callers: [...callers] }
+/** Adds the callers that were refused a function, the most recent first. */
+function withCallers(refusal: Refusal, refused: readonly ListedCall[]): Refusal {
+  if (refusal.kind !== 'call') return refusal
+  const callers = refused
+    .filter(({ span }) => span.name === refusal.subject)
+    .map(({ caller }) => caller)
+  return callers.length === 0 ? refusal : { ...refusal, callers: [...new Set(callers)] }
 }
 
 function crossedThresholds(telemetry: NodeTelemetry, wanted: FactsWanted): AlertFacts[] {

@@ -155,7 +155,7 @@ function refusedFor(exam: Examination, reason: string, { maybeSlip }: CallFault)
       const times = timesRefused(exam, { by, refusal }) === 1 ? 'once' : 'twice'
       const asked = isSlip ? `was asked ${times}` : 'is asked'
       const { node = '' } = particularsOf(refusal)
-      const gone = exam.sightings.has(node) ? [node] : []
+      const gone = refusal.reason === 'gone' && exam.sightings.has(node) ? [node] : []
       return { by, refusal, isSlip, asked, gone }
     })
     .filter(({ by, gone }) => !gone.some((nodeId) => isRestarting(by, nodeId)))

@@ -15,20 +15,13 @@ import {
   faults,
   figureText,
   isAlertMetric,
-  nodesNamedIn,
   rule,
   subjects,
-  workFailureIn,
 } from '../../telemetry/index.ts'
 
 interface Crossed {
   readonly by: NodeFacts
   readonly alert: AlertFacts
-  /**
-   * The nodes named in the alert's message. The calls may have failed because one of them was
-   * unavailable.
-   */
-  readonly named: readonly string[]
 }
 
 const URGENT: ReadonlySet<string> = new Set(['critical', 'emergency'])
@@ -47,7 +40,7 @@ export const crossedThresholds = rule({
             (contributor === undefined ||
               by.wall_clock - contributor.last_at < FIGURE_OVER_SECONDS),
         )
-        .map((alert) => ({ by, alert, named: nodesNamedIn(alert.message, exam.sightings.keys()) })),
+        .map((alert) => ({ by, alert })),
     ),
   severity: ({ alert }) => severityOf(alert),
   // Latency that no detector or rule flags is considered normal.
@@ -95,13 +88,13 @@ function severityOf({ metric, severity }: AlertFacts): Severity {
 }
 
 /** Returns the faults that link an alert to the problem behind its main contributor. */
-function effectsOf({ alert, by, named }: Crossed): Fault[] {
-  const { contributor, message, metric } = alert
+function effectsOf({ alert, by }: Crossed): Fault[] {
+  const { contributor, metric } = alert
   const { node_id: node } = by
   if (metric === 'memory_usage_percent') return [faults.memoryShort(node)]
   if (contributor?.system === 'queue') return [faults.deadLetters(node)]
   if (contributor?.function === undefined) return []
-  const isOfStorage = workFailureIn(message) === 'storage'
+  const needed = contributor.nodes ?? []
   // Calls over a broken link wait until the link is given up. Functions such as `queue_send` wait
   // for another node.
   const hasWaited =
@@ -113,8 +106,8 @@ function effectsOf({ alert, by, named }: Crossed): Fault[] {
   return [
     faults.callsFailing(contributor.function),
     faults.callsDegraded(contributor.function),
-    ...named.flatMap((id) => [faults.nodeUnavailable(id), faults.linkBroken(node, id)]),
-    ...(isOfStorage ? [faults.storageFailing(node)] : []),
+    ...needed.flatMap((id) => [faults.nodeUnavailable(id), faults.linkBroken(node, id)]),
+    ...(contributor.is_storage ? [faults.storageFailing(node)] : []),
     ...(hasWaited ? [faults.waitingForPeers(node)] : []),
   ]
 }

@@ -29,9 +29,7 @@ function measured({
   const slowest = { function: 'resize', mean_ms: 1_234.5, share, last_at: NOW }
   return {
     deaths: { total: 0, at: 0 },
-    meters: {
-      calls: { latest: () => [{ function: 'quote', at: NOW - 9, duration_ms: 2_000 }] },
-    },
+    examples: { listed: () => [{ span: { name: 'quote', at: NOW - 9, ms: 2_000 } }] },
     mostFailed: () => (rpc === 0 ? undefined : { ...largest, last_at: NOW, any_last_at: NOW }),
     times: { slowest: () => slowest },
     refusals: { of: () => (refused === undefined ? [] : [{ detail: refused, last_at: NOW }]) },

@@ -3,15 +3,16 @@
  * contributor, because otherwise it could only say that something is wrong.
  */
 
-import type { FunctionWindow, Meters } from '../../host/index.ts'
-import { SLOW_MS } from '../../host/index.ts'
+import type { FunctionWindow } from '../../host/index.ts'
 import type {
   AlertMetric,
   ContributorFacts,
   RefusalLedger,
+  TraceExamples,
   UnifiedMonitor,
 } from '../../telemetry/index.ts'
-import { type CallRow, MONITORED_SYSTEMS } from '../../wire/index.ts'
+import { SLOW_CALL_MS } from '../../telemetry/index.ts'
+import { MONITORED_SYSTEMS, type WorkSpan } from '../../wire/index.ts'
 import type { MostFailures } from './failed-requests.ts'
 
 export interface Contributor {
@@ -24,7 +25,7 @@ export interface Contributor {
 }
 
 export interface ContributorDeps {
-  readonly meters: Pick<Meters, 'calls'>
+  readonly examples: Pick<TraceExamples, 'listed'>
   readonly mostFailed: () => MostFailures | undefined
   /** The times of the calls that the latency alert is judged by. */
   readonly times: Pick<FunctionWindow, 'slowest'>
@@ -79,7 +80,7 @@ function mostFailures({
   }
   const largest = mostFailed()
   if (largest === undefined) return undefined
-  const { any_last_at, failed, function: fun, functions, last_at, reason } = largest
+  const { any_last_at, failed, function: fun, functions, last_at, reason, source } = largest
   const total = Math.max(largest.total, inSystems)
   // With a smaller share, the failures of other functions would keep the alert going without this
   // one.
@@ -89,9 +90,10 @@ function mostFailures({
   const [refused] = refusals.of('call', fun)
   const isRefused = refused !== undefined && last_at - refused.last_at < REFUSED_WITHIN_SECONDS
   const why = isRefused ? `refused, ${refused.detail}` : reason
+  const offeredBy = isRefused ? refused.particulars?.node : undefined
   return {
     facts: isMost
-      ? { function: fun, last_at }
+      ? { function: fun, last_at, ...(offeredBy === undefined ? source : { nodes: [offeredBy] }) }
       : {
           last_at: any_last_at,
           shares: functions.map(([name, count]) => ({ function: name, share: count / total })),
@@ -102,18 +104,19 @@ function mostFailures({
   }
 }
 
-function mostTime({ meters, times }: ContributorDeps): Contributor | undefined {
+function mostTime({ examples, times }: ContributorDeps): Contributor | undefined {
+  const calls = examples.listed().map(({ span }) => span)
   const slowest = times.slowest()
   if (slowest === undefined || slowest.share < SHARE_MIN) {
-    const last = meters.calls.latest().find(({ duration_ms: ms }) => (ms ?? 0) >= SLOW_MS)
+    const last = calls.find(({ ms }) => ms >= SLOW_CALL_MS)
     // Reporting the last slow call shows that the problem is over once nothing has been slow for a
     // while.
     return last && { facts: { last_at: endOf(last) } }
   }
   const { function: fun, mean_ms: ms, share } = slowest
   // Only slow calls are listed singly, so they say nothing about a function that is usually faster.
-  const ended = (ms >= SLOW_MS ? meters.calls.latest() : [])
-    .filter((call) => call.function === fun)
+  const ended = (ms >= SLOW_CALL_MS ? calls : [])
+    .filter((call) => call.name === fun)
     .slice(0, TIMES_MAX)
     .map(endOf)
   return {
@@ -123,8 +126,8 @@ function mostTime({ meters, times }: ContributorDeps): Contributor | undefined {
 }
 
 /** Returns when a call ended, in Unix seconds. */
-function endOf({ at, duration_ms: ms }: Pick<CallRow, 'at' | 'duration_ms'>): number {
-  return at + (ms ?? 0) / 1000
+function endOf({ at, ms }: WorkSpan): number {
+  return at + ms / 1000
 }
 
 /** The maximum number of recent slow calls whose times are listed. */

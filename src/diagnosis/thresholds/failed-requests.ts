@@ -1,11 +1,13 @@
 /** Finds the functions whose requests failed most in the last five minutes, and why they failed. */
-import { mergeCells, type RecentRows } from '../../telemetry/index.ts'
+import { type FailureSource, mergeCells, type RecentRows } from '../../telemetry/index.ts'
 import { OTHER_WORK } from '../../wire/index.ts'
 
 export interface MostFailures {
   readonly function: string
   /** Its most frequent error, or the latest if no two are alike. */
   readonly reason: string
+  /** What its latest failed request was missing. */
+  readonly source?: FailureSource | undefined
   readonly failed: number
   /** The number of failures of all functions. */
   readonly total: number
@@ -37,6 +39,7 @@ export function mostFailedRequests(requests: RecentRows): MostFailures | undefin
   return {
     function: most.name,
     reason: (frequent?.count === 1 ? last?.error : frequent?.example) ?? '',
+    source: last?.source,
     failed: most.count,
     total: rows.reduce((sum, { cell }) => sum + cell.count, 0),
     functions: functions.slice(0, FUNCTIONS_MAX).map(({ count, name }) => [name, count]),

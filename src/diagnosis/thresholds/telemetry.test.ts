@@ -18,16 +18,6 @@ const PEERS: Readonly<Record<string, LinkedPeer>> = {
   'ws://stranger:1': { cluster: 'ash', verdict: 'authorized_with_warning' },
 }
 
-const NOBODY = {
-  connectionId: '',
-  remote: '',
-  viewerCluster: 'oak',
-  viewerTenant: null,
-  credential: null,
-  identity: null,
-  isAdmin: false,
-}
-
 describe('links to peers of other clusters', () => {
   it('are checked against the policy by cluster and node', () => {
     const asked: string[] = []
@@ -62,7 +52,7 @@ describe('the latency of a node', () => {
     telemetry.start()
     const answered = (fun: string, ms: number, error?: Error) => {
       const request = { u: fun, cmds: [{ fun }] } as unknown as Parameters<typeof meters.ended>[0]
-      meters.ended(request, ms, 0, error, NOBODY)
+      meters.ended(request, ms, 0, error)
       const there = {
         requestId: fun,
         hop: 'ws://sibling:1',

@@ -106,7 +106,7 @@ export class NodeTelemetry {
     return contributorTo(metric, {
       deaths: this.#deaths,
       times: this.#meters.functions,
-      meters: this.#meters,
+      examples: this.#running.host.work.examples,
       mostFailed: () => mostFailedRequests(this.#running.host.work.recent('request')),
       monitor: this.monitor,
       refusals: this.#running.host.refusals,

@@ -298,6 +298,7 @@ export class NodeHost {
       clock: this.env.clock,
       release: this.release,
       callGraph: this.settings.callGraph,
+      waitingFunctions: this.declarations.waitingFunctions,
       ownOrigin: () => this.ownOrigin,
       isMeasured: (fun) => !isBuiltin(fun),
     })
@@ -327,10 +328,7 @@ export class NodeHost {
           publications.record(requestId, topic, messageId, payloadText, caller),
         observer: meters,
         meters: this.callMeters,
-        remoteCommands: meters && {
-          tookLong: (fun, durationMs) => meters.tookLong(fun, durationMs),
-          failed: meters.calls.note,
-        },
+        tookLong: meters && ((fun, durationMs) => meters.hangs.took(fun, durationMs)),
       },
       {
         deadlineMs: settings.rpcRequestTimeoutSeconds * 1000,

@@ -72,6 +72,7 @@ export function recordNotFound(
       code,
       `${nearest.version} on ${nearest.node_id}: ${nearest.reasons.join(' and ')}`,
       wantedBy(selector),
+      { node: nearest.node_id },
     )
     return
   }

@@ -5,9 +5,9 @@
  */
 import type { Clock, Env } from '../../base/index.ts'
 import {
-  type Caller,
   type CallOutcome,
   FailedElsewhere,
+  failureReason,
   type RequestObserver,
 } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
@@ -17,6 +17,7 @@ import {
   FailingFunctions,
   FederationLinks,
   HangWatch,
+  SLOW_CALL_MS,
   SystemReader,
   type WorkMeter,
   type WorkSeries,
@@ -32,10 +33,10 @@ import {
   type RpcRequest,
 } from '../../wire/index.ts'
 import { ConnectionMeters } from './connection-meters.ts'
+import { failureSourceOf } from './failure-source.ts'
 import { FunctionWindow } from './function-window.ts'
 import { createLinkHealth, type LinkHealth } from './link-health.ts'
 import { measuredStorage } from './measured-storage.ts'
-import { type CallNotes, createCallNotes, SLOW_MS } from './recent-calls.ts'
 
 export interface MetersDeps {
   readonly env: Env
@@ -64,8 +65,6 @@ export class Meters implements RequestObserver {
   readonly linkHealth: LinkHealth
   readonly rpc: SystemReader
   readonly pubsub: SystemReader
-  /** Calls that failed or were slow. */
-  readonly calls: CallNotes
   /** The calls of each function, as the table of measurements reports them. */
   readonly functions: FunctionWindow
   /** Functions of this node that throw. */
@@ -124,7 +123,6 @@ export class Meters implements RequestObserver {
       activeConnections: subscribers,
       operations: work.recent('topic_operation'),
     })
-    this.calls = createCallNotes(clock)
     this.functions = new FunctionWindow(clock, work.recent('call'))
     this.failures = new FailingFunctions(clock, work.recent('call'))
     this.hangs = new HangWatch(clock)
@@ -136,12 +134,6 @@ export class Meters implements RequestObserver {
     return this.#work
       .recent('request')
       .total(({ labels }) => labels.operation === FORBIDDEN.operation).count
-  }
-
-  /** Records that a command from another node ran slowly on this node. */
-  tookLong(fun: string, durationMs: number): void {
-    this.calls.noteLong(fun, durationMs)
-    this.hangs.took(fun, durationMs)
   }
 
   /** Records that one dependency level of a request's commands has finished. */
@@ -157,13 +149,7 @@ export class Meters implements RequestObserver {
   }
 
   /** Records that a request was answered, or that its caller has disconnected. */
-  ended(
-    request: RpcRequest,
-    durationMs: number,
-    nowMs: number,
-    error: unknown,
-    caller: Caller,
-  ): void {
+  ended(request: RpcRequest, durationMs: number, nowMs: number, error: unknown): void {
     const { cmds, u } = request
     const fun = cmds[0]?.fun ?? ''
     const isFailed = error !== undefined
@@ -171,13 +157,11 @@ export class Meters implements RequestObserver {
       durationMs >= WAIT_MS &&
       !isFailed &&
       cmds.some((command) => this.#waitingFunctions.has(command.fun))
-    if (isFailed) this.#failed(request, caller, durationMs, error)
+    if (isFailed) this.#failed(fun, durationMs, error)
     else if (hasWaited) this.#answered.count()
     else this.#answered.done(durationMs)
-    if (durationMs >= SLOW_MS && !isFailed && !hasWaited) {
-      this.calls.note(request, caller, durationMs, error)
+    if (durationMs >= SLOW_CALL_MS && !isFailed && !hasWaited)
       for (const command of cmds) this.hangs.took(command.fun, durationMs)
-    }
     const failure = isFailed ? errorLine(error) : undefined
     this.events.answered(u, 'rpc', fun, durationMs, nowMs, failure)
   }
@@ -275,17 +259,16 @@ export class Meters implements RequestObserver {
       this.federationDecisions[verdict] = (this.federationDecisions[verdict] ?? 0) + 1
   }
 
-  #failed(...[request, caller, ms, error]: Parameters<CallNotes['note']>): void {
-    const reason =
-      error instanceof FailedElsewhere
-        ? error.message
-        : this.calls.note(request, caller, ms, error).reason
+  #failed(fun: string, ms: number, error: unknown): void {
+    const reason = error instanceof FailedElsewhere ? error.message : failureReason(error)
     const isForbidden = error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden
-    const meter = this.#failedRequests.meter(
-      request.cmds[0]?.fun ?? '',
-      isForbidden ? FORBIDDEN : NO_LABELS,
-    )
+    const meter = this.#failedRequests.meter(fun, isForbidden ? FORBIDDEN : NO_LABELS)
     meter.failed(reason, ms)
-    meter.note({ error: reason, at: this.#clock.wall(), atMs: this.#clock.monotonic() })
+    meter.note({
+      error: reason,
+      source: failureSourceOf(error),
+      at: this.#clock.wall(),
+      atMs: this.#clock.monotonic(),
+    })
   }
 }

@@ -9,7 +9,7 @@ import type { ResolveQuestion } from '../../http-api/index.ts'
 import { commands, type Refusal } from '../../telemetry/index.ts'
 import type { CallOutcomeKind, RefusalRow } from '../../wire/index.ts'
 import type { ActionAnswers } from '../actions/action-orders.ts'
-import { ranOn, type StorySources, storyOf } from '../calls/call-story.ts'
+import { callRowOf, type StorySources, storyOf } from '../calls/call-story.ts'
 import type { AcknowledgementAnswers } from '../common/shared-acknowledgements.ts'
 import type { AuditAnswers } from '../fabric/fabric-audit.ts'
 import type { ClientAnswers } from '../fabric/fabric-clients.ts'
@@ -47,24 +47,23 @@ export function selfAnswers(
     WorkAnswers,
 ) {
   const { refusals, systems } = running.host
+  const { examples } = running.host.work
   const { charts, details, history, queues, table, work } = records
   const { clusterId, explain, fabric, name, nameOf, nodeId } = details
   const stories: StorySources = {
     nodeId,
     nameOf,
     eventsOf: (id) => meters.events.story(id),
-    noted: meters.calls.find,
+    listed: (id) => examples.listed().find(({ span }) => span.id === id),
   }
 
   /** Converts refusals into rows, each with its last caller if that is still known. */
   function refusalRows(refused: readonly Refusal[]): RefusalRow[] {
     const latest =
-      refused.length === 0
-        ? []
-        : meters.calls.latest().filter(({ outcome }) => outcome === 'refused')
+      refused.length === 0 ? [] : examples.listed().filter(({ outcome }) => outcome === 'refused')
     return refused.map(({ count, detail, first_at, last_at, reason, subject }) => {
       const call = latest.find(
-        (one) => one.function === subject && Math.abs(one.at - last_at) < REFUSED_SECONDS,
+        ({ span }) => span.name === subject && Math.abs(span.at - last_at) < REFUSED_SECONDS,
       )
       return {
         code: reason,
@@ -121,14 +120,14 @@ export function selfAnswers(
     queue: (id: string) => queues.detail(id),
     ...messageAnswers(running),
     calls: (outcome: CallOutcomeKind | undefined) =>
-      meters.calls
-        .latest()
+      examples
+        .listed()
         .filter((call) => outcome == null || call.outcome === outcome)
         .slice(0, CALLS_MAX)
-        .map((call) => ({ ...call, node_id: ranOn(stories, call) })),
+        .map((call) => callRowOf(stories, call)),
     story: (id: string) => storyOf(stories, id),
     spans: (ids: readonly string[]) =>
-      running.host.work.examples.find(ids).map((span) => ({ ...span, node_id: nodeId })),
+      examples.find(ids).map((span) => ({ ...span, node_id: nodeId })),
     // For a system scope, the caller queries each node for that node's own values.
     timeline: (question: ChartQuestion) =>
       charts.timeline(

@@ -1,5 +1,6 @@
 /** Describes one call from its arrival to its response, as seen by the node that received it. */
 import type { CallStory } from '../../http-api/index.ts'
+import type { ListedCall } from '../../telemetry/index.ts'
 import type { CallRow, CallSpan, MonitoringEvent } from '../../wire/index.ts'
 
 export interface StorySources {
@@ -7,7 +8,7 @@ export interface StorySources {
   nameOf(nodeId: string): string
   /** Returns the events of a call in chronological order. */
   eventsOf(id: string): readonly MonitoringEvent[]
-  noted(id: string): Omit<CallRow, 'node_id'> | undefined
+  listed(id: string): ListedCall | undefined
 }
 
 interface EventMetadata {
@@ -22,8 +23,8 @@ interface EventMetadata {
 export function storyOf(sources: StorySources, id: string): CallStory | undefined {
   const { nameOf, nodeId } = sources
   const events = sources.eventsOf(id)
-  const noted = sources.noted(id)
-  if (events.length === 0 && noted === undefined) return undefined
+  const listed = sources.listed(id)
+  if (events.length === 0 && listed === undefined) return undefined
   const spans = events
     .filter(({ event_type: type }) => type !== 'request_start')
     .map((event): CallSpan => {
@@ -34,7 +35,7 @@ export function storyOf(sources: StorySources, id: string): CallStory | undefine
       return {
         node_id: where,
         node_name: nameOf(where),
-        name: nameOfSpan(type, about, noted?.function),
+        name: nameOfSpan(type, about, listed?.span.name),
         started_at: timestamp - ms / 1000,
         duration_ms: ms,
         depth: type === 'request_complete' ? 0 : 1,
@@ -44,15 +45,30 @@ export function storyOf(sources: StorySources, id: string): CallStory | undefine
     .sort((a, b) => a.started_at - b.started_at || a.depth - b.depth)
   return {
     trace_id: null,
-    call: noted === undefined ? null : { ...noted, node_id: ranOn(sources, noted) },
+    call: listed === undefined ? null : callRowOf(sources, listed),
     spans,
   }
 }
 
+export function callRowOf(sources: StorySources, call: ListedCall): CallRow {
+  const { at, error, id, ms, name } = call.span
+  return {
+    id,
+    trace_id: null,
+    at,
+    function: name,
+    caller: call.caller,
+    outcome: call.outcome,
+    duration_ms: Math.round(ms * 10) / 10,
+    reason: call.outcome === 'slow' ? `took ${(ms / 1000).toFixed(1)} s` : error,
+    node_id: ranOn(sources, call),
+  }
+}
+
 /** Returns the node on which a call ran, or null if it was refused and did not run. */
-export function ranOn(
-  { eventsOf, nodeId }: Pick<StorySources, 'eventsOf' | 'nodeId'>,
-  { id, outcome }: Pick<CallRow, 'id' | 'outcome'>,
+function ranOn(
+  { eventsOf, nodeId }: StorySources,
+  { outcome, span: { id } }: ListedCall,
 ): string | null {
   const hop = eventsOf(id).findLast(
     ({ metadata }) => (metadata as EventMetadata).target_node !== undefined,

@@ -106,7 +106,6 @@ function setup() {
           5,
           env.clock.monotonic(),
           error,
-          NOBODY,
         )
       }
       meters.published('news', `message ${id}`, 2, 1, env.clock.monotonic())
@@ -132,16 +131,6 @@ const READING = {
   memory_limit_bytes: 2,
   event_loop_p99_ms: null,
   started_at: 0,
-}
-
-const NOBODY = {
-  connectionId: '',
-  remote: '',
-  viewerCluster: 'oak',
-  viewerTenant: null,
-  credential: null,
-  identity: null,
-  isAdmin: false,
 }
 
 describe('stored telemetry', () => {

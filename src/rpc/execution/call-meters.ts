@@ -2,14 +2,7 @@
  * Records calls in the table of measurements: where they run, or where they are refused. If the
  * node that runs a call has no table, the node that forwarded the call records it.
  */
-import {
-  type Clock,
-  closeScope,
-  copiedText,
-  type NestedStep,
-  runInScope,
-  WorkSite,
-} from '../../base/index.ts'
+import { type Clock, closeScope, runInScope, WorkSite } from '../../base/index.ts'
 import {
   EXAMPLE_MS_MIN,
   type WorkOrigin,
@@ -27,6 +20,7 @@ import type { Caller, RunningCall } from '../call.ts'
 import { knownIdentity } from '../forwarding/remote-caller.ts'
 import { NotAuthorized } from '../functions/authorize.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
+import { CallExamples } from './call-examples.ts'
 
 export interface CallMetersOptions {
   readonly clock: Clock
@@ -34,6 +28,8 @@ export interface CallMetersOptions {
   readonly release: string | undefined
   /** Whether the work that functions start is linked to them. */
   readonly callGraph: boolean
+  /** Functions that wait for an event, such as long polls. */
+  readonly waitingFunctions: ReadonlySet<string>
   /** Returns the origin of the calls that the node's own application makes. */
   ownOrigin(): WorkOrigin
   /** Returns false for the node's internal functions, such as long polls. */
@@ -47,10 +43,9 @@ interface MeasuredFunction {
 
 /** Functions of one version share a series. An application rarely has more than a few versions. */
 const VERSIONS_MAX = 1_000
-const TEXT_CHARACTERS_MAX = 300
-const NO_STEPS: readonly NestedStep[] = []
 
 export class CallMeters {
+  readonly examples: CallExamples
   readonly #table: WorkTable
   readonly #options: CallMetersOptions
   readonly #requests: WorkSeries
@@ -63,6 +58,7 @@ export class CallMeters {
   constructor(table: WorkTable, options: CallMetersOptions) {
     this.#table = table
     this.#options = options
+    this.examples = new CallExamples(table.examples, options.clock, options.waitingFunctions)
     this.#requests = table.series('call', { operation: 'request', release: undefined })
     this.#forwards = table.series('call', { operation: 'forward', release: undefined })
   }
@@ -116,8 +112,9 @@ export class CallMeters {
     const isInTrace =
       (nested !== undefined || origin.caller !== undefined) &&
       this.#table.examples.takesOrdinary(nowMs)
-    if (isInTrace || error !== undefined || totalMs >= EXAMPLE_MS_MIN)
-      this.#addSpan(call, totalMs, nowMs, failure)
+    const hasSpan = isInTrace || error !== undefined || totalMs >= EXAMPLE_MS_MIN
+    if (hasSpan && (meter !== undefined || this.#options.isMeasured(fun)))
+      this.examples.add(call, totalMs, nowMs, failure)
     call.meter = undefined
     call.forwardedTo = undefined
   }
@@ -146,21 +143,6 @@ export class CallMeters {
     this.#requests
       .meter(fun, origin)
       .lost(reason, times, typeof error === 'string' ? error : failureText(error))
-  }
-
-  #addSpan(call: RunningCall, ms: number, nowMs: number, error: string): void {
-    const { forwardedAs, forwardedTo, fun, meter, nested, requestId, startedMs } = call
-    if (meter === undefined && !this.#options.isMeasured(fun)) return
-    const span = {
-      id: copiedText(requestId, TEXT_CHARACTERS_MAX),
-      name: meter?.name ?? copiedText(fun, TEXT_CHARACTERS_MAX),
-      at: this.#options.clock.wall() - (nowMs - startedMs) / 1000,
-      ms,
-      error: error && copiedText(error, TEXT_CHARACTERS_MAX),
-      steps: nested?.steps ?? NO_STEPS,
-      forwarded: forwardedTo === undefined ? undefined : { node_id: forwardedTo, id: forwardedAs },
-    }
-    if (this.#table.examples.add(span)) meter?.example(span)
   }
 
   #add(fn: RegisteredFunction): MeasuredFunction | null {

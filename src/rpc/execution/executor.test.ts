@@ -65,6 +65,7 @@ function setUp(
         clock: env.clock,
         release: undefined,
         callGraph: false,
+        waitingFunctions: new Set(),
         ownOrigin: () => table.origins.of({ program: 'test' }),
         isMeasured: () => true,
       }),

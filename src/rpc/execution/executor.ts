@@ -262,7 +262,8 @@ export class Executor {
     respond(encodeRpcError(request.u, refused))
     for (const { fun } of request.cmds.slice(0, 1))
       meters?.lost(fun, meters.originOf(source), 'refused', messageWithCause(refused))
-    observer?.ended(request, 0, env.clock.monotonic(), refused, source.caller)
+    meters?.examples.list({ request, caller: source.caller, ms: 0, error: refused, isEntry: true })
+    observer?.ended(request, 0, env.clock.monotonic(), refused)
     return false
   }
 

@@ -37,6 +37,7 @@ import type {
 import { bindArguments } from '../functions/parameters.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { watched } from '../spans.ts'
+import { isNotable } from './call-examples.ts'
 import type { CallMeters } from './call-meters.ts'
 import { failureObject, invitesRepeat } from './failure-object.ts'
 import { type CallMiddleware, runHooked } from './middleware.ts'
@@ -69,13 +70,7 @@ export interface RequestObserver {
    * Called when the request has been answered, or its caller has disconnected.
    * @param error The request's error, or undefined if it succeeded.
    */
-  ended(
-    request: RpcRequest,
-    durationMs: number,
-    nowMs: number,
-    error: unknown,
-    caller: Caller,
-  ): void
+  ended(request: RpcRequest, durationMs: number, nowMs: number, error: unknown): void
 }
 
 /**
@@ -105,15 +100,8 @@ export interface RunDeps {
    * @param seconds The timeout in seconds, formatted as text.
    */
   readonly expired?: (fun: string, seconds: string) => void
-  readonly remoteCommands?: RemoteCommandObserver | undefined
-}
-
-/** Observes the commands that this node runs for other nodes. */
-export interface RemoteCommandObserver {
-  /** Called when a command took one second or longer. */
-  tookLong(fun: string, durationMs: number): void
-  /** Called when a command failed. The requesting node receives that failure as a result. */
-  failed(request: RpcRequest, caller: Caller, durationMs: number, error: unknown): void
+  /** Called when a command for another node succeeded after a second or more. */
+  readonly tookLong?: ((fun: string, durationMs: number) => void) | undefined
 }
 
 export interface RunOptions {
@@ -515,7 +503,18 @@ export abstract class Run {
     else if (this.#call !== undefined) meters?.ended(this.#call, nowMs, undefined, this.resultBytes)
     if (error === undefined && this.begun !== undefined && this.endsWithItsCall)
       this.begun.latestMs = this.ranMs(nowMs)
-    this.#observer?.ended(this.request, this.ranMs(nowMs), nowMs, error, this.source.caller)
+    const ms = this.ranMs(nowMs)
+    if (isNotable(ms, error)) this.#list(ms, error)
+    this.#observer?.ended(this.request, ms, nowMs, error)
+  }
+
+  /** A failure is listed where it happened, and a caller that left at the node that it left. */
+  #list(ms: number, error: unknown): void {
+    const { isEntry, request } = this
+    if (error instanceof FailedElsewhere || (this.#cutShort === 'dropped' && !isEntry)) return
+    const { caller } = this.source
+    const span = this.#call?.example
+    this.host.deps.meters?.examples.list({ request, caller, ms, error, isEntry, span })
   }
 
   /** How long the functions took until the answer, or until the first part of a stream. */

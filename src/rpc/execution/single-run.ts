@@ -3,6 +3,7 @@
  * levels.
  */
 import { isThenable, type TraceSpan } from '../../base/index.ts'
+import { SLOW_CALL_MS } from '../../telemetry/index.ts'
 import {
   type Command,
   encodeJson,
@@ -21,8 +22,6 @@ import { type RequestSource, Run, type RunHost } from './run.ts'
  * allows for network latency in both directions.
  */
 const EXPIRED_SHARE = 0.95
-/** A command that takes longer than this is reported, because it may have blocked all others. */
-const LONG_MS = 1_000
 /** In every implementation, the JSON of a failure on another node starts with this text. */
 const FAILURE_START = '{"error"'
 /**
@@ -153,9 +152,9 @@ export class CommandRun extends OneCommandRun {
     }
     this.resultBytes = text.length
     this.answer('')
-    const { env, remoteCommands } = this.host.deps
+    const { env, tookLong } = this.host.deps
     const ranMs = this.ranMs(this.endedMs ?? env.clock.monotonic())
-    if (ranMs >= LONG_MS) remoteCommands?.tookLong(fun, ranMs)
+    if (ranMs >= SLOW_CALL_MS) tookLong?.(fun, ranMs)
     this.#outcome.succeeded(text)
   }
 
@@ -179,9 +178,6 @@ export class CommandRun extends OneCommandRun {
   protected override answerFailure(error: unknown, object: RpcErrorObject): void {
     this.answer('')
     this.#outcome.failed(error, object)
-    const { env, remoteCommands } = this.host.deps
-    const ranMs = env.clock.monotonic() - this.startedMs
-    remoteCommands?.failed(this.request, this.source.caller, ranMs, error)
   }
 }
 

@@ -78,6 +78,13 @@ export interface OutgoingCallsSnapshot extends Readonly<OutgoingCounts> {
 class NodeLostError extends MpregError {
   override readonly name = 'NodeLostError'
   readonly code = 'node_lost'
+  /** The doctor links failing calls to the loss of these nodes. */
+  readonly unreachedNodes: readonly string[]
+
+  constructor(message: string, ...unreachedNodes: string[]) {
+    super(message)
+    this.unreachedNodes = [...new Set(unreachedNodes)]
+  }
 }
 
 type PendingAnswer = Pick<FabricRpcResponse, 'success' | 'result' | 'error'>
@@ -116,7 +123,8 @@ export class OutgoingCalls {
     this.#deadlines = new DeadlineQueue({
       clock: env.clock,
       timers: env.timers,
-      onExpire: (call) => this.#fail(call, new NodeLostError(`no answer from ${call.target}`)),
+      onExpire: (call) =>
+        this.#fail(call, new NodeLostError(`no answer from ${call.target}`, call.target)),
     })
     this.#groups = new TurnGroups({
       isSame: (a, b) =>
@@ -524,7 +532,8 @@ export class OutgoingCalls {
       if (!isLost(call)) continue
       this.#counts.calls_lost++
       const outcome = 'the call may or may not have been executed'
-      this.#fail(call, new NodeLostError(`${why} before ${call.target} answered; ${outcome}`))
+      const message = `${why} before ${call.target} answered; ${outcome}`
+      this.#fail(call, new NodeLostError(message, call.target, call.hop))
     }
   }
 

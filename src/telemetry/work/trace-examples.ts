@@ -5,10 +5,22 @@
  * A span lists its nested steps by id, so a trace is found from the top down and calls carry no
  * trace id. All nodes keep their latest spans for a short while. When a request turns out to be the
  * slowest of its name, or fails, its spans are kept for longer, here and on the nodes it went to.
+ *
+ * The list of refused, failed and slow calls refers to the same spans.
  */
 import { BoundedQueue, type Clock, RecentSet, TokenBucket } from '../../base/index.ts'
-import type { WorkSpan } from '../../wire/index.ts'
+import type { CallOutcomeKind, WorkSpan } from '../../wire/index.ts'
 
+export interface ListedCall {
+  readonly span: WorkSpan
+  readonly caller: string
+  readonly outcome: CallOutcomeKind
+}
+
+/** A call that takes this long is listed as slow, unless its function waits by design. */
+export const SLOW_CALL_MS = 1_000
+const LISTED_MAX = 1_000
+const SLOW_COMMANDS_MAX = 100
 const RECENT_MAX = 2_000
 const KEPT_MAX = 2_000
 /** A span takes as much memory as this many steps. A ring holds fewer spans if they have many. */
@@ -30,6 +42,8 @@ export class TraceExamples {
   readonly #clock: Clock
   readonly #recent = new SpanRing(RECENT_MAX)
   readonly #kept = new SpanRing(KEPT_MAX)
+  readonly #listed = new BoundedQueue<ListedCall>(LISTED_MAX)
+  readonly #slowCommands = new BoundedQueue<WorkSpan>(SLOW_COMMANDS_MAX)
   readonly #everKept = new WeakSet<WorkSpan>()
   /** The steps of kept traces that have no span yet, such as jobs that still wait. */
   readonly #awaited: RecentSet
@@ -69,6 +83,26 @@ export class TraceExamples {
   /** Returns the spans with these ids and all the spans below them that this node has. */
   find(ids: readonly string[]): WorkSpan[] {
     return this.#below(ids, [this.#kept, this.#recent])
+  }
+
+  list(call: ListedCall): void {
+    this.#listed.push(call)
+  }
+
+  /** Returns the latest calls that were refused, failed or were slow, newest first. */
+  listed(): ListedCall[] {
+    return [...this.#listed].reverse()
+  }
+
+  /** Keeps the span of a slow command that ran here for another node, which lists the call. */
+  keepSlowCommand(span: WorkSpan): void {
+    this.#slowCommands.push(span)
+  }
+
+  /** Returns the spans of the calls that may have blocked this node, the latest start first. */
+  notable(): WorkSpan[] {
+    const listed = [...this.#listed].map(({ span }) => span)
+    return [...listed, ...this.#slowCommands].sort((a, b) => b.at - a.at)
   }
 
   /** Keeps the spans with these ids and all the spans below them. */

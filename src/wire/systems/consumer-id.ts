@@ -19,7 +19,10 @@ export interface ProgramName {
 export const CONSUMER_STOPPED = 'its consumer stopped'
 /** The `detail` with which a node returns the messages of a client that an operator disconnects. */
 export const CONSUMER_DISCONNECTED = 'its consumer was disconnected'
-/** The `detail` of a delivery that got no answer, for example because its consumer crashed. */
+/**
+ * The `detail` of a delivery that got no answer, for example because its consumer crashed. It is
+ * also the key under which the table of measurements counts such deliveries.
+ */
 export const CONSUMER_SILENT = 'nobody acknowledged it in time'
 
 const CHARACTERS_MAX = 64

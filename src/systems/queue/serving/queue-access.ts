@@ -30,11 +30,14 @@ export class QueueNotFoundError extends MpregError {
 export class QueueUnreachableError extends MpregError {
   override readonly name = 'QueueUnreachableError'
   readonly code = 'queue_unreachable'
+  /** The doctor links failing calls to the loss of these nodes. */
+  readonly unreachedNodes: readonly string[]
 
   constructor(queue: string, node: string, why: string) {
     super(
       `queue ${queue} is on ${node}, which cannot be asked: ${why}; mpreg explain queue ${queue} shows every node that has it`,
     )
+    this.unreachedNodes = [node]
   }
 }
 

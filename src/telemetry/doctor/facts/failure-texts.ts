@@ -1,12 +1,8 @@
 /**
- * Turns the texts of failures into codes, where the code does not travel with the text. Rules and
- * detectors read no sentence themselves.
- *
- * Nodes up to release 0.4.0 report failed dials and refusals only as text, and their doctor still
- * looks for these phrases in the facts of today's nodes. The errors of calls and
- * messages are text in every release, because they may come from any node or application.
+ * Reads the failed dials and refusals of nodes up to release 0.4.0, which report them only as text.
+ * The doctor of those releases still looks for these phrases in the facts of today's nodes.
  */
-import { CONSUMER_SILENT, isCredentialRefusal, ROUTE_SENDER_TEXT } from '../../../wire/index.ts'
+import { isCredentialRefusal, ROUTE_SENDER_TEXT } from '../../../wire/index.ts'
 import type { Refusal, RefusalParticulars } from '../../refusals.ts'
 import type { DialFailure, PeerDialFacts } from './node-facts.ts'
 
@@ -37,18 +33,4 @@ export function particularsOf({ detail, kind, particulars }: Refusal): RefusalPa
   if (kind === 'call') return { node: /^last offered by (\S+)/.exec(detail)?.[1] }
   const [, node, name] = /^node (\S+)(?: \('(.*?)'\))?, by its own word: /.exec(detail) ?? []
   return { node, name }
-}
-
-/** The failures of calls and messages that point to a cause elsewhere. */
-export type WorkFailureCode = 'consumer_silent' | 'storage'
-
-export function workFailureIn(text: string): WorkFailureCode | undefined {
-  if (text.includes(CONSUMER_SILENT)) return 'consumer_silent'
-  return /\b(disk|storage)\b/i.test(text) ? 'storage' : undefined
-}
-
-/** Returns the nodes that the error of a call names, because the call needed them. */
-export function nodesNamedIn(text: string, nodeIds: Iterable<string>): string[] {
-  const words = new Set(text.split(/[\s,;()']+/).map((word) => word.replace(/[.:]$/, '')))
-  return [...nodeIds].filter((nodeId) => words.has(nodeId))
 }

@@ -339,6 +339,10 @@ const contributor = record({
   function: optional(text),
   /** The contributing system. `queue` stands for messages that were dead-lettered. */
   system: optional(text),
+  /** Set if the function's latest failure came from this node's storage. */
+  is_storage: optional(flag),
+  /** The nodes that the function's latest failed call could not reach. */
+  nodes: optional(listOf(text)),
   /** When the contributor was last seen. */
   last_at: time,
   /** The last few times that the contributor was seen. Absent if unknown. */

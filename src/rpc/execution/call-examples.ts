@@ -1,0 +1,130 @@
+/**
+ * Keeps single calls as examples. Each has one span, which serves both its trace and the list of
+ * refused, failed and slow calls.
+ */
+import { type Clock, copiedText, type NestedStep } from '../../base/index.ts'
+import { SLOW_CALL_MS, type TraceExamples } from '../../telemetry/index.ts'
+import {
+  type CallOutcomeKind,
+  errorLine,
+  messageWithCause,
+  RPC_CODES,
+  RpcError,
+  type RpcErrorObject,
+  type RpcRequest,
+  type WorkSpan,
+} from '../../wire/index.ts'
+import type { Caller, RunningCall } from '../call.ts'
+import { knownIdentity } from '../forwarding/remote-caller.ts'
+
+/** A request that failed, or that took at least `SLOW_CALL_MS`. */
+export interface NotableRequest {
+  readonly request: RpcRequest
+  readonly caller: Caller
+  readonly ms: number
+  /** Undefined if the request was only slow. */
+  readonly error: unknown
+  /** Whether the request entered the fabric at this node. */
+  readonly isEntry: boolean
+  /** The span of the call that began last, if it has one. */
+  readonly span?: WorkSpan | undefined
+}
+
+const TEXT_CHARACTERS_MAX = 300
+const NO_STEPS: readonly NestedStep[] = []
+
+/** The codes of calls that did not run at all. */
+const REFUSALS: ReadonlySet<unknown> = new Set([
+  RPC_CODES.commandNotFound,
+  RPC_CODES.forbidden,
+  RPC_CODES.rateLimited,
+  RPC_CODES.overloaded,
+])
+
+export class CallExamples {
+  readonly #examples: TraceExamples
+  readonly #clock: Clock
+  readonly #waitingFunctions: ReadonlySet<string>
+
+  /** @param waitingFunctions Functions such as long polls, which are never listed as slow. */
+  constructor(examples: TraceExamples, clock: Clock, waitingFunctions: ReadonlySet<string>) {
+    this.#examples = examples
+    this.#clock = clock
+    this.#waitingFunctions = waitingFunctions
+  }
+
+  /** Adds the span of a call that has ended. `error` is empty if the call succeeded. */
+  add(call: RunningCall, ms: number, nowMs: number, error: string): void {
+    const { forwardedAs, forwardedTo, fun, meter, nested, requestId, startedMs } = call
+    const span = {
+      id: copiedText(requestId, TEXT_CHARACTERS_MAX),
+      name: meter?.name ?? copiedText(fun, TEXT_CHARACTERS_MAX),
+      at: this.#clock.wall() - (nowMs - startedMs) / 1000,
+      ms,
+      error: error && copiedText(error, TEXT_CHARACTERS_MAX),
+      steps: nested?.steps ?? NO_STEPS,
+      forwarded: forwardedTo === undefined ? undefined : { node_id: forwardedTo, id: forwardedAs },
+    }
+    call.example = span
+    if (this.#examples.add(span)) meter?.example(span)
+  }
+
+  /** Puts a request on the list of calls that the dashboard shows. */
+  list(notable: NotableRequest): void {
+    const { caller, error, isEntry, request } = notable
+    if (error === undefined && request.cmds.some(({ fun }) => this.#waitingFunctions.has(fun)))
+      return
+    const span = this.#spanOf(notable)
+    // The entry node lists a slow call. This node only needs it to explain a blocked event loop.
+    if (error === undefined && !isEntry) this.#examples.keepSlowCommand(span)
+    else this.#examples.list({ span, caller: callerName(caller), outcome: outcomeOf(error) })
+  }
+
+  /**
+   * A request needs a span of its own if it has several calls, if its call has no span because it
+   * was refused or is built in, or if its caller left before the call ended.
+   */
+  #spanOf({ error, ms, request: { cmds, u }, span }: NotableRequest): WorkSpan {
+    const hasSameOutcome = (span?.error === '') === (error === undefined)
+    if (span !== undefined && cmds.length === 1 && hasSameOutcome) return span
+    return {
+      id: copiedText(u, TEXT_CHARACTERS_MAX),
+      name: copiedText(cmds[0]?.fun ?? '', TEXT_CHARACTERS_MAX),
+      at: this.#clock.wall() - ms / 1000,
+      ms,
+      error: error === undefined ? '' : failureReason(error),
+      steps: NO_STEPS,
+    }
+  }
+}
+
+/** Whether a request that ended in this way is worth listing. */
+export function isNotable(ms: number, error: unknown): boolean {
+  return error !== undefined || ms >= SLOW_CALL_MS
+}
+
+/** Returns why a request failed, as its caller sees it. */
+export function failureReason(error: unknown): string {
+  const object = error instanceof RpcError ? error.toObject() : error
+  if (!isErrorObject(object)) return copiedText(errorLine(error), TEXT_CHARACTERS_MAX)
+  const { summary } = (object.explanation ?? {}) as { readonly summary?: unknown }
+  const text = typeof summary === 'string' ? summary : messageWithCause(object)
+  return copiedText(text, TEXT_CHARACTERS_MAX)
+}
+
+function isErrorObject(error: unknown): error is RpcErrorObject {
+  return typeof (error as Partial<RpcErrorObject> | null)?.code === 'number'
+}
+
+function outcomeOf(error: unknown): CallOutcomeKind {
+  if (error === undefined) return 'slow'
+  const { code, rpcCode = code } = (error ?? {}) as Partial<RpcErrorObject & RpcError>
+  return REFUSALS.has(rpcCode) ? 'refused' : 'failed'
+}
+
+/** Names a caller by its credential, or else by the name that it gave, or else by its address. */
+function callerName(caller: Caller): string {
+  return caller.connectionId === ''
+    ? 'this node'
+    : copiedText(knownIdentity(caller) ?? caller.program ?? caller.remote, TEXT_CHARACTERS_MAX)
+}
