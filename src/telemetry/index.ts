@@ -276,7 +276,14 @@ export {
 } from './scopes.ts'
 export * from './tracing/index.ts'
 export { groupRows, mergeCells } from './work/cells.ts'
-export { bucketOf, bucketStartMs, countOf, mergeDurations, quantileMs } from './work/durations.ts'
+export {
+  bucketOf,
+  bucketStartMs,
+  countOf,
+  histogramOf,
+  mergeDurations,
+  quantileMs,
+} from './work/durations.ts'
 export { errorKind, foldIds } from './work/names.ts'
 export type { FailureSource } from './work/noted-failures.ts'
 export type { WorkOrigin, WorkOrigins } from './work/origins.ts'

@@ -81,25 +81,26 @@ export function subjectOf({ series }: Degradation): string {
 
 function withinSubject(degradation: Degradation, { similarTopic }: LinkContext): Links {
   const { series, symptom } = degradation
-  const subject = subjectOf(degradation)
   const state = STATES[symptom]
   const isFollowing = FOLLOWING.has(series.operation)
   const isTraffic = state === 'stopped' || state === 'surged'
-  const supply = isTraffic ? [faults.supply(state, subject)] : []
+  const supply = isTraffic ? [faults.supply(state, series)] : []
   return {
     causes: [
-      faults.work(state, subject),
+      faults.work(state, series),
       ...when(!isFollowing, ...supply),
-      ...when(similarTopic !== undefined, faults.work('losing', `publication:${similarTopic}`)),
+      ...(similarTopic === undefined
+        ? []
+        : [faults.work('losing', { kind: 'publication', name: similarTopic })]),
     ],
     effects: [
       ...when(isFollowing, ...supply),
       // What is sent larger is also delivered larger.
-      ...when(state === 'larger' && isFollowing, faults.work('larger', subject)),
+      ...when(state === 'larger' && isFollowing, faults.work('larger', series)),
       // A consumer that slows down or fails cannot stop those who send to it.
       ...EXPLAINED_BY[state]
         .filter((other) => !(isTraffic && series.operation === 'send' && other !== 'losing'))
-        .map((other) => faults.work(other, subject)),
+        .map((other) => faults.work(other, series)),
     ],
   }
 }
@@ -107,14 +108,13 @@ function withinSubject(degradation: Degradation, { similarTopic }: LinkContext):
 /** Slowness and failures travel up the call graph, and changes in traffic travel down. */
 function alongCalls(degradation: Degradation): Links {
   const { isNested, series, symptom } = degradation
-  const subject = subjectOf(degradation)
   const state = STATES[symptom]
   // A caller waits for a message to be sent, but not for it to be handled.
   const callers = FOLLOWING.has(series.operation) ? [] : affectedValues(degradation, 'caller')
   const inCallers = (nested: 'slow' | 'failing' | 'larger'): Fault[] =>
-    callers.map((caller) => faults.nested(nested, caller))
+    callers.map((caller) => faults.nested(nested, { caller }))
   const ofCallers = (their: WorkState): Fault[] =>
-    callers.map((caller) => faults.work(their, caller))
+    callers.map((caller) => faults.work(their, { caller }))
   switch (state) {
     case 'slow':
     case 'waiting':
@@ -122,7 +122,7 @@ function alongCalls(degradation: Degradation): Links {
       return {
         causes: inCallers('slow'),
         // The own time of a handler in another process is unknown.
-        effects: when(symptom === 'time' && isNested !== false, faults.nested('slow', subject)),
+        effects: when(symptom === 'time' && isNested !== false, faults.nested('slow', series)),
       }
     case 'failing':
     case 'losing':
@@ -132,9 +132,9 @@ function alongCalls(degradation: Degradation): Links {
           ...when(symptom === 'abandoned', ...inCallers('slow')),
         ],
         effects: [
-          ...when(state === 'failing', faults.nested('failing', subject)),
-          ...when(symptom === 'abandoned', faults.nested('slow', subject)),
-          ...when(state === 'failing' && series.kind === 'call', faults.nested('slow', subject)),
+          ...when(state === 'failing', faults.nested('failing', series)),
+          ...when(symptom === 'abandoned', faults.nested('slow', series)),
+          ...when(state === 'failing' && series.kind === 'call', faults.nested('slow', series)),
         ],
       }
     case 'surged':
@@ -148,7 +148,7 @@ function alongCalls(degradation: Degradation): Links {
       // A caller may pass a large answer on, and takes longer to receive it.
       return {
         causes: [...inCallers('slow'), ...when(series.kind === 'call', ...inCallers('larger'))],
-        effects: [faults.nested('larger', subject)],
+        effects: [faults.nested('larger', series)],
       }
   }
 }

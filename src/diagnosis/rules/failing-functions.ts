@@ -52,7 +52,7 @@ export const failingFunctions = rule({
   causes: ({ failing }) => [faults.callsFailing(failing.name)],
   effects: ({ failing: { because, name } }) => [
     ...(because === undefined ? [] : [faults.callsFailing(because)]),
-    faults.nested('failing', `call:${name}`),
+    faults.nested('failing', { kind: 'call', name }),
     faults.callsTraced('failing', name),
   ],
 })
@@ -144,7 +144,7 @@ export const hangingFunctions = rule({
   effects: ({ by, name }) => [
     faults.loopStalled(by.node_id),
     faults.deadlineTooShort(name),
-    faults.nested('slow', `call:${name}`),
+    faults.nested('slow', { kind: 'call', name }),
     faults.callsTraced('slow', name),
   ],
   seenAt: ({ expired }) => expired && timesOf(expired),

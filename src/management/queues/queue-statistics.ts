@@ -5,7 +5,7 @@
 import { type Clock, threeDigits } from '../../base/index.ts'
 import { deliveriesMax, type QueueApi, type QueueFault } from '../../systems/queue/index.ts'
 import type { Gauges } from '../../telemetry/index.ts'
-import { commands } from '../../telemetry/index.ts'
+import { commands, createCountRates } from '../../telemetry/index.ts'
 import {
   consumerProgram,
   type QueueDetail,
@@ -18,11 +18,6 @@ type Queue = ReturnType<QueueApi['list']>[number]
 interface Rates {
   readonly sent: number
   readonly acknowledged: number
-}
-
-/** The cumulative counts at one point in time. */
-interface Sample extends Rates {
-  readonly atMs: number
 }
 
 export interface OwnQueue extends QueueRow {
@@ -41,8 +36,6 @@ export interface QueueNumbersDeps {
   nameOf(nodeId: string): string
 }
 
-/** The window over which rates are computed. */
-const RATE_MS = 60_000
 /**
  * How long a consumer counts as present after its last poll. An idle consumer polls again within 20
  * s.
@@ -56,11 +49,14 @@ const SHARE_STEADY = 0.05
 
 export class QueueNumbers {
   readonly #deps: QueueNumbersDeps
-  readonly #samples = new Map<string, readonly Sample[]>()
+  readonly #counts: ReturnType<typeof createCountRates>
+  /** A queue has no rates until it has two samples. */
+  #rates = new Map<string, Rates>()
   readonly #verdicts = new Map<string, { readonly summary: string; readonly since: number }>()
 
   constructor(deps: QueueNumbersDeps) {
     this.#deps = deps
+    this.#counts = createCountRates(deps.clock)
   }
 
   /**
@@ -68,22 +64,22 @@ export class QueueNumbers {
    * @param scopeOf Returns the chart scope for a queue name.
    */
   *collect(scopeOf: (name: string) => string): Iterable<readonly [string, Gauges]> {
-    const all = (this.#deps.queues()?.list() ?? []).map((queue) => ({
-      queue,
-      waiting: queue.statistics().current_queue_size,
-    }))
-    const names = new Set(all.map(({ queue }) => queue.name))
-    for (const name of this.#samples.keys()) {
-      if (names.has(name)) continue
-      this.#samples.delete(name)
-      this.#verdicts.delete(name)
-    }
-    for (const { queue } of all) this.#sample(queue)
-    for (const { queue, waiting } of all.sort((a, b) => b.waiting - a.waiting)) {
-      const rates = this.#ratesOf(queue.name)
-      const { dead_letters } = queue.statistics()
+    const all = (this.#deps.queues()?.list() ?? [])
+      .map((queue) => ({ name: queue.name, ...queue.statistics() }))
+      .sort((a, b) => b.current_queue_size - a.current_queue_size)
+    const names = new Set(all.map(({ name }) => name))
+    for (const name of this.#verdicts.keys()) if (!names.has(name)) this.#verdicts.delete(name)
+    this.#counts.look(all.map((one) => [one.name, one.messages_sent, one.messages_acknowledged]))
+    this.#rates = new Map(
+      [...this.#counts.rates()].map(([name, sent = 0, acknowledged = 0]) => [
+        name,
+        { sent, acknowledged },
+      ]),
+    )
+    for (const { current_queue_size: waiting, dead_letters, name } of all) {
+      const rates = this.#rates.get(name)
       yield [
-        scopeOf(queue.name),
+        scopeOf(name),
         {
           messages_waiting: waiting,
           sent_per_second: rates?.sent,
@@ -103,27 +99,6 @@ export class QueueNumbers {
     return queue && this.#detailOf(queue)
   }
 
-  #sample(queue: Queue): readonly Sample[] {
-    const { messages_acknowledged: acknowledged, messages_sent: sent } = queue.statistics()
-    const atMs = this.#deps.clock.monotonic()
-    const recent = (this.#samples.get(queue.name) ?? []).filter((one) => atMs - one.atMs <= RATE_MS)
-    const all = [...recent, { atMs, sent, acknowledged }]
-    this.#samples.set(queue.name, all)
-    return all
-  }
-
-  /** Returns a queue's rates, or undefined until there are two samples. */
-  #ratesOf(name: string): Rates | undefined {
-    const known = this.#samples.get(name) ?? []
-    const [first, last] = [known[0], known.at(-1)]
-    if (first === undefined || last === undefined || last.atMs === first.atMs) return undefined
-    const seconds = (last.atMs - first.atMs) / 1000
-    return {
-      sent: (last.sent - first.sent) / seconds,
-      acknowledged: (last.acknowledged - first.acknowledged) / seconds,
-    }
-  }
-
   async #rowOf(queue: Queue): Promise<OwnQueue> {
     const { name } = queue
     const counts = queue.statistics()
@@ -135,7 +110,7 @@ export class QueueNumbers {
       queue.subscriptionCount + counts.waiting_receivers,
       queue.shared === undefined ? queue.heldMessages().size : 0,
     )
-    const rates = this.#ratesOf(name)
+    const rates = this.#rates.get(name)
     const now = this.#deps.clock.wall()
     const faults = this.#deps.queues()?.faultsOf(queue) ?? []
     const state = stateOf({

@@ -4,8 +4,8 @@
  */
 import { Histogram } from '../../base/index.ts'
 import type { WorkTotal } from '../../http-api/index.ts'
-import { bucketStartMs } from '../../telemetry/index.ts'
-import { type Durations, OTHER_WORK, type WorkRow } from '../../wire/index.ts'
+import { histogramOf } from '../../telemetry/index.ts'
+import { OTHER_WORK, type WorkRow } from '../../wire/index.ts'
 
 /** With the row for all others, this is the number of series that a metric may have. */
 const NAMES_MAX = 99
@@ -30,8 +30,8 @@ export class WorkTotals {
       if (!isRun) continue
       total.count += cell.count
       total.failures += cell.failures ?? 0
-      record(total.duration, cell.total)
-      record(total.wait, cell.wait)
+      total.duration.merge(histogramOf(cell.total))
+      total.wait.merge(histogramOf(cell.wait))
     }
   }
 }
@@ -48,13 +48,4 @@ function totalOf(totals: Map<string, Total>, given: string): Total {
   }
   totals.set(name, total)
   return total
-}
-
-/** Counts each duration at the middle of its bucket, and keeps the exact sum. */
-function record(histogram: Histogram, durations: Durations | undefined): void {
-  if (durations === undefined) return
-  const sum = histogram.sum + durations.sum_ms
-  for (const [bucket, count] of durations.buckets)
-    histogram.record((bucketStartMs(bucket) + bucketStartMs(bucket + 1)) / 2, count)
-  histogram.sum = sum
 }

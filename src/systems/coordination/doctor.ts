@@ -306,8 +306,8 @@ export const raftDoctor = doctorOf(nodeFacts, [
       'Look for a path on which the holder skips the release, and for locks that are taken in different orders. Stopping the holder frees the lock.',
     command: ({ name }) => shellCommand('mpreg explain lock', name),
     causes: ({ callers, name }) => [
-      faults.work('slow', `lock:${foldIds(name)}`),
-      ...callers.map((caller) => faults.nested('slow', caller)),
+      faults.work('slow', { kind: 'lock', name: foldIds(name) }),
+      ...callers.map((caller) => faults.nested('slow', { caller })),
     ],
   }),
 ])

@@ -3,6 +3,7 @@
  * `causes`, and another lists the same fault in `effects`. To see both ends of a link, find the
  * references to its constructor in {@link faults}.
  */
+import type { WorkSubject } from '../../wire/index.ts'
 import { pair } from './pair.ts'
 
 /** The ways in which the work of one subject can get worse. */
@@ -15,6 +16,13 @@ export type WorkState =
   | 'waiting'
   | 'losing'
   | 'loading'
+
+/** A subject of the table of measurements, or the value of a row's label `caller`. */
+type MeasuredWork = WorkSubject | { readonly caller: string }
+
+function labelOf(work: MeasuredWork): string {
+  return 'caller' in work ? work.caller : `${work.kind}:${work.name}`
+}
 
 function about<const Name extends string>(fault: Name) {
   return (subject: string) => ({ fault, subject })
@@ -90,13 +98,14 @@ export const faults = {
   consumerLost: about('consumer-lost'),
   connectionsUnsteady: about('unsteady'),
 
-  // The subject of these faults is measured work as `KIND:NAME`, like the label `caller`.
-  work: (state: WorkState, subject: string) => about(state)(subject),
+  // The subject of these faults is measured work.
+  work: (state: WorkState, work: MeasuredWork) => about(state)(labelOf(work)),
   /** The senders have changed the traffic, which also changes that of the receivers. */
-  supply: (state: 'stopped' | 'surged', subject: string) => about(`supply-${state}`)(subject),
+  supply: (state: 'stopped' | 'surged', work: MeasuredWork) =>
+    about(`supply-${state}`)(labelOf(work)),
   /** Something that the work calls has got worse. */
-  nested: (state: 'slow' | 'failing' | 'larger', subject: string) =>
-    about(`nested-${state}`)(subject),
+  nested: (state: 'slow' | 'failing' | 'larger', work: MeasuredWork) =>
+    about(`nested-${state}`)(labelOf(work)),
 } as const
 
 export type Fault =
