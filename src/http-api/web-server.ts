@@ -8,9 +8,10 @@
  */
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
-import type { Server } from 'node:http'
+import type { IncomingMessage, Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Duplex } from 'node:stream'
+import { setImmediate as afterPoll } from 'node:timers/promises'
 import type { Server as TlsServer } from 'node:tls'
 import type { FastifyInstance } from 'fastify'
 import type { Cancel, LogScope, Timers } from '../base/index.ts'
@@ -74,6 +75,8 @@ export class WebServer {
   readonly #servers: Server[] = []
   /** The functions that cancel certificate renewal and the timer that creates the app. */
   readonly #stops: Cancel[] = []
+  /** The most recent request of each connection. */
+  readonly #latestRequests = new WeakMap<Duplex, IncomingMessage>()
   /** The app, or undefined until it is first needed. */
   #app: Promise<FastifyInstance | undefined> | undefined
 
@@ -119,17 +122,33 @@ export class WebServer {
     server.maxConnections = CONNECTIONS_MAX
     // At the connection limit, close idle keep-alive connections to make room.
     server.on('drop', () => server.closeIdleConnections())
-    server.on('request', (request, response) =>
-      this.#withApp(request.socket, (app) => app.routing(request, response)),
-    )
+    server.on('request', (request, response) => {
+      this.#latestRequests.set(request.socket, request)
+      this.#withApp(request.socket, (app) => app.routing(request, response))
+    })
     // Let the framework answer requests that are not valid HTTP or that arrive too slowly.
-    server.on('clientError', (error, socket) =>
-      this.#withApp(socket, (app) => app.server.emit('clientError', error, socket)),
-    )
+    server.on('clientError', async (error: NodeJS.ErrnoException, socket) => {
+      if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT' && (await this.#hasUnreadRequest(socket)))
+        return
+      this.#withApp(socket, (app) => app.server.emit('clientError', error, socket))
+    })
     await once(server.listen({ host, port, exclusive: true }), 'listening')
     this.#servers.push(server)
     if (tls !== undefined) this.#stops.push(tls.follow(server as unknown as TlsServer))
     return server.address() as AddressInfo
+  }
+
+  /**
+   * Returns whether a request that has timed out is complete once its socket has been read. After
+   * the event loop was blocked, Node.js checks the timeouts before it reads what arrived meanwhile.
+   * A part of a request does not count, because Node.js reports the timeout only once.
+   */
+  async #hasUnreadRequest(socket: Duplex): Promise<boolean> {
+    const before = this.#latestRequests.get(socket)
+    const earlier = before?.complete === true ? before : undefined
+    await afterPoll()
+    const latest = this.#latestRequests.get(socket)
+    return latest !== earlier && latest?.complete === true
   }
 
   #withApp(socket: Duplex, answer: (app: FastifyInstance) => void): void {
