@@ -68,6 +68,11 @@ export const layers: readonly Layer[] = [
     alsoSees: ['files'],
   },
   {
+    modules: ['extras/toolkit'],
+    holds: 'A library for writing other protocols. See [Extras](#extras)',
+    isReserved: true,
+  },
+  {
     modules: ['telemetry'],
     holds: 'Logs, metrics, traces, events, health and explanations. This module opens no sockets',
     isPure: true,

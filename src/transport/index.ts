@@ -24,6 +24,7 @@ export {
   PING_INTERVAL_MS,
   PONG_TIMEOUT_MS,
   SHUTDOWN_REASON,
+  TCP_KEEPALIVE_IDLE_MS,
   TOO_LATE_REASON,
 } from './constants.ts'
 export type { TransportCounters } from './context.ts'
@@ -31,6 +32,7 @@ export {
   AccessDeniedError,
   CertificateError,
   dialTimeout,
+  firstLine,
   InvalidUrlError,
   MessageTooLargeError,
   ProtocolViolationError,
@@ -45,6 +47,8 @@ export {
 export * from './health.ts'
 export * from './network.ts'
 export { nodeHeader, nodeIn } from './node-header.ts'
+export * from './ports/endpoint-registry.ts'
+export * from './ports/port-allocator.ts'
 export { dialingProgram, programHeader } from './program-header.ts'
 export {
   type Access,
@@ -62,12 +66,6 @@ export { addressRange, clientUsesTls, TrustedProxies, type Visitor } from './sec
 export { proxyPrefix } from './security/proxy-prefix.ts'
 export { clientCertificateName, proveTlsFiles } from './security/tls.ts'
 export { AccessSettingsError } from './security/token-file.ts'
-export * from './toolkit/adapter.ts'
-export * from './toolkit/correlation.ts'
-export * from './toolkit/endpoint-registry.ts'
-export * from './toolkit/enhanced-adapter.ts'
-export * from './toolkit/port-allocator.ts'
-export * from './toolkit/protocols.ts'
 export * from './transport.ts'
 export * from './url.ts'
 export { refuseBun } from './websocket/bun.ts'

@@ -6,16 +6,13 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import { createRealEnv } from '../../src/base/index.ts'
 import { connect, connectCluster } from '../../src/client-node.ts'
+import { createEnhancedAdapter } from '../../src/extras/toolkit/index.ts'
 import { definitions } from '../../src/host/systems/definitions.ts'
 import { createNode, type Node } from '../../src/node/index.ts'
 import { createLog, createLogScopes, type Log } from '../../src/telemetry/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { createTestFabric, waitUntil } from '../../src/testing.ts'
-import {
-  createEnhancedAdapter,
-  createPortAllocator,
-  createSocketNetwork,
-} from '../../src/transport/index.ts'
+import { createPortAllocator, createSocketNetwork } from '../../src/transport/index.ts'
 import { createFederation } from '../fabric/clusters.ts'
 
 /** The root scope is left out: no component logs under it, and it stands for all scopes. */

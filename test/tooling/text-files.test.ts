@@ -12,7 +12,7 @@ const code = `${[...misread, ...harmless].join('\n')}\n`
 const reading = ['src/cli/queue.ts', 'src/settings/load.ts', 'src/transport/security/access.ts']
 const free = [
   'src/files/read-text-file.ts',
-  'src/transport/toolkit/port-locks.ts',
+  'src/transport/ports/port-locks.ts',
   'src/cli/queue.test.ts',
 ]
 

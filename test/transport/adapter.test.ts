@@ -4,16 +4,18 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import {
   type AdapterOptions,
-  type Connection,
-  createEndpointRegistry,
   createEnhancedAdapter,
   createMultiProtocolAdapter,
+  type EnhancedAdapterOptions,
+  type PortAssignment,
+} from '../../src/extras/toolkit/index.ts'
+import {
+  type Connection,
+  createEndpointRegistry,
   createPortAllocator,
   createSocketNetwork,
   type EndpointRegistry,
-  type EnhancedAdapterOptions,
   type PortAllocator,
-  type PortAssignment,
 } from '../../src/transport/index.ts'
 import { Recorder } from './cases.ts'
 import { recordedEnv } from './environment.ts'

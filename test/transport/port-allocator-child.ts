@@ -3,7 +3,7 @@
  * port-allocator-child.ts DIRECTORY COUNT`.
  */
 
-import { createPortAllocator } from '../../src/transport/toolkit/port-allocator.ts'
+import { createPortAllocator } from '../../src/transport/ports/port-allocator.ts'
 
 const [lockBase = '', count = '0'] = process.argv.slice(2)
 const allocator = createPortAllocator({ lockBase, environment: {} })

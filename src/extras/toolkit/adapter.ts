@@ -13,10 +13,21 @@
  */
 
 import type { Env, LogScope } from '../../base/index.ts'
-import { firstLine, TransportError } from '../errors.ts'
-import type { Connection, ConnectionKind, Listener, ListenOptions, Network } from '../transport.ts'
-import { type EndpointRegistry, endpointRegistry } from './endpoint-registry.ts'
-import type { PortAllocator, PortCategory } from './port-allocator.ts'
+import type {
+  Connection,
+  ConnectionKind,
+  Listener,
+  ListenOptions,
+  Network,
+  PortAllocator,
+  PortCategory,
+} from '../../transport/index.ts'
+import {
+  type EndpointRegistry,
+  endpointRegistry,
+  firstLine,
+  TransportError,
+} from '../../transport/index.ts'
 import { PROTOCOL_IDS, type SocketProtocolId } from './protocols.ts'
 
 /** The argument of the port callbacks. */

@@ -3,9 +3,8 @@
  * for authors of clients in other languages who need a working example of the framing.
  */
 
-import { MESSAGE_BYTES_MAX, TCP_KEEPALIVE_IDLE_MS } from '../constants.ts'
-import { InvalidUrlError } from '../errors.ts'
-import type { ProtocolId } from '../transport.ts'
+import type { ProtocolId } from '../../transport/index.ts'
+import { InvalidUrlError, MESSAGE_BYTES_MAX, TCP_KEEPALIVE_IDLE_MS } from '../../transport/index.ts'
 
 export type SocketProtocolId = Exclude<ProtocolId, 'memory'>
 

@@ -9,11 +9,14 @@
  */
 
 import { type Clock, defined } from '../../base/index.ts'
-import type { CircuitBreakerOptions, CircuitState } from '../circuit-breaker.ts'
-import { firstLine, TransportConnectionError } from '../errors.ts'
-import type { EndpointHealthSnapshot, HealthOptions } from '../health.ts'
-import type { DialOptions } from '../transport.ts'
-import { parseDialUrl } from '../url.ts'
+import type {
+  CircuitBreakerOptions,
+  CircuitState,
+  DialOptions,
+  EndpointHealthSnapshot,
+  HealthOptions,
+} from '../../transport/index.ts'
+import { firstLine, parseDialUrl, TransportConnectionError } from '../../transport/index.ts'
 import {
   type AdapterDeps,
   AdapterError,

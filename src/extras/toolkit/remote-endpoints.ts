@@ -3,20 +3,19 @@
  * queue of requests for each.
  */
 import type { Env } from '../../base/index.ts'
+import type { Connection, DialOptions, Network } from '../../transport/index.ts'
 import {
   CircuitBreaker,
   type CircuitBreakerOptions,
   type CircuitState,
-  logChanges,
-} from '../circuit-breaker.ts'
-import { TransportConnectionError, TransportTimeoutError } from '../errors.ts'
-import {
   type ConnectionHealth,
   EndpointHealth,
   type EndpointHealthSnapshot,
   type HealthOptions,
-} from '../health.ts'
-import type { Connection, DialOptions, Network } from '../transport.ts'
+  logChanges,
+  TransportConnectionError,
+  TransportTimeoutError,
+} from '../../transport/index.ts'
 import type { SocketProtocolId } from './protocols.ts'
 
 export interface RemoteEndpointsOptions {
