@@ -5,6 +5,7 @@
 import { hash } from 'node:crypto'
 import type { Epochs } from './epochs.ts'
 import type { Query } from './query.ts'
+import { statement } from './statement.ts'
 
 /** Identifies one holder's slot in one lock. */
 export interface LeasePlace {
@@ -34,14 +35,27 @@ export interface CoordinationState {
 const PLACES_PER_LOCK_MAX = 10_000
 const PLACES_MAX = 100_000
 
-const STATE = `
+interface InCluster {
+  readonly cluster: string
+}
+
+const readState = statement<InCluster, CoordinationState>(`
   SELECT revision, settings_revision AS "settingsRevision",
-         EXISTS (SELECT FROM mpreg.lease WHERE cluster = $1 AND expires <= now()) AS "hasExpiredLeases"
-  FROM mpreg.coordination WHERE cluster = $1`
+         EXISTS (SELECT FROM mpreg.lease WHERE cluster = @cluster AND expires <= now()) AS "hasExpiredLeases"
+  FROM mpreg.coordination WHERE cluster = @cluster`)
 
 const LEASES = `
   SELECT name, holder, holders, info, lease_ms AS "leaseMs", token
-  FROM mpreg.lease WHERE cluster = $1 AND expires > now()`
+  FROM mpreg.lease WHERE cluster = @cluster AND expires > now()`
+
+const grantedLeases = statement<InCluster & { ids: string[] }, LeaseRow>(`${LEASES}
+  AND token > 0 AND id = ANY (@ids::text[])`)
+
+const leasesOfLock = statement<InCluster & { name: string }, LeaseRow>(`${LEASES}
+  AND name = @name ORDER BY position`)
+
+const oldestLeases = statement<InCluster & { max: number }, LeaseRow>(`${LEASES}
+  ORDER BY position LIMIT @max`)
 
 export class LeaseTable {
   readonly #query: Query
@@ -80,24 +94,23 @@ export class LeaseTable {
   }
 
   async state(): Promise<CoordinationState> {
-    const [state] = await this.#query<CoordinationState>(STATE, [this.#cluster])
+    const [state] = await readState(this.#query, { cluster: this.#cluster })
     return state ?? { revision: 0, settingsRevision: 0, hasExpiredLeases: false }
   }
 
   /** Returns the leases of those given slots that have been granted their lock. */
   granted(places: readonly LeasePlace[]): Promise<LeaseRow[]> {
-    const sql = `${LEASES} AND token > 0 AND id = ANY ($2::text[])`
-    return this.#query(sql, [this.#cluster, places.map(idOf)])
+    return grantedLeases(this.#query, { cluster: this.#cluster, ids: places.map(idOf) })
   }
 
   /** Returns the holders of a lock, followed by the waiting requests in order. */
   ofLock(name: string): Promise<LeaseRow[]> {
-    return this.#query(`${LEASES} AND name = $2 ORDER BY position`, [this.#cluster, name])
+    return leasesOfLock(this.#query, { cluster: this.#cluster, name })
   }
 
   /** Returns the oldest leases of all locks. */
   oldest(max: number): Promise<LeaseRow[]> {
-    return this.#query(`${LEASES} ORDER BY position LIMIT $2`, [this.#cluster, max])
+    return oldestLeases(this.#query, { cluster: this.#cluster, max })
   }
 
   #call<T>(call: string, values: readonly unknown[]): Promise<T> {

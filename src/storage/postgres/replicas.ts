@@ -6,6 +6,7 @@ import type { KeyValueStore } from '../key-value-store.ts'
 import type { Promised } from '../promised.ts'
 import { createPairTables } from './pairs.ts'
 import type { Query } from './query.ts'
+import { statement } from './statement.ts'
 
 export interface Registration {
   /** Sixteen characters that identify this run. The ids of its own consumers begin with them. */
@@ -46,32 +47,35 @@ export const DEAD_SECONDS = 9
 const IS_LIVE = `EXISTS (
   SELECT FROM mpreg.owner o WHERE o.id = r.owner AND o.seen >= now() - interval '${DEAD_SECONDS} s')`
 
-const REGISTER = `
-  WITH known AS (SELECT FROM mpreg.replica WHERE id = $1),
+const registerReplica = statement<
+  Registration & { owner: string; cluster: string },
+  { wasKnown: boolean }
+>(`
+  WITH known AS (SELECT FROM mpreg.replica WHERE id = @id),
   registered AS (
     INSERT INTO mpreg.replica (id, owner, cluster, name, urls, public_key, is_measured)
-    VALUES ($1, $2, $3, $4, $5, $6, $7)
+    VALUES (@id, @owner, @cluster, @name, @urls, @publicKey, @isMeasured)
     ON CONFLICT (id) DO UPDATE SET urls = excluded.urls, ended = NULL
   )
-  SELECT EXISTS (SELECT FROM known) AS "wasKnown"`
+  SELECT EXISTS (SELECT FROM known) AS "wasKnown"`)
 
-const LIST = `
+const listReplicas = statement<{ cluster: string }, Omit<Replica, 'urls'> & { urls: string }>(`
   SELECT id, owner, name, to_json(urls)::text AS urls, public_key AS "publicKey",
          is_measured AS "isMeasured", ${IS_LIVE} AS "isLive", ended IS NOT NULL AS "hasEnded"
-  FROM mpreg.replica r WHERE cluster = $1 ORDER BY started, id`
+  FROM mpreg.replica r WHERE cluster = @cluster ORDER BY started, id`)
 
 /**
  * Deletes an ended replica and its data. Its namespaces sort between its prefix and that prefix
  * followed by the DEL character.
  */
-const FORGET = `
-  WITH gone AS (DELETE FROM mpreg.replica WHERE id = $1 AND ended IS NOT NULL RETURNING id),
+const forgetReplica = statement<{ id: string; home: string }>(`
+  WITH gone AS (DELETE FROM mpreg.replica WHERE id = @id AND ended IS NOT NULL RETURNING id),
   pairs AS (
-    DELETE FROM mpreg.pair USING gone WHERE namespace >= $2::text AND namespace < $2 || chr(127)),
+    DELETE FROM mpreg.pair USING gone WHERE namespace >= @home::text AND namespace < @home || chr(127)),
   long_pairs AS (
-    DELETE FROM mpreg.long_pair USING gone WHERE namespace >= $2 AND namespace < $2 || chr(127)),
-  logs AS (DELETE FROM mpreg.log USING gone WHERE starts_with(name, $2) RETURNING name)
-  DELETE FROM mpreg.entry USING logs WHERE log = logs.name`
+    DELETE FROM mpreg.long_pair USING gone WHERE namespace >= @home AND namespace < @home || chr(127)),
+  logs AS (DELETE FROM mpreg.log USING gone WHERE starts_with(name, @home) RETURNING name)
+  DELETE FROM mpreg.entry USING logs WHERE log = logs.name`)
 
 /** Returns the prefix of the keys and logs that last only as long as one run of a replica. */
 export function replicaHome(cluster: string, owner: string): string {
@@ -91,17 +95,16 @@ export class ReplicaTable {
   }
 
   /** @returns False if the registry did not have this replica. */
-  async register({ id, isMeasured, name, publicKey, urls }: Registration): Promise<boolean> {
+  async register(registration: Registration): Promise<boolean> {
     const { cluster, owner, query } = this.#deps
-    const values = [id, owner, cluster, name, urls, publicKey, isMeasured]
-    const [row] = await query<{ wasKnown: boolean }>(REGISTER, values)
+    const [row] = await registerReplica(query, { ...registration, owner, cluster })
     return row?.wasKnown === true
   }
 
   /** Returns the replicas of this cluster, the oldest first. */
   async list(): Promise<Replica[]> {
     const { cluster, query } = this.#deps
-    const rows = await query<Omit<Replica, 'urls'> & { urls: string }>(LIST, [cluster])
+    const rows = await listReplicas(query, { cluster })
     return rows.map((row) => ({ ...row, urls: JSON.parse(row.urls) }))
   }
 
@@ -112,6 +115,6 @@ export class ReplicaTable {
 
   /** Deletes a replica that has ended, with all that it stored for itself. */
   async forget({ id, owner }: Replica): Promise<void> {
-    await this.#deps.query(FORGET, [id, replicaHome(this.#deps.cluster, owner)])
+    await forgetReplica(this.#deps.query, { id, home: replicaHome(this.#deps.cluster, owner) })
   }
 }

@@ -4,6 +4,7 @@
  */
 import type { Epochs } from './epochs.ts'
 import type { Query } from './query.ts'
+import { type Statement, statement } from './statement.ts'
 
 interface Setting {
   readonly key: string
@@ -41,6 +42,16 @@ interface Page<Item> {
   readonly isLost?: boolean
 }
 
+interface PageQuestion<Position> {
+  readonly cluster: string
+  readonly prefix: string
+  readonly after: Position
+  readonly characters: number
+}
+
+type PageRow = Omit<Page<unknown>, 'items'> & { readonly items: string }
+type Group = { name: string; keys: number; characters: number; changed: number }
+
 /** These limits equal those of a Raft group. Sizes are in characters. */
 const SIZE_MAX = 64 * 1024 * 1024
 const CHANGES_MAX = 10_000
@@ -52,39 +63,43 @@ const ITEM_SIZE = 100
 /** Completes a query `found` whose rows have a position, and the size of the rows before them. */
 const asPage = (isLost = 'false') => `
   SELECT revision, kept_after AS "keptAfter", ${isLost} AS "isLost",
-         NOT EXISTS (SELECT FROM found WHERE size_before > $4::bigint) AS "isLast",
+         NOT EXISTS (SELECT FROM found WHERE size_before > @characters::bigint) AS "isLast",
          (SELECT coalesce(json_agg(json_build_object('key', key, 'value', value, 'revision', revision)
                                    ORDER BY position), '[]')::text
-          FROM found WHERE size_before <= $4) AS items
-  FROM mpreg.coordination WHERE cluster = $1`
+          FROM found WHERE size_before <= @characters) AS items
+  FROM mpreg.coordination WHERE cluster = @cluster`
 
-/** $2 is the prefix and $3 the last key of the previous page, both as sort keys. */
-const LIST = `
+/** `after` is the last key of the previous page. It and the prefix are given as sort keys. */
+const listSettings = statement<PageQuestion<string>, PageRow>(`
   WITH found AS (
     SELECT key, value, revision, sort_key AS position,
            sum(size + ${ITEM_SIZE}) OVER (ORDER BY sort_key) - size - ${ITEM_SIZE} AS size_before
     FROM mpreg.setting
-    WHERE cluster = $1 AND sort_key > decode($3, 'hex')
-      AND sort_key BETWEEN decode($2, 'hex') AND decode($2 || repeat('f', 4096), 'hex')
-    ORDER BY sort_key LIMIT $4::bigint / ${ITEM_SIZE} + 2
-  ) ${asPage()}`
+    WHERE cluster = @cluster AND sort_key > decode(@after, 'hex')
+      AND sort_key BETWEEN decode(@prefix, 'hex') AND decode(@prefix || repeat('f', 4096), 'hex')
+    ORDER BY sort_key LIMIT @characters::bigint / ${ITEM_SIZE} + 2
+  ) ${asPage()}`)
 
 const IS_LOST = `EXISTS (
-  SELECT FROM mpreg.epoch WHERE cluster = $1 AND lost_after < $3 AND $3 < lost_before)`
+  SELECT FROM mpreg.epoch WHERE cluster = @cluster AND lost_after < @after AND @after < lost_before)`
 
-/** $2 is the prefix and $3 a revision. The changes of one write are never split across pages. */
-const CHANGES = `
+/** `after` is a revision. The changes of one write are never split across pages. */
+const listChanges = statement<PageQuestion<number>, PageRow>(`
   WITH found AS (
     SELECT key, value, revision, ARRAY[revision, position] AS position,
            sum(size + ${ITEM_SIZE}) OVER (ORDER BY revision)
              - sum(size + ${ITEM_SIZE}) OVER (PARTITION BY revision) AS size_before
-    FROM mpreg.setting_change WHERE cluster = $1 AND revision > $3 AND starts_with(key, $2)
-  ) ${asPage(IS_LOST)}`
+    FROM mpreg.setting_change WHERE cluster = @cluster AND revision > @after AND starts_with(key, @prefix)
+  ) ${asPage(IS_LOST)}`)
 
-const GROUPS = `
+const listGroups = statement<{ cluster: string; max: number }, Group>(`
   SELECT substring(key FROM '^[^/]*/?') AS name, count(*) AS keys, sum(size) AS characters,
          max(revision) AS changed
-  FROM mpreg.setting WHERE cluster = $1 GROUP BY 1 ORDER BY 3 DESC, 1 LIMIT $2`
+  FROM mpreg.setting WHERE cluster = @cluster GROUP BY 1 ORDER BY 3 DESC, 1 LIMIT @max`)
+
+const getSetting = statement<{ cluster: string; sortKey: string }, Setting>(`
+  SELECT key, value, revision FROM mpreg.setting
+  WHERE cluster = @cluster AND sort_key = decode(@sortKey, 'hex')`)
 
 export class SettingTable {
   readonly #query: Query
@@ -98,14 +113,12 @@ export class SettingTable {
   }
 
   async get(key: string): Promise<Setting | undefined> {
-    const sql = `SELECT key, value, revision FROM mpreg.setting
-      WHERE cluster = $1 AND sort_key = decode($2, 'hex')`
-    return (await this.#query<Setting>(sql, [this.#cluster, sortKey(key)]))[0]
+    return (await getSetting(this.#query, { cluster: this.#cluster, sortKey: sortKey(key) }))[0]
   }
 
   /** Returns the settings with a prefix that follow the key `after`, up to about `characters`. */
   list(prefix: string, after: string, characters: number): Promise<Page<Setting>> {
-    return this.#page(LIST, [sortKey(prefix), sortKey(after), characters])
+    return this.#page(listSettings, { prefix: sortKey(prefix), after: sortKey(after), characters })
   }
 
   /**
@@ -113,7 +126,7 @@ export class SettingTable {
    * `keptAfter`.
    */
   changes(prefix: string, after: number, characters: number): Promise<Page<SettingChange>> {
-    return this.#page(CHANGES, [prefix, after, characters])
+    return this.#page(listChanges, { prefix, after, characters })
   }
 
   async write({ expected, id, writes }: SettingsWrite): Promise<WriteOutcome> {
@@ -139,14 +152,15 @@ export class SettingTable {
   /**
    * Groups the keys by their prefix up to the first slash, and returns totals, largest group first.
    */
-  groups(max: number) {
-    type Group = { name: string; keys: number; characters: number; changed: number }
-    return this.#query<Group>(GROUPS, [this.#cluster, max])
+  groups(max: number): Promise<Group[]> {
+    return listGroups(this.#query, { cluster: this.#cluster, max })
   }
 
-  async #page<Item>(sql: string, values: readonly unknown[]): Promise<Page<Item>> {
-    type Row = Omit<Page<Item>, 'items'> & { items: string }
-    const [row] = await this.#query<Row>(sql, [this.#cluster, ...values])
+  async #page<Item, Position>(
+    read: Statement<PageQuestion<Position>, PageRow>,
+    question: Omit<PageQuestion<Position>, 'cluster'>,
+  ): Promise<Page<Item>> {
+    const [row] = await read(this.#query, { ...question, cluster: this.#cluster })
     if (row === undefined) return { items: [], isLast: true, revision: 0, keptAfter: 0 }
     return { ...row, items: JSON.parse(row.items) }
   }
