@@ -12,8 +12,8 @@ services:
     depends_on:
       database:
         condition: service_healthy
-    # Running handlers get 30 seconds, and draining follows them.
-    stop_grace_period: 70s
+    # Running handlers get 30 seconds, running calls another 30, and 15 are a margin.
+    stop_grace_period: 75s
     environment:
       MPREG_DATABASE_URL: postgres://mpreg:${POSTGRES_PASSWORD:?}@database/mpreg?sslmode=disable
       MPREG_PORT: '7400'
