@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '../../base/index.ts'
+import { AnnouncedReports } from '../../host/index.ts'
 import type { ManagementViews } from '../../http-api/index.ts'
 import type {
   NodeDetail,
@@ -43,6 +44,7 @@ export function nodeAnswers(
   const { asking, details, others, problems, self, table } = sources
   const { isBuiltin, nodeId } = details
   const { catalog } = details.fabric
+  const reports = new AnnouncedReports(catalog)
 
   async function detailOf(row: NodeRow): Promise<NodeDetail> {
     const { node_id: id, problem_id, reason, status } = row
@@ -67,7 +69,10 @@ export function nodeAnswers(
     async node(asked) {
       const row = table.row(resolveNode(table, asked) ?? asked)
       if (row === undefined) return undefined
-      return row.node_id === nodeId ? self.detail() : detailOf(row)
+      const isSelf = row.node_id === nodeId
+      const measuresWork = isSelf || reports.of(row.node_id)?.measuresWork === true
+      const detail = isSelf ? self.detail() : await detailOf(row)
+      return detail && { ...detail, measures_work: measuresWork }
     },
 
     debug: async (id) => (id === nodeId ? self.debug() : asking.ask(id, 'debug')),

@@ -152,6 +152,11 @@ export const nodeDetail = record({
    * about it.
    */
   answers: flag,
+  /**
+   * Whether the node has announced that it measures its work, so that `/work` has numbers for it.
+   * Queried nodes of older versions omit this.
+   */
+  measures_work: optional(flag),
   capabilities: list(text),
   resources: list(text),
   tags: list(text),

@@ -28,6 +28,7 @@ const SAME_SECONDS = 10
 const ACTION_OF: Readonly<Record<string, string>> = {
   node_drained: 'node.drain',
   node_undrained: 'node.undrain',
+  problem_acknowledged: 'problem.acknowledge',
 }
 /** The history of events already has the other kinds of change, which are starts and actions. */
 const DEPLOYED: ReadonlySet<string> = new Set(['version', 'release', 'setting'])
@@ -137,11 +138,14 @@ function withRecords(changes: readonly Change[], records: readonly AuditRecord[]
    * Detects changes that duplicate an audit record. The fabric reports the same action as an event,
    * but without the user's note.
    */
-  const isRecorded = ({ at, node_id: node, text, type }: Change): boolean =>
+  const isRecorded = ({ at, node_id: node, subjects, type }: Change): boolean =>
     records.some((one) => {
-      if (Math.abs(one.at - at) > SAME_SECONDS) return false
-      if (type === 'problem_acknowledged') return gist(one.text).startsWith(gist(text))
-      return node !== null && one.action === ACTION_OF[type] && one.subjects[0]?.id === node
+      if (one.outcome !== 'done' || Math.abs(one.at - at) > SAME_SECONDS) return false
+      if (one.action === undefined || one.action !== ACTION_OF[type]) return false
+      // A change lists only the first few subjects of its problem.
+      if (type === 'problem_acknowledged')
+        return subjects.every(({ id }, index) => one.subjects[index]?.id === id)
+      return node !== null && one.subjects[0]?.id === node
     })
   /** Another node may have recorded that a change was undone. */
   const takenBack = new Map(records.map(({ id, taken_back: by }) => [id, by]))

@@ -51,8 +51,6 @@ const PROCESS_METRICS = ['loop_delay_ms', 'memory_bytes']
 /** Other nodes remember these numbers from a node's reports. */
 const REPORTED_METRICS = ['calls_per_second', 'failed_percent', 'p95_ms', ...PROCESS_METRICS]
 const MORE_METRICS = ['cpu_percent', 'messages_waiting']
-/** These releases have no table of measurements. */
-const UNMEASURED_VERSION = /^0\.[123]\./
 
 /** @param id The node's id or name. */
 export function OneNode({ id }: { readonly id: string }) {
@@ -121,7 +119,7 @@ function Detail({ nodeId }: { readonly nodeId: string }) {
 function NodeCharts({ node }: { readonly node: NodeDetail }) {
   const marked = problemsOfNode(node)
   const sampled = { scope: `node:${node.node_id}`, marked, touched: { node: node.name } }
-  if (node.status === 'unavailable' || UNMEASURED_VERSION.test(node.version ?? '0.1.0'))
+  if (node.status === 'unavailable' || node.measures_work !== true)
     return <Charts {...sampled} metrics={REPORTED_METRICS} />
   const gauges = <Charts {...sampled} title="Process" metrics={PROCESS_METRICS} />
   return <WorkOfAllKinds scope={{ node: node.name }} {...{ gauges, marked }} />

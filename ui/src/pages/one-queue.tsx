@@ -124,7 +124,7 @@ function sentenceOf(queue: QueueDetail): string {
         : `${counted(waiting, 'message')} waited there.`
     return `${capitalized(visible(summary))}.${heard} ${left}`
   }
-  const what = sinceWhen(visible(summary), since)
+  const what = sinceWhen(queue)
   const numbers = `${waiting === 0 ? 'No message waits' : `${counted(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`}, ${whole(in_flight)} in flight`
   // The summary of an unhealthy queue describes its problem and does not mention that it is paused.
   const paused = queue.paused === true && queue.verdict !== 'paused' ? 'Paused. ' : ''
@@ -132,13 +132,14 @@ function sentenceOf(queue: QueueDetail): string {
 }
 
 /**
- * Adds the start time to a summary. If the summary ends with an error message, the time goes first,
- * so that it does not read as part of the error.
+ * Adds the start time to a summary. The summary of a queue with a problem may end with an error
+ * message, so there the time goes first and does not read as part of the error.
  */
-function sinceWhen(summary: string, since: number | null): string {
+function sinceWhen({ since, status, summary: text }: QueueDetail): string {
+  const summary = visible(text)
   if (since === null) return capitalized(summary)
   const when = clock(since, now.value)
-  return summary.includes(': ')
+  return status === 'degraded' || status === 'critical'
     ? `Since ${when} ${summary}`
     : `${capitalized(summary)} since ${when}`
 }

@@ -129,7 +129,7 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
           </div>
         )}
       </div>
-      <When since={since} until={until} hasLength={SAYS_HOW_LONG.test(summary)} />
+      <When since={since} until={until} hasLength={CODES_WITH_DURATION.has(code)} />
     </li>
   )
 }
@@ -153,10 +153,17 @@ function EvidenceLine({ line }: { readonly line: string }) {
 }
 
 /**
- * Matches summaries that already state a duration. A second duration next to it would show a
+ * The codes of problems whose summary states a duration. A second duration next to it would show a
  * slightly different value.
  */
-const SAYS_HOW_LONG = / for \d[\d.,]* (?:s|min|h|d)\b/
+const CODES_WITH_DURATION: ReadonlySet<string> = new Set([
+  'event_loop_stalled',
+  'peer_vanished',
+  'queue_failing',
+  'queue_unacknowledged',
+  'queue_unattended',
+  'releases_mixed',
+])
 
 interface WhenProps extends Pick<Problem, 'since' | 'until'> {
   readonly hasLength: boolean
