@@ -4,7 +4,8 @@
  * and clients, and Python nodes, write and read them too, so their wording is part of the protocol.
  *
  * Each phrase is written and read only here. Everything else in a message may be reworded. Queues
- * have codes instead, and read the texts of older nodes in systems/queue-refusals.ts.
+ * have codes instead, and read the texts of older nodes in systems/queue-refusals.ts. One more
+ * phrase, `NODE_STOPPED_TEXT`, is in base/time/retry.ts, because its reader is below this layer.
  */
 
 interface FixedText<Data> {
@@ -73,6 +74,20 @@ export const CREDENTIAL_TEXTS = {
   forClients: 'admits clients, not nodes',
   missing: 'a peer credential is required',
 } as const
+
+/**
+ * Why a node refuses a link for now. It will admit the other node later, but it still remembers a
+ * goodbye, or an operator has detached it.
+ */
+export const TEMPORARY_REFUSAL_TEXTS = {
+  departed: 'Peer is marked departed',
+  detached: 'Node is detached',
+} as const
+
+/** Returns whether a link was refused for a reason that passes without a restart. */
+export function isTemporaryRefusal(message: string): boolean {
+  return Object.values(TEMPORARY_REFUSAL_TEXTS).some((text) => message.includes(text))
+}
 
 /** Returns whether a failed dial was refused for its credential, at the door or afterwards. */
 export function isCredentialRefusal(message: string): boolean {

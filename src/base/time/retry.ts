@@ -18,11 +18,15 @@ const TRANSIENT: ReadonlySet<unknown> = new Set([
   'rate_limited',
 ])
 /**
- * Matches the message of an `execution_failed` error which says that a node stopped during the
- * call, or that the call did not reach the node.
+ * Says in an `execution_failed` error that the node stopped during the call. The error has no field
+ * for this, and released nodes and clients write and read the phrase, so it is part of the
+ * protocol.
  */
-const TRANSIENT_TEXT =
-  /the node stopped while the function was running|\bfabric_(?!routing_disabled)[a-z_]+/
+export const NODE_STOPPED_TEXT = 'the node stopped while the function was running'
+/**
+ * Matches the codes in an `execution_failed` error which say that the call did not reach a node.
+ */
+const UNDELIVERED_CODE = /\bfabric_(?!routing_disabled)[a-z_]+/
 /** The function was reached and ran. What the message says after this is about another call. */
 const NESTED_CALL_TEXT = 'NestedCallError: '
 
@@ -46,7 +50,9 @@ export function isTransientError(error: unknown, wasAnswered: boolean): boolean 
   // get the error.
   if (code === 'no_majority') return wasAnswered || missing?.length === 0
   if (code !== 'execution_failed') return TRANSIENT.has(code)
-  return TRANSIENT_TEXT.test(`${message}`) && !`${message}`.includes(NESTED_CALL_TEXT)
+  const text = `${message}`
+  if (text.includes(NESTED_CALL_TEXT)) return false
+  return text.includes(NODE_STOPPED_TEXT) || UNDELIVERED_CODE.test(text)
 }
 
 /**

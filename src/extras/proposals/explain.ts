@@ -2,6 +2,7 @@
  * Explains a proposal's current state or outcome. The proposal is chosen by id, or is the latest
  * one for a key.
  */
+import { THIS_NODE } from '../../systems/contract/index.ts'
 import {
   commands,
   didYouMean,
@@ -89,7 +90,7 @@ function unknown({ ballots }: ProposalExplainerDeps, asked: string): Explanation
     kind: 'proposal',
     name: asked,
     verdict: 'unknown',
-    reason: `this node knows no proposal with this id or key${didYouMean(asked, names)}${
+    reason: `${THIS_NODE} knows no proposal with this id or key${didYouMean(asked, names)}${
       latest.length === 0 ? '' : `. The latest: ${latest.join(', ')}`
     }`,
     since: null,

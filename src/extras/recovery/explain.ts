@@ -2,7 +2,9 @@
  * Explains what failed between this node and another cluster, what has been tried, and what happens
  * next.
  */
+
 import { isSameNodeUrl } from '../../base/index.ts'
+import { THIS_NODE } from '../../systems/contract/index.ts'
 import { commands, type Evidence, type Explanation, nearestName } from '../../telemetry/index.ts'
 import { type Condition, type SeenNode, troubleOf } from './judgement.ts'
 import type { Recovery } from './recovery.ts'
@@ -113,8 +115,8 @@ function unknown(
     .join(', ')
   const reason =
     asked === ownCluster
-      ? 'this node belongs to that cluster: mpreg doctor and mpreg explain peer show what is wrong in it'
-      : `this node has no link to a cluster or node of this name, and is not trying to connect to one${nearest === undefined ? '' : `. Did you mean '${nearest}'?`}`
+      ? `${THIS_NODE} belongs to that cluster: mpreg doctor and mpreg explain peer show what is wrong in it`
+      : `${THIS_NODE} has no link to a cluster or node of this name, and is not trying to connect to one${nearest === undefined ? '' : `. Did you mean '${nearest}'?`}`
   return {
     kind: 'recovery',
     name: asked,

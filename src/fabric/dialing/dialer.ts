@@ -15,6 +15,7 @@ import {
   word,
 } from '../../telemetry/index.ts'
 import { AccessDeniedError, type Connection } from '../../transport/index.ts'
+import { isTemporaryRefusal } from '../../wire/index.ts'
 import { type DialRefusal, DialRefused } from '../peers/dial-refused.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Candidate } from './candidates.ts'
@@ -76,12 +77,6 @@ export interface DialerOptions {
   readonly name: string
   readonly gossipIntervalSeconds: number
 }
-
-/**
- * Refusal messages that are temporary. The peer will admit this node later, but it still remembers
- * a goodbye, or an operator has detached it.
- */
-const TEMPORARY_REFUSALS = ['Peer is marked departed', 'Node is detached']
 
 /** Refusals that persist until a setting changes or a process restarts. */
 const PERSISTENT_REFUSALS: ReadonlySet<DialRefusal> = new Set<DialRefusal>([
@@ -246,9 +241,7 @@ export class Dialer {
   #noteRefusal({ code, context, mesh, target }: Dial, reason: DialRefusal, error: string): void {
     const { peers, states } = this.#deps
     const { nodeId, source } = target
-    const isLasting =
-      PERSISTENT_REFUSALS.has(reason) &&
-      !TEMPORARY_REFUSALS.some((answer) => error.includes(answer))
+    const isLasting = PERSISTENT_REFUSALS.has(reason) && !isTemporaryRefusal(error)
     const refused = isLasting ? { instanceId: peers.instanceOf(nodeId) ?? '' } : undefined
     this.#counters.refused_total++
     const isNews = states.failed(nodeId, { error, code, mesh, source, absent: false, refused })

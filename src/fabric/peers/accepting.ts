@@ -17,6 +17,7 @@ import {
   RPC_CODES,
   type StatusBody,
   serverFrame,
+  TEMPORARY_REFUSAL_TEXTS,
 } from '../../wire/index.ts'
 import { ACCEPTED_LINKS_MAX, ID_LENGTH_MAX } from './constants.ts'
 import { EarlyFrames } from './early-frames.ts'
@@ -160,7 +161,7 @@ export class AcceptedPeer {
       return 'refused'
     }
     if (core.departures.isDeparted(nodeId, body.instance_id)) {
-      const refusal = { reason: 'departed', message: 'Peer is marked departed' } as const
+      const refusal = { reason: 'departed', message: TEMPORARY_REFUSAL_TEXTS.departed } as const
       this.#refuse(u, refusal, nodeId, clusterId)
       core.drop(nodeId, 'departed', refusal.message)
       return 'refused'

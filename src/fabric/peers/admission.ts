@@ -1,7 +1,9 @@
 /** Decides which nodes may be peers of this node, and remembers the ones that were refused. */
+
 import { BoundedQueue, KeyedRateLimiter, type LogScope } from '../../base/index.ts'
 import type { OncePer } from '../../telemetry/index.ts'
 import type { Connection } from '../../transport/index.ts'
+import { TEMPORARY_REFUSAL_TEXTS } from '../../wire/index.ts'
 import { EVENTS_KEPT, FOREIGN_CLUSTERS_MAX, ID_LENGTH_MAX } from './constants.ts'
 import type { Departures } from './departures.ts'
 import {
@@ -145,7 +147,7 @@ export class Admission {
   #checkIdentity(nodeId: string, clusterId: string, instanceId: string): Refusal | undefined {
     const { self } = this.#deps
     if (this.#isStopping) return { reason: 'stopping', message: 'Node is shutting down' }
-    if (this.isDetached) return { reason: 'stopping', message: 'Node is detached' }
+    if (this.isDetached) return { reason: 'stopping', message: TEMPORARY_REFUSAL_TEXTS.detached }
     if (instanceId !== '' && instanceId === self.instanceId)
       return { reason: 'self', message: 'Connection to self' }
     if (nodeId === self.nodeId) {
@@ -161,7 +163,7 @@ export class Admission {
       }
     }
     if (this.#departures.isDeparted(nodeId, instanceId))
-      return { reason: 'departed', message: 'Peer is marked departed' }
+      return { reason: 'departed', message: TEMPORARY_REFUSAL_TEXTS.departed }
     return undefined
   }
 

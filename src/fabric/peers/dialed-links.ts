@@ -15,6 +15,7 @@ import {
   glanceAtFrame,
   type StatusBody,
   serverFrame,
+  TEMPORARY_REFUSAL_TEXTS,
 } from '../../wire/index.ts'
 import { EARLY_FRAMES_MAX, IDENTIFY_TIMEOUT_MS } from './constants.ts'
 import { type DialRefusal, DialRefused } from './dial-refused.ts'
@@ -185,7 +186,7 @@ export class DialedConnection {
     const core = this.#core
     if (core.isRebind(link, body)) return
     if (core.departures.isDeparted(link.nodeId, body.instance_id))
-      core.drop(link.nodeId, 'departed', 'Peer is marked departed')
+      core.drop(link.nodeId, 'departed', TEMPORARY_REFUSAL_TEXTS.departed)
     else core.receiveStatus(link, body)
   }
 

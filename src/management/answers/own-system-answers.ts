@@ -4,6 +4,7 @@
  */
 
 import type { ListedTable, Systems } from '../../host/index.ts'
+import { withNodeNamed } from '../../systems/contract/index.ts'
 import type { SystemRow } from '../../wire/index.ts'
 import type { DetailSources } from '../nodes/node-detail.ts'
 import { resolutionOf } from './resolutions.ts'
@@ -27,8 +28,7 @@ export function ownSystemAnswers(details: DetailSources, systems: Systems) {
       const system = systems.views.find(({ explains }) => explains.some((one) => one.kind === kind))
       if (system?.isEnabled() !== true) return undefined
       const explanation = await details.explain.ask(kind, subject)
-      // Name the node explicitly, because the reader may be on another node's dashboard.
-      const reason = explanation.reason.replace(/^this node\b/, details.nodeId)
+      const reason = withNodeNamed(explanation.reason, details.nodeId)
       return resolutionOf(kind, { ...explanation, reason }, [], [], details.nameOf)
     },
   }

@@ -11,6 +11,7 @@ import {
   type LinkedList,
   type ListHandle,
   type LogScope,
+  NODE_STOPPED_TEXT,
   type TraceSpan,
 } from '../../base/index.ts'
 import type { WorkOrigin } from '../../telemetry/index.ts'
@@ -391,7 +392,7 @@ export abstract class Run {
 
   /** Fails the run because the node is shutting down. */
   stop(): void {
-    this.fail(new Error('the node stopped while the function was running'))
+    this.fail(new Error(NODE_STOPPED_TEXT))
   }
 
   fail(thrown: unknown): void {

@@ -316,7 +316,7 @@ export interface FabricPart {
   readonly frames?: Readonly<Record<string, RoleHandler>>
   /**
    * One function for each kind in the definition's `explains`. It returns a promise if it has to
-   * ask other nodes.
+   * ask other nodes. If a reason begins with `this node`, the dashboard names the node instead.
    */
   readonly explanations?: Readonly<
     Record<string, (name: string) => Explanation | Promise<Explanation>>

@@ -43,3 +43,4 @@ export type {
   SystemTableRow,
   TableExplanation,
 } from './page.ts'
+export { THIS_NODE, withNodeNamed } from './this-node.ts'

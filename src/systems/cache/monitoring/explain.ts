@@ -1,4 +1,5 @@
 /** Explains which nodes hold copies of an entry, how old the copies are, and why a read missed. */
+
 import type { Clock } from '../../../base/index.ts'
 import {
   duration,
@@ -7,6 +8,7 @@ import {
   inOrderOfChoice,
 } from '../../../telemetry/index.ts'
 import type { CacheKey } from '../../../wire/index.ts'
+import { THIS_NODE } from '../../contract/index.ts'
 import type { Copies, Departure } from '../copies/copies.ts'
 import { ageSeconds, type Copy, hasExpired, isNewer, secondsLeft } from '../copies/copy.ts'
 import { CacheInputError } from '../errors.ts'
@@ -98,7 +100,7 @@ export async function explainEntry(deps: EntryExplainerDeps, name: string): Prom
     return {
       ...base,
       verdict: isHere ? 'here' : 'elsewhere',
-      reason: `${isHere ? 'this node' : read.nodeId} ${holdingText(read.copy, clock)}`,
+      reason: `${isHere ? THIS_NODE : read.nodeId} ${holdingText(read.copy, clock)}`,
       since: read.copy.writtenAt,
       next: [],
     }
@@ -150,7 +152,11 @@ function missOf(
   clock: Clock,
 ): Pick<Explanation, 'reason' | 'since' | 'verdict'> {
   if (own?.value !== undefined && loadedValue(own) === undefined && !hasExpired(own, clock)) {
-    return { verdict: 'none', reason: `this node ${holdingText(own, clock)}`, since: own.writtenAt }
+    return {
+      verdict: 'none',
+      reason: `${THIS_NODE} ${holdingText(own, clock)}`,
+      since: own.writtenAt,
+    }
   }
   if (departure === undefined) {
     return {

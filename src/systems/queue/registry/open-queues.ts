@@ -1,7 +1,13 @@
 /** The queues that are open on this node, with their topic routes, observers and totals. */
 import type { Env, LogScope } from '../../../base/index.ts'
 import type { Exchange } from '../../../pubsub/index.ts'
-import type { QueueConfig, QueueSendResult, QueueTotals } from '../../../wire/index.ts'
+import {
+  type QueueConfig,
+  type QueueRefusal,
+  type QueueSendResult,
+  type QueueTotals,
+  queueRefusal,
+} from '../../../wire/index.ts'
 import { checkGuarantee, type QueuesConfig, queueConfig } from '../front/config.ts'
 import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
 import type { Queue } from '../front/queue.ts'
@@ -77,17 +83,18 @@ export class OpenQueues {
   send(name: string, message: OutgoingMessage, enqueue?: Enqueue): MaybePromise<QueueSendResult> {
     const { guarantee = 'at_least_once', topic } = message
     checkGuarantee(name, guarantee)
-    if (this.#isClosed) return this.refused('the node is stopping')
+    if (this.#isClosed) return this.refused(queueRefusal('node_stopping'))
     const queue = this.#queues.get(name)
     if (this.#log.debugOn)
       this.#log.debug(
         `send queue=${name} topic=${topic} guarantee=${guarantee} exists=${queue !== undefined}`,
       )
-    if (queue === undefined) return this.refused(`Queue ${name} does not exist`)
+    if (queue === undefined) return this.refused(queueRefusal('queue_not_found', name))
     return enqueue === undefined ? queue.enqueue(message) : enqueue(queue, message)
   }
 
-  refused(why: string): QueueSendResult {
+  /** @param why The refusal, or only the text of a failure. */
+  refused(why: QueueRefusal | string): QueueSendResult {
     return sendResult(this.#env.clock, this.#env.random.ulid(), why)
   }
 

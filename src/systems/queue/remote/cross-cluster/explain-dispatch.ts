@@ -2,12 +2,14 @@
  * Explains a multi-cluster send: which clusters agreed, which have the message, and why the others
  * do not.
  */
+
 import {
   commands,
   type ExplainedReason,
   type Explanation,
   inOrderOfChoice,
 } from '../../../../telemetry/index.ts'
+import { THIS_NODE } from '../../../contract/index.ts'
 import type { DispatchRecord, Target } from './dispatch.ts'
 
 /** @param record The dispatch's record, or undefined if this node has none. */
@@ -17,8 +19,7 @@ export function explainDispatch(
   nodeId: string,
 ): Explanation {
   if (record === undefined) {
-    const reason =
-      'this node has not sent it to several clusters, or has forgotten it: only the node that sent a message knows its votes'
+    const reason = `${THIS_NODE} has not sent it to several clusters, or has forgotten it: only the node that sent a message knows its votes`
     return {
       kind: 'dispatch',
       name: id,
