@@ -359,7 +359,7 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     await queues.durable.create('jobs')
     expect(() => queues.send('jobs', 't', 1)).toThrow('use node.send()')
     expect(() => queues.get('jobs')?.acknowledge('1', 'w')).toThrow(
-      "use node.queues.durable.get('jobs').acknowledge()",
+      'use node.consume(), which acknowledges each handled message',
     )
     for (const guarantee of ['broadcast', 'quorum'] as const) {
       await expect(queues.durable.send('jobs', 't', 1, guarantee)).rejects.toThrow(

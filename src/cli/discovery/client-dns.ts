@@ -111,9 +111,12 @@ export function addDnsCommands(client: Command): void {
       }),
     )
 
-  for (const name of ['dns-list', 'dns-describe']) {
+  for (const [name, description] of [
+    ['dns-list', 'List services of the fabric.'],
+    ['dns-describe', 'List services of the fabric. Deprecated: use mpreg client dns-list.'],
+  ] as const) {
     asking(client.command(name), FILTERS)
-      .description('List services of the fabric.')
+      .description(description)
       .action((flags: Flags) => ask(flags, name.replace('-', '_'), given(FILTERS, flags)))
   }
 

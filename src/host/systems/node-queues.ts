@@ -80,6 +80,9 @@ export interface NodeQueues extends Queues, Pick<QueueManagement, SharedMethod> 
    * Sends a message to a queue on any node. Resolves when that node has the message, or with the
    * reason why it does not. Rejects with `QueueOptionError` or `EncodingError`, and with `Error` if
    * the node has not started.
+   *
+   * Prefer `node.send`, which also finds the queue on any node. Use this method for what
+   * `node.send` cannot do, such as choosing the cluster with `targetCluster`.
    */
   sendAnywhere(queue: string, payload: unknown, init?: RemoteSendInit): Promise<QueueSendResult>
   /**
@@ -136,6 +139,7 @@ export interface NodeQueues extends Queues, Pick<QueueManagement, SharedMethod> 
   /**
    * Retries a job of a queue of this node. Resolves with false unless the job had failed, expired
    * or been cancelled.
+   * @deprecated Use `node.job(queue, id).retry()`.
    */
   retryJob(queue: Queue, id: string): Promise<boolean>
 }

@@ -100,13 +100,14 @@ interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A>, Workfl
   ): () => void
 }
 
-type Consuming = 'consume' | 'consumeBatch'
-
 /** The type of the `queues` property of a {@link TypedNode}. */
 export interface TypedNodeQueues<A>
-  extends Omit<NodeQueues, Consuming | SharedMethod | 'create' | 'schedule'>,
-    Pick<TypedQueueMethods<A>, Consuming>,
+  extends Omit<NodeQueues, SharedMethod | 'consume' | 'consumeBatch' | 'create' | 'schedule'>,
     Pick<QueueManagement<SentPayloads<A>>, SharedMethod | 'schedule'> {
   /** @deprecated Use `node.declareQueue`. */
   create(name: QueueName<A>, options?: QueueOptions): boolean
+  /** @deprecated Use `node.consume`. */
+  consume: TypedQueueMethods<A>['consume']
+  /** @deprecated Use `node.consumeBatch`. */
+  consumeBatch: TypedQueueMethods<A>['consumeBatch']
 }

@@ -19,7 +19,7 @@ import type {
   RouteShare,
 } from '../../../wire/index.ts'
 import { SharedQueueError } from '../front/errors.ts'
-import type { OutgoingMessage } from '../front/intake.ts'
+import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
 import type {
   BlockingCalls,
   Queue as OpenQueue,
@@ -27,13 +27,31 @@ import type {
 } from '../front/queue.ts'
 import type { Rejection } from '../front/stored-message.ts'
 import type { LocalCatalog } from '../registry/local-catalog.ts'
-import type { OptionsToSet } from '../registry/queue-catalog.ts'
+import type { OptionsToSet, RouteInit } from '../registry/queue-catalog.ts'
 import type { QueueSources } from '../registry/queue-definitions.ts'
 import type { QueueRegistry, QueuesSnapshot } from '../registry/queue-registry.ts'
 import type { ScheduleInit } from '../registry/schedules.ts'
 import type { QueueApi } from './queue-api.ts'
 
 type Owner = Pick<QueueApi, 'local' | 'measured' | 'noteCreation' | 'registry'>
+
+/** What to use instead of each call that blocks the node. */
+const REPLACEMENTS = {
+  create: 'node.declareQueue()',
+  send: 'node.send()',
+  remove: 'node.anywhere.queues.remove()',
+  routeTopic: 'node.anywhere.queues.routeTopic()',
+  shareTopic: 'node.anywhere.queues.routeTopic() with the option strategy',
+  unrouteTopic: 'node.anywhere.queues.unrouteTopic()',
+  schedule: 'node.anywhere.queues.schedule()',
+  unschedule: 'node.anywhere.queues.unschedule()',
+  acknowledge: 'node.consume(), which acknowledges each handled message',
+  reject: 'node.consume(), and throw in the handler',
+  redrive: 'node.queues.redrive()',
+  deadLetters: 'node.queues.deadLetters()',
+} as const
+
+type BlockingCall = keyof typeof REPLACEMENTS
 
 /** Each member is an own property, so that applications can destructure it. */
 export class LegacyQueues implements Queues {
@@ -64,7 +82,7 @@ export class LegacyQueues implements Queues {
   readonly send: Queues['send'] = (name, topic, payload, ...rest) => {
     const message = messageOf(topic, this.outgoing(name, payload), ...rest)
     return this.#owner.measured(name, () => {
-      this.#local('send', 'node.send()')
+      this.#local('send')
       return sendBlocking(this.#registry, name, message)
     })
   }
@@ -75,7 +93,7 @@ export class LegacyQueues implements Queues {
   }
 
   protected createHere(name: string, given?: Partial<QueueConfig>): boolean {
-    const isNew = this.#local('create', 'node.declareQueue()').create(name, given)
+    const isNew = this.#local('create').create(name, given)
     this.#owner.noteCreation(name, given, isNew)
     return isNew
   }
@@ -107,11 +125,11 @@ export class LegacyQueues implements Queues {
   readonly close: Queues['close'] = () => this.#registry.close()
 
   /** @throws {SharedQueueError} If the queues are in PostgreSQL. */
-  #local(call: string, instead = `node.queues.durable.${call}()`): LocalCatalog {
+  #local(call: BlockingCall): LocalCatalog {
     const { local } = this.#owner
     if (local !== undefined) return local
     throw new SharedQueueError(
-      `queues are kept in PostgreSQL, and ${call}() would block the node until the database answers: use ${instead}`,
+      `queues are kept in PostgreSQL, and ${call}() would block the node until the database answers: use ${REPLACEMENTS[call]}`,
     )
   }
 }
@@ -123,11 +141,10 @@ export class LegacyQueues implements Queues {
  */
 export function legacyQueue(queue: OpenQueue): Queue {
   if ('send' in queue) return queue as Queue
-  const blocking = (call: string): BlockingCalls => {
+  const blocking = (call: BlockingCall): BlockingCalls => {
     if (queue.blocking !== undefined) return queue.blocking
-    const owner = `node.queues.durable${call === 'send' ? '' : `.get('${queue.name}')`}`
     throw new SharedQueueError(
-      `queue ${queue.name} is kept in PostgreSQL, and ${call}() would block the node until the database answers: use ${owner}.${call}()`,
+      `queue ${queue.name} is kept in PostgreSQL, and ${call}() would block the node until the database answers: use ${REPLACEMENTS[call]}`,
     )
   }
   const send: DurableCalls['send'] = (...args) => queue.enqueue(messageOf(...args))
@@ -178,8 +195,26 @@ function observe(registry: QueueRegistry, observer: QueuesObserver): () => void 
 
 function changesOf(queues: LocalCatalog | QueueRegistry, registry: QueueRegistry): AnyQueueChanges {
   return {
+    ...commonChanges<MaybePromise<boolean>, MaybePromise<QueueSchedule | undefined>>(queues),
     create: (name, given) => queues.create(name, given),
     update: (name, given) => registry.update(name, given),
+  }
+}
+
+/** The methods that the local catalog answers at once, and the registry with a promise. */
+interface ChangedQueues<Answer, Scheduled> {
+  remove(name: string): Answer
+  route(name: string, route: RouteInit): Answer
+  unroute(name: string, pattern: string): Answer
+  schedule(name: string, init: ScheduleInit): Scheduled
+  unschedule(name: string, schedule: string): Answer
+}
+
+/** Returns the methods that `changes` and `durable` have in common. */
+function commonChanges<Answer, Scheduled>(
+  queues: ChangedQueues<Answer, Scheduled>,
+): Omit<QueueChanges<Answer, Scheduled>, 'create'> {
+  return {
     remove: (name) => queues.remove(name),
     routeTopic: (pattern, name, guarantee) => queues.route(name, { pattern, guarantee }),
     shareTopic: (pattern, name, share, guarantee) =>
@@ -193,18 +228,12 @@ function changesOf(queues: LocalCatalog | QueueRegistry, registry: QueueRegistry
 function durableQueues(owner: Owner): DurableQueues {
   const { registry } = owner
   return {
+    ...commonChanges(registry),
     async create(name, given) {
       const isNew = await registry.create(name, given)
       owner.noteCreation(name, given, isNew)
       return isNew
     },
-    remove: (name) => registry.remove(name),
-    routeTopic: (pattern, name, guarantee) => registry.route(name, { pattern, guarantee }),
-    shareTopic: (pattern, name, share, guarantee) =>
-      registry.route(name, { pattern, guarantee, share }),
-    unrouteTopic: (pattern, name) => registry.unroute(name, pattern),
-    schedule: (name, init) => registry.schedule(name, init),
-    unschedule: (name, schedule) => registry.unschedule(name, schedule),
     send: (name, ...args) =>
       owner.measured(name, async () => registry.send(name, messageOf(...args))),
     get(name) {
@@ -532,6 +561,31 @@ interface DurableCalls extends OpenQueueCalls {
    * @deprecated Use `node.send`.
    */
   send(...args: Parameters<Queue['send']>): QueueSendResult | Promise<QueueSendResult>
+  /**
+   * Sends several payloads, each of which is accepted or refused individually.
+   * @deprecated Use `node.send` for each payload.
+   */
+  sendAll: OpenQueueCalls['sendAll']
+  /**
+   * Like {@link Queue.acknowledge}, but a durable queue returns a promise.
+   * @deprecated Use `node.consume`, which acknowledges each handled message.
+   */
+  acknowledge: OpenQueueCalls['acknowledge']
+  /**
+   * Like {@link Queue.reject}, but a durable queue returns a promise.
+   * @deprecated Use `node.consume`, and throw in the handler.
+   */
+  reject: OpenQueueCalls['reject']
+  /**
+   * Like {@link Queue.redrive}, but a durable queue returns a promise.
+   * @deprecated Use `node.queues.redrive`.
+   */
+  redrive: OpenQueueCalls['redrive']
+  /**
+   * Like {@link Queue.deadLetters}, but a durable queue returns a promise.
+   * @deprecated Use `node.queues.deadLetters`.
+   */
+  deadLetters: OpenQueueCalls['deadLetters']
 }
 
 interface QueuesObserver {
