@@ -252,26 +252,27 @@ export class NodeManagement {
       past: () => problems.past(),
       find: (id) => problems.find(id),
       acknowledge: (id, by) =>
-        this.#recorded(acknowledgements.acknowledge(id, by), 'Acknowledged', by),
-      withdraw: (id, by) =>
-        this.#recorded(acknowledgements.withdraw(id), 'Acknowledgement taken back', by),
+        this.#recorded(acknowledgements.acknowledge(id, by), 'acknowledge', by),
+      withdraw: (id, by) => this.#recorded(acknowledgements.withdraw(id), 'unacknowledge', by),
     }
   }
 
   /** Writes an audit record for an operator's action on an ongoing problem. */
   async #recorded(
     problem: Problem | undefined,
-    what: string,
+    action: 'acknowledge' | 'unacknowledge',
     { actor, address, note }: Acknowledging,
   ): Promise<Problem | undefined> {
     if (problem === undefined) return undefined
     const { subjects, summary } = problem
+    const what = action === 'acknowledge' ? 'Acknowledged' : 'Acknowledgement taken back'
     await this.#audit.record({
       actor,
       address,
       outcome: 'done',
       text: `${what}: ${summary}${note === undefined ? '' : ` (${note})`}`,
       subjects,
+      action: `problem.${action}`,
     })
     return problem
   }
