@@ -296,7 +296,7 @@ export function declareRaftCommands(raft: Command): void {
       withGroup(flags, async (client) => {
         if (!(await client.call('raft_hand_over', node ?? null)))
           throw new CommandFailure(
-            `${node === undefined ? 'Nobody can' : `${node} cannot`} take over: mpreg raft status shows the members.`,
+            `${node === undefined ? 'No member can' : `${node} cannot`} take over: mpreg raft status shows the members.`,
           )
         printResult('✅', 'The leader hands over.')
       }),

@@ -310,7 +310,7 @@ function Stale() {
       {name === undefined
         ? 'Is it running? The page keeps asking.'
         : `This is ${duration(now.value - state.since)} old, and the page keeps asking. `}
-      {others.length > 0 && 'The same page at '}
+      {others.length > 0 && 'Open this page on another node: '}
       {others.map((other, i) => (
         <span key={other.url}>
           {i > 0 && ', '}

@@ -204,7 +204,7 @@ export function Search() {
         aria-expanded={shown.length > 0}
         aria-controls="found"
         aria-activedescendant={shown.length > 0 ? idOf(at) : undefined}
-        placeholder="Name of anything, or the id of a call"
+        placeholder="Search by name or call id"
         autocomplete="off"
         spellcheck={false}
         value={text}
@@ -242,7 +242,7 @@ export function Search() {
 
 function noResultsText(): string {
   if (text.value.trim() !== '') return `Nothing has “${named(text.value)}” in its name.`
-  return health.value === undefined ? 'Type a name.' : 'Nothing waits for you. Type a name.'
+  return health.value === undefined ? 'Type a name.' : 'Nothing needs your attention. Type a name.'
 }
 
 function idOf(at: number): string {

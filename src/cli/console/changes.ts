@@ -42,7 +42,10 @@ const REASON = 'reason'
 const FORCE = 'force'
 const COMMON_INPUTS = [
   { text: `${REASON}=`, about: 'The reason, which is stored in the audit log' },
-  { text: `${FORCE}=`, about: 'true: also if others need the node; admins only' },
+  {
+    text: `${FORCE}=`,
+    about: 'With true, act even if others need the node. For administrators only',
+  },
 ]
 
 export class Changes {
@@ -184,8 +187,8 @@ function orderStep(order: ActionRequest, actions: readonly Offered[]): Step {
     orderStep({ ...order, ...change }, actions)
   const isSwitch = input.length === 0 && textAt(offered, 'undone_by') !== undefined
   const switches = [
-    { word: 'on', about: 'Do it, as without this word', next: () => further({}) },
-    { word: 'off', about: 'Take it back', next: () => further(undoOf(order, actions)) },
+    { word: 'on', about: 'Apply the change. This is the default', next: () => further({}) },
+    { word: 'off', about: 'Undo the change', next: () => further(undoOf(order, actions)) },
   ]
   const members = Object.entries(membersOf(offered)).map(([name, schema]) => ({
     text: `${name}=`,
@@ -211,7 +214,11 @@ const dryRunWord = (next: () => Step): StepWord => ({
   about: 'Change nothing, and say what would be done',
   next,
 })
-const yesWord = (next: () => Step): StepWord => ({ word: '--yes', about: 'Do not ask', next })
+const yesWord = (next: () => Step): StepWord => ({
+  word: '--yes',
+  about: 'Do not ask for confirmation',
+  next,
+})
 
 /**
  * Returns the request that undoes `order`.

@@ -33,7 +33,7 @@ export function filterStep(found: (filter: OutputFilter) => void = () => {}): St
     words: [
       { word: 'include', about: 'Only lines that match', next: matching(true) },
       { word: 'exclude', about: 'Only lines that do not match', next: matching(false) },
-      { word: 'count', about: 'How many lines', next: () => complete({ isCount: true }) },
+      { word: 'count', about: 'Count the lines', next: () => complete({ isCount: true }) },
       { word: 'json', about: 'The whole answer as JSON', next: () => complete({ isJson: true }) },
     ],
   }

@@ -112,12 +112,12 @@ function tailStep(last: number, count = Number.POSITIVE_INFINITY): Step {
     words: [
       {
         word: 'last',
-        about: 'Begin with those of the last seconds',
+        about: 'Start with the changes of the last N seconds',
         next: () => numberStep((seconds) => tailStep(seconds, count)),
       },
       {
         word: 'times',
-        about: 'How many; default: until Ctrl-C',
+        about: 'Stop after this many. By default, run until Ctrl-C',
         next: () => numberStep((times) => tailStep(last, Math.ceil(times))),
       },
     ],

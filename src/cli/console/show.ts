@@ -132,12 +132,12 @@ class SubjectGrammar {
       words: [
         ...Object.entries(switches).map(([word, [parameter, value]]) => ({
           word,
-          about: 'Only those',
+          about: 'Only the entries that match',
           next: () => this.#narrowed(withParameter(question, parameter, value)),
         })),
         ...Object.entries(filters).map(([word, parameter]) => ({
           word,
-          about: word === 'limit' ? 'At most so many' : `Only with this ${word}`,
+          about: word === 'limit' ? 'The maximum number of rows' : `Only with this ${word}`,
           next: (): Step => ({
             value: {
               what: `a value for ${word}`,

@@ -83,7 +83,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'problems',
-    about: 'What is wrong, the worst first',
+    about: 'Current problems, the most severe first',
     path: '/mgmt/v1/problems',
     filters: { state: 'state', severity: 'severity', ...LIMIT },
     rows: ['problems'],
@@ -98,7 +98,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'nodes',
-    about: 'All nodes with their latest numbers',
+    about: 'All nodes with their latest metrics',
     path: '/mgmt/v1/nodes',
     filters: { ...OF_CLUSTER, region: 'region', status: 'status', ...LIMIT },
     rows: ['nodes'],
@@ -107,13 +107,13 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'node',
-    about: 'One node: its links, its work, and what others saw of it',
+    about: 'One node: its links, its work, and what other nodes observed',
     path: '/mgmt/v1/nodes',
     named: { kind: 'node' },
   },
   {
     name: 'version',
-    about: 'The software of each node',
+    about: 'The software version of each node',
     path: '/mgmt/v1/nodes',
     filters: { ...OF_CLUSTER, ...LIMIT },
     rows: ['nodes'],
@@ -121,7 +121,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'catalog',
-    about: 'Functions, topics, queues and what else the fabric has',
+    about: 'The functions, topics, queues and other resources of the fabric',
     path: '/mgmt/v1/catalog',
     named: { kind: 'type', parameter: 'type', isOptional: true },
     filters: { name: 'name', ...OF_CLUSTER, ...LIMIT },
@@ -133,7 +133,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'functions',
-    about: 'All functions with their versions and numbers',
+    about: 'All functions with their versions and metrics',
     path: '/mgmt/v1/catalog?type=functions',
     filters: { name: 'name', ...OF_CLUSTER, ...LIMIT },
     rows: ['functions'],
@@ -152,7 +152,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'work',
-    about: 'Rate, failures, latency and losses of all work, where it ran',
+    about: 'Rate, failures, latency and losses, measured where the work ran',
     isWhole: true,
     path: '/mgmt/v1/work',
     filters: {
@@ -169,7 +169,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'graph',
-    about: 'Who calls, sends to and publishes on what',
+    about: 'Which callers use which functions, queues and topics',
     path: '/mgmt/v1/work/graph',
     filters: { last: 'last' },
     rows: ['edges'],
@@ -178,7 +178,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'deploys',
-    about: 'Versions, releases, settings, starts and actions, as charts mark them',
+    about: 'The deploys, setting changes, starts and actions that charts mark',
     isWhole: true,
     path: '/mgmt/v1/work/changes',
     filters: { last: 'last' },
@@ -203,7 +203,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'routes',
-    about: 'The way to each cluster',
+    about: 'The route to each cluster',
     path: '/mgmt/v1/routes',
     filters: { cluster: 'destination', ...LIMIT },
     rows: ['routes'],
@@ -233,12 +233,16 @@ export const subjects: readonly Subject[] = [
     filters: OF_CLUSTER,
     rows: ['coordination_members'],
     columns: ['name', 'cluster_id', 'state', 'since', 'term', 'committed', 'applied'],
-    none: 'No node is a member of such a group.',
+    none: 'No node is a member of a coordination group.',
   },
-  { name: 'transport', about: 'Where the node listens', path: '/transport/endpoints' },
+  {
+    name: 'transport',
+    about: 'The addresses on which the node listens',
+    path: '/transport/endpoints',
+  },
   {
     name: 'alerts',
-    about: 'Unacknowledged alerts; history: also past ones',
+    about: 'Unacknowledged alerts. Add history to include past alerts',
     path: '/alerts',
     parts: { history: '/alerts/history' },
     rows: ['active_alerts', 'alert_history'],
@@ -247,7 +251,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'audit',
-    about: 'Who changed what; last N: the latest records',
+    about: 'The audit log. Add last N for the latest N records',
     path: '/mgmt/v1/audit',
     filters: { last: 'limit', text: 'text', outcome: 'outcome' },
     rows: ['records'],
@@ -256,7 +260,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'silences',
-    about: 'Planned work, whose problems send no notifications',
+    about: 'Silences, which suppress notifications during planned work',
     path: '/mgmt/v1/silences',
     rows: ['silences'],
     columns: ['subject', 'id', 'until', 'by', 'reason'],
@@ -264,7 +268,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'changes',
-    about: 'What happened in the last 24 hours, and what people did',
+    about: 'Automatic changes and changes made by people in the last 24 hours',
     path: '/mgmt/v1/events/history',
     filters: { last: 'last', ...LIMIT },
     rows: ['changes'],
@@ -273,7 +277,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'clients',
-    about: 'Who is connected',
+    about: 'The connected clients',
     path: '/mgmt/v1/clients',
     filters: { node: 'node', text: 'text', ...LIMIT },
     rows: ['clients'],
@@ -290,7 +294,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'calls',
-    about: 'Calls that were refused, failed or took long',
+    about: 'Calls that were refused, failed or were slow',
     path: '/mgmt/v1/calls',
     filters: { outcome: 'outcome', ...LIMIT },
     rows: ['calls'],
@@ -304,7 +308,7 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'discovery',
-    about: 'How discovery works at this node',
+    about: 'The state of discovery on this node',
     parts: Object.fromEntries(
       ['lag', 'cache', 'policy', 'summary'].map((part) => [part, `/discovery/${part}`]),
     ),
@@ -312,12 +316,12 @@ export const subjects: readonly Subject[] = [
   { name: 'dns', about: 'The DNS gateway and its queries', path: '/dns/metrics' },
   {
     name: 'persistence',
-    about: 'What the node keeps on disk',
+    about: 'The data that the node has stored',
     path: '/metrics/persistence',
   },
   {
     name: 'running-config',
-    about: 'The current settings of a node; default: the connected node',
+    about: 'The current settings of a node, by default the connected one',
     path: '/mgmt/v1/nodes/{own}/settings',
     named: { kind: 'node', isOptional: true },
     rows: ['settings.settings'],
@@ -333,25 +337,25 @@ export const subjects: readonly Subject[] = [
   },
   {
     name: 'actions',
-    about: 'What you may change',
+    about: 'The actions that you are allowed to run',
     path: '/mgmt/v1/actions',
     rows: ['actions'],
     columns: ['subject', 'name', 'description', 'undone_by'],
     none: 'No action is allowed: pass the monitoring token of an operator.',
   },
-  { name: 'whoami', about: 'Who you are for the node, and what you may', path: '/mgmt/v1/whoami' },
+  { name: 'whoami', about: 'Your identity and permissions on this node', path: '/mgmt/v1/whoami' },
 ]
 
 /** The subjects of `trace`. */
 export const traces: readonly Subject[] = [
   {
     name: 'request',
-    about: 'Where the time of a call was spent, by the id of its request or trace',
+    about: 'Where a call spent its time. Give its request id or trace id',
     path: '/mgmt/v1/timelines',
     named: { kind: 'request' },
     rows: ['spans'],
     columns: ['node_name', 'name', 'started_at', 'duration_ms', 'error'],
-    none: 'Its nodes have kept no part of it.',
+    none: 'No node has kept a span of this request.',
   },
   {
     name: 'route',

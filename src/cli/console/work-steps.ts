@@ -50,7 +50,7 @@ function historyStep(question: SubjectQuestion): Step {
       { word: 'by', about: 'How to split it; default: by node', next: () => ({ words: splits }) },
       {
         word: 'last',
-        about: `How many seconds back; default: ${SUBJECT_SECONDS}`,
+        about: `The time range in seconds; default: ${SUBJECT_SECONDS}`,
         next: () => numberStep((last) => historyStep({ ...question, last })),
       },
     ],

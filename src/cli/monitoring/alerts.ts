@@ -133,7 +133,7 @@ function alertText(alert: JsonObject, now: number): string {
       : []),
     ...(isOver || acknowledgedBy !== undefined
       ? []
-      : ['- nobody has acknowledged it', `$ ${commands.acknowledge(text('alert_id'))}`]),
+      : ['- it has not been acknowledged', `$ ${commands.acknowledge(text('alert_id'))}`]),
   ]
   const head = `${colored(text('severity'))}: ${colors.bold(text('message'))}`
   return [head, ...lines.map((line) => `  ${printable(line)}`)].join('\n')

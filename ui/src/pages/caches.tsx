@@ -133,7 +133,7 @@ function CacheTable({
           ['Reads/s', 'num w-number'],
           ['Entries', 'num w-line p2', title],
           ['Memory, %', 'num w-line', title],
-          ['Evicted/s', 'num w-number p2', 'Entries that left because others needed their room'],
+          ['Evicted/s', 'num w-number p2', 'Entries that were evicted to make room for others'],
           ['Loads/s', 'num w-number p2', 'Values that were loaded because no cache had them'],
         ]}
       </Heads>

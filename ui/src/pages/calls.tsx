@@ -20,8 +20,8 @@ export function Calls() {
     <>
       <h1>Calls</h1>
       <p class="lead">
-        Those that were refused, failed or took long, the latest first. The search finds others by
-        their trace id.
+        Calls that were refused, failed or were slow, newest first. To find another call, search for
+        its trace id.
       </p>
       <div class="filters">
         {[undefined, ...OUTCOMES].map((one) => (
@@ -38,7 +38,7 @@ export function Calls() {
           placeholder="Function, caller, reason"
         />
         <a class="end" href={link(null, { as: isEach ? null : 'each' })}>
-          {isEach ? 'Equal ones as one line' : 'Each call'}
+          {isEach ? 'Group identical calls' : 'Each call'}
         </a>
       </div>
       <Asked state={state.value}>

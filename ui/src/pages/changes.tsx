@@ -40,8 +40,8 @@ export function Changes() {
       <h1>Changes</h1>
       <p class="lead">
         {isOfPeople
-          ? 'What somebody changed on the nodes of this cluster, or tried to, in the last 90 days.'
-          : 'What the fabric did by itself, and what somebody did to it, in the last 24 hours.'}
+          ? 'Changes that people made or attempted on the nodes of this cluster in the last 90 days.'
+          : 'Automatic changes and changes made by people in the last 24 hours.'}
       </p>
       <div class="filters">
         <a href={link(null, { by: null })} aria-current={isOfPeople ? undefined : 'true'}>
@@ -74,7 +74,7 @@ function AllChanges() {
         )
         if (changes.length === 0)
           return (
-            <p class="nothing">{`Nothing has changed since ${clock(since, now.value)}, when the node asked began to watch.`}</p>
+            <p class="nothing">{`Nothing has changed since ${clock(since, now.value)}, when this node began to record changes.`}</p>
           )
         if (shown.length === 0) return <NothingFound path="/changes" what="change" />
         return (
@@ -85,7 +85,7 @@ function AllChanges() {
                 ['What'],
                 ['Cluster', 'w-short p2'],
                 ['By', 'w-short p2'],
-                ['What followed, or the way back', 'why p2'],
+                ['Later problem, or how to undo', 'why p2'],
               ]}
             </Heads>
             <tbody>
@@ -96,7 +96,7 @@ function AllChanges() {
                     <Sentence text={one.text} subjects={one.subjects} />
                     <Reason>{one.reason}</Reason>
                     {all.length > 1 && (
-                      <span class="faint">{` ${one.text.endsWith('.') ? 'And' : 'and'} ${whole(all.length - 1)} alike`}</span>
+                      <span class="faint">{` ${one.text.endsWith('.') ? 'And' : 'and'} ${whole(all.length - 1)} more like it`}</span>
                     )}
                     <div class="below">
                       {one.actor !== null && `By ${named(one.actor)}. `}
@@ -109,7 +109,7 @@ function AllChanges() {
                   </td>
                   <td class="p2">
                     {one.actor === null ? (
-                      <span class="faint">itself</span>
+                      <span class="faint">the fabric</span>
                     ) : (
                       <bdi>{named(one.actor)}</bdi>
                     )}
@@ -196,9 +196,9 @@ function FollowingProblem({ problemId }: { readonly problemId: string }) {
     <>
       <Glyph
         mark={problem?.severity ?? 'info'}
-        word={problem === undefined ? 'over' : problem.severity}
+        word={problem === undefined ? 'resolved' : problem.severity}
       />
-      <a href={problemPage(problemId)}>{plainly(problem?.summary ?? 'A problem that is over')}</a>
+      <a href={problemPage(problemId)}>{plainly(problem?.summary ?? 'A resolved problem')}</a>
     </>
   )
 }

@@ -27,7 +27,7 @@ export function Clients() {
       <p class="lead">
         {'Programs that are connected to nodes of cluster '}
         <bdi>{named(who.value?.node.cluster_id ?? '')}</bdi>
-        {'. One that is disconnected may connect again: revoke its token to keep it out.'}
+        {'. A disconnected client can connect again. To keep it out, revoke its token.'}
       </p>
       <div class="filters">
         <Filter label="Filter by program, address or token" placeholder="Program, address, token" />
@@ -76,7 +76,7 @@ function ClientTable({ rows }: { readonly rows: readonly ClientRow[] }) {
           ['Token', 'w-short p2', 'The name of its token, key or certificate'],
           ['Since', 'w-time p2'],
           ['Subscriptions', 'num w-time p2'],
-          ['Calls', 'num w-number p2', 'That are not answered'],
+          ['Calls', 'num w-number p2', 'Calls that are still waiting for an answer'],
           ['Messages in hand', 'w-held'],
           [
             <span key="" class="unseen">

@@ -17,20 +17,24 @@ const WHY: Readonly<
   Record<MissingProps['what'], readonly [why: string, list: string, title: string]>
 > = {
   page: ['The address may have been cut off.', '/', 'Overview'],
-  node: ['It may have left: nodes that say goodbye are listed no longer.', '/nodes', 'All nodes'],
+  node: [
+    'It may have left the fabric. Nodes that shut down cleanly are no longer listed.',
+    '/nodes',
+    'All nodes',
+  ],
   function: ['No node registers it now.', '/functions', 'All functions'],
   queue: [
-    'It may have been deleted, or its node has been gone for long. Its charts ended with it.',
+    'It may have been deleted, or its node has been down for a long time. Its charts are no longer available.',
     '/queues',
     'All queues',
   ],
   problem: [
-    'It was over more than 30 days ago, or the node asked has restarted since.',
+    'It was resolved more than 30 days ago, or this node has restarted since.',
     '/problems',
     'All problems',
   ],
   call: [
-    'Only the latest calls are kept, and those of the nodes that were asked.',
+    'Only the latest calls are kept, and only some nodes were searched.',
     '/calls',
     'The latest calls',
   ],

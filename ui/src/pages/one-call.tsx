@@ -30,7 +30,7 @@ export function OneCall({ id }: { readonly id: string }) {
           </p>
           {spans.length === 0 ? (
             <p class="quiet">
-              Nothing is known of its way: only the latest calls are kept in detail.
+              Its path is not known, because only the latest calls are kept in detail.
             </p>
           ) : (
             <Spans spans={spans} />

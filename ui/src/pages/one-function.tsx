@@ -196,7 +196,7 @@ function Callers({ rows }: { readonly rows: readonly CallerRow[] }) {
   return (
     <Listing
       title="Callers"
-      none="None lately, as far as the nodes that were asked know."
+      none="The queried nodes have seen none recently."
       heads={[
         ['From'],
         ['Calls', 'num w-number'],

@@ -218,7 +218,7 @@ function Value({ title, value }: { readonly title: string; readonly value: JobVa
       <div class="head">
         <h2>{title}</h2>
         <span class="faint">
-          {value.is_cut ? 'This is only its beginning.' : <Copy label={title}>{value.json}</Copy>}
+          {value.is_cut ? 'Only the beginning is shown.' : <Copy label={title}>{value.json}</Copy>}
         </span>
       </div>
       <Lines text={value.json} />

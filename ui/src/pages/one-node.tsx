@@ -154,7 +154,7 @@ function sentenceOf(
     isWell(status) && troubles > 0
       ? `The node runs, with ${counted(troubles, 'problem')} in what it does`
       : capitalized(WORD_OF[status])
-  return `${state}${why}.${up}${answers ? '' : ' It does not answer questions about itself; this is what the node asked knows.'}`
+  return `${state}${why}.${up}${answers ? '' : ' It does not answer status requests, so this page shows what other nodes know about it.'}`
 }
 
 function problemsOfNode({ node_id: nodeId }: NodeDetail): readonly Problem[] {
@@ -333,7 +333,9 @@ function Others({
   const more = all - shown.length
   return (
     <td class={`wrap ${all === 0 && isMissed ? 'crit' : ''}`}>
-      {all === 0 ? 'nobody' : `${shown.join(', ')}${more > 0 ? ` and ${whole(more)} more` : ''}`}
+      {all === 0
+        ? 'no other node'
+        : `${shown.join(', ')}${more > 0 ? ` and ${whole(more)} more` : ''}`}
     </td>
   )
 }

@@ -50,7 +50,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
           )}
           {queue.status !== 'unavailable' && <JobLinks cluster={cluster} name={name} />}
           <ProblemList problems={problemsOfQueue(queue)} detail="full" />
-          {/* A node that is gone took along what it knew of them. */}
+          {/* Only the queue's node knows its consumers and dead letters. */}
           {queue.status !== 'unavailable' && (
             <div class="halves">
               <Consumers queue={queue} />
@@ -172,7 +172,7 @@ function Consumers({ queue }: { readonly queue: QueueDetail }) {
   return (
     <Listing
       title="Consumers"
-      none="Nobody takes messages from it."
+      none="This queue has no consumers."
       heads={[
         ['Program'],
         ['Connected to', 'w-short p2'],

@@ -15,7 +15,7 @@ const KEPT_SECONDS = 30 * 86_400
 const STATES = { now: 'Now', acknowledged: 'Acknowledged', over: 'Over' } as const
 const NONE: Readonly<Record<string, string>> = {
   now: 'Nothing else is wrong.',
-  over: 'Nothing was wrong in the last 30 days, as far as the node asked knows.',
+  over: 'This node knows of no problems in the last 30 days.',
   acknowledged: 'Nothing is acknowledged.',
 }
 
@@ -95,7 +95,7 @@ function verdictOf(open: readonly Problem[], acknowledged: number): string {
   if (open.length === 0)
     return acknowledged === 0 && faults.value.length === 0
       ? 'None now.'
-      : 'None now that waits for somebody.'
+      : 'No problem needs attention now.'
   const first = Math.min(...open.map(({ since }) => since))
   return `${counted(open.length, 'problem')} now, the first since ${clock(first, now.value)}. What another problem causes stands under that one.`
 }

@@ -23,13 +23,13 @@ const PERMISSIONS: Readonly<Record<string, string>> = {
   read_changes: 'see who changed what',
   acknowledge: 'acknowledge problems',
   operate: 'operate nodes and queues',
-  administer: 'create tokens, and force what is refused to others',
+  administer: 'create tokens, and force refused actions',
 }
 const OTHER_KEYS = [
   ['/', 'Search, as Ctrl-K does'],
   ['j k', 'Next and previous row'],
   ['Enter', 'Open the row'],
-  ['Space', 'Pause, and go on'],
+  ['Space', 'Pause or resume'],
   ['w', 'The overview for a big screen'],
   ['Esc', 'Leave the big screen'],
   ['t', 'Light or dark'],
@@ -115,7 +115,7 @@ export function Settings() {
           )}
           {me.permissions.includes('administer') && (
             <p class="quiet">
-              <a href={link('/tokens')}>Tokens of persons and programs</a>
+              <a href={link('/tokens')}>Tokens for people and applications</a>
             </p>
           )}
           {me.csrf_token !== null && (
@@ -125,7 +125,7 @@ export function Settings() {
           )}
           {me.csrf_token === null && me.can_sign_in === true && (
             <>
-              <p class="quiet">With the token of an operator you may do more.</p>
+              <p class="quiet">An operator’s token allows more actions.</p>
               <TokenForm title="Sign in" />
             </>
           )}

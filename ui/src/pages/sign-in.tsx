@@ -13,8 +13,8 @@ export function SignIn({ reason }: { readonly reason: string }) {
       <p class="lead">{reason}</p>
       <TokenForm title="Open" />
       <p class="faint">
-        It is your own, or the node’s setting monitoring_token, or monitoring_read_token to look
-        only.
+        Enter your personal token, or the value of the node’s setting monitoring_token. The value of
+        monitoring_read_token gives read-only access.
       </p>
     </main>
   )

@@ -19,18 +19,20 @@ export function Tokens() {
   return (
     <>
       <h1>Tokens</h1>
-      <p class="lead">Those of persons and programs. The record of changes has their names.</p>
+      <p class="lead">
+        Tokens for people and applications. The audit log names the token behind each change.
+      </p>
       <NewToken />
       <Asked state={state.value}>
         {({ answered, asked, tokens }) => {
           const shown = tokens.filter((one) => isFound(one.name, one.token_id, one.role ?? ''))
-          if (tokens.length === 0) return <p class="nothing">Nobody has one yet.</p>
+          if (tokens.length === 0) return <p class="nothing">No token has been created yet.</p>
           return (
             <>
               <div class="filters">
                 <Filter label="Filter by name, id or role" placeholder="Name, id, role" />
                 {answered < asked && (
-                  <span class="warn">{`${counted(asked - answered, 'node')} did not answer: uses there are missing here.`}</span>
+                  <span class="warn">{`${counted(asked - answered, 'node')} did not answer, so a token may have been used later than shown.`}</span>
                 )}
               </div>
               {shown.length === 0 ? (

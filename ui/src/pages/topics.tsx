@@ -19,8 +19,8 @@ export function Topics() {
     <>
       <h1>Topics</h1>
       <p class="lead">
-        Patterns that somebody subscribes to. Type a topic to see who would get a message, and who
-        not.
+        Patterns that have subscribers. Type a topic to see which subscribers would receive a
+        message, and which would not.
       </p>
       <div class="filters">
         <Filter label="A topic, or a part of a pattern" placeholder="orders.eu.created" />
@@ -34,7 +34,8 @@ export function Topics() {
           if (topics.length === 0) {
             return (
               <p class="nothing">
-                Nobody subscribes to anything. <code>mpreg client subscribe 'orders.#'</code> does.
+                There are no subscriptions. To subscribe, run{' '}
+                <code>mpreg client subscribe 'orders.#'</code>.
               </p>
             )
           }
@@ -79,7 +80,7 @@ export function Hearers({ topic }: { readonly topic: string }) {
   return (
     <Asked
       state={state.value}
-      missing={<p class="answer">{`Nobody would get ${named(topic)}.`}</p>}
+      missing={<p class="answer">{`No subscriber would receive ${named(topic)}.`}</p>}
     >
       {({ resolution: { candidates, commands, reason } }) => {
         const isHeard = candidates.some(({ chosen }) => chosen)

@@ -251,7 +251,7 @@ function ActionDialog({ action, close, preset, reverts, target }: DialogProps) {
               checked={isForced.value}
               onChange={(event) => (isForced.value = event.currentTarget.checked)}
             />
-            Do it all the same
+            Force this action
           </label>
         )}
         {action.confirm && (
@@ -297,7 +297,9 @@ function Reason({ isRequired, text }: ReasonProps) {
     <label>
       <span>
         Reason{' '}
-        <span class="faint">{isRequired ? '(others see it)' : '(optional, others see it)'}</span>
+        <span class="faint">
+          {isRequired ? '(visible to others)' : '(optional, visible to others)'}
+        </span>
       </span>
       <input
         required={isRequired}
@@ -337,7 +339,7 @@ function Effect({ answer, isReady, problem }: Preview & { readonly isReady: bool
       {problem !== undefined && <p class="crit">{asSentence(problem.message)}</p>}
       {answer === undefined && problem === undefined && (
         <p class="faint">
-          {isReady ? 'Asking what will happen…' : 'Fill in the fields to see what will happen.'}
+          {isReady ? 'Loading the preview…' : 'Fill in the fields to see what will happen.'}
         </p>
       )}
     </div>
@@ -385,7 +387,7 @@ function canForce(problem: Error | undefined): boolean {
 
 function whyFailed(error: Error): string {
   return error instanceof Silence
-    ? 'The node does not answer: it may have been done or not. Try again, and it is done once.'
+    ? 'The node did not answer, so the action may or may not have run. It is safe to try again, because the action runs only once.'
     : asSentence(error.message)
 }
 

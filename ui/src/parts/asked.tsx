@@ -23,7 +23,7 @@ export function Asked<T>({ children, missing, state: { answer, at, problem } }: 
     return problem === undefined ? (
       <p class="lead">Asking the node…</p>
     ) : (
-      <p role="alert">{`Not known now: ${visible(problem.message)}${/[.?]$/.test(problem.message) ? '' : '.'} The page keeps asking.`}</p>
+      <p role="alert">{`Could not load this: ${visible(problem.message)}${/[.?]$/.test(problem.message) ? '' : '.'} The page keeps asking.`}</p>
     )
   }
   return (

@@ -56,7 +56,7 @@ export function Charts({ marked = faults.value, metrics, scope, title, touched }
       </div>
       {shown === undefined && (
         <p class="charts-wait faint">
-          {timeline === undefined ? whyUnknown(problem) : 'There are no numbers of this time.'}
+          {timeline === undefined ? whyUnknown(problem) : 'There is no data for this time range.'}
         </p>
       )}
       {shown !== undefined && isTable.value && <ValuesTable timeline={shown} metrics={metrics} />}
@@ -83,8 +83,8 @@ export function Charts({ marked = faults.value, metrics, scope, title, touched }
 /** Explains why there is no data. Returns an empty string while the first response is pending. */
 export function whyUnknown(problem: Error | undefined): string {
   if (problem === undefined) return ''
-  if (problem instanceof Refusal && problem.status === 404) return 'No numbers are known.'
-  return `No numbers now: ${visible(problem.message)}.`
+  if (problem instanceof Refusal && problem.status === 404) return 'There is no data.'
+  return `Could not load the data: ${visible(problem.message)}.`
 }
 
 function hasNumbers({ series }: Timeline, metrics: readonly string[]): boolean {

@@ -131,9 +131,7 @@ function Reasons({ queue: { dead_letters_by_reason: reasons } }: { readonly queu
         ))}
       </Listing>
       {!mayOperate() && who.value?.can_sign_in === true && (
-        <p class="quiet">
-          With the token of an operator you can read the messages, and send them back.
-        </p>
+        <p class="quiet">With an operator’s token you can read these messages and redrive them.</p>
       )}
     </div>
   )

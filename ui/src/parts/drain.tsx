@@ -33,7 +33,7 @@ export function Drained({ node }: { readonly node: NodeDetail }) {
     <p role="status">
       {isBack
         ? `It was restarted, and is back since ${clock(started, now.value, true)}.`
-        : 'It restarts, and is not back yet.'}
+        : 'It is restarting, and is not back yet.'}
     </p>
   )
 }

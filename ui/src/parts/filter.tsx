@@ -29,7 +29,7 @@ export function isFound(...texts: readonly string[]): boolean {
 export function NothingFound({ path, what }: { readonly path: string; readonly what: string }) {
   return (
     <p class="nothing">
-      {`No ${what} is like that. `}
+      {`No ${what} matches the filter. `}
       <a href={link(path)}>Show all</a>
     </p>
   )

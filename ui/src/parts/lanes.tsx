@@ -28,7 +28,7 @@ export function Lanes({ problems: known }: { readonly problems: readonly Problem
     <section>
       <div class="head">
         <h2>{length === DAY_SECONDS ? 'Last 24 hours' : `Since ${clock(start, end)}`}</h2>
-        <span class="faint">what came first stands on top</span>
+        <span class="faint">the earliest is at the top</span>
       </div>
       <ul class="lanes">
         {kinds.map(({ all, code }) => (

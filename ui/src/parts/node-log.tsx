@@ -65,7 +65,7 @@ function LiveLog({ node }: { readonly node: NodeDetail }) {
         <label>
           Level
           <select value={level} onChange={(event) => (level.value = event.currentTarget.value)}>
-            <option value="">all that is logged</option>
+            <option value="">all levels</option>
             {LEVELS.map((one) => (
               <option key={one} value={one}>{`${one} and above`}</option>
             ))}

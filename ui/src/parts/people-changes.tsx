@@ -28,15 +28,11 @@ export function PeopleChanges() {
           isFound(one.text, one.actor, one.address, nameOf(one.node_id)),
         )
         if (records.length === 0)
-          return (
-            <p class="nothing">
-              Nobody has changed anything, as far as the nodes of this cluster have kept it.
-            </p>
-          )
+          return <p class="nothing">The audit logs of this cluster’s nodes contain no changes.</p>
         return (
           <>
             {asked > answered && (
-              <p class="warn">{`${counted(asked - answered, 'node')} did not answer: records are missing here.`}</p>
+              <p class="warn">{`${counted(asked - answered, 'node')} did not answer, so some records may be missing.`}</p>
             )}
             {shown.length === 0 ? (
               <NothingFound path="/changes" what="change" />
@@ -48,7 +44,7 @@ export function PeopleChanges() {
                     ['What'],
                     ['By', 'w-short'],
                     ['Recorded by', 'w-short p2'],
-                    ['The way back', 'why p2'],
+                    ['How to undo', 'why p2'],
                   ]}
                 </Heads>
                 <tbody>
@@ -65,7 +61,7 @@ export function PeopleChanges() {
                         <Sentence text={one.text} subjects={one.subjects} />
                         <Reason>{one.reason}</Reason>
                         {all.length > 1 && (
-                          <span class="faint">{` And ${whole(all.length - 1)} alike.`}</span>
+                          <span class="faint">{` And ${whole(all.length - 1)} more like it.`}</span>
                         )}
                         <div class="below">
                           <WayBack change={one} id={one.id} />
@@ -86,7 +82,7 @@ export function PeopleChanges() {
               </table>
             )}
             {page.total > records.length && (
-              <p class="faint">{`The latest ${records.length} of ${page.total}. mpreg audit list --limit shows more.`}</p>
+              <p class="faint">{`These are the latest ${records.length} of ${page.total} records. To see more, run mpreg audit list with --limit.`}</p>
             )}
           </>
         )

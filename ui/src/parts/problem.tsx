@@ -85,7 +85,7 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
         {detail !== 'brief' && <Command machine={problem.machine}>{problem.command}</Command>}
         {consequences.slice(0, detail === 'full' ? undefined : CONSEQUENCES_MAX).map((one) => (
           <p class="hence" key={one.summary}>
-            <span class="faint">Hence: </span>
+            <span class="faint">This also affects: </span>
             <Sentence text={one.summary} subjects={one.subjects} />
           </p>
         ))}
@@ -181,7 +181,7 @@ function When({ hasLength, since, until }: WhenProps) {
   }
   return (
     <div class="when">
-      <a href={link(null, around)} title="Everything around that time">
+      <a href={link(null, around)} title="Show the time range around the start of this problem">
         {until === null ? `since ${clock(since, now.value)}` : clock(since, now.value)}
       </a>
       {until !== null ? (

@@ -17,7 +17,7 @@ export function QueueHolds({ queue }: { readonly queue: QueueDetail }) {
       {held !== undefined && held.messages > 0 && (
         <Listing
           title={`Limits hold ${counted(held.messages, 'message')}`}
-          none="The queue paces as many keys as it can."
+          none="The queue has reached its limit of rate-limited keys."
           heads={[['Key'], ['Limit'], ['Messages', 'num w-number']]}
         >
           {held.keys.map(({ key, limit, messages }) => (

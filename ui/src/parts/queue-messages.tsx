@@ -90,7 +90,7 @@ function Waiting({ queue }: { readonly queue: QueueDetail }) {
         <MessageTable rows={messages} total={page.total} heads={['Message', 'Waits for']}>
           {(ids) =>
             ids.length === 0 ? (
-              <p class="quiet">Tick messages to do something with them.</p>
+              <p class="quiet">Select messages to act on them.</p>
             ) : (
               <Actions
                 subject="queue"
@@ -225,7 +225,7 @@ function Payload({
         <code title={named(id)}>{line}</code>
       </summary>
       <code>{text}</code>
-      {isCut && <p class="faint">This is its beginning.</p>}
+      {isCut && <p class="faint">Only the beginning is shown.</p>}
     </details>
   )
 }

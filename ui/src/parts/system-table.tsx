@@ -107,7 +107,7 @@ function TableSection({ filter, table }: TableSectionProps) {
               </div>
               {rows.length === 0 && <p class="nothing">{visible(none)}</p>}
               {rows.length > 0 && shown.length === 0 && (
-                <p class="nothing">{`No ${what} is like that.`}</p>
+                <p class="nothing">{`No ${what} matches the filter.`}</p>
               )}
               {shown.length > 0 && (
                 <Rows
