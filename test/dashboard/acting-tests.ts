@@ -125,7 +125,7 @@ export function testActing(at: Looking): void {
     const dialog = page.getByRole('dialog')
     await dialog.getByText('Fill in the fields to see what will happen.').waitFor()
     expect(await dialog.getByRole('textbox').count()).toBe(2)
-    await dialog.getByLabel('To').fill('letters')
+    await dialog.getByLabel('To', { exact: true }).fill('letters')
     await dialog.getByText('3 messages go to letters.').waitFor()
     await page.keyboard.press('Enter')
     await dialog.waitFor({ state: 'detached' })

@@ -212,7 +212,7 @@ describe.skipIf(skipBrowser)('the dashboard for a new user', () => {
     await person.click(link(page, 'parcels'))
     await person.click(button(page, 'Move messages…'))
     const dialog = page.getByRole('dialog')
-    await person.type(dialog.getByLabel('To'), 'letters')
+    await person.type(dialog.getByLabel('To', { exact: true }), 'letters')
     await dialog.getByText('4 messages go from parcels to letters.').waitFor()
     await person.press('Enter')
     await page.getByText('No message waits').waitFor()
@@ -349,7 +349,7 @@ describe.skipIf(skipBrowser)('the dashboard for a new user', () => {
         // The dashboard shows the effect of the previous command without a reload.
         await button(page, `${name}…`).click()
         const dialog = page.getByRole('dialog')
-        if (name === 'Move messages') await dialog.getByLabel('To').fill('notes')
+        if (name === 'Move messages') await dialog.getByLabel('To', { exact: true }).fill('notes')
         const command = await dialog.locator('.command code').innerText()
         await page.keyboard.press('Escape')
         const [program, ...words] = command.split(' ')
