@@ -26,7 +26,7 @@ const MAY_FAIL = new Map([
   ['client dns-resolve', /does not answer/],
   // The first interval of measurements may not have ended yet.
   ['work show', /No work named 'echo' was measured/],
-  ['raft hand-over', /Nobody can take over/],
+  ['raft hand-over', /No member can take over/],
   // This node has cluster discovery turned off.
   ['explain cluster', /switched off/],
   // On a busy machine these findings are correct.

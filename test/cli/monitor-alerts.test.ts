@@ -89,7 +89,7 @@ describe('mpreg monitor alerts', () => {
       /^warning: Elevated latency in cluster alpha: 120\.0ms\n {2}alpha_average_latency_ms_warning since \d{4}-.+, for 1\d\d s\n {2}- the average latency ms is 120\.0, the limit is 100\n {2}- acknowledged by http at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/,
     )
     expect(firing).toMatch(
-      /^critical: Critical error rate in cluster alpha: 33\.3%\n {2}alpha_error_rate_percent_critical since \d{4}-.+, for \d+ s\n {2}- the error rate is 33\.3%, the limit is 10%\n {2}- nobody has acknowledged it\n {2}\$ mpreg monitor acknowledge alpha_error_rate_percent_critical\n$/,
+      /^critical: Critical error rate in cluster alpha: 33\.3%\n {2}alpha_error_rate_percent_critical since \d{4}-.+, for \d+ s\n {2}- the error rate is 33\.3%, the limit is 10%\n {2}- it has not been acknowledged\n {2}\$ mpreg monitor acknowledge alpha_error_rate_percent_critical\n$/,
     )
   })
 
