@@ -137,7 +137,7 @@ class SubjectGrammar {
         })),
         ...Object.entries(filters).map(([word, parameter]) => ({
           word,
-          about: word === 'limit' ? 'The maximum number of rows' : `Only with this ${word}`,
+          about: word === 'limit' ? 'At most this many rows' : `Only with this ${word}`,
           next: (): Step => ({
             value: {
               what: `a value for ${word}`,
