@@ -2,12 +2,14 @@
  * Tests listing the connected clients, and how an operator frees the messages that a hung consumer
  * holds. It uses real nodes, and sends the requests to a node other than the client's.
  */
-import { afterEach, expect, it, vi } from 'vitest'
-import { createRealEnv, type LogScope, silentLog } from '../../src/base/index.ts'
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
+import { createRealEnv, type Env, type LogScope, silentLog } from '../../src/base/index.ts'
 import { type Client, connect } from '../../src/client-node.ts'
+import { OwnClients } from '../../src/management/clients/own-clients.ts'
 import type { Node, SettingsInput } from '../../src/node/index.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
 import { mpreg } from '../support/run-mpreg.ts'
+import { stallFreeEnv } from '../support/stall-free-env.ts'
 
 const TOKEN = 'operators-only'
 const OPERATOR = { Authorization: `Bearer ${TOKEN}` }
@@ -18,9 +20,9 @@ afterEach(async () => {
   for (const one of running.splice(0).reverse()) await one.stop()
 })
 
-async function start(name: string, settings: SettingsInput): Promise<MonitoredNode> {
+async function start(env: Env, name: string, settings: SettingsInput): Promise<MonitoredNode> {
   const given = { name, mgmtEnabled: true, monitoringToken: TOKEN, enableDefaultQueue: true }
-  const one = await startMonitored({ ...given, ...settings })
+  const one = await startMonitored({ ...given, ...settings }, undefined, { env })
   running.push(one)
   return one
 }
@@ -37,10 +39,13 @@ async function connected(url: string, program: string, warnings: string[] = []):
   return client
 }
 
-it('lists a client with what it holds, and releases that to other clients when it is disconnected', async () => {
-  const oak = await start('oak', {})
-  const elm = await start('elm', { peers: [oak.node.url] })
-  const queuesOf = ({ node }: MonitoredNode) => node.queues as NonNullable<Node['queues']>
+const queuesOf = ({ node }: MonitoredNode) => node.queues as NonNullable<Node['queues']>
+
+/** Starts two nodes, and a client of oak that holds one message from oak and two from elm. */
+async function hungMailer() {
+  const env = stallFreeEnv()
+  const oak = await start(env, 'oak', {})
+  const elm = await start(env, 'elm', { peers: [oak.node.url] })
   queuesOf(oak).create('letters')
   queuesOf(elm).create('mails')
   for (const payload of [1, 2]) queuesOf(elm).send('mails', 'mails', payload)
@@ -64,6 +69,23 @@ it('lists a client with what it holds, and releases that to other clients when i
     const [client] = (await listed('?text=mailer')).clients
     expect(client.in_hand.map((one: { messages: number }) => one.messages).sort()).toEqual([1, 2])
   }, WAIT)
+  // Each node refreshes its table of nodes once a second, and asks only the nodes in it.
+  await vi.waitFor(
+    async () => expect((await oak.json('/mgmt/v1/clients')).body.answered).toBe(2),
+    WAIT,
+  )
+  const [{ client_id: id, cluster_id: cluster }] = (await listed('?text=mailer')).clients
+  const disconnect = (query: string, body: object) =>
+    elm.json(`/mgmt/v1/client/${encodeURIComponent(`${cluster}/${id}`)}/disconnect${query}`, {
+      method: 'POST',
+      headers: OPERATOR,
+      body: JSON.stringify(body),
+    })
+  return { disconnect, elm, listed, mailer, oak, warnings }
+}
+
+it('lists a client with what it holds, and releases that to other clients when it is disconnected', async () => {
+  const { disconnect, elm, listed, mailer, oak, warnings } = await hungMailer()
   const { clients, connected: count } = await listed('?text=MAILER%204711')
   expect({ count, clients }).toMatchObject({
     count: 1,
@@ -89,13 +111,7 @@ it('lists a client with what it holds, and releases that to other clients when i
   })
   expect(table.stdout).toContain('2 of mails')
 
-  const [{ address, client_id: id, cluster_id: cluster }] = clients
-  const disconnect = (query: string, body: object) =>
-    elm.json(`/mgmt/v1/client/${encodeURIComponent(`${cluster}/${id}`)}/disconnect${query}`, {
-      method: 'POST',
-      headers: OPERATOR,
-      body: JSON.stringify(body),
-    })
+  const [{ address }] = clients
   const planned = (await disconnect('?dry_run=true', {})).body
   expect(planned.summary).toContain(`mailer 4711 on host-3 (${address}) is disconnected`)
   expect(planned.summary).toContain('2 messages of mails go back to the queue')
@@ -122,4 +138,32 @@ it('lists a client with what it holds, and releases that to other clients when i
     reason: 'hangs since noon',
   })
   expect((await disconnect('', {})).body.error.message).toContain('is no longer connected')
+})
+
+/** Makes the next query about clients fail. An action asks the other node before its own. */
+function failNextQuery(): void {
+  const list = vi.spyOn(OwnClients.prototype, 'list').mockImplementationOnce(() => {
+    throw new Error('no answer')
+  })
+  onTestFinished(() => list.mockRestore())
+}
+
+const UNANSWERED =
+  'elm did not answer, so any messages that the client holds from queues there return only when the acknowledgement timeout ends'
+
+it('names a node that did not answer in the preview, and asks it again for the disconnect', async () => {
+  const { disconnect } = await hungMailer()
+  failNextQuery()
+  expect((await disconnect('?dry_run=true', {})).body.summary).toContain(UNANSWERED)
+  const { body } = await disconnect('', {})
+  expect(body.summary).not.toContain(UNANSWERED)
+  expect(body.details).toEqual({ messages: 3 })
+})
+
+it('disconnects a client although a node does not answer, and names that node', async () => {
+  const { disconnect } = await hungMailer()
+  failNextQuery()
+  const { body } = await disconnect('', {})
+  expect(body.summary).toContain(UNANSWERED)
+  expect(body.details).toEqual({ messages: 1 })
 })

@@ -22,6 +22,7 @@ function row(inHand: readonly Partial<ClientMessages>[], calls = 0): ClientRow {
 function control(
   client: ClientRow | undefined,
   held: Readonly<Record<string, readonly HeldMessage[]>> = {},
+  unanswered: readonly string[] = [],
 ) {
   const log: string[] = []
   const reject = async (id: string): Promise<boolean> => {
@@ -36,7 +37,7 @@ function control(
   const clients = new ClientControl({
     running: running as unknown as ClientControlDeps['running'],
     own: { session: () => ({ disconnect: (why: string) => void log.push(why) }) as never },
-    rowOf: async () => client,
+    find: async () => client && { row: client, unanswered },
     heldBy: async (node) => held[node],
   })
   return { clients, log }
@@ -68,6 +69,14 @@ describe('disconnecting a client', () => {
       details: { messages: 1 },
     })
     expect(log).toEqual(['disconnected by an operator: hangs', 'acknowledged', 'b'])
+  })
+
+  it('does not claim that it has no messages if nodes with queues did not answer', async () => {
+    const preview = (nodes: readonly string[]) => control(row([]), {}, nodes).clients.preview('')
+    expect(await preview(['ash', 'elm'])).toMatch(
+      /is disconnected; ash, elm did not answer, [^;]+$/,
+    )
+    expect(await preview(['ash', 'elm', 'fir', 'yew'])).toContain('; 4 nodes did not answer, ')
   })
 
   it('is refused if the client has already disconnected', async () => {

@@ -24,14 +24,18 @@ export interface HeldQuestion {
   readonly at: number
 }
 
+export interface FoundClient {
+  /** The row includes the messages that the client holds from the nodes that answered. */
+  readonly row: ClientRow
+  /** The names of the nodes that have queues and did not answer. */
+  readonly unanswered: readonly string[]
+}
+
 export interface ClientControlDeps {
   readonly running: Pick<RunningFabric, 'fabric' | 'host' | 'nodeId' | 'remote'>
   readonly own: Pick<OwnClients, 'session'>
-  /**
-   * Returns the client's row, including the messages that it holds from all nodes, or undefined if
-   * the client has disconnected.
-   */
-  rowOf(clientId: string): Promise<ClientRow | undefined>
+  /** Asks all nodes what a client holds. Returns undefined if the client has disconnected. */
+  find(clientId: string): Promise<FoundClient | undefined>
   /** Asks a node which messages a consumer holds. Returns undefined if the node does not answer. */
   heldBy(nodeId: string, question: HeldQuestion): Promise<readonly HeldMessage[] | undefined>
 }
@@ -51,6 +55,7 @@ const REPLY_TIMEOUT_MS = 5_000
  * `rpc_requests_per_connection_max`.
  */
 const CONCURRENCY = 100
+const NAMED_NODES_MAX = 3
 const REJECT = 'queue_nack'
 
 export class ClientControl {
@@ -62,33 +67,38 @@ export class ClientControl {
 
   /** @throws {Error} If the client has already disconnected. */
   async preview(clientId: string): Promise<string> {
-    const row = await this.#connected(clientId)
+    const { row, unanswered } = await this.#connected(clientId)
     const effects = await this.#effects(row.in_hand, async () => true)
     const calls =
       row.calls === 0
         ? []
         : [`${counted(row.calls, 'call')} of it ${row.calls === 1 ? 'ends' : 'end'}`]
-    const messages = effects.length === 0 ? ['it has no messages'] : effects.map(expected)
+    const messages = [...effects.map(expected), ...unknownText(unanswered)]
+    if (messages.length === 0) messages.push('it has no messages')
     return [`${titleOf(row)} is disconnected`, ...messages, ...calls].join('; ')
   }
 
   /** @throws {Error} If the client has already disconnected. */
   async disconnect(clientId: string, reason: string | null) {
-    const row = await this.#connected(clientId)
+    const { row, unanswered } = await this.#connected(clientId)
     const why = reason === null ? '' : `: ${reason}`
     this.#deps.own.session(clientId)?.disconnect(`disconnected by an operator${why}`)
     const effects = await this.#effects(row.in_hand, (...given) => this.#giveBack(...given))
     const messages = effects.reduce((sum, { back }) => sum + back, 0)
     return {
-      summary: [`${titleOf(row)} was disconnected`, ...effects.map(done)].join('; '),
+      summary: [
+        `${titleOf(row)} was disconnected`,
+        ...effects.map(done),
+        ...unknownText(unanswered),
+      ].join('; '),
       details: { messages },
     }
   }
 
-  async #connected(clientId: string): Promise<ClientRow> {
-    const row = await this.#deps.rowOf(clientId)
-    if (row === undefined) throw new Error('the client is no longer connected')
-    return row
+  async #connected(clientId: string): Promise<FoundClient> {
+    const found = await this.#deps.find(clientId)
+    if (found === undefined) throw new Error('the client is no longer connected')
+    return found
   }
 
   /**
@@ -176,6 +186,17 @@ function done({ back, dead, later, queue }: Effect): string {
   ]
     .filter((one) => one !== false)
     .join('; ')
+}
+
+function unknownText(unanswered: readonly string[]): string[] {
+  if (unanswered.length === 0) return []
+  const nodes =
+    unanswered.length <= NAMED_NODES_MAX
+      ? unanswered.join(', ')
+      : counted(unanswered.length, 'node')
+  return [
+    `${nodes} did not answer, so any messages that the client holds from queues there return only when the acknowledgement timeout ends`,
+  ]
 }
 
 function laterText(count: number, queue: string): string {

@@ -3,11 +3,11 @@
  * clients' addresses nor the names of their tokens.
  */
 
-import type { Asking, RunningFabric } from '../../host/index.ts'
+import type { OwnAsking, RunningFabric } from '../../host/index.ts'
 import { type ClientsFilter, type ManagementViews, RequestRefusal } from '../../http-api/index.ts'
 import { type HeldMessage, queueSystem } from '../../systems/queue/index.ts'
 import type { ClientRow, NodeRow } from '../../wire/index.ts'
-import { ClientControl, type HeldQuestion } from '../clients/client-control.ts'
+import { ClientControl, type FoundClient, type HeldQuestion } from '../clients/client-control.ts'
 import {
   type AwayMessages,
   type ClientsQuestion,
@@ -36,7 +36,7 @@ export interface FabricClientsDeps {
   /** The name of this node. */
   readonly name: string
   readonly table: NodeTable
-  readonly asking: Asking<ClientAnswers>
+  readonly asking: OwnAsking<ClientAnswers>
   others(): readonly NodeRow[]
 }
 
@@ -64,10 +64,7 @@ export class FabricClients {
     this.control = new ClientControl({
       running,
       own: this.#own,
-      rowOf: async (id) =>
-        (await this.view({ node: nodeId, text: id })).rows.find(
-          ({ client_id }) => client_id === id,
-        ),
+      find: (id) => this.#find(id),
       heldBy: (id, question) =>
         id === nodeId
           ? heldBy(question, host.settings.clusterId)
@@ -77,21 +74,38 @@ export class FabricClients {
 
   /** Lists the clients. Rejects with `RequestRefusal` if the filter names an unknown node. */
   async view({ node, text }: ClientsFilter): ReturnType<ManagementViews['clients']> {
-    const { asking, others, running, table } = this.#deps
-    const at = node === undefined ? null : resolveNode(table, node)
+    const at = node === undefined ? null : resolveNode(this.#deps.table, node)
     if (at === undefined) throw new RequestRefusal(404, `no node ${node} is known here`)
-    const question = { node: at, text }
+    return (await this.#collect({ node: at, text })).view
+  }
+
+  async #find(clientId: string): Promise<FoundClient | undefined> {
+    const { asking, running } = this.#deps
+    // An action must not rely on a cached answer, or on the cached lack of one.
+    asking.forget()
+    const { unanswered, view } = await this.#collect({ node: running.nodeId, text: clientId })
+    const row = view.rows.find(({ client_id }) => client_id === clientId)
+    return row && { row, unanswered }
+  }
+
+  /** Queries the nodes of this cluster, and names those that have queues and did not answer. */
+  async #collect(question: ClientsQuestion) {
+    const { asking, others, running } = this.#deps
     const having = new Set(running.fabric.catalog.list('queues').map(({ node_id }) => node_id))
     // Only a limited number of nodes can be queried at once. Prefer the requested node, then nodes
     // with queues that the clients may use.
-    const rank = (id: string): number => 2 * Number(id !== at) + Number(!having.has(id))
+    const rank = (id: string): number => 2 * Number(id !== question.node) + Number(!having.has(id))
     const { clusterId } = running.host.settings
-    const ids = others().flatMap((row) => (row.cluster_id === clusterId ? [row.node_id] : []))
-    const asked = ids.sort((a, b) => rank(a) - rank(b))
+    const siblings = others().filter((row) => row.cluster_id === clusterId)
+    const asked = siblings.map((row) => row.node_id).sort((a, b) => rank(a) - rank(b))
     const answers = await asking.askAll(asked, 'clients', question)
     const lists = [this.#own.list(question), ...answers.map(({ answer }) => answer)]
     const away = lists.flatMap((list) => list.away)
-    return {
+    const answered = new Set(answers.map(({ nodeId }) => nodeId))
+    const unanswered = siblings
+      .filter(({ node_id }) => having.has(node_id) && !answered.has(node_id))
+      .map(({ name }) => name)
+    const view = {
       rows: lists
         .flatMap((list) => list.rows)
         .map((row) => withAway(row, away))
@@ -100,6 +114,7 @@ export class FabricClients {
       asked: asked.length + 1,
       answered: lists.length,
     }
+    return { unanswered, view }
   }
 }
 
