@@ -1,27 +1,21 @@
 /**
- * Runs a node of cluster alpha with three other clusters: beta is slow, gamma refuses connections,
- * and delta dies. All nodes use real sockets.
+ * Runs a node of cluster alpha with three other clusters on real sockets: beta is healthy, gamma
+ * refuses connections, and delta dies. Slow clusters are tested in virtual time, because on a busy
+ * machine every cluster is slow.
  */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createSocketFabric, type SocketFabric, waitUntil } from '../../src/testing.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
 import { mpreg } from '../support/run-mpreg.ts'
-import { TcpProxy } from '../support/tcp-proxy.ts'
 import { createFederation, type Federation } from './clusters.ts'
 
 const CLUSTERS = ['beta', 'gamma', 'delta'] as const
 const [BETA, GAMMA, DELTA] = [0, 1, 2]
-/**
- * With this delay a round trip takes 400 ms. That is too long for a call that can go elsewhere, but
- * short enough not to trigger failure detection.
- */
-const DELAY_MS = 200
 /** A generous timeout, in case the machine is busy. */
 const PATIENCE_MS = 60_000
 
 let others: SocketFabric
 let alpha: MonitoredNode
-let toBeta: TcpProxy
 const lines: string[] = []
 
 beforeAll(async () => {
@@ -29,8 +23,7 @@ beforeAll(async () => {
     nodes: { nodes: 3, seeds: () => [] },
     settings: (index) => ({
       clusterId: CLUSTERS[index] as string,
-      // The other clusters admit alpha but do not dial it, so the slow link to beta remains the
-      // only one.
+      // The other clusters admit alpha but do not dial it, so each has only one link.
       ...(index !== GAMMA && {
         federationConfig: {
           federationMode: 'explicit_bridging',
@@ -42,12 +35,12 @@ beforeAll(async () => {
       if (index !== GAMMA) node.register('where', () => CLUSTERS[index])
     },
   })
-  toBeta = await TcpProxy.start(others.url(BETA), { delayMs: DELAY_MS })
   alpha = await startMonitored(
     {
       clusterId: 'alpha',
       logLevel: 'INFO',
-      peers: [toBeta.url, others.url(GAMMA), others.url(DELTA)],
+      recoverySlowRoundTripMs: 10 * PATIENCE_MS,
+      peers: [others.url(BETA), others.url(GAMMA), others.url(DELTA)],
       federationConfig: {
         federationMode: 'explicit_bridging',
         explicitBridges: CLUSTERS.map((remoteClusterId) => ({ remoteClusterId })),
@@ -56,12 +49,16 @@ beforeAll(async () => {
     undefined,
     { logSink: (line) => void lines.push(line) },
   )
+  await waitUntil(
+    'alpha knows the functions of beta and delta',
+    () => alpha.node.explain.function('where').candidates.length === 2,
+    PATIENCE_MS,
+  )
 })
 
 afterAll(async () => {
   await alpha?.stop()
   await others?.close()
-  await toBeta?.[Symbol.asyncDispose]()
 })
 
 const troubles = () =>
@@ -77,22 +74,6 @@ async function explain(name: string): Promise<string> {
 
 // Each test continues from the state in which the previous one left the four clusters.
 describe('recovery', { shuffle: false }, () => {
-  it('routes calls away from a slow cluster while a faster one has the function', async () => {
-    await inTrouble('beta', 'graceful_degradation')
-    expect(troubles().beta).toMatchObject({ condition: 'slow' })
-    // On a busy machine, delta is also slow for a while.
-    const fourAnswers = () => Promise.all(Array.from({ length: 4 }, () => alpha.node.call('where')))
-    await waitUntil(
-      'calls go to delta',
-      async () => (await fourAnswers()).every((answer) => answer === 'delta'),
-      PATIENCE_MS,
-    )
-    const text = await explain('beta')
-    expect(text).toMatch(/^recovery beta: slow since .+\nit answers, but slowly\n/)
-    expect(text).toMatch(/ failed +ws:\S+: a round trip takes \d{3,} ms\n/)
-    expect(text).toMatch(/ next +calls it as before when a round trip takes less than 240 ms\n/)
-  })
-
   it('backs off from dialling a cluster that refuses connections, and reports the refusal', async () => {
     await inTrouble('gamma', 'exponential_backoff')
     expect(troubles().gamma).toMatchObject({ condition: 'refused' })
@@ -104,7 +85,7 @@ describe('recovery', { shuffle: false }, () => {
     expect(text).toContain(`dials ${others.url(GAMMA)} `)
   })
 
-  it('redials a dead cluster at once and then with back-off, and calls the slow cluster in the meantime', async () => {
+  it('redials a dead cluster at once and then with back-off, and calls another cluster in the meantime', async () => {
     await others.crash(DELTA)
     await inTrouble('delta', 'exponential_backoff')
     expect(troubles().delta).toMatchObject({ condition: 'unreachable' })
@@ -119,19 +100,19 @@ describe('recovery', { shuffle: false }, () => {
   })
 
   it('ends for a cluster when it answers again, and neither earlier nor for other clusters', async () => {
-    expect(Object.keys(troubles()).sort()).toEqual(['beta', 'delta', 'gamma'])
+    expect(Object.keys(troubles()).sort()).toEqual(['delta', 'gamma'])
     await others.start(DELTA)
     await waitUntil('delta answers again', () => troubles().delta === undefined, PATIENCE_MS)
     expect(await explain('delta')).toMatch(
       /^recovery delta: healthy since .+\nits nodes answer\n[\s\S]+ ago +recovered after \d+ s\n$/,
     )
-    expect(Object.keys(troubles()).sort()).toEqual(['beta', 'gamma'])
+    expect(Object.keys(troubles()).sort()).toEqual(['gamma'])
   })
 
   it('logs each step under its scope, and counts it', async () => {
     const logged = lines.filter((line) => line.includes('mpreg.fabric.resilience'))
     for (const step of [
-      'cluster=beta condition=slow step=graceful_degradation',
+      'cluster=delta condition=unreachable step=exponential_backoff',
       'cluster=gamma condition=refused step=exponential_backoff',
     ]) {
       expect(logged.filter((line) => line.includes(step))).toHaveLength(1)
@@ -147,10 +128,9 @@ describe('recovery', { shuffle: false }, () => {
           .find((line) => line.startsWith(name))
           ?.split(' ')[1],
       )
-    expect(counted('mpreg_recovery_steps_total{step="graceful_degradation"}')).toBe(
-      logged.filter((line) => line.includes('step=graceful_degradation')).length,
+    expect(counted('mpreg_recovery_steps_total{step="exponential_backoff"}')).toBe(
+      logged.filter((line) => line.includes('step=exponential_backoff')).length,
     )
-    // On a busy machine, another cluster may also have been slow for a while.
     expect(counted('mpreg_recoveries_total{outcome="recovered"}')).toBe(
       logged.filter((line) => line.includes(' recovered after ')).length,
     )
@@ -160,7 +140,7 @@ describe('recovery', { shuffle: false }, () => {
   it('can also be explained for a node, and lists the known clusters when asked about an unknown one', async () => {
     expect(await explain(others.url(GAMMA))).toMatch(/refused/)
     expect(await explain('gama')).toMatch(
-      /unknown\n.+Did you mean 'gamma'\? Other clusters: beta \(slow\), delta \(healthy\), gamma \(refused\)/,
+      /unknown\n.+Did you mean 'gamma'\? Other clusters: beta \(healthy\), delta \(healthy\), gamma \(refused\)/,
     )
   })
 })
@@ -186,6 +166,40 @@ async function federation(clusters: readonly string[]): Promise<Federation> {
 }
 
 describe('recovery in virtual time', () => {
+  it('routes calls away from a slow cluster while a faster one has the function', async () => {
+    const built = await federation(['alpha', 'beta', 'delta'])
+    const { fabric } = built
+    const alpha = fabric.node(0)
+    fabric.register(1, 'where', () => 'beta')
+    fabric.register(2, 'where', () => 'delta')
+    await fabric.until(() => alpha.explain.function('where').candidates.length === 2, 30_000)
+    const answers = async () =>
+      new Set(await Promise.all(Array.from({ length: 8 }, () => fabric.call(0, 'where'))))
+    expect(await answers()).toContain('beta')
+
+    // A round trip of 400 ms is too long for a call that can go elsewhere, but short enough not to
+    // trigger failure detection.
+    fabric.conditions(0, 1, { latency: 200 })
+    fabric.conditions(1, 0, { latency: 200 })
+    await fabric.until(() => aboutBeta(built) !== undefined, 60_000)
+    expect(aboutBeta(built)).toMatchObject({ condition: 'slow', step: 'graceful_degradation' })
+    expect(await answers()).toEqual(new Set(['delta']))
+    const { evidence, reason, verdict } = await alpha.explain.of('recovery', 'beta')
+    expect([verdict, reason]).toEqual(['slow', 'it answers, but slowly'])
+    expect(evidence?.map(({ text, what }) => `${what} ${text}`)).toEqual(
+      expect.arrayContaining([
+        expect.stringMatching(/^failed ws:\S+: a round trip takes \d{3,} ms$/),
+        'next calls it as before when a round trip takes less than 240 ms',
+      ]),
+    )
+    const step = 'cluster=beta condition=slow step=graceful_degradation'
+    expect(fabric.records(0).filter(({ message }) => message.includes(step))).toHaveLength(1)
+
+    fabric.crash(2)
+    await fabric.until(() => alpha.recovery?.clusters().length === 2, 60_000)
+    expect(await answers()).toEqual(new Set(['beta']))
+  })
+
   it('routes through another cluster when a direct link is lost, and uses the link again when it returns', async () => {
     const built = await federation(['alpha', 'gamma', 'beta'])
     built.sever('alpha', 'beta')

@@ -6,7 +6,7 @@
 import { isSameNodeUrl } from '../../base/index.ts'
 import { THIS_NODE } from '../../systems/contract/index.ts'
 import { commands, type Evidence, type Explanation, nearestName } from '../../telemetry/index.ts'
-import { type Condition, type SeenNode, troubleOf } from './judgement.ts'
+import { type Condition, isUsable, type Judgement, type SeenNode, troubleOf } from './judgement.ts'
 import type { Recovery } from './recovery.ts'
 import type { Sightings } from './sightings.ts'
 
@@ -37,8 +37,9 @@ export function explainRecovery(deps: RecoveryExplainerDeps, asked: string): Exp
   const { recoveries, sightings, slowMs } = deps
   const seen = sightings.read()
   const subject = subjectAsked(deps, seen, asked)
-  const nodes = subject === undefined ? [] : (seen.get(subject) ?? [])
   const recovery = subject === undefined ? undefined : recoveries.get(subject)
+  const sighted = subject === undefined ? [] : (seen.get(subject) ?? [])
+  const nodes = sighted.map((node) => withMeasuredRoundTrip(node, recovery?.judgement))
   if (subject === undefined || (nodes.length === 0 && recovery === undefined))
     return unknown(deps, seen, asked)
   const { condition = 'healthy', doing = '', next = '' } = recovery?.judgement ?? {}
@@ -69,14 +70,23 @@ export function explainRecovery(deps: RecoveryExplainerDeps, asked: string): Exp
   }
 }
 
+/**
+ * A link's own estimate lags behind the measurement that made its cluster count as slow. That
+ * measurement is of the fastest link, so no other link is faster.
+ */
+function withMeasuredRoundTrip(node: SeenNode, judgement: Judgement | undefined): SeenNode {
+  if (judgement?.condition !== 'slow' || judgement.roundTripMs === null || !isUsable(node))
+    return node
+  return { ...node, roundTripMs: Math.max(node.roundTripMs ?? 0, judgement.roundTripMs) }
+}
+
 function candidateOf(node: SeenNode, subject: string, slowMs: number) {
   const trouble = troubleOf(node, slowMs)
-  const isUsable = node.isLinked && !node.isSilent
   return {
     id: node.nodeId,
     cluster_id: subject === node.nodeId ? null : subject,
-    qualifies: isUsable,
-    chosen: isUsable,
+    qualifies: isUsable(node),
+    chosen: isUsable(node),
     reasons: [
       {
         code: trouble === undefined ? 'well' : 'in_trouble',
