@@ -75,8 +75,8 @@ async function hungMailer() {
     WAIT,
   )
   const [{ client_id: id, cluster_id: cluster }] = (await listed('?text=mailer')).clients
-  const disconnect = (query: string, body: object) =>
-    elm.json(`/mgmt/v1/client/${encodeURIComponent(`${cluster}/${id}`)}/disconnect${query}`, {
+  const disconnect = (query: string, body: object, through = elm) =>
+    through.json(`/mgmt/v1/client/${encodeURIComponent(`${cluster}/${id}`)}/disconnect${query}`, {
       method: 'POST',
       headers: OPERATOR,
       body: JSON.stringify(body),
@@ -152,10 +152,11 @@ const UNANSWERED =
   'elm did not answer, so any messages that the client holds from queues there return only when the acknowledgement timeout ends'
 
 it('names a node that did not answer in the preview, and asks it again for the disconnect', async () => {
-  const { disconnect } = await hungMailer()
+  const { disconnect, oak } = await hungMailer()
   failNextQuery()
-  expect((await disconnect('?dry_run=true', {})).body.summary).toContain(UNANSWERED)
-  const { body } = await disconnect('', {})
+  // The requests go to the client's node, because a forwarded order clears its cache anyway.
+  expect((await disconnect('?dry_run=true', {}, oak)).body.summary).toContain(UNANSWERED)
+  const { body } = await disconnect('', {}, oak)
   expect(body.summary).not.toContain(UNANSWERED)
   expect(body.details).toEqual({ messages: 3 })
 })
