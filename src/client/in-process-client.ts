@@ -151,8 +151,7 @@ export class InProcessClient extends QueueClient {
       )
     const { clock, random } = this.#env
     const id = random.ulid()
-    const isPlain =
-      (options as InternalTarget)[IS_PLAIN_SEND] === true && this.#node.takesPlainSends
+    const isPlain = (options as InternalTarget)[IS_PLAIN_SEND] === true
     const request = isPlain ? { id, fun, args } : encodeCall(id, fun, args, options)
     const { promise, reject, resolve } = Promise.withResolvers<string>()
     const call: OpenCall = {
@@ -210,9 +209,12 @@ export class InProcessClient extends QueueClient {
   }
 
   #execute(call: OpenCall): void {
+    const { request } = call
     try {
+      // This is decided late, because middleware may be added while a send waits for its turn.
+      const isReady = typeof request === 'string' || this.#node.takesPlainSends
       call.abandon = this.#node.run(
-        call.request,
+        isReady ? request : encodeCall(request.id, request.fun, request.args, {}),
         (answer) => {
           this.#unregister(call)
           call.resolve(answer)

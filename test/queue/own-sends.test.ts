@@ -82,4 +82,20 @@ describe("a node's own sends", () => {
     expect(own.outcomes.at(-1)).toContain('Queue at maximum capacity')
     expect(own.measured).toContainEqual(expect.objectContaining({ name: 'codes', count: 2 }))
   })
+
+  it('show their payloads to middleware that is added while they wait for their turn', async () => {
+    using world = await measuredFabric(1, () => ({ enableDefaultQueue: true }))
+    const node = world.fabric.node(0)
+    await world.fabric.settle(node.declareQueue('mails'))
+    const sends: Promise<unknown>[] = []
+    for (let count = 0; count < 2_000; count++) {
+      sends.push(node.send('mails', 'hello'))
+      // Any other request sends the waiting message at once.
+      sends.push(node.anywhere.queues.list())
+    }
+    const seen = new Set<unknown>()
+    node.use({ before: ({ fun }, args) => void (fun === 'queue_send' && seen.add(args[1])) })
+    await world.fabric.settle(Promise.all(sends))
+    expect([...seen]).toEqual(['hello'])
+  })
 })
