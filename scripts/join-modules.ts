@@ -92,6 +92,9 @@ async function bundleForServers(dist: string, modules: readonly string[]): Promi
     // Grouping requires this option. It adds no exports to any entry point, because the code that
     // entry points share is in the groups.
     preserveEntrySignatures: 'allow-extension',
+    // A static import of code that should load on demand would slow down every start.
+    onLog: (level, log, report) =>
+      report(log.code === 'INEFFECTIVE_DYNAMIC_IMPORT' ? 'error' : level, log),
     external: isExternal,
     plugins: [
       embedThreads(dist, isExternal),

@@ -79,4 +79,4 @@ export { ApplicationQueues, type NodeQueues, type SharedMethod } from './systems
 export type { ListedTable, Systems } from './systems/systems.ts'
 export { createNodeTracing, type NodeTracing } from './tracing/node-tracing.ts'
 export type { FunctionWindow } from './work/function-window.ts'
-export { Meters, type MetersDeps } from './work/meters.ts'
+export type { Meters, MetersDeps } from './work/meters.ts'

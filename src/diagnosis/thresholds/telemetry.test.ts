@@ -2,10 +2,12 @@ import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
 import type { FederationVerdict } from '../../fabric/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
-import { Meters } from '../../host/index.ts'
 import { resolveSettings } from '../../settings/index.ts'
 import { WorkTable } from '../../telemetry/index.ts'
 import { NodeTelemetry } from './telemetry.ts'
+
+// The meters are loaded on demand, so their module's index exports only their type.
+const { Meters } = await import('../../host/work/meters.ts')
 
 interface LinkedPeer {
   readonly cluster: string

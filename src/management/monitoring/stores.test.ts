@@ -3,11 +3,13 @@ import { reachableBytes } from '../../../test/support/reachable-bytes.ts'
 import { createVirtualEnv } from '../../base/index.ts'
 import { NodeTelemetry } from '../../diagnosis/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
-import { Meters } from '../../host/index.ts'
 import { resolveSettings } from '../../settings/index.ts'
 import { WorkTable } from '../../telemetry/index.ts'
 import type { RpcRequest } from '../../wire/index.ts'
 import { telemetryStores } from './stores.ts'
+
+// The meters are loaded on demand, so their module's index exports only their type.
+const { Meters } = await import('../../host/work/meters.ts')
 
 const MINUTES = 10
 const MINUTE_MS = 60_000
