@@ -15,6 +15,7 @@ export interface Thrown {
  * person, and small compared with any frame size limit.
  */
 const MESSAGE_MAX = 16_384
+const FAILURE_MEMBERS = ['name', 'message', 'code', 'rpcCode', 'details', 'explanation'] as const
 const NO_TEXT: Thrown = {
   name: 'Error',
   message: 'a value was thrown that cannot be converted to a string',
@@ -42,6 +43,26 @@ export function errorFrom(thrown: unknown): Error {
   }
   const { message, name } = describeThrown(thrown)
   return Object.assign(new Error(message), { name })
+}
+
+/**
+ * Returns the value itself if the members that describe a failure can be read, and otherwise an
+ * `Error` with its description. Code that gets the result needs no guards of its own.
+ */
+export function readableThrown(thrown: unknown): unknown {
+  try {
+    if (thrown === null || (typeof thrown !== 'object' && typeof thrown !== 'function'))
+      return thrown
+    Object.getPrototypeOf(thrown)
+    for (const key of FAILURE_MEMBERS) {
+      const member = (thrown as Readonly<Record<string, unknown>>)[key]
+      if (typeof member === 'object' && member !== null) Object.values(member)
+    }
+    return thrown
+  } catch {
+    const { message, name } = describeThrown(thrown)
+    return Object.assign(new Error(message), { name })
+  }
 }
 
 /**

@@ -149,7 +149,13 @@ export class Meters implements RequestObserver {
   }
 
   /** Records that a request was answered, or that its caller has disconnected. */
-  ended(request: RpcRequest, durationMs: number, nowMs: number, error: unknown): void {
+  ended(
+    request: RpcRequest,
+    durationMs: number,
+    nowMs: number,
+    error: unknown,
+    failedFun?: string,
+  ): void {
     const { cmds, u } = request
     const fun = cmds[0]?.fun ?? ''
     const isFailed = error !== undefined
@@ -157,7 +163,7 @@ export class Meters implements RequestObserver {
       durationMs >= WAIT_MS &&
       !isFailed &&
       cmds.some((command) => this.#waitingFunctions.has(command.fun))
-    if (isFailed) this.#failed(fun, durationMs, error)
+    if (isFailed) this.#failed(failedFun ?? fun, durationMs, error)
     else if (hasWaited) this.#answered.count()
     else this.#answered.done(durationMs)
     if (durationMs >= SLOW_CALL_MS && !isFailed && !hasWaited)

@@ -14,6 +14,7 @@ import type {
   RouteAnswer,
   Timeline,
 } from '../../wire/index.ts'
+import { mergedCalls } from '../calls/call-story.ts'
 import { withNestedWork } from '../calls/trace-tree.ts'
 import { functionRows, topicRows } from '../fabric/catalog-rows.ts'
 import { clusterEdges } from '../fabric/clusters.ts'
@@ -223,10 +224,7 @@ export function historyAnswers(
       const asked = idsOf(troubled.slice(0, CALL_NODES_MAX))
       const answers = await asking.askAll(asked, 'calls', outcome)
       const calls = [...self.calls(outcome), ...answers.flatMap(({ answer }) => answer)]
-      return {
-        calls: calls.sort((a, b) => b.at - a.at || (a.id < b.id ? -1 : 1)),
-        known_since: startedAt,
-      }
+      return { calls: mergedCalls(calls), known_since: startedAt }
     },
 
     async call(id) {

@@ -9,7 +9,7 @@ import type { ResolveQuestion } from '../../http-api/index.ts'
 import { commands, type Refusal } from '../../telemetry/index.ts'
 import type { CallOutcomeKind, RefusalRow } from '../../wire/index.ts'
 import type { ActionAnswers } from '../actions/action-orders.ts'
-import { callRowOf, type StorySources, storyOf } from '../calls/call-story.ts'
+import { ownCallOf, type StorySources, storyOf } from '../calls/call-story.ts'
 import type { AcknowledgementAnswers } from '../common/shared-acknowledgements.ts'
 import type { AuditAnswers } from '../fabric/fabric-audit.ts'
 import type { ClientAnswers } from '../fabric/fabric-clients.ts'
@@ -124,7 +124,7 @@ export function selfAnswers(
         .listed()
         .filter((call) => outcome == null || call.outcome === outcome)
         .slice(0, CALLS_MAX)
-        .map((call) => callRowOf(stories, call)),
+        .map((call) => ownCallOf(stories, call)),
     story: (id: string) => storyOf(stories, id),
     spans: (ids: readonly string[]) =>
       examples.find(ids).map((span) => ({ ...span, node_id: nodeId })),

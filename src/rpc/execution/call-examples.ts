@@ -20,13 +20,15 @@ import { knownIdentity } from '../forwarding/remote-caller.ts'
 /** A request that failed, or that took at least `SLOW_CALL_MS`. */
 export interface NotableRequest {
   readonly request: RpcRequest
+  /** The function that failed, or else the request's first. */
+  readonly fun: string
   readonly caller: Caller
   readonly ms: number
   /** Undefined if the request was only slow. */
   readonly error: unknown
   /** Whether the request entered the fabric at this node. */
   readonly isEntry: boolean
-  /** The span of the call that began last, if it has one. */
+  /** The span of that function's call, if it has one. */
   readonly span?: WorkSpan | undefined
 }
 
@@ -81,15 +83,15 @@ export class CallExamples {
   }
 
   /**
-   * A request needs a span of its own if it has several calls, if its call has no span because it
+   * A request needs a span of its own if it is a slow graph, if its call has no span because it
    * was refused or is built in, or if its caller left before the call ended.
    */
-  #spanOf({ error, ms, request: { cmds, u }, span }: NotableRequest): WorkSpan {
+  #spanOf({ error, fun, ms, request: { u }, span }: NotableRequest): WorkSpan {
     const hasSameOutcome = (span?.error === '') === (error === undefined)
-    if (span !== undefined && cmds.length === 1 && hasSameOutcome) return span
+    if (span !== undefined && hasSameOutcome) return span
     return {
       id: copiedText(u, TEXT_CHARACTERS_MAX),
-      name: copiedText(cmds[0]?.fun ?? '', TEXT_CHARACTERS_MAX),
+      name: copiedText(fun, TEXT_CHARACTERS_MAX),
       at: this.#clock.wall() - ms / 1000,
       ms,
       error: error === undefined ? '' : failureReason(error),

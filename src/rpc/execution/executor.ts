@@ -260,9 +260,11 @@ export class Executor {
     if (refused === undefined) return true
     const { env, meters, observer } = this.#deps
     respond(encodeRpcError(request.u, refused))
-    for (const { fun } of request.cmds.slice(0, 1))
+    const fun = request.cmds[0]?.fun
+    if (fun !== undefined)
       meters?.lost(fun, meters.originOf(source), 'refused', messageWithCause(refused))
-    meters?.examples.list({ request, caller: source.caller, ms: 0, error: refused, isEntry: true })
+    const { caller } = source
+    meters?.examples.list({ request, fun: fun ?? '', caller, ms: 0, error: refused, isEntry: true })
     observer?.ended(request, 0, env.clock.monotonic(), refused)
     return false
   }

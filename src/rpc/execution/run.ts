@@ -12,6 +12,7 @@ import {
   type ListHandle,
   type LogScope,
   NODE_STOPPED_TEXT,
+  readableThrown,
   type TraceSpan,
 } from '../../base/index.ts'
 import type { WorkOrigin } from '../../telemetry/index.ts'
@@ -70,15 +71,26 @@ export interface RequestObserver {
   /**
    * Called when the request has been answered, or its caller has disconnected.
    * @param error The request's error, or undefined if it succeeded.
+   * @param failedFun The function that failed, if it is known. It need not be the request's first.
    */
-  ended(request: RpcRequest, durationMs: number, nowMs: number, error: unknown): void
+  ended(
+    request: RpcRequest,
+    durationMs: number,
+    nowMs: number,
+    error: unknown,
+    failedFun?: string,
+  ): void
 }
 
 /**
  * The error that `ended` receives if a function failed on another node. That node records the
  * failed call, because it has more details.
  */
-export class FailedElsewhere extends RpcError {}
+export class FailedElsewhere extends RpcError {
+  constructor(failure: RpcErrorObject) {
+    super(failure, messageWithCause(failure))
+  }
+}
 
 export interface RunDeps {
   readonly env: Env
@@ -190,6 +202,8 @@ export abstract class Run {
   protected endedMs: number | undefined
   /** The size of the encoded result, which a request with one command sets before it answers. */
   protected resultBytes = 0
+  /** The first of several commands that failed. */
+  protected failedIn: Pick<RunningCall, 'example' | 'fun'> | undefined
   /** Commands that have started, here or on another node. */
   #commandsStarted = 0
   /**
@@ -278,6 +292,7 @@ export abstract class Run {
     const ended = (error: unknown): void => {
       this.#openCalls?.delete(call)
       meters?.ended(call, env.clock.monotonic(), error)
+      if (error !== undefined) this.failedIn ??= call
     }
     call.startedMs = env.clock.monotonic()
     this.#openCalls ??= new Set()
@@ -286,7 +301,7 @@ export abstract class Run {
     try {
       outcome = work()
     } catch (error) {
-      ended(errorFrom(error))
+      ended(errorFrom(readableThrown(error)))
       throw error
     }
     if (!isThenable(outcome)) {
@@ -296,7 +311,7 @@ export abstract class Run {
     const promise = Promise.resolve(outcome)
     promise.then(
       () => ended(undefined),
-      (error: unknown) => ended(errorFrom(error)),
+      (error: unknown) => ended(errorFrom(readableThrown(error))),
     )
     return promise
   }
@@ -387,7 +402,8 @@ export abstract class Run {
 
   #threw(fn: RegisteredFunction, error: unknown): void {
     fn.ended++
-    if (this.#origin !== undefined) this.host.deps.meters?.threw(fn, this.#origin, error)
+    if (this.#origin !== undefined)
+      this.host.deps.meters?.threw(fn, this.#origin, readableThrown(error))
   }
 
   /** Fails the run because the node is shutting down. */
@@ -398,7 +414,7 @@ export abstract class Run {
   fail(thrown: unknown): void {
     if (this.answered) return
     const { detailsWithStack } = this.host.options
-    const error = ownFailure(thrown)
+    const error = ownFailure(readableThrown(thrown))
     const object = failureObject(error, detailsWithStack)
     if (!this.#deniesHavingRun(object)) return this.failAs(error, object)
     const nested = new NestedCallError({ message: messageWithCause(object) })
@@ -449,7 +465,7 @@ export abstract class Run {
    * metrics count it as an error.
    */
   protected failedElsewhere(failure: RpcErrorObject): void {
-    this.#error = new FailedElsewhere(failure, messageWithCause(failure))
+    this.#error = new FailedElsewhere(failure)
   }
 
   protected reportExpired(): void {
@@ -505,17 +521,33 @@ export abstract class Run {
     if (error === undefined && this.begun !== undefined && this.endsWithItsCall)
       this.begun.latestMs = this.ranMs(nowMs)
     const ms = this.ranMs(nowMs)
-    if (isNotable(ms, error)) this.#list(ms, error)
-    this.#observer?.ended(this.request, ms, nowMs, error)
+    const call = isNotable(ms, error) ? this.#callBehind(error) : undefined
+    if (call !== undefined) this.#list(call, ms, error)
+    this.#observer?.ended(this.request, ms, nowMs, error, call?.fun)
+  }
+
+  /** Returns the call that made the request fail. A slow graph is known by its first function. */
+  #callBehind(error: unknown): Pick<RunningCall, 'example' | 'fun'> {
+    const { cmds } = this.request
+    const first = {
+      fun: cmds[0]?.fun ?? '',
+      example: cmds.length === 1 ? this.#call?.example : undefined,
+    }
+    if (error === undefined || cmds.length === 1) return first
+    const [unfinished] = this.#cutShort ? (this.#openCalls ?? []) : []
+    return unfinished ?? this.failedIn ?? first
   }
 
   /** A failure is listed where it happened, and a caller that left at the node that it left. */
-  #list(ms: number, error: unknown): void {
+  #list(
+    { example: span, fun }: Pick<RunningCall, 'example' | 'fun'>,
+    ms: number,
+    error: unknown,
+  ): void {
     const { isEntry, request } = this
     if (error instanceof FailedElsewhere || (this.#cutShort === 'dropped' && !isEntry)) return
     const { caller } = this.source
-    const span = this.#call?.example
-    this.host.deps.meters?.examples.list({ request, caller, ms, error, isEntry, span })
+    this.host.deps.meters?.examples.list({ request, fun, caller, ms, error, isEntry, span })
   }
 
   /** How long the functions took until the answer, or until the first part of a stream. */
@@ -528,7 +560,7 @@ export abstract class Run {
     const last = this.#call
     const origin = this.#origin as WorkOrigin
     if (last === undefined) {
-      const fun = this.host.targets.missing(error)?.selector.fun ?? this.request.cmds[0]?.fun
+      const fun = this.failedIn?.fun ?? this.request.cmds[0]?.fun
       if (fun !== undefined)
         meters.lost(fun, origin, this.#cutShort ? 'abandoned' : 'refused', error)
       return
