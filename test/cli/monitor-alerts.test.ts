@@ -111,6 +111,18 @@ describe('mpreg monitor alerts', () => {
     ])
   })
 
+  it('shows no figure for the alert of a problem', async () => {
+    const alert = { ...failing, alert_id: 'problem:function_failing-1:critical' }
+    const active = await startFakeMonitoring({
+      '/alerts': { body: { active_alerts: [alert], timestamp: alert.timestamp } },
+      '/alerts/history': { body: { alert_history: [] } },
+    })
+    const { stdout } = await mpreg(['monitor', 'alerts', '--url', active.url])
+    await active.close()
+    expect(stdout).toContain(alert.alert_id)
+    expect(stdout).not.toContain('the limit is')
+  })
+
   it('lists past alerts on request, with their outcome', async () => {
     const { stdout } = await monitor('alerts', '--history')
     const [first, ...others] = stdout.split('\n\n')

@@ -83,6 +83,16 @@ describe("a node's own sends", () => {
     expect(own.measured).toContainEqual(expect.objectContaining({ name: 'codes', count: 2 }))
   })
 
+  it('are refused as not found if no node has their queue', async () => {
+    using world = await measuredFabric(2, () => ({ queuePreset: 'reliable' }))
+    const { fabric } = world
+    await fabric.settle(fabric.node(0).declareQueue('mails'))
+    for (const sender of [fabric.node(0), await world.program('shop', 0)])
+      await expect(fabric.settle(sender.send('mials', 1))).rejects.toMatchObject({
+        errorCode: 'queue_not_found',
+      })
+  })
+
   it('show their payloads to middleware that is added while they wait for their turn', async () => {
     using world = await measuredFabric(1, () => ({ enableDefaultQueue: true }))
     const node = world.fabric.node(0)

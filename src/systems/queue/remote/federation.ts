@@ -18,12 +18,14 @@ import {
   type QueueAck,
   type QueueEntry,
   type QueueMessageGuarantee,
+  type QueueRefusal,
   type QueueRequest,
   type QueueSendOptions,
   type QueueSendResult,
   type QueueSubscribe,
   type QueueUnsubscribe,
   queuePayloads,
+  queueRefusal,
 } from '../../../wire/index.ts'
 import {
   checkGuarantee,
@@ -219,7 +221,7 @@ export class QueueFederation {
     name: string,
     targetCluster: string | undefined,
     entry: QueueEntry | undefined,
-  ): string | undefined {
+  ): QueueRefusal | string | undefined {
     const { clusterId, fabric, knowsCluster } = this.#deps
     const cluster = targetCluster ?? entry?.cluster_id
     if (entry === undefined) {
@@ -233,10 +235,12 @@ export class QueueFederation {
       ]
       if (where.length > 0) return `Queue ${name} cannot be reached: it is on ${where.join(', ')}`
     }
-    if (cluster === undefined)
-      return `Queue ${name} not found in fabric catalog; create it with declareQueue() or mpreg queue declare`
+    if (cluster === undefined) {
+      const text = `Queue ${name} not found in fabric catalog; create it with declareQueue() or mpreg queue declare`
+      return { code: 'queue_not_found', text }
+    }
     if (cluster === clusterId)
-      return entry === undefined ? `Queue ${name} does not exist` : undefined
+      return entry === undefined ? queueRefusal('queue_not_found', name) : undefined
     if (fabric.allowsCluster(cluster)) return undefined
     return knowsCluster(cluster)
       ? `Target cluster ${cluster} not permitted`
