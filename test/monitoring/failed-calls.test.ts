@@ -1,6 +1,6 @@
 /** A failed call is listed once, under the function that failed, whatever that function threw. */
 import { expect, it, onTestFinished } from 'vitest'
-import { connect, type Node, RpcError } from '../../src/index.ts'
+import { connect, createNode, type Node, RpcError } from '../../src/index.ts'
 import { waitUntil } from '../../src/testing.ts'
 import { type CallRow, MANAGEMENT_ROOT } from '../../src/wire/index.ts'
 import { startMonitored } from '../support/monitored-node.ts'
@@ -28,6 +28,8 @@ const THROWN: Readonly<Record<string, () => unknown>> = {
   symbol: () => Symbol('down'),
   bare: () => Object.create(null),
   revoked,
+  body: () => ({ code: 404, error: 'no such user' }),
+  'numeric-message': () => ({ code: 500, message: 7 }),
   details: () => new RpcError({ code: 500, message: 'down', details: unreadable({}, 'command') }),
   explanation: () =>
     new RpcError({ code: 500, message: 'down', explanation: unreadable({}, 'fun', 'summary') }),
@@ -42,7 +44,7 @@ const FAILING = {
   throws: () => Promise.reject(new Error('down')),
   hangs: () => new Promise(() => {}),
 }
-const WAYS = ['alone', 'in_graph'] as const
+const WAYS = ['alone', 'in_graph', 'followed'] as const
 const PLACES = ['front', 'back'] as const
 
 async function twoNodes() {
@@ -58,9 +60,8 @@ async function twoNodes() {
       for (const [kind, body] of Object.entries(FAILING))
         for (const way of WAYS) node.register(`${name}.${kind}.${way}`, body)
     }
-    const started = await startMonitored({ name, peers, rpcRequestTimeoutSeconds: 2 }, register, {
-      env,
-    })
+    const settings = { name, peers, rpcRequestTimeoutSeconds: 2 }
+    const started = await startMonitored(settings, register, { env })
     onTestFinished(() => started.stop())
     return started
   }
@@ -69,11 +70,15 @@ async function twoNodes() {
   const client = await connect(front.node.url)
   onTestFinished(() => client.close())
   await waitUntil('the functions of both nodes', () => client.call('back.good').catch(() => false))
+  // A request with an id can be followed, and is run by other code than a plain graph.
   const afterGoodCall = (fun: string, ...args: unknown[]) =>
-    client.request([
-      { name: 'first', fun: 'front.good', args: [] },
-      { name: 'second', fun, args: [...args, 'first'] },
-    ])
+    client.request(
+      [
+        { name: 'first', fun: 'front.good', args: [] },
+        { name: 'second', fun, args: [...args, 'first'] },
+      ],
+      fun.endsWith('followed') ? { id: fun.replaceAll('.', '_') } : {},
+    )
   return { afterGoodCall, back, client, front }
 }
 
@@ -90,6 +95,28 @@ it('lists each failed call once, under the function that failed', async () => {
   // Calls of 'back.good' were refused while the nodes were finding each other.
   const listed = calls.map((call) => call.function).filter((fun) => fun !== 'back.good')
   expect(listed.sort()).toEqual(names.sort())
+})
+
+it('lists a graph that fails on a node without monitoring', async () => {
+  const { afterGoodCall, client, front } = await twoNodes()
+  const bare = await createNode({
+    peers: [front.node.url],
+    monitoringEnabled: false,
+    logLevel: 'CRITICAL',
+  })
+  onTestFinished(() => bare.stop())
+  bare.register('bare.good', () => 1)
+  bare.register('bare.throws', FAILING.throws)
+  await bare.start()
+  await waitUntil('the third node', () => client.call('bare.good').catch(() => false))
+  await expect(afterGoodCall('bare.throws')).rejects.toThrow('down')
+  const { calls } = (await front.json(`${MANAGEMENT_ROOT}/calls?outcome=failed`)).body
+  expect(calls).toMatchObject([{ function: 'bare.throws' }])
+})
+
+it('passes on the code of an error whose details cannot be read', async () => {
+  const { client } = await twoNodes()
+  await expect(client.call('front.async', 'details')).rejects.toMatchObject({ rpcCode: 500 })
 })
 
 it('names the failing function of a graph in the alert about the error rate', async () => {

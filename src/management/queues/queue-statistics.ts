@@ -50,7 +50,7 @@ const SHARE_STEADY = 0.05
 export class QueueNumbers {
   readonly #deps: QueueNumbersDeps
   readonly #counts: ReturnType<typeof createCountRates>
-  /** A queue has no rates until it has two samples. */
+  /** It is empty until the second sample. */
   #rates = new Map<string, Rates>()
   readonly #verdicts = new Map<string, { readonly summary: string; readonly since: number }>()
 

@@ -17,19 +17,25 @@ import {
 import type { Caller, RunningCall } from '../call.ts'
 import { knownIdentity } from '../forwarding/remote-caller.ts'
 
+/** The call that made a request fail, or else the request's first. */
+export interface NotableCall {
+  readonly fun: string
+  /** Its span, if it has one. */
+  readonly example?: WorkSpan | undefined
+  /** Set if another node ran the call, and may list it too. */
+  readonly forwarded?: WorkSpan['forwarded']
+}
+
 /** A request that failed, or that took at least `SLOW_CALL_MS`. */
 export interface NotableRequest {
   readonly request: RpcRequest
-  /** The function that failed, or else the request's first. */
-  readonly fun: string
+  readonly call: NotableCall
   readonly caller: Caller
   readonly ms: number
   /** Undefined if the request was only slow. */
   readonly error: unknown
   /** Whether the request entered the fabric at this node. */
   readonly isEntry: boolean
-  /** The span of that function's call, if it has one. */
-  readonly span?: WorkSpan | undefined
 }
 
 const TEXT_CHARACTERS_MAX = 300
@@ -83,10 +89,11 @@ export class CallExamples {
   }
 
   /**
-   * A request needs a span of its own if it is a slow graph, if its call has no span because it
-   * was refused or is built in, or if its caller left before the call ended.
+   * A request needs a span of its own if it is a slow graph, if its call has no span because it was
+   * refused or is built in, or if the request failed although the call had returned or still ran.
    */
-  #spanOf({ error, fun, ms, request: { u }, span }: NotableRequest): WorkSpan {
+  #spanOf({ call, error, ms, request: { u } }: NotableRequest): WorkSpan {
+    const { example: span, forwarded, fun } = call
     const hasSameOutcome = (span?.error === '') === (error === undefined)
     if (span !== undefined && hasSameOutcome) return span
     return {
@@ -96,6 +103,7 @@ export class CallExamples {
       ms,
       error: error === undefined ? '' : failureReason(error),
       steps: NO_STEPS,
+      forwarded,
     }
   }
 }
@@ -115,7 +123,8 @@ export function failureReason(error: unknown): string {
 }
 
 function isErrorObject(error: unknown): error is RpcErrorObject {
-  return typeof (error as Partial<RpcErrorObject> | null)?.code === 'number'
+  const { code, message } = (error ?? {}) as Partial<RpcErrorObject>
+  return typeof code === 'number' && typeof message === 'string'
 }
 
 function outcomeOf(error: unknown): CallOutcomeKind {

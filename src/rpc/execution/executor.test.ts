@@ -21,7 +21,7 @@ import { summaryOf } from '../functions/spec.ts'
 import { CallMeters } from './call-meters.ts'
 import { Executor, type ExecutorOptions } from './executor.ts'
 import type { CallMiddleware } from './middleware.ts'
-import type { RequestObserver } from './run.ts'
+import type { RequestObserver } from './run-deps.ts'
 
 type Answer = {
   r: Record<string, unknown>

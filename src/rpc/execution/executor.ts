@@ -28,15 +28,8 @@ import type { Following } from './following.ts'
 import { GraphRun } from './graph-run.ts'
 import type { Reporter } from './partial-results.ts'
 import { createRequestTimes } from './request-times.ts'
-import {
-  isTracked,
-  type OpenCall,
-  type RequestSource,
-  type Run,
-  type RunDeps,
-  type RunHost,
-  type RunOptions,
-} from './run.ts'
+import { isTracked, type OpenCall, type Run, type RunHost } from './run.ts'
+import type { RequestSource, RunDeps, RunOptions } from './run-deps.ts'
 import { type CommandOutcome, CommandRun, SingleRun } from './single-run.ts'
 
 /** The longest time that a caller can allow a stream or a wait: 24 days, which one timer spans. */
@@ -264,7 +257,14 @@ export class Executor {
     if (fun !== undefined)
       meters?.lost(fun, meters.originOf(source), 'refused', messageWithCause(refused))
     const { caller } = source
-    meters?.examples.list({ request, fun: fun ?? '', caller, ms: 0, error: refused, isEntry: true })
+    meters?.examples.list({
+      request,
+      call: { fun: fun ?? '' },
+      caller,
+      ms: 0,
+      error: refused,
+      isEntry: true,
+    })
     observer?.ended(request, 0, env.clock.monotonic(), refused)
     return false
   }

@@ -57,8 +57,8 @@ export class FollowedRun extends Run {
 
   start(): void {
     try {
-      for (const [name, cmd] of this.#byName)
-        this.#functions.set(name, this.host.targets.find(cmd, this.source.caller))
+      for (const [{ name }, fn] of this.findAll(this.#byName.values()))
+        this.#functions.set(name, fn)
       for (const [level, cmds] of levelsOf(this.#byName).entries())
         for (const { name } of cmds) this.#levels.set(name, level)
       this.#unfinished = new Set(this.#byName.keys())
@@ -151,7 +151,7 @@ export class FollowedRun extends Run {
     if (fn !== undefined) fn.ended++
     // A failure on another node must fail the request. Otherwise the events that the failed
     // function waited for would count as consumed.
-    const text = this.#results.keep(cmd.name, value, fn === undefined)
+    const text = this.forCommand(cmd, () => this.#results.keep(cmd.name, value, fn === undefined))
     this.#unfinished.delete(cmd.name)
     this.#reportCommandStep('command_completed', cmd, text)
     this.#provide(cmd.name)

@@ -2,7 +2,7 @@
  * Holds the results of one request's commands, substitutes them for references, and limits their
  * total size.
  */
-import { type Command, encodeJson, parseJson, remoteFailure } from '../../wire/index.ts'
+import { type Command, encodeJson, parseJson, RpcError, remoteFailure } from '../../wire/index.ts'
 import {
   carriedWhole,
   createResolver,
@@ -10,7 +10,7 @@ import {
   type Resolve,
   substitute,
 } from './references.ts'
-import { FailedElsewhere, type RunHost } from './run.ts'
+import type { RunHost } from './run.ts'
 
 export class GraphResults {
   /** The JSON text of each result, keyed by name. */
@@ -63,7 +63,7 @@ export class GraphResults {
     const text = encodeJson(value)
     if (raises && text.includes('"error"')) {
       const failure = remoteFailure(parseJson(text))
-      if (failure !== undefined) throw new FailedElsewhere(failure)
+      if (failure !== undefined) throw new RpcError(failure)
     }
     this.spend(text.length)
     this.texts.set(name, text)

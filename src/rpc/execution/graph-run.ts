@@ -49,13 +49,7 @@ export class GraphRun extends Run {
   start(): void {
     try {
       const byName = this.#byName
-      // A run starts a second time if a missing function is looked up again.
-      this.failedIn = undefined
-      for (const cmd of byName.values())
-        this.#functions.set(
-          cmd,
-          this.#forCommand(cmd, () => this.host.targets.find(cmd, this.source.caller)),
-        )
+      for (const [cmd, fn] of this.findAll(byName.values())) this.#functions.set(cmd, fn)
       this.#levels = byName.size === 1 ? [[...byName.values()]] : levelsOf(byName, this.#referredBy)
       this.#nextLevel()
     } catch (error) {
@@ -141,23 +135,13 @@ export class GraphRun extends Run {
     return span
   }
 
-  /** Does work for a command outside its call. If that throws, the command counts as the cause. */
-  #forCommand<T>({ fun }: Command, work: () => T): T {
-    try {
-      return work()
-    } catch (error) {
-      this.failedIn ??= { fun, example: undefined }
-      throw error
-    }
-  }
-
   #stored(cmd: Command, value: unknown): void {
     const fn = localFunction(this.#functions.get(cmd))
     if (fn !== undefined) fn.ended++
     const raises = this.request.raise_remote_failures === true && fn === undefined
     this.#levelResults.set(
       cmd.name,
-      this.#forCommand(cmd, () => this.#results.keep(cmd.name, value, raises)),
+      this.forCommand(cmd, () => this.#results.keep(cmd.name, value, raises)),
     )
     this.#pending--
   }

@@ -5,7 +5,6 @@
 import {
   type DeadlineHandle,
   type DeadlineQueue,
-  type Env,
   errorFrom,
   isThenable,
   type LinkedList,
@@ -30,103 +29,24 @@ import {
   type RpcErrorObject,
   type RpcRequest,
 } from '../../wire/index.ts'
-import { type CalledFunction, type Caller, Cancellation, RunningCall } from '../call.ts'
-import type {
-  CommandTargets,
-  RemoteFunction,
-  RemotePlacement,
-} from '../forwarding/command-targets.ts'
+import { type CalledFunction, Cancellation, RunningCall } from '../call.ts'
+import type { CommandTargets, RemoteFunction } from '../forwarding/command-targets.ts'
 import { bindArguments } from '../functions/parameters.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { watched } from '../spans.ts'
-import { isNotable } from './call-examples.ts'
+import { isNotable, type NotableCall } from './call-examples.ts'
 import type { CallMeters } from './call-meters.ts'
 import { failureObject, invitesRepeat } from './failure-object.ts'
-import { type CallMiddleware, runHooked } from './middleware.ts'
+import { runHooked } from './middleware.ts'
 import type { Reporter } from './partial-results.ts'
 import type { RequestTimes } from './request-times.ts'
-
-/** The requests of one connection. */
-export interface RequestSource {
-  /** The caller of these requests. Its `connectionId` is empty for in-process calls. */
-  readonly caller: Caller
-  /**
-   * The requests that have started and have not been answered. Only the executor changes this list.
-   */
-  readonly inFlight: LinkedList<object>
-  /** Labels the requests in the table of measurements. */
-  readonly origin?: WorkOrigin | undefined
-}
-
-/**
- * Receives the timings of requests. Commands that run for other nodes are not reported, because
- * they are counted on the node that requested them.
- */
-export interface RequestObserver {
-  /**
-   * Called when one level of the graph has finished.
-   * @param durationMs How long the level took.
-   */
-  level(request: RpcRequest, index: number, level: readonly Command[], durationMs: number): void
-  /**
-   * Called when the request has been answered, or its caller has disconnected.
-   * @param error The request's error, or undefined if it succeeded.
-   * @param failedFun The function that failed, if it is known. It need not be the request's first.
-   */
-  ended(
-    request: RpcRequest,
-    durationMs: number,
-    nowMs: number,
-    error: unknown,
-    failedFun?: string,
-  ): void
-}
-
-/**
- * The error that `ended` receives if a function failed on another node. That node records the
- * failed call, because it has more details.
- */
-export class FailedElsewhere extends RpcError {
-  constructor(failure: RpcErrorObject) {
-    super(failure, messageWithCause(failure))
-  }
-}
-
-export interface RunDeps {
-  readonly env: Env
-  readonly middleware: readonly CallMiddleware[]
-  /** Places commands on other nodes. Without it, every command runs on this node or fails. */
-  readonly remote?: RemotePlacement
-  /** Publishes the intermediate result of a level on the topic that the request names. */
-  readonly publishIntermediate: (
-    requestId: string,
-    topic: string,
-    messageId: string,
-    payloadText: string,
-    caller: Caller,
-  ) => void
-  readonly observer?: RequestObserver | undefined
-  /** Undefined if the node does not measure its work. */
-  readonly meters?: CallMeters | undefined
-  /**
-   * Called for each local function that is still running when its request times out.
-   * @param seconds The timeout in seconds, formatted as text.
-   */
-  readonly expired?: (fun: string, seconds: string) => void
-  /** Called when a command for another node succeeded after a second or more. */
-  readonly tookLong?: ((fun: string, durationMs: number) => void) | undefined
-}
-
-export interface RunOptions {
-  readonly deadlineMs: number
-  /**
-   * The maximum total size of one request's results and substituted references, in characters of
-   * JSON.
-   */
-  readonly resultCharactersMax: number
-  /** Whether the details of execution errors include stack traces. */
-  readonly detailsWithStack: boolean
-}
+import {
+  FailedElsewhere,
+  type RequestObserver,
+  type RequestSource,
+  type RunDeps,
+  type RunOptions,
+} from './run-deps.ts'
 
 /** The state that all requests of one executor share. */
 export interface RunHost {
@@ -203,7 +123,9 @@ export abstract class Run {
   /** The size of the encoded result, which a request with one command sets before it answers. */
   protected resultBytes = 0
   /** The first of several commands that failed. */
-  protected failedIn: Pick<RunningCall, 'example' | 'fun'> | undefined
+  #failedIn: NotableCall | undefined
+  /** Where the commands ran that were forwarded, by their names. */
+  #hops: Map<string, NotableCall['forwarded']> | undefined
   /** Commands that have started, here or on another node. */
   #commandsStarted = 0
   /**
@@ -268,6 +190,26 @@ export abstract class Run {
     this.#deadline = this.host.deadlines.add(this, this.startedMs + this.limitMs)
   }
 
+  /** Finds the function of each command. A run does this again if it looks for a missing one. */
+  protected findAll(cmds: Iterable<Command>): [Command, RegisteredFunction | RemoteFunction][] {
+    const { caller } = this.source
+    this.#failedIn = undefined
+    return Array.from(cmds, (cmd) => [
+      cmd,
+      this.forCommand(cmd, () => this.host.targets.find(cmd, caller)),
+    ])
+  }
+
+  /** Does work for a command outside its call. If that throws, the command counts as the cause. */
+  protected forCommand<T>({ fun, name }: Command, work: () => T): T {
+    try {
+      return work()
+    } catch (error) {
+      this.#failedIn ??= { fun, forwarded: this.#hops?.get(name) }
+      throw error
+    }
+  }
+
   /** Runs a command, and returns the function's result or a promise of it. */
   protected perform(
     cmd: Command,
@@ -291,8 +233,12 @@ export abstract class Run {
     const { env, meters } = this.host.deps
     const ended = (error: unknown): void => {
       this.#openCalls?.delete(call)
+      if (call.forwardedTo !== undefined) {
+        this.#hops ??= new Map()
+        this.#hops.set(call.command, { node_id: call.forwardedTo, id: call.forwardedAs })
+      }
       meters?.ended(call, env.clock.monotonic(), error)
-      if (error !== undefined) this.failedIn ??= call
+      if (error !== undefined) this.#failedIn ??= call
     }
     call.startedMs = env.clock.monotonic()
     this.#openCalls ??= new Set()
@@ -414,9 +360,9 @@ export abstract class Run {
   fail(thrown: unknown): void {
     if (this.answered) return
     const { detailsWithStack } = this.host.options
-    const error = ownFailure(readableThrown(thrown))
+    const error = ownFailure(thrown)
     const object = failureObject(error, detailsWithStack)
-    if (!this.#deniesHavingRun(object)) return this.failAs(error, object)
+    if (!this.#deniesHavingRun(object)) return this.failAs(readableThrown(error), object)
     const nested = new NestedCallError({ message: messageWithCause(object) })
     this.failAs(nested, failureObject(nested, detailsWithStack))
   }
@@ -527,7 +473,7 @@ export abstract class Run {
   }
 
   /** Returns the call that made the request fail. A slow graph is known by its first function. */
-  #callBehind(error: unknown): Pick<RunningCall, 'example' | 'fun'> {
+  #callBehind(error: unknown): NotableCall {
     const { cmds } = this.request
     const first = {
       fun: cmds[0]?.fun ?? '',
@@ -535,19 +481,15 @@ export abstract class Run {
     }
     if (error === undefined || cmds.length === 1) return first
     const [unfinished] = this.#cutShort ? (this.#openCalls ?? []) : []
-    return unfinished ?? this.failedIn ?? first
+    return unfinished ?? this.#failedIn ?? first
   }
 
   /** A failure is listed where it happened, and a caller that left at the node that it left. */
-  #list(
-    { example: span, fun }: Pick<RunningCall, 'example' | 'fun'>,
-    ms: number,
-    error: unknown,
-  ): void {
+  #list(call: NotableCall, ms: number, error: unknown): void {
     const { isEntry, request } = this
     if (error instanceof FailedElsewhere || (this.#cutShort === 'dropped' && !isEntry)) return
     const { caller } = this.source
-    this.host.deps.meters?.examples.list({ request, fun, caller, ms, error, isEntry, span })
+    this.host.deps.meters?.examples.list({ request, call, caller, ms, error, isEntry })
   }
 
   /** How long the functions took until the answer, or until the first part of a stream. */
@@ -560,7 +502,7 @@ export abstract class Run {
     const last = this.#call
     const origin = this.#origin as WorkOrigin
     if (last === undefined) {
-      const fun = this.failedIn?.fun ?? this.request.cmds[0]?.fun
+      const fun = this.#failedIn?.fun ?? this.request.cmds[0]?.fun
       if (fun !== undefined)
         meters.lost(fun, origin, this.#cutShort ? 'abandoned' : 'refused', error)
       return

@@ -15,7 +15,8 @@ import {
 } from '../../wire/index.ts'
 import type { CalledFunction, RunningCall } from '../call.ts'
 import type { RemoteOutcome } from '../forwarding/command-targets.ts'
-import { type RequestSource, Run, type RunHost } from './run.ts'
+import { Run, type RunHost } from './run.ts'
+import type { RequestSource } from './run-deps.ts'
 
 /**
  * A command that is aborted after this fraction of its timeout counts as timed out. The margin

@@ -11,7 +11,7 @@ import {
   traceContextIn,
 } from '../../wire/index.ts'
 import { PartialResultSender } from '../execution/partial-results.ts'
-import type { RequestSource } from '../execution/run.ts'
+import type { RequestSource } from '../execution/run-deps.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { selectorOf } from '../functions/selector.ts'
 import { executeSpan } from '../spans.ts'

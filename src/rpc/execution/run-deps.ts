@@ -1,0 +1,96 @@
+/** What a run is given by its node, and what it reports back. */
+import type { Env, LinkedList } from '../../base/index.ts'
+import type { WorkOrigin } from '../../telemetry/index.ts'
+import {
+  type Command,
+  messageWithCause,
+  RpcError,
+  type RpcErrorObject,
+  type RpcRequest,
+} from '../../wire/index.ts'
+import type { Caller } from '../call.ts'
+import type { RemotePlacement } from '../forwarding/command-targets.ts'
+import type { CallMeters } from './call-meters.ts'
+import type { CallMiddleware } from './middleware.ts'
+
+/** The requests of one connection. */
+export interface RequestSource {
+  /** The caller of these requests. Its `connectionId` is empty for in-process calls. */
+  readonly caller: Caller
+  /**
+   * The requests that have started and have not been answered. Only the executor changes this list.
+   */
+  readonly inFlight: LinkedList<object>
+  /** Labels the requests in the table of measurements. */
+  readonly origin?: WorkOrigin | undefined
+}
+
+/**
+ * Receives the timings of requests. Commands that run for other nodes are not reported, because
+ * they are counted on the node that requested them.
+ */
+export interface RequestObserver {
+  /**
+   * Called when one level of the graph has finished.
+   * @param durationMs How long the level took.
+   */
+  level(request: RpcRequest, index: number, level: readonly Command[], durationMs: number): void
+  /**
+   * Called when the request has been answered, or its caller has disconnected.
+   * @param error The request's error, or undefined if it succeeded.
+   * @param failedFun The function that failed, if it is known. It need not be the request's first.
+   */
+  ended(
+    request: RpcRequest,
+    durationMs: number,
+    nowMs: number,
+    error: unknown,
+    failedFun?: string,
+  ): void
+}
+
+/**
+ * The error that `ended` receives if a function failed on another node. That node records the
+ * failed call, because it has more details.
+ */
+export class FailedElsewhere extends RpcError {
+  constructor(failure: RpcErrorObject) {
+    super(failure, messageWithCause(failure))
+  }
+}
+
+export interface RunDeps {
+  readonly env: Env
+  readonly middleware: readonly CallMiddleware[]
+  /** Places commands on other nodes. Without it, every command runs on this node or fails. */
+  readonly remote?: RemotePlacement
+  /** Publishes the intermediate result of a level on the topic that the request names. */
+  readonly publishIntermediate: (
+    requestId: string,
+    topic: string,
+    messageId: string,
+    payloadText: string,
+    caller: Caller,
+  ) => void
+  readonly observer?: RequestObserver | undefined
+  /** Undefined if the node does not measure its work. */
+  readonly meters?: CallMeters | undefined
+  /**
+   * Called for each local function that is still running when its request times out.
+   * @param seconds The timeout in seconds, formatted as text.
+   */
+  readonly expired?: (fun: string, seconds: string) => void
+  /** Called when a command for another node succeeded after a second or more. */
+  readonly tookLong?: ((fun: string, durationMs: number) => void) | undefined
+}
+
+export interface RunOptions {
+  readonly deadlineMs: number
+  /**
+   * The maximum total size of one request's results and substituted references, in characters of
+   * JSON.
+   */
+  readonly resultCharactersMax: number
+  /** Whether the details of execution errors include stack traces. */
+  readonly detailsWithStack: boolean
+}
