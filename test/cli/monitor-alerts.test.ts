@@ -89,7 +89,7 @@ describe('mpreg monitor alerts', () => {
       /^warning: Elevated latency in cluster alpha: 120\.0ms\n {2}alpha_average_latency_ms_warning since \d{4}-.+, for 1\d\d s\n {2}- the average latency ms is 120\.0, the limit is 100\n {2}- acknowledged by http at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/,
     )
     expect(firing).toMatch(
-      /^critical: Critical error rate in cluster alpha: 33\.3%\n {2}alpha_error_rate_percent_critical since \d{4}-.+, for \d+ s\n {2}- the error rate is 33\.3%, the limit is 10%\n {2}- it has not been acknowledged\n {2}\$ mpreg monitor acknowledge alpha_error_rate_percent_critical\n$/,
+      /^critical: Critical error rate in cluster alpha: 33\.3%\n {2}alpha_error_rate_percent_critical since \d{4}-.+, for \d+ s\n {2}- the error rate is 33\.3%, the limit is 10%\n {2}- nobody has acknowledged it\n {2}\$ mpreg monitor acknowledge alpha_error_rate_percent_critical\n$/,
     )
   })
 
@@ -109,18 +109,6 @@ describe('mpreg monitor alerts', () => {
       expect.stringContaining('- its cause is over: the figure is that of the last minutes\n'),
       expect.stringContaining('- the doctor reports it once it has lasted for 10 s\n'),
     ])
-  })
-
-  it('shows no figure for the alert of a problem', async () => {
-    const alert = { ...failing, alert_id: 'problem:function_failing-1:critical' }
-    const active = await startFakeMonitoring({
-      '/alerts': { body: { active_alerts: [alert], timestamp: alert.timestamp } },
-      '/alerts/history': { body: { alert_history: [] } },
-    })
-    const { stdout } = await mpreg(['monitor', 'alerts', '--url', active.url])
-    await active.close()
-    expect(stdout).toContain(alert.alert_id)
-    expect(stdout).not.toContain('the limit is')
   })
 
   it('lists past alerts on request, with their outcome', async () => {

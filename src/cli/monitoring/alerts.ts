@@ -4,12 +4,7 @@
  */
 import type { Command } from 'commander'
 import { isObject, type JsonObject } from '../../base/index.ts'
-import {
-  ALERT_LASTING_SECONDS,
-  commands,
-  figureText,
-  problemOfAlert,
-} from '../../telemetry/index.ts'
+import { ALERT_LASTING_SECONDS, commands, figureText } from '../../telemetry/index.ts'
 import {
   type MonitoringFlags,
   monitorClient,
@@ -121,8 +116,8 @@ function alertText(alert: JsonObject, now: number): string {
   const replacedBy = textAt(alert, 'replaced_by')
   const lines = [
     `${text('alert_id')} since ${localTime(since)}${lasted}`,
-    // An alert about a node or a problem has no metric value.
-    ...(textAt(alert, 'node_id') === undefined && problemOfAlert(text('alert_id')) === undefined
+    // An alert about a node has no metric value.
+    ...(textAt(alert, 'node_id') === undefined
       ? [`- ${figureText(text('metric_name'), figure('current_value'), figure('threshold_value'))}`]
       : []),
     ...(isOver ? [] : doctorStatusLines(alert, now)),
@@ -138,7 +133,7 @@ function alertText(alert: JsonObject, now: number): string {
       : []),
     ...(isOver || acknowledgedBy !== undefined
       ? []
-      : ['- it has not been acknowledged', `$ ${commands.acknowledge(text('alert_id'))}`]),
+      : ['- nobody has acknowledged it', `$ ${commands.acknowledge(text('alert_id'))}`]),
   ]
   const head = `${colored(text('severity'))}: ${colors.bold(text('message'))}`
   return [head, ...lines.map((line) => `  ${printable(line)}`)].join('\n')

@@ -50,13 +50,13 @@ const SHARE_STEADY = 0.05
 export class QueueNumbers {
   readonly #deps: QueueNumbersDeps
   readonly #counts: ReturnType<typeof createCountRates>
-  /** It is empty until the second sample. */
+  /** A queue has no rates until it has two samples. */
   #rates = new Map<string, Rates>()
   readonly #verdicts = new Map<string, { readonly summary: string; readonly since: number }>()
 
   constructor(deps: QueueNumbersDeps) {
     this.#deps = deps
-    this.#counts = createCountRates(deps.clock)
+    this.#counts = createCountRates(deps.clock, 'from first sample')
   }
 
   /**

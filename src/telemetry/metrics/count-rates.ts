@@ -8,7 +8,13 @@ interface Sample {
 
 const RATE_MS = 60_000
 
-export function createCountRates(clock: Pick<Clock, 'monotonic'>) {
+/**
+ * @param newNames Whether a new name has counted from zero, or has no rate until its next sample.
+ */
+export function createCountRates(
+  clock: Pick<Clock, 'monotonic'>,
+  newNames: 'from zero' | 'from first sample' = 'from zero',
+) {
   let known = new Map<string, readonly Sample[]>()
   let lookedMs: number | undefined
 
@@ -21,7 +27,7 @@ export function createCountRates(clock: Pick<Clock, 'monotonic'>) {
       // topic.
       const samples = new Map<string, Sample>()
       for (const [name, ...counts] of all) {
-        // A name that was missing from the previous sample has been counting from zero.
+        // A name that was missing from the previous sample may have been counting from zero.
         const before =
           known.get(name) ??
           (lookedMs === undefined ? [] : [{ atMs: lookedMs, counts: counts.map(() => 0) }])
@@ -35,7 +41,7 @@ export function createCountRates(clock: Pick<Clock, 'monotonic'>) {
         now.set(name, recent.concat(sample))
       }
       known = now
-      lookedMs = atMs
+      if (newNames === 'from zero') lookedMs = atMs
     },
     /**
      * Yields each name with its rates per second over roughly the last minute, in the order of its
