@@ -284,6 +284,7 @@ export {
   mergeDurations,
   quantileMs,
 } from './work/durations.ts'
+export type { LevelReading } from './work/levels.ts'
 export { errorKind, foldIds } from './work/names.ts'
 export type { FailureSource } from './work/noted-failures.ts'
 export type { WorkOrigin, WorkOrigins } from './work/origins.ts'

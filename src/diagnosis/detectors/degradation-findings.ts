@@ -237,5 +237,7 @@ function commandOf({ series: { kind, name } }: Degradation, nodeId: string): str
       return commands.explainPeer(nodeId)
     case 'step':
       return commands.queueInfo(queueOfStep(name), nodeId)
+    default:
+      return shellCommand('mpreg work show', name)
   }
 }

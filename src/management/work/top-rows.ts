@@ -4,7 +4,7 @@ import { OTHER_WORK, type WorkCell, type WorkLabels, type WorkRow } from '../../
 
 /** The labels whose values applications choose, so that there can be any number of them. */
 const OPEN_LABELS = ['program', 'caller', 'entry', 'key'] as const
-export const ROW_LABELS = ['node', 'version', 'release', ...OPEN_LABELS] as const
+export const ROW_LABELS = ['node', 'version', 'release', 'reason', ...OPEN_LABELS] as const
 
 export function lostOf({ losses = {} }: WorkCell): number {
   return Object.values(losses).reduce((sum, count) => sum + count, 0)

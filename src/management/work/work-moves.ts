@@ -21,6 +21,11 @@ const NOUNS: Readonly<Record<WorkKind, string>> = {
   connection: 'Connections of',
   storage: 'Storage operation',
   step: 'Workflow step',
+  run: 'Workflow',
+  dependency: 'Dependency',
+  admission: 'Admission',
+  database: 'Database',
+  resource: 'Resource',
 }
 
 interface Rule {

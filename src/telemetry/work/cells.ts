@@ -19,6 +19,7 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
     const present = cells.flatMap((cell) => of(cell) ?? [])
     return present.length === 0 ? undefined : mergeDurations(present)
   }
+  const has = (field: keyof WorkCell): boolean => cells.some((cell) => cell[field] !== undefined)
   const losses = LOSS_REASONS.map((reason) => [
     reason,
     sum((cell) => cell.losses?.[reason]),
@@ -42,6 +43,11 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
     ...(slowest && { slowest }),
     ...(failed_id !== undefined && { failed_id }),
     ...(losses.length > 0 && { losses: Object.fromEntries(losses) }),
+    ...(has('level') && { level: sum((cell) => cell.level) }),
+    ...(has('limit') && { limit: sum((cell) => cell.limit) }),
+    ...(has('oldest_ms') && {
+      oldest_ms: cells.reduce((oldest, cell) => Math.max(oldest, cell.oldest_ms ?? 0), 0),
+    }),
   }
 }
 

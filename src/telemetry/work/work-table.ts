@@ -14,6 +14,7 @@ import {
 } from '../../wire/index.ts'
 import { KindRows } from './kind-rows.ts'
 import { LOCAL_KINDS, type LocalKind, type TableKind } from './kinds.ts'
+import { type LevelReading, levelRows } from './levels.ts'
 import { WorkOrigins } from './origins.ts'
 import { RecentRows } from './recent-rows.ts'
 import { TraceExamples } from './trace-examples.ts'
@@ -37,6 +38,7 @@ export class WorkTable implements WorkFeed {
   )
   readonly #recent = new Map<TableKind, RecentRows>()
   readonly #resourceReaders = new Set<() => readonly ResourceReading[]>()
+  readonly #levelReaders = new Set<() => readonly LevelReading[]>()
   readonly #intervalObservers = new Set<(interval: WorkInterval) => void>()
   readonly #changeObservers = new Set<(change: WorkChange) => void>()
   readonly #changes = new BoundedQueue<WorkChange>(CHANGES_KEPT)
@@ -76,6 +78,15 @@ export class WorkTable implements WorkFeed {
   addResources(read: () => readonly ResourceReading[]): Cancel {
     this.#resourceReaders.add(read)
     return () => void this.#resourceReaders.delete(read)
+  }
+
+  /**
+   * Adds a source of levels, which is read at the end of each interval. If all nodes share the
+   * subject, only one of them may report it, because the rows of all nodes are added up.
+   */
+  addLevels(read: () => readonly LevelReading[]): Cancel {
+    this.#levelReaders.add(read)
+    return () => void this.#levelReaders.delete(read)
   }
 
   /** Reads all bounded resources now. */
@@ -145,7 +156,8 @@ export class WorkTable implements WorkFeed {
     const now = this.#env.clock.wall()
     // A timer may fire slightly before the wall clock reaches the end of the interval.
     this.#beginInterval(now + 0.5)
-    const rows = this.#takeRows()
+    const levels = [...this.#levelReaders].flatMap((read) => this.#guarded(read) ?? [])
+    const rows = [...this.#takeRows(), ...levelRows(levels, this.#nodeName())]
     const interval = { start, seconds: WORK_INTERVAL_SECONDS, rows, resources: this.resources() }
     for (const observer of this.#intervalObservers) this.#guarded(() => observer(interval))
   }

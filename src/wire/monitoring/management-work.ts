@@ -28,6 +28,7 @@ export const WORK_SPLITS = [
   'program',
   'entry',
   'key',
+  'reason',
   'name',
 ] as const
 export type WorkSplit = (typeof WORK_SPLITS)[number]

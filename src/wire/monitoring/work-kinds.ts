@@ -1,6 +1,7 @@
 /** The kinds of work that nodes measure. The dashboard imports this file, so it imports nothing. */
 
-export const WORK_KINDS = [
+/** The kinds that release 0.4.0 knows. */
+const ORIGINAL_KINDS = [
   'call',
   'message',
   'publication',
@@ -10,4 +11,24 @@ export const WORK_KINDS = [
   'storage',
   'step',
 ] as const
+
+export const WORK_KINDS = [
+  ...ORIGINAL_KINDS,
+  'run',
+  'dependency',
+  'admission',
+  'database',
+  'resource',
+] as const
 export type WorkKind = (typeof WORK_KINDS)[number]
+
+/** The operation of the rows that count a subject's unfinished work. */
+export const OPEN_WORK = 'open'
+
+/**
+ * Returns whether release 0.4.0 knows this kind and operation. Its nodes refuse a message with any
+ * other, and programs that read its routes may not expect one, so the others are sent only on request.
+ */
+export function isOriginalWork(kind: string, operation: string | undefined): boolean {
+  return operation !== OPEN_WORK && ORIGINAL_KINDS.some((known) => known === kind)
+}

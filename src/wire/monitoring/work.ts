@@ -8,9 +8,7 @@ import type { WorkKind } from './work-kinds.ts'
 /** Stands for all the names, or values of a label, that did not fit into the table. */
 export const OTHER_WORK = '(other)'
 
-/**
- * What is measured: a function, queue, topic, lock, cache namespace, program or storage operation.
- */
+/** What is measured, such as a function, a queue, a host that handlers call, or the heap. */
 export interface WorkSubject {
   readonly kind: WorkKind
   readonly name: string
@@ -41,7 +39,10 @@ export interface WorkLabels {
   readonly entry?: string
   /** The fairness key of a message. */
   readonly key?: string
-  /** Why a cache entry had to be loaded: one of {@link MissReason}, or one of a later release. */
+  /**
+   * Why a cache entry had to be loaded (see {@link MissReason}), why a request was refused, or what
+   * open work waits for.
+   */
   readonly reason?: string
 }
 
@@ -88,6 +89,15 @@ export interface WorkCell {
   /** The id of a failed operation whose trace was kept. */
   readonly failed_id?: string
   readonly losses?: Readonly<Partial<Record<LossReason, number>>>
+  /**
+   * An amount that is read at the end of each interval, such as the number of open runs. It is
+   * present even if it is zero. A cell of several intervals has the sum of their readings.
+   */
+  readonly level?: number
+  /** The most that `level` can reach. It is added up in the same way. */
+  readonly limit?: number
+  /** The age of the oldest thing that `level` counts. */
+  readonly oldest_ms?: number
 }
 
 export interface WorkRow extends WorkSubject {

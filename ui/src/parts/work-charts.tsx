@@ -36,6 +36,11 @@ const KINDS: Readonly<Record<WorkKind, readonly [title: string, ...splits: WorkS
   connection: ['Connections', 'node'],
   storage: ['Storage', 'node'],
   step: ['Workflow steps', 'program', 'release', 'node'],
+  run: ['Workflow runs', 'reason', 'release'],
+  dependency: ['Dependencies', 'caller', 'node', 'release'],
+  admission: ['Admission', 'reason', 'program', 'node'],
+  database: ['Database', 'program'],
+  resource: ['Resources', 'node', 'release'],
 }
 
 const OPERATIONS: Readonly<Record<string, string>> = {
