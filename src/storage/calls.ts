@@ -20,6 +20,7 @@ const METHODS = {
     'jobPartSizes',
     'pruneJobs',
     'countHeld',
+    'groupSuspended',
   ],
   logs: ['bounds', 'write', 'read', 'trim'],
   queues: [
@@ -30,6 +31,7 @@ const METHODS = {
     'add',
     'take',
     'bodies',
+    'countDelayed',
     'change',
     'removeSentBefore',
     'letters',

@@ -34,6 +34,9 @@ export {
   type PrunedJobs,
   type PruningLimits,
   type ScannedJob,
+  type StoredWait,
+  type WaitPart,
+  waitOf,
 } from './job-table.ts'
 export { journalsOf } from './journal/place.ts'
 export type { KeyValueStore } from './key-value-store.ts'
@@ -43,6 +46,7 @@ export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
 export type { SharedJob, SharedJobCounts } from './postgres/job-statements.ts'
 export { JOB_BODY_START } from './postgres/jobs.ts'
 export type { LeasePlace, LeaseRequest } from './postgres/leases.ts'
+export type { OpenRows } from './postgres/open-work.ts'
 export type { SharedQueueStore } from './postgres/queues.ts'
 export type { Replica, ReplicaTable } from './postgres/replicas.ts'
 export type { CopyContents, RestoredDatabase } from './postgres/restored-database.ts'

@@ -14,6 +14,8 @@ export interface JobTable {
   /** Returns the suspended jobs that are due, and the time at which the next one is. */
   dueJobs(queue: string, untilMs: number, max: number): DueJobs
   countSuspended(queue: string): number
+  /** Groups the `max` oldest and the `max` newest suspended jobs by what they wait for. */
+  groupSuspended(queue: string, max: number): readonly SuspendedGroup[]
   scanJobs(queue: string, scan: JobScan): readonly ScannedJob[]
   /** Returns the jobs that have a flag, in the order of their ids, starting after `afterId`. */
   flaggedJobs(queue: string, flag: JobFlag, afterId: string, max: number): readonly ScannedJob[]
@@ -96,6 +98,31 @@ export interface DueJobs {
   readonly nextWakeMs: number | null
 }
 
+/** What a suspended job waits for. It is stored as JSON. */
+export interface StoredWait {
+  /** Words that fit after "wait for". */
+  readonly reason: string
+  /** When the wait began, in Unix milliseconds. */
+  readonly sinceMs: number
+  /** The signals that the job waits for, with the ids in their names folded. */
+  readonly signals: readonly string[]
+}
+
+/** The value of {@link JOB_PARTS.wait}. */
+export interface WaitPart extends StoredWait {
+  /** The `sinceMs` of the job's row. It differs if release 0.4.0 has suspended the job again. */
+  readonly suspendedMs: number
+}
+
+export interface SuspendedGroup {
+  /** It is null for jobs whose worker or node did not say what they wait for. */
+  readonly reason: string | null
+  readonly count: number
+  /** The job that has waited longest, and when its wait began in Unix milliseconds. */
+  readonly id: string
+  readonly sinceMs: number
+}
+
 export interface PruningLimits {
   /** Jobs that ended at this time or earlier are deleted. */
   readonly endedUntilMs: number
@@ -140,6 +167,8 @@ export const JOB_PARTS = {
   dependency: 'input/dependency/',
   /** What a handler has thrown last, with the attempt's number and end. */
   error: 'input/error',
+  /** The {@link WaitPart} of the job's latest suspension. */
+  wait: 'input/wait',
   /** The parts with these two prefixes are numbered from 0, without gaps. */
   step: 'step/',
   signal: 'signal/',
@@ -162,6 +191,12 @@ export const LAST_NAME = '\u{10FFFF}'
 
 export function hasEnded({ state }: Pick<ScannedJob, 'state'>): boolean {
   return state !== 'blocked' && state !== 'queued' && state !== 'suspended'
+}
+
+/** Returns what a suspended job waits for, given the text of its part {@link JOB_PARTS.wait}. */
+export function waitOf(job: ScannedJob, text: string | undefined): StoredWait | undefined {
+  const wait = text === undefined ? undefined : (JSON.parse(text) as WaitPart)
+  return job.state === 'suspended' && wait?.suspendedMs === job.sinceMs ? wait : undefined
 }
 
 export function needsNoInput({ state }: Pick<ScannedJob, 'state'>): boolean {

@@ -34,6 +34,8 @@ export interface QueueStore {
    * are returned, but always at least one. An element is null if its message no longer exists.
    */
   bodies(queue: string, ids: readonly number[]): readonly (string | null)[]
+  /** Counts the messages that the store holds and whose delay is not over, up to `max`. */
+  countDelayed(queue: string, nowMs: number, max: number): number
   /**
    * Atomically records changes to messages that the node holds. Messages and queues that were
    * already removed stay removed.

@@ -93,6 +93,10 @@ export class Agenda {
     this.#paused.set(step, move)
   }
 
+  get pausedSteps(): Iterable<OpenStep> {
+    return this.#paused.keys()
+  }
+
   /** Returns when the next read is due, and whether a signal could bring it forward. */
   pauses(): { readonly until: number; readonly wantsSignal: boolean } {
     let [until, wantsSignal] = [NEVER, false]

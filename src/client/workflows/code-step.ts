@@ -20,7 +20,7 @@ import {
 import { DeliveryEndedError } from '../errors.ts'
 import { runHandler } from '../queue/run-handler.ts'
 import type { Cancellation } from './branches.ts'
-import { type Move, OpenStep, type StepChange, type StepInit } from './open-step.ts'
+import { type Move, OpenStep, type StepChange, type StepInit, type StepWait } from './open-step.ts'
 import type { RunningAttempt } from './running-attempts.ts'
 import type { Step, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
@@ -43,6 +43,10 @@ export class CodeStep extends OpenStep {
     super(init)
     this.#work = work
     this.#options = options
+  }
+
+  override get awaited(): StepWait {
+    return { kind: 'retry', names: [this.name] }
   }
 
   override open(): Promise<unknown> {

@@ -7,6 +7,7 @@ import type { Agenda } from './agenda.ts'
 import { BUSY_SIGNAL } from './history.ts'
 import { NEVER, type RunDeps } from './open-step.ts'
 import type { RunStore } from './run-store.ts'
+import { waitAmong } from './run-wait.ts'
 
 /** A shorter wait keeps its worker, because a suspension would take about as long. */
 const SUSPENDED_MS_MIN = 100
@@ -92,7 +93,7 @@ export class Idling {
     const isBusy = agenda.acting.size > 0 || agenda.nextOutcome !== undefined || store.isReading
     const onlyPauses = agenda.size > 0 && !isBusy && (agenda.planned.size === 0 || isStopping)
     const isLong = 1000 * (until - store.now()) >= SUSPENDED_MS_MIN
-    if (onlyPauses && (isStopping || (isLong && lingerMs <= 0))) return this.#suspend(until)
+    if (onlyPauses && (isStopping || (isLong && lingerMs <= 0))) return this.#suspend(until, agenda)
 
     const pollAt = pauses.wantsSignal ? store.readAt + SIGNAL_POLL_SECONDS : NEVER
     const readMs = 1000 * (Math.min(pauses.until, pollAt) - store.now())
@@ -122,14 +123,14 @@ export class Idling {
     return timers.nextTurn?.() ?? new Promise((resolve) => timers.after(0, resolve))
   }
 
-  async #suspend(until: number): Promise<boolean> {
+  async #suspend(until: number, agenda: Agenda): Promise<boolean> {
     const store = this.#store
     const activeMs = this.#activeMs
     await Promise.all([store.flush(), this.nextTurn()])
     // The writes have woken the execution, so it looks again before it comes back here.
     if (this.#isWoken || store.isReading) return false
     this.#state = 'suspending'
-    if (!(await store.suspend(until === NEVER ? null : until))) {
+    if (!(await store.suspend(until === NEVER ? null : until, waitAmong(agenda.pausedSteps)))) {
       await store.read()
       this.#state = 'running'
       return false

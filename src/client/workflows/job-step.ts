@@ -26,7 +26,14 @@ import { jobErrorOf } from '../queue/job-errors.ts'
 import { withOwner } from '../queue/job-owner.ts'
 import { refusedSend } from '../queue/refused-send.ts'
 import type { PlacedSignal } from './history.ts'
-import { type Move, NEVER, OpenStep, type StepChange, type StepInit } from './open-step.ts'
+import {
+  type Move,
+  NEVER,
+  OpenStep,
+  type StepChange,
+  type StepInit,
+  type StepWait,
+} from './open-step.ts'
 import { mayPass } from './run-requests.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
@@ -65,6 +72,10 @@ export class JobStep extends OpenStep {
   constructor(init: StepInit, job: JobInit) {
     super(init)
     this.#init = job
+  }
+
+  override get awaited(): StepWait {
+    return { kind: 'job', names: [this.#init.queue] }
   }
 
   override get isAlwaysTied(): boolean {

@@ -1,6 +1,6 @@
 /** What all kinds of step have in common while the function waits for them. */
 import type { Env } from '../../base/index.ts'
-import type { StepKind, StepRecord } from '../../wire/browser.ts'
+import type { RunWait, StepKind, StepRecord } from '../../wire/browser.ts'
 import type { CallOptions } from '../api.ts'
 import type { ContractChecks } from '../contract/checks.ts'
 import type { Job, SubmitOptions } from '../queue/job-api.ts'
@@ -65,6 +65,8 @@ export type Move =
   /** The function has ended, and the step is left as it is. */
   | { readonly to: 'leave' }
 
+export type StepWait = Pick<RunWait, 'kind' | 'names'>
+
 export const NEVER = Number.POSITIVE_INFINITY
 
 export interface StepInit {
@@ -109,6 +111,11 @@ export abstract class OpenStep implements Member {
   get latest(): PlacedRecord | undefined {
     const placed = this.host.store.history.latest(this.name)
     return placed !== undefined && placed.place > this.#forgottenPlace ? placed : undefined
+  }
+
+  /** What the step waits for while it pauses. */
+  get awaited(): StepWait {
+    return { kind: 'timer', names: [] }
   }
 
   /** Whether the step is cancelled when the function ends, even if the run does not unwind. */

@@ -6,6 +6,7 @@ import {
   MpregError,
   RPC_CODES,
   RpcError,
+  type RunWait,
   type Suspension,
   thrownClassOf,
 } from '../../wire/browser.ts'
@@ -19,6 +20,8 @@ import { WorkflowDefinitionError } from './workflow-errors.ts'
 const PATIENCE_MS = 600_000
 /** A worker that is stopping cannot wait that long. */
 const STOPPING_PATIENCE_MS = 30_000
+/** Released nodes send no code for this refusal. */
+const UNKNOWN_WAIT = "unexpected keyword argument 'wait'"
 
 /** The errors of a node that blame the request, so that repeating it cannot help. */
 const MISTAKES: readonly unknown[] = [
@@ -64,11 +67,10 @@ export class RunRequests {
   }
 
   /** Resolves with false if the run has more signals than these, so that it must go on. */
-  async suspend(signals: number, wakeAt: number | null): Promise<boolean> {
+  async suspend(signals: number, wakeAt: number | null, wait?: RunWait): Promise<boolean> {
     await this.message.progressSent
     const outcome = await this.#confirming(async () => {
-      const kwargs = { signals, wake_at: wakeAt }
-      const answer = await this.#ask<{ outcome: Suspension }>('queue_job_suspend', kwargs)
+      const answer = await this.#suspend({ signals, wake_at: wakeAt }, wait)
       return answer.outcome !== 'lost' && answer.outcome
     })
     return outcome === 'suspended'
@@ -94,6 +96,17 @@ export class RunRequests {
       async () =>
         (await this.#ask<{ cancelled: boolean }>('queue_job_unwound', { reason })).cancelled,
     )
+  }
+
+  /** A node of release 0.4.0 refuses `wait`, and any request may reach such a node. */
+  async #suspend(kwargs: object, wait: RunWait | undefined): Promise<{ outcome: Suspension }> {
+    try {
+      if (wait !== undefined && !this.#lacksRead)
+        return await this.#ask('queue_job_suspend', { ...kwargs, wait })
+    } catch (error) {
+      if (!describeThrown(error).message.includes(UNKNOWN_WAIT)) throw error
+    }
+    return this.#ask('queue_job_suspend', kwargs)
   }
 
   /** The history of release 0.4.0 does not check the delivery, but an extension does. */

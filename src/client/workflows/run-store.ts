@@ -10,6 +10,7 @@ import {
   type JobHistoryPage,
   type RunNote,
   type RunStart,
+  type RunWait,
   type StepRecord,
 } from '../../wire/browser.ts'
 import { ClientClosedError, DeliveryEndedError } from '../errors.ts'
@@ -156,8 +157,8 @@ export class RunStore {
    * Call it when all records are stored. Returns false if a signal has arrived since the last read,
    * so that the run must go on.
    */
-  suspend(wakeAt: number | null): Promise<boolean> {
-    return this.#requests.suspend(this.history.signalCount, wakeAt)
+  suspend(wakeAt: number | null, wait: RunWait | undefined): Promise<boolean> {
+    return this.#requests.suspend(this.history.signalCount, wakeAt, wait)
   }
 
   /** Replaces the history with the start of the next generation, and hands the run back. */

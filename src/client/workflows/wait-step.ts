@@ -8,7 +8,14 @@
 import { SchemaError, type StepRecord, workflowQueue } from '../../wire/browser.ts'
 import { AwaitProbe } from './await-probe.ts'
 import type { PlacedRecord, PlacedSignal } from './history.ts'
-import { type Move, NEVER, OpenStep, type StepChange, type StepInit } from './open-step.ts'
+import {
+  type Move,
+  NEVER,
+  OpenStep,
+  type StepChange,
+  type StepInit,
+  type StepWait,
+} from './open-step.ts'
 import { NEEDS_TIME } from './time-steps.ts'
 
 export interface WaitInit {
@@ -39,6 +46,10 @@ export class WaitStep extends OpenStep {
   get mayHaveWastedSignal(): boolean {
     const hasRival = this.#names.some((name) => this.#init.waits.has(name))
     return this.#checked !== undefined && !this.#isAwaited && (this.#wasAwaited || hasRival)
+  }
+
+  override get awaited(): StepWait {
+    return { kind: 'signal', names: this.#names }
   }
 
   get isEndless(): boolean {

@@ -17,7 +17,9 @@ import {
   type PrunedJobs,
   type PruningLimits,
   type ScannedJob,
+  type SuspendedGroup,
   scanned,
+  waitOf,
 } from '../job-table.ts'
 
 interface Entry {
@@ -83,6 +85,22 @@ export class MemoryJobs implements JobTable {
 
   countSuspended(queue: string): number {
     return this.#rows(queue).filter(({ state }) => state === 'suspended').length
+  }
+
+  groupSuspended(queue: string, max: number): SuspendedGroup[] {
+    const suspended: Entry[] = []
+    for (const entry of this.#of(queue).all.values())
+      if (entry.row.state === 'suspended') suspended.push(entry)
+    suspended.splice(max, suspended.length - 2 * max)
+    const groups = new Map<string | null, SuspendedGroup>()
+    for (const { parts, row } of suspended) {
+      const { reason = null, sinceMs = row.sinceMs } = waitOf(row, parts.get(JOB_PARTS.wait)) ?? {}
+      const known = groups.get(reason)
+      const oldest =
+        known !== undefined && known.sinceMs <= sinceMs ? known : { id: row.id, sinceMs }
+      groups.set(reason, { ...oldest, reason, count: (known?.count ?? 0) + 1 })
+    }
+    return [...groups.values()]
   }
 
   scanJobs(queue: string, scan: JobScan): ScannedJob[] {

@@ -107,6 +107,12 @@ export class MemoryQueues implements QueueStore {
     }
   }
 
+  countDelayed(queue: string, nowMs: number, max: number): number {
+    const of = this.#data.get(queue)
+    const isDelayed = ({ dueMs }: Message): boolean => dueMs !== null && dueMs > nowMs
+    return of === undefined ? 0 : Math.min(max, this.#untaken(of, isDelayed).length)
+  }
+
   bodies(queue: string, ids: readonly number[]): readonly (string | null)[] {
     return ids.map((id) => this.#data.get(queue)?.messages.get(id)?.body ?? null)
   }

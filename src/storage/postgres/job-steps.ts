@@ -3,7 +3,7 @@
  * share one statement, and therefore one commit.
  */
 import type { JobHistoryPage, Suspension } from '../../wire/index.ts'
-import { JOB_PARTS, numberedPart } from '../job-table.ts'
+import { JOB_PARTS, numberedPart, type StoredWait } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
 import { gathered } from './gather.ts'
 import type { Query } from './query.ts'
@@ -23,7 +23,11 @@ interface Claimed extends OneJob {
 type Reading = OneJob &
   Partial<Claimed> & { readonly stepPlace: number; readonly signalPlace: number }
 type Appending = Claimed & { readonly place: number; readonly records: string }
-type Suspending = Claimed & { readonly signalsSeen: number; readonly wakeAt: number | null }
+type Suspending = Claimed & {
+  readonly signalsSeen: number
+  readonly wakeAt: number | null
+  readonly wait: StoredWait | undefined
+}
 type Restarting = Claimed & { readonly records: string; readonly dropped: readonly number[] }
 
 interface Signalling extends OneJob {
@@ -32,6 +36,14 @@ interface Signalling extends OneJob {
   readonly value: string
   /** The job takes no signal once it has this many. */
   readonly max: number
+}
+
+interface Signalled {
+  /** The stored state that the job had, or `unknown` or `full`. */
+  readonly state: string
+  readonly isRepeated: boolean
+  /** The {@link StoredWait} of a suspended job, as JSON text. */
+  readonly wait: string | null
 }
 
 interface Appended {
@@ -106,14 +118,20 @@ const restartJob = statement<Restarting, { isRestarted: boolean }>(`
 const suspendJobs = statement<Columns, Suspended>(`
   SELECT outcome, ms, 1000 * (wake_at - date_part('epoch', clock_timestamp())) AS "waitMs"
   FROM unnest(@queues::integer[], @ids::text[], @consumers::text[], @attempts::integer[],
-      @seen::integer[], @wakes::float8[])
-    WITH ORDINALITY AS s (queue, job, consumer, attempt, seen, wake_at, place),
-    mpreg.suspend_job(queue, job, consumer, attempt, seen,
-      CASE WHEN wake_at < date_part('epoch', now()) THEN date_part('epoch', now()) ELSE wake_at END)
+      @seen::integer[], @wakes::float8[], @waits::text[])
+    WITH ORDINALITY AS s (queue, job, consumer, attempt, seen, wake_at, wait, place),
+    mpreg.suspend_job_for(queue, job, consumer, attempt, seen,
+      CASE WHEN wake_at < date_part('epoch', now()) THEN date_part('epoch', now()) ELSE wake_at END,
+      wait::jsonb)
   ORDER BY place`)
 
-const signalJob = statement<Signalling, { state: string }>(`
-  SELECT mpreg.signal_job(@queue, @id, @key, @name, @value, @max) AS state`)
+/** The subqueries see the job as it was before the function changed it. */
+const signalJob = statement<Signalling, Signalled>(`
+  SELECT mpreg.signal_job(@queue, @id, @key, @name, @value, @max) AS state,
+    EXISTS (SELECT FROM mpreg.job_part WHERE queue = @queue AND job = @id AND name = @key)
+      AS "isRepeated",
+    (SELECT CASE WHEN state = 'suspended' THEN envelope ->> 'wait' END
+      FROM mpreg.job WHERE queue = @queue AND name = @id) AS wait`)
 
 const resumeDue = statement<{ wakeFloor: number | null }, { queue: number }>(`
   WITH due AS MATERIALIZED (
@@ -149,6 +167,7 @@ export class PostgresJobSteps {
         ...columnsOf(calls),
         seen: calls.map(({ signalsSeen }) => signalsSeen),
         wakes: calls.map(({ wakeAt }) => wakeAt),
+        waits: calls.map(({ wait }) => (wait === undefined ? null : JSON.stringify(wait))),
       }),
   })
 
@@ -167,15 +186,14 @@ export class PostgresJobSteps {
     this.#cursors = cursors
   }
 
-  /** Resolves with the stored state that the job had, or with `unknown` or `full`. */
-  async signal(signal: Signalling): Promise<string> {
+  async signal(signal: Signalling): Promise<Signalled> {
     const key = `${JOB_PARTS.signalKey}${signal.key}`
     const [row] = await signalJob(this.#query, {
       ...signal,
       key,
       name: JSON.stringify(signal.name),
     })
-    return row?.state ?? 'unknown'
+    return row as Signalled
   }
 
   async restart(restarting: Restarting): Promise<boolean> {

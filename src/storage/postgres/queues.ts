@@ -13,6 +13,7 @@ import { type CursorLimits, Cursors } from './cursors.ts'
 import { createFetches, type Fetches } from './fetches.ts'
 import { PostgresJobTables } from './jobs.ts'
 import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.ts'
+import { PostgresOpenWork } from './open-work.ts'
 import type { Query } from './query.ts'
 import type {
   Claim,
@@ -69,6 +70,7 @@ export class PostgresQueueTables {
   readonly choose: ReturnType<typeof createChoices>
   readonly fetch: Fetches['fetch']
   readonly jobs: PostgresJobTables
+  readonly openWork: PostgresOpenWork
   readonly wakes: Wakes
   readonly commits: AwaitedCommits
   readonly cursors: Cursors
@@ -90,6 +92,7 @@ export class PostgresQueueTables {
     this.fetch = this.#fetches.fetch
     this.add = createAdds(query, (replaced) => this.#onReplaced(replaced))
     this.jobs = new PostgresJobTables(query, cluster, this.cursors)
+    this.openWork = new PostgresOpenWork(query, cluster, this.cursors)
     this.choose = createChoices(query, `${encodeURIComponent(cluster)} `)
   }
 

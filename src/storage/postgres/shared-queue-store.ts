@@ -167,7 +167,8 @@ export interface SharedRemoved {
   readonly hasKey: boolean
   /** If a job was completed with a result, its progress as a JSON list of strings. */
   readonly progress?: string | null
-  /** These two count only if `progress` is a string. */
+  /** These three count only if `progress` is a string. `jobMs` is the time since submission. */
+  readonly jobMs?: number
   readonly progressCount?: number
   readonly attempts?: number
 }

@@ -90,6 +90,8 @@ const LIGHT: ReadonlySet<string> = new Set([
   'jobParts',
   'jobPartSizes',
   'countHeld',
+  'countDelayed',
+  'groupSuspended',
 ])
 
 function isFull(answer: Answer): boolean {

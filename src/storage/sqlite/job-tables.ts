@@ -24,6 +24,7 @@ import {
   type PrunedJobs,
   type PruningLimits,
   type ScannedJob,
+  type SuspendedGroup,
   scanned,
 } from '../job-table.ts'
 import { prepared } from './database.ts'
@@ -89,6 +90,9 @@ const PARTS = 'job_part WHERE queue = ? AND id = ? AND name >= ? AND name < ?'
 const OLDEST = `SELECT rowid FROM job INDEXED BY job_ended
   WHERE queue = ? AND has_ended = 1 AND since <= ? ORDER BY since LIMIT ?`
 const HELD = `job INDEXED BY job_held WHERE queue = ? AND ${SET_ASIDE}`
+const someSuspended = (order: string) => `SELECT * FROM (
+  SELECT queue, id, since FROM job INDEXED BY job_state
+  WHERE queue = ? AND state = 'suspended' ORDER BY submitted ${order}, id ${order} LIMIT ?)`
 
 const STATEMENTS = {
   read: `SELECT ${WHOLE} FROM job WHERE queue = ? AND id = ?`,
@@ -98,6 +102,14 @@ const STATEMENTS = {
     WHERE queue = ? AND state = 'suspended' AND wake IS NOT NULL ORDER BY wake LIMIT ?`,
   suspended: `SELECT count(*) AS jobs FROM job INDEXED BY job_wake
     WHERE queue = ? AND state = 'suspended'`,
+  // Beside min(), SQLite takes the plain column `id` from the row that has the minimum.
+  byWait: `SELECT value ->> 'reason' AS reason, count(*) AS count, job.id,
+      min(ifnull(value ->> 'sinceMs', since)) AS sinceMs
+    FROM (${someSuspended('ASC')} UNION ${someSuspended('DESC')}) job
+    LEFT JOIN job_part part
+      ON part.queue = job.queue AND part.id = job.id AND name = '${JOB_PARTS.wait}'
+      AND CASE WHEN json_valid(value) THEN value ->> 'suspendedMs' = since END
+    GROUP BY reason`,
   byId: `SELECT ${SCANNED} FROM job WHERE queue = ? AND id = ?`,
   byKey: `SELECT ${SCANNED} FROM job INDEXED BY job_key WHERE queue = ? AND key = ? AND ${BACKWARDS}`,
   byState: `SELECT ${SCANNED} FROM job INDEXED BY job_state
@@ -174,6 +186,12 @@ export class SqliteJobTables implements JobTable {
 
   countSuspended(queue: string): number {
     return Number(this.#sql.suspended.get(this.#numberOf(queue))?.jobs)
+  }
+
+  groupSuspended(queue: string, max: number): SuspendedGroup[] {
+    const number = this.#numberOf(queue)
+    const groups = this.#sql.byWait.all(number, max, number, max)
+    return groups.map((group) => ({ ...group })) as unknown as SuspendedGroup[]
   }
 
   scanJobs(queue: string, scan: JobScan): ScannedJob[] {

@@ -76,6 +76,8 @@ const STATEMENTS = {
   due: 'SELECT id, rank, attempt, body, due AS dueMs FROM delivery JOIN message USING (id) WHERE delivery.queue = ? AND due <= ? AND is_taken = 0 ORDER BY due LIMIT ?',
   nextDue:
     'SELECT min(due) AS due FROM delivery WHERE queue = ? AND is_taken = 0 AND due IS NOT NULL',
+  delayed: `SELECT count(*) AS messages FROM (
+    SELECT 1 FROM delivery WHERE queue = ? AND is_taken = 0 AND due > ? LIMIT ?)`,
   hold: 'UPDATE delivery SET is_taken = 1 WHERE id = ?',
   next: `SELECT message.id, rank, ifnull(attempt, 0) AS attempt, body FROM message LEFT JOIN delivery USING (id)
    WHERE message.queue = ? AND rank = ? AND message.id > ? AND message.id <= ? AND ifnull(is_taken = 0 AND due IS NULL, 1)
@@ -226,6 +228,11 @@ export class SqliteQueueTables implements QueueStore {
     const { due } = this.#sql.nextDue.get(of.number) as { due: number | null }
     const next = rank === null ? null : { rank, id: (of.unread.get(rank)?.afterId ?? 0) + 1 }
     return { messages, next, dueMs: due }
+  }
+
+  countDelayed(queue: string, nowMs: number, max: number): number {
+    const number = this.#served.get(queue)?.number ?? null
+    return Number(this.#sql.delayed.get(number, nowMs, max)?.messages)
   }
 
   bodies(queue: string, ids: readonly number[]): readonly (string | null)[] {

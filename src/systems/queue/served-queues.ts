@@ -8,6 +8,7 @@ import type { QueueConfig, QueueSendResult, ResourceReading } from '../../wire/i
 import type { SystemFunction, SystemHost, SystemMeter } from '../contract/index.ts'
 import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
+import { OpenLevels } from './diagnosis/open-levels.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
 import type { KnownConsumer } from './front/counts/known-consumer.ts'
 import { measuredSend } from './front/counts/measured-sends.ts'
@@ -57,6 +58,7 @@ export class ServedQueues implements QueueApi {
   merging: QueueMerging | undefined
   /** Set by `start`, if the node takes measurements. */
   #watch: ConsumerWatch | undefined
+  #levels: OpenLevels | undefined
 
   constructor(host: SystemHost) {
     const { env, events, settings, work } = host
@@ -163,9 +165,11 @@ export class ServedQueues implements QueueApi {
   }
 
   start(): void {
-    const { env, events, nodeId } = this.#host
+    const { env, events, nodeId, storage, work } = this.#host
     this.#jobs.start()
     if (events === undefined) return
+    const claims = this.local ? undefined : (storage() as SharedStorage).shared.openWork
+    this.#levels = work && new OpenLevels({ env, work, queues: this.registry, claims })
     this.#watch = new ConsumerWatch({
       clock: env.clock,
       timers: env.timers,
@@ -177,6 +181,7 @@ export class ServedQueues implements QueueApi {
   }
 
   drain(): void {
+    this.#levels?.close()
     this.#jobs.close()
     this.registry.close()
   }

@@ -30,8 +30,15 @@ export interface CancelRequest {
   readonly retry?: string | undefined
 }
 
+const WORKFLOW_PREFIX = 'workflow.'
+
 export function workflowQueue(workflow: string): string {
-  return `workflow.${workflow}`
+  return WORKFLOW_PREFIX + workflow
+}
+
+/** Returns the workflow whose runs are in this queue, or undefined for any other queue. */
+export function workflowOfQueue(queue: string): string | undefined {
+  return queue.startsWith(WORKFLOW_PREFIX) ? queue.slice(WORKFLOW_PREFIX.length) : undefined
 }
 
 /** Returns the queue of a step that is measured under the name `WORKFLOW/STEP`. */
@@ -128,6 +135,20 @@ export interface JobHistoryPage {
   /** Whether the attempt that asks is in flight. Only `queue_job_read` checks that. */
   readonly is_held?: boolean
 }
+
+/** What a run waits for when it is suspended. It is shown to operators, and decides nothing. */
+export interface RunWait {
+  readonly kind: 'signal' | 'job' | 'retry' | 'timer'
+  /** The names of the signals, of the job's queue, or of the step that is retried. */
+  readonly names: readonly string[]
+  /** When the wait began, in Unix seconds. */
+  readonly since: number
+  /** The signals of all open waits of the run. It is empty if they are too many to list. */
+  readonly signals: readonly string[]
+}
+
+/** The most names that each list of a {@link RunWait} has. */
+export const RUN_WAIT_NAMES_MAX = 20
 
 /** `signalled`: the job has a signal that its worker has not seen. `lost`: the attempt is over. */
 export type Suspension = 'suspended' | 'signalled' | 'lost'

@@ -253,6 +253,7 @@ export const JOB_OPERATIONS = {
       signals: required<number>('int', 'the number of signals that the consumer has read'),
       wake_at: nullable<number>('float', 'Unix seconds; null waits only for a signal'),
       local_only,
+      wait: nullable<object>('dict', 'what the job waits for, to be shown to operators'),
     },
     output: output<{ readonly outcome: string }>(),
   },

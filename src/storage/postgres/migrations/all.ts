@@ -18,6 +18,7 @@ import { plannerHint } from './061-planner-hint.ts'
 import { epochs } from './070-epochs.ts'
 import { copiedQueues } from './071-copied-queues.ts'
 import { markedFetches } from './072-marked-fetches.ts'
+import { jobWaits } from './080-job-waits.ts'
 import type { Migration } from './migration.ts'
 
 /** Every migration, in the order of their numbers. The numbers may have gaps. */
@@ -42,4 +43,5 @@ export const MIGRATIONS: readonly Migration[] = [
   epochs,
   copiedQueues,
   markedFetches,
+  jobWaits,
 ]

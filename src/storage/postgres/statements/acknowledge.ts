@@ -61,11 +61,12 @@ export const SETTLING = {
             ARRAY[excluded.attempt_log->0->>1],
             coalesce(j.started, to_timestamp((excluded.attempt_log->0->2)::float8)), NULL) END
     WHERE j.state = 'queued'
-    RETURNING queue, name, progress, progress_count),
+    RETURNING queue, name, progress, progress_count, submitted),
   settled AS (
     SELECT place, key IS NOT NULL AS "hasKey",
       1000 * date_part('epoch', now() - due + pulled_for * interval '1 s') AS ms,
-      attempt AS attempts, to_json(progress)::text AS progress, progress_count AS "progressCount"
+      attempt AS attempts, to_json(progress)::text AS progress, progress_count AS "progressCount",
+      1000 * date_part('epoch', now() - submitted) AS "jobMs"
     FROM removed LEFT JOIN completed USING (queue, name))`,
 } as const
 

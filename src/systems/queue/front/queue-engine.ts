@@ -17,6 +17,7 @@ import type {
   WaitingQueueMessage,
 } from '../../../wire/index.ts'
 import type { CountedError } from './counts/error-counts.ts'
+import type { OpenGroup } from './counts/open-groups.ts'
 import type { Admitted, Intake, MaybePromise } from './intake.ts'
 import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
@@ -67,6 +68,7 @@ export interface QueueEngine {
 
   /** Returns the current counts. For a queue in PostgreSQL, they may be half a second old. */
   counts(): MessageCounts
+  openGroups(): Promise<OpenGroup[]>
   readonly unfinished: UnfinishedMessages
   heldByKey(): HeldByKey | undefined
   heldMessages(): ReadonlyMap<string, HeldMessages>

@@ -17,6 +17,7 @@ import { andThen } from './and-then.ts'
 import { checkExtension, checkProgress } from './config.ts'
 import type { DeliveryOutcomes } from './counts/delivery-outcomes.ts'
 import type { CountedError } from './counts/error-counts.ts'
+import type { OpenGroup } from './counts/open-groups.ts'
 import type { MaybePromise, OutgoingMessage } from './intake.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { BlockingCalls, DurableCalls, Queue, UnfinishedMessages } from './queue.ts'
@@ -197,6 +198,10 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
 
   oldestWaitingAt(): Promise<number | null> {
     return this.#engine.oldestWaitingAt()
+  }
+
+  openGroups(): Promise<OpenGroup[]> {
+    return this.#engine.openGroups()
   }
 
   get subscriptionCount(): number {

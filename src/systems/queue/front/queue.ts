@@ -16,6 +16,7 @@ import type {
 } from '../../../wire/index.ts'
 import type { DeliveryOutcomes } from './counts/delivery-outcomes.ts'
 import type { CountedError } from './counts/error-counts.ts'
+import type { OpenGroup } from './counts/open-groups.ts'
 import type { OutgoingMessage } from './intake.ts'
 import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
@@ -157,6 +158,11 @@ export interface Queue {
    * undefined if the queue has no such limits.
    */
   heldByKey(): HeldByKey | undefined
+  /**
+   * Groups the unfinished messages and jobs by their state. It examines a bounded number of them.
+   * Rejects with `StorageError` if the storage fails.
+   */
+  openGroups(): Promise<OpenGroup[]>
   /** Resolves with the time at which the oldest waiting message was sent, or null if none waits. */
   oldestWaitingAt(): Promise<number | null>
   /** The time since a consumer last got a message, or since the queue was created. */

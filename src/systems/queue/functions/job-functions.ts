@@ -128,7 +128,10 @@ function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: QueueFunctionsD
         host.env.clock,
         { queue: queueName, origin: originOf(call), bytes: job.payload.text.length },
         () => jobs.submit(queue, call, job),
-      ).then((answer) => (isLocal || id !== null ? answer : { ...answer, ...invitation })),
+      ).then((answer) => {
+        if (answer.is_new) meters?.runs.started(queueName, id, originOf(call))
+        return isLocal || id !== null ? answer : { ...answer, ...invitation }
+      }),
     )
   }
 }

@@ -16,14 +16,13 @@ import type { SystemFunction } from '../../contract/index.ts'
 import { isMessageId } from '../front/config.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
+import { LATEST_SECONDS, storedWaitOf } from '../front/jobs/run-waits.ts'
 import { checkCount } from '../front/request-checks.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
 
 const NAME_CHARACTERS_MAX = 255
-/** The end of the year 9999. */
-const LATEST_SECONDS = 253_402_300_799
 /** The code of HTTP for a conflict. A worker of release 0.4.0 gives its run back on it. */
 const CONFLICT = 409
 
@@ -48,12 +47,7 @@ export function stepFunctions(
       if (added) for (const record of records) meters?.stepEnded(queue.name, id, by, record)
       return { stored: added !== undefined, ...added }
     }),
-    operationAtQueue(access, 'queue_job_suspend', async (queue, input) => {
-      const { attempt, job_id: id, signals, wake_at: at } = input
-      checkPlaces(queue.name, id, { signals, attempt })
-      const wakeAt = at === null || at > LATEST_SECONDS ? null : Math.max(0, at)
-      return { outcome: await queue.jobs.steps.suspend(claimOf(input), signals, wakeAt) }
-    }),
+    suspendFunction(access),
     operationAtQueue(access, 'queue_job_restart', async (queue, input) => {
       const { attempt, dropped, job_id: id, records } = input
       checkPlaces(queue.name, id, { attempt })
@@ -75,6 +69,21 @@ function claimOf(
   input: Pick<QueueInput<'queue_job_read'>, 'attempt' | 'job_id' | 'subscriber_id'>,
 ) {
   return { id: input.job_id, consumer: input.subscriber_id, attempt: input.attempt }
+}
+
+function suspendFunction(access: QueueAccess): SystemFunction {
+  return operation('queue_job_suspend', (input, call) => {
+    const { local_only: isLocal, queue_name: name, wait: given, ...others } = input
+    const { attempt, job_id: id, signals, wake_at: at } = input
+    // Release 0.4.0 refuses an argument that it does not know.
+    const kwargs = () => ({ ...others, ...(given !== null && { wait: given }) })
+    return access.at(name, isLocal, call, kwargs, async ({ jobs }) => {
+      checkPlaces(name, id, { signals, attempt })
+      const wakeAt = at === null || at > LATEST_SECONDS ? null : Math.max(0, at)
+      const wait = given === null ? undefined : storedWaitOf(name, given)
+      return { outcome: await jobs.steps.suspend(claimOf(input), signals, wakeAt, wait) }
+    })
+  })
 }
 
 /** It names no attempt, so during a merge it has to search for the queue that has the job. */

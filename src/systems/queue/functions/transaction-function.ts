@@ -30,6 +30,7 @@ export function transactionFunction(
         const prepared = shared.prepare(topic ?? queueName, text, options, checkedId, ofKey)
         // The node does not learn whether the transaction commits.
         meters?.sent(queueName, originOf(call), 'row' in prepared ? null : prepared.problem)
+        if ('row' in prepared) meters?.runs.started(queueName, id, originOf(call))
         return 'row' in prepared
           ? { queue_id: shared.id, row: prepared.row, error_message: null }
           : {

@@ -90,7 +90,7 @@ export class LocalContents implements Contents {
     messages.delete(stored.message.message_id)
     journal?.record(['remove', stored.order])
     if (gate.is('transferring')) jobs.transferred(stored.message)
-    else jobs.left(stored.message, 'removed', stored.attempt)
+    else jobs.left(stored, 'removed')
   }
 
   async peek(limit: number, bytesMax?: number): Promise<WaitingQueueMessage[]> {

@@ -41,6 +41,11 @@ export class DeliveryLimits {
     return this.#inFlight
   }
 
+  /** Whether a delivery is waiting for the rate limit. */
+  get isRateLimited(): boolean {
+    return this.#cancelWait !== undefined
+  }
+
   /** Whether the next delivery may happen now. If not, a round is scheduled for when it may. */
   allowsDelivery(): boolean {
     if (!this.#allowsRate()) return false

@@ -14,6 +14,7 @@ import type {
   WaitingQueueMessage,
 } from '../../../../wire/index.ts'
 import type { CountedError } from '../../front/counts/error-counts.ts'
+import type { OpenGroup } from '../../front/counts/open-groups.ts'
 import type { MaybePromise } from '../../front/intake.ts'
 import type { JobStore } from '../../front/jobs/job-store.ts'
 import { hasKeyLimits } from '../../front/key-options.ts'
@@ -32,6 +33,7 @@ import { LocalOperations } from './local-operations.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import { LocalTransfer } from './local-transfer.ts'
 import { MessageLifecycle } from './message-lifecycle.ts'
+import { groupOpenMessages } from './open-messages.ts'
 import { PendingMessages } from './pending-messages.ts'
 import type { QueuePlace } from './storage/journal.ts'
 import { MessageStore } from './storage/message-store.ts'
@@ -178,6 +180,10 @@ export class LocalEngine implements QueueEngine {
       inFlight: limits.inFlight,
       dead: deadLetters.size,
     }
+  }
+
+  openGroups(): Promise<OpenGroup[]> {
+    return groupOpenMessages(this.#state, this.#pending, this.#store?.backlog)
   }
 
   get unfinished(): UnfinishedMessages {

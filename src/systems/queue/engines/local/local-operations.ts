@@ -144,7 +144,7 @@ export class LocalOperations implements MessageOperations {
       const stored = reserved.get(id)
       if (stored === undefined) continue
       journal?.record(['remove', stored.order])
-      this.#state.jobs.left(stored.message, 'removed', stored.attempt)
+      this.#state.jobs.left(stored, 'removed')
       reserved.delete(id)
     }
     for (const id of unmoved) {

@@ -52,6 +52,7 @@ export class LocalQueueState extends QueueState {
       name,
       limits,
       reportsCancelled,
+      runs: init.observer?.meters?.runs,
       place,
       journal: this.journal,
     })

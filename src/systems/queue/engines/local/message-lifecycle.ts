@@ -284,7 +284,7 @@ export class MessageLifecycle {
     messages.delete(stored.message.message_id)
     if (stored.early === undefined) journal?.record(['remove', stored.order])
     else stored.early.accept()
-    this.#state.jobs.left(stored.message, 'completed', stored.attempt)
+    this.#state.jobs.left(stored, 'completed')
     const nowMs = env.clock.monotonic()
     const ms = nowMs - stored.deliveredMs
     const consumer = stored.deliveries[0]?.consumer
@@ -362,7 +362,7 @@ export class MessageLifecycle {
     const { message } = stored
     stored.place = 'gone'
     messages.delete(message.message_id)
-    this.#state.jobs.left(message, 'failed', stored.attempt, errorOf({ reason, detail }))
+    this.#state.jobs.left(stored, 'failed', errorOf({ reason, detail }))
     if (stored.isReplaced) tally.replaced(message.message_id)
     else if (config.enable_dead_letter_queue) {
       const letter = letterOf(stored, reason, detail, env.clock.wall())
@@ -411,10 +411,10 @@ export class MessageLifecycle {
 
   #dropReplaced(stored: StoredMessage): void {
     const { jobs, messages, tally } = this.#state
-    const { attempt, message } = stored
+    const { message } = stored
     stored.place = 'gone'
     messages.delete(message.message_id)
-    jobs.left(message, 'removed', attempt)
+    jobs.left(stored, 'removed')
     tally.replaced(message.message_id)
     this.#pending.end(stored)
   }

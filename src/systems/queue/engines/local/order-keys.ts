@@ -49,6 +49,12 @@ export class OrderKeys {
     return true
   }
 
+  /** Returns whether another message with the same key is in flight or waits for its retry. */
+  isBehindBegun(stored: StoredMessage): boolean {
+    const current = this.#keyOf(stored)?.current
+    return current !== undefined && current !== stored && current.hasReturned
+  }
+
   /** Called when a message is delivered. */
   begin(stored: StoredMessage): void {
     const key = orderKeyIn(stored.message.options)

@@ -127,6 +127,10 @@ export class PendingMessages {
     return this.#keys.blocked
   }
 
+  isBehindKey(stored: StoredMessage): boolean {
+    return this.#keys.isBehindBegun(stored)
+  }
+
   /** Adds a message as delayed or ready, or drops it if it has already expired. */
   add(stored: StoredMessage): void {
     const nowMs = this.#state.env.clock.monotonic()
@@ -248,7 +252,7 @@ export class PendingMessages {
     stored.place = 'gone'
     this.#fairShare?.countWaiting(stored, -1)
     messages.delete(id)
-    this.#state.jobs.left(stored.message, 'expired', stored.attempt)
+    this.#state.jobs.left(stored, 'expired')
     journal?.record(['remove', stored.order])
     tally.expired(1)
     if (log.debugOn) log.debug(`expired queue=${name} id=${id}`)

@@ -20,6 +20,7 @@ import type {
   WaitingQueueMessage,
 } from '../../../../wire/index.ts'
 import type { CountedError } from '../../front/counts/error-counts.ts'
+import type { OpenGroup } from '../../front/counts/open-groups.ts'
 import { isFair } from '../../front/key-options.ts'
 import { messageIn } from '../../front/message-format.ts'
 import { fitting } from '../../front/message-size.ts'
@@ -33,6 +34,7 @@ import { SharedFairShare } from './postgres-fair-share.ts'
 import { SharedIntake } from './postgres-intake.ts'
 import type { SharedJobs } from './postgres-jobs.ts'
 import { SharedLetters } from './postgres-letters.ts'
+import { SharedOpenRows } from './postgres-open-rows.ts'
 import { SharedOperations } from './postgres-operations.ts'
 import { RowCounts, type SharedRows, WakeUps } from './postgres-rows.ts'
 import { SharedSettlements } from './postgres-settlements.ts'
@@ -63,6 +65,7 @@ export class PostgresEngine implements QueueEngine {
   readonly wakeUps: WakeUps
   readonly #rows: SharedRows
   readonly #letters: SharedLetters
+  readonly #openRows: SharedOpenRows
   readonly #deliveries: SharedDeliveries
   /** Set only while the queue serves its keys in turn. */
   #fairShare: SharedFairShare | undefined
@@ -85,6 +88,7 @@ export class PostgresEngine implements QueueEngine {
     this.#rows = rows
     this.intake = new SharedIntake(rows)
     this.#letters = new SharedLetters(rows)
+    this.#openRows = new SharedOpenRows(rows)
     this.settlements = new SharedSettlements(rows, this.#letters)
     this.jobs = this.settlements.jobs
     this.wakeUps.listen((cause) => cause === 'added' || this.jobs.look())
@@ -213,6 +217,10 @@ export class PostgresEngine implements QueueEngine {
     return { waiting, delayed, inFlight, dead }
   }
 
+  openGroups(): Promise<OpenGroup[]> {
+    return this.#openRows.groups(this.jobs.summary())
+  }
+
   /** Consumers can acknowledge received messages at any node, so only pushed ones count. */
   get unfinished(): UnfinishedMessages {
     return { delivered: this.settlements.pushed.size, unsaved: 0 }
@@ -291,6 +299,7 @@ export class PostgresEngine implements QueueEngine {
     if (expired === 0) return
     counts.add('waiting', -expired)
     state.tally.expired(expired)
+    state.observer?.meters?.runs.expired(state.name, expired)
     // Other messages with the same keys may have been waiting for the expired ones.
     this.wakeUps.wakeAllNodes()
   }

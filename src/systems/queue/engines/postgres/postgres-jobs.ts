@@ -20,11 +20,13 @@ import {
   JOB_FAILURE_LEASE_SECONDS,
   JOB_PROGRESS_KEPT,
   type JobAttempt,
+  type JobEnd,
   type JobReference,
   type JobReport,
   type JobsSummary,
   referenceText,
 } from '../../../../wire/index.ts'
+import { workflowOfRun } from '../../front/counts/run-meters.ts'
 import { errorOf } from '../../front/dead-letters.ts'
 import { jobMessageIn, keyOf, traceIdOf, waitsOf } from '../../front/jobs/job-parts.ts'
 import {
@@ -122,6 +124,7 @@ export class SharedJobs implements JobStore {
     const isCancelled = (await cancel()) || (await cancel())
     this.#setBlocked(id, false)
     if (isCancelled) this.#queue.changed()
+    if (isCancelled) await this.measureEnd(id, 'cancelled', undefined)
     return isCancelled
   }
 
@@ -157,7 +160,7 @@ export class SharedJobs implements JobStore {
 
   async failBlocked(id: string, error: string, dependency?: JobReference): Promise<void> {
     const cause = dependency === undefined ? null : referenceText(dependency)
-    await this.#store.endBlocked(this.#queue.number, id, {
+    const isFailed = await this.#store.endBlocked(this.#queue.number, id, {
       state: 'failed',
       error,
       cause,
@@ -166,6 +169,7 @@ export class SharedJobs implements JobStore {
     this.#setBlocked(id, false)
     this.#onFailedParent?.()
     this.#queue.changed()
+    if (isFailed) await this.measureEnd(id, 'failed', undefined)
   }
 
   async failedParents(afterId: string, max: number): Promise<FailedParent[]> {
@@ -241,13 +245,29 @@ export class SharedJobs implements JobStore {
   // --- events from the queue ---
 
   /** A message was acknowledged. The statement has returned all that the job's watchers need. */
-  completed({ id, result }: Claim, removed: SharedRemoved): void {
-    if (typeof removed.progress !== 'string') return
+  completed({ consumer: worker, id, result }: Claim, removed: SharedRemoved): void {
+    if (typeof removed.progress !== 'string') return void this.measureEnd(id, 'completed', worker)
+    const { name, observer } = this.#state
+    const ms = removed.jobMs ?? 0
+    observer?.meters?.runs.ended(name, { id, state: 'completed', error: null, ms, worker })
     const { number, wakes } = this.#queue
     const { attempts = 0, progress, progressCount } = removed
     this.#report(jobReport(id, 'completed', { ...removed, progress: JSON.parse(progress), result }))
     if (progressCount === 0) wakes.completed([number, id, attempts, result ?? 'null'])
     else wakes.wake(number)
+  }
+
+  /**
+   * Records the end of a run that this node has brought about. Only the job's row has its start and
+   * its error. It never rejects, because a missing measurement must not fail the request.
+   */
+  async measureEnd(id: string, state: JobEnd, worker: string | undefined): Promise<void> {
+    const { name, observer } = this.#state
+    if (observer?.meters === undefined || workflowOfRun(name, id) === undefined) return
+    const job = await this.#store.stored(this.#queue.number, id).catch(() => undefined)
+    if (job?.state !== state) return
+    const ms = job.sinceMs - job.submittedMs
+    observer.meters.runs.ended(name, { id, state, error: errorIn(job), ms, worker })
   }
 
   completedElsewhere([, id, attempts, result]: Completion): void {

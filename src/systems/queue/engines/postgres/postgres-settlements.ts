@@ -186,7 +186,7 @@ export class SharedSettlements implements Settlements {
         state.tally.attemptFailed(error, detail, claim.attempt ?? 1)
       }
       if (outcome.isDead) this.#letters.countError(error)
-      await this.#countFailure(outcome, reason)
+      await this.#countFailure(outcome, reason, claim.consumer)
       return true
     })
   }
@@ -194,6 +194,7 @@ export class SharedSettlements implements Settlements {
   async #countFailure(
     { id, isCancelled, isDead }: SharedOutcome,
     reason: DeadLetterReason,
+    consumer?: string,
   ): Promise<void> {
     const { counts, state, wakeUps } = this.#rows
     if (isCancelled) counts.add('inFlight', -1)
@@ -203,6 +204,7 @@ export class SharedSettlements implements Settlements {
     this.#onLeftFlight?.()
     // Other messages with the same key may have been waiting for this delivery to end.
     wakeUps.wakeAllNodes()
-    if (isDead) await this.#letters.added(id)
+    if (isDead)
+      await Promise.all([this.#letters.added(id), this.jobs.measureEnd(id, 'failed', consumer)])
   }
 }

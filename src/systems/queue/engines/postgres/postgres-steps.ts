@@ -1,5 +1,5 @@
 /** The steps of jobs in a queue that nodes share. Migrations 40 and 41 have the rules. */
-import type { Claim, SharedQueueStore } from '../../../../storage/index.ts'
+import type { Claim, SharedQueueStore, StoredWait } from '../../../../storage/index.ts'
 import type { JobHistoryPage, JobState, Suspension } from '../../../../wire/index.ts'
 import {
   type Appended,
@@ -21,6 +21,8 @@ export interface SharedStepsQueue {
 
 /** The poll of every node resumes due jobs. A shorter wait also gets a timer of its own. */
 const TIMED_WAIT_MS_MAX = 1_000
+/** The answers with which a job refuses a signal. */
+const NOT_STORED = ['unknown', 'full', 'completed', 'removed']
 
 export class SharedSteps implements StepStore {
   readonly #state: QueueState
@@ -57,8 +59,13 @@ export class SharedSteps implements StepStore {
     return this.#store.restart({ ...claim, queue: this.#queue.number, records, dropped })
   }
 
-  async suspend(claim: StepClaim, signalsSeen: number, wakeAt: number | null): Promise<Suspension> {
-    const request = { ...claim, queue: this.#queue.number, signalsSeen, wakeAt }
+  async suspend(
+    claim: StepClaim,
+    signalsSeen: number,
+    wakeAt: number | null,
+    wait?: StoredWait,
+  ): Promise<Suspension> {
+    const request = { ...claim, queue: this.#queue.number, signalsSeen, wakeAt, wait }
     const { ms, outcome, waitMs } = await this.#store.suspend(request)
     if (outcome !== 'suspended') return outcome
     this.#queue.suspended(claim, ms)
@@ -68,12 +75,19 @@ export class SharedSteps implements StepStore {
   }
 
   async signal(id: string, signal: NewSignal): Promise<JobState | 'full'> {
-    const state = await this.#store.signal({
+    const { isRepeated, state, wait } = await this.#store.signal({
       ...signal,
       queue: this.#queue.number,
       id,
       max: signalsMaxFor(signal),
     })
+    const { name, observer } = this.#state
+    if (!isRepeated && !NOT_STORED.includes(state))
+      observer?.meters?.runs.signalled(
+        name,
+        signal.name,
+        wait === null ? undefined : JSON.parse(wait),
+      )
     // The worker of a running job watches for signals.
     if (state === 'suspended' || state === 'queued') this.#queue.changed()
     return (state === 'queued' ? 'waiting' : state) as JobState | 'full'

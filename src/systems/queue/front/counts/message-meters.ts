@@ -15,8 +15,9 @@ import {
   readQueueRefusal,
   type StepRecord,
   type WorkLabels,
-  workflowQueue,
+  workflowOfQueue,
 } from '../../../../wire/index.ts'
+import { RunMeters } from './run-meters.ts'
 
 /**
  * A message that a consumer handles. The PostgreSQL engine knows less about it than the local
@@ -38,6 +39,7 @@ export interface HandlerNote {
 const CONSUMERS_MAX = 2_000
 const KEYS_PER_CONSUMER_MAX = 200
 const NOTES_MAX = 1_000
+const SCHEDULES_MAX = 10_000
 const SLOW_MS = 1_000
 const NO_LABELS: WorkLabels = {}
 const NO_STEPS: readonly NestedStep[] = []
@@ -48,6 +50,7 @@ interface ConsumerLabels {
 }
 
 export class MessageMeters {
+  readonly runs: RunMeters
   readonly #clock: Clock
   readonly #work: WorkTable
   readonly #send: WorkSeries
@@ -56,6 +59,8 @@ export class MessageMeters {
   readonly #consumers = new Map<string, ConsumerLabels>()
   /** The handler notes by message id, kept until the message is acknowledged or rejected. */
   readonly #notes = new Map<string, HandlerNote>()
+  /** The latest due time of each schedule of a workflow, in ISO 8601. */
+  readonly #latestTicks = new Map<string, string>()
   #wall = 0
   #wallReadMs = Number.NEGATIVE_INFINITY
 
@@ -65,6 +70,7 @@ export class MessageMeters {
     this.#send = work.series('message', { operation: 'send', entry: undefined })
     this.#handle = work.series('message', { operation: 'handle' })
     this.#steps = work.series('step', { operation: 'handle' })
+    this.runs = new RunMeters(work, (consumer) => this.#labelsOf(consumer))
   }
 
   /**
@@ -92,6 +98,19 @@ export class MessageMeters {
   /** Records a send that the node made on its own, for a schedule or a routed topic. */
   sentBy(queue: string, caller: string, refusal: string | null): void {
     this.sent(queue, this.#work.origins.of({ caller }), refusal)
+  }
+
+  /** Records the message of a schedule, unless it is that of an earlier tick's run that resumes. */
+  scheduled(queue: string, schedule: string, dueAt: string): void {
+    const key = `${queue}\n${schedule}`
+    if (workflowOfQueue(queue) !== undefined) {
+      if (dueAt <= (this.#latestTicks.get(key) ?? '')) return
+      if (this.#latestTicks.size >= SCHEDULES_MAX) this.#latestTicks.clear()
+      this.#latestTicks.set(copiedText(key), copiedText(dueAt))
+    }
+    const origin = this.#work.origins.of({ caller: `schedule:${schedule}` })
+    this.sent(queue, origin, null)
+    this.runs.started(queue, null, origin)
   }
 
   /** Called when a consumer asks for messages, to record its program name and release. */
@@ -143,9 +162,8 @@ export class MessageMeters {
   stepEnded(queue: string, id: string, consumer: string, record: StepRecord): void {
     const { at, attempt, error, name, started_at: startedAt } = record
     if (attempt === undefined) return
-    const { labels } = this.#consumers.get(consumer) ?? this.#addConsumer(consumer, undefined)
-    const workflow = queue.replace(workflowQueue(''), '')
-    const meter = this.#steps.meter(`${workflow}/${foldIds(name)}`, labels)
+    const workflow = workflowOfQueue(queue) ?? queue
+    const meter = this.#steps.meter(`${workflow}/${foldIds(name)}`, this.#labelsOf(consumer))
     const ms = Math.max(0, 1000 * (at - startedAt))
     if (error === undefined) meter.done(ms)
     else meter.failedOn(`run ${id}`, `${error?.name}: ${error?.message}`, ms)
@@ -202,6 +220,10 @@ export class MessageMeters {
       byKey.set(keyed.key as string, keyed)
     }
     return this.#handle.meter(queue, keyed)
+  }
+
+  #labelsOf(consumer: string): WorkLabels {
+    return (this.#consumers.get(consumer) ?? this.#addConsumer(consumer, undefined)).labels
   }
 
   #addConsumer(id: string, origin: WorkLabels | undefined): ConsumerLabels {

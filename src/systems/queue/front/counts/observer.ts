@@ -51,8 +51,7 @@ export function createQueueMeter({
     sent(queue, { options }) {
       sends.count()
       const { due_at: dueAt, schedule } = options.headers
-      if (dueAt !== undefined && schedule !== undefined)
-        meters.sentBy(queue, `schedule:${schedule}`, null)
+      if (dueAt !== undefined && schedule !== undefined) meters.scheduled(queue, schedule, dueAt)
     },
     acknowledged(queue, { message_id }, processingMs) {
       outcomes.done(processingMs)

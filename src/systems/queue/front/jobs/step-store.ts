@@ -5,6 +5,7 @@
  * A suspended job has no message. It is a stored row that becomes a message again when its time
  * comes or a signal arrives, so until then it is in no backlog and uses no attempt.
  */
+import type { StoredWait } from '../../../../storage/index.ts'
 import {
   JOB_STEPS_MAX,
   type JobHistoryPage,
@@ -68,7 +69,12 @@ export interface StepStore {
    * Ends the attempt and suspends the job, unless it has more than `signalsSeen` signals.
    * @param wakeAt Unix seconds. With null, only a signal resumes the job.
    */
-  suspend(claim: StepClaim, signalsSeen: number, wakeAt: number | null): Promise<Suspension>
+  suspend(
+    claim: StepClaim,
+    signalsSeen: number,
+    wakeAt: number | null,
+    wait?: StoredWait,
+  ): Promise<Suspension>
   /**
    * Adds a signal to a job that may still run, and resumes the job if it is suspended.
    * @returns The state that the job had, or `full` if it has too many signals.

@@ -14,6 +14,7 @@ import {
   type QueueMessage,
   type StoredError,
 } from '../../../../../wire/index.ts'
+import type { RunMeters } from '../../../front/counts/run-meters.ts'
 import { type JobEntry, newRow, readEntry } from '../../../front/jobs/job-entries.ts'
 import { announcedHolds, keyOf, traceIdOf } from '../../../front/jobs/job-parts.ts'
 import { type BlockedListener, isJob } from '../../../front/jobs/job-store.ts'
@@ -38,10 +39,13 @@ export interface JobOutcome extends Partial<Pick<JobRow, 'attempts' | 'cause' | 
   readonly error?: string | undefined
   /** The job's message, if it is in memory. */
   readonly message?: QueueMessage | undefined
+  /** The consumer that had the job last. */
+  readonly worker?: string | undefined
 }
 
 export interface JobRecordsInit extends Omit<JobArchiveInit, 'nowMs'> {
   readonly env: Env
+  readonly runs: RunMeters | undefined
   /** Returns the queue's option `report_cancelled_jobs`, which can change. */
   reportsCancelled(): boolean
 }
@@ -156,9 +160,10 @@ export class JobRecords {
     if (this.queued.get(id)?.row === (row ?? null)) return
     const key = this.peek(id)?.key ?? keyOf(options)
     const traceId = traceIdOf(options)
-    // A job that resumes keeps its progress.
-    const { progress = [], progressCount = 0 } = this.blocked.get(id) ?? {}
-    const job = { ...newRow(id, 'queued', this.nowMs()), progress, progressCount }
+    // A job that resumes keeps its progress, and the time of its submission.
+    const nowMs = this.nowMs()
+    const { progress = [], progressCount = 0, submittedMs = nowMs } = this.blocked.get(id) ?? {}
+    const job = { ...newRow(id, 'queued', nowMs), progress, progressCount, submittedMs }
     this.set({ ...job, key, traceId, row: row ?? null }, announcedHolds(options))
   }
 
@@ -201,9 +206,10 @@ export class JobRecords {
    * Called when a message has left the queue. A job that already has an outcome keeps it. This call
    * copies a failed or expired message, so its removal must be recorded afterwards.
    */
-  left(message: QueueMessage, state: JobEnd, attempts: number, error?: string): void {
-    if (isJob(message) && this.queued.has(message.message_id))
-      this.end(message.message_id, state, { attempts, error, message })
+  left({ attempt, deliveries, message }: StoredMessage, state: JobEnd, error?: string): void {
+    if (!isJob(message) || !this.queued.has(message.message_id)) return
+    const worker = deliveries[0]?.subscriber
+    this.end(message.message_id, state, { attempts: attempt, error, message, worker })
   }
 
   /** Called when a message has moved to another node's queue, which creates its own record. */
@@ -262,6 +268,8 @@ export class JobRecords {
     if (job.state === 'blocked' && state === 'cancelled') this.#cancelledMs.set(id, sinceMs)
     this.set({ ...job, state, sinceMs, attempts, cause, error, isUnhandled, result, row: null })
     this.archive.countEnded()
+    const ms = sinceMs - job.submittedMs
+    this.#init.runs?.ended(this.#init.name, { id, state, error, ms, worker: outcome.worker })
   }
 
   set(job: JobRow, parts: readonly JobPart[] = []): void {

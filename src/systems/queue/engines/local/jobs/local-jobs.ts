@@ -113,7 +113,11 @@ export class LocalJobs implements JobStore {
     const stored = this.#state.messages.get(id)
     if (stored?.place !== 'in_flight' || !stored.isWith(consumer, attempt)) return false
     if (this.#records.queued.has(id))
-      this.#records.end(id, 'completed', { attempts: stored.attempt, result: copiedText(result) })
+      this.#records.end(id, 'completed', {
+        attempts: stored.attempt,
+        result: copiedText(result),
+        worker: consumer,
+      })
     return this.#acknowledgements.acknowledge(id, consumer, attempt)
   }
 
@@ -175,13 +179,13 @@ export class LocalJobs implements JobStore {
 
   async reopen(ended: StoredJob, job: BlockedJob): Promise<boolean> {
     const { deadLetters, journal, messages } = this.#state
-    const { id, key, traceId } = ended
+    const { id, key, submittedMs, traceId } = ended
     const [row] = await this.#rows([id])
     const isSame = row?.state === ended.state && row.sinceMs === ended.sinceMs
     const isOpen = this.#records.blocked.has(id) || messages.get(id) !== undefined
     if (!isSame || isOpen || deadLetters.isReserved(id)) return false
     this.#records.set(
-      { ...newRow(id, 'blocked', this.#records.nowMs()), key, traceId },
+      { ...newRow(id, 'blocked', this.#records.nowMs()), key, traceId, submittedMs },
       blockedParts(job),
     )
     this.#records.archive.kept--

@@ -11,6 +11,9 @@ import {
   needsNoInput,
   numberedPart,
   PART_CHARACTERS_MAX,
+  type StoredWait,
+  type WaitPart,
+  waitOf,
 } from '../../../../../storage/index.ts'
 import type {
   JobHistoryPage,
@@ -133,7 +136,12 @@ export class LocalSteps implements StepStore {
     })
   }
 
-  async suspend(claim: StepClaim, signalsSeen: number, wakeAt: number | null): Promise<Suspension> {
+  async suspend(
+    claim: StepClaim,
+    signalsSeen: number,
+    wakeAt: number | null,
+    wait?: StoredWait,
+  ): Promise<Suspension> {
     const { attempt, consumer, id } = claim
     return this.#inTurn(id, async () => {
       const [signals, [children]] = await Promise.all([
@@ -151,10 +159,13 @@ export class LocalSteps implements StepStore {
       const job = this.#records.queued.get(id) as JobRow
       this.#records.attempts.end(id, null)
       this.#records.suspended++
-      this.#records.set(
-        { ...job, state: 'suspended', sinceMs: this.#records.nowMs(), row: null, wakeMs },
-        blockedParts({ topic, payload: payload.text, options, repeatKey, after }),
-      )
+      const sinceMs = this.#records.nowMs()
+      const parts = blockedParts({ topic, payload: payload.text, options, repeatKey, after })
+      if (wait !== undefined) {
+        const part: WaitPart = { ...wait, suspendedMs: sinceMs }
+        parts.push({ name: JOB_PARTS.wait, value: JSON.stringify(part) })
+      }
+      this.#records.set({ ...job, state: 'suspended', sinceMs, row: null, wakeMs }, parts)
       this.wakeBy(wakeMs)
       await this.#acknowledgements.acknowledge(id, consumer, attempt)
       return 'suspended'
@@ -163,12 +174,14 @@ export class LocalSteps implements StepStore {
 
   async signal(id: string, signal: NewSignal): Promise<JobState | 'full'> {
     const { key, name, value } = signal
-    const { env, journal } = this.#state
+    const { env, journal, observer } = this.#state
+    const runs = signal.isOwn === true ? undefined : observer?.meters?.runs
     const keyName = `${JOB_PARTS.signalKey}${key} `
     return this.#inTurn(id, async () => {
-      const [count, [repeated]] = await Promise.all([
+      const [count, [repeated], waits] = await Promise.all([
         this.#signalCount(id),
         this.#parts(id, keyName, 0),
+        runs && this.#parts(id, JOB_PARTS.wait, 0),
       ])
       const job = await this.#row(id)
       if (this.#isMoving(job)) throw new JobMovingError(this.#state.name, id)
@@ -186,6 +199,7 @@ export class LocalSteps implements StepStore {
       this.#resume(job)
       this.#records.signalled(id, count + 1)
       await journal?.written()
+      runs?.signalled(this.#state.name, name, waitOf(job, waits?.[0]?.value))
       return state
     })
   }

@@ -19,6 +19,7 @@ import type { LocalQueueState } from '../local-queue-state.ts'
 import type { QueuePlace } from './journal.ts'
 
 const FETCHED_AT_ONCE = 500
+const COUNTED_MAX = 200_000
 const READY_MIN = 250
 /** The delay after a failed fetch. */
 const RETRY_MS = 1_000
@@ -95,6 +96,15 @@ export class Backlog {
   /** Whether the store has ready messages that have not been fetched yet. */
   get hasReady(): boolean {
     return this.#next !== null || this.#isDue
+  }
+
+  /** Counts the messages in the store whose delay is not over. Rejects with `StorageError`. */
+  async countDelayed(): Promise<number> {
+    if (!this.hasReady) return this.#size
+    if (this.#dueMs === null) return 0
+    const count = await this.#store.countDelayed(this.#state.name, this.#nowMs(), COUNTED_MAX)
+    // Beyond the limit, it is safer to call a message delayed than to report a false backlog.
+    return count < COUNTED_MAX ? count : this.#size
   }
 
   notePurged(count: number): void {

@@ -1,0 +1,57 @@
+/** Turns a worker's description of a wait into the words that are stored with the suspended run. */
+import type { StoredWait } from '../../../../storage/index.ts'
+import { foldIds } from '../../../../telemetry/index.ts'
+import { RUN_WAIT_NAMES_MAX, type RunWait, workflowOfQueue } from '../../../../wire/index.ts'
+import { JobArgumentError } from './job-errors.ts'
+
+const REASON_CHARACTERS_MAX = 200
+/** The end of the year 9999. */
+export const LATEST_SECONDS = 253_402_300_799
+
+/**
+ * Returns undefined for a kind of wait that a later release has added.
+ * @throws {JobArgumentError} If `given` is not a {@link RunWait}.
+ */
+export function storedWaitOf(queue: string, given: object): StoredWait | undefined {
+  const { kind, names, signals, since } = given as RunWait
+  const isTime = typeof since === 'number' && since >= 0 && since <= LATEST_SECONDS
+  if (!isTime || !isNameList(names) || !isNameList(signals)) {
+    const wanted = `{kind, names, since, signals}, with Unix seconds and lists of at most ${RUN_WAIT_NAMES_MAX} strings`
+    throw new JobArgumentError(queue, 'wait', wanted)
+  }
+  const reason = reasonOf(kind, names)?.slice(0, REASON_CHARACTERS_MAX).toWellFormed()
+  if (reason === undefined) return undefined
+  return { reason, sinceMs: Math.round(since * 1000), signals: signals.map(waitName) }
+}
+
+/** Folds the ids in a name, and replaces the characters that PostgreSQL cannot store in JSON. */
+export function waitName(name: string): string {
+  return foldIds(name).replaceAll('\0', '\uFFFD').toWellFormed()
+}
+
+function reasonOf(kind: RunWait['kind'], names: readonly string[]): string | undefined {
+  const [first = ''] = names
+  const quoted = (name: string) => `'${waitName(name)}'`
+  switch (kind) {
+    case 'signal':
+      return `signal ${[...new Set(names.map(quoted))].join(' or ')}`
+    case 'job': {
+      const child = workflowOfQueue(first)
+      return child === undefined ? `job of queue ${quoted(first)}` : `workflow ${quoted(child)}`
+    }
+    case 'retry':
+      return `a retry of step ${quoted(first)}`
+    case 'timer':
+      return 'a timer'
+    default:
+      return undefined
+  }
+}
+
+function isNameList(given: unknown): boolean {
+  return (
+    Array.isArray(given) &&
+    given.length <= RUN_WAIT_NAMES_MAX &&
+    given.every((name) => typeof name === 'string')
+  )
+}
