@@ -41,6 +41,7 @@ describe('messages', () => {
     await fabric.advance(20_000)
     expect(await world.rowsOf('codes')).toMatchObject([
       { operation: 'handle', losses: { expired: 2 } },
+      { operation: 'open' },
       { operation: 'send', count: 2, losses: { refused: 1 } },
     ])
     expect(world.resources).toContainEqual(
@@ -120,7 +121,7 @@ describe('the call graph', () => {
       { caller: 'call:checkout', count: 2 },
       { caller: 'message:receipts', count: 1 },
     ])
-    const [handled, sent] = await world.rowsOf('receipts', 'caller')
+    const [handled, , sent] = await world.rowsOf('receipts', 'caller')
     expect(sent).toMatchObject({ caller: 'call:checkout', count: 1 })
     expect(handled?.own?.sum_ms).toBeCloseTo(100, -2)
     expect(handled?.total?.sum_ms).toBeGreaterThan(400)
