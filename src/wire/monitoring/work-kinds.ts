@@ -27,7 +27,8 @@ export const OPEN_WORK = 'open'
 
 /**
  * Returns whether release 0.4.0 knows this kind and operation. Its nodes refuse a message with any
- * other, and programs that read its routes may not expect one, so the others are sent only on request.
+ * other, and programs that read its routes may not expect one, so the others are sent only on
+ * request.
  */
 export function isOriginalWork(kind: string, operation: string | undefined): boolean {
   return operation !== OPEN_WORK && ORIGINAL_KINDS.some((known) => known === kind)

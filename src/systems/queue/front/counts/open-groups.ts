@@ -1,4 +1,6 @@
-/** The unfinished messages and jobs of a queue, grouped by their state, as both engines count them. */
+/**
+ * The unfinished messages and jobs of a queue, grouped by their state, as both engines count them.
+ */
 import type { OpenRows } from '../../../../storage/index.ts'
 
 export interface OpenGroup {
