@@ -124,6 +124,10 @@ const check = record<ProblemsAnswer>({
         evidence: listOf(text),
         remedy: text,
         command: text,
+        work: optional(
+          record({ kind: text, name: text, operation: optional(text), by: optional(text) }),
+        ),
+        wantsProfile: optional(text),
         machine: optional(text),
         place: optional(text),
         nodes: optional(listOf(text)),

@@ -460,6 +460,7 @@ function entryOf(
     ...(finding.machine !== undefined && { machine: copiedText(finding.machine, TEXT_MAX) }),
     subject: copiedText(finding.subject, TEXT_MAX),
     subjects: finding.subjects,
+    ...(finding.work && { work: finding.work }),
     since,
     last_at: now,
     until: null,

@@ -1,5 +1,5 @@
 /** A finding is what one rule or detector reports: a fault, its evidence, and the remedy. */
-import type { Acknowledgement, Silence, Subject } from '../../wire/index.ts'
+import type { Acknowledgement, ProblemWork, Silence, Subject } from '../../wire/index.ts'
 import type { Fault } from './faults.ts'
 
 /** The severities, highest first. `info` is not a fault; it may be a one-off mistake by a user. */
@@ -34,6 +34,10 @@ export interface Finding {
   readonly remedy: string
   /** A command that shows more detail or applies the remedy. */
   readonly command: string
+  /** The measurements that show the fault. */
+  readonly work?: ProblemWork
+  /** Set if the cause may be code in the process of `node`, which such a profile would name. */
+  readonly wantsProfile?: 'cpu' | 'heap'
   /**
    * The host on which to run the command, given as a node or a client's address. Absent if any host
    * will do.

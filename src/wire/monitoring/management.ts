@@ -199,6 +199,18 @@ export const subject = record({
 })
 export type Subject = ReadOnly<typeof subject>
 
+/** The measurements that show a problem. Its command and its page in the dashboard show these. */
+const problemWork = record({
+  /** A kind of work. Later releases may add kinds. */
+  kind: text,
+  name: text,
+  /** The operation that got worse, for kinds that have several. */
+  operation: optional(text),
+  /** The label by which the work is best split, such as `release` or `reason`. */
+  by: optional(text),
+})
+export type ProblemWork = ReadOnly<typeof problemWork>
+
 /** A secondary fault that a problem causes. */
 export const consequence = record({ code: text, summary: text, subjects: list(subject) })
 
@@ -250,6 +262,7 @@ export const problem = record({
    */
   subject: optional(text),
   subjects: list(subject),
+  work: optional(problemWork),
   /** When the problem was first seen. */
   since: time,
   /** When the problem was last confirmed. */

@@ -25,6 +25,9 @@ export type WorkKind = (typeof WORK_KINDS)[number]
 /** The operation of the rows that count a subject's unfinished work. */
 export const OPEN_WORK = 'open'
 
+/** The name of the only subject of the kind `database`. */
+export const OWN_DATABASE = 'PostgreSQL'
+
 /**
  * Returns whether release 0.4.0 knows this kind and operation. Its nodes refuse a message with any
  * other, and programs that read its routes may not expect one, so the others are sent only on
