@@ -221,6 +221,7 @@ export {
   type ScopeHistory,
 } from './metrics/gauge-history.ts'
 export { HeapGrowth } from './metrics/heap-growth.ts'
+export { HeapLevel } from './metrics/heap-level.ts'
 export {
   counter,
   counterBy,
@@ -243,7 +244,7 @@ export {
   clusterPerformanceView,
   performanceSummaryView,
 } from './metrics/performance-views.ts'
-export type { ProcessProbe, ProcessReading } from './metrics/process-probe.ts'
+export type { IntervalUsage, ProcessProbe, ProcessReading } from './metrics/process-probe.ts'
 export { SystemReader, type SystemReading, type SystemSource } from './metrics/system-reading.ts'
 export { transportHealthSnapshot } from './metrics/transport-snapshot.ts'
 export {

@@ -44,6 +44,17 @@ describe('the process probe', () => {
     probe.stop()
   })
 
+  it('follows what the heap keeps from one interval to the next', () => {
+    const probe = createProcessProbe()
+    probe.start()
+    const before = probe.interval?.()?.heapBytes ?? Number.NaN
+    const kept = Array.from({ length: 200 }, () => Array(131_072).fill(0.5))
+    const usage = probe.interval?.()
+    probe.stop()
+    expect(usage?.heapBytes).toBeGreaterThan(before + (kept.length / 4) * 2 ** 20)
+    expect(usage?.cpuPercent).toBeGreaterThan(0)
+  })
+
   it('measures used and available memory', () => {
     const { rss_bytes, memory_limit_bytes } = createProcessProbe().read()
     expect(rss_bytes).toBeGreaterThan(0)

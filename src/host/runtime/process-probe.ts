@@ -11,8 +11,15 @@ import {
   PerformanceObserver,
   performance,
 } from 'node:perf_hooks'
-import { getHeapStatistics } from 'node:v8'
-import { HeapGrowth, type ProcessProbe } from '../../telemetry/index.ts'
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
+import {
+  HeapGrowth,
+  HeapLevel,
+  type IntervalUsage,
+  type ProcessProbe,
+} from '../../telemetry/index.ts'
+import { cpuWaitMs } from './cpu-wait.ts'
+import { loopDelaysMs } from './loop-delays.ts'
 
 /**
  * The heap limit that V8 reports includes the space reserved for the young generation: it is
@@ -34,6 +41,7 @@ const LOOP_RESOLUTION_MS = 20
 
 export function createProcessProbe(): ProcessProbe {
   let loop: IntervalHistogram | undefined
+  let intervals: IntervalMeter | undefined
   let observer: PerformanceObserver | undefined
   let heapKept: number | undefined
   const growth = new HeapGrowth()
@@ -73,6 +81,7 @@ export function createProcessProbe(): ProcessProbe {
       if (loop !== undefined) return
       loop = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS })
       loop.enable()
+      intervals = new IntervalMeter()
       observer = new PerformanceObserver((list) => {
         for (const entry of list.getEntries()) {
           // Measure only after a major collection, because in between the heap also contains
@@ -80,6 +89,7 @@ export function createProcessProbe(): ProcessProbe {
           if ((entry as GcEntry).detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR) {
             heapKept = getHeapStatistics().used_heap_size
             growth.note(performance.now(), heapKept)
+            intervals?.collected()
           }
         }
       })
@@ -89,10 +99,13 @@ export function createProcessProbe(): ProcessProbe {
     stop() {
       loop?.disable()
       observer?.disconnect()
+      intervals?.stop()
+      intervals = undefined
       loop = undefined
       observer = undefined
       cpuBefore = undefined
     },
+    interval: () => intervals?.read(),
     memory: () => ({
       heap_kept_bytes: heapKept,
       heap_limit_bytes: getHeapStatistics().heap_size_limit - YOUNG_BYTES,
@@ -119,6 +132,51 @@ export function createProcessProbe(): ProcessProbe {
       return reading
     },
   }
+}
+
+/** Measures for the table, whose intervals differ from those of the probe's other reader. */
+class IntervalMeter {
+  /** Its timer starts with that of the probe, so both share their wake-ups. */
+  readonly #gaps = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS })
+  readonly #heap = new HeapLevel()
+  #before = threadTimes()
+
+  constructor() {
+    this.#gaps.enable()
+  }
+
+  collected(): void {
+    this.#heap.collected(performance.now(), oldGenerationBytes())
+  }
+
+  read(): IntervalUsage {
+    const [before, now] = [this.#before, threadTimes()]
+    const thread = { ranMs: now.ranMs - before.ranMs, waitedMs: now.waitedMs - before.waitedMs }
+    const delays = loopDelaysMs(this.#gaps, LOOP_RESOLUTION_MS, thread)
+    this.#before = now
+    this.#gaps.reset()
+    return {
+      heapBytes: this.#heap.read(now.atMs, oldGenerationBytes()),
+      cpuPercent: Math.round((1_000 * thread.ranMs) / Math.max(1, now.atMs - before.atMs)) / 10,
+      loopDelaysMs: delays,
+    }
+  }
+
+  stop(): void {
+    this.#gaps.disable()
+  }
+}
+
+function threadTimes() {
+  // Node.js 22.18 can only measure the whole process.
+  const { system, user } = process.threadCpuUsage?.() ?? process.cpuUsage()
+  return { atMs: performance.now(), ranMs: (user + system) / 1000, waitedMs: cpuWaitMs() ?? 0 }
+}
+
+function oldGenerationBytes(): number {
+  return getHeapSpaceStatistics()
+    .filter(({ space_name }) => !space_name.startsWith('new_'))
+    .reduce((sum, { space_used_size }) => sum + space_used_size, 0)
 }
 
 function loopDelayMs(loop: IntervalHistogram): number | null {

@@ -18,6 +18,8 @@ export interface WorkFilter {
   /** The name of a node. */
   readonly node?: string | undefined
   readonly program?: string | undefined
+  /** Includes the kinds and operations that release 0.4.0 does not know, and example traces. */
+  readonly all?: boolean | undefined
 }
 
 export interface WorkViews {

@@ -1,3 +1,4 @@
+import { inflateRawSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
 import type { Asking } from '../../host/index.ts'
@@ -78,6 +79,34 @@ function keysOn(disk: Disk): StateStorage['keys'] {
   }
   return { list, page, put } as unknown as StateStorage['keys']
 }
+
+describe('levels', () => {
+  const HEAP = { kind: 'resource', name: 'heap' } as const
+  const heap = (level: number) => ({ ...HEAP, labels: {}, level, limit: 1_000 })
+  const open = { ...QUOTE, labels: { operation: 'open' }, level: 4, oldestMs: 9_000 }
+
+  it('are neither stored nor handed over by an idle node', async () => {
+    const { env, start } = fabric()
+    const disk: Disk = new Map()
+    const nodes = [await start('a', { disk }), await start('b')]
+    for (const { table } of nodes) table.addLevels(() => [heap(100), open])
+    await env.advance(180_000)
+    expect(disk.size).toBe(0)
+    expect(nodes[1]?.history.handover()).toBeUndefined()
+  })
+
+  it('are hidden from the questions of release 0.4.0, and in the history that it reads', async () => {
+    const { last, start } = fabric()
+    const { history, serve, table, work } = await start('a')
+    table.addLevels(() => [heap(100), open])
+    await serve(60, '1.0.0', 8)
+    expect((await work.summaries({}, last(60))).work).toMatchObject([{ ...QUOTE, operation: '' }])
+    expect((await work.summaries({ all: true }, last(60))).work).toHaveLength(3)
+    const packed = history.handover()?.histories[0]?.[0]?.packed ?? ''
+    const lines = inflateRawSync(Buffer.from(packed, 'base64')).toString().split('\n')
+    expect(lines.filter((line) => line.startsWith('['))).toHaveLength(1)
+  })
+})
 
 describe('the work of a fabric', () => {
   it('compares two versions after a deploy has replaced every node', async () => {

@@ -9,6 +9,7 @@ import type { MonitoredNode } from '../common/monitored-node.ts'
 import { ChangeSources } from './change-sources.ts'
 import { type ChosenSettings, settingDifferences } from './chosen-settings.ts'
 import { nodeResources } from './node-resources.ts'
+import { recordResources } from './resource-rows.ts'
 
 /** The questions that nodes ask each other here. */
 type WorkAnswers = {
@@ -32,6 +33,7 @@ export class NodeWork {
   readonly #reports: AnnouncedReports
   readonly #asking: Asking<WorkAnswers>
   #stopResources: Cancel | undefined
+  #stopRows: Cancel | undefined
   #cancelComparison: Cancel | undefined
   /** Unix seconds. */
   #startedAt = 0
@@ -62,6 +64,7 @@ export class NodeWork {
     // The limit of file descriptors must be read before they can run out.
     read()
     this.#stopResources = host.work.addResources(read)
+    this.#stopRows = recordResources(host, this.#probe)
     const keepElsewhere = (nodeId: string, ids: readonly string[]): void =>
       void this.#asking.ask(nodeId, 'keepSpans', ids)
     host.work.examples.keepElsewhere = keepElsewhere
@@ -73,6 +76,7 @@ export class NodeWork {
   }
 
   stop(): void {
+    this.#stopRows?.()
     this.#stopResources?.()
     this.#stopResources = undefined
     this.#running.host.work.examples.keepElsewhere = undefined

@@ -8,7 +8,7 @@
 import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
 import type { StateStorage } from '../../storage/index.ts'
 import { WORK_INTERVAL_SECONDS, type WorkTable } from '../../telemetry/index.ts'
-import type { WorkChange, WorkInterval } from '../../wire/index.ts'
+import type { WorkChange, WorkInterval, WorkRow } from '../../wire/index.ts'
 import { callersIn } from './caller-rows.ts'
 import { HistoryArchive } from './history-archive.ts'
 import { type Encoding, unpackRows } from './packed-rows.ts'
@@ -31,6 +31,8 @@ const INHERITED_HISTORIES_MAX = 100
 const HANDED_CHANGES_MAX = 200
 /** These changes tell what operators did, which stays within the cluster like the audit log. */
 const PRIVATE_CHANGES: ReadonlySet<string> = new Set(['action', 'setting'])
+/** Even an idle node has rows of these kinds. */
+const BACKGROUND_KINDS: ReadonlySet<string> = new Set(['storage', 'database', 'resource'])
 
 export function isPrivateChange({ kind }: { readonly kind: string }): boolean {
   return PRIVATE_CHANGES.has(kind)
@@ -45,6 +47,7 @@ export class OwnWork {
   readonly #clusterId: string
   readonly #startedAt: number
   readonly #history: WorkHistory
+  readonly #idle = new WeakSet<Period>()
   #changes = new BoundedQueue<WorkChange>(CHANGES_MAX)
   #inherited: readonly WorkHistory[] = []
   #stored: StoredHistory | undefined
@@ -108,7 +111,7 @@ export class OwnWork {
       this.#table.onInterval((interval) => {
         this.#latest = interval
         this.totals.add(interval.rows)
-        this.#history.add(interval)
+        this.#history.add({ ...interval, rows: interval.rows.map(withReadings) })
         if (interval.start % 3_600 === 0)
           for (const history of this.#inherited) history.forgetOld(interval.start)
       }),
@@ -140,7 +143,11 @@ export class OwnWork {
   /** Returns what would be lost when this node stops, or undefined if nothing would. */
   handover(): Handover | undefined {
     const own = this.#stored === undefined ? [this.#history] : []
-    const histories = fitting([...own, ...this.#inherited].map((history) => history.periods()))
+    const histories = fitting(
+      [...own, ...this.#inherited].map((history) =>
+        history.periods().filter((period) => !this.#idle.has(period)),
+      ),
+    )
     if (histories.length === 0) return undefined
     const changes = this.#stored === undefined ? [...this.#changes].slice(-HANDED_CHANGES_MAX) : []
     return { histories, changes }
@@ -159,11 +166,16 @@ export class OwnWork {
     return true
   }
 
-  /** Storing a period is work too, so an idle node would otherwise never stop writing. */
+  /**
+   * A period in which the node only measured itself stays in memory. Otherwise an idle node would
+   * never stop writing, and would always have something to hand over.
+   */
   #store(period: Period): void {
-    if (this.#stored === undefined) return
-    if (unpackRows(period.packed).some(({ kind }) => kind !== 'storage'))
-      this.#stored.putPeriod(period)
+    const isIdle = unpackRows(period.packed).every(
+      ({ cell, kind }) => cell.level !== undefined || BACKGROUND_KINDS.has(kind),
+    )
+    if (isIdle) this.#idle.add(period)
+    else this.#stored?.putPeriod(period)
   }
 
   #histories(): WorkHistory[] {
@@ -178,6 +190,12 @@ export class OwnWork {
     const oldest = this.#histories().flatMap((history) => history.oldest ?? [])
     return Math.min(this.#startedAt, ...oldest)
   }
+}
+
+/** Resources are shown as the average of a process, because a sum of heaps means nothing. */
+function withReadings(row: WorkRow): WorkRow {
+  const isAveraged = row.kind === 'resource' && row.cell.level !== undefined
+  return isAveraged ? { ...row, cell: { ...row.cell, readings: 1 } } : row
 }
 
 /** Drops the periods that are oldest for their resolution until the histories fit their limits. */

@@ -3,7 +3,14 @@
  * disk. The text has one line of JSON for each row, so a query parses only the rows that it needs.
  */
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
-import type { Durations, WorkCell, WorkKind, WorkLabels, WorkRow } from '../../wire/index.ts'
+import {
+  type Durations,
+  isOriginalWork,
+  type WorkCell,
+  type WorkKind,
+  type WorkLabels,
+  type WorkRow,
+} from '../../wire/index.ts'
 import { topRows } from './top-rows.ts'
 
 /** A simulated node may not use zlib, so it keeps plain text, which has room for fewer rows. */
@@ -12,6 +19,8 @@ export type Encoding = 'deflate' | 'plain'
 /** Bounds the time that reading a period takes, however well its rows compress. */
 const ROWS_MAX = 600
 const UNPACKED_BYTES_MAX = 4_000_000
+/** Release 0.4.0 reads only lines that begin with a bracket, so this hides newer work from it. */
+const INDENT = ' '
 
 /** Folds the lesser rows into "other" rows until the text is at most `charactersMax` long. */
 export function packRows(
@@ -20,8 +29,10 @@ export function packRows(
   encoding: Encoding = 'deflate',
 ): string {
   for (let max = Math.min(rows.length, ROWS_MAX); ; ) {
-    const lines = topRows(rows, max).map(({ cell, kind, labels, name }) =>
-      JSON.stringify([kind, name, labels, rounded(cell)]),
+    const lines = topRows(rows, max).map(
+      ({ cell, kind, labels, name }) =>
+        (isOriginalWork(kind, labels.operation) ? '' : INDENT) +
+        JSON.stringify([kind, name, labels, rounded(cell)]),
     )
     const text = lines.sort().join('\n')
     const packed = encoding === 'plain' ? text : deflateRawSync(text).toString('base64')
@@ -38,14 +49,14 @@ export function unpackRows(packed: string, kind?: WorkKind, name?: string): Work
   const wanted = kind === undefined ? [] : [kind, ...(name === undefined ? [] : [name])]
   const prefix = JSON.stringify(wanted).slice(0, -1)
   // Base64 has no brackets, so the first character tells the encodings apart.
-  const text = packed.startsWith('[')
+  const text = packed.trimStart().startsWith('[')
     ? packed
     : inflateRawSync(Buffer.from(packed, 'base64'), {
         maxOutputLength: UNPACKED_BYTES_MAX,
       }).toString()
   return text
     .split('\n')
-    .filter((line) => line.startsWith(prefix))
+    .filter((line) => line.trimStart().startsWith(prefix))
     .map((line) => {
       const [kind, name, labels, cell] = JSON.parse(line) as Line
       return { kind, name, labels, cell }

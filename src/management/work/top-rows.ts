@@ -10,11 +10,12 @@ export function lostOf({ losses = {} }: WorkCell): number {
   return Object.values(losses).reduce((sum, count) => sum + count, 0)
 }
 
-/** A row can earn its place by its failures and losses, by its time, or by its count. */
+/** A row can earn its place by its failures and losses, its time, its count or its level. */
 const MEASURES: readonly ((cell: WorkCell) => number)[] = [
   (cell) => (cell.failures ?? 0) + lostOf(cell),
   ({ total, wait }) => (total?.sum_ms ?? 0) + (wait?.sum_ms ?? 0),
   ({ count }) => count,
+  ({ level = 0, readings }) => (readings === undefined ? level : Number.MAX_SAFE_INTEGER),
 ]
 
 /**

@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { WorkFilter } from '../../http-api/index.ts'
 import { groupRows } from '../../telemetry/index.ts'
-import { OTHER_WORK, type WorkRow, type WorkSplit } from '../../wire/index.ts'
+import { isOriginalWork, OTHER_WORK, type WorkRow, type WorkSplit } from '../../wire/index.ts'
 import { unpackRows } from './packed-rows.ts'
 import { topKeys, topRows } from './top-rows.ts'
 import { floorTo, type Period } from './work-history.ts'
@@ -94,8 +94,9 @@ export function labelOf({ labels, name }: WorkRow, by: WorkSplit | undefined): s
   return by === 'caller' ? (labels.caller ?? labels.program) : labels[by]
 }
 
-function rowsOf({ packed }: Period, { kind, name, node, program }: WorkFilter): WorkRow[] {
+function rowsOf({ packed }: Period, { all, kind, name, node, program }: WorkFilter): WorkRow[] {
   return unpackRows(packed, kind, name)
+    .filter((row) => all === true || isOriginalWork(row.kind, row.labels.operation))
     .filter((row) => name === undefined || row.name === name)
     .filter(({ labels }) => node === undefined || labels.node === node)
     .filter((row) => program === undefined || programOf(row) === program)

@@ -36,11 +36,23 @@ export interface ProcessReading {
   readonly started_at: number
 }
 
+/** What the process used during one interval of the table of measurements. */
+export interface IntervalUsage {
+  /** An estimate of the heap without its garbage. */
+  readonly heapBytes: number
+  /** The share of one core that the node's thread used. */
+  readonly cpuPercent: number
+  /** Samples of how long work that arrived at a random moment waited for the event loop. */
+  readonly loopDelaysMs: readonly number[]
+}
+
 export interface ProcessProbe {
   start(): void
   stop(): void
   /** Returns the usage since the previous call. A probe therefore supports only one reader. */
   read(): ProcessReading
+  /** Returns the usage since its own previous call, or undefined unless the probe is started. */
+  readonly interval?: (() => IntervalUsage | undefined) | undefined
   /** Returns the use of memory without affecting `read`. Needed only if `read` has effects. */
   readonly memory?:
     | (() => Pick<

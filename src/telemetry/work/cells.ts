@@ -45,6 +45,7 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
     ...(losses.length > 0 && { losses: Object.fromEntries(losses) }),
     ...(has('level') && { level: sum((cell) => cell.level) }),
     ...(has('limit') && { limit: sum((cell) => cell.limit) }),
+    ...(has('readings') && { readings: sum((cell) => cell.readings) }),
     ...(has('oldest_ms') && {
       oldest_ms: cells.reduce((oldest, cell) => Math.max(oldest, cell.oldest_ms ?? 0), 0),
     }),

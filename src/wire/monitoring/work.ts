@@ -96,6 +96,8 @@ export interface WorkCell {
   readonly level?: number
   /** The most that `level` can reach. It is added up in the same way. */
   readonly limit?: number
+  /** How many readings `level` adds up. Only the history sets it, and only for resources. */
+  readonly readings?: number
   /** The age of the oldest thing that `level` counts. */
   readonly oldest_ms?: number
 }
