@@ -131,6 +131,7 @@ export {
   isFigure,
   type ListedFinding,
   type Period,
+  rankOf,
   SEVERITIES,
   type Severity,
   vagueness,
@@ -254,7 +255,15 @@ export {
 } from './metrics/unified-monitor.ts'
 export { type Verdict, verdictOf, withVerdict } from './metrics/verdict.ts'
 export { didYouMean, editDistance, nearestName } from './nearest-name.ts'
-export { DRAINED_LABEL, givenName, JUDGE_LABEL, labelsOf, nodeName, reportIn } from './node-name.ts'
+export {
+  DRAINED_LABEL,
+  givenName,
+  JUDGE_LABEL,
+  JUDGES_ALL_KINDS_LABEL,
+  labelsOf,
+  nodeName,
+  reportIn,
+} from './node-name.ts'
 export { logOncePer, type OncePer } from './once-per.ts'
 export { plainError, reasonWords } from './reason-words.ts'
 export {

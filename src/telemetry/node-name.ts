@@ -22,6 +22,7 @@ export function labelsOf(name: string, version: string): string[] {
   return [
     `${VERSION}${version}`,
     JUDGE_LABEL,
+    JUDGES_ALL_KINDS_LABEL,
     ...(DEFAULTS.has(name.trim()) ? [] : [`${NAME}${name.slice(0, NAME_MAX)}`]),
   ]
 }
@@ -46,6 +47,8 @@ export function reportIn(labels: readonly string[]): {
 
 /** Marks a node that accepts summaries of other nodes' work. Nodes before 0.4.0 do not. */
 export const JUDGE_LABEL = 'judge'
+/** Marks a judge that also takes the kinds of work that release 0.4.0 does not know. */
+export const JUDGES_ALL_KINDS_LABEL = 'judge-2'
 export const DRAINED_LABEL = 'node-state=drained'
 const NAME = 'node-name='
 const VERSION = 'node-version='

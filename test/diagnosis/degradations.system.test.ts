@@ -58,7 +58,7 @@ describe('the list of problems', () => {
     await run(70, quote)
     expect(listed()).toEqual([
       expect.stringMatching(
-        /^Calls of 'price.quote' .*take 4\d0 ms, against \d(\.\d)? ms before.* This began after a change at \d\d:\d\d UTC: price.quote 1.1.0 started on api-0\.$/,
+        /^Calls of 'price.quote' .*take 4\d0 ms, up from \d(\.\d)? ms.* This began after a change at \d\d:\d\d UTC: price.quote 1.1.0 started on api-0\.$/,
       ),
     ])
   })
@@ -106,9 +106,7 @@ describe('the list of problems', () => {
     share = 0.12
     await run(70, all)
     const said = fabric.problems(3).flatMap((problem) => [problem, ...problem.consequences])
-    expect(said.filter(({ summary }) => summary.includes('fail, against 0 % before'))).toHaveLength(
-      6,
-    )
+    expect(said.filter(({ summary }) => summary.includes('fail, up from 0 %'))).toHaveLength(6)
   })
 
   it('keeps the baseline when its owner restarts between two intervals', async () => {
@@ -169,7 +167,7 @@ describe('the list of problems', () => {
     }
     expect(codes).not.toContain('function_timed_out')
     expect(fabric.problems(3)[0]?.summary).toMatch(
-      /against 0 % before and 0 % for other .*after 1.0 seconds/,
+      /up from 0 % \(0 % for other .*after 1.0 seconds/,
     )
   })
 

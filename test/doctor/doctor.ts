@@ -80,7 +80,7 @@ async function consult(
  */
 function isOfBusyMachine({ code, evidence }: PrintedFinding): boolean {
   if (code === 'cluster_slow') return true
-  return code === 'cpu_starved' && !evidence.some((line) => line.startsWith('hence'))
+  return code === 'cpu_starved' && !evidence.some((line) => line.startsWith('This also affects'))
 }
 
 function readFinding(text: string): PrintedFinding {

@@ -128,7 +128,7 @@ describe('the doctor', () => {
     ])
     expect(down[0]).toMatchObject({
       severity: 'warning',
-      evidence: expect.arrayContaining([expect.stringMatching(/^hence: .* gone/)]),
+      evidence: expect.arrayContaining([expect.stringMatching(/^This also affects: .* gone/)]),
     })
   })
 
@@ -425,7 +425,7 @@ describe('the doctor', () => {
     expect(brief(found)).toEqual([
       { code: 'peer_vanished', node: 'ws://n2:7000', subject: 'ws://n2:7000' },
     ])
-    expect(found[0]?.evidence.some((line) => line.startsWith('hence: '))).toBe(true)
+    expect(found[0]?.evidence.some((line) => line.startsWith('This also affects: '))).toBe(true)
   })
 
   it('reports a configured peer that is unreachable', async () => {

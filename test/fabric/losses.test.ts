@@ -33,7 +33,7 @@ function seenFrom({ fabric }: Federation, ...nodes: readonly number[]): ListedFi
 const codes = (found: readonly ListedFinding[]) =>
   found.map(({ code, subject }) => `${code} ${subject}`)
 const hence = (found: readonly ListedFinding[]) =>
-  found.flatMap(({ evidence }) => evidence.filter((line) => line.startsWith('hence: ')))
+  found.flatMap(({ evidence }) => evidence.filter((line) => line.startsWith('This also affects: ')))
 
 describe('a cluster that is cut off', () => {
   it('is unreachable for the others, recognizes that it is the minority, and raises no alarm once the network is repaired', async () => {
@@ -100,7 +100,7 @@ describe('the only node with a function', () => {
         summary: expect.stringContaining('its process has ended'),
       })
       expect(hence(found)).toContain(
-        "hence: No node is left with 'stock.of': 4 calls were refused.",
+        "This also affects: No node is left with 'stock.of': 4 calls were refused.",
       )
     }
     fabric.register(1, 'stock.of', () => 7)

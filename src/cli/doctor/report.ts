@@ -150,10 +150,11 @@ function healthyText(findings: readonly ListedFinding[]): string {
 /** Formats a finding as several lines of text. */
 export function findingText(finding: ListedFinding, named: NamedText): string {
   const { code, command, id, machine, node, severity, since, subject } = finding
-  const about = subject === '' || subject === node ? node : `${node}, about ${subject}`
+  const at = node === '' ? '' : ` at ${node}`
+  const about = subject === '' || subject === node ? '' : `, about ${subject}`
   return [
     `${colored(severity)}: ${colors.bold(named(finding.summary))}`,
-    `  ${printable(`${code} at ${about}`)}`,
+    `  ${printable(`${code}${at}${about}`)}`,
     ...markLines(finding).map((line) => `  ${printable(named(line))}`),
     ...finding.evidence.map((line) => `  - ${printable(named(line))}`),
     `  what to do: ${printable(named(finding.remedy))}`,

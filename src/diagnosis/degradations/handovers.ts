@@ -3,7 +3,7 @@
  * successor now and then. When the judges change, every holder passes what it has to the new owner.
  */
 
-import type { WorkSubject } from '../../wire/index.ts'
+import { isOriginalWork, type WorkSubject } from '../../wire/index.ts'
 import type { SavedWatch } from '../detectors/series-watch.ts'
 import { seriesKey, type WorkJudge } from '../detectors/work-judge.ts'
 import type { Judges } from './judges.ts'
@@ -105,14 +105,18 @@ export class Handovers {
 
   #packed(watches: readonly SavedWatch[], now: number): Handover[] {
     const parts: SavedWatch[][] = []
-    let characters = Number.POSITIVE_INFINITY
-    for (const saved of watches) {
-      if (characters > HANDOVER_CHARACTERS_MAX) {
-        parts.push([])
-        characters = 0
+    // Release 0.4.0 refuses a handover with a kind that it does not know, so those travel apart.
+    const isOriginal = ({ series }: SavedWatch) => isOriginalWork(series.kind, series.operation)
+    for (const alike of [watches.filter(isOriginal), watches.filter((one) => !isOriginal(one))]) {
+      let characters = Number.POSITIVE_INFINITY
+      for (const saved of alike) {
+        if (characters > HANDOVER_CHARACTERS_MAX) {
+          parts.push([])
+          characters = 0
+        }
+        parts.at(-1)?.push(saved)
+        characters += JSON.stringify(saved).length
       }
-      parts.at(-1)?.push(saved)
-      characters += JSON.stringify(saved).length
     }
     return parts.map((part, index) => ({
       sent_at: now,

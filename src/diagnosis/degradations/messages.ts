@@ -6,6 +6,8 @@ import type { SavedWatch } from '../detectors/series-watch.ts'
 /** One node's rows of one interval, for the subjects that the receiver owns. */
 export interface RowBatch {
   readonly node_name: string
+  /** Release 0.4.0 does not send it. */
+  readonly node_id?: string
   /** The sender's clock, in Unix seconds. */
   readonly sent_at: number
   /** The digest of the judges that the sender has chosen. */
@@ -49,7 +51,19 @@ const cell = record({
   own: durations,
   bytes: optional(amount),
   losses: optional(mapOf(amount)),
-  loads: optional(amount),
+  ...Object.fromEntries(
+    [
+      'loads',
+      'level',
+      'limit',
+      'oldest_ms',
+      'amount',
+      'megabytes',
+      'age_ms',
+      'fullness',
+      'key_level',
+    ].map((field) => [field, optional(amount)]),
+  ),
 })
 const change = record({
   at: time,
@@ -58,10 +72,13 @@ const change = record({
   subjects: optional(listOf(record({ kind: text, name: text }))),
   labels,
 })
+const intervals = listOf(record({ at: time, rows: listOf(record({ labels, cell })) }))
+const flood = record({ label: text, value: text, count: amount })
 const baselines = mapOf(listOf(amount))
 
 const batch = record<RowBatch>({
   node_name: text,
+  node_id: optional(text),
   sent_at: time,
   judges: number,
   rows: listOf(record({ kind, name: text, labels, cell })),
@@ -78,10 +95,17 @@ const handover = record<Handover>({
       whole: baselines,
       values: listOf(record({ label: text, value: text, baselines: optional(baselines) })),
       episodes: listOf(
-        record({ symptom: text, since: time, until: optional(time), change: optional(change) }),
+        record({
+          symptom: text,
+          since: time,
+          until: optional(time),
+          change: optional(change),
+          flood: optional(flood),
+        }),
       ),
       accepted: listOf(text),
-      recent: listOf(record({ at: time, rows: listOf(record({ labels, cell })) })),
+      recent: intervals,
+      workers: optional(intervals),
     }),
   ),
   changes: listOf(change),

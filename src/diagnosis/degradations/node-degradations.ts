@@ -1,5 +1,5 @@
 /**
- * Runs the detectors in a node. A node judges its own resources and storage. Other work may be
+ * Runs the detectors in a node. A node judges its own limits and storage. Other work may be
  * spread over many nodes, so each node sends its rows to the owner of their subject. The owner sees
  * the subject as a whole and by node, and its findings join that node's other findings.
  */
@@ -10,11 +10,17 @@ import type { StateStorage } from '../../storage/index.ts'
 import {
   type Finding,
   JUDGE_LABEL,
+  JUDGES_ALL_KINDS_LABEL,
   nodeName,
   reportIn,
   WORK_INTERVAL_SECONDS,
 } from '../../telemetry/index.ts'
-import { REPORT_FUNCTION, type WorkInterval } from '../../wire/index.ts'
+import {
+  isOriginalWork,
+  REPORT_FUNCTION,
+  type WorkInterval,
+  type WorkRow,
+} from '../../wire/index.ts'
 import { findingsOfCrash, type ProcessCrash } from '../detectors/crash-finding.ts'
 import type { Degradation } from '../detectors/degradation.ts'
 import { findingsAbout } from '../detectors/degradation-findings.ts'
@@ -27,6 +33,7 @@ import { Judges } from './judges.ts'
 import { changesAt, isHandover, isRowBatch, type RowBatch } from './messages.ts'
 import { RowInbox } from './row-inbox.ts'
 import { RowSender } from './row-sender.ts'
+import { SharedRows } from './shared-rows.ts'
 import { storeBaselines, storedBaselines } from './stored-baselines.ts'
 
 /** The messages that nodes of one cluster send each other. Both return whether they were taken. */
@@ -63,6 +70,7 @@ export class NodeDegradations {
   readonly #judge: WorkJudge
   readonly #handovers: Handovers
   readonly #limits = new LimitDetector()
+  readonly #shared = new SharedRows()
   readonly #sender = new RowSender()
   readonly #inbox = new RowInbox()
   #judges: Judges | undefined
@@ -171,17 +179,15 @@ export class NodeDegradations {
     const names = { clusterId: host.settings.clusterId, nodeId, nodeName: this.#name }
     this.#shortages = this.#limits.observe(interval).map((one) => findingOfShortage(one, names))
     const isJudging = !(this.#judge.isIdle && this.#handovers.isEmpty && this.#inbox.isEmpty)
-    if (interval.rows.length === 0 && this.#sender.isQuiet && !isJudging) return
+    const shared = this.#shared.among(interval.rows)
+    const hasRows = shared.length > 0 || interval.rows.some(isJudgedLocally)
+    if (!hasRows && this.#sender.isQuiet && !isJudging) return
 
     const now = clock.wall()
     const judges = this.#chooseJudges(now)
-    // Forwarded calls would seem to stop whenever the node that runs them is upgraded.
-    const shared = interval.rows.filter(
-      (row) => !isJudgedLocally(row) && row.labels.operation !== 'forward',
-    )
-    const from = { node_name: this.#name, sent_at: now, judges: judges.digest }
+    const from = { node_name: this.#name, node_id: nodeId, sent_at: now, judges: judges.digest }
     for (const [owner, contents] of this.#sender.divide(shared, judges, now)) {
-      const batch = { ...from, ...contents }
+      const batch = { ...from, ...contents, rows: this.#understoodBy(owner, contents.rows) }
       if (owner === nodeId) this.#receive(batch)
       else
         void this.#asking.ask(owner, 'workSummary', batch).then((isTaken) => {
@@ -190,6 +196,14 @@ export class NodeDegradations {
     }
     this.#cancelJudging?.()
     this.#cancelJudging = timers.after(COLLECT_MS, () => this.#judgeInterval(interval, judges))
+  }
+
+  /** A node of release 0.4.0 would refuse the whole batch because of one kind that is new. */
+  #understoodBy(owner: string, rows: readonly WorkRow[]): readonly WorkRow[] {
+    const isOlder = this.#running.fabric.catalog
+      .functionsNamed(REPORT_FUNCTION)
+      .some(({ node_id, tags }) => node_id === owner && !tags.includes(JUDGES_ALL_KINDS_LABEL))
+    return isOlder ? rows.filter((row) => isOriginalWork(row.kind, row.labels.operation)) : rows
   }
 
   #receive(batch: RowBatch): boolean {
@@ -203,12 +217,15 @@ export class NodeDegradations {
     const now = host.env.clock.wall()
     this.#acceptAcknowledged(now)
     this.#handovers.adoptOwn(judges, start)
-    const { missingNodes, rows } = this.#inbox.take(judges.digest)
+    const { membership } = this.#running.fabric
+    const hasLeft = (id: string): boolean => membership.stateOf(id) === 'left'
+    const { missingNodes, rows } = this.#inbox.take(judges.digest, hasLeft)
     const isSettled = ++this.#settledIntervals > UNSETTLED_INTERVALS
     const found = this.#judge.judge({
       start,
       rows: [...rows, ...own.filter(isJudgedLocally)],
       missingNodes,
+      hasLeft: (name) => this.#nodeIdOf(name) === undefined,
       isComplete: (subject) =>
         isSettled && !isJudgedLocally(subject) && this.#handovers.owns(judges, subject),
       judges: judges.size,

@@ -4,6 +4,7 @@ import { Judges } from './judges.ts'
 import { isHandover, isRowBatch, type RowBatch } from './messages.ts'
 import { RowInbox } from './row-inbox.ts'
 import { RowSender } from './row-sender.ts'
+import { SharedRows } from './shared-rows.ts'
 
 const nodes = Array.from({ length: 100 }, (_, index) => `ws://n${index}`)
 const judges = new Judges(nodes)
@@ -37,17 +38,40 @@ it('tells every judge of a change once, even if it has no work itself', () => {
   expect(sender.divide([], judges, 10).size).toBe(0)
 })
 
-it('counts a silent node as missing, unless it has said that its work ended', () => {
+it('counts a silent node as missing, unless it has said that its work ended or has left', () => {
   const inbox = new RowInbox()
   const missingAfter = (...batches: RowBatch[]): string[] => {
     for (const one of batches) inbox.add(one)
-    return [...inbox.take(7).missingNodes]
+    return [...inbox.take(7, (id) => id === 'ws://left').missingNodes]
   }
   expect(missingAfter(batch)).toEqual([])
   expect(missingAfter()).toEqual(['n1'])
   expect(missingAfter({ ...batch, judges: 8 })).toEqual(['n1'])
   expect(missingAfter({ ...batch, rows: [] })).toEqual([])
   expect(missingAfter()).toEqual([])
+  missingAfter({ ...batch, node_id: 'ws://left' })
+  expect([missingAfter(), missingAfter()]).toEqual([['n1'], []])
+})
+
+it('sends the resources of an idle node only when they change, and its open work if there is any', () => {
+  const chooser = new SharedRows()
+  const level = (kind: WorkRow['kind'], name: string, amount: number, labels = {}): WorkRow => ({
+    ...{ kind, name, labels },
+    cell: { count: 0, level: amount },
+  })
+  const sent = (heap: number, open: number, ...work: WorkRow[]) =>
+    chooser
+      .among([
+        level('resource', 'heap', heap),
+        level('run', 'w', open, { operation: 'open' }),
+        ...work,
+      ])
+      .map(({ name }) => name)
+  sent(100e6, 0)
+  expect(sent(100.1e6, 0)).toEqual([])
+  expect(sent(110e6, 0)).toEqual(['heap'])
+  expect(sent(110e6, 1)).toEqual(['heap', 'w'])
+  expect(sent(110e6, 0, rowOf('f'))).toEqual(['heap', 'f'])
 })
 
 it('refuses malformed messages', () => {

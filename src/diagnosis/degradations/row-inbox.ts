@@ -13,7 +13,7 @@ export class RowInbox {
   #batches: RowBatch[] = []
   #rows = 0
   /** The names of the nodes whose latest batch had rows, with the intervals since then. */
-  readonly #expected = new Map<string, number>()
+  readonly #expected = new Map<string, { readonly id: string | undefined; missed: number }>()
 
   get isEmpty(): boolean {
     return this.#batches.length === 0
@@ -27,22 +27,28 @@ export class RowInbox {
     return true
   }
 
-  /** @param digest Of the judges that this node has chosen. */
-  take(digest: number): { readonly rows: WorkRow[]; readonly missingNodes: Set<string> } {
+  /**
+   * @param digest The digest of the judges that this node has chosen.
+   * @param hasLeft Whether a node has said goodbye. Only its last interval is then missing.
+   */
+  take(
+    digest: number,
+    hasLeft: (nodeId: string) => boolean,
+  ): { readonly rows: WorkRow[]; readonly missingNodes: Set<string> } {
     const batches = this.#batches
     this.#batches = []
     this.#rows = 0
-    for (const [name, missed] of this.#expected) {
-      if (missed < MISSED_INTERVALS_MAX) this.#expected.set(name, missed + 1)
-      else this.#expected.delete(name)
+    for (const [name, sender] of this.#expected) {
+      const patience = sender.id !== undefined && hasLeft(sender.id) ? 1 : MISSED_INTERVALS_MAX
+      if (++sender.missed > patience) this.#expected.delete(name)
     }
-    for (const { judges, node_name: name, rows } of batches) {
+    for (const { judges, node_id: id, node_name: name, rows } of batches) {
       // A node that has chosen other judges may have sent some of its rows elsewhere.
-      if (judges !== digest) this.#expected.set(name, 1)
-      else if (rows.length > 0) this.#expected.set(name, 0)
+      if (judges !== digest) this.#expected.set(name, { id, missed: 1 })
+      else if (rows.length > 0) this.#expected.set(name, { id, missed: 0 })
       else this.#expected.delete(name)
     }
-    const missing = [...this.#expected].filter(([, missed]) => missed > 0)
+    const missing = [...this.#expected].filter(([, { missed }]) => missed > 0)
     return {
       rows: batches.flatMap(({ rows }) => rows),
       missingNodes: new Set(missing.map(([name]) => name)),

@@ -11,7 +11,13 @@ import {
   WORK_INTERVAL_SECONDS,
 } from '../../telemetry/index.ts'
 import { CONSUMER_SILENT } from '../../wire/index.ts'
-import { type Contribution, type Degradation, dominantValue, type Levels } from './degradation.ts'
+import {
+  type Contribution,
+  type Degradation,
+  dominantValue,
+  type Levels,
+  type Spared,
+} from './degradation.ts'
 import {
   attemptsIn,
   type Criterion,
@@ -23,10 +29,17 @@ import {
   proportionIn,
   TIME,
 } from './measures.ts'
-import type { Deviation } from './own-past.ts'
+import type { Deviation, IntervalRows } from './own-past.ts'
 import { evidenceOfRise, shareOf } from './significance.ts'
 import type { SlicedSeries } from './sliced-series.ts'
-import { rowsIn, SCOPE_LABELS, type Scope, type ScopeLabel, type Slice } from './slices.ts'
+import {
+  isRequester,
+  rowsIn,
+  SCOPE_LABELS,
+  type Scope,
+  type ScopeLabel,
+  type Slice,
+} from './slices.ts'
 import type { TrafficDeviation } from './traffic.ts'
 
 /**
@@ -83,6 +96,12 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     seenAt: raised.slice(-SEEN_INTERVALS).map(({ at }) => at + WORK_INTERVAL_SECONDS),
     scope,
     contributions: contributionsOf(rowsIn(rows, scope), excessOf),
+    spared: sparedIn(sliced.recent, since, (row) => {
+      const seen = count(
+        scope && isRequester(scope.label, sliced.series) ? rowsIn([row], scope) : [row],
+      )
+      return seen.total * deviation.share - 2 * seen.bad
+    }),
     levels: levelsOf(shown, others ?? [], inSlice, past),
     affected: bad,
     operations: total,
@@ -100,13 +119,10 @@ export function explainTraffic(
   { direction, rate, since, usualRate }: TrafficDeviation,
   now: number,
 ): Degradation {
-  // Work that has stopped is described by the rows that it had before.
-  const measured = sliced.recent.filter(({ at }) => direction === 'stopped' || at >= since)
-  const rows = rowsIn(
-    measured.flatMap((interval) => interval.rows),
-    scope,
-  )
-  const contributions = contributionsOf(rows, ({ cell }) => attemptsIn(cell))
+  const measured = sliced.recent
+    .filter(({ at }) => direction === 'stopped' || at >= since)
+    .map(({ at, rows }) => ({ at, rows: rowsIn(rows, scope) }))
+  const { contributions, spared } = describedByPast(measured, since)
   const ends = Array.from({ length: SEEN_INTERVALS }, (_, age) => now - age * WORK_INTERVAL_SECONDS)
   return {
     series: sliced.series,
@@ -118,10 +134,39 @@ export function explainTraffic(
       contributions.length === 0 && scope !== undefined
         ? [{ labels: { [scope.label]: scope.value }, weight: 1 }]
         : contributions,
+    spared,
     levels: { now: rate, usual: usualRate },
     affected: 0,
     operations: 0,
   }
+}
+
+/** Work that has stopped or is stuck has no rows, so it is described by those that it had. */
+export function describedByPast(
+  recent: readonly IntervalRows[],
+  since: number,
+): Pick<Degradation, 'contributions' | 'spared'> {
+  const attempts = ({ cell }: JudgedRow): number => attemptsIn(cell)
+  return {
+    contributions: contributionsOf(
+      recent.flatMap(({ rows }) => rows),
+      attempts,
+    ),
+    spared: sparedIn(recent, since, attempts),
+  }
+}
+
+/** Leaves out the interval before the onset, in which the fault may have begun already. */
+function sparedIn(
+  recent: readonly IntervalRows[],
+  since: number,
+  weightOf: (row: JudgedRow) => number,
+): Spared[] {
+  return recent
+    .filter(({ at }) => at < since - WORK_INTERVAL_SECONDS)
+    .flatMap(({ at, rows }) =>
+      rows.map((row) => ({ at, labels: row.labels, weight: weightOf(row) })),
+    )
 }
 
 function scopeOf(

@@ -7,8 +7,9 @@
 
 import type { Finding } from '../../telemetry/index.ts'
 import { type Fault, faults, type WorkState } from '../../telemetry/index.ts'
-import { queueOfStep } from '../../wire/index.ts'
+import { jobWaitReason, queueOfStep, type WorkKind, workflowQueue } from '../../wire/index.ts'
 import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
+import { delayMsOf } from './harm.ts'
 
 export interface LinkContext {
   readonly clusterId: string
@@ -35,6 +36,10 @@ const STATES: Readonly<Record<Symptom, WorkState>> = {
   abandoned: 'losing',
   no_subscriber: 'losing',
   unheard: 'losing',
+  age: 'stuck',
+  amount: 'larger',
+  memory: 'larger',
+  full: 'larger',
 }
 
 /** Which states of a subject explain another state of the same subject, the likeliest first. */
@@ -44,31 +49,51 @@ const EXPLAINED_BY: Readonly<Record<WorkState, readonly WorkState[]>> = {
   loading: [],
   surged: ['failing'],
   slow: ['larger', 'surged', 'loading', 'failing'],
-  waiting: ['slow', 'surged', 'failing', 'stopped'],
-  losing: ['slow', 'surged', 'failing', 'larger'],
-  stopped: ['failing', 'slow', 'losing'],
+  stuck: ['slow', 'surged', 'failing'],
+  waiting: ['slow', 'surged', 'failing', 'stuck', 'stopped'],
+  losing: ['slow', 'surged', 'failing', 'larger', 'stuck'],
+  stopped: ['failing', 'slow', 'losing', 'stuck'],
 }
 
 /** The operations that follow another one on the same subject. */
 const FOLLOWING: ReadonlySet<string | undefined> = new Set(['handle', 'deliver', 'reconnect'])
 
+/** The first effect that matches decides, and a rule knows more than another symptom does. */
+const LINKS_OF_WORK = [toRules, withinSubject, alongCalls, withinProgram, toNodes]
+const LINKS_OF_KIND: Partial<Record<WorkKind, typeof LINKS_OF_WORK>> = {
+  database: [ofDatabase],
+  resource: [ofResource],
+}
+/** One operation is taken to wait for the storage or the event loop at most this often. */
+const DELAYS_PER_OPERATION = 10
+
 export function causalLinks(
   degradation: Degradation,
   context: LinkContext,
-): Pick<Finding, 'causes' | 'effects'> {
-  // The first effect that matches decides, and a rule knows more than another symptom does.
-  const links = [toRules, withinSubject, alongCalls, withinProgram, toNodes].map((of) =>
-    of(degradation, context),
-  )
+): Pick<Finding, 'causes' | 'delayMs' | 'effects' | 'explainsMs' | 'parts'> {
+  const { series, symptom } = degradation
+  const { nodes } = context
+  const links = (LINKS_OF_KIND[series.kind] ?? LINKS_OF_WORK).map((of) => of(degradation, context))
+  const delayMs = delayMsOf(degradation)
+  const isUnderlying = series.kind === 'storage' || series.kind in LINKS_OF_KIND
+  const stalls = nodes.map((id) => ({ effect: faults.loopStalled(id), share: 1 / nodes.length }))
   return {
     causes: links.flatMap(({ causes }) => causes),
     effects: links.flatMap(({ effects }) => effects),
+    ...(isHarmful(STATES[symptom]) && { parts: stalls }),
+    // A wait in a queue grows without bound once its consumers fall behind, however slightly.
+    ...(delayMs !== undefined && symptom !== 'wait' && { delayMs }),
+    ...(delayMs !== undefined && isUnderlying && { explainsMs: DELAYS_PER_OPERATION * delayMs }),
   }
 }
 
 interface Links {
   readonly causes: readonly Fault[]
   readonly effects: readonly Fault[]
+}
+
+function isHarmful(state: WorkState): boolean {
+  return state !== 'surged' && state !== 'larger' && state !== 'loading'
 }
 
 function when(condition: boolean, ...links: Fault[]): Fault[] {
@@ -117,12 +142,16 @@ function alongCalls(degradation: Degradation): Links {
     callers.map((caller) => faults.work(their, { caller }))
   switch (state) {
     case 'slow':
+    case 'stuck':
     case 'waiting':
     case 'loading':
       return {
         causes: inCallers('slow'),
         // The own time of a handler in another process is unknown.
-        effects: when(symptom === 'time' && isNested !== false, faults.nested('slow', series)),
+        effects: when(
+          state === 'stuck' || (symptom === 'time' && isNested !== false),
+          faults.nested('slow', series),
+        ),
       }
     case 'failing':
     case 'losing':
@@ -142,7 +171,11 @@ function alongCalls(degradation: Degradation): Links {
     case 'stopped':
       return {
         causes: [],
-        effects: (['stopped', 'failing', 'slow', 'losing'] as const).flatMap(ofCallers),
+        effects: [
+          // Work that hangs in a nested call no longer ends.
+          faults.nested('slow', series),
+          ...(['stopped', 'failing', 'slow', 'losing', 'stuck'] as const).flatMap(ofCallers),
+        ],
       }
     case 'larger':
       // A caller may pass a large answer on, and takes longer to receive it.
@@ -156,7 +189,8 @@ function alongCalls(degradation: Degradation): Links {
 /**
  * A consumer that ends while it handles a message leaves that message unanswered and breaks its
  * connection. The queue's finding names the message, so it explains the program's connections.
- * Connections that keep breaking in turn explain why the work of their program has stopped.
+ * Connections that keep breaking in turn explain why the work of their program has stopped, and so
+ * do refusals at the door.
  */
 function withinProgram(degradation: Degradation): Links {
   const { isConsumerSilent, series, symptom } = degradation
@@ -164,14 +198,20 @@ function withinProgram(degradation: Degradation): Links {
   const programs = isConsumerLost ? affectedValues(degradation, 'program') : []
   const isUnsteady =
     series.kind === 'connection' && (symptom === 'failures' || symptom === 'surged')
-  const stopped = symptom === 'stopped' ? affectedValues(degradation, 'program') : []
+  const own = series.kind === 'connection' ? [series.name] : affectedValues(degradation, 'program')
+  const stopped = symptom === 'stopped' ? own : []
+  const isAtDoor = series.kind === 'admission'
   return {
     causes: [
       ...programs.map(faults.consumerLost),
+      ...when(isAtDoor, ...own.map(faults.turnedAway)),
+      ...when(!isAtDoor && symptom === 'refused', ...own.map(faults.workRefused)),
       ...when(isUnsteady, faults.connectionsUnsteady(series.name)),
     ],
     effects: [
       ...when(isUnsteady, faults.consumerLost(series.name)),
+      ...when(isAtDoor, ...own.map(faults.limitOfProgram), ...own.map(faults.workRefused)),
+      ...when(isUnsteady || stopped.length === 1, ...own.map(faults.turnedAway)),
       ...when(stopped.length === 1, ...stopped.map(faults.connectionsUnsteady)),
     ],
   }
@@ -209,17 +249,18 @@ function toRules(degradation: Degradation, context: LinkContext): Links {
       effects: when(degradation.reason === 'evicted', ...context.nodes.map(faults.cacheEvicting)),
     }
   }
-  if (kind === 'step') {
-    const isFault = state === 'slow' || state === 'failing'
-    const ofQueue = faults.consumersFailing(context.clusterId, queueOfStep(name))
-    return { causes: when(isFault, ofQueue), effects: when(!isFault, ofQueue) }
-  }
+  if (kind === 'step' || kind === 'run') return withinWorkflow(degradation, context)
   if (kind !== 'message') return { causes: [], effects: [] }
   const consumers = faults.consumersFailing(context.clusterId, name)
   const isHandlerFault = operation === 'handle' && (state === 'slow' || state === 'failing')
-  const isBacklog = state === 'waiting' || state === 'stopped' || symptom === 'refused'
+  const isFlood = degradation.flood !== undefined
+  const isBacklog =
+    state === 'waiting' || state === 'stuck' || state === 'stopped' || symptom === 'refused'
   return {
-    causes: when(isHandlerFault || state === 'surged', consumers),
+    causes: [
+      ...when(isHandlerFault || state === 'surged' || isFlood, consumers),
+      ...when(isHandlerFault || state === 'stuck', faults.awaited(jobWaitReason(name))),
+    ],
     effects: [
       ...when(operation === 'handle' || isBacklog, consumers),
       ...when(isBacklog, faults.backlog(context.clusterId, name)),
@@ -228,23 +269,80 @@ function toRules(degradation: Degradation, context: LinkContext): Links {
   }
 }
 
-function toNodes(degradation: Degradation, { entries, nodes }: LinkContext): Links {
+/** Steps explain the runs of their workflow, and runs that are stuck explain the later steps. */
+function withinWorkflow(
+  { reading, series, symptom }: Degradation,
+  { clusterId }: LinkContext,
+): Links {
+  const state = STATES[symptom]
+  const queue = series.kind === 'run' ? workflowQueue(series.name) : queueOfStep(series.name)
+  const workers = faults.consumersFailing(clusterId, queue)
+  const isFaultOfStep = series.kind === 'step' && (state === 'slow' || state === 'failing')
+  const isTraffic = state === 'stopped' || state === 'surged'
+  const reason = reading?.labels.reason
+  return {
+    causes: when(isFaultOfStep || state === 'stuck', workers, faults.awaited(jobWaitReason(queue))),
+    effects: [
+      ...(reason === undefined ? [] : [faults.awaited(reason)]),
+      ...when(!isFaultOfStep, workers),
+      ...(isTraffic ? [faults.supply(state, { kind: 'message', name: queue })] : []),
+    ],
+  }
+}
+
+/** An old transaction keeps dead rows, and these slow the statements behind all stored work. */
+function ofDatabase({ series }: Degradation, { clusterId, nodes }: LinkContext): Links {
+  const [held, strained, slow, refusing] = [
+    faults.vacuumHeld(clusterId),
+    faults.databaseStrained(clusterId),
+    faults.databaseSlow(clusterId),
+    faults.databaseRefusing(clusterId),
+  ]
+  const failing = nodes.map(faults.storageFailing)
+  switch (series.operation) {
+    case 'transactions':
+      return { causes: [held], effects: [] }
+    case 'dead_rows':
+      return { causes: [strained], effects: [held] }
+    case 'lock_waits':
+      return { causes: [strained, slow], effects: [faults.databaseUnusable(clusterId)] }
+    case 'connections':
+      return { causes: [strained, refusing], effects: [] }
+    default:
+      return { causes: [slow, ...nodes.map(faults.storageSlow)], effects: [...failing, strained] }
+  }
+}
+
+function ofResource({ series, symptom }: Degradation, { nodes }: LinkContext): Links {
+  if (symptom === 'time')
+    return { causes: nodes.map(faults.loopStalled), effects: nodes.map(faults.memoryShort) }
+  if (symptom !== 'memory')
+    return { causes: [], effects: nodes.map((id) => faults.resourceShort(id, series.name)) }
+  const leaks = nodes.map(faults.memoryLeaking)
+  // The heap is a part of the resident memory.
+  return { causes: leaks, effects: when(series.name !== 'heap', ...leaks) }
+}
+
+function toNodes(degradation: Degradation, { clusterId, entries, nodes }: LinkContext): Links {
   const { isNested, scope, series, symptom } = degradation
   const { kind, operation } = series
   const state = STATES[symptom]
   const involved = [...new Set([...nodes, ...entries])]
   // A fault of one node cannot explain what happens on several, unless the work needs all of them.
   const sole = [nodes, entries].flatMap((ids) => (ids.length === 1 ? ids : []))
-  const isHarm = state !== 'surged' && state !== 'larger' && state !== 'loading'
-  const usesStorage = kind === 'storage' || kind === 'message' || kind === 'lock'
-  const isOwnSlowness = state === 'slow' && !isNested && operation !== 'hold'
+  const isHarm = isHarmful(state)
+  const usesStorage = ['storage', 'message', 'lock', 'run'].includes(kind)
+  const isOwnSlowness = state === 'slow' && !isNested && operation !== 'hold' && kind !== 'run'
+  const waitsForStorage = usesStorage && isHarm && (operation !== 'handle' || state === 'waiting')
   const isOfNodes = scope === undefined || ['node', 'release', 'version'].includes(scope.label)
   return {
     causes: when(kind === 'storage' && isHarm, ...nodes.map(faults.storageSlow)),
     effects: [
       ...when(usesStorage && isHarm, ...involved.map(faults.storageFailing)),
-      ...when(usesStorage && isHarm && operation !== 'handle', ...involved.map(faults.storageSlow)),
-      ...when(isHarm, ...involved.map(faults.loopStalled), ...sole.map(faults.limitReached)),
+      ...when(waitsForStorage, faults.databaseSlow(clusterId)),
+      ...when(kind === 'storage', faults.databaseStrained(clusterId)),
+      ...when(waitsForStorage, ...involved.map(faults.storageSlow)),
+      ...when(isHarm, ...sole.map(faults.loopStalled), ...sole.map(faults.limitReached)),
       ...when(isHarm, ...(state === 'stopped' ? involved : sole).map(faults.nodeUnavailable)),
       ...when(state === 'losing' || state === 'stopped', ...sole.map(faults.waitingForPeers)),
       ...when(isOwnSlowness && isOfNodes, faults.nodesSlow(nodes)),

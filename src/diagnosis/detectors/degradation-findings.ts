@@ -1,10 +1,12 @@
 /** Turns degradations into the findings from which the list of problems is made. */
 
-import type { DegradationCode, Finding } from '../../telemetry/index.ts'
-import { commands, shellCommand, subjects } from '../../telemetry/index.ts'
-import { queueOfStep, type Subject } from '../../wire/index.ts'
+import type { Finding } from '../../telemetry/index.ts'
+import { commands, subjects } from '../../telemetry/index.ts'
+import { queueOfStep, type Subject, workflowQueue } from '../../wire/index.ts'
 import { causalLinks, subjectOf } from './causal-links.ts'
 import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
+import { type Harm, harmOf } from './harm.ts'
+import { adviceFor, evidenceWork, profileFor } from './next-steps.ts'
 import { similarTopic } from './similar-topic.ts'
 import { isRequester } from './slices.ts'
 import {
@@ -26,56 +28,9 @@ export interface FabricNames {
   subscribedPatterns(): Iterable<string>
 }
 
-interface Kind {
-  readonly code: DegradationCode
-  readonly remedy: string
-}
-
-const ACCEPT = 'If this is intended, acknowledge the problem, and it becomes the usual level.'
 const UNDO = 'Undo that change, if you can. Otherwise:'
 const RETRIES =
   'If the additional traffic consists of retries, delay or limit them, because they can keep an overload going.'
-const SLOWER: Kind = {
-  code: 'work_slower',
-  remedy: `Find out what this work waits for, such as a database, another service or a busy machine. ${ACCEPT}`,
-}
-const UNHEARD: Kind = {
-  code: 'topic_unheard',
-  remedy: `Correct the name of the topic, or start its subscriber. ${ACCEPT}`,
-}
-const lost = (remedy: string): Kind => ({ code: 'work_lost', remedy })
-
-const KINDS: Readonly<Record<Symptom, Kind>> = {
-  failures: { code: 'work_failing', remedy: 'Fix what the error names.' },
-  time: SLOWER,
-  own_time: SLOWER,
-  wait: {
-    code: 'work_waiting',
-    remedy: `Find out why the work ahead of it takes longer, or add capacity. ${ACCEPT}`,
-  },
-  bytes: {
-    code: 'work_larger',
-    remedy: `Find out what has been added, or split the data into pages. ${ACCEPT}`,
-  },
-  loads: {
-    code: 'cache_missing',
-    remedy: `Look for keys that differ on each read, a shorter time to live, or too little room. ${ACCEPT}`,
-  },
-  stopped: {
-    code: 'work_stopped',
-    remedy: `Check that the program behind this traffic runs and is not stuck. ${ACCEPT}`,
-  },
-  surged: {
-    code: 'work_surged',
-    remedy: `Look for a loop, a request for each item of a list, or retries without a delay, where this comes from. ${ACCEPT}`,
-  },
-  expired: lost('Make the consumers faster, start more of them, or raise the time to live.'),
-  dropped: lost('Make the receiver faster, send it less, or use a queue, which keeps messages.'),
-  refused: lost('Fix what the error names, or raise the limit that it names.'),
-  abandoned: lost('Compare the timeout of the callers with the time that the work takes.'),
-  no_subscriber: UNHEARD,
-  unheard: UNHEARD,
-}
 
 /** The symptoms that can both cause a surge, through retries, and come of one. */
 const OVERLOAD: readonly Symptom[] = ['failures', 'time', 'wait', 'refused', 'abandoned']
@@ -84,7 +39,8 @@ const OVERLOAD: readonly Symptom[] = ['failures', 'time', 'wait', 'refused', 'ab
 interface Related {
   /** The subscribed topic that an unheard one resembles. */
   readonly similar: string | undefined
-  /** A loss that slowness has led to. */
+  readonly harm: Harm
+  /** A loss that slowness has led to, or work that has piled up behind slow or failing work. */
   readonly loss: Degradation | undefined
   /** The surge that comes with a symptom of overload, or the symptom that comes with a surge. */
   readonly coinciding: Degradation | undefined
@@ -100,23 +56,33 @@ export function findingsAbout(
   let patterns: readonly string[] | undefined
   for (const degradation of degradations) {
     const { isNew, series, symptom } = degradation
+    const alike = bySubject.get(subjectOf(degradation)) ?? []
+    const harm = harmOf(degradation, alike)
+    if (harm === 'none') continue
     let similar: string | undefined
-    if (KINDS[symptom] === UNHEARD) {
+    if (adviceFor(degradation).code === 'topic_unheard') {
       patterns ??= [...names.subscribedPatterns()]
       similar = similarTopic(series.name, patterns)
     }
     // Publishing what no program needs yet is normal.
     if (symptom === 'unheard' && similar === undefined && !isNew) continue
-    const alike = bySubject.get(subjectOf(degradation)) ?? []
-    const loss = symptom === 'time' ? alike.find(isLoss) : undefined
-    const coinciding = coincidingWith(degradation, alike)
-    findings.set(findingAbout(degradation, names, { similar, loss, coinciding }), degradation)
+    const listed = alike.filter((one) => harmOf(one, alike) !== 'none')
+    const loss = resultAmong(listed, degradation)
+    const coinciding = coincidingWith(degradation, listed)
+    findings.set(findingAbout(degradation, names, { similar, harm, loss, coinciding }), degradation)
   }
   return findings
 }
 
-function isLoss({ symptom }: Degradation): boolean {
-  return KINDS[symptom].code === 'work_lost'
+function resultAmong(
+  alike: readonly Degradation[],
+  { series, symptom }: Degradation,
+): Degradation | undefined {
+  const coded = (code: string) => alike.find((one) => adviceFor(one).code === code)
+  if (series.operation === 'transactions')
+    return alike.find((one) => one.series.operation === 'dead_rows')
+  if (symptom === 'time') return coded('work_lost') ?? coded('work_stuck')
+  return symptom === 'failures' ? coded('work_stuck') : undefined
 }
 
 function coincidingWith(
@@ -132,10 +98,12 @@ function coincidingWith(
 }
 
 function findingAbout(degradation: Degradation, names: FabricNames, related: Related): Finding {
-  const { coinciding, loss, similar } = related
-  const { change, error, reason = 'unknown', scope, seenAt, series, since, symptom } = degradation
+  const { coinciding, harm, loss, similar } = related
+  const { change, scope, seenAt, series, since, symptom } = degradation
   const { clusterId, nodeId } = names
-  const { code, remedy } = KINDS[symptom]
+  const { code } = adviceFor(degradation)
+  const work = evidenceWork(degradation)
+  const wantsProfile = profileFor(degradation)
   const idsOf = (label: 'entry' | 'node'): string[] =>
     affectedValues(degradation, label).flatMap((name) => names.nodeIdOf(name) ?? [])
   const [nodes, entries] = [idsOf('node'), idsOf('entry')]
@@ -147,15 +115,13 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     ...(loss ? [resultOf(loss)] : []),
     ...(coinciding ? [coincidenceOf(coinciding)] : []),
   ].join(' ')
-  const isExplained =
-    (change ?? error ?? similar) !== undefined || code === 'topic_unheard' || reason !== 'unknown'
   const surge = [degradation, coinciding].find((one) => one?.symptom === 'surged')
-  const isUndone = change !== undefined && change.kind !== 'start'
   return {
     code,
-    severity: symptom === 'unheard' && similar === undefined ? 'info' : 'warning',
+    severity:
+      harm !== 'warning' || (symptom === 'unheard' && similar === undefined) ? 'info' : 'warning',
     node,
-    nodes: blamed === undefined ? [] : [blamed],
+    nodes: series.kind === 'resource' ? nodes : [blamed ?? []].flat(),
     subject: series.name,
     place: [
       series.kind === 'storage' ? nodeId : clusterId,
@@ -163,16 +129,19 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
       ...(series.operation === undefined ? [] : [series.operation]),
       ...(code === 'work_lost' ? [symptom] : []),
     ].join(' '),
-    ...(degradation.isMinor && { minor: true }),
+    ...(harm === 'minor' && { minor: true }),
     since,
     seenAt,
     summary,
     ...(change && { afterChange: changeText(change) }),
-    ...(!isExplained && { unexplained: 'The cause is unknown.' }),
+    ...(!isExplained(degradation) && { unexplained: 'The cause is unknown.' }),
     subjects: subjectsOf(degradation, names, related),
     evidence: [...evidenceOf(degradation), ...(surge ? growthOf(surge) : [])],
-    remedy: [...(isUndone ? [UNDO] : []), ...(coinciding ? [RETRIES] : []), remedy].join(' '),
-    command: commandOf(degradation, node),
+    remedy: remedyOf(degradation, related),
+    command:
+      code === 'topic_unheard' ? commands.explainTopic(series.name) : commands.workShow(work),
+    work,
+    ...(wantsProfile && { wantsProfile }),
     ...causalLinks(degradation, {
       clusterId,
       nodes,
@@ -181,6 +150,25 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
       hasSurged: coinciding?.symptom === 'surged',
     }),
   }
+}
+
+/** Whether the summary names a cause, or something outside the fabric where the search ends. */
+function isExplained(degradation: Degradation): boolean {
+  const { change, error, reading, reason = 'unknown', series, symptom } = degradation
+  return (
+    (change ?? error ?? reading) !== undefined ||
+    reason !== 'unknown' ||
+    ['no_subscriber', 'surged', 'unheard'].includes(symptom) ||
+    series.kind === 'dependency'
+  )
+}
+
+function remedyOf(degradation: Degradation, { coinciding }: Related): string {
+  const { change, symptom } = degradation
+  const isUndone = change !== undefined && change.kind !== 'start' && symptom !== 'surged'
+  return [isUndone && UNDO, coinciding && RETRIES, adviceFor(degradation).remedy]
+    .filter(Boolean)
+    .join(' ')
 }
 
 /** Returns what the summary names, so that the dashboard can link to it. */
@@ -205,6 +193,17 @@ function subjectsOf(
   return [
     ...(kind === 'call' ? [subjects.function(name)] : []),
     ...(kind === 'message' ? [subjects.queue(names.clusterId, name)] : []),
+    ...(kind === 'run'
+      ? [{ ...subjects.queue(names.clusterId, workflowQueue(name)), text: name }]
+      : []),
+    ...(kind === 'step'
+      ? [
+          {
+            ...subjects.queue(names.clusterId, queueOfStep(name)),
+            text: name.slice(0, name.indexOf('/')),
+          },
+        ]
+      : []),
     ...(kind === 'publication' ? [subjects.topic(name)] : []),
     ...(similar === undefined ? [] : [subjects.topic(similar)]),
     ...affectedValues(degradation, 'caller')
@@ -214,30 +213,9 @@ function subjectsOf(
       .map((caller) => subjects.function(caller)),
     ...[...nodes].flatMap((node) => {
       const id = names.nodeIdOf(node)
-      return id !== undefined && named.has(node) ? subjects.node(id, node) : []
+      return id !== undefined && (named.has(node) || kind === 'resource')
+        ? subjects.node(id, node)
+        : []
     }),
   ]
-}
-
-function commandOf({ series: { kind, name } }: Degradation, nodeId: string): string {
-  switch (kind) {
-    case 'call':
-      return commands.explainFunction(name)
-    case 'message':
-      return commands.queueInfo(name, nodeId)
-    case 'publication':
-      return commands.explainTopic(name)
-    case 'lock':
-      return shellCommand('mpreg explain lock', name)
-    case 'cache':
-      return shellCommand('mpreg cache stats --url', nodeId)
-    case 'connection':
-      return shellCommand('mpreg monitor clients --text', name)
-    case 'storage':
-      return commands.explainPeer(nodeId)
-    case 'step':
-      return commands.queueInfo(queueOfStep(name), nodeId)
-    default:
-      return shellCommand('mpreg work show', name)
-  }
 }

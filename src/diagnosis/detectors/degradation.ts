@@ -1,7 +1,8 @@
 /** What the detectors found about one measure of one series, with its explanation. */
 
 import type { WorkChange, WorkLabels } from '../../wire/index.ts'
-import type { MeasureName } from './measures.ts'
+import type { Growth } from './growth.ts'
+import type { JudgedRow, MeasureName } from './measures.ts'
 import type { Scope, Series } from './slices.ts'
 import type { TrafficDeviation } from './traffic.ts'
 
@@ -13,6 +14,17 @@ export type Symptom = MeasureName | TrafficDeviation['direction']
 export interface Contribution {
   readonly labels: WorkLabels
   readonly weight: number
+}
+
+/** Work before the onset. The weight counts the operations that the fault would have affected. */
+export interface Spared extends Contribution {
+  /** The start of its interval, in Unix seconds. */
+  readonly at: number
+}
+
+/** The sender whose work has piled up, and how much it sent. */
+export interface Flood extends Scope {
+  readonly count: number
 }
 
 /** Levels are shares, medians in milliseconds or bytes, or operations per second. */
@@ -36,7 +48,16 @@ export interface Degradation {
   /** The label value that accounts for most of the excess, if one does. */
   readonly scope: Scope | undefined
   readonly contributions: readonly Contribution[]
+  readonly spared: readonly Spared[]
   readonly levels: Levels
+  /** The latest reading, if the series is a level and not work. */
+  readonly reading?: JudgedRow
+  readonly growth?: Growth
+  readonly flood?: Flood | undefined
+  /** A signal that open runs receive while they wait for another. */
+  readonly ignoredSignal?: string | undefined
+  /** Whether the subject is a topic for the application's users. */
+  readonly isPrivate?: boolean
   /** The affected operations in the latest intervals, and all operations of the scope. */
   readonly affected: number
   readonly operations: number

@@ -7,6 +7,13 @@ import type { Proportion } from './significance.ts'
 export interface JudgedCell extends WorkCell {
   /** How many of these cache reads had to load their value. */
   readonly loads?: number
+  /** These four are the ways in which a level can be judged. levels.ts chooses among them. */
+  readonly amount?: number
+  readonly megabytes?: number
+  readonly age_ms?: number
+  readonly fullness?: number
+  /** The part of the level that belongs to the row's `key`. */
+  readonly key_level?: number
 }
 
 export interface JudgedRow {
@@ -23,6 +30,10 @@ export type MeasureName =
   | 'own_time'
   | 'wait'
   | 'bytes'
+  | 'amount'
+  | 'memory'
+  | 'age'
+  | 'full'
 
 interface MeasureBase {
   readonly name: MeasureName
@@ -78,8 +89,9 @@ const TIME_SHIFTS: readonly Shift[] = [
   { quantile: 0.9, factor: 3, riseMin: 100 },
   { quantile: 0.98, factor: 5, riseMin: 500 },
 ]
-/** A cell has only the mean size, which counts as this many observations at most. */
+/** A cell has only a mean size or one level, which counts as this many observations at most. */
 const SIZES_PER_CELL_MAX = 5
+const FULL_SHARE = 0.9
 
 /**
  * A call that is given up has still run, and a message that its reader drops was still delivered.
@@ -101,6 +113,21 @@ function loss(reason: LossReason): ShareMeasure {
   const bad = (cell: JudgedCell): number => cell.losses?.[reason] ?? 0
   const total = (cell: JudgedCell): number => cell.count + (isCounted(reason) ? 0 : bad(cell))
   return { ...COUNTED, name: reason, bad, total }
+}
+
+function observed(value: number, times: number): Durations {
+  return { sum_ms: value * times, buckets: [[bucketOf(value), times]] }
+}
+
+function level(
+  name: MeasureName,
+  field: 'age_ms' | 'amount' | 'megabytes',
+  shift: Omit<Shift, 'quantile'>,
+): SizeMeasure {
+  const histogram = ({ [field]: value }: JudgedCell): Durations | undefined =>
+    value === undefined ? undefined : observed(value, SIZES_PER_CELL_MAX)
+  const intervals = { intervalsMin: 3, intervalsMinWhenCold: 4 }
+  return { ...TIMED, ...intervals, name, histogram, shifts: [{ quantile: 0.5, ...shift }] }
 }
 
 export const FAILURES: ShareMeasure = {
@@ -142,8 +169,7 @@ export const MEASURES: readonly Measure[] = [
     histogram({ bytes, count, failures = 0 }) {
       // A failed operation may have no size, so many of them would distort the mean.
       if (bytes === undefined || count === 0 || failures > count / 4) return undefined
-      const weight = Math.min(count, SIZES_PER_CELL_MAX)
-      return { sum_ms: (bytes / count) * weight, buckets: [[bucketOf(bytes / count), weight]] }
+      return observed(bytes / count, Math.min(count, SIZES_PER_CELL_MAX))
     },
     shifts: [{ quantile: 0.5, factor: 2, riseMin: 1_000 }],
   },
@@ -163,6 +189,18 @@ export const MEASURES: readonly Measure[] = [
   { ...loss('no_subscriber'), name: 'unheard', riseMin: 0.95, isNeverUsual: true },
   { ...loss('expired'), isNeverUsual: true },
   { ...loss('dropped'), isNeverUsual: true },
+  // What has grown evenly from the start is at twice its median, and so stays below these factors.
+  level('amount', 'amount', { factor: 3, riseMin: 3 }),
+  level('age', 'age_ms', { factor: 3, riseMin: 10_000 }),
+  level('memory', 'megabytes', { factor: 1.5, riseMin: 30 }),
+  {
+    ...COUNTED,
+    name: 'full',
+    intervalsMin: 2,
+    isNeverUsual: true,
+    bad: ({ fullness = 0 }) => (fullness >= FULL_SHARE ? SIZES_PER_CELL_MAX : 0),
+    total: ({ fullness }) => (fullness === undefined ? 0 : SIZES_PER_CELL_MAX),
+  },
 ]
 
 export function isSized(measure: Measure): measure is SizeMeasure {

@@ -8,12 +8,22 @@ import type { WorkChange, WorkLabels } from '../../wire/index.ts'
 import type { Degradation } from './degradation.ts'
 import type { ScopeLabel } from './slices.ts'
 
+/** What a judge knows of the fabric's recent past. */
+export interface FabricPast {
+  readonly changes: readonly WorkChange[]
+  readonly hasLeft: (node: string) => boolean
+}
+
 /** How long before the last healthy operation a change may have happened. */
 const BEFORE_SECONDS = 45
 /** A start that brings nothing new is weak evidence, so it must have been closer. */
 const START_BEFORE_SECONDS = 15
 /** Changes of one kind must together have touched this share of the excess. */
 const TOUCHED_MIN = 0.75
+/** Starts of one release within this time belong to the same rolling deploy. */
+const ROLLOUT_SECONDS = 900
+/** A release is not blamed if it did this many operations well that the fault would have hit. */
+const SPARED_MIN = 8
 /** The kind of change that can make a sibling differ for good. */
 const LASTING: Partial<Record<ScopeLabel, WorkChange['kind']>> = {
   node: 'setting',
@@ -28,10 +38,10 @@ const LASTING: Partial<Record<ScopeLabel, WorkChange['kind']>> = {
  */
 export function precedingChanges(
   degradation: Degradation,
-  changes: readonly WorkChange[],
+  { changes, hasLeft }: FabricPast,
   healthyAt: number,
 ): WorkChange[] {
-  const { isConsumerSilent, isStanding, scope, series } = degradation
+  const { isConsumerSilent, isStanding, scope, series, symptom } = degradation
   const isConnection = series.kind === 'connection'
   // A sibling that has always been worse may owe that to a difference of any age.
   const isRecent = ({ at, kind }: WorkChange): boolean =>
@@ -42,7 +52,13 @@ export function precedingChanges(
   const hasDied = isConnection || isConsumerSilent === true
   const isResult = ({ kind, labels }: WorkChange): boolean =>
     kind === 'start' && labels.program !== undefined && hasDied
-  const recent = changes.filter((change) => isRecent(change) && !isResult(change))
+  const latest = changes.filter((change) => isRecent(change) && !isResult(change))
+  const recent = changes.filter(
+    (change) =>
+      latest.some((one) => one === change || isSameRollout(one, change)) &&
+      isPlausible(change, degradation),
+  )
+  const isAbsent = symptom === 'stopped' || symptom === 'age'
   const own = recent.filter(
     ({ subjects = [] }) =>
       subjects.length === 0 ||
@@ -50,11 +66,12 @@ export function precedingChanges(
   )
   // The rows of connections have the program as their name, and not as a label.
   const touchesOwn = (change: WorkChange, labels: WorkLabels): boolean =>
-    touches(change, isConnection ? { ...labels, program: series.name } : labels)
+    touches(change, isConnection ? { ...labels, program: series.name } : labels) ||
+    (isAbsent && replaces(change, labels, hasLeft))
   const ofKind = (kind: WorkChange['kind']): WorkChange[] =>
     fitting(
       degradation,
-      own.filter((change) => change.kind === kind),
+      own.filter((change) => change.kind === kind && !wasHarmless(change, own, degradation)),
       touchesOwn,
     )
   // A new version of a caller may call more often, not at all, or with other arguments.
@@ -67,6 +84,52 @@ export function precedingChanges(
     ...ofKind('action'),
     ...ofKind('start'),
   ]
+}
+
+function isSameRollout(a: WorkChange, b: WorkChange): boolean {
+  return (
+    a.kind === 'release' &&
+    b.kind === 'release' &&
+    a.labels.release === b.labels.release &&
+    a.labels.program === b.labels.program &&
+    Math.abs(a.at - b.at) <= ROLLOUT_SECONDS
+  )
+}
+
+function isPlausible({ kind, labels }: WorkChange, degradation: Degradation): boolean {
+  const { contributions, flood, scope, symptom } = degradation
+  if (scope?.label === kind && labels[scope.label] !== scope.value) return false
+  if (flood !== undefined) return labels.program === flood.value
+  // New code in a node can multiply the work of its functions, but not the requests of its clients.
+  const isOfNode = labels.program === undefined && (kind === 'release' || kind === 'start')
+  return !(isOfNode && symptom === 'surged' && contributions.every((one) => !one.labels.caller))
+}
+
+/** Whether the work went well in a release before it got worse. */
+function wasHarmless(
+  change: WorkChange,
+  changes: readonly WorkChange[],
+  { spared }: Degradation,
+): boolean {
+  const rollout = changes.filter((one) => isSameRollout(one, change))
+  const inRelease = spared.filter(({ at, labels }) =>
+    rollout.some((step) =>
+      labels.release === undefined
+        ? at >= step.at && touches(step, labels)
+        : labels.release === step.labels.release,
+    ),
+  )
+  return inRelease.reduce((sum, { weight }) => sum + weight, 0) >= SPARED_MIN
+}
+
+/** Work that ended with a deploy last ran on the nodes that the deploy has replaced. */
+function replaces(
+  { kind, labels: changed }: WorkChange,
+  { node, release }: WorkLabels,
+  hasLeft: FabricPast['hasLeft'],
+): boolean {
+  const isNewer = kind === 'release' && changed.program === undefined && changed.release !== release
+  return isNewer && node !== undefined && hasLeft(node)
 }
 
 /** Returns the first of some changes of one kind, if together they touched the affected rows. */

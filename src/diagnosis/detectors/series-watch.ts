@@ -3,12 +3,15 @@
  * degradation is reported and when it has become the new normal.
  */
 
+import { USER_IDENTITY } from '../../base/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
-import type { WorkChange } from '../../wire/index.ts'
+import { OPEN_WORK, type WorkChange } from '../../wire/index.ts'
 import { explainDeviation, explainTraffic, type SliceDeviation } from './attribution.ts'
-import type { Degradation, Symptom } from './degradation.ts'
+import type { Degradation, Flood, Symptom } from './degradation.ts'
+import { explainLevel, isOfLevel, NOTHING_OPEN } from './levels.ts'
+import { arrivalsOf, explainOpenWork, type SeriesOfSubject } from './open-work.ts'
 import type { IntervalRows } from './own-past.ts'
-import { precedingChanges } from './preceding-change.ts'
+import { type FabricPast, precedingChanges } from './preceding-change.ts'
 import { type Outlier, outliersIn } from './siblings.ts'
 import { type SavedSlices, type SeriesConditions, SlicedSeries } from './sliced-series.ts'
 import { isReconnecting, isRequester, type Series, type Slice } from './slices.ts'
@@ -20,6 +23,7 @@ export interface Episode {
   readonly since: number
   readonly until?: number | undefined
   readonly change?: WorkChange | undefined
+  readonly flood?: Flood | undefined
 }
 
 /** Everything that another node needs to continue the watch. */
@@ -52,16 +56,21 @@ const COMPARISON_INTERVALS = 30
 /** A series is new if it appears after the fabric has been watched for this many intervals. */
 const SETTLED_INTERVALS = 6
 const NESTED_DELAY_SECONDS = 50
-/** Smaller answers than this do no harm by themselves, however much they have grown. */
-const LARGE_ANSWER_BYTES = 10_000
+/** Open work that appears for the first time is given this many empty readings as its past. */
+const IDLE_READINGS = 6
+/** The manual names the topics of one user like this. */
+const USER_TOPIC = /^user\.[^.]+\./
 const NONE: readonly never[] = []
-const OWN: readonly Symptom[] = ['own_time']
+/** The measures that are reported, frozen and accepted as a part of another. */
+const COMPANIONS: Partial<Record<Symptom, Symptom>> = { time: 'own_time', age: 'amount' }
 const NO_SYMPTOMS: ReadonlySet<Symptom> = new Set()
 
 export class SeriesWatch {
   readonly #sliced: SlicedSeries
   #intervals: number
   #isNew = false
+  /** For open work, whether it arrived evenly before it began to pile up. */
+  #wasEven: boolean | undefined
   /** The end of the first interval with work, in Unix seconds, if this watch saw it. */
   #firstAt = Number.NEGATIVE_INFINITY
   #open = new Map<Symptom, Episode>()
@@ -88,8 +97,16 @@ export class SeriesWatch {
   static idleBeside(related: SeriesWatch, series: Series, at: number): SeriesWatch {
     const intervals = Math.max(0, (at - related.#firstAt) / WORK_INTERVAL_SECONDS)
     const whole = { traffic: idlePast(intervals) }
-    const nothing = { values: NONE, episodes: NONE, accepted: NONE, recent: NONE }
-    return new SeriesWatch(series, at, { ...nothing, series, intervals: 0, whole })
+    const readings = series.operation === OPEN_WORK ? IDLE_READINGS : 0
+    const recent = Array.from({ length: readings }, () => ({ at, rows: [NOTHING_OPEN] }))
+    const nothing = { values: NONE, episodes: NONE, accepted: NONE, recent }
+    const watch = new SeriesWatch(series, at, { ...nothing, series, intervals: readings, whole })
+    if (readings > 0) watch.#firstAt = related.#firstAt
+    return watch
+  }
+
+  get sliced(): SlicedSeries {
+    return this.#sliced
   }
 
   get series(): Series {
@@ -125,11 +142,14 @@ export class SeriesWatch {
   observe(
     interval: IntervalRows,
     conditions: SeriesConditions,
-    changes: readonly WorkChange[],
+    past: FabricPast,
+    related: SeriesOfSubject,
   ): readonly Degradation[] {
     const sliced = this.#sliced
+    if (this.series.operation === OPEN_WORK && !(this.#wasEven && this.#isSuspicious))
+      this.#wasEven = arrivalsOf(this.series, related)?.whole.traffic.isEven
     for (const earlier of this.#inherited)
-      sliced.observe(earlier, { ...conditions, isComplete: false }, this.#frozen)
+      sliced.observe(earlier, { ...conditions, isRepeated: true }, this.#frozen)
     this.#inherited = NONE
     sliced.observe(interval, conditions, this.#frozen)
     if (interval.rows.length > 0) {
@@ -141,11 +161,11 @@ export class SeriesWatch {
     } else if (interval.at - this.lastAt > COMPARISON_INTERVALS * WORK_INTERVAL_SECONDS) {
       this.#outliers = NONE
     }
-    const found = this.#explained(interval.at, conditions)
+    const found = this.#inSubject(this.#explained(interval.at, conditions), related)
     if (found.length === 0 && this.#open.size === 0) return NONE
 
     const now = interval.at + WORK_INTERVAL_SECONDS
-    this.#found = this.#tracked(found, changes, now)
+    this.#found = this.#tracked(found, past, now)
     for (const { since, symptom } of this.#found)
       if (now - since >= DAY_SECONDS) this.accept(symptom)
     return this.#found.filter((one) => this.#isReported(one, now))
@@ -162,7 +182,7 @@ export class SeriesWatch {
       if (traffic.deviation?.direction === symptom) traffic.accept()
       for (const detector of detectors) {
         const { name } = detector.measure
-        if (name === symptom || (name === 'own_time' && symptom === 'time')) detector.accept()
+        if (name === symptom || name === COMPANIONS[symptom]) detector.accept()
       }
     }
     this.#open.delete(symptom)
@@ -175,18 +195,38 @@ export class SeriesWatch {
   }
 
   save(): SavedWatch {
-    const { recent, series, slices } = this.#sliced
-    const isSuspicious =
-      this.#open.size > 0 ||
-      slices.some(({ detectors }) => detectors.some((detector) => detector.isSuspicious))
+    const { recent, series } = this.#sliced
+    const isSuspicious = this.#isSuspicious && this.#inherited.length === 0
     return {
       ...this.#sliced.save(),
+      ...(isSuspicious && { workers: NONE }),
       series,
       intervals: this.#intervals,
       episodes: [...this.#past, ...this.#open.values()],
       accepted: this.#accepted,
       recent: isSuspicious ? recent.map(({ at, rows }) => ({ at, rows })) : this.#inherited,
     }
+  }
+
+  get #isSuspicious(): boolean {
+    return (
+      this.#open.size > 0 ||
+      this.#sliced.slices.some(({ detectors }) => detectors.some((one) => one.isSuspicious))
+    )
+  }
+
+  /** Adds what only the subject's other series know. */
+  #inSubject(found: readonly Degradation[], related: SeriesOfSubject): readonly Degradation[] {
+    const { kind, name, operation } = this.series
+    if (found.length === 0) return found
+    if (operation === OPEN_WORK)
+      return found.map((one) => explainOpenWork(one, related, this.#wasEven === true))
+    if (kind !== 'publication') return found
+    const users = { label: 'program', value: USER_IDENTITY } as const
+    const deliveries = related('deliver')
+    const isPrivate =
+      USER_TOPIC.test(name) || (deliveries?.has(users) && !deliveries.varies('program'))
+    return found.map((one) => ({ ...one, isPrivate }))
   }
 
   #isComparisonDue(): boolean {
@@ -215,12 +255,10 @@ export class SeriesWatch {
       if (!found.has(inSlice.measure.name))
         found.set(inSlice.measure.name, explainDeviation(sliced, inSlice))
     for (const one of this.#explainedTraffic(traffic, at, conditions)) found.set(one.symptom, one)
-    const larger = found.get('bytes')
-    if (larger && this.series.kind === 'call' && larger.levels.now < LARGE_ANSWER_BYTES)
-      found.set('bytes', { ...larger, isMinor: true })
     if (found.has('time')) found.delete('own_time')
     if (found.has('no_subscriber') || this.#accepted.includes('unheard')) found.delete('unheard')
-    return [...found.values()]
+    const all = [...found.values()]
+    return all.some(isOfLevel) ? [explainLevel(all, sliced.recent) ?? []].flat() : all
   }
 
   /** Returns the deviations of the comparison with the past, the clearest first. */
@@ -284,7 +322,7 @@ export class SeriesWatch {
    */
   #tracked(
     found: readonly Degradation[],
-    changes: readonly WorkChange[],
+    { changes, hasLeft }: FabricPast,
     now: number,
   ): Degradation[] {
     const before = this.#open
@@ -293,6 +331,7 @@ export class SeriesWatch {
       const { symptom } = one
       const known = before.get(symptom)
       const since = known?.since ?? one.since
+      const flood = known?.flood ?? one.flood
       const healthyAt = this.#sliced.recent.findLast(({ at }) => at < since)?.at ?? since
       // What happened before the baseline began cannot explain a departure from it. But work
       // that is new, and has been wrong from its beginning, may have come with a deploy.
@@ -300,17 +339,21 @@ export class SeriesWatch {
       const later = changes.filter(
         ({ at, kind }) => one.isStanding || at > this.#firstAt || (isInborn && kind !== 'start'),
       )
-      const fitting = precedingChanges({ ...one, since }, later, healthyAt)
+      const fitting = precedingChanges(
+        { ...one, since, flood },
+        { changes: later, hasLeft },
+        healthyAt,
+      )
       const change = known?.change ?? fitting[0]
       const otherChanges = fitting.filter(({ summary }) => summary !== change?.summary)
-      this.#open.set(symptom, { symptom, since, change })
-      return { ...one, since, change, otherChanges, isNew: this.#isNew }
+      this.#open.set(symptom, { symptom, since, change, flood })
+      return { ...one, since, change, flood, otherChanges, isNew: this.#isNew }
     })
     const ended = [...before.values()]
       .filter(({ change, symptom }) => !this.#open.has(symptom) && change === undefined)
       .map((episode) => ({ ...episode, until: now }))
     this.#past = [...this.#past, ...ended].slice(-PAST_EPISODES_MAX)
-    this.#frozen = new Set([...this.#open.keys(), ...(this.#open.has('time') ? OWN : NONE)])
+    this.#frozen = new Set([...this.#open.keys()].flatMap((one) => [one, COMPANIONS[one] ?? one]))
     return tracked
   }
 

@@ -1,10 +1,10 @@
 /** Turns the shortage of a resource into a finding. */
 
 import type { Finding } from '../../telemetry/index.ts'
-import { commands, type Fault, faults, shellCommand, subjects } from '../../telemetry/index.ts'
+import { commands, type Fault, faults, subjects } from '../../telemetry/index.ts'
 import type { ResourceReading } from '../../wire/index.ts'
+import { sizeText } from './amounts.ts'
 import type { Shortage } from './limits.ts'
-import { sizeText } from './wording.ts'
 
 export interface NodeNames {
   readonly clusterId: string
@@ -54,6 +54,9 @@ export function findingOfShortage(
     command: commandOf(reading, nodeId),
     causes: [
       ...(isNodeWide && isExhausted ? [faults.limitReached(nodeId)] : []),
+      ...(isNodeWide
+        ? [faults.resourceShort(nodeId, resource)]
+        : users.map(({ program }) => faults.limitOfProgram(program))),
       // A node without descriptors can neither open nor accept a link.
       ...(resource === 'file_descriptors'
         ? [faults.nodeUnavailable(nodeId), faults.linksBreaking(nodeId)]
@@ -72,9 +75,5 @@ function queueOf({ name, resource }: ResourceReading): string | undefined {
 
 function commandOf(reading: ResourceReading, nodeId: string): string {
   const queue = queueOf(reading)
-  if (queue !== undefined) return commands.queueInfo(queue, nodeId)
-  const program = reading.users?.[0]?.program
-  return program === undefined
-    ? commands.explainPeer(nodeId)
-    : shellCommand('mpreg monitor clients --text', program)
+  return queue === undefined ? commands.workResources : commands.queueInfo(queue, nodeId)
 }

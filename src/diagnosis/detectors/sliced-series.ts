@@ -1,4 +1,5 @@
 /** Divides the rows of one series among its slices, and keeps the recent rows for explanations. */
+import { OPEN_WORK } from '../../wire/index.ts'
 import {
   attemptsIn,
   isSized,
@@ -19,17 +20,19 @@ import {
   type Series,
   Slice,
 } from './slices.ts'
+import type { Coverage } from './traffic.ts'
 
 export interface SavedSlices {
   readonly whole: SavedSlice
   /** A value without baselines is the only one that its label has had. */
   readonly values: readonly (Scope & { readonly baselines?: SavedSlice })[]
+  /** The labels and counts of the latest work, which tell where it ran if it then stops. */
+  readonly workers?: readonly IntervalRows[] | undefined
 }
 
-export interface SeriesConditions extends Conditions {
-  /** False if rows may be missing, so that nothing can be said about the amount of traffic. */
-  readonly isComplete: boolean
-  readonly watchedIntervals: number
+export interface SeriesConditions extends Conditions, Coverage {
+  /** Set for an interval whose traffic the previous owner has counted already. */
+  readonly isRepeated?: boolean
   /** Whether bursts are known to occur in the traffic of any subject. */
   readonly hasBursts: boolean
   /** False if the limit on slices is reached. */
@@ -51,8 +54,14 @@ const KEPT_SECONDS = 8 * 86_400
 const SLOWER_REQUESTER_FACTOR = 1.5
 /** Traffic is turned away if less than this share of it is done. */
 const SERVED_SHARE_MIN = 0.1
-/** The amount of these operations follows from that of another one. */
-const FOLLOWING_OPERATIONS: ReadonlySet<string | undefined> = new Set(['load', 'hold'])
+/** The amount of these operations and kinds follows from other work, or is no traffic at all. */
+const UNCOUNTED: ReadonlySet<string | undefined> = new Set([
+  ...['load', 'hold', 'signal', OPEN_WORK],
+  ...['storage', 'database', 'resource', 'admission'],
+])
+/** A handover says who did the work in this many intervals, with this many rows of each. */
+const WORKERS_INTERVALS = 3
+const WORKERS_ROWS_MAX = 8
 
 export class SlicedSeries {
   readonly series: Series
@@ -71,6 +80,7 @@ export class SlicedSeries {
     this.whole = new Slice(series, undefined, at, saved?.whole)
     this.slices = [this.whole]
     this.measures = MEASURES.filter((measure) => this.whole.detectorOf(measure))
+    for (const interval of saved?.workers ?? []) this.recent.push({ ...interval, comparable: [] })
     for (const { baselines, label, value } of saved?.values.slice(0, SLICES_MAX) ?? []) {
       if (!SLICED_LABELS.some((known) => known === label)) continue
       if (baselines === undefined) this.#byLabel.set(label, value)
@@ -83,6 +93,11 @@ export class SlicedSeries {
     return typeof this.#byLabel.get(label) === 'object'
   }
 
+  /** Whether the label has had this value. */
+  has(scope: Scope): boolean {
+    return this.#byLabel.get(scope.label) === scope.value || this.sliceOf(scope) !== undefined
+  }
+
   sliceOf({ label, value }: Scope): Slice | undefined {
     const known = this.#byLabel.get(label)
     return typeof known === 'object' ? known.get(value) : undefined
@@ -92,7 +107,7 @@ export class SlicedSeries {
   observe(interval: IntervalRows, conditions: SeriesConditions, frozen: ReadonlySet<string>): void {
     const { at, rows } = interval
     const divided = this.#divide(interval, conditions.hasRoom)
-    if (conditions.isComplete) this.#countTraffic(interval, divided, conditions.watchedIntervals)
+    if (!conditions.isRepeated) this.#countTraffic(interval, divided, conditions)
     if (rows.length === 0) return
     for (const { cell } of rows) this.#noteMeasures(cell)
     const comparable = this.#comparable(rows, divided)
@@ -127,7 +142,14 @@ export class SlicedSeries {
         ? [{ label, value: known }]
         : [...known].map(([value, slice]) => ({ label, value, baselines: slice.save() })),
     )
-    return { whole: this.whole.save(), values }
+    const workers = this.recent.slice(-WORKERS_INTERVALS).map(({ at, rows }) => ({
+      at,
+      rows: rows
+        .filter(({ cell }) => cell.count > 0)
+        .slice(0, WORKERS_ROWS_MAX)
+        .map(({ cell: { count, failures }, labels }) => ({ labels, cell: { count, failures } })),
+    }))
+    return { whole: this.whole.save(), values, workers }
   }
 
   #divide({ at, rows }: IntervalRows, hasRoom: boolean): Map<Slice, readonly JudgedRow[]> {
@@ -179,9 +201,9 @@ export class SlicedSeries {
   #countTraffic(
     { at, rows }: IntervalRows,
     divided: ReadonlyMap<Slice, readonly JudgedRow[]>,
-    watchedIntervals: number,
+    coverage: Coverage,
   ): void {
-    if (FOLLOWING_OPERATIONS.has(this.series.operation)) return
+    if (UNCOUNTED.has(this.series.operation) || UNCOUNTED.has(this.series.kind)) return
     // A full table drops these labels from some rows, which would look like a stop.
     const isLabelled = rows.every(({ labels }) => (labels.program ?? labels.caller) !== undefined)
     for (const slice of this.slices) {
@@ -194,7 +216,7 @@ export class SlicedSeries {
         count += attemptsIn(cell)
         served += cell.count
       }
-      slice.traffic.observe(at, count, watchedIntervals, served >= count * SERVED_SHARE_MIN)
+      slice.traffic.observe(at, count, coverage, served >= count * SERVED_SHARE_MIN)
     }
   }
 

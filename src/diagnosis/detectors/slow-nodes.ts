@@ -6,7 +6,7 @@
 
 import type { Finding } from '../../telemetry/index.ts'
 import { commands, faults, subjects } from '../../telemetry/index.ts'
-import { listed } from './wording.ts'
+import { listed } from './amounts.ts'
 
 const SUBJECTS_MIN = 3
 /** The onsets must lie within this time of the middle one. */
@@ -44,7 +44,7 @@ export function slowNodes(findings: readonly Finding[]): Finding[] {
       evidence: [],
       remedy:
         'Check the processors and the memory of the machines, their latest deploy, and any database or service that all of this work uses.',
-      command: commands.explainPeer(first.node),
+      command: commands.workList,
       causes: [faults.nodesSlow(nodes)],
       effects: nodes.flatMap((id) => [
         faults.loopStalled(id),

@@ -16,6 +16,13 @@ export interface TrafficDeviation {
   readonly usualRate: number
 }
 
+export interface Coverage {
+  /** False if rows may be missing, so that there may be more traffic than was counted. */
+  readonly isComplete: boolean
+  /** For how long the fabric has been watched. */
+  readonly watchedIntervals: number
+}
+
 interface Run {
   readonly direction: TrafficDeviation['direction']
   readonly since: number
@@ -65,12 +72,19 @@ export class TrafficDetector {
   #longestBurst: number
   #isEstablished = false
   #run: Run | undefined
+  /**
+   * Since when the traffic has looked stopped or multiplied, in Unix seconds, or 0. Unlike a run,
+   * this includes incomplete intervals and outlasts a handover, so a deploy does not move the
+   * onset.
+   */
+  readonly #onsets: Record<Run['direction'], number>
 
   readonly #isNormallyIdle: boolean
 
   /** @param isNormallyIdle Whether the work may stop at any time, and surge from nothing. */
   constructor(saved: readonly number[] = [], isNormallyIdle = false) {
-    const [intervals = 0, usual = 0, pause = 0, burst = 0] = saved
+    const [intervals = 0, usual = 0, pause = 0, burst = 0, stopped = 0, surged = 0] = saved
+    this.#onsets = { stopped, surged }
     this.#isNormallyIdle = isNormallyIdle
     this.#intervals = intervals
     this.#usual = usual
@@ -84,6 +98,11 @@ export class TrafficDetector {
     const { direction, latest, since } = run
     const usualRate = this.#usual / WORK_INTERVAL_SECONDS
     return { direction, since, rate: latest / WORK_INTERVAL_SECONDS, usualRate }
+  }
+
+  /** Operations per interval. */
+  get usual(): number {
+    return this.#usual
   }
 
   /** Whether a burst of more than one interval has passed by itself in the last weeks. */
@@ -101,17 +120,25 @@ export class TrafficDetector {
   }
 
   /**
-   * Takes an interval for which the count is known. It must not be called for other intervals.
-   * @param watchedIntervals For how long the fabric has been watched.
    * @param isServed False if most of the work was turned away. Such traffic does not become the
    *   usual one, because it is meant to end when the mistake behind it is corrected.
    */
-  observe(at: number, count: number, watchedIntervals: number, isServed = true): void {
+  observe(
+    at: number,
+    count: number,
+    { isComplete, watchedIntervals }: Coverage,
+    isServed = true,
+  ): void {
     const needed = Math.min(ESTABLISHED_INTERVALS, (watchedIntervals - FIRST_INTERVALS) / 2)
     this.#isEstablished = this.#intervals >= Math.max(INTERVALS_MIN, needed)
     this.#longestPause *= FADE_FACTOR
     this.#longestBurst *= FADE_FACTOR
     const direction = this.#directionOf(count)
+    const onsets = this.#onsets
+    onsets.stopped = direction === 'stopped' ? onsets.stopped || at : 0
+    // Missing rows can hide a surge, but cannot feign one.
+    if (!isComplete && direction !== 'surged') return
+    onsets.surged = direction === 'surged' ? onsets.surged || at : 0
     if (this.#run !== undefined && this.#run.direction !== direction) this.#endRun(this.#run)
     if (direction === undefined) {
       if (isServed) this.#learn(count, 1)
@@ -119,7 +146,7 @@ export class TrafficDetector {
     }
     this.#run ??= {
       direction,
-      since: at,
+      since: onsets[direction],
       intervals: 0,
       operations: 0,
       latest: 0,
@@ -149,7 +176,8 @@ export class TrafficDetector {
     const pause = run?.direction === 'stopped' && !run.isDeviation ? run.intervals : 0
     // A pause that is already known to be harmless must not surprise the next owner.
     const longestPause = Math.max(this.#longestPause, pause > AVERAGE_INTERVALS ? pause : 0)
-    return [this.#intervals, this.#usual, longestPause, this.#longestBurst]
+    const { stopped, surged } = this.#onsets
+    return [this.#intervals, this.#usual, longestPause, this.#longestBurst, stopped, surged]
   }
 
   #directionOf(count: number): Run['direction'] | undefined {

@@ -1,7 +1,9 @@
 /** Describes a degradation in the words of an operator. */
 
+import { USER_IDENTITY } from '../../base/index.ts'
 import { asSentence } from '../../telemetry/index.ts'
 import type { MissReason, WorkChange, WorkKind } from '../../wire/index.ts'
+import { countText, listed, rounded, sizeText, timeText } from './amounts.ts'
 import {
   affectedValues,
   type Degradation,
@@ -9,23 +11,29 @@ import {
   type Levels,
   type Symptom,
 } from './degradation.ts'
+import { levelStatement } from './level-wording.ts'
 import { isRequester, type Scope, type ScopeLabel, type Series } from './slices.ts'
 
-/** Names the operations of a series in the plural, by kind and operation. */
+/** Names the operations of a series in the plural, by kind and operation, or else by kind. */
 const OPERATIONS: Readonly<Record<string, (name: string) => string>> = {
   call: (name) => `calls of '${name}'`,
   'message send': (name) => `sends to queue '${name}'`,
-  'message handle': (name) => `messages of queue '${name}'`,
+  message: (name) => `messages of queue '${name}'`,
   'publication publish': (name) => `publications to '${name}'`,
   'publication deliver': (name) => `deliveries of '${name}'`,
-  'lock acquire': (name) => `requests for lock '${name}'`,
+  lock: (name) => `requests for lock '${name}'`,
   'lock hold': (name) => `holders of lock '${name}'`,
   'cache read': (name) => `reads of cache namespace '${name}'`,
   'cache load': (name) => `loads of cache namespace '${name}'`,
   connection: (name) => `connections of ${name}`,
   'connection reconnect': (name) => `reconnections of ${name}`,
   storage: (name) => `storage operations '${name}'`,
-  'step handle': (name) => `attempts of workflow step '${name}'`,
+  step: (name) => `attempts of ${stepText(name)}`,
+  run: (name) => `runs of workflow '${name}'`,
+  dependency: (name) => `requests to ${name}`,
+  admission: (name) => name,
+  database: (name) => `statements in ${name}`,
+  resource: (name) => `readings of ${name}`,
 }
 
 const PREDICATES: Partial<Record<Symptom, string>> = {
@@ -50,6 +58,7 @@ const LABEL_NOUNS: Readonly<Record<ScopeLabel, string>> = {
 const CALLER_NOUNS: Partial<Record<WorkKind, string>> = {
   message: 'the handler of ',
   publication: 'a subscriber of ',
+  step: 'step ',
 }
 const MISS_REASONS: Readonly<Record<MissReason, string>> = {
   deleted: 'Most of the missed entries had been deleted.',
@@ -60,7 +69,7 @@ const MISS_REASONS: Readonly<Record<MissReason, string>> = {
 }
 /** A function is a more exact source of traffic than the program that runs it. */
 const SENDER_LABELS = ['caller', 'program'] as const
-const NAMED_MAX = 3
+const OTHER_CHANGES_MAX = 3
 
 /** Says what is wrong, with numbers, and after which change. */
 export function summaryOf(degradation: Degradation, similarTopic: string | undefined): string {
@@ -69,6 +78,7 @@ export function summaryOf(degradation: Degradation, similarTopic: string | undef
   return [
     statement,
     ...mainSenderText(degradation),
+    ...openWorkText(degradation),
     ...(Object.hasOwn(MISS_REASONS, reason) ? [MISS_REASONS[reason as MissReason]] : []),
     ...(similarTopic === undefined ? [] : [`Did you mean '${similarTopic}'?`]),
     ...(change === undefined ? [] : [changeText(change)]),
@@ -101,33 +111,23 @@ export function evidenceOf(degradation: Degradation): string[] {
   const counted =
     operations === 0
       ? ''
-      : `; ${Math.round(affected)} of the latest ${Math.round(operations)} are affected`
+      : `; ${Math.round(affected)} of the latest ${Math.round(operations)} ${operationsOf(series)} are affected`
   return [
-    `${operationsOf(series)} have differed from the usual since ${clockTime(since, true)}${counted}`,
+    `this began at ${clockTime(since, true)}${counted}`,
     ...(['node', 'version', 'release', 'program', 'caller', 'key'] as const).flatMap((label) => {
       const values = affectedValues(degradation, label)
       return values.length === 0 ? [] : `affected ${LABEL_NOUNS[label]}: ${listed(values)}`
     }),
-    ...(isNested ? ['most of the additional time is spent in nested calls'] : []),
+    ...(isNested ? ['most of the additional time is spent in nested calls or dependencies'] : []),
     ...otherChanges
-      .slice(0, NAMED_MAX)
+      .slice(0, OTHER_CHANGES_MAX)
       .map(({ at, summary }) => `another change at ${clockTime(at)}: ${summary}`),
   ]
 }
 
-export function listed(names: readonly string[]): string {
-  const named = names.slice(0, NAMED_MAX).join(', ')
-  return names.length > NAMED_MAX ? `${named} and ${names.length - NAMED_MAX} more` : named
-}
-
-export function sizeText(bytes: number): string {
-  if (bytes < 1_000) return `${Math.round(bytes)} bytes`
-  if (bytes < 1e6) return `${rounded(bytes / 1e3)} kB`
-  return bytes < 1e9 ? `${rounded(bytes / 1e6)} MB` : `${rounded(bytes / 1e9)} GB`
-}
-
 function statementOf(degradation: Degradation): string {
-  const { affected, levels, series, symptom } = degradation
+  const { affected, levels, reading, series, symptom } = degradation
+  if (reading !== undefined) return levelStatement(degradation, reading, operationsOf(series))
   const what = `${operationsOf(series)}${whereOf(degradation)}`
   const level = levelText(symptom, levels, levels.now)
   const predicate = PREDICATES[symptom]
@@ -135,6 +135,8 @@ function statementOf(degradation: Degradation): string {
   if (symptom === 'unheard')
     return `${what} reach no subscriber: ${Math.round(affected)} were lost lately`
   if (symptom === 'surged') return `${what} have risen to ${level}`
+  if (symptom === 'stopped' && series.kind === 'run')
+    return levels.now === 0 ? `${what} no longer end` : `${what} end at only ${level}`
   if (symptom === 'stopped')
     return levels.now === 0 ? `${what} have stopped` : `${what} have fallen to ${level}`
   if (symptom === 'bytes') {
@@ -142,7 +144,20 @@ function statementOf(degradation: Degradation): string {
       series.kind === 'call' ? `answers of '${series.name}'${whereOf(degradation)}` : what
     return `${grown} have grown to ${level} each`
   }
+  return timeStatement(degradation, what, level)
+}
+
+function timeStatement(degradation: Degradation, what: string, level: string): string {
+  const { levels, series } = degradation
+  if (series.kind === 'resource') {
+    const loop = `the event loop of ${listed(affectedValues(degradation, 'node'))} is blocked`
+    return levels.beyond === undefined
+      ? `${loop}, and delays all work there by ${level}`
+      : `${loop}, so the share of all work there that waits more than ${timeText(levels.beyond)} is ${level}`
+  }
   const [verb, tail] = timeWords(degradation)
+  if (series.kind === 'step' && levels.beyond === undefined)
+    return `${stepText(series.name)}${whereOf(degradation)} takes ${level}${tail}`
   return levels.beyond === undefined
     ? `${what} ${verb} ${level}${tail}`
     : `${level} of ${what} ${verb} more than ${timeText(levels.beyond)}${tail}`
@@ -153,20 +168,18 @@ function timeWords({ series, symptom }: Degradation): readonly [string, string] 
   if (symptom === 'wait') return ['wait', '']
   if (symptom === 'own_time') return ['take', ' outside nested calls']
   if (series.operation === 'hold') return ['keep it for', '']
-  return ['take', series.operation === 'handle' ? ' to handle' : '']
+  return ['take', series.kind === 'message' && series.operation === 'handle' ? ' to handle' : '']
 }
 
-function comparisonOf({ levels, scope, symptom }: Degradation): string {
-  if (symptom === 'unheard') return ''
+function comparisonOf({ levels, reading, scope, symptom }: Degradation): string {
+  if (symptom === 'unheard' || reading !== undefined) return ''
   const { others, usual } = levels
   const text = (level: number): string => levelText(symptom, levels, level)
-  const comparisons = [
-    ...(usual === undefined ? [] : [`${text(usual)} before`]),
-    ...(others === undefined || scope === undefined
-      ? []
-      : [`${text(others)} for other ${LABEL_NOUNS[scope.label]}`]),
-  ]
-  return comparisons.length === 0 ? '' : `, against ${comparisons.join(' and ')}`
+  const past =
+    usual === undefined ? '' : `, ${symptom === 'stopped' ? 'down' : 'up'} from ${text(usual)}`
+  if (others === undefined || scope === undefined) return past
+  const elsewhere = `${text(others)} for other ${LABEL_NOUNS[scope.label]}`
+  return past === '' ? `, compared with ${elsewhere}` : `${past} (${elsewhere})`
 }
 
 /** Returns the node, caller or other label values that the statement of a degradation names. */
@@ -186,6 +199,7 @@ function placeOf(degradation: Degradation): Scope | undefined {
   const isTraffic = degradation.symptom === 'surged' || degradation.symptom === 'stopped'
   const sender = isTraffic ? soleSenderOf(degradation) : undefined
   if (sender !== undefined) return sender
+  if (series.kind === 'step' || series.kind === 'run') return undefined
   const isExecuted = series.kind === 'call' || series.kind === 'storage' || series.kind === 'cache'
   const label = isExecuted ? 'node' : 'program'
   const [value, ...others] = affectedValues(degradation, label)
@@ -218,6 +232,18 @@ function mainSenderText(degradation: Degradation): string[] {
   return sender === undefined ? [] : [`Most come ${scopeText(sender, degradation.series)}.`]
 }
 
+function openWorkText({ flood, ignoredSignal, series }: Degradation): string[] {
+  if (ignoredSignal !== undefined) return [`They receive signal '${ignoredSignal}' instead.`]
+  if (flood === undefined) return []
+  return [`They piled up when ${countText(flood.count)} arrived ${scopeText(flood, series)}.`]
+}
+
+/** @param name The name under which a step is measured, `WORKFLOW/STEP`. */
+function stepText(name: string): string {
+  const slash = name.indexOf('/')
+  return `step '${name.slice(slash + 1)}' of workflow '${name.slice(0, slash)}'`
+}
+
 function scopeText({ label, value }: Scope, series: Series): string {
   switch (label) {
     case 'version':
@@ -230,7 +256,7 @@ function scopeText({ label, value }: Scope, series: Series): string {
     case 'key':
       return `with key '${value}'`
     case 'program':
-      return `${isRequester(label, series) ? 'from' : 'at'} ${value}`
+      return `${isRequester(label, series) ? 'from' : 'at'} ${value === USER_IDENTITY ? 'users' : value}`
     case 'caller': {
       const colon = value.indexOf(':')
       return `from ${CALLER_NOUNS[value.slice(0, colon) as WorkKind] ?? ''}'${value.slice(colon + 1)}'`
@@ -239,7 +265,7 @@ function scopeText({ label, value }: Scope, series: Series): string {
 }
 
 function operationsOf({ kind, name, operation }: Series): string {
-  const named = OPERATIONS[operation === undefined ? kind : `${kind} ${operation}`]
+  const named = OPERATIONS[`${kind} ${operation}`] ?? OPERATIONS[kind]
   return named?.(name) ?? `operations of ${kind} '${name}'`
 }
 
@@ -248,17 +274,6 @@ function levelText(symptom: Symptom, { beyond }: Levels, level: number): string 
   if (symptom === 'bytes') return sizeText(level)
   if (symptom !== 'stopped' && symptom !== 'surged') return timeText(level)
   return level >= 1 ? `${rounded(level)} a second` : `${rounded(level * 60)} a minute`
-}
-
-function timeText(ms: number): string {
-  if (ms < 1) return 'less than 1 ms'
-  if (ms < 1_000) return `${rounded(ms)} ms`
-  return ms < 120_000 ? `${rounded(ms / 1_000)} s` : `${rounded(ms / 60_000)} min`
-}
-
-/** Histograms are not more exact than two digits. */
-function rounded(value: number): number {
-  return value >= 100 ? Math.round(value / 10) * 10 : Number(value.toPrecision(2))
 }
 
 function clockTime(seconds: number, withSeconds = false): string {

@@ -1,5 +1,13 @@
 import { describe, expect, it } from 'vitest'
-import { bucketOf } from '../../telemetry/index.ts'
+import {
+  afterHealthyMinute,
+  Bench,
+  healthy,
+  NAMES,
+  quote,
+  slow,
+  timed,
+} from '../../../test/support/judge-bench.ts'
 import {
   CONSUMER_SILENT,
   type WorkCell,
@@ -7,71 +15,24 @@ import {
   type WorkLabels,
   type WorkRow,
 } from '../../wire/index.ts'
-import { rootCauses } from '../doctor/root-causes.ts'
-import type { Degradation } from './degradation.ts'
 import { findingsAbout } from './degradation-findings.ts'
-import { type JudgedInterval, WorkJudge } from './work-judge.ts'
+import { WorkJudge } from './work-judge.ts'
 
 const DAY_INTERVALS = 8_640
-const NAMES = {
-  clusterId: 'shop',
-  nodeId: 'ws://api-1',
-  nodeIdOf: (name: string) => `ws://${name}`,
-  subscribedPatterns: () => ['orders.created'],
-}
-
-function timed(count: number, ms: number): WorkCell {
-  return { count, total: { sum_ms: count * ms, buckets: [[bucketOf(ms), count]] } }
-}
-
-function quote(cell: WorkCell, labels: WorkLabels = {}): WorkRow {
-  return { kind: 'call', name: 'quote', labels: { node: 'api-1', program: 'web', ...labels }, cell }
-}
-
-const healthy = quote(timed(80, 9))
-const slow = quote(timed(80, 450))
-
-class Bench {
-  now = 0
-  judge = new WorkJudge(0)
-  found: readonly Degradation[] = []
-
-  /** Feeds the same rows several times, and returns the sentences of the problems at the end. */
-  run(intervals: number, rows: WorkRow[], more: Partial<JudgedInterval> = {}): string[] {
-    for (let done = 0; done < intervals; done++, this.now += 10)
-      this.found = this.judge.judge({ start: this.now, rows, ...more })
-    const findings = [...findingsAbout(this.found, NAMES).keys()]
-    return rootCauses(findings).map(({ finding }) => finding.summary)
-  }
-
-  changed(change: Omit<WorkChange, 'at'>): void {
-    this.judge.changed({ ...change, at: this.now })
-  }
-
-  acknowledge(): void {
-    for (const one of this.found) this.judge.accept(one)
-  }
-}
-
-function afterHealthyMinute(rows = [healthy]): Bench {
-  const bench = new Bench()
-  bench.run(6, rows)
-  return bench
-}
 
 describe('work that is worse than its own past', () => {
   it('is reported once it has lasted, and no longer after it has recovered', () => {
     const bench = afterHealthyMinute()
     expect(bench.run(3, [slow])).toEqual([])
     expect(bench.run(1, [slow])).toEqual([
-      "Calls of 'quote' on api-1 take 480 ms, against 9 ms before. The cause is unknown.",
+      "Calls of 'quote' on api-1 take 480 ms, up from 9 ms. The cause is unknown.",
     ])
     expect(bench.run(2, [healthy])).toEqual([])
   })
 
   it('stays a problem for a day, and is then the usual level', () => {
     const bench = afterHealthyMinute()
-    expect(bench.run(DAY_INTERVALS - 10, [slow])[0]).toContain('against 9 ms before')
+    expect(bench.run(DAY_INTERVALS - 10, [slow])[0]).toContain('up from 9 ms')
     expect(bench.run(20, [slow])).toEqual([])
   })
 
@@ -80,7 +41,7 @@ describe('work that is worse than its own past', () => {
     bench.run(6, [slow])
     bench.acknowledge()
     expect(bench.run(10, [slow])).toEqual([])
-    expect(bench.run(5, [quote(timed(80, 5_000))])[0]).toContain('against 480 ms before')
+    expect(bench.run(5, [quote(timed(80, 5_000))])[0]).toContain('up from 480 ms')
   })
 
   it('is never accepted if it fails', () => {
@@ -189,7 +150,7 @@ describe('work that is worse than its siblings', () => {
   it('is found on a node that was slow from the start, and gets few calls', () => {
     const rows = [healthy, quote(timed(2, 900), { node: 'api-2' })]
     expect(new Bench().run(6, rows)).toEqual([
-      "Calls of 'quote' on api-2 take 960 ms, against 9 ms for other nodes. The cause is unknown.",
+      "Calls of 'quote' on api-2 take 960 ms, compared with 9 ms for other nodes. The cause is unknown.",
     ])
   })
 
@@ -209,7 +170,7 @@ describe('work that is worse than its siblings', () => {
 
 describe('steady traffic', () => {
   it('has stopped if all nodes report none, but not if a report is missing', () => {
-    expect(afterHealthyMinute().run(4, [])[0]).toContain('have stopped, against 8 a second before')
+    expect(afterHealthyMinute().run(4, [])[0]).toContain('have stopped, down from 8 a second')
     expect(afterHealthyMinute().run(20, [], { missingNodes: new Set(['api-1']) })).toEqual([])
   })
 
@@ -294,7 +255,7 @@ describe('a program that reconnects again and again', () => {
     bench.run(1, [connections(1)])
     bench.run(10 * DAY_INTERVALS, [])
     expect(bench.run(5, looping)).toEqual([
-      expect.stringMatching(/^Reconnections of player have risen to 1 a second, against 0 a /),
+      expect.stringMatching(/^Reconnections of player have risen to 1 a second, up from 0 a /),
     ])
     expect(bench.run(30, [])).toEqual([])
   })
@@ -330,7 +291,7 @@ describe('a cache that misses more often', () => {
         cell: { count: loads },
       },
     ]
-    expect(afterHealthyMinute(rows(1)).run(5, rows(90))[0]).toContain(`1 % before. ${sentence}`)
+    expect(afterHealthyMinute(rows(1)).run(5, rows(90))[0]).toContain(`1 %. ${sentence}`)
   })
 })
 

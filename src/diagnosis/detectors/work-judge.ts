@@ -4,11 +4,14 @@
  *
  * Start reading here. `series-watch.ts` follows one series, with the detectors in `own-past.ts`,
  * `traffic.ts` and `siblings.ts`. `attribution.ts` and `preceding-change.ts` explain a deviation,
- * and `degradation-findings.ts` turns it into a finding. `limits.ts` judges bounded resources.
+ * and `degradation-findings.ts` turns it into a finding. `levels.ts` prepares open work, resources
+ * and the database for the same detectors, and `harm.ts` decides what is listed. `limits.ts` judges
+ * bounded resources.
  */
 
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import {
+  OPEN_WORK,
   OTHER_WORK,
   type WorkChange,
   type WorkKind,
@@ -16,7 +19,9 @@ import {
   type WorkSubject,
 } from '../../wire/index.ts'
 import type { Degradation } from './degradation.ts'
+import { judgedLevels, NOTHING_OPEN } from './levels.ts'
 import type { JudgedRow } from './measures.ts'
+import { arrivalsOf, type SeriesOfSubject } from './open-work.ts'
 import { type SavedWatch, SeriesWatch } from './series-watch.ts'
 import { evidenceNeeded } from './significance.ts'
 import { isReconnecting, type Series } from './slices.ts'
@@ -29,6 +34,8 @@ export interface JudgedInterval {
   readonly missingNodes?: ReadonlySet<string>
   /** Returns false if rows of the subject may be missing for another reason. */
   readonly isComplete?: (subject: WorkSubject) => boolean
+  /** Returns whether the node of this name has left the fabric. */
+  readonly hasLeft?: (node: string) => boolean
   /** How many judges share the cluster's subjects, and with them the budget of false alarms. */
   readonly judges?: number
 }
@@ -47,6 +54,9 @@ const CHANGES_KEPT_SECONDS = 3_600
 const WARM_SECONDS = 300
 /** A slice has about this many measures. */
 const TESTS_PER_SLICE = 3
+/** Older work than this was open before its first row arrived. */
+const NEWLY_OPEN_MS = 30_000
+const WITNESS_INTERVALS_MIN = 4
 const NO_NODES: ReadonlySet<string> = new Set()
 
 export class WorkJudge {
@@ -91,7 +101,13 @@ export class WorkJudge {
 
   /** Must be called once for each interval, including those without rows, unless it is idle. */
   judge(interval: JudgedInterval): Degradation[] {
-    const { isComplete, judges = 1, missingNodes = NO_NODES, start } = interval
+    const {
+      hasLeft = () => false,
+      isComplete,
+      judges = 1,
+      missingNodes = NO_NODES,
+      start,
+    } = interval
     if (++this.#intervals % PRUNE_INTERVALS === 0) this.#prune(start)
     const { folded, rowsOf } = this.#divide(interval)
     const watchedIntervals = Math.max(1, (start - this.#watchedSince) / WORK_INTERVAL_SECONDS)
@@ -99,6 +115,7 @@ export class WorkJudge {
     const starts = this.#changes.filter(
       (change) => isStart(change) && start - change.at < WARM_SECONDS,
     )
+    const past = { changes: this.#changes, hasLeft }
     const hasRoom = this.#slices < SLICES_MAX
     const found: Degradation[] = []
     const hasBursts = this.#hasBursts
@@ -116,8 +133,14 @@ export class WorkJudge {
           !watch.involves(missingNodes) &&
           isComplete?.(watch.series) !== false,
       }
-      const measured = { at: start, rows: rowsOf.get(watch) ?? [] }
-      found.push(...watch.observe(measured, conditions, this.#changes))
+      const related = this.#relatedTo(watch.series)
+      // Nodes send no row for a subject without open work.
+      const isEmpty =
+        watch.series.operation === OPEN_WORK &&
+        conditions.isComplete &&
+        (arrivalsOf(watch.series, related)?.whole.lastAt ?? 0) >= start - WORK_INTERVAL_SECONDS
+      const rows = rowsOf.get(watch) ?? (isEmpty ? [NOTHING_OPEN] : [])
+      found.push(...watch.observe({ at: start, rows }, conditions, past, related))
       this.#slices += watch.slices
       this.#hasBursts ||= watch.hasBursts
     }
@@ -157,8 +180,13 @@ export class WorkJudge {
     const rowsOf = new Map<SeriesWatch, JudgedRow[]>()
     /** The kinds for which a node's table was full, so that any name may lack rows. */
     const folded = new Set<WorkKind>()
-    const add = ({ kind, name }: WorkRow, operation: string | undefined, row: JudgedRow): void => {
-      const watch = this.#watchOf({ kind, name, operation }, start)
+    const levels: WorkRow[] = []
+    const add = (
+      { kind, name }: WorkSubject,
+      operation: string | undefined,
+      row: JudgedRow,
+    ): void => {
+      const watch = this.#watchOf({ kind, name, operation }, start, row)
       if (watch === undefined) return
       const known = rowsOf.get(watch)
       if (known === undefined) rowsOf.set(watch, [row])
@@ -166,7 +194,8 @@ export class WorkJudge {
     }
     for (const row of rows) {
       const { cell, kind, labels, name } = row
-      if (name === OTHER_WORK) folded.add(kind)
+      if (cell.level !== undefined) levels.push(row)
+      else if (name === OTHER_WORK) folded.add(kind)
       else if (kind === 'call' && labels.operation === 'request') {
         // A lost call is part of its function's traffic, but did not run on the node that lost it.
         const { node, ...origin } = labels
@@ -177,10 +206,28 @@ export class WorkJudge {
           add(row, 'read', { labels, cell: { count: 0, loads: cell.count } })
       }
     }
+    for (const same of Map.groupBy(levels, (row) => seriesKey(seriesOf(row))).values()) {
+      const series = seriesOf(same[0] as WorkRow)
+      for (const row of judgedLevels(series, same)) add(series, series.operation, row)
+    }
     return { rowsOf, folded }
   }
 
-  #watchOf(series: Series, at: number): SeriesWatch | undefined {
+  #relatedTo({ kind, name }: Series): SeriesOfSubject {
+    return (operation) => this.#watches.get(seriesKey({ kind, name, operation }))?.sliced
+  }
+
+  /** Returns the watch whose past shows that this series has so far had nothing to report. */
+  #witnessOf(series: Series, { cell }: JudgedRow): SeriesWatch | undefined {
+    if (isReconnecting(series))
+      return this.#watches.get(seriesKey({ ...series, operation: undefined }))
+    if (series.operation !== OPEN_WORK || (cell.age_ms ?? 0) > NEWLY_OPEN_MS) return undefined
+    const arrivals = arrivalsOf(series, this.#relatedTo(series))
+    const watch = arrivals && this.#watches.get(seriesKey(arrivals.series))
+    return watch && watch.intervals >= WITNESS_INTERVALS_MIN ? watch : undefined
+  }
+
+  #watchOf(series: Series, at: number, first: JudgedRow): SeriesWatch | undefined {
     const key = seriesKey(series)
     const known = this.#watches.get(key)
     if (known !== undefined) return known
@@ -188,9 +235,7 @@ export class WorkJudge {
       this.#overflows++
       return undefined
     }
-    const related = isReconnecting(series)
-      ? this.#watches.get(seriesKey({ ...series, operation: undefined }))
-      : undefined
+    const related = this.#witnessOf(series, first)
     const watch = related?.intervals
       ? SeriesWatch.idleBeside(related, series, at)
       : new SeriesWatch(series, at)
@@ -225,6 +270,10 @@ function startedAt(watch: SeriesWatch, starts: readonly WorkChange[]): number {
       watch.involves(new Set([node])),
   )
   return latest?.at ?? Number.NEGATIVE_INFINITY
+}
+
+function seriesOf({ kind, labels: { operation }, name }: WorkRow): Series {
+  return { kind, name, operation }
 }
 
 export function seriesKey({ kind, name, operation = '' }: Series): string {

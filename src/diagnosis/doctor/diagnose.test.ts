@@ -1453,9 +1453,9 @@ describe('a diagnosis', () => {
       'critical link_flapping',
     ])
     const evidence = found[0]?.evidence ?? []
-    expect(evidence.filter((line) => line.startsWith('hence: '))[0]).toContain('far-07')
+    expect(evidence.filter((line) => line.startsWith('This also affects: '))[0]).toContain('far-07')
     for (const cluster of clusters) expect(evidence.join('\n')).toContain(cluster)
-    expect(evidence.at(-1)).toMatch(/^hence 3 more: cluster_unreachable \(far-12\), /)
+    expect(evidence.at(-1)).toMatch(/^This also affects 3 more: cluster_unreachable \(far-12\), /)
   })
 
   it('takes for over what is longer ago than whoever asks wants to know', () => {

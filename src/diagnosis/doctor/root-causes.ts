@@ -10,6 +10,7 @@ import {
   faultText,
   findingKey,
   inOrder,
+  isDegradation,
   isFigure,
   type ListedFinding,
   latestAcknowledgement,
@@ -31,6 +32,8 @@ export const EVIDENCE_MAX = 12
 const CONSEQUENCES_MAX = 12
 /** Maximum number of timestamps kept for a fault that several nodes saw. */
 const TIMES_MAX = 100
+
+export const ALSO_AFFECTS = 'This also affects'
 
 /** A root cause, which no other finding explains, together with its consequences. */
 export interface RootCause {
@@ -76,13 +79,27 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
         .filter((one) => !isFigure(one) || isAboutSameFunction(one, finding))
         .reduce((worst, one) => worse(worst, one.severity), finding.severity)
       const { detail, summary: symptom, unexplained } = finding
-      const summary = [symptom, detail, unexplained].filter(Boolean).join(' ')
+      const summary = [symptom, detail, harmText(finding, sorted) ?? unexplained]
+        .filter(Boolean)
+        .join(' ')
       return { finding: { ...finding, severity, summary }, consequences: sorted }
     })
     .filter(
-      ({ consequences: explained, finding }) => finding.minor !== true || explained.length > 0,
+      ({ consequences: explained, finding }) =>
+        finding.minor !== true || explained.some((one) => !(one.minor && isDegradation(one))),
     )
-    .sort((a, b) => inOrder(a.finding, b.finding))
+    .sort((a, b) => inOrder({ ...a.finding, ...a }, { ...b.finding, ...b }))
+}
+
+/** A measurement that is harmless by itself is stated together with the worst harm that it does. */
+function harmText(finding: Finding, consequences: readonly Finding[]): string | undefined {
+  if (finding.work === undefined || !isDegradation(finding) || finding.severity !== 'info')
+    return undefined
+  const harmed = consequences.find(
+    (one) => one.severity !== 'info' && !isFigure(one) && one.subject !== finding.subject,
+  )
+  const repeated = finding.afterChange && harmed?.afterChange
+  return harmed && `${ALSO_AFFECTS}: ${harmed.summary.replace(repeated ? ` ${repeated}` : '', '')}`
 }
 
 function isAboutSameFunction(one: Finding, other: Finding): boolean {
@@ -94,13 +111,15 @@ function isAboutSameFunction(one: Finding, other: Finding): boolean {
 
 /** Formats consequences as evidence lines for their cause. */
 function consequenceLines(consequences: readonly Finding[]): string[] {
-  const lines = consequences.slice(0, CONSEQUENCES_MAX).map(({ summary }) => `hence: ${summary}`)
+  const lines = consequences
+    .slice(0, CONSEQUENCES_MAX)
+    .map(({ summary }) => `${ALSO_AFFECTS}: ${summary}`)
   const others = consequences
     .slice(CONSEQUENCES_MAX)
     .map(({ code, subject }) => `${code} (${subject})`)
   return others.length === 0
     ? lines
-    : [...lines, `hence ${others.length} more: ${others.join(', ')}`]
+    : [...lines, `${ALSO_AFFECTS} ${others.length} more: ${others.join(', ')}`]
 }
 
 /**

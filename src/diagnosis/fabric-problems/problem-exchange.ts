@@ -146,6 +146,8 @@ const check = record<ProblemsAnswer>({
         causes: optional(listOf(text)),
         effects: optional(listOf(text)),
         parts: optional(listOf(record({ effect: text, share: number }))),
+        delayMs: optional(number),
+        explainsMs: optional(number),
         acted: optional(listOf(record({ from: time, until: time }))),
         seenAt: optional(listOf(time)),
       }),

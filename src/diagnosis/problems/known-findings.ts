@@ -13,7 +13,7 @@ import {
   type ListedFinding,
 } from '../../telemetry/index.ts'
 import type { Problem } from '../../wire/index.ts'
-import { listed, type RootCause, rootCauses } from '../doctor/root-causes.ts'
+import { ALSO_AFFECTS, listed, type RootCause, rootCauses } from '../doctor/root-causes.ts'
 import { type Crowd, crowded } from './crowds.ts'
 import { findingId } from './problem-id.ts'
 
@@ -115,7 +115,7 @@ function knownFinding(
     evidence: [
       ...problem.evidence,
       ...causes.map(({ finding: cause }) => `the facts of several nodes add: ${cause.summary}`),
-      ...problem.consequences.map((one) => `hence: ${one.summary}`),
+      ...problem.consequences.map((one) => `${ALSO_AFFECTS}: ${one.summary}`),
     ],
     remedy,
     command,

@@ -18,6 +18,7 @@ import {
   isSaid,
   latestAcknowledgement,
   latestTime,
+  rankOf,
   SEVERITIES,
   timeAfter,
   vagueness,
@@ -177,19 +178,13 @@ export class ProblemBook {
   }
 
   /**
-   * Returns the current problems, most severe first. Within a severity, causes precede symptoms,
-   * and older problems precede newer ones.
+   * Returns the current problems, in the order of {@link rankOf}. Within a rank, older problems
+   * precede newer ones.
    */
   present(): readonly Problem[] {
     return [...this.#present.values()]
       .map(({ problem }) => problem)
-      .sort(
-        (a, b) =>
-          SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) ||
-          vagueness(a) - vagueness(b) ||
-          a.since - b.since ||
-          (a.id < b.id ? -1 : 1),
-      )
+      .sort((a, b) => rankOf(a) - rankOf(b) || a.since - b.since || (a.id < b.id ? -1 : 1))
   }
 
   /** Returns the ended problems that are still kept, most recently ended first. */

@@ -26,6 +26,7 @@ import {
   timesOf,
   timesRefused,
 } from '../../telemetry/index.ts'
+import type { ProblemWork } from '../../wire/index.ts'
 
 export const failingFunctions = rule({
   code: 'function_failing',
@@ -48,7 +49,8 @@ export const failingFunctions = rule({
     because === undefined
       ? `Mend what the error names. If '${name}' worked before its last release, start that one again.`
       : `Find out why '${because}' does not work: '${name}' calls it, and passes on its failure.`,
-  command: ({ failing }) => commands.explainFunction(failing.name),
+  command: ({ failing }) => commands.workShow(callsOf(failing.name)),
+  work: ({ failing }) => callsOf(failing.name),
   causes: ({ failing }) => [faults.callsFailing(failing.name)],
   effects: ({ failing: { because, name } }) => [
     ...(because === undefined ? [] : [faults.callsFailing(because)]),
@@ -56,6 +58,10 @@ export const failingFunctions = rule({
     faults.callsTraced('failing', name),
   ],
 })
+
+function callsOf(name: string): ProblemWork {
+  return { kind: 'call', name }
+}
 
 function failureLine(
   { node_id: node, wall_clock: now }: NodeFacts,
@@ -101,7 +107,8 @@ export const functionsThatHung = rule({
     `${by.node_id}: the oldest call that did not end began ${duration(by.wall_clock - since)} ago, and later ones have ended`,
   ],
   remedy: ({ name }) => remedyOf(name),
-  command: ({ name }) => commands.explainFunction(name),
+  command: ({ name }) => commands.workShow(callsOf(name)),
+  work: ({ name }) => callsOf(name),
   causes: ({ name }) => [faults.callsFailing(name)],
 })
 
@@ -139,7 +146,8 @@ export const hangingFunctions = rule({
         ]),
   ],
   remedy: ({ name }) => remedyOf(name),
-  command: ({ name }) => commands.explainFunction(name),
+  command: ({ name }) => commands.workShow(callsOf(name)),
+  work: ({ name }) => callsOf(name),
   causes: ({ name }) => [faults.callsFailing(name)],
   effects: ({ by, name }) => [
     faults.loopStalled(by.node_id),

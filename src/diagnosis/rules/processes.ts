@@ -23,6 +23,9 @@ import {
   subjects,
 } from '../../telemetry/index.ts'
 
+const HEAP = { kind: 'resource', name: 'heap', by: 'node' }
+const EVENT_LOOP = { kind: 'resource', name: 'event_loop', by: 'node' }
+
 export const memoryShort = rule({
   code: 'memory_short',
   find: ({ nodes }: Examination) =>
@@ -36,7 +39,10 @@ export const memoryShort = rule({
   evidence: ({ node_id, process }) => [heapLine(node_id, process)],
   remedy:
     'Start it again before that happens, with more memory if it needs it: NODE_OPTIONS=--max-old-space-size=MB. If it grows again, mpreg debug bundle --heap shows by what.',
-  command: ({ node_id }) => commands.explainPeer(node_id),
+  command: commands.workShow(HEAP),
+  work: HEAP,
+  wantsProfile: 'heap',
+  effects: ({ node_id }) => [faults.memoryLeaking(node_id)],
   many: 'nodes have nearly used up their memory',
   // When little memory is left, garbage collection takes most of the time. Callers notice the
   // node's failure before it is declared dead.
@@ -109,7 +115,11 @@ export const blockedLoops = rule({
       ? 'Find the function that blocks the event loop, and run it in a worker thread: register it as { module, export }. Check the machine for swapping and CPU limits.'
       : `Run '${suspect}' in a worker thread: register it as { module, export }.`
   },
-  command: ({ by }) => commands.explainPeer(by.node_id),
+  command: commands.workShow(EVENT_LOOP),
+  work: EVENT_LOOP,
+  // A single stall is over before a profile could see it.
+  wantsProfile: (one) => (one.stalls.length > 1 && !isOver(one) ? 'cpu' : undefined),
+  explainsMs: stalledMs,
   many: 'nodes had a blocked event loop',
   causes: ({ by, stalls }) => [
     faults.loopStalled(by.node_id),
@@ -141,6 +151,7 @@ export const starvedNodes = rule({
   remedy:
     'Look for other programs that keep the processors of that machine busy, and for a CPU limit of the container or service. Move one of them, or raise the limit.',
   command: ({ by }) => commands.explainPeer(by.node_id),
+  explainsMs: stalledMs,
   many: 'nodes got no processor from their machines',
   causes: ({ by, stalls }) => [faults.loopStalled(by.node_id), ...linksEndedBy(by, stalls)],
   acted: ({ stalls }) => stalls.map(periodOf),
@@ -177,9 +188,12 @@ function isOver({ by, stalls }: StalledNode): boolean {
   return by.wall_clock - last > Math.max(STALL_OVER_SECONDS, STALL_OVER_PAUSES * pause)
 }
 
-function isShort({ stalls }: StalledNode): boolean {
-  const total = stalls.reduce((sum, { ms }) => sum + ms, 0)
-  return total < STARVED_TOTAL_MS && longest(stalls, ({ ms }) => ms) < STARVED_LONG_MS
+function stalledMs({ stalls }: StalledNode): number {
+  return stalls.reduce((sum, { ms }) => sum + ms, 0)
+}
+
+function isShort(one: StalledNode): boolean {
+  return stalledMs(one) < STARVED_TOTAL_MS && longest(one.stalls, ({ ms }) => ms) < STARVED_LONG_MS
 }
 
 function longest(stalls: readonly Stall[], msOf: (stall: Stall) => number): number {

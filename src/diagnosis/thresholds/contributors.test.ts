@@ -28,7 +28,7 @@ function measured({
   const largest = { function: 'quote', reason: 'Error: down', failed: quote, total: rpc, functions }
   const slowest = { function: 'resize', mean_ms: 1_234.5, share, last_at: NOW }
   return {
-    deaths: { total: 0, at: 0 },
+    latestFailures: new Map(),
     examples: { listed: () => [{ span: { name: 'quote', at: NOW - 9, ms: 2_000 } }] },
     mostFailed: () => (rpc === 0 ? undefined : { ...largest, last_at: NOW, any_last_at: NOW }),
     times: { slowest: () => slowest },
@@ -48,6 +48,19 @@ function measured({
 const errors = (failures: Failures) => contributorTo('error_rate_percent', measured(failures))
 
 describe('an alert on a rate', () => {
+  it('knows when a subscription was last refused, so that its problem can end', () => {
+    const deps = measured({})
+    const lastAt = (now: number, total: number) => {
+      const metrics = () => ({
+        pubsub: { failures_last_5_minutes: total, total_failures: total },
+        collection_info: { collection_timestamp: now },
+      })
+      const monitor = { metrics } as unknown as ContributorDeps['monitor']
+      return contributorTo('error_rate_percent', { ...deps, monitor })?.facts.last_at
+    }
+    expect([lastAt(10, 5), lastAt(20, 9), lastAt(30, 9)]).toEqual([10, 20, 20])
+  })
+
   it('names the function with the most failures, and why it fails', () => {
     expect(errors({ rpc: 812, quote: 809 })).toMatchObject({
       facts: { function: 'quote' },

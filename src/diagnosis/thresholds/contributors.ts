@@ -32,10 +32,10 @@ export interface ContributorDeps {
   readonly refusals: Pick<RefusalLedger, 'of'>
   readonly monitor: Pick<UnifiedMonitor, 'metrics'>
   /**
-   * The total of dead letters in all queues when it last rose, and the time at which that was seen,
+   * The total of each system's failures when it last rose, and the time at which that was seen,
    * in Unix seconds.
    */
-  readonly deaths: { total: number; at: number }
+  readonly latestFailures: Map<string, { readonly total: number; readonly at: number }>
 }
 
 /**
@@ -43,6 +43,8 @@ export interface ContributorDeps {
  * alert.
  */
 const SHARE_MIN = 0.5
+/** The systems whose failures belong to no function. */
+const UNNAMED_FAILURES = ['queue', 'pubsub', 'cache'] as const
 /** Naming a function with a smaller share of the failures would mislead the reader. */
 const NAMED_SHARE_MIN = 0.25
 
@@ -54,7 +56,7 @@ export function contributorTo(metric: AlertMetric, deps: ContributorDeps): Contr
 }
 
 function mostFailures({
-  deaths,
+  latestFailures,
   monitor,
   refusals,
   mostFailed,
@@ -68,15 +70,16 @@ function mostFailures({
     (sum, system) => sum + failuresOf(system),
     0,
   )
-  const dead = failuresOf('queue')
-  if (dead > 0 && dead >= SHARE_MIN * inSystems) {
-    const total = reading.queue?.total_failures ?? 0
-    if (total !== deaths.total)
-      Object.assign(deaths, { total, at: reading.collection_info.collection_timestamp })
-    return {
-      facts: { system: 'queue', last_at: deaths.at },
-      text: `${dead} of ${inSystems} failures are dead letters of queues`,
-    }
+  const system = UNNAMED_FAILURES.find(
+    (one) => failuresOf(one) >= Math.max(1, SHARE_MIN * inSystems),
+  )
+  if (system !== undefined) {
+    const total = reading[system]?.total_failures ?? 0
+    const known = latestFailures.get(system)
+    const at = known?.total === total ? known.at : reading.collection_info.collection_timestamp
+    latestFailures.set(system, { total, at })
+    const text = `${failuresOf(system)} of ${inSystems} failures are dead letters of queues`
+    return { facts: { system, last_at: at }, ...(system === 'queue' && { text }) }
   }
   const largest = mostFailed()
   if (largest === undefined) return undefined

@@ -22,7 +22,7 @@ import { Notifier } from '../alerts/notifier.ts'
 import { ThresholdWatch } from '../alerts/threshold-watch.ts'
 import { createAlertBackends } from '../channels/index.ts'
 import { alertFigures } from './alert-figures.ts'
-import { type Contributor, contributorTo } from './contributors.ts'
+import { type Contributor, type ContributorDeps, contributorTo } from './contributors.ts'
 import { mostFailedRequests } from './failed-requests.ts'
 import { watchVanishedPeers } from './vanished-peers.ts'
 
@@ -61,7 +61,7 @@ export class NodeTelemetry {
   readonly notifier: Notifier
   readonly #running: RunningFabric
   readonly #meters: Meters
-  readonly #deaths = { total: 0, at: 0 }
+  readonly #latestFailures: ContributorDeps['latestFailures'] = new Map()
   readonly #stops: Cancel[] = []
 
   constructor({ meters, print, probe, running }: NodeTelemetryDeps) {
@@ -104,7 +104,7 @@ export class NodeTelemetry {
   /** Returns the largest contributor to a metric of this node's cluster. */
   contributorTo(metric: AlertMetric): Contributor | undefined {
     return contributorTo(metric, {
-      deaths: this.#deaths,
+      latestFailures: this.#latestFailures,
       times: this.#meters.functions,
       examples: this.#running.host.work.examples,
       mostFailed: () => mostFailedRequests(this.#running.host.work.recent('request')),

@@ -143,8 +143,8 @@ export const storageDoctor = doctorOf(facts, [
   rule({
     code: 'storage_unavailable',
     find: ({ nodes }: Examination<StorageNodeFacts>) =>
-      nodes.flatMap(({ database_outage: outage, node_id: node }) =>
-        outage === undefined ? [] : [{ ...outage, node }],
+      nodes.flatMap(({ cluster_id: cluster, database_outage: outage, node_id: node }) =>
+        outage === undefined ? [] : [{ ...outage, cluster, node }],
       ),
     severity: 'critical',
     subject: ({ place }) => place,
@@ -155,7 +155,13 @@ export const storageDoctor = doctorOf(facts, [
       `${lock}. The node goes on by itself when the database is back.`,
     command: ({ node }) => commands.queueList(node),
     nodes: ({ node }) => [node],
-    causes: ({ node }) => [faults.storageFailing(node), faults.deliveriesStopped(node)],
+    causes: ({ cluster, node }) => [
+      faults.storageFailing(node),
+      faults.deliveriesStopped(node),
+      faults.databaseUnusable(cluster),
+    ],
+    effects: ({ cluster, lock_remedy: lock }) =>
+      lock === undefined ? [faults.databaseRefusing(cluster)] : [],
   }),
 ])
 

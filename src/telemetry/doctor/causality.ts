@@ -7,8 +7,9 @@
  * observation times (`seenAt`) all fall within its active periods. No finding explains something
  * that ended before it began.
  *
- * A metric may consist of many small components (`parts`). It is explained by the root cause behind
- * at least half of it.
+ * A cause must also be large and wide enough. It explains no delay beyond its `explainsMs`. A
+ * metric that consists of `parts` is explained by the root cause behind at least half of it, and
+ * work on several nodes is explained only if at least half of them have the fault.
  */
 
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
@@ -39,7 +40,9 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
       .find(
         (one) =>
           // Avoid cycles: if two findings would explain each other, only one becomes the cause.
-          rootOf(one, causeOf) !== key && hasActedOn(findings.get(one) as Finding, finding),
+          rootOf(one, causeOf) !== key &&
+          hasActedOn(findings.get(one) as Finding, finding) &&
+          (finding.delayMs ?? 0) <= (findings.get(one)?.explainsMs ?? Number.POSITIVE_INFINITY),
       )
   // A rule's finding accepts a detector's finding as its cause only if the latter is more
   // informative. Rule findings pick their causes first, so that such a detector finding remains the
@@ -73,7 +76,9 @@ function causeOfMost(
   for (const { effect, share } of finding.parts ?? []) {
     const cause = causeBy([effect], key, finding)
     if (cause === undefined) continue
-    const root = rootOf(cause, causeOf)
+    // Each node reports its own stalls, so those of several nodes count as one cause.
+    const [first] = isFigure(finding) ? [] : shares.keys()
+    const root = first ?? rootOf(cause, causeOf)
     shares.set(root, (shares.get(root) ?? 0) + share)
   }
   return [...shares].find(([, share]) => share >= SHARE_MIN)?.[0]

@@ -3,6 +3,7 @@
  * consistent with the CLI.
  */
 
+import type { ProblemWork } from '../../wire/index.ts'
 import type { WantedFunction } from '../refusals.ts'
 import { isPastable, shellCommand } from './shell-command.ts'
 
@@ -21,6 +22,10 @@ const askedOf =
     shellCommand(command, name, ['--url', nodeId])
 
 export const commands = {
+  workShow: ({ by, kind, name }: ProblemWork): string =>
+    shellCommand('mpreg work show', name, ['--kind', kind, ...(by ? ['--by', by] : [])]),
+  workList: 'mpreg work list',
+  workResources: 'mpreg work resources',
   explainPeer: about('mpreg explain peer'),
   drain: about('mpreg node drain'),
   undrain: about('mpreg node undrain'),

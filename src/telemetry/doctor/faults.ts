@@ -14,6 +14,7 @@ export type WorkState =
   | 'surged'
   | 'stopped'
   | 'waiting'
+  | 'stuck'
   | 'losing'
   | 'loading'
 
@@ -56,6 +57,8 @@ export const faults = {
   clockWrong: about('clock'),
   certificateInvalid: about('certificate'),
   memoryShort: about('memory'),
+  memoryLeaking: about('leak'),
+  resourceShort: (nodeId: string, resource: string) => about('short')(`${nodeId} ${resource}`),
   limitReached: about('limit'),
   /** A connection of the node does not read what is sent to it. */
   readerSlow: about('reader'),
@@ -80,6 +83,14 @@ export const faults = {
   routeMissing: about('route'),
   signatureInvalid: about('signature'),
   pathBroken: between('way'),
+  /** An old transaction keeps vacuum from removing dead rows in the cluster's database. */
+  vacuumHeld: about('vacuum'),
+  /** The database is in a state that can make statements slow or fail. */
+  databaseStrained: about('strained'),
+  databaseSlow: about('slow-database'),
+  /** The database has no connections left. */
+  databaseRefusing: about('refusing'),
+  databaseUnusable: about('unusable'),
 
   // The subject of these faults is the name of a function.
   /** A rule knows why calls of the function fail. */
@@ -97,6 +108,15 @@ export const faults = {
   // The subject of these faults is the name of a program.
   consumerLost: about('consumer-lost'),
   connectionsUnsteady: about('unsteady'),
+  /** Its logins, connections or requests are refused before any work begins. */
+  turnedAway: about('turned-away'),
+  /** Its requests to one function, queue or topic are refused. */
+  workRefused: about('work-refused'),
+  /** One of its connections has reached a limit. */
+  limitOfProgram: about('program-limit'),
+
+  /** The subject is the label `reason` of open runs, and what they wait for is in trouble. */
+  awaited: about('awaited'),
 
   // The subject of these faults is measured work.
   work: (state: WorkState, work: MeasuredWork) => about(state)(labelOf(work)),

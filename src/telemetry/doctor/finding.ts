@@ -1,9 +1,25 @@
 /** A finding is what one rule or detector reports: a fault, its evidence, and the remedy. */
-import type { Acknowledgement, ProblemWork, Silence, Subject } from '../../wire/index.ts'
+import {
+  type Acknowledgement,
+  DEGRADATION_CODES,
+  isDegradation,
+  isFigure,
+  type ProblemWork,
+  rankOf,
+  type SEVERITIES,
+  type Silence,
+  type Subject,
+} from '../../wire/index.ts'
 import type { Fault } from './faults.ts'
 
-/** The severities, highest first. `info` is not a fault; it may be a one-off mistake by a user. */
-export const SEVERITIES = ['critical', 'warning', 'info'] as const
+export {
+  type DegradationCode,
+  isDegradation,
+  isFigure,
+  rankOf,
+  SEVERITIES,
+} from '../../wire/index.ts'
+
 export type Severity = (typeof SEVERITIES)[number]
 
 export interface Finding {
@@ -80,10 +96,14 @@ export interface Finding {
   /** The faults of which this finding would be an effect, most likely first. */
   readonly effects?: readonly Fault[]
   /**
-   * The components of a metric, each with the fault behind it and its share from 0 to 1. Components
-   * with the same root cause are added together.
+   * The components of a metric, or the nodes of some work, each with the fault that would explain
+   * it and its share from 0 to 1.
    */
   readonly parts?: readonly { readonly effect: Fault; readonly share: number }[]
+  /** By how much the affected work has become slower. */
+  readonly delayMs?: number
+  /** The largest `delayMs` that this fault can explain. If it is absent, there is no limit. */
+  readonly explainsMs?: number
   /**
    * The periods in which an intermittent fault was active. It explains nothing outside them. Absent
    * for an ongoing fault.
@@ -173,20 +193,6 @@ export const FINDING_CODES = [
 ] as const
 export type FindingCode = (typeof FINDING_CODES)[number]
 
-/** The symptoms that the detectors report. They need no rule for the fault behind them. */
-const DEGRADATION_CODES = [
-  'work_failing',
-  'work_slower',
-  'work_waiting',
-  'work_larger',
-  'work_stopped',
-  'work_surged',
-  'work_lost',
-  'topic_unheard',
-  'cache_missing',
-  'node_slower',
-] as const
-export type DegradationCode = (typeof DEGRADATION_CODES)[number]
 export const DETECTOR_CODES = [...DEGRADATION_CODES, 'limit_near'] as const
 
 /** A period of time, in Unix seconds. */
@@ -208,13 +214,12 @@ export function findingKey({
 }
 
 /**
- * Orders findings by severity, highest first. Within a severity, metric alerts follow their
- * possible causes, and earlier findings precede later ones that they may have caused.
+ * Orders findings by {@link rankOf}. Within a rank, earlier findings precede later ones that they
+ * may have caused.
  */
 export function inOrder(a: Finding, b: Finding): number {
   return (
-    SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) ||
-    vagueness(a) - vagueness(b) ||
+    rankOf(a) - rankOf(b) ||
     compare(a.since ?? Number.POSITIVE_INFINITY, b.since ?? Number.POSITIVE_INFINITY) ||
     compare(a.code, b.code) ||
     compare(a.node, b.node) ||
@@ -222,20 +227,7 @@ export function inOrder(a: Finding, b: Finding): number {
   )
 }
 
-/**
- * Returns whether a finding is a metric alert, such as one on a rate or a load. Such an alert shows
- * how much is wrong, but not why.
- */
-export function isFigure({ code }: Pick<Finding, 'code'>): boolean {
-  return code === 'alert_active'
-}
-
-/** Whether a detector measured this symptom, as opposed to a rule that recognised a cause. */
-export function isDegradation({ code }: Pick<Finding, 'code'>): boolean {
-  return DEGRADATION_CODES.some((known) => known === code)
-}
-
-/** Ranks problems of equal severity: known causes come first, then symptoms, then metric alerts. */
+/** Returns 0 for a known cause, 1 for a symptom, and 2 for a metric alert. */
 export function vagueness(finding: Pick<Finding, 'code'>): number {
   return isFigure(finding) ? 2 : Number(isDegradation(finding))
 }

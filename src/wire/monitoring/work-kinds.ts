@@ -25,6 +25,10 @@ export type WorkKind = (typeof WORK_KINDS)[number]
 /** The operation of the rows that count a subject's unfinished work. */
 export const OPEN_WORK = 'open'
 
+/** The values of the label `reason` for waits that the application or an operator asked for. */
+export const WAIT_FOR_TIMER = 'a timer'
+export const WAIT_FOR_RESUME = 'the queue to be resumed'
+
 /** The name of the only subject of the kind `database`. */
 export const OWN_DATABASE = 'PostgreSQL'
 

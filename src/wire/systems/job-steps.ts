@@ -46,6 +46,12 @@ export function queueOfStep(measured: string): string {
   return workflowQueue(measured.slice(0, measured.indexOf('/')))
 }
 
+/** Returns the label `reason` of the open runs that wait for a job of this queue. */
+export function jobWaitReason(queue: string): string {
+  const child = workflowOfQueue(queue)
+  return child === undefined ? `job of queue '${queue}'` : `workflow '${child}'`
+}
+
 /** `step` runs code, `call` a function and `job` another job. `wait` waits for a signal. */
 export type StepKind = 'step' | 'call' | 'job' | 'sleep' | 'wait'
 

@@ -17,6 +17,7 @@ import type {
   Whoami,
 } from '../../../src/wire/monitoring/management.ts'
 import type { NodeColumns } from '../../../src/wire/monitoring/management-answers.ts'
+import { rankOf } from '../../../src/wire/monitoring/problem-rank.ts'
 
 /**
  * The current user and the node that serves the dashboard. It is undefined until that node has
@@ -148,8 +149,6 @@ function rowsOf(columns: NodeColumns): NodeRow[] {
   })
 }
 
-const SEVERITIES: readonly ProblemSeverity[] = ['critical', 'warning', 'info']
-
 /** Applies the news that a problem has started, changed or ended. */
 export function updateProblem(problem: Problem): void {
   const others = problems.peek().filter(({ id }) => id !== problem.id)
@@ -157,11 +156,7 @@ export function updateProblem(problem: Problem): void {
 }
 
 function inOrder(a: Problem, b: Problem): number {
-  return (
-    SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) ||
-    a.since - b.since ||
-    (a.id < b.id ? -1 : 1)
-  )
+  return rankOf(a) - rankOf(b) || a.since - b.since || (a.id < b.id ? -1 : 1)
 }
 
 /** Returns the problems that are about a resource, or that affect it as a consequence. */

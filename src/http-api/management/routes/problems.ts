@@ -1,5 +1,5 @@
 /** `/problems…` lists current and past problems, and lets operators acknowledge them. */
-import { vagueness } from '../../../telemetry/index.ts'
+import { rankOf } from '../../../telemetry/index.ts'
 import { managementAnswers, PROBLEM_SEVERITIES, type Problem } from '../../../wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
 import { pathParameter } from '../../route.ts'
@@ -140,6 +140,7 @@ function noteIn(body: unknown): string | undefined {
 }
 
 /** Returns a sort key that matches the order of {@link ProblemViews.present}. */
-function worstFirst({ code, id, severity, since }: Problem): string {
-  return `${PROBLEM_SEVERITIES.indexOf(severity)} ${vagueness({ code })} ${since.toFixed(3).padStart(16, '0')} ${id}`
+function worstFirst(problem: Problem): string {
+  const { id, since } = problem
+  return `${String(rankOf(problem)).padStart(2, '0')} ${since.toFixed(3).padStart(16, '0')} ${id}`
 }

@@ -132,6 +132,14 @@ const about = {
   command: ({ node, queue }: Case) => commands.queueInfo(queue.name, node),
 } as const
 
+/** The fault may also lie in something that the queue's handler calls. */
+function orInHandler(state: 'slow' | 'failing'): (one: Case) => Fault[] {
+  return (one) => [
+    ...about.effects(one),
+    faults.nested(state, { kind: 'message', name: one.queue.name }),
+  ]
+}
+
 /**
  * A queue becomes unattended when its consumers were last heard from. They count as missing this
  * much later.
@@ -190,6 +198,7 @@ export const queueRules = [
     ...about,
     code: 'queue_unacknowledged',
     find: casesOf('queue_unacknowledged'),
+    effects: orInHandler('slow'),
     summary: ({ fault, nodes, queue }) => {
       const { blocked, name, waiting } = queue
       const [first] = blocked?.consumers ?? []
@@ -221,6 +230,7 @@ export const queueRules = [
     ...about,
     code: 'queue_failing',
     find: casesOf('queue_failing'),
+    effects: orInHandler('failing'),
     causes: causesOfDeaths,
     summary: ({ queue: { failing, name } }) => failingText(name, failing as Failing),
     evidence: ({ nodes, queue }) => [
@@ -262,6 +272,7 @@ export const queueRules = [
     ...about,
     code: 'queue_dead_letters',
     find: casesOf('queue_dead_letters'),
+    effects: orInHandler('failing'),
     causes: causesOfDeaths,
     summary: ({ nodes, queue }) => {
       const [first] = deathsByError(queue)

@@ -1,5 +1,5 @@
 /** Says what the unfinished messages of a queue, or the runs of a workflow, wait for. */
-import { workflowOfQueue } from '../../../../wire/index.ts'
+import { WAIT_FOR_RESUME, WAIT_FOR_TIMER, workflowOfQueue } from '../../../../wire/index.ts'
 import type { Queue } from '../queue.ts'
 import { countIn, type OpenGroup } from './open-groups.ts'
 
@@ -25,7 +25,7 @@ const OF_RUNS = {
   ready: 'a worker',
   behind_key: 'an earlier run with their order key',
   in_flight: 'a running step',
-  delayed: 'a timer',
+  delayed: WAIT_FOR_TIMER,
 }
 
 /**
@@ -36,7 +36,7 @@ export function openWaits(queue: Queue, groups: readonly OpenGroup[]): OpenWait[
   const words = workflowOfQueue(queue.name) === undefined ? OF_MESSAGES : OF_RUNS
   const waits = groups.flatMap((group): OpenWait[] => {
     const isReady = group.state === 'ready' || group.state === 'rate_limited'
-    if (isReady && queue.isPaused) return [{ ...group, reason: 'the queue to be resumed' }]
+    if (isReady && queue.isPaused) return [{ ...group, reason: WAIT_FOR_RESUME }]
     const reason = group.reason ?? words[group.state]
     if (reason === undefined) return []
     return isReady ? splitByKeyLimits(queue, { ...group, reason }) : [{ ...group, reason }]

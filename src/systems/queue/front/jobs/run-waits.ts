@@ -1,7 +1,12 @@
 /** Turns a worker's description of a wait into the words that are stored with the suspended run. */
 import type { StoredWait } from '../../../../storage/index.ts'
 import { foldIds } from '../../../../telemetry/index.ts'
-import { RUN_WAIT_NAMES_MAX, type RunWait, workflowOfQueue } from '../../../../wire/index.ts'
+import {
+  jobWaitReason,
+  RUN_WAIT_NAMES_MAX,
+  type RunWait,
+  WAIT_FOR_TIMER,
+} from '../../../../wire/index.ts'
 import { JobArgumentError } from './job-errors.ts'
 
 const REASON_CHARACTERS_MAX = 200
@@ -35,14 +40,12 @@ function reasonOf(kind: RunWait['kind'], names: readonly string[]): string | und
   switch (kind) {
     case 'signal':
       return `signal ${[...new Set(names.map(quoted))].join(' or ')}`
-    case 'job': {
-      const child = workflowOfQueue(first)
-      return child === undefined ? `job of queue ${quoted(first)}` : `workflow ${quoted(child)}`
-    }
+    case 'job':
+      return jobWaitReason(waitName(first))
     case 'retry':
       return `a retry of step ${quoted(first)}`
     case 'timer':
-      return 'a timer'
+      return WAIT_FOR_TIMER
     default:
       return undefined
   }

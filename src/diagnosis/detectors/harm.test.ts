@@ -1,0 +1,97 @@
+import { describe, expect, it } from 'vitest'
+import {
+  afterHealthyMinute,
+  healthy,
+  quote,
+  row,
+  slow,
+  timed,
+} from '../../../test/support/judge-bench.ts'
+import { type Finding, faults } from '../../telemetry/index.ts'
+
+function ruled(fields: Partial<Finding>): Finding {
+  const texts = { node: '', subject: '', summary: '', remedy: '', command: '' }
+  return { code: 'a_rule', severity: 'warning', subjects: [], evidence: [], ...texts, ...fields }
+}
+
+describe('a cause', () => {
+  const everywhere = (ms: number) => ['a', 'b', 'c'].map((node) => quote(timed(30, ms), { node }))
+  const stall = (node: string, explainsMs: number) =>
+    ruled({ subject: node, explainsMs, causes: [faults.loopStalled(`ws://${node}`)] })
+
+  it.each([
+    ['is large and wide enough', [stall('a', 4_000), stall('b', 4_000)], false],
+    ['is too small', [stall('a', 1_000), stall('b', 1_000)], true],
+    ['is on too few nodes', [stall('a', 4_000)], true],
+  ])('that %s', (_, stalls, standsAlone) => {
+    const bench = afterHealthyMinute(everywhere(30))
+    bench.run(5, everywhere(3_000))
+    const codes = bench.roots(...stalls).map(({ finding }) => finding.code)
+    expect(codes.includes('work_slower')).toBe(standsAlone)
+  })
+
+  it('may be a dependency that several functions share', () => {
+    const rows = (ms: number) =>
+      ['a', 'b', 'c'].flatMap((name) => [
+        row('call', name, { ...timed(30, ms + 1), own: timed(30, 1).total }, { node: 'app-1' }),
+        row('dependency', 'maps.test', timed(30, ms), { node: 'app-1', caller: `call:${name}` }),
+      ])
+    const bench = afterHealthyMinute(rows(30))
+    expect(bench.run(6, rows(1_200))).toEqual([
+      expect.stringMatching(/^Requests to maps.test take/),
+    ])
+    expect(bench.roots()[0]?.consequences).toHaveLength(3)
+    expect(bench.roots()[0]?.finding.command).toBe(
+      'mpreg work show maps.test --kind dependency --by caller',
+    )
+  })
+
+  it('may be a refusal at the door', () => {
+    const program = '(user)'
+    const errors = { x: { count: 30, example: 'bad signature' } }
+    const admitted = [
+      row('admission', 'logins', { count: 30 }, { program }),
+      quote(timed(80, 9), { program }),
+    ]
+    const refused = row(
+      'admission',
+      'logins',
+      { count: 0, losses: { refused: 30 }, errors },
+      { program },
+    )
+    expect(afterHealthyMinute(admitted).run(6, [refused])).toEqual([
+      '100 % of logins from users are refused, up from 0 %. The error is: bad signature.',
+    ])
+  })
+})
+
+it('lists failed work before slow work, and a bare threshold after both', () => {
+  const mail = (failures: number) => row('call', 'mail', { ...timed(80, 9), failures })
+  const bench = afterHealthyMinute([healthy, mail(0)])
+  bench.run(5, [slow, mail(0)])
+  bench.run(5, [slow, mail(30)])
+  const roots = bench.roots(ruled({ code: 'alert_active', severity: 'critical' }))
+  expect(roots.map(({ finding }) => finding.code)).toEqual([
+    'work_failing',
+    'work_slower',
+    'alert_active',
+  ])
+})
+
+it('does not report housekeeping that has become a little slower', () => {
+  const sweeps = (ms: number) => [row('storage', 'queues.sweep', timed(10, ms), { node: 'a' })]
+  expect(afterHealthyMinute(sweeps(5)).run(9, sweeps(30))).toEqual([])
+  expect(afterHealthyMinute(sweeps(5)).run(9, sweeps(900))).toHaveLength(1)
+})
+
+it.each([
+  ['room.lobby', '(user)', 0],
+  ['user.ada.answer', 'page', 0],
+  ['stock.changed', 'indexer', 1],
+])('when the subscriber of %s, %s, leaves, lists %i problems', (topic, program, problems) => {
+  const published = (cell: object) =>
+    row('publication', topic, { count: 0, ...cell }, { operation: 'publish' })
+  const delivered = row('publication', topic, { count: 100 }, { operation: 'deliver', program })
+  const bench = afterHealthyMinute([published({ count: 100 }), delivered])
+  expect(bench.run(6, [published({ losses: { no_subscriber: 100 } })])).toHaveLength(problems)
+})

@@ -1,0 +1,74 @@
+/** Decides how much a degradation matters by itself, before its consequences are known. */
+import { USER_IDENTITY } from '../../base/index.ts'
+import { affectedValues, type Degradation } from './degradation.ts'
+import { isReconnecting } from './slices.ts'
+
+/**
+ * - `none` is never listed.
+ * - `minor` is listed only if it explains another problem.
+ * - `info` is listed, and becomes as severe as what it explains.
+ */
+export type Harm = 'none' | 'minor' | 'info' | 'warning'
+
+/** No user waits for housekeeping. Other storage operations show in the work that needs them. */
+const HARMFUL_STORAGE_MS = 250
+/** A delay of the event loop is added to all work of the process, and no measurement has it. */
+const HARMFUL_LOOP_MS = 50
+/** Smaller answers than this do no harm by themselves, however much they have grown. */
+const LARGE_ANSWER_BYTES = 10_000
+/** A single user may be behind traffic up to this rate, in operations per second. */
+const ONE_USER_RATE = 5
+
+/** @param alike All degradations of the same subject. */
+export function harmOf(degradation: Degradation, alike: readonly Degradation[]): Harm {
+  const { isPrivate, levels, series, symptom } = degradation
+  const { kind, operation } = series
+  const isTraffic = symptom === 'stopped' || symptom === 'surged'
+  // Users come and go, and their topics with them.
+  if (isPrivate && (isTraffic || symptom === 'unheard' || symptom === 'no_subscriber'))
+    return 'none'
+  // The queue of a workflow has the same starts, and ignored signals are named with the open runs.
+  if (kind === 'run' && (operation === 'start' || operation === 'signal')) return 'none'
+  // Consumers that work off a backlog do what they should.
+  if (symptom === 'surged' && operation === 'handle' && alike.some((one) => one.symptom === 'age'))
+    return 'none'
+  if (degradation.isMinor) return 'minor'
+  if (isTraffic) return harmOfTraffic(degradation)
+  if (symptom === 'bytes')
+    return kind === 'call' && levels.now < LARGE_ANSWER_BYTES ? 'minor' : 'warning'
+  if (symptom === 'time' || symptom === 'wait') return harmOfDelay(degradation)
+  return kind === 'database' && (symptom === 'age' || symptom === 'amount') ? 'minor' : 'warning'
+}
+
+/** Returns how much longer the affected operations take, or undefined for other symptoms. */
+export function delayMsOf({ levels, symptom }: Degradation): number | undefined {
+  if (symptom !== 'time' && symptom !== 'own_time' && symptom !== 'wait') return undefined
+  return levels.beyond ?? levels.now - (levels.usual ?? levels.others ?? 0)
+}
+
+function harmOfTraffic(degradation: Degradation): Harm {
+  const { levels, series, symptom } = degradation
+  if (symptom === 'surged') return isReconnecting(series) ? 'warning' : 'info'
+  // A new release or a cache may simply no longer need the dependency.
+  if (series.kind === 'dependency') return 'minor'
+  const programs =
+    series.kind === 'connection' ? [series.name] : affectedValues(degradation, 'program')
+  const isOfUsers = programs.length === 1 && programs[0] === USER_IDENTITY
+  return isOfUsers && (levels.usual ?? 0) <= ONE_USER_RATE ? 'minor' : 'warning'
+}
+
+function harmOfDelay(degradation: Degradation): Harm {
+  const delayMs = delayMsOf(degradation) ?? 0
+  switch (degradation.series.kind) {
+    case 'storage':
+    case 'database':
+      return delayMs < HARMFUL_STORAGE_MS ? 'minor' : 'warning'
+    case 'resource':
+      return delayMs < HARMFUL_LOOP_MS ? 'minor' : 'warning'
+    case 'run':
+      // The time of a run includes its waits for people and timers.
+      return 'info'
+    default:
+      return 'warning'
+  }
+}

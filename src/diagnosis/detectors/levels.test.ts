@@ -1,0 +1,149 @@
+import { describe, expect, it } from 'vitest'
+import { afterHealthyMinute, Bench, quote, row, timed } from '../../../test/support/judge-bench.ts'
+import type { WorkKind, WorkLabels } from '../../wire/index.ts'
+
+const open = (kind: WorkKind, name: string, level: number, seconds: number, labels?: WorkLabels) =>
+  row(kind, name, { count: 0, level, oldest_ms: seconds * 1000 }, { operation: 'open', ...labels })
+
+describe('open runs', () => {
+  const starts = row('run', 'signup', { count: 20 }, { operation: 'start' })
+  const ends = row('run', 'signup', timed(20, 2_000), { node: 'app-1', release: 'r1' })
+  const waiting = (level: number, seconds: number, reason = "signal 'approved'") =>
+    open('run', 'signup', level, seconds, { reason })
+  const usual = [starts, ends, waiting(4, 2)]
+
+  it('are reported with what they wait for, the signal that they ignore, and the deploy', () => {
+    const bench = afterHealthyMinute(usual)
+    bench.changed({ kind: 'release', summary: 'r2', labels: { node: 'app-1', release: 'r2' } })
+    const ignored = row(
+      'run',
+      'signup',
+      { count: 20, losses: { no_subscriber: 20 } },
+      { operation: 'signal', reason: 'approval' },
+    )
+    expect(bench.vary(6, (step) => [starts, ignored, waiting(20 * step, 10 * step)])).toEqual([
+      "120 runs of workflow 'signup' wait for signal 'approved', the oldest for 60 s. They receive signal 'approval' instead. This began after a change at 00:01 UTC: r2.",
+    ])
+    expect(bench.run(3, usual)).toEqual([])
+  })
+
+  it('may have been piling up from the start, as those do that wait for days', () => {
+    const bench = new Bench()
+    for (let step = 1; step < 2_000; step++)
+      expect(bench.run(1, [starts, waiting(20 * step, 10 * step)])).toEqual([])
+  })
+
+  it.each([
+    ['sleep', (step: number) => waiting(20 * step, 10 * step, 'a timer')],
+    ['be more, if they end as soon', () => waiting(100, 2)],
+    ['include an old one', (step: number) => waiting(5, 10 * step)],
+  ])('may %s', (_, level) => {
+    expect(afterHealthyMinute(usual).vary(20, (step) => [starts, ends, level(step)])).toEqual([])
+  })
+})
+
+describe('open messages', () => {
+  const sent = (count: number, program: string) =>
+    row('message', 'exports', { count }, { operation: 'send', program })
+  const handled = (count: number) =>
+    row('message', 'exports', timed(count, 200), { operation: 'handle', program: 'worker' })
+  const backlog = (step: number) =>
+    open('message', 'exports', 3_000 - 30 * step, 10 * step, { reason: 'a consumer' })
+  const none = open('message', 'exports', 0, 0)
+
+  it('are traced to the application that flooded the queue, also long afterwards', () => {
+    const bench = afterHealthyMinute([sent(20, 'web'), handled(20), none])
+    bench.run(1, [sent(20, 'web'), sent(3_000, 'bulk-import'), handled(50), backlog(0)])
+    expect(bench.vary(30, (step) => [sent(20, 'web'), handled(50), backlog(step)])).toEqual([
+      "2,100 messages of queue 'exports' wait for a consumer, the oldest for 5 min. They piled up when 3,000 arrived from bulk-import.",
+    ])
+  })
+
+  it('may wait in a queue that gets only batches', () => {
+    const bench = afterHealthyMinute([none])
+    bench.run(1, [sent(3_000, 'nightly'), backlog(0)])
+    expect(bench.vary(30, (step) => [handled(30), backlog(step)])).toEqual([])
+  })
+})
+
+it('names a dependency that has stopped answering, although no request to it ends', () => {
+  const caller = 'call:quote'
+  const usual = [quote(timed(40, 30)), row('dependency', 'rates.test', timed(40, 25), { caller })]
+  const bench = afterHealthyMinute(usual)
+  const hanging = (step: number) => [
+    open('dependency', 'rates.test', 40 * step, 10 * step, { caller }),
+  ]
+  expect(bench.vary(5, hanging)).toEqual([
+    expect.stringMatching(/^200 requests to rates.test have not ended, the oldest for 50 s\./),
+  ])
+  expect(bench.run(3, usual)).toEqual([])
+})
+
+describe('the heap', () => {
+  const heap = (megabytes: number, node = 'app-4', release = 'r2') => [
+    row('resource', 'heap', { count: 0, level: megabytes * 1e6, limit: 1e9 }, { node, release }),
+  ]
+  function afterDeploy() {
+    const bench = afterHealthyMinute(heap(50, 'app-1', 'r1'))
+    bench.changed({ kind: 'release', summary: 'r2', labels: { node: 'app-4', release: 'r2' } })
+    return bench
+  }
+
+  it('is reported with its release long before it is full, if it keeps growing', () => {
+    const bench = afterDeploy()
+    expect(bench.vary(10, (step) => heap(50 + 10 * step))).toEqual([
+      expect.stringMatching(
+        /^The heap of app-4 in release r2 grows by 60 MB a minute.* 150 MB.* 1 GB in 14 min\..*: r2\.$/,
+      ),
+    ])
+    expect(bench.roots()[0]?.finding).toMatchObject({ wantsProfile: 'heap', node: 'ws://app-4' })
+  })
+
+  it.each([
+    ['is larger', () => 300],
+    ['grows once', (step: number) => (step < 8 ? 100 : 400)],
+    ['warms up', (step: number) => 300 * (1 - 0.7 ** step)],
+    ['swings', (step: number) => 100 + 60 * (step % 4)],
+  ])('is no problem if it only %s', (_, megabytes) => {
+    const bench = afterDeploy()
+    for (let step = 1; step < 40; step++) expect(bench.run(1, heap(megabytes(step)))).toEqual([])
+  })
+})
+
+describe('our database', () => {
+  const level = (operation: string, cell: object, labels?: WorkLabels) =>
+    row('database', 'PostgreSQL', { count: 0, ...cell }, { operation, ...labels })
+  const rows = (step: number, statementMs: number) => [
+    level('transactions', { level: 1, oldest_ms: step * 10_000 }, { program: 'metabase' }),
+    level('dead_rows', { level: 500 + step * 50_000 }, { key: 'mpreg.message' }),
+    row('database', 'PostgreSQL', timed(200, statementMs), { node: 'app-1' }),
+    row(
+      'message',
+      'mails',
+      { count: 50, wait: timed(50, 5 * statementMs).total },
+      { operation: 'handle', node: 'app-1' },
+    ),
+  ]
+
+  it('may have an old transaction, dead rows and slower statements while no work suffers', () => {
+    expect(afterHealthyMinute(rows(0, 2)).vary(9, (step) => rows(step, 15))).toEqual([])
+  })
+
+  it('names the old transaction once work suffers', () => {
+    expect(afterHealthyMinute(rows(0, 2)).vary(6, (step) => rows(step, 120))).toEqual([
+      expect.stringMatching(
+        /^A transaction of metabase has been open in PostgreSQL for 60 s\..* 300,500 dead rows.* queue 'mails' wait/,
+      ),
+    ])
+  })
+
+  it('names the application that has taken its connections', () => {
+    const connections = (taken: number) => [
+      level('connections', { level: 9, limit: 97 }, { program: 'mpreg' }),
+      level('connections', { level: taken }, { program: 'reports' }),
+    ]
+    expect(afterHealthyMinute(connections(5)).run(2, connections(88))).toEqual([
+      '97 of the 97 connections that PostgreSQL allows are in use, 88 of them by reports.',
+    ])
+  })
+})

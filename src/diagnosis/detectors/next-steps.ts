@@ -1,0 +1,134 @@
+/** Gives a degradation its code, and says what the operator should do and look at next. */
+import type { DegradationCode, Finding } from '../../telemetry/index.ts'
+import type { ProblemWork, WorkSplit } from '../../wire/index.ts'
+import type { Degradation, Symptom } from './degradation.ts'
+
+interface Advice {
+  readonly code: DegradationCode
+  readonly remedy: string
+}
+
+const ACCEPT = 'If this is intended, acknowledge the problem, and it becomes the usual level.'
+const acceptable = (code: DegradationCode, remedy: string): Advice => ({
+  code,
+  remedy: `${remedy} ${ACCEPT}`,
+})
+const lost = (remedy: string): Advice => ({ code: 'work_lost', remedy })
+const strained = (remedy: string): Advice => ({ code: 'database_strained', remedy })
+
+const SLOWER = acceptable(
+  'work_slower',
+  'Find out what this work waits for. To see a database or another library as a dependency, wrap its calls in node.measure.',
+)
+const UNHEARD = acceptable(
+  'topic_unheard',
+  'Correct the name of the topic, or start its subscriber.',
+)
+const LEAK = acceptable(
+  'resource_growing',
+  'Find what the application keeps or leaves open, and restart the node before it reaches the limit.',
+)
+
+const BY_SYMPTOM: Readonly<Record<Symptom, Advice>> = {
+  failures: { code: 'work_failing', remedy: 'Fix the cause of this error.' },
+  time: SLOWER,
+  own_time: SLOWER,
+  wait: acceptable(
+    'work_waiting',
+    'Find out why the work ahead of it takes longer, or add capacity.',
+  ),
+  bytes: acceptable('work_larger', 'Find out what has been added, or split the data into pages.'),
+  loads: acceptable(
+    'cache_missing',
+    'Look for keys that differ on each read, a shorter time to live, or a cache that is too small.',
+  ),
+  stopped: acceptable(
+    'work_stopped',
+    'Check that the application behind this traffic is running and is not stuck.',
+  ),
+  surged: acceptable(
+    'work_surged',
+    'If you did not expect more traffic, check its source for a loop, a request for each item of a list, or retries without a delay.',
+  ),
+  expired: lost('Make the consumers faster, start more of them, or raise the time to live.'),
+  dropped: lost('Make the receiver faster, send it less, or use a queue, which keeps messages.'),
+  refused: lost('Fix the cause of this error, or raise the limit that it names.'),
+  abandoned: lost('Compare the timeout of the callers with the time that the work takes.'),
+  no_subscriber: UNHEARD,
+  unheard: UNHEARD,
+  age: acceptable('work_stuck', 'Check what this work waits for, starting with the oldest.'),
+  amount: LEAK,
+  memory: LEAK,
+  full: strained(
+    'Make that application close connections or use a smaller pool, or raise max_connections.',
+  ),
+}
+
+/** The exceptions, by kind and then by the operation or the symptom. */
+const BY_KIND: Readonly<Record<string, Advice>> = {
+  'database transactions': strained(
+    'End that transaction, so that vacuum can remove dead rows. Set idle_in_transaction_session_timeout, and run long reports on a replica.',
+  ),
+  'database dead_rows': strained(
+    'Check that autovacuum runs, and that no transaction or replication slot holds it back.',
+  ),
+  'database lock_waits': strained('Wait for the transaction that holds the lock, or end it.'),
+  'database time': acceptable(
+    'work_slower',
+    'Check the load and the disks of the database server, and the network to it.',
+  ),
+  'storage time': acceptable('work_slower', 'Check the disk or the database that the node uses.'),
+  'dependency time': acceptable('work_slower', 'Check that service, and the network to it.'),
+  'dependency age': acceptable(
+    'work_stuck',
+    'Check that service, and give the requests to it a timeout.',
+  ),
+  'resource time': acceptable(
+    'event_loop_delayed',
+    'Make the blocking code faster, split it into smaller steps, or run it in a worker thread.',
+  ),
+}
+
+const FLOODED = acceptable(
+  'work_stuck',
+  'Slow that sender down, start more consumers, or give each sender a fairKey so that it cannot delay the others.',
+)
+const IGNORED = acceptable(
+  'work_stuck',
+  'Make the workflow and the sender agree on the name of the signal. Then signal the waiting runs, or let waitFor accept both names.',
+)
+
+export function adviceFor({ flood, ignoredSignal, series, symptom }: Degradation): Advice {
+  if (ignoredSignal !== undefined) return IGNORED
+  if (flood !== undefined && series.kind === 'message') return FLOODED
+  const { kind, operation } = series
+  return BY_KIND[`${kind} ${operation}`] ?? BY_KIND[`${kind} ${symptom}`] ?? BY_SYMPTOM[symptom]
+}
+
+/** Returns the measurements that show a degradation, split by the label that explains most. */
+export function evidenceWork(degradation: Degradation): ProblemWork {
+  const { kind, name, operation } = degradation.series
+  return { kind, name, ...(operation && { operation }), by: splitOf(degradation) }
+}
+
+function splitOf({ change, flood, scope, series, symptom }: Degradation): WorkSplit {
+  const { kind, operation } = series
+  if (kind === 'database' && operation) return operation === 'dead_rows' ? 'key' : 'program'
+  if (kind === 'admission' || symptom === 'loads') return 'reason'
+  if (flood !== undefined) return flood.label
+  if (scope !== undefined) return scope.label
+  if (kind === 'dependency' || symptom === 'stopped' || symptom === 'surged') return 'caller'
+  if (symptom === 'age') return 'reason'
+  if (kind === 'resource') return 'node'
+  return change?.kind === 'version' || change?.kind === 'release' ? change.kind : 'node'
+}
+
+/** Returns the profile that would name the code behind a degradation, if code may be behind it. */
+export function profileFor({ isNested, series, symptom }: Degradation): Finding['wantsProfile'] {
+  const { kind, operation } = series
+  if (symptom === 'memory') return 'heap'
+  const runsCode = kind === 'call' || kind === 'resource' || operation === 'handle'
+  return runsCode && (symptom === 'own_time' || (symptom === 'time' && !isNested))
+    ? 'cpu'
+    : undefined
+}

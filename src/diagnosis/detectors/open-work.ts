@@ -1,0 +1,62 @@
+/**
+ * Relates the open work of a subject to its other series. Its own rows say only how much waits.
+ * The arrivals say who sent it, and the work that has ended says where it runs.
+ */
+import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
+import type { WorkKind } from '../../wire/index.ts'
+import { describedByPast } from './attribution.ts'
+import type { Degradation, Flood } from './degradation.ts'
+import type { SlicedSeries } from './sliced-series.ts'
+import type { Series } from './slices.ts'
+
+/** Finds another series of the same subject by its operation. */
+export type SeriesOfSubject = (operation: string | undefined) => SlicedSeries | undefined
+
+const ARRIVALS: Partial<Record<WorkKind, string>> = {
+  message: 'send',
+  run: 'start',
+  lock: 'acquire',
+}
+const ENDS: Partial<Record<WorkKind, string>> = { message: 'handle', lock: 'acquire' }
+/** Fewer open operations are listed only if they explain another problem. */
+const OPEN_MIN = 10
+/** A flood is this many times what all senders together usually send in the same time. */
+const FLOOD_FACTOR = 3
+
+export function arrivalsOf({ kind }: Series, related: SeriesOfSubject): SlicedSeries | undefined {
+  return related(ARRIVALS[kind])
+}
+
+/** @param wasEven Whether the work used to arrive evenly. A batch is meant to wait. */
+export function explainOpenWork(
+  one: Degradation,
+  related: SeriesOfSubject,
+  wasEven: boolean,
+): Degradation {
+  const { reading, series, since } = one
+  const arrivals = arrivalsOf(series, related)
+  const ignored = related('signal')
+    ?.recent.flatMap(({ at, rows }) => (at >= since ? rows : []))
+    .findLast(({ cell }) => (cell.losses?.no_subscriber ?? 0) > cell.count / 2)
+  return {
+    ...one,
+    ...describedByPast(related(ENDS[series.kind])?.recent ?? [], since),
+    isMinor: !wasEven || (reading?.cell.level ?? 0) < OPEN_MIN,
+    flood: arrivals && floodIn(arrivals, since),
+    ignoredSignal: ignored?.labels.reason,
+  }
+}
+
+function floodIn({ recent, whole }: SlicedSeries, since: number): Flood | undefined {
+  const intervals = recent.filter(({ at }) => at >= since - WORK_INTERVAL_SECONDS)
+  const rows = intervals.flatMap((interval) => interval.rows)
+  const [largest] = [...Map.groupBy(rows, ({ labels }) => labels.caller ?? labels.program)]
+    .map(([value, sent]) => ({
+      label: sent[0]?.labels.caller === undefined ? ('program' as const) : ('caller' as const),
+      value: value ?? '',
+      count: sent.reduce((sum, { cell }) => sum + cell.count, 0),
+    }))
+    .sort((a, b) => b.count - a.count)
+  const usual = whole.traffic.usual * intervals.length
+  return largest?.value && largest.count >= FLOOD_FACTOR * usual ? largest : undefined
+}

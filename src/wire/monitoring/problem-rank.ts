@@ -1,0 +1,67 @@
+/**
+ * The order in which problems are listed. The dashboard imports this file, so it imports nothing.
+ */
+
+interface Coded {
+  readonly code: string
+}
+
+/** The severities, highest first. `info` is not a fault; it may be a one-off mistake by a user. */
+export const SEVERITIES = ['critical', 'warning', 'info'] as const
+
+/** The symptoms that the detectors report. They need no rule for the fault behind them. */
+export const DEGRADATION_CODES = [
+  'work_failing',
+  'work_slower',
+  'work_waiting',
+  'work_larger',
+  'work_stopped',
+  'work_surged',
+  'work_lost',
+  'topic_unheard',
+  'cache_missing',
+  'node_slower',
+  'work_stuck',
+  'resource_growing',
+  'event_loop_delayed',
+  'database_strained',
+] as const
+export type DegradationCode = (typeof DEGRADATION_CODES)[number]
+
+/**
+ * Returns whether a finding is a metric alert, such as one on a rate or a load. Such an alert shows
+ * how much is wrong, but not why.
+ */
+export function isFigure({ code }: Coded): boolean {
+  return code === 'alert_active'
+}
+
+/** Whether a detector measured this symptom, as opposed to a rule that recognised a cause. */
+export function isDegradation({ code }: Coded): boolean {
+  return DEGRADATION_CODES.some((known) => known === code)
+}
+
+/** With these symptoms, work is not done at all, which is worse than work that is slow. */
+const OUTAGE_CODES: ReadonlySet<string> = new Set<DegradationCode>([
+  'work_failing',
+  'work_lost',
+  'work_stuck',
+])
+
+interface Ranked extends Coded {
+  readonly severity: (typeof SEVERITIES)[number]
+  readonly consequences?: readonly Coded[]
+}
+
+/**
+ * Returns a number below 100 by which problems are listed, the lowest first. Within a severity,
+ * known causes come first, then work that is not done, and then other symptoms. A metric alert says
+ * nothing about its cause, so even a critical one follows all warnings.
+ */
+export function rankOf(one: Ranked): number {
+  const severity = SEVERITIES.indexOf(one.severity)
+  if (isFigure(one)) return 10 * Math.max(1, severity) + 3 + severity
+  if (!isDegradation(one)) return 10 * severity
+  const isOutage = [one, ...(one.consequences ?? [])].some(({ code }) => OUTAGE_CODES.has(code))
+  return 10 * severity + (isOutage ? 1 : 2)
+}
