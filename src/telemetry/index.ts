@@ -11,11 +11,16 @@
 
 // Re-exported for the CLI, which reads metrics responses but does not import `wire`.
 export {
+  type DegradationCode,
+  isDegradation,
+  isFigure,
   type ListedChange,
   type ManagementAnswer,
   type ManagementPath,
   type OperationSeries,
   type Problem,
+  rankOf,
+  SEVERITIES,
   WORK_KINDS,
   WORK_SPLITS,
   type WorkKind,
@@ -121,18 +126,13 @@ export {
 export { type Fault, faults, faultText, type WorkState } from './doctor/faults.ts'
 export {
   DETECTOR_CODES,
-  type DegradationCode,
   FINDING_CODES,
   type Finding,
   type FindingCode,
   findingKey,
   inOrder,
-  isDegradation,
-  isFigure,
   type ListedFinding,
   type Period,
-  rankOf,
-  SEVERITIES,
   type Severity,
   vagueness,
 } from './doctor/finding.ts'

@@ -72,7 +72,7 @@ describe('mpreg doctor on a fabric with tokens', () => {
       code: 0,
       stdout: 'healthy\n',
       stderr:
-        'Nodes examined: 1. 1 more by what they report to it: they want the token, which --share-token sends them.\n',
+        'Nodes examined: 1. 1 more are known only from their reports to it, because they require the token. Pass --share-token to send it.\n',
     })
     for (const name of ['MPREG_TOKEN', 'MPREG_MONITORING_TOKEN']) {
       expect(await mpreg(['doctor', '--url', url], { [name]: 'secret' })).toMatchObject({ code: 0 })
@@ -181,7 +181,7 @@ describe('mpreg doctor compared with the dashboard', () => {
     expect(await mpreg(['doctor', '--url', young.url])).toMatchObject({
       code: 0,
       stdout:
-        'no faults found so far, but 1 node has not said yet whether something is wrong: ask again in a few seconds\n',
+        'no faults found so far, but 1 node has not reported yet. Ask again in a few seconds\n',
     })
   })
 })

@@ -210,7 +210,7 @@ function loopStalled({ calls, nodes }: Parts, now: number): Problem {
     },
     remedy: 'image.resize computes without a pause: register it to run in a worker thread.',
     command: 'mpreg debug bundle --profile 10 --out bundle.tar.gz',
-    evidence: [`${name}: stood still for 2.4 s, 50 s ago`],
+    evidence: [`${name}: was paused for 2.4 s, 50 s ago`],
   }
 }
 

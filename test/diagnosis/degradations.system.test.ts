@@ -126,7 +126,7 @@ describe('the list of problems', () => {
     await fabric.start(0)
     isBroken = true
     await run(70, all)
-    const failing = fabric.problems(3).filter(({ summary }) => summary.includes('0 % before'))
+    const failing = fabric.problems(3).filter(({ summary }) => summary.includes('up from 0 %'))
     expect(failing.map(({ subject }) => subject).sort()).toEqual(names)
   })
 

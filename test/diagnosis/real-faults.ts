@@ -32,7 +32,7 @@ const WHOLE_MAX = 300
 const START_MS = 180_000
 
 /** Matches problems that a busy machine causes, regardless of the injected fault. */
-const BUSY_MACHINE = /no processor|latency|disk of \S+ is slow|elects a leader again/
+const BUSY_MACHINE = /starved of CPU|latency|disk of \S+ is slow|elects a leader again/
 
 /** What an operator sees in the doctor's output or on the dashboard. */
 interface Sight {

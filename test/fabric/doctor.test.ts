@@ -128,7 +128,7 @@ describe('the doctor', () => {
     ])
     expect(down[0]).toMatchObject({
       severity: 'warning',
-      evidence: expect.arrayContaining([expect.stringMatching(/^This also affects: .* gone/)]),
+      evidence: expect.arrayContaining([expect.stringMatching(/^This also affects: .* down/)]),
     })
   })
 
@@ -160,7 +160,7 @@ describe('the doctor', () => {
     expect(brief(found)).toEqual([
       { code: 'node_restarting', node: 'ws://n3:7000', subject: 'ws://n3:7000' },
     ])
-    expect(found[0]?.summary).toMatch(/said goodbye and returned \d times/)
+    expect(found[0]?.summary).toMatch(/shut down cleanly and restarted \d times/)
   })
 
   it('counts the absence of a frozen node from the freeze, not from its earlier graceful departure', async () => {

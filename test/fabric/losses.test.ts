@@ -49,7 +49,7 @@ describe('a cluster that is cut off', () => {
       const found = seenFrom(federation, node)
       expect([node, ...codes(found)]).toEqual([node, 'cluster_lost beta'])
       expect(found[0]?.summary).toMatch(
-        /out of reach: both nodes .* This side sees 5 of 7 nodes\.$/,
+        /unreachable: both of its nodes .* This side sees 5 of 7 nodes\.$/,
       )
     }
     for (const node of [3, 4]) {

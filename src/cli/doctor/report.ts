@@ -76,12 +76,12 @@ export function printReport({
   const second = texts.slice(first.length)
   process.stdout.write(`${[...verdict, ...first].join(separator)}\n`)
   if (second.length > 0) {
-    notice('', 'Only the facts of several nodes show:')
+    notice('', 'These problems appear only when the facts of several nodes are combined:')
     process.stdout.write(`${isCompact ? '' : '\n'}${second.join(separator)}\n`)
   }
   // The compact format has one line for each present finding, and scripts count them.
   if (over.length > 0 && !isCompact)
-    process.stdout.write(`\nOver by now:\n${over.flatMap(problemLines).join('\n')}\n`)
+    process.stdout.write(`\nResolved since then:\n${over.flatMap(problemLines).join('\n')}\n`)
 }
 
 /**
@@ -100,7 +100,7 @@ function examinedLine(walk: FabricWalk, pending: number | undefined): string {
   const sentences = [
     `Nodes examined: ${nodes.length}.`,
     reporting > 0 && pending !== undefined
-      ? `${reporting} more by what they report to ${nodes.length === 1 ? 'it' : 'these'}: they want the token, which --share-token sends them.`
+      ? `${reporting} more are known only from their reports to ${nodes.length === 1 ? 'it' : 'these'}, because they require the token. Pass --share-token to send it.`
       : '',
     unmonitored.length > 0 ? `No monitoring service is known for ${someOf(unmonitored)}.` : '',
   ]
@@ -124,7 +124,7 @@ function caveatOf(walk: FabricWalk, pending: number | undefined): string | undef
   }
   if (pending === undefined || pending === 0) return undefined
   const have = pending === 1 ? 'node has' : 'nodes have'
-  return `no faults found so far, but ${pending} ${have} not said yet whether something is wrong: ask again in a few seconds`
+  return `no faults found so far, but ${pending} ${have} not reported yet. Ask again in a few seconds`
 }
 
 function someOf(nodeIds: readonly string[]): string {

@@ -29,7 +29,7 @@ export function findingsOfCrash(
       detail: asSentence(`Its last process ended with an uncaught error: ${crash.error}`),
       subjects: [subjects.node(nodeId)],
       evidence: [],
-      remedy: 'Fix what the error names.',
+      remedy: 'Fix the cause of this error.',
       command: commands.explainPeer(nodeId),
     },
   ]

@@ -416,8 +416,8 @@ const CASES: Readonly<Record<string, Case>> = {
       refusals: [refusal({ ...asked(3), reason: 'unknown', subject: 'other' })],
     }),
     finds: [
-      'critical alert_active a error_rate_percent of cluster alpha',
       'warning function_unknown a other',
+      'critical alert_active a error_rate_percent of cluster alpha',
     ],
   },
   'a critical alert, and the queue whose messages die': {
@@ -464,8 +464,8 @@ const CASES: Readonly<Record<string, Case>> = {
     ),
     finds: [
       'critical peer_vanished b b',
-      'critical alert_active a memory_usage_percent of cluster alpha',
       'warning function_unknown a quote',
+      'critical alert_active a memory_usage_percent of cluster alpha',
     ],
   },
   'a critical alert about a cluster that a node has vanished from': {
@@ -1297,11 +1297,11 @@ describe('a diagnosis', () => {
       sampleNode('b', { uptime_seconds: 11 }),
     ])
     expect(found?.summary).toBe(
-      'Node b keeps crashing: within 25 s it ended without a goodbye and restarted 3 times, the last time 10 s ago.',
+      'Node b keeps crashing: within 25 s it exited unexpectedly and restarted 3 times, the last time 10 s ago.',
     )
     expect(found?.evidence).toEqual([
       'b: has been up for 11 s',
-      'a: linked to 3 new processes of it since 25 s ago, each after one that ended without a goodbye; the last 10 s ago',
+      'a: linked to 3 new processes of it since 25 s ago, each after one that exited unexpectedly; the last 10 s ago',
     ])
     expect(found?.command).toBe('mpreg explain peer b')
   })
@@ -1327,7 +1327,7 @@ describe('a diagnosis', () => {
     const settings = { ...node.settings, fabric_routing_max_hops: 1 }
     expect(diagnose([{ ...node, settings }])).toMatchObject([
       {
-        evidence: ['a: the route to gamma is alpha > beta, 2 hops; allowed are 1'],
+        evidence: ['a: the route to gamma is alpha > beta, 2 hops, but the limit is 1'],
         remedy: expect.stringContaining('fabric_routing_max_hops to at least 2'),
       },
     ])
@@ -1340,7 +1340,7 @@ describe('a diagnosis', () => {
       evidence: [
         'a: 100 of 100 calls failed since 60 s ago, of 3 of 3 callers, the last 1 s ago: Error: the database is down',
       ],
-      command: 'mpreg explain function quote',
+      command: 'mpreg work show quote --kind call',
     })
   })
 
@@ -1365,7 +1365,7 @@ describe('a diagnosis', () => {
     (_what, peer) => {
       const [found] = diagnose(seeing(gonePeer('b', 18, peer)))
       expect(found?.summary).toBe(
-        'Node b of cluster alpha has been gone for 13 s, without a goodbye.',
+        'Node b of cluster alpha has been down for 13 s, without a clean shutdown.',
       )
       expect(found?.evidence).toEqual(['a: failure detection found it dead 13 s ago'])
     },
@@ -1375,7 +1375,7 @@ describe('a diagnosis', () => {
     const link = sampleLink({ last_disconnect_at: NOW - 3 })
     const [found] = diagnose(seeing(gonePeer('b', 18, { link, liveness_since: NOW - 34 })))
     expect(found?.summary).toBe(
-      'Node b of cluster alpha has been gone for 34 s, without a goodbye.',
+      'Node b of cluster alpha has been down for 34 s, without a clean shutdown.',
     )
   })
 

@@ -84,7 +84,7 @@ const CASES: Readonly<Record<string, Case>> = {
     facts: seeing([gonePeer('b', 40, { dial: REFUSED, ...lost() })]),
     finds: ['warning peer_vanished b b'],
     says: [
-      'Node b of cluster alpha has been gone for 40 s, without a goodbye: its process has ended.',
+      'Node b of cluster alpha has been down for 40 s, without a clean shutdown: its process has ended.',
     ],
   },
   'the only node with a function, a queue and a service': {
@@ -109,7 +109,7 @@ const CASES: Readonly<Record<string, Case>> = {
       '> warning service_away b web.shop',
     ],
     says: [
-      'Node b of cluster alpha has been gone for 17 min, without a goodbye.',
+      'Node b of cluster alpha has been down for 17 min, without a clean shutdown.',
       "No node is left with 'stock.of': 809 calls were refused.",
       "Queue 'payments' cannot be reached: no other node has it.",
       "No node is left with 'stock.put'.",
@@ -165,7 +165,7 @@ const CASES: Readonly<Record<string, Case>> = {
       '> warning monitoring_unreachable c c',
     ],
     says: [
-      'Cluster gamma is out of reach: both nodes of it were lost within 3 s. This side sees 3 of 5 nodes.',
+      'Cluster gamma is unreachable: both of its nodes were lost within 3 s. This side sees 3 of 5 nodes.',
     ],
   },
   'nodes of several clusters that are lost at once, seen from the side that is cut off': {
@@ -274,7 +274,7 @@ const CASES: Readonly<Record<string, Case>> = {
     ]),
     finds: ['critical seed_unreachable a b'],
     says: [
-      'Node a has not reached its configured peer b, and has no other link: the certificate of that node has ended (CERT_HAS_EXPIRED).',
+      'Node a has not reached its configured peer b, and has no other link: the certificate of that node has expired (CERT_HAS_EXPIRED).',
     ],
   },
 
@@ -282,7 +282,7 @@ const CASES: Readonly<Record<string, Case>> = {
     facts: [certified(NOW + 21 * DAY + 60)],
     finds: ['warning certificate_expiring a a'],
     says: [
-      'The certificate of node a ends in 21 days, on 2023-12-05 22:14 UTC: from then on, clients and other nodes refuse it.',
+      'The certificate of node a expires in 21 days, on 2023-12-05 22:14 UTC: from then on, clients and other nodes refuse it.',
     ],
   },
   'a certificate that ends in three days': {
@@ -290,11 +290,11 @@ const CASES: Readonly<Record<string, Case>> = {
     finds: ['critical certificate_expiring a a'],
   },
   'a certificate that ends in two months': { facts: [certified(NOW + 60 * DAY)], finds: [] },
-  'a certificate that has ended': {
+  'an expired certificate': {
     facts: [certified(NOW - 60)],
     finds: ['critical certificate_expired a a'],
     says: [
-      'The certificate of node a ended on 2023-11-14 22:12 UTC: clients and other nodes refuse it.',
+      'The certificate of node a expired on 2023-11-14 22:12 UTC: clients and other nodes refuse it.',
     ],
   },
 

@@ -125,7 +125,7 @@ it('the first problem is the worst, and of these the one that began first; figur
       finding('origin', { severity: 'critical', since: 20 }),
       finding('mild', { since: 5 }),
     ),
-  ).toEqual(['origin', 'effect', 'alert_active', 'mild'])
+  ).toEqual(['origin', 'effect', 'mild', 'alert_active'])
 })
 
 it('lists a fault once, however many nodes report the same finding', () => {

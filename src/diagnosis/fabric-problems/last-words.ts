@@ -17,7 +17,7 @@ const WORDS: Readonly<Record<string, string>> = {
   storage_full: 'its disk was full',
   storage_damaged: 'its storage was damaged',
   event_loop_stalled: 'its event loop was blocked',
-  cpu_starved: 'its machine gave it no processor',
+  cpu_starved: 'it was starved of CPU time',
 }
 /**
  * An answer older than this at the time of the node's loss is considered out of date. Nodes in
@@ -46,7 +46,7 @@ export function withLastWords(
     summary: `${summary} ${duration(before)} before, ${WORDS[said.code]}.`,
     evidence: [
       ...finding.evidence,
-      ...said.evidence.map((line) => `before its end, ${aged(line, now - heard.at)}`),
+      ...said.evidence.map((line) => `before it went down, ${aged(line, now - heard.at)}`),
     ],
   }
 }

@@ -241,7 +241,7 @@ describe('the problems known to a node', () => {
     await env.advance(6_000)
     const [problem] = problems.present()
     expect(problem?.summary).toBe('Node b is gone. 4 s before, it had nearly used up its memory.')
-    expect(problem?.evidence).toContain('before its end, b: 990 of 1000 MB')
+    expect(problem?.evidence).toContain('before it went down, b: 990 of 1000 MB')
     found.set('a', [{ ...gone('b'), summary, since: endedAt + 100 }])
     await env.advance(6_000)
     expect(problems.present()).toMatchObject([{ summary }])

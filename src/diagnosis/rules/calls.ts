@@ -85,7 +85,7 @@ const CALL_FAULTS: Readonly<Record<string, CallFault>> = {
   cluster_not_allowed: {
     severity: 'warning',
     code: 'policy_blocks_function',
-    what: (name) => `for '${name}', which only clusters offer that it does not allow`,
+    what: (name) => `for '${name}', which is offered only by clusters that it does not allow`,
     maybeSlip: false,
     remedy: (name) =>
       `Add the cluster that offers '${name}' to federation_config.allowed_foreign_cluster_ids of that node, and the node's cluster to that of the other, or stop calling it.`,

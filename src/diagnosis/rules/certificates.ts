@@ -43,10 +43,10 @@ function certificateExpiries({ nodes, trustsClock }: Examination): CertificateEx
 const common = {
   node: ({ by }: CertificateExpiry) => by.node_id,
   evidence: ({ by, expiresAt, file }: CertificateExpiry) => [
-    `${by.node_id}: ${file} is valid to ${dateOf(expiresAt)}`,
+    `${by.node_id}: ${file} is valid until ${dateOf(expiresAt)}`,
   ],
   remedy: ({ by, file }: CertificateExpiry) =>
-    `Put a renewed certificate and its key in the place of ${file} on the machine of ${by.node_id}. It is used without a restart.`,
+    `Replace ${file} and its key on the machine of ${by.node_id} with a renewed certificate. No restart is needed.`,
   command: ({ file }: CertificateExpiry) => commands.certificateDates(file),
   machine: ({ by }: CertificateExpiry) => by.node_id,
 } as const
@@ -58,8 +58,8 @@ export const certificateExpiring = rule({
   severity: ({ left }) => (left <= CERTIFICATE_URGENT_SECONDS ? 'critical' : 'warning'),
   ...common,
   summary: ({ by, expiresAt, left }) =>
-    `The certificate of node ${by.node_id} ends in ${inDays(left)}, on ${dateOf(expiresAt)}: from then on, clients and other nodes refuse it.`,
-  many: 'nodes have a certificate that ends soon',
+    `The certificate of node ${by.node_id} expires in ${inDays(left)}, on ${dateOf(expiresAt)}: from then on, clients and other nodes refuse it.`,
+  many: 'nodes have a certificate that expires soon',
 })
 
 export const certificateExpired = rule({
@@ -68,9 +68,9 @@ export const certificateExpired = rule({
   severity: 'critical',
   ...common,
   summary: ({ by, expiresAt }) =>
-    `The certificate of node ${by.node_id} ended on ${dateOf(expiresAt)}: clients and other nodes refuse it.`,
+    `The certificate of node ${by.node_id} expired on ${dateOf(expiresAt)}: clients and other nodes refuse it.`,
   since: ({ expiresAt }) => expiresAt,
-  many: 'nodes have a certificate that has ended',
+  many: 'nodes have an expired certificate',
   causes: ({ by }) => [faults.certificateInvalid(by.node_id)],
 })
 
@@ -91,9 +91,9 @@ export function certificateProblemIn(
   if (code === undefined) return undefined
   if (code === 'CERT_HAS_EXPIRED')
     return {
-      summary: 'the certificate of that node has ended (CERT_HAS_EXPIRED)',
+      summary: 'the certificate of that node has expired (CERT_HAS_EXPIRED)',
       remedy:
-        'Put a renewed certificate in the place of its tls_cert_file, on its machine. It is used without a restart.',
+        'Replace the tls_cert_file of that node with a renewed certificate. No restart is needed.',
     }
   if (/ALERT_CERTIFICATE/.test(code))
     return {

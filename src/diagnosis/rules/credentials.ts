@@ -69,7 +69,7 @@ export const nodeRefused = rule({
   subjects: ({ by, node }) => [subjects.node(by.node_id), subjects.node(node)],
   evidence: (refused) => [refusalLine(refused)],
   remedy: ({ by, node }) =>
-    `${remedyFor(node, by.node_id)} If that node is none of yours, find out who runs it.`,
+    `${remedyFor(node, by.node_id)} If that node is not yours, find out who runs it.`,
   command: ({ node }) => commands.explainPeer(node),
   since: ({ refusal }) => refusal.first_at,
   // The node is running, but nothing that it offers is reachable.
@@ -115,13 +115,13 @@ function mayBeAt(nodeId: string, address: string): boolean {
  * itself are harmless and are not listed.
  */
 const REFUSAL_REMEDIES: Readonly<Record<string, string>> = {
-  own_id_in_use: 'Give one of the two nodes another address: both go by the same node id.',
+  own_id_in_use: 'Give one of the two nodes another address, because both have the same node id.',
   identity_required:
     'Give the node that dials a credential (peer_auth_token, peer_api_key or a client certificate).',
   identity_in_use: 'Give each node a credential of its own.',
   invalid_id:
-    'Correct cluster_id or the address of the node that dials: ids must not be empty, long, or have blanks.',
-  too_many_peers: 'Spread the nodes over more clusters: this one has all the links it may have.',
+    'Correct cluster_id or the address of the node that dials: an id must not be empty or too long, and must not contain spaces.',
+  too_many_peers: 'Spread the nodes over more clusters: this node has reached its limit of links.',
   rate_limited:
     'Raise security_policy.connection_rate_limit_per_cluster, or find out why that cluster reconnects so often.',
 }

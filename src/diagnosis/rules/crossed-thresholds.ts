@@ -57,7 +57,7 @@ export const crossedThresholds = rule({
   remedy: ({ alert: { alert_id: id, contributor: { function: fun } = {} } }) =>
     `${
       fun === undefined
-        ? 'Find the cause (mpreg top shows the node, mpreg trace call where a call spends its time).'
+        ? 'Run mpreg work list to see which work fails or is slow, and mpreg top to see the load of each node.'
         : `Find out why '${fun}' does not work.`
     } ${commands.acknowledge(id)} silences the alert meanwhile.`,
   command: ({ alert: { contributor: { function: fun } = {} }, by }) =>

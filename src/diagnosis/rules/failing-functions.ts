@@ -47,7 +47,7 @@ export const failingFunctions = rule({
   evidence: ({ by, failing }) => [failureLine(by, failing)],
   remedy: ({ failing: { because, name } }) =>
     because === undefined
-      ? `Mend what the error names. If '${name}' worked before its last release, start that one again.`
+      ? `Fix the cause of this error. If '${name}' worked in the previous release, roll back to it.`
       : `Find out why '${because}' does not work: '${name}' calls it, and passes on its failure.`,
   command: ({ failing }) => commands.workShow(callsOf(failing.name)),
   work: ({ failing }) => callsOf(failing.name),
@@ -101,7 +101,7 @@ export const functionsThatHung = rule({
   since: ({ since }) => since,
   acted: ({ since, until }) => [{ from: since, until }],
   summary: ({ by, name }) =>
-    `Function '${name}' of node ${by.node_id} hung, and works again: only calls from before time out.`,
+    `Function '${name}' of node ${by.node_id} hung, and works again. Only calls that began earlier still time out.`,
   subjects: ({ by, name }) => [subjects.function(name), subjects.node(by.node_id)],
   evidence: ({ by, since }) => [
     `${by.node_id}: the oldest call that did not end began ${duration(by.wall_clock - since)} ago, and later ones have ended`,

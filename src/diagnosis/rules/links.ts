@@ -79,7 +79,7 @@ function flappingLinks(exam: Examination): Flapping[] {
       const last = link.last_disconnect_reason
         ? `; the last time: ${plainError(link.last_disconnect_reason)}`
         : ''
-      const line = `${by}: link to ${nodeId} broke without a goodbye and was restored ${link.reconnects_10m} times in 10 minutes${last}`
+      const line = `${by}: link to ${nodeId} broke unexpectedly and was restored ${link.reconnects_10m} times in 10 minutes${last}`
       const key = pair(by, nodeId)
       const known = links.get(key)
       links.set(key, {

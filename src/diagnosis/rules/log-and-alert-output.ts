@@ -40,7 +40,7 @@ export const alertUndelivered = rule({
     return [`${lost.by.node_id}: failed ${howOften(lost)}${detail === '' ? '' : `: ${detail}`}`]
   },
   remedy: ({ refusal }) =>
-    `Fix what the error names (address, credentials, permission, a full disk), or correct channel ${refusal.subject} in the setting alerting.`,
+    `Fix the cause of the error (address, credentials, permission, a full disk), or correct channel ${refusal.subject} in the setting alerting.`,
   command: ({ by }) => commands.alerts(by.monitoring_url),
 })
 

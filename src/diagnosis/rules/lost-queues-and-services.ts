@@ -67,7 +67,7 @@ export const functionTaken = rule({
     `No node is left with '${name}'${refused === 0 ? '' : `: ${refused === 1 ? '1 call was' : `${refused} calls were`} refused`}.`,
   subjects: ({ thing: { name } }) => [subjects.function(name)],
   evidence: (missing) =>
-    witnesses(missing).map((by) => `${by}: last offered by ${namesOf(missing)}, which is gone`),
+    witnesses(missing).map((by) => `${by}: last offered by ${namesOf(missing)}, which is down`),
   remedy: (missing) =>
     `Start ${namesOf(missing)} again, or register '${missing.thing.name}' on another node.`,
   command: ({ thing: { name } }) => commands.explainFunction(name),
@@ -102,7 +102,7 @@ export const queueAway = rule({
   summary: ({ thing: { name } }) => `Queue '${name}' cannot be reached: no other node has it.`,
   subjects: ({ thing: { cluster_id, name } }) => [subjects.queue(cluster_id, name)],
   evidence: (missing) =>
-    witnesses(missing).map((by) => `${by}: last announced by ${namesOf(missing)}, which is gone`),
+    witnesses(missing).map((by) => `${by}: last announced by ${namesOf(missing)}, which is down`),
   remedy: (missing) =>
     `Start ${namesOf(missing)} again: if it has storage, the messages are there. To continue without them, run ${shellCommand('mpreg queue create --force', missing.thing.name)} instead.`,
   command: ({ losses: [{ node }] }) => commands.explainPeer(node),
@@ -122,7 +122,7 @@ export const serviceAway = rule({
   summary: ({ thing }) => `Service ${thing} is no longer found: no other node announces it.`,
   subjects: [],
   evidence: (missing) =>
-    witnesses(missing).map((by) => `${by}: last announced by ${namesOf(missing)}, which is gone`),
+    witnesses(missing).map((by) => `${by}: last announced by ${namesOf(missing)}, which is down`),
   remedy: (missing) => `Start ${namesOf(missing)} again, or register the service at another node.`,
   command: ({ losses: [{ node }] }) => commands.explainPeer(node),
 })

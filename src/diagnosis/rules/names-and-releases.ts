@@ -82,7 +82,7 @@ export const releasesMixed = rule({
   evidence: ({ by, releases }) =>
     releases.map(([release, nodes]) => `${by.node_id}: ${nodes.length} nodes have ${release}`),
   remedy:
-    'Upgrade those that were left out. They work together, but what is new works fully only once all have it.',
+    'Upgrade the remaining nodes. The releases work together, but new features work fully only once all nodes have them.',
   command: ({ by }) => commands.listPeers(by.node_id),
   since: ({ since }) => since,
 })

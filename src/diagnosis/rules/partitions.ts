@@ -89,12 +89,12 @@ export const clusterLost = rule({
     const time = duration(Math.max(1, within))
     return isDown
       ? `Cluster ${cluster} is down: the processes of ${all} its nodes ended within ${time}.`
-      : `Cluster ${cluster} is out of reach: ${all} nodes of it were lost within ${time}.${viewText(exam)}`
+      : `Cluster ${cluster} is unreachable: ${all} of its nodes were lost within ${time}.${viewText(exam)}`
   },
   subjects: ({ cluster }) => [subjects.cluster(cluster)],
   remedy: ({ cluster, isDown }) =>
     isDown
-      ? 'Find out what ended them together (a deployment, a full disk, a lack of memory), and start them again.'
+      ? 'Find out why they stopped at the same time (a deployment, a full disk, a lack of memory), and start them again.'
       : `Check the network to cluster ${cluster} first (firewall, VPN, addresses), then its machines. Its nodes come back by themselves once they can be reached.`,
   causes: (lost) => [faults.clusterLost(lost.cluster), ...causesOf(lost)],
   effects: ({ losses }) => losses.map(({ node }) => faults.nodeCutOff(node)),

@@ -34,11 +34,11 @@ export const memoryShort = rule({
   node: ({ node_id }) => node_id,
   summary: ({ node_id, process }) =>
     isFull(process)
-      ? `Node ${node_id} has nearly used up its memory: when nothing is left, its process ends.`
-      : `Node ${node_id} needs more and more memory: at this rate, nothing is left in ${duration(process.heap_left_seconds ?? 0)}, and its process ends.`,
+      ? `Node ${node_id} has nearly used up its memory. Its process will crash when the heap is full.`
+      : `Node ${node_id} needs more and more memory. At this rate, its heap will be full in ${duration(process.heap_left_seconds ?? 0)}, and its process will crash.`,
   evidence: ({ node_id, process }) => [heapLine(node_id, process)],
   remedy:
-    'Start it again before that happens, with more memory if it needs it: NODE_OPTIONS=--max-old-space-size=MB. If it grows again, mpreg debug bundle --heap shows by what.',
+    'Restart it before that happens, with more memory if it needs it: NODE_OPTIONS=--max-old-space-size=MB. If it grows again, mpreg debug bundle --heap shows what the heap contains.',
   command: commands.workShow(HEAP),
   work: HEAP,
   wantsProfile: 'heap',
@@ -140,19 +140,19 @@ export const starvedNodes = rule({
   minor: (one) => isOver(one) || isShort(one),
   node: ({ by }) => by.node_id,
   since: ({ stalls }) => Math.min(...stalls.map(({ at }) => at)),
-  summary: (one) => `The machine of node ${one.by.node_id} gave it no processor ${howOften(one)}.`,
+  summary: (one) => `Node ${one.by.node_id} was starved of CPU time ${howOften(one)}.`,
   evidence: ({ by, stalls }) =>
     stalls
       .slice(-5)
       .map(
         (stall) =>
-          `${by.node_id}: stood still for ${inSeconds(stall.ms)}, ${duration(by.wall_clock - stall.at)} ago, and waited ${inSeconds(cpuWaitMs(stall))} of that for a processor`,
+          `${by.node_id}: was paused for ${inSeconds(stall.ms)}, ${duration(by.wall_clock - stall.at)} ago, and waited ${inSeconds(cpuWaitMs(stall))} of that for a processor`,
       ),
   remedy:
     'Look for other programs that keep the processors of that machine busy, and for a CPU limit of the container or service. Move one of them, or raise the limit.',
   command: ({ by }) => commands.explainPeer(by.node_id),
   explainsMs: stalledMs,
-  many: 'nodes got no processor from their machines',
+  many: 'nodes were starved of CPU time',
   causes: ({ by, stalls }) => [faults.loopStalled(by.node_id), ...linksEndedBy(by, stalls)],
   acted: ({ stalls }) => stalls.map(periodOf),
 })

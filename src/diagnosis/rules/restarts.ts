@@ -55,7 +55,7 @@ const urlShared = rule({
   code: 'url_shared',
   find: (exam: Examination) => restartingIn(exam, 'returned_at', RETURNS, CRASH_RESTARTS_SECONDS),
   severity: 'critical',
-  summary: ({ node }) => `Two nodes use the URL ${node}, and take the links of each other.`,
+  summary: ({ node }) => `Two nodes use the URL ${node}, and keep displacing each other.`,
   evidence: ({ loops }) =>
     loops.map(
       ({ by, firstAgo, lastAgo, restarts }) =>
@@ -80,12 +80,12 @@ const crashing = rule({
     ),
   severity: 'warning',
   summary: ({ node, worst }) =>
-    `Node ${node} keeps crashing: within ${duration(worst.firstAgo)} it ended without a goodbye and restarted ${worst.restarts} times, the last time ${duration(worst.lastAgo)} ago.`,
+    `Node ${node} keeps crashing: within ${duration(worst.firstAgo)} it exited unexpectedly and restarted ${worst.restarts} times, the last time ${duration(worst.lastAgo)} ago.`,
   evidence: ({ exam, loops, node }) => {
     const uptime = exam.node(node)?.uptime_seconds
     return [
       ...(uptime === undefined ? [] : [`${node}: has been up for ${duration(uptime)}`]),
-      ...linesOf(loops, 'ended without a goodbye'),
+      ...linesOf(loops, 'exited unexpectedly'),
     ]
   },
   remedy:
@@ -111,8 +111,8 @@ const stopped = rule({
     restartingIn(exam, 'goodbye_restarts_at', GOODBYE_RESTARTS, GOODBYE_RESTARTS_SECONDS),
   severity: 'warning',
   summary: ({ node, worst }) =>
-    `Node ${node} is restarted again and again: within ${duration(worst.firstAgo)} it said goodbye and returned ${worst.restarts} times, the last time ${duration(worst.lastAgo)} ago.`,
-  evidence: ({ loops }) => linesOf(loops, 'said goodbye'),
+    `Node ${node} is restarted again and again: within ${duration(worst.firstAgo)} it shut down cleanly and restarted ${worst.restarts} times, the last time ${duration(worst.lastAgo)} ago.`,
+  evidence: ({ loops }) => linesOf(loops, 'shut down cleanly'),
   remedy:
     'Find out what stops it: a supervisor with a failing health check, a repeated deployment, or a drained machine. Its log has the signal and the time.',
   many: 'nodes keep restarting',

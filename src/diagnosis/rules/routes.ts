@@ -81,7 +81,7 @@ function shortBudgets(exam: Examination): Finding[] {
       finding(
         node,
         destination.cluster_id,
-        `${node.node_id}: the route to ${destination.cluster_id} is ${destination.planned_path.join(' > ')}, ${hopsTo(node, destination)} hops; allowed are ${node.settings.fabric_routing_max_hops}`,
+        `${node.node_id}: the route to ${destination.cluster_id} is ${destination.planned_path.join(' > ')}, ${hopsTo(node, destination)} hops, but the limit is ${node.settings.fabric_routing_max_hops}`,
         false,
       ),
     ),
@@ -262,7 +262,7 @@ const keyExpired = rule({
     return `All route keys of cluster ${cluster} that node ${by.node_id} holds have expired${ago}: it rejects every route of that cluster.`
   },
   evidence: (held) => [
-    `${held.by.node_id}: ${held.keys.map(({ expires_at, key_id }) => `key ${key_id} ended ${expires_at === null ? '' : new Date(expires_at * 1000).toISOString()}`).join(', ') || 'no key is left'}`,
+    `${held.by.node_id}: ${held.keys.map(({ expires_at, key_id }) => `key ${key_id} expired ${expires_at === null ? '' : new Date(expires_at * 1000).toISOString()}`).join(', ') || 'no key is left'}`,
     ...refusedFor(held).map(refusalLine),
   ],
   remedy: ({ by, cluster_id: cluster, pinned }) =>
@@ -307,9 +307,9 @@ const keyExpiring = rule({
     }),
   severity: 'warning',
   summary: ({ by, cluster_id: cluster, left }) =>
-    `The last route key of cluster ${cluster} that node ${by.node_id} holds ends in ${duration(left)}.`,
+    `The last route key of cluster ${cluster} that node ${by.node_id} holds expires in ${duration(left)}.`,
   evidence: ({ by, left }) => [
-    `${by.node_id}: ends ${new Date((by.wall_clock + left) * 1000).toISOString()}, and there is no successor`,
+    `${by.node_id}: expires ${new Date((by.wall_clock + left) * 1000).toISOString()}, and there is no successor`,
   ],
   remedy: ({ by, cluster_id: cluster }) =>
     `Give ${by.node_id} the next key of ${cluster} before that (fabric_route_key_registry or fabric_route_key_file, then SIGHUP).`,

@@ -23,10 +23,10 @@ export const peerVanished = rule({
       .map((loss) => ({ ...loss, exam })),
   severity: (loss) => severityOf(loss),
   summary: ({ address, cluster, node, seconds }) =>
-    `Node ${node}${cluster === undefined ? '' : ` of cluster ${cluster}`} has been gone for ${duration(seconds)}, without a goodbye${address === 'refused' ? ': its process has ended' : ''}.`,
+    `Node ${node}${cluster === undefined ? '' : ` of cluster ${cluster}`} has been down for ${duration(seconds)}, without a clean shutdown${address === 'refused' ? ': its process has ended' : ''}.`,
   subjects: ({ cluster, node }) => [subjects.node(node), ...subjects.clusters(cluster)],
   evidence: ({ evidence }) => evidence,
-  remedy: (loss) => `${adviceFor(loss.address)} If it is gone for good, ${lastingAdvice(loss)}.`,
+  remedy: (loss) => `${adviceFor(loss.address)} If it will not return, ${lastingAdvice(loss)}.`,
   command: ({ node }) => commands.explainPeer(node),
   causes: ({ exam, node }) => [faults.nodeUnavailable(node), ...causesOfLoss(exam, node)],
   effects: ({ cluster, node }) => [
@@ -35,7 +35,7 @@ export const peerVanished = rule({
     faults.nodeFrozen(node),
     faults.nodeRestarting(node),
   ],
-  many: 'nodes are gone, without a goodbye',
+  many: 'nodes are down, without a clean shutdown',
   since: ({ since }) => since,
   refutedBy: ({ node }) => [node],
   alerts: (loss) => alertsOf(loss),
@@ -64,7 +64,7 @@ function adviceFor(address: Loss['address']): string {
 }
 
 const ENDED =
-  'Start it again, and look at the end of its log and its exit code: an uncaught error, a lack of memory, or somebody who killed it.'
+  'Start it again, and look at the end of its log and its exit code: an uncaught error, a lack of memory, or a kill signal.'
 const UNANSWERED =
   'Check its machine, and the network to it: nothing answers at its address. If the machine is up, the node may still run.'
 const NOT_KNOWN = 'Check its process and machine, and start it again.'
@@ -106,7 +106,7 @@ export const nodeFrozen = rule({
   subjects: ({ isKnown, node }) => (isKnown ? [subjects.node(node)] : []),
   evidence: ({ evidence }) => evidence,
   remedy:
-    'Find what blocks it (a long synchronous function, a debugger, swapping). Run such a function in a worker: register it as { module, export }. If somebody has stopped the process, kill -CONT lets it go on.',
+    'Find what blocks it (a long synchronous function, a debugger, swapping). Run such a function in a worker: register it as { module, export }. If the process has been suspended, kill -CONT resumes it.',
   command: ({ node }) => commands.explainPeer(node),
   causes: ({ exam, node }) => [
     faults.nodeUnavailable(node),

@@ -78,7 +78,7 @@ const processFailing = rule({
     `Process ${number} of the machine ${url} keeps failing. It last ended with ${reason}.`,
   evidence: ({ by, failures }) => [`${by}: its supervisor counts ${failures} failures in a row`],
   remedy:
-    'Read the output of the supervisor, which has that of the process. The supervisor tries again within 30 s, and at once on SIGHUP.',
+    'Read the output of the supervisor, which includes the output of the process. The supervisor tries again within 30 s, and at once on SIGHUP.',
   command: COMMAND,
   many: 'processes keep failing',
   causes: ({ node }) => troublesOf(node),
@@ -93,7 +93,7 @@ const processStuck = rule({
     `Process ${number} of the machine ${url} does not respond. Its clients and its queues wait.`,
   evidence: ({ by, pid }) => [`${by}: its supervisor gets no heartbeat from pid ${pid}`],
   remedy:
-    'It is suspended, computes without a pause, or hangs in its start. If it does not go on, end that pid with kill -9: the supervisor starts another.',
+    'It is suspended, has a blocked event loop, or hangs during its start. If it does not recover, end that pid with kill -9, and the supervisor will start another.',
   command: COMMAND,
   many: 'processes do not respond',
   causes: ({ node }) => troublesOf(node),

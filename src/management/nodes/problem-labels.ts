@@ -3,10 +3,11 @@
  * code.
  */
 const WORDS: Readonly<Record<string, string>> = {
-  audit_unwritten: 'cannot record who changes what',
+  audit_unwritten: 'cannot write its audit log',
   clock_skewed: 'its clock is wrong',
-  coordination_member_away: 'away from its group',
-  cpu_starved: 'got no processor',
+  coordination_member_away: 'unreachable in its group',
+  cpu_starved: 'starved of CPU time',
+  event_loop_delayed: 'its event loop is blocked',
   event_loop_stalled: 'its event loop was blocked',
   function_failing: 'a function fails',
   ledger_unwritten: 'cannot write its ledger',
@@ -22,6 +23,7 @@ const WORDS: Readonly<Record<string, string>> = {
   process_stuck: 'does not respond',
   reload_failed: 'its last reload stopped',
   replicas_apart: 'cannot reach other replicas',
+  resource_growing: 'may have a leak',
   seed_unreachable: 'cannot reach its peers',
   slow_consumer: 'a reader does not keep up',
   storage_damaged: 'its storage is damaged',

@@ -26,7 +26,7 @@ export const auditDoctor = doctorOf(facts, [
       ),
     severity: 'warning',
     subject: ({ path }) => path,
-    summary: ({ node }) => `Node ${node} cannot record who changes what.`,
+    summary: ({ node }) => `Node ${node} cannot write its audit log.`,
     evidence: ({ error, node, path }) => [`${node}: ${path}: ${error}`],
     remedy: ({ path }) =>
       `Let the node write to ${path}, and free space on its disk. Until then its log has the records.`,

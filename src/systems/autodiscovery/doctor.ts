@@ -95,8 +95,7 @@ export const autodiscoveryDoctor = doctorOf(autodiscoveryFacts, [
     severity: 'warning',
     subject: ({ source }) => source,
     since: ({ since }) => since,
-    summary: ({ node, reason, source }) =>
-      `${source} does not serve node ${node} as it should: ${reason}.`,
+    summary: ({ node, reason, source }) => `${source} does not work for node ${node}: ${reason}.`,
     remedy:
       'Correct the source, or its entry in auto_discovery or peers. While it does not answer, the node keeps what it listed last.',
     command: ({ url }) => commands.logLines(url),
@@ -112,7 +111,7 @@ export const autodiscoveryDoctor = doctorOf(autodiscoveryFacts, [
     severity: ({ by_own_rules: isOwnRule }) => (isOwnRule ? 'info' : 'warning'),
     subject: ({ cluster }) => cluster,
     summary: ({ cluster, node, reason, source }) =>
-      `${source} lists cluster ${cluster}, and it is no neighbour of node ${node}: ${reason}.`,
+      `${source} lists cluster ${cluster}, but it is not a neighbour of node ${node}: ${reason}.`,
     evidence: ({ node, url }) => [`${node}: ${url}`],
     remedy: ({ by_own_rules: isOwnRule, cluster, node }) =>
       isOwnRule

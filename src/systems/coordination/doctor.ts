@@ -151,10 +151,10 @@ export const raftDoctor = doctorOf(nodeFacts, [
     severity: 'critical',
     subject: 'coordination',
     summary:
-      'The coordination group has no leader: nobody can take a lock or change a shared setting.',
+      'The coordination group has no leader: locks cannot be acquired, and shared settings cannot be changed.',
     evidence: reachOf,
     remedy:
-      'Start the members that are away, or mend the network between them: a majority has to reach one another.',
+      'Start the members that are down, or repair the network between them. A majority of the members must be able to reach each other.',
     command: ({ node }) => shellCommand('mpreg raft status --url', node),
     effects: ({ members = [], missing, node: own }) => [
       ...missing.flatMap((node) => [faults.memberStopped(node), faults.nodeUnavailable(node)]),
@@ -173,7 +173,7 @@ export const raftDoctor = doctorOf(nodeFacts, [
       ),
     severity: 'warning',
     summary: ({ node }) =>
-      `${node} is away from the coordination group: one more loss may end all locks.`,
+      `${node} is unreachable in the coordination group. If another member fails, the group may lose its majority.`,
     evidence: ['the leader gets no answer from it'],
     remedy:
       'Start it again with its storage. If that is lost, start it with an empty one and run mpreg raft replace.',
@@ -183,7 +183,7 @@ export const raftDoctor = doctorOf(nodeFacts, [
       faults.nodeUnavailable(node),
       faults.linkBroken(leader, node),
     ],
-    many: 'members are away from the coordination group',
+    many: 'members of the coordination group are unreachable',
   }),
   rule({
     code: 'coordination_member_stopped',
@@ -199,8 +199,8 @@ export const raftDoctor = doctorOf(nodeFacts, [
     evidence: ({ node, stopped }) => [`${node}: ${stopped}`],
     remedy: ({ lost_storage: isLost }) =>
       isLost === true
-        ? 'Take it into the group again.'
-        : 'Mend the cause, which is most often its disk. If the member does not go on then, start the node again.',
+        ? 'Add it to the group again.'
+        : 'Fix the cause, which is most often its disk. If the member does not recover then, restart the node.',
     command: (member) =>
       member.lost_storage === true
         ? shellCommand('mpreg raft replace', member.node)
@@ -222,7 +222,7 @@ export const raftDoctor = doctorOf(nodeFacts, [
       `${node} was started with an older copy of its log, and takes no part in the coordination group.`,
     evidence: ({ node, stopped }) => [`${node}: ${stopped}`],
     remedy:
-      'Stop the node, remove the file beside its database that ends in .raft-coordination.journal, start it, and take it into the group again.',
+      'Stop the node, remove the file beside its database that ends in .raft-coordination.journal, start it, and add it to the group again.',
     command: ({ node }) => shellCommand('mpreg raft replace', node),
     causes: ({ node }) => [faults.memberStopped(node)],
     many: 'members of the coordination group have older copies of their logs',
@@ -238,7 +238,7 @@ export const raftDoctor = doctorOf(nodeFacts, [
     summary:
       'The coordination group elects a leader again and again: each time, locks and settings wait for about a second.',
     evidence: ({ elections, node }) => [`${node}: ${elections} elections within an hour`],
-    remedy: 'Look for members that compute for long, have a slow disk, or lose their links.',
+    remedy: 'Look for members with a blocked event loop, a slow disk or unstable links.',
     command: ({ node }) => shellCommand('mpreg explain leader coordination --url', node),
     many: 'coordination groups elect leaders again and again',
   }),
@@ -249,9 +249,9 @@ export const raftDoctor = doctorOf(nodeFacts, [
     summary: ({ node }) =>
       `The disk of ${node} is slow: changes of the coordination group wait for it.`,
     evidence: ({ disk_ms: ms = 0, node }) => [
-      `${node}: a change takes ${Math.round(ms)} ms to be on the disk`,
+      `${node}: a change takes ${Math.round(ms)} ms to reach the disk`,
     ],
-    remedy: 'Put the storage on a disk of its own, or end what else writes much there.',
+    remedy: 'Put the storage on a disk of its own, or stop other heavy writers on that disk.',
     command: storageCommand,
     machine: ({ node }) => node,
     many: 'members of the coordination group have slow disks',
@@ -266,7 +266,7 @@ export const raftDoctor = doctorOf(nodeFacts, [
     subjects: ({ first, other }) => [subjects.node(first.node), subjects.node(other.node)],
     evidence: (pair) => [`${differingSetting(pair)} differs`],
     remedy: (pair) =>
-      `Set ${differingSetting(pair)} to the same on all members, and start those again that had it wrong.`,
+      `Set ${differingSetting(pair)} to the same value on all members, and restart those that you changed.`,
     command: ({ other }) => shellCommand('mpreg raft status --url', other.node),
     many: 'coordination groups have members with different settings',
   }),
@@ -276,12 +276,12 @@ export const raftDoctor = doctorOf(nodeFacts, [
     severity: 'warning',
     node: ({ leaving: [node = ''] }) => node,
     summary: ({ leaving }) =>
-      `When ${leaving.join(' and ')} stops, the coordination group has no majority any more.`,
+      `When ${leaving.join(' and ')} stops, the coordination group will lose its majority.`,
     subjects: ({ leaving }) => leaving.map((node) => subjects.node(node)),
-    evidence: ({ left }) => [`left in service: ${left.join(', ') || 'nobody'}`],
-    remedy: 'Start the members that are away first, or take this one into service again.',
+    evidence: ({ left }) => [`left in service: ${left.join(', ') || 'none'}`],
+    remedy: 'First start the members that are down, or undrain this one.',
     command: ({ leaving: [node = ''] }) => shellCommand('mpreg node undrain', node),
-    many: 'nodes that are taken out of service would end a majority',
+    many: 'drained nodes are needed for a majority',
   }),
   rule({
     code: 'lock_not_released',

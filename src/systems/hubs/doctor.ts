@@ -90,7 +90,7 @@ export const hubsDoctor = doctorOf(facts, [
     remedy: ({ first }) =>
       first === undefined
         ? 'Start a second hub, and add it to the list on all nodes.'
-        : 'Start it again, or mend the way to it.',
+        : 'Restart the hub, or repair the network to it.',
     ...common,
   }),
   rule({

@@ -152,7 +152,7 @@ export const storageDoctor = doctorOf(facts, [
       `Node ${node} cannot use ${place}: ${lock === undefined ? 'its queues accept and deliver no messages' : error}.`,
     evidence: ({ error, node }) => [`${node}: ${error}`],
     remedy: ({ lock_remedy: lock = 'Check the database, and the network to it' }) =>
-      `${lock}. The node goes on by itself when the database is back.`,
+      `${lock}. The node recovers automatically when the database is available again.`,
     command: ({ node }) => commands.queueList(node),
     nodes: ({ node }) => [node],
     causes: ({ cluster, node }) => [

@@ -12,9 +12,10 @@
  * work on several nodes is explained only if at least half of them have the fault.
  */
 
+import { isDegradation, isFigure } from '../../wire/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import { type Fault, faultText } from './faults.ts'
-import { type Finding, isDegradation, isFigure, type Period, vagueness } from './finding.ts'
+import { type Finding, type Period, vagueness } from './finding.ts'
 
 /** The effect of a finding may be noticed up to this much later, by a timer or by another node. */
 const NOTICED_LATER_SECONDS = 2

@@ -12,14 +12,6 @@ import {
 } from '../../wire/index.ts'
 import type { Fault } from './faults.ts'
 
-export {
-  type DegradationCode,
-  isDegradation,
-  isFigure,
-  rankOf,
-  SEVERITIES,
-} from '../../wire/index.ts'
-
 export type Severity = (typeof SEVERITIES)[number]
 
 export interface Finding {

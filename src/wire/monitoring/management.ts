@@ -7,6 +7,7 @@
  * are already quoted and ready to run. management-answers.ts maps each path to its response record,
  * and management-events.ts describes the event stream.
  */
+
 import { actionCall } from './management-actions.ts'
 import { silence } from './management-silences.ts'
 import {
@@ -24,6 +25,7 @@ import {
   text,
   time,
 } from './monitoring-fields.ts'
+import { SEVERITIES } from './problem-rank.ts'
 
 // ── Nodes
 // ───────────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -183,7 +185,7 @@ export type NodeDetail = ReadOnly<typeof nodeDetail>
 // ── Problems
 // ────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-export const PROBLEM_SEVERITIES = ['critical', 'warning', 'info'] as const
+export const PROBLEM_SEVERITIES = SEVERITIES
 export type ProblemSeverity = (typeof PROBLEM_SEVERITIES)[number]
 
 /** A part of a sentence that names a resource with its own dashboard page. */

@@ -141,14 +141,14 @@ export const cacheDoctor = doctorOf(
       find: (exam: Exam) => cachesIn(exam).filter(hasFallen),
       severity: 'warning',
       summary: (cache) =>
-        `The cache of ${cache.node} has the value for ${percent(shareNow(cache))} of its reads; it was ${percent(shareBefore(cache))}.`,
+        `The hit ratio of the cache of ${cache.node} is ${percent(shareNow(cache))}, down from ${percent(shareBefore(cache))}.`,
       evidence: ({ hits, hits_before, misses, misses_before, node }) => [
         `${node}: ${hits} of ${hits + misses} reads found a value in the last five minutes, ${hits_before} of ${hits_before + misses_before} in the half hour before`,
       ],
       remedy:
-        'Find out what changed: other keys, a shorter time to live, many entries invalidated at once, or too little room.',
+        'Find out what changed: other keys, a shorter time to live, many entries invalidated at once, or a cache that is too small.',
       command: ({ node }) => commands.cacheStats(node),
-      many: 'caches have the value for fewer reads than before',
+      many: 'caches have a lower hit ratio than before',
       // The detectors' finding also names the namespace, and why its entries are missing.
       effects: ({ node }) => [faults.cacheMissing(node)],
     }),
@@ -157,13 +157,13 @@ export const cacheDoctor = doctorOf(
       find: (exam: Exam) => cachesIn(exam).filter(isTooSmall),
       severity: 'warning',
       summary: ({ node }) =>
-        `The cache of ${node} is too small: most entries leave before anybody reads them.`,
+        `The cache of ${node} is too small: most entries are evicted before they are read.`,
       evidence: (cache) => [
-        `${cache.node}: ${cache.evicted_unread} of ${cache.evicted} entries that made room in the last five minutes had never been read; ${percent(shareNow(cache))} of the reads found a value`,
+        `${cache.node}: ${cache.evicted_unread} of ${cache.evicted} entries that were evicted in the last five minutes had never been read; ${percent(shareNow(cache))} of the reads found a value`,
       ],
       remedy: 'Raise cache_capacity_mb, or keep only what is read again.',
       command: ({ node }) => commands.cacheStats(node),
-      many: 'caches lose most entries before anybody reads them',
+      many: 'caches evict most entries before they are read',
       causes: ({ node }) => [faults.cacheEvicting(node)],
     }),
     rule({
@@ -180,7 +180,7 @@ export const cacheDoctor = doctorOf(
         `${percent(share)} of the reads of the cache of ${node} are for one key, '${key}'.`,
       evidence: ({ node, reads }) => [`${node}: ${reads} reads in the last five minutes`],
       remedy:
-        'If that is not meant, find the program that asks in a loop. Otherwise let it keep the value for a moment.',
+        'If that is not intended, find the application that reads it in a loop. Otherwise let the application keep the value in memory for a short time.',
       command: ({ key }) => commands.explainCache(key),
     }),
     rule({

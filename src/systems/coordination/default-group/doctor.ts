@@ -91,10 +91,10 @@ export const defaultGroupDoctor = doctorOf(nodeFacts, [
     severity: 'critical',
     subject: 'raft',
     summary:
-      'The Raft group has no leader: no program can change the state that its members share.',
+      'The Raft group has no leader: no application can change the state that its members share.',
     evidence: reachOf,
     remedy:
-      'Start the members that are away, or mend the network between them: a majority has to reach one another.',
+      'Start the members that are down, or repair the network between them. A majority of the members must be able to reach each other.',
     command: ({ missing, node }) => shellCommand('mpreg explain peer', missing[0] ?? node),
     many: 'Raft groups have no leader',
   }),
@@ -105,7 +105,7 @@ export const defaultGroupDoctor = doctorOf(nodeFacts, [
     summary: ({ node }) => `The member of ${node} in the Raft group has stopped.`,
     evidence: ({ node, stopped }) => [`${node}: ${stopped}`],
     remedy:
-      'Mend the cause, which is most often its disk. If the member does not go on then, start the node again.',
+      'Fix the cause, which is most often its disk. If the member does not recover then, restart the node.',
     command: 'mpreg storage info',
     machine: ({ node }) => node,
     many: 'members of the Raft group have stopped',
@@ -134,7 +134,7 @@ export const defaultGroupDoctor = doctorOf(nodeFacts, [
       `${leader}: its log does not begin with the first entry, so a Python member gets snapshots from it`,
     ],
     remedy:
-      'Let a node of this implementation lead that has the whole log: call stepDown() on the group of the leader, or start the leader again.',
+      'Move the leadership to a TypeScript node that has the whole log: call stepDown() on the group of the leader, or start the leader again.',
     command: ({ node }) => shellCommand('mpreg explain peer', node),
     many: 'members of the Raft group are behind',
   }),
@@ -149,7 +149,7 @@ export const defaultGroupDoctor = doctorOf(nodeFacts, [
       `${node}: the log keeps every command, since members of the Python implementation need all of them`,
     ],
     remedy:
-      'Keep what changes often elsewhere, in node.coordination or a queue, or begin a new group with empty storages.',
+      'Move frequently changing data to node.coordination or a queue, or start a new group with empty storage.',
     command: 'mpreg storage info',
     machine: ({ node }) => node,
     many: 'Raft groups have long logs',

@@ -121,7 +121,7 @@ export const absenceRules = [
     summary: (one) =>
       `Queue '${one.name}' cannot be reached: no other node has it. ${contentsText(one)}${blockedText(one)}`,
     remedy: ({ blocked_queue: blocked, cluster, owner }) =>
-      `Start ${owner} again, or another node with its storage: the messages are there. If that storage is gone for good, continue with an empty queue by running the command below. Jobs that wait for the lost jobs then fail, and the lost work has to be sent again.${blocked === undefined ? '' : ` To see the jobs that wait, run ${commands.jobList(`${cluster}/${blocked}`, 'blocked')}`}`,
+      `Start ${owner} again, or another node with its storage: the messages are there. If that storage is lost, continue with an empty queue by running the command below. Jobs that wait for the lost jobs then fail, and the lost work has to be sent again.${blocked === undefined ? '' : ` To see the jobs that wait, run ${commands.jobList(`${cluster}/${blocked}`, 'blocked')}`}`,
     command: ({ name, witnesses }) => commands.queueForce(name, witnesses[0] ?? ''),
     effects: ({ owner }) => [faults.nodeUnavailable(owner)],
     refutedBy: ({ owner }) => [owner],

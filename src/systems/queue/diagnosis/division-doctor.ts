@@ -95,14 +95,14 @@ export const divisionRules = [
       ...nodes.map((id) => subjects.node(id)),
     ],
     summary: ({ name, nodes }) =>
-      `${nodes.length} nodes have a queue '${name}' each: a consumer gets the messages of one only.`,
+      `${nodes.length} nodes have a queue '${name}' each, so a consumer gets the messages of only one of them.`,
     evidence: ({ nodes, seconds }) => [
       `${nodes.join(', ')}: each has announced one for ${duration(seconds)}`,
     ],
     remedy: ({ foreign }) =>
       foreign.length === 0
-        ? 'Make them one queue, with all messages.'
-        : `Make them one queue, with all messages. First update ${foreign.join(', ')}: queues of that release cannot be merged, or consume their messages there and delete them.`,
+        ? 'Merge them into one queue, which keeps all messages.'
+        : `Merge them into one queue, which keeps all messages. First update ${foreign.join(', ')}: queues of that release cannot be merged, or consume their messages there and delete them.`,
     causes: ({ cluster, name }) => [faults.queueDivided(cluster, name)],
     command: ({ foreign, name, nodes }) =>
       commands.queueMerge(name, nodes.find((id) => !foreign.includes(id)) ?? ''),
@@ -136,7 +136,7 @@ export const divisionRules = [
       reported(exam, ({ returned_queues: queues }) => queues),
     subjects: ({ cluster, name, node }) => [subjects.queue(cluster, name), subjects.node(node)],
     summary: ({ name, node }) =>
-      `Queue '${name}' was deleted while node ${node} was away, and is still there.`,
+      `Queue '${name}' was deleted while node ${node} was unreachable, and still exists on that node.`,
     evidence: ({ deleted_at, node, waiting }) => [
       `${node}: ${waiting} messages wait in it; it was deleted at ${new Date(deleted_at * 1000).toISOString().slice(0, 16)}Z`,
     ],

@@ -2,7 +2,9 @@
  * The doctor's rules for problems within a queue. faults.ts detects the faults, and the rules here
  * describe them.
  */
+import { counted } from '../../../base/index.ts'
 import {
+  asSentence,
   commands,
   duration,
   type Examination,
@@ -162,7 +164,7 @@ export const queueRules = [
       const idle = duration(queue.idle_seconds)
       return dead > 0
         ? `${where} has no consumer: ${wait}, ${dead} are dead.`
-        : `${where} has no consumer: ${wait}, and nobody has taken one for ${idle}.`
+        : `${where} has no consumer: ${wait}, and none has been received for ${idle}.`
     },
     evidence: ({ nodes, queue }) => [
       countsLine(nodes, queue),
@@ -175,7 +177,7 @@ export const queueRules = [
       ),
     ],
     remedy: ({ queue: { dead_letters: dead, name } }) =>
-      `Start the consumer of '${name}'${dead > 0 ? `, then put the dead letters back with ${commands.queueRedrive(name)}` : ''}. Delete the queue if it is no longer needed.`,
+      `Start the consumer of '${name}'${dead > 0 ? `, and then redrive the dead letters with ${commands.queueRedrive(name)}` : ''}. Delete the queue if it is no longer needed.`,
     command: whyMessagesDied,
     effects: (one) => [
       // The consumers may be taking messages from another queue with the same name.
@@ -223,7 +225,7 @@ export const queueRules = [
       const [first] = blocked?.consumers ?? []
       const known = first && programIn(first.consumer)
       const whose = known ? `'${known.program}' on ${known.host}` : `the consumers of '${name}'`
-      return `Find out from the log of ${whose} what it waits for, such as a database or a lock, and start it again. If its work takes so long, let it report progress.`
+      return `Find out from the log of ${whose} what it waits for, such as a database or a lock, and restart it. If its work really takes this long, let it report progress.`
     },
   }),
   rule({
@@ -240,7 +242,7 @@ export const queueRules = [
       ),
     ],
     remedy: ({ cluster, queue }) =>
-      `Mend what the error names, or the consumer.${failedJobsText(cluster, queue)}${queue.dead_letters > 0 ? ` Then put the dead letters back: ${commands.queueRedrive(queue.name)}` : ''}`,
+      `Fix the cause of this error.${failedJobsText(cluster, queue)}${queue.dead_letters > 0 ? ` Then redrive the dead letters: ${commands.queueRedrive(queue.name)}` : ''}`,
     command: whyMessagesDied,
   }),
   rule({
@@ -262,9 +264,9 @@ export const queueRules = [
     code: 'queue_filling',
     find: casesOf('queue_filling'),
     summary: ({ nodes, queue }) =>
-      `Queue '${queue.name}' of ${whereOf(nodes)} will be full in ${duration(queue.full_in_seconds ?? 0)}, if it goes on as in the last minutes.`,
+      `Queue '${queue.name}' of ${whereOf(nodes)} will be full in ${duration(queue.full_in_seconds ?? 0)} at its current rate of growth.`,
     evidence: ({ nodes, queue }) => [
-      `${nodes.join(', ')}: ${queue.waiting} of at most ${queue.waiting_max} messages wait, and more come than are taken`,
+      `${nodes.join(', ')}: ${queue.waiting} of at most ${queue.waiting_max} messages wait, and they arrive faster than they are consumed`,
     ],
     remedy: ({ queue }) => (queue.paused === true ? RESUME : moreConsumers(queue)),
   }),
@@ -274,17 +276,19 @@ export const queueRules = [
     find: casesOf('queue_dead_letters'),
     effects: orInHandler('failing'),
     causes: causesOfDeaths,
-    summary: ({ nodes, queue }) => {
+    summary: ({ queue }) => {
       const [first] = deathsByError(queue)
-      return `Queue '${queue.name}' of ${whereOf(nodes)} gives up some of its messages: ${first?.[0]} (${first?.[1]} of ${Math.max(queue.dead_letters, first?.[1] ?? 0)} dead letters).`
+      return `Messages of queue '${queue.name}' are failing, and it has ${counted(Math.max(queue.dead_letters, first?.[1] ?? 0), 'dead letter')}. The most frequent recent error is: ${asSentence(first?.[0] ?? 'unknown')}`
     },
     evidence: ({ nodes, queue }) => [
       countsLine(nodes, queue),
-      ...deathsByError(queue).map(([error, count]) => `${nodes[0]}: ${count} by: ${error}`),
+      ...deathsByError(queue).map(
+        ([error, count]) => `${nodes[0]}: ${messagesText(count)} failed recently with: ${error}`,
+      ),
     ],
     remedy: ({ cluster, queue }) =>
       DEATH_REMEDIES[deathsByError(queue)[0]?.[0] ?? ''] ??
-      `Mend what the error names, or the consumer.${failedJobsText(cluster, queue)} Then put the messages back: ${commands.queueRedrive(queue.name)}`,
+      `Fix the cause of this error.${failedJobsText(cluster, queue)} Then redrive the dead letters: ${commands.queueRedrive(queue.name)}`,
     command: ({ node, queue }) => commands.queueDeadLetters(queue.name, node),
   }),
 ]
@@ -329,7 +333,7 @@ function countsLine(nodes: readonly string[], queue: QueueFacts): string {
     ? `, and no consumer has taken one for ${duration(queue.idle_seconds)}`
     : ''
   const dropped = queue.dead_letters_dropped ?? 0
-  const lost = dropped > 0 ? ` (${dropped} more were dropped for good at dead_letters_max)` : ''
+  const lost = dropped > 0 ? ` (${dropped} more were deleted at dead_letters_max)` : ''
   return `${nodes.join(', ')}: ${waiting} of at most ${queue.waiting_max} messages wait, ${inFlight} are with consumers, ${dead} are dead${lost}, ${refused} were rejected; ${consumers} consumer${consumers === 1 ? '' : 's'}${idle}`
 }
 

@@ -201,13 +201,16 @@ describe('the doctor on queues', () => {
       [
         'queue_unacknowledged',
         [faults.consumersFailing('oak', 'orders')],
-        [faults.deliveriesStopped('a')],
+        [faults.deliveriesStopped('a'), faults.nested('slow', { kind: 'message', name: 'orders' })],
       ],
       ['queue_full', [faults.backlog('oak', 'orders')], [faults.consumersFailing('oak', 'orders')]],
     ])
     const filling = findingsOf({ ...hanging, waiting: 5, full_in_seconds: 600 })
     expect(filling.map(({ code, effects }) => [code, effects])).toEqual([
-      ['queue_unacknowledged', [faults.deliveriesStopped('a')]],
+      [
+        'queue_unacknowledged',
+        [faults.deliveriesStopped('a'), faults.nested('slow', { kind: 'message', name: 'orders' })],
+      ],
       ['queue_filling', [faults.consumersFailing('oak', 'orders')]],
     ])
   })
@@ -260,11 +263,11 @@ describe('the doctor on queues', () => {
     })
     expect(dead).toMatchObject({
       summary:
-        "Queue 'orders' of node a gives up some of its messages: SMTP 550 mailbox unavailable (4 of 5 dead letters).",
+        "Messages of queue 'orders' are failing, and it has 5 dead letters. The most frequent recent error is: SMTP 550 mailbox unavailable.",
       evidence: [
         expect.anything(),
-        'a: 4 by: SMTP 550 mailbox unavailable',
-        'a: 1 by: No subscribers',
+        'a: 4 messages failed recently with: SMTP 550 mailbox unavailable',
+        'a: 1 message failed recently with: No subscribers',
       ],
     })
   })
