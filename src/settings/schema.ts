@@ -778,6 +778,11 @@ const monitoring = {
     true,
     'Link calls, sends and publications to the function or handler that makes them. On Node.js 22 this slows the promises of the whole process.',
   ),
+  detectDependencies: setting(
+    boolean(),
+    true,
+    'Measure the requests that the process makes with `fetch`, `node:http` and node-redis, by host.',
+  ),
   monitoringPort: optional(
     port(),
     'Port of the monitoring service. 0 or null means the first free port from 50000 to 55000.',

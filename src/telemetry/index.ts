@@ -9,6 +9,7 @@
  * settings of alerts, and refusals.ts records why something was refused.
  */
 
+export { foldIds } from '../base/index.ts'
 // Re-exported for the CLI, which reads metrics responses but does not import `wire`.
 export {
   type DegradationCode,
@@ -294,8 +295,8 @@ export {
   mergeDurations,
   quantileMs,
 } from './work/durations.ts'
-export type { LevelReading } from './work/levels.ts'
-export { errorKind, foldIds } from './work/names.ts'
+export { type LevelReading, type OpenWork, openLevels } from './work/levels.ts'
+export { errorKind, NAME_CHARACTERS_MAX } from './work/names.ts'
 export type { FailureSource } from './work/noted-failures.ts'
 export type { WorkOrigin, WorkOrigins } from './work/origins.ts'
 export type { RecentInterval, RecentRows } from './work/recent-rows.ts'

@@ -1,5 +1,7 @@
 import type { Env } from '../../src/base/index.ts'
-import { SystemReader, WorkTable } from '../../src/telemetry/index.ts'
+import type { Node } from '../../src/index.ts'
+import { groupRows, SystemReader, WorkTable } from '../../src/telemetry/index.ts'
+import type { WorkKind, WorkRow } from '../../src/wire/index.ts'
 
 /** Returns a table of measurements whose intervals end, as they do in a monitored node. */
 export function observedTable(env: Env): WorkTable {
@@ -24,5 +26,19 @@ export function measuredRequests(env: Env, table = observedTable(env)) {
       if (isOk) meter.done(ms)
       else meter.failed('down', ms)
     },
+  }
+}
+
+/** Returns a function that adds up a real node's finished work, without waiting for an interval. */
+export function collectRows(node: Pick<Node, 'debugWork'>) {
+  const table = node.debugWork() as WorkTable
+  const rows: WorkRow[] = []
+  table.onInterval((interval) => rows.push(...interval.rows))
+  return (kind: WorkKind) => {
+    rows.push(...table.takeUnfinished().rows)
+    const finished = rows.filter((row) => row.kind === kind && row.cell.level === undefined)
+    return groupRows(finished, ['caller', 'program', 'reason', 'release']).map(
+      ({ cell, labels, name }) => ({ name, ...labels, ...cell }),
+    )
   }
 }

@@ -25,22 +25,36 @@ export function asStep<T>(
   id: string | undefined,
   start: () => Promise<T>,
 ): Promise<T> {
-  scope.nested ??= new NestedWork()
-  const { nested } = scope
-  const step = nested.begin(name, id ?? '', scope.now() - scope.startedMs)
+  const end = beginStep(scope, name, id ?? '')
   const failed = (error: unknown): never => {
-    step.error = describeThrown(error).message.slice(0, ERROR_CHARACTERS_MAX)
-    nested.end(step, scope.now() - scope.startedMs)
+    end(describeThrown(error).message.slice(0, ERROR_CHARACTERS_MAX))
     throw error
   }
   try {
     // The derived promise is returned, so that a rejection that no code handles is still reported.
     return start().then((value) => {
-      if (id === undefined) step.id = String(value)
-      nested.end(step, scope.now() - scope.startedMs)
+      end('', id ?? String(value))
       return value
     }, failed)
   } catch (error) {
     return failed(error)
+  }
+}
+
+/** Begins a step of a scope, and returns the function that ends it. */
+export function beginStep(
+  scope: WorkScope,
+  name: string,
+  id: string,
+): (error?: string, finalId?: string) => void {
+  scope.nested ??= new NestedWork()
+  const { nested, outer } = scope
+  const step = nested.begin(name, id, scope.now() - scope.startedMs)
+  const endOuter = outer && beginStep(outer, name, id)
+  return (error = '', finalId = id) => {
+    step.error = error
+    step.id = finalId
+    nested.end(step, scope.now() - scope.startedMs)
+    endOuter?.(error, finalId)
   }
 }

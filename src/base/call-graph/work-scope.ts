@@ -22,6 +22,8 @@ const PROBE_INTERVAL_MS = 1_000
 export class WorkSite {
   /** The `caller` label of nested work, such as `call:checkout`. */
   readonly label: string
+  /** The environment of the node or client that runs it. It tells the nodes of a process apart. */
+  readonly env: object | undefined
   /** Whether a run has started work after an await. */
   nestsLate = false
   /** Whether a run has returned a promise. It is undefined before the first run. */
@@ -29,7 +31,8 @@ export class WorkSite {
   #probes = 0
   #probedMs = 0
 
-  constructor(label: string) {
+  constructor(label: string, env?: object) {
+    this.env = env
     this.label = label
   }
 
@@ -53,6 +56,8 @@ export interface WorkScope {
   isFollowed: boolean
   /** Monotonic milliseconds. */
   readonly startedMs: number
+  /** The run that this one is a part of. The nested work counts for both. */
+  readonly outer?: WorkScope
   readonly span?: TraceSpan | undefined
   now(): number
 }

@@ -37,7 +37,7 @@ export class HandlerScopes {
   constructor(deps: HandlerScopesDeps, queue: string) {
     this.#deps = deps
     this.#queue = queue
-    this.#site = new WorkSite(`message:${queue}`)
+    this.#site = new WorkSite(`message:${queue}`, deps.env)
   }
 
   single<T>(handle: (message: QueuedMessage<T>) => unknown): typeof handle {

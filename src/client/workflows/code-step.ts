@@ -22,6 +22,7 @@ import { runHandler } from '../queue/run-handler.ts'
 import type { Cancellation } from './branches.ts'
 import { type Move, OpenStep, type StepChange, type StepInit, type StepWait } from './open-step.ts'
 import type { RunningAttempt } from './running-attempts.ts'
+import { StepScope } from './step-scope.ts'
 import type { Step, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
@@ -105,27 +106,31 @@ export class CodeStep extends OpenStep {
   }
 
   async #try(attempt: number): Promise<StepChange | undefined> {
-    const { store } = this.host
+    const { deps, store } = this.host
+    const delivery = deps.scopes.get(store.message)
+    const scope = delivery && new StepScope(delivery)
     const started_at = store.now()
     let value: unknown
     try {
-      value = await this.#run(attempt)
+      value = await this.#run(attempt, scope)
     } catch (error) {
+      const nested_ms = scope?.close()
       // The error of an aborted attempt says nothing about the step.
       if (store.failure !== undefined) return undefined
       if (this.cancellation !== undefined) return this.cancelled({ started_at })
       const failure = await this.#failed(attempt, error)
       // A compensation must not run beside an attempt that has timed out.
       if (failure.state === 'failed') await this.#attempt?.over
-      return { ...failure, started_at, attempt }
+      return { ...failure, started_at, attempt, nested_ms }
     }
-    return { state: 'completed', started_at, attempt, result: this.#encoded(value) }
+    const nested_ms = scope?.close()
+    return { state: 'completed', started_at, attempt, nested_ms, result: this.#encoded(value) }
   }
 
   /**
    * Rejects if the work does, if it times out, or if it outlasts its grace after a cancellation.
    */
-  #run(number: number): Promise<unknown> {
+  #run(number: number, scope: StepScope | undefined): Promise<unknown> {
     const { host } = this
     const { deps, store } = host
     const idempotencyKey = this.#key
@@ -143,7 +148,8 @@ export class CodeStep extends OpenStep {
     const owner = {
       unhandled: (_: unknown, error: unknown) => deps.report(error, store.message.messageId),
     }
-    const work = async () => runOwningRejections(owner, callStepWork.bind(null, this.#work, step))
+    const owned = async () => runOwningRejections(owner, callStepWork.bind(null, this.#work, step))
+    const work = () => scope?.run(deps.workflow, this.name, owned) ?? owned()
     const { promise, reject, resolve } = Promise.withResolvers()
     const handle = () => {
       void work().then(resolve, reject).then(attempt.end)

@@ -1,5 +1,5 @@
 /** What all kinds of step have in common while the function waits for them. */
-import type { Env } from '../../base/index.ts'
+import type { Env, WorkScope } from '../../base/index.ts'
 import type { RunWait, StepKind, StepRecord } from '../../wire/browser.ts'
 import type { CallOptions } from '../api.ts'
 import type { ContractChecks } from '../contract/checks.ts'
@@ -29,6 +29,8 @@ export interface RunDeps {
   readonly unwinds: boolean
   readonly hasExactTypes: boolean
   readonly attempts: RunningAttempts
+  /** The scope of each delivery, by its message. It is empty if the call graph is off. */
+  readonly scopes: WeakMap<object, WorkScope | undefined>
   report(error: unknown, runId: string): void
   /** Logs a piece of advice, unless this worker has already given advice on that topic. */
   adviseOnce(topic: string, text: string): void

@@ -1,5 +1,5 @@
 /** Consumes the queue of one workflow, and gives each delivery to an {@link Execution}. */
-import { backOff, describeThrown, isTransientError } from '../../base/index.ts'
+import { backOff, currentScope, describeThrown, isTransientError } from '../../base/index.ts'
 import {
   InvalidOptionError,
   SchemaError,
@@ -79,6 +79,7 @@ export class Worker implements WorkflowWorker {
       unwinds: options.cancellation === 'unwind',
       hasExactTypes: Boolean(options.exactTypes),
       attempts: new RunningAttempts(deps.env.timers),
+      scopes: new WeakMap(),
       report: (error, runId) => this.#report(error, runId),
       adviseOnce: (topic, text) => this.#adviseOnce(topic, text),
     }
@@ -150,6 +151,7 @@ export class Worker implements WorkflowWorker {
     const { messageId: id } = message
     this.#supersede(id)
     this.#deliveries.set(id, message)
+    this.#deps.scopes.set(message, currentScope())
     let verdict: Verdict
     try {
       verdict = await this.#execute(message)

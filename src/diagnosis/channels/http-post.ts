@@ -4,6 +4,7 @@
  * Redirects are not followed, because a redirected POST loses its body and would still be reported
  * as delivered.
  */
+import { asOwnRequest } from '../../base/index.ts'
 import {
   type AlertBackend,
   type AlertNotification,
@@ -56,7 +57,7 @@ export async function postJson(
     return refused(`the request cannot be made: ${reason(error)}`)
   }
   try {
-    const response = await fetch(request)
+    const response = await asOwnRequest(url, () => fetch(request))
     const { status } = response
     const answer = await readBodyStart(response)
     const success = isSuccess(status)

@@ -84,6 +84,8 @@ function telemetryBesidePeers(
   const none = () => 0
   const work = new WorkTable(env, () => 'here')
   const meters = new Meters({
+    release: undefined,
+    openCalls: () => [],
     env,
     settings,
     work,

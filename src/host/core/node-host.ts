@@ -75,6 +75,8 @@ export interface HostDeps {
  * hide other problems.
  */
 const REFUSALS_KEPT = 1_000
+/** The open calls are counted among this many of the oldest requests. */
+const OPEN_REQUESTS_MAX = 10_000
 const COMMANDS_PER_REQUEST_MAX = 1000
 /**
  * The limit on functions plus subscriptions. It is the number of entries that other nodes accept
@@ -163,14 +165,7 @@ export class NodeHost {
       },
       subscriptionsPerOwnerMax: settings.pubsubSubscriptionsPerConnectionMax,
     })
-    this.meters = deps.createMeters?.({
-      env,
-      settings,
-      work: this.work,
-      waitingFunctions: declarations.waitingFunctions,
-      connections: () => this.sessions.size,
-      subscribers: () => this.exchange.snapshot().active_subscribers,
-    })
+    this.meters = this.#createMeters(deps)
     this.sessionRecords = new SessionRecords({
       env,
       open: this.sessions,
@@ -274,6 +269,7 @@ export class NodeHost {
 
   /** Call this only after all writers have stopped. */
   async close(): Promise<void> {
+    this.meters?.dependencies.close()
     this.work.close()
     await this.storage.close()
   }
@@ -287,6 +283,22 @@ export class NodeHost {
     return `this node has ${OFFERED_MAX} functions and subscriptions, which is the most that other nodes accept from one node. Use patterns, or add a node`
   }
 
+  #createMeters(deps: HostDeps): Meters | undefined {
+    const { declarations, env, settings } = deps
+    const { isBuiltin } = declarations.builtins
+    return deps.createMeters?.({
+      env,
+      settings,
+      work: this.work,
+      waitingFunctions: declarations.waitingFunctions,
+      release: deps.release,
+      openCalls: () =>
+        this.executor.openCalls(OPEN_REQUESTS_MAX).filter(({ fn }) => !isBuiltin(fn.name)),
+      connections: () => this.sessions.size,
+      subscribers: () => this.exchange.snapshot().active_subscribers,
+    })
+  }
+
   #lostAtClient([reason, name, count]: ClientLoss, origin: WorkOrigin): void {
     if (reason === 'dropped') this.publications.meters?.dropped(name, origin, count)
     else this.callMeters?.lost(name, origin, reason, 'the client stopped waiting', count)
@@ -295,7 +307,7 @@ export class NodeHost {
   #createCallMeters(): CallMeters {
     const { isBuiltin } = this.declarations.builtins
     return new CallMeters(this.work, {
-      clock: this.env.clock,
+      env: this.env,
       release: this.release,
       callGraph: this.settings.callGraph,
       waitingFunctions: this.declarations.waitingFunctions,

@@ -12,7 +12,7 @@ import {
   createOtlpHttpExportDelegate,
 } from '@opentelemetry/otlp-exporter-base/node-http'
 import { JsonTraceSerializer, TraceExporterMetricsHelper } from '@opentelemetry/otlp-transformer'
-import type { Env } from '../../base/index.ts'
+import { asOwnRequest, type Env } from '../../base/index.ts'
 import {
   createBaggageCarrier,
   createOtlpRecorder,
@@ -242,8 +242,8 @@ function createExporter(url: string): (batch: SpanBatch) => Promise<Outcome> {
     spanCounts,
     undefined,
   )
-  return (batch) =>
-    new Promise((resolve) => {
+  const send = (batch: SpanBatch) =>
+    new Promise<Outcome>((resolve) => {
       spansUnderWay = batch.spans
       partial = undefined
       delegate.export(batch, ({ code, error }) => {
@@ -256,4 +256,5 @@ function createExporter(url: string): (batch: SpanBatch) => Promise<Outcome> {
           })
       })
     })
+  return (batch) => asOwnRequest(url, () => send(batch))
 }

@@ -8,6 +8,7 @@ import {
   type CallOutcome,
   FailedElsewhere,
   failureReason,
+  type OpenCall,
   type RequestObserver,
 } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
@@ -17,6 +18,7 @@ import {
   FailingFunctions,
   FederationLinks,
   HangWatch,
+  openLevels,
   SLOW_CALL_MS,
   SystemReader,
   type WorkMeter,
@@ -33,6 +35,7 @@ import {
   type RpcRequest,
 } from '../../wire/index.ts'
 import { ConnectionMeters } from './connection-meters.ts'
+import { DependencyMeters } from './dependency-meters.ts'
 import { failureSourceOf } from './failure-source.ts'
 import { FunctionWindow } from './function-window.ts'
 import { createLinkHealth, type LinkHealth } from './link-health.ts'
@@ -42,11 +45,15 @@ export interface MetersDeps {
   readonly env: Env
   readonly settings: Settings
   readonly work: WorkTable
+  /** The release of the application that embeds the node. */
+  readonly release: string | undefined
   /**
    * Functions that wait for an event, such as long polls. Their duration says nothing about this
    * node or a link.
    */
   readonly waitingFunctions: ReadonlySet<string>
+  /** Returns the unfinished calls of the application's functions. */
+  openCalls(): readonly OpenCall[]
   connections(): number
   subscribers(): number
 }
@@ -77,6 +84,7 @@ export class Meters implements RequestObserver {
    */
   readonly federationDecisions: Record<string, number> | undefined
   readonly connections: ConnectionMeters
+  readonly dependencies: DependencyMeters
   /** Returns the storage with its operations measured. */
   readonly measuredStorage: (storage: NodeStorage) => NodeStorage
   readonly #waitingFunctions: ReadonlySet<string>
@@ -89,12 +97,15 @@ export class Meters implements RequestObserver {
   readonly #delivered: WorkMeter
   readonly #subscribed: WorkMeter
 
-  constructor({ connections, env, settings, subscribers, waitingFunctions, work }: MetersDeps) {
+  constructor(deps: MetersDeps) {
+    const { connections, env, release, settings, subscribers, waitingFunctions, work } = deps
     this.#waitingFunctions = waitingFunctions
     const { clock } = env
     const { clusterId, federationConfig, name } = settings
     this.#clusterId = clusterId
     this.connections = new ConnectionMeters(clock, work)
+    this.dependencies = new DependencyMeters(env, work, release)
+    work.addLevels(() => openCallLevels(deps))
     this.measuredStorage = (storage) => measuredStorage(storage, clock, work)
     this.#clock = clock
     this.#work = work
@@ -277,4 +288,14 @@ export class Meters implements RequestObserver {
       atMs: this.#clock.monotonic(),
     })
   }
+}
+
+function openCallLevels({ env, openCalls, release }: MetersDeps) {
+  const labels = { release }
+  const open = openCalls().map(({ fn, startedMs }) => ({
+    name: fn.name,
+    labels,
+    sinceMs: startedMs,
+  }))
+  return openLevels('call', open, env.clock.monotonic())
 }

@@ -42,6 +42,8 @@ function setup() {
   const { settings } = resolveSettings({ clusterId: 'oak' })
   const one = () => 1
   const meters = new Meters({
+    release: undefined,
+    openCalls: () => [],
     env,
     settings,
     work: new WorkTable(env, () => 'here'),

@@ -300,6 +300,14 @@ export interface Node extends NamedSystems, Presence {
    */
   attach(server: Server, options?: AttachOptions): Attachment
   /**
+   * Runs `work`, and records it as a request to the dependency with this name, such as a database.
+   * Resolves or rejects as `work` does. Requests with `fetch` and `node:http` are recorded without
+   * this.
+   * @example
+   * const { rows } = await node.measure('orders-db', () => pool.query(sql))
+   */
+  measure<T>(name: string, work: () => T): Promise<Awaited<T>>
+  /**
    * Ends the program on SIGINT (Ctrl-C) or SIGTERM: first the attached web servers, then the node
    * with its consumers, then the process. A second signal ends the process at once. Running
    * requests of other HTTP servers finish before the process ends. A program without a web server

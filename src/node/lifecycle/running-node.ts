@@ -102,7 +102,7 @@ import {
   type Network,
   type SocketNetwork,
 } from '../../transport/index.ts'
-import type { GoodbyeReason, Problem } from '../../wire/index.ts'
+import { type GoodbyeReason, InvalidOptionError, type Problem } from '../../wire/index.ts'
 import type { SupervisedProcess } from '../multiprocess/supervised-process.ts'
 import {
   withIncomingArguments,
@@ -395,6 +395,14 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return this.#ownCalls(options, fun, ...args) as Promise<T>
   }
 
+  async measure<T>(name: string, work: () => T): Promise<Awaited<T>> {
+    if (typeof name !== 'string' || name === '' || typeof work !== 'function')
+      throw new InvalidOptionError(
+        "measure needs a name and a function, as in measure('orders-db', () => pool.query(sql))",
+      )
+    return await (this.#host.meters?.dependencies.measure(name, work) ?? work())
+  }
+
   readonly stream: Node['stream'] = (...given) => this.commands.stream(...given)
 
   readonly streamWith: Node['streamWith'] = (...given) => this.commands.streamWith(...given)
@@ -545,6 +553,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       const opening = this.#host.open()
       if (opening !== undefined) await opening
       const isReal = this.#init.network === undefined
+      if (isReal && this.settings.detectDependencies) this.#host.meters?.dependencies.watchProcess()
       const running = new RunningFabric({
         host: this.#host,
         network: this.#fabricNetwork,

@@ -2,7 +2,7 @@
  * Records calls in the table of measurements: where they run, or where they are refused. If the
  * node that runs a call has no table, the node that forwarded the call records it.
  */
-import { type Clock, closeScope, runInScope, WorkSite } from '../../base/index.ts'
+import { closeScope, type Env, runInScope, WorkSite } from '../../base/index.ts'
 import {
   EXAMPLE_MS_MIN,
   type WorkOrigin,
@@ -23,7 +23,7 @@ import type { RegisteredFunction } from '../functions/registry.ts'
 import { CallExamples } from './call-examples.ts'
 
 export interface CallMetersOptions {
-  readonly clock: Clock
+  readonly env: Pick<Env, 'clock'>
   /** The release of the application that registered the functions. */
   readonly release: string | undefined
   /** Whether the work that functions start is linked to them. */
@@ -58,7 +58,7 @@ export class CallMeters {
   constructor(table: WorkTable, options: CallMetersOptions) {
     this.#table = table
     this.#options = options
-    this.examples = new CallExamples(table.examples, options.clock, options.waitingFunctions)
+    this.examples = new CallExamples(table.examples, options.env.clock, options.waitingFunctions)
     this.#requests = table.series('call', { operation: 'request', release: undefined })
     this.#forwards = table.series('call', { operation: 'forward', release: undefined })
   }
@@ -125,7 +125,7 @@ export class CallMeters {
    */
   threw(fn: RegisteredFunction, origin: WorkOrigin, error: unknown): void {
     if (isOfCaller(error)) return
-    const { clock } = this.#options
+    const { clock } = this.#options.env
     this.#functions
       .get(fn)
       ?.series.meter(fn.name, origin)
@@ -146,8 +146,8 @@ export class CallMeters {
   }
 
   #add(fn: RegisteredFunction): MeasuredFunction | null {
-    const { callGraph, isMeasured } = this.#options
-    const site = callGraph ? new WorkSite(`call:${fn.name}`) : undefined
+    const { callGraph, env, isMeasured } = this.#options
+    const site = callGraph ? new WorkSite(`call:${fn.name}`, env) : undefined
     const measured = isMeasured(fn.name) ? { series: this.#seriesOf(fn.versionText), site } : null
     this.#functions.set(fn, measured)
     return measured

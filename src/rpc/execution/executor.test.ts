@@ -62,7 +62,7 @@ function setUp(
       observer,
       expired: (fun, seconds) => expired.push(`${fun} ${seconds}`),
       meters: new CallMeters(table, {
-        clock: env.clock,
+        env,
         release: undefined,
         callGraph: false,
         waitingFunctions: new Set(),

@@ -1,7 +1,7 @@
 /** The I/O that sources use: HTTP, DNS and files. Every operation is limited in time and size. */
 import { lookup, Resolver } from 'node:dns/promises'
 import { isIP } from 'node:net'
-import { describeThrown, hostForUrl } from '../../base/index.ts'
+import { asOwnRequest, describeThrown, hostForUrl } from '../../base/index.ts'
 import { FileError, readTextFile } from '../../files/index.ts'
 import { SourceError } from './source.ts'
 import { type SrvRecord, srvOverTcp } from './srv-over-tcp.ts'
@@ -59,7 +59,8 @@ export const sourceIo = {
     const { caFile, signal, timeoutMs = ANSWER_MS_MAX } = ask
     const ca = caFile ? await sourceIo.read(caFile) : undefined
     const deadline = AbortSignal.timeout(timeoutMs)
-    return exchange(url, ask, ca, AbortSignal.any([signal, deadline])).catch((error: unknown) => {
+    const send = () => exchange(url, ask, ca, AbortSignal.any([signal, deadline]))
+    return asOwnRequest(url, send).catch((error: unknown) => {
       signal.throwIfAborted()
       if (error instanceof SourceError) throw error
       const reason = deadline.aborted

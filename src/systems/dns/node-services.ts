@@ -4,6 +4,7 @@
  */
 import { connect } from 'node:net'
 import {
+  asOwnRequest,
   type Cancel,
   describeThrown,
   type OptionRules,
@@ -172,10 +173,12 @@ async function checkHealth(
   try {
     if (http === undefined) return await connected(port, timeoutMs)
     const url = new URL(http, `http://127.0.0.1:${port}`)
-    const response = await fetch(url, {
-      signal: AbortSignal.timeout(timeoutMs),
-      redirect: 'manual',
-    })
+    const response = await asOwnRequest(url, () =>
+      fetch(url, {
+        signal: AbortSignal.timeout(timeoutMs),
+        redirect: 'manual',
+      }),
+    )
     await response.body?.cancel()
     return response.status < 400 ? undefined : `${url} answers with status ${response.status}`
   } catch (error) {

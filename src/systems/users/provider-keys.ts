@@ -3,7 +3,7 @@
  * it forgets its keys during an outage, and refuses a new key for 30 s after each fetch.
  */
 import type { JWTVerifyGetKey } from 'jose'
-import { describeThrown, type Env, withTimeLimit } from '../../base/index.ts'
+import { asOwnRequest, describeThrown, type Env, withTimeLimit } from '../../base/index.ts'
 import { NoAnswerError } from './hook-failures.ts'
 
 type Jose = Pick<typeof import('jose'), 'createLocalJWKSet' | 'errors'>
@@ -113,7 +113,9 @@ export class ProviderKeys {
 /** Follows redirects, except those from HTTPS to HTTP, where the keys could be replaced. */
 async function download(url: URL, signal: AbortSignal, redirects = 0): Promise<string> {
   const headers = { accept: 'application/json, application/jwk-set+json' }
-  const response = await fetch(url, { headers, redirect: 'manual', signal })
+  const response = await asOwnRequest(url, () =>
+    fetch(url, { headers, redirect: 'manual', signal }),
+  )
   const location = response.headers.get('location')
   if (response.status !== 200) {
     if (location === null || redirects === REDIRECTS_MAX)

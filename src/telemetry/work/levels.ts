@@ -2,7 +2,14 @@
  * Levels are amounts that are read and not counted, such as the open runs of a workflow or the size
  * of the heap. They are read at the end of each interval, and become rows like any other.
  */
-import { OTHER_WORK, type WorkLabels, type WorkRow, type WorkSubject } from '../../wire/index.ts'
+import {
+  OPEN_WORK,
+  OTHER_WORK,
+  type WorkKind,
+  type WorkLabels,
+  type WorkRow,
+  type WorkSubject,
+} from '../../wire/index.ts'
 import { groupRows } from './cells.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
 
@@ -17,6 +24,16 @@ export interface LevelReading extends WorkSubject {
   readonly oldestMs?: number | undefined
 }
 
+/** One operation that has not ended. */
+export interface OpenWork {
+  readonly name: string
+  readonly labels: Pick<WorkLabels, 'caller' | 'reason' | 'release'>
+  /** When it began, in monotonic milliseconds. */
+  readonly sinceMs: number
+}
+
+/** Younger work is left out, because a busy node always has some. */
+const OPEN_MS_MIN = 1_000
 /** An interval has this many rows for each kind. The lowest levels are added up as "other". */
 const ROWS_PER_KIND_MAX = 200
 
@@ -25,6 +42,28 @@ export function levelRows(readings: readonly LevelReading[], node: string): Work
     const rows = ofKind.toSorted((a, b) => b.level - a.level).map((one) => rowOf(one, node))
     const others = rows.slice(ROWS_PER_KIND_MAX).map((row) => ({ ...row, name: OTHER_WORK }))
     return [...rows.slice(0, ROWS_PER_KIND_MAX), ...groupRows(others, ['node'])]
+  })
+}
+
+/** Counts unfinished operations by their name and labels. */
+export function openLevels(
+  kind: WorkKind,
+  open: readonly OpenWork[],
+  nowMs: number,
+): LevelReading[] {
+  const lasting = open
+    .filter(({ sinceMs }) => nowMs - sinceMs > OPEN_MS_MIN)
+    .sort((a, b) => a.sinceMs - b.sinceMs)
+  const groups = Map.groupBy(lasting, ({ labels, name }) => JSON.stringify([name, labels]))
+  return [...groups.values()].map((group) => {
+    const { labels, name, sinceMs } = group[0] as OpenWork
+    return {
+      kind,
+      name,
+      labels: { ...labels, operation: OPEN_WORK },
+      level: group.length,
+      oldestMs: nowMs - sinceMs,
+    }
   })
 }
 

@@ -1,8 +1,8 @@
 /** The handles through which work is recorded. Recording an operation allocates nothing. */
-import { copiedText } from '../../base/index.ts'
+import { copiedText, foldIds } from '../../base/index.ts'
 import type { LossReason, WorkLabels, WorkSpan } from '../../wire/index.ts'
 import type { KindRows } from './kind-rows.ts'
-import { foldIds, NAME_CHARACTERS_MAX } from './names.ts'
+import { NAME_CHARACTERS_MAX } from './names.ts'
 import type { NotedFailure } from './noted-failures.ts'
 import type { Tally } from './tally.ts'
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { createVirtualEnv } from '../../base/index.ts'
+import { createVirtualEnv, foldIds } from '../../base/index.ts'
 import { OTHER_WORK, type WorkInterval } from '../../wire/index.ts'
 import { mergeCells } from './cells.ts'
-import { errorFingerprint, foldIds } from './names.ts'
+import { errorFingerprint } from './names.ts'
 import { WorkTable } from './work-table.ts'
 
 function observedTable() {
@@ -99,4 +99,15 @@ it.each([
 
 it('tells errors apart by their status code', () => {
   expect(errorFingerprint('HTTP 503')).not.toBe(errorFingerprint('HTTP 404'))
+})
+
+it('folds the id of a tool call that has hardly any digits, but no name in camel case', () => {
+  expect(foldIds('tool:call_xKqPzRwmTbVnLcYhJdGsWfAe')).toBe('tool:call_*')
+  expect(foldIds('search-call_Qm7ZtkWbXaoRRpLvnEyUcHdi')).toBe('search-call_*')
+  for (const name of [
+    'call_getCustomerAccountDetails',
+    'convertHTMLToPDFFile',
+    'getUserByIdOrEmail',
+  ])
+    expect(foldIds(name)).toBe(name)
 })

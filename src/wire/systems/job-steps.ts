@@ -96,6 +96,8 @@ export interface StepRecord {
   readonly after: number
   /** The number of the attempt that has ended, for the kinds `step` and `call`. */
   readonly attempt?: number | undefined
+  /** How long that attempt waited for nested calls and dependencies, if it had any. */
+  readonly nested_ms?: number | undefined
   readonly result?: unknown
   readonly error?: StoredError | undefined
   readonly wake_at?: number | undefined

@@ -165,8 +165,9 @@ export class MessageMeters {
     const workflow = workflowOfQueue(queue) ?? queue
     const meter = this.#steps.meter(`${workflow}/${foldIds(name)}`, this.#labelsOf(consumer))
     const ms = Math.max(0, 1000 * (at - startedAt))
-    if (error === undefined) meter.done(ms)
-    else meter.failedOn(`run ${id}`, `${error?.name}: ${error?.message}`, ms)
+    const nestedMs = Math.min(ms, Math.max(0, Number(record.nested_ms) || 0))
+    if (error === undefined) meter.done(ms, nestedMs)
+    else meter.failedOn(`run ${id}`, `${error?.name}: ${error?.message}`, ms, nestedMs)
   }
 
   /** Records messages that left their queue without being handled or kept as dead letters. */

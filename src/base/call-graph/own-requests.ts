@@ -1,0 +1,24 @@
+/**
+ * Marks MPREG's own HTTP requests, so that they do not count as dependencies of the application.
+ * They are known by their URL, because libraries send them after an await, and a header would be
+ * visible to the server.
+ */
+
+const running = new Set<URL>()
+
+export async function asOwnRequest<T>(url: string | URL, send: () => Promise<T>): Promise<T> {
+  const target = new URL(url)
+  running.add(target)
+  try {
+    return await send()
+  } finally {
+    running.delete(target)
+  }
+}
+
+/** @param path The path with its query. */
+export function isOwnRequest(host: string, path: string): boolean {
+  for (const url of running)
+    if (url.host === host && url.pathname === path.split('?', 1)[0]) return true
+  return false
+}

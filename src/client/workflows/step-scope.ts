@@ -1,0 +1,38 @@
+/** Makes an attempt of a step the `caller` of the work that its code starts. */
+import {
+  closeScope,
+  foldIds,
+  type NestedWork,
+  runInScope,
+  type WorkScope,
+  WorkSite,
+} from '../../base/index.ts'
+
+export class StepScope implements WorkScope {
+  site: WorkSite | undefined
+  nested: NestedWork | undefined
+  isFollowed = false
+  readonly outer: WorkScope
+  readonly startedMs: number
+
+  /** @param outer The scope of the run's delivery. */
+  constructor(outer: WorkScope) {
+    this.outer = outer
+    this.startedMs = outer.now()
+  }
+
+  now(): number {
+    return this.outer.now()
+  }
+
+  run<T>(workflow: string, step: string, work: () => T): T {
+    const site = new WorkSite(`step:${workflow}/${foldIds(step)}`, this.outer.site?.env)
+    return runInScope(this, site, work)
+  }
+
+  /** Returns the time that the attempt has waited for nested work, if it started any. */
+  close(): number | undefined {
+    closeScope(this)
+    return this.nested && Math.round(this.nested.unionMs(this.now() - this.startedMs))
+  }
+}
