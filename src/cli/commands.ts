@@ -409,6 +409,7 @@ export const topCommands: readonly TopCommand[] = [
     declare: async (command) => (await import('./trace.ts')).declareTraceCommands(command),
     examples: {
       call: 'mpreg trace call echo 1',
+      show: 'mpreg trace show 01JB8Z5T4M9W6Q2R7X3K0V1N8C',
     },
   },
   {

@@ -1,10 +1,16 @@
-/** `mpreg trace` makes a real call and shows what each node on its path did. */
+/** `mpreg trace` shows what each node did for a new call, or for one whose trace was kept. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import type { RpcError, TracedCall } from '../client/index.ts'
 import { type CallFlags, callable, callOptions, value, withClient } from './client.ts'
+import { bodyOf } from './monitoring/answers.ts'
+import {
+  type MonitoringFlags,
+  monitorClient,
+  monitoringOptions,
+} from './options/monitoring-options.ts'
 import { positiveSeconds } from './options/option-values.ts'
-import { compactWord, type FormatFlags, formatOption } from './output/body-output.ts'
+import { compactWord, type FormatFlags, formatOption, printJson } from './output/body-output.ts'
 import { indentJson } from './output/json-output.ts'
 import { printable } from './output/lines.ts'
 import { CommandFailure } from './output/outcome.ts'
@@ -36,6 +42,19 @@ export function declareTraceCommands(trace: Command): void {
           throw new CommandFailure(rpcFailureLines(call.error), { cause: call.error })
       }),
     )
+  monitoringOptions(trace.command('show'))
+    .description('Show the kept trace of a slow or failed call or job.')
+    .argument('<id>', 'the id of the request or message, as mpreg work show lists it')
+    .addOption(formatOption('table'))
+    .action(async (id: string, flags: MonitoringFlags & FormatFlags) => {
+      const body = await bodyOf(
+        monitorClient(flags),
+        `/mgmt/v1/timelines/${encodeURIComponent(id)}`,
+      )
+      if (flags.format === 'json') return printJson(body)
+      const text = flags.format === 'compact' ? compactWaterfall : waterfallText
+      process.stdout.write(`${text(body.spans as CallSpan[])}\n`)
+    })
 }
 
 async function printTrace(call: TracedCall, flags: TraceFlags): Promise<void> {

@@ -116,6 +116,12 @@ describe('after a bad deploy and a restart', () => {
     expect(await run('what', 'happened', 'at', time)).toContain(deploy)
     expect(await run('console', '-c', `what happened at ${time}`)).toContain(deploy)
   })
+
+  it('the command line shows levels in tables, and in JSON only on request', async () => {
+    expect(await run('work', 'show', 'heap')).toMatch(/MB .* latest [\d.]+, limit \d+/)
+    expect(await run('work', 'list', '--format', 'json')).not.toContain('heap')
+    expect(await run('work', 'list', '--format', 'json', '--all')).toContain('heap')
+  })
 })
 
 describe.skipIf(skipBrowser)('the dashboard after a bad deploy', () => {

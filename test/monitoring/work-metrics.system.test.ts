@@ -16,6 +16,9 @@ const SERIES = [
   'queue_wait_seconds_count{queue="mails"}',
   'resource_used{resource="queue_capacity",name="idle"}',
   'resource_limit{resource="queue_capacity",name="idle"}',
+  'work_level{kind="message",name="idle",operation="open"}',
+  'work_oldest_seconds{kind="message",name="idle",operation="open"}',
+  'work_level_limit{kind="resource",name="heap",operation=""}',
 ]
 
 it('exposes measured work by function, queue and resource', async () => {

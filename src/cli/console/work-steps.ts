@@ -35,7 +35,7 @@ function timeStep(words: readonly string[]): Step {
   return {
     value: { what: 'a time, such as at 03:12', next: (word) => timeStep([...words, word]) },
     run: async ({ client, format, print }) =>
-      print(await new WorkQuestions(client, format).moment(words)),
+      print(await new WorkQuestions(client, { format }).moment(words)),
   }
 }
 
@@ -55,6 +55,6 @@ function historyStep(question: SubjectQuestion): Step {
       },
     ],
     run: async ({ client, format, print }) =>
-      print(await new WorkQuestions(client, format).subject(question)),
+      print(await new WorkQuestions(client, { format }).subject(question)),
   }
 }

@@ -15,6 +15,7 @@ import { changesText, graphText, resourcesText, summariesText } from './work-tex
 
 interface WorkFlags extends MonitoringFlags, FormatFlags {
   readonly kind?: WorkKind
+  readonly all?: boolean
   readonly by?: string
   readonly node?: string
   readonly program?: string
@@ -24,7 +25,10 @@ interface WorkFlags extends MonitoringFlags, FormatFlags {
 
 export function declareWorkCommands(work: Command): void {
   const kindOption = () => new Option('--kind <kind>', 'only work of this kind').choices(WORK_KINDS)
+  const allOption = () =>
+    new Option('--all', 'include levels, runs, dependencies and admissions, as tables always do')
   asking(work, 'list', 'List functions, queues, topics and other work with their numbers.', '5m')
+    .addOption(allOption())
     .addOption(kindOption())
     .option('--node <name>', 'only work that ran on this node')
     .option('--program <name>', 'only work that this application ran or requested')
@@ -32,16 +36,22 @@ export function declareWorkCommands(work: Command): void {
       print(flags, (ask) => ask.text('/work', { kind, last, node, program }, summariesText)),
     )
   asking(work, 'show', 'Show one function, queue or topic over time, with its usual range.', '1h')
-    .argument('<name>', 'the name of the function, queue, topic, lock or namespace')
+    .argument('<name>', 'the name of the function, queue, topic, workflow, host or resource')
+    .addOption(allOption())
     .addOption(kindOption())
-    .addOption(new Option('--by <label>', 'split it by this; default: node').choices(WORK_SPLITS))
+    .addOption(
+      new Option('--by <label>', 'split it by this; default: node for most kinds').choices(
+        WORK_SPLITS,
+      ),
+    )
     .action((name: string, { by, kind, last, ...flags }: WorkFlags) =>
       print(flags, (ask) => ask.subject({ name, by, kind, last })),
     )
-  asking(work, 'graph', 'Show who calls, sends to and publishes on what.', '5m').action(
-    ({ last, ...flags }: WorkFlags) =>
+  asking(work, 'graph', 'Show who calls, sends to and publishes on what.', '5m')
+    .addOption(allOption())
+    .action(({ last, ...flags }: WorkFlags) =>
       print(flags, (ask) => ask.text('/work/graph', { last }, graphText)),
-  )
+    )
   asking(work, 'changes', 'List versions, releases, settings, starts and actions.', '24h').action(
     ({ last, ...flags }: WorkFlags) =>
       print(flags, (ask) => ask.text('/work/changes', { last }, changesText)),
@@ -78,5 +88,5 @@ function span(word: string): number {
 }
 
 async function print(flags: WorkFlags, text: (ask: WorkQuestions) => Promise<string>) {
-  process.stdout.write(`${await text(new WorkQuestions(monitorClient(flags), flags.format))}\n`)
+  process.stdout.write(`${await text(new WorkQuestions(monitorClient(flags), flags))}\n`)
 }

@@ -8,7 +8,8 @@ import { bodyText, type Format } from '../output/body-output.ts'
 import { CommandFailure } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { timeOf } from './local-time.ts'
-import { momentText, seriesText } from './work-text.ts'
+import { seriesText } from './series-text.ts'
+import { momentText } from './work-text.ts'
 
 type WorkPath = Extract<ManagementPath, `/work${string}`>
 type Query = Parameters<typeof queryOf>[0]
@@ -22,12 +23,25 @@ export interface SubjectQuestion {
 }
 
 export const SUBJECT_SECONDS = 3_600
+/** The default splits of the kinds for which the node says little. */
+const SPLITS: Partial<Record<WorkKind, string>> = {
+  run: 'reason',
+  dependency: 'caller',
+  admission: 'reason',
+  database: 'program',
+}
 
 export class WorkQuestions {
   readonly #client: MonitorClient
   readonly #format: Format
+  readonly #all: boolean
 
-  constructor(client: MonitorClient, format: Format = 'table') {
+  /** Programs read the formats other than tables, so those have the newer kinds only with `all`. */
+  constructor(
+    client: MonitorClient,
+    { all = false, format = 'table' }: { all?: boolean; format?: Format },
+  ) {
+    this.#all = all || format === 'table'
     this.#client = client
     this.#format = format
   }
@@ -46,7 +60,7 @@ export class WorkQuestions {
   }
 
   async subject(question: SubjectQuestion): Promise<string> {
-    const { by = 'node', last = SUBJECT_SECONDS, name } = question
+    const { last = SUBJECT_SECONDS, name } = question
     const { work } = (await this.#ask('/work', { kind: question.kind, last })).body
     const kind = work.find((one) => one.name === name)?.kind
     if (kind === undefined) {
@@ -62,8 +76,11 @@ export class WorkQuestions {
         `Error: No work named '${name}' was measured in the last ${last} s. ${advice}`,
       )
     }
+    const by = question.by ?? SPLITS[kind] ?? 'node'
+    const edges =
+      this.#format === 'table' ? (await this.#ask('/work/graph', { last })).body.edges : []
     return this.text('/work/series', { kind, name, by, last }, (answer) =>
-      seriesText(answer, name, by),
+      seriesText(answer, { kind, name, by }, edges),
     )
   }
 
@@ -74,7 +91,11 @@ export class WorkQuestions {
   }
 
   async #ask<P extends WorkPath>(path: P, query: Query) {
-    const answer = await this.#client.getJson(`/mgmt/v1${path}?${queryOf(query)}`)
+    const url = `/mgmt/v1${path}?${queryOf(query)}`
+    const all = this.#all && path !== '/work/changes' && path !== '/work/resources'
+    let answer = await this.#client.getJson(all ? `${url}&all=true` : url)
+    // A node of release 0.4.0 refuses the parameter.
+    if (all && answer.status === 400) answer = await this.#client.getJson(url)
     if (answer.status !== 200) throw answerFailure(answer)
     const body = answer.body as unknown as ManagementAnswer<P> & ManagementAnswer<'/work/resources'>
     return { body, text: answer.text }

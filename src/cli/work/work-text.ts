@@ -1,76 +1,51 @@
 /** The answers under `/mgmt/v1/work` as text for a terminal. */
-import type {
-  ListedChange,
-  ManagementAnswer,
-  OperationSeries,
-  Problem,
-  WorkLine,
-  WorkMeasure,
-  WorkNumbers,
+import {
+  duration,
+  type LevelUnit,
+  type ListedChange,
+  levelUnit,
+  type ManagementAnswer,
+  type Problem,
+  type WorkNumbers,
 } from '../../telemetry/index.ts'
 import { printable } from '../output/lines.ts'
 import { colored, colors, localTime, tableText } from '../output/table.ts'
 
-const NUMBERS_HEAD = ['Per second', 'Failed %', 'p50 ms', 'p95 ms', 'Lost']
-const BARS = '▁▂▃▄▅▆▇█'
-const BARS_MAX = 40
-const TITLES: readonly (readonly [WorkMeasure, string])[] = [
-  ['per_second', 'per second'],
-  ['failed_percent', 'failed %'],
-  ['p95_ms', 'p95 ms'],
-  ['wait_p95_ms', 'waited, p95 ms'],
-  ['lost_per_second', 'lost per second'],
-]
+export const NUMBERS_HEAD = ['Per second', 'Failed %', 'p50 ms', 'p95 ms', 'Lost']
 
 export function summariesText({ since, until, work }: ManagementAnswer<'/work'>): string {
   if (work.length === 0) return `No such work was measured ${rangeText(since, until)}.`
-  return tableText({
+  const titles = (one: (typeof work)[number]) => [`${one.kind} ${one.operation}`.trim(), one.name]
+  const counted = {
     title: `Work ${rangeText(since, until)}`,
     head: ['Kind', 'Name', ...NUMBERS_HEAD],
-    rows: work.map((one) => [`${one.kind} ${one.operation}`.trim(), one.name, ...cellsOf(one)]),
-  })
+    rows: work
+      .filter(({ level }) => level === undefined)
+      .map((one) => [...titles(one), ...cellsOf(one)]),
+  }
+  const levels = {
+    title: `Levels ${rangeText(since, until)}`,
+    head: ['Kind', 'Name', 'Unit', 'Average', 'Limit', 'Oldest'],
+    rows: work
+      .filter(({ level }) => level !== undefined)
+      .map((one) => {
+        const unit = levelUnit(one.kind, one.name)
+        const amounts = [one.level, one.limit].map((value) => levelText(value, unit))
+        return [...titles(one), unit.title, ...amounts, ageText(one.oldest_ms)]
+      }),
+  }
+  return [counted, levels]
+    .filter(({ rows }) => rows.length > 0)
+    .map((table) => tableText(table))
+    .join('\n\n')
 }
 
-export function seriesText(
-  { operations, since, until }: ManagementAnswer<'/work/series'>,
-  name: string,
-  by: string,
-): string {
-  const title = ({ operation }: OperationSeries): string =>
-    colors.bold(`${`${name} ${operation}`.trim()}, ${rangeText(since, until)}`)
-  return operations.map((one) => [title(one), ...operationLines(one, by)].join('\n')).join('\n\n')
+export function levelText(value: number | null | undefined, { unit }: LevelUnit): string {
+  return typeof value === 'number' ? `${Math.round((10 * value) / unit) / 10}` : '-'
 }
 
-function operationLines({ all, parts, usual }: OperationSeries, by: string): string[] {
-  const curves = TITLES.filter(([measure]) => all.numbers[measure] !== null).map(
-    ([measure, title]) => {
-      const range = usual?.ranges[measure]
-      const latest = all.values[measure].findLast((value) => value !== null)
-      const usually = range ? `, usually ${range.low} to ${range.high}` : ''
-      return `  ${title.padEnd(16)}${bars(all.values[measure])}  latest ${latest}${usually}`
-    },
-  )
-  const row = ({ label, numbers }: WorkLine) => [label ?? '-', ...cellsOf(numbers)]
-  return [
-    ...curves,
-    tableText({
-      head: [`By ${by}`, ...NUMBERS_HEAD],
-      rows: (parts.length > 0 ? parts : [all]).map(row),
-    }),
-    ...all.numbers.errors.map(({ count, example }) => printable(`  ${count} x ${example}`)),
-  ]
-}
-
-/** Each bar shows the highest value of its steps, so that a short peak stays visible. */
-function bars(values: readonly (number | null)[]): string {
-  const width = Math.ceil(values.length / BARS_MAX)
-  const peaks = Array.from({ length: Math.ceil(values.length / width) }, (_, index) =>
-    Math.max(...values.slice(index * width, (index + 1) * width).map((value) => value ?? -1)),
-  )
-  const top = Math.max(...peaks) || 1
-  return peaks
-    .map((peak) => (peak < 0 ? ' ' : BARS[Math.round((peak / top) * (BARS.length - 1))]))
-    .join('')
+export function ageText(ms: number | null | undefined): string {
+  return ms ? duration(ms / 1000) : '-'
 }
 
 export function graphText({ edges, since, until }: ManagementAnswer<'/work/graph'>): string {
@@ -141,7 +116,7 @@ export function problemLines(problem: Problem): string[] {
   ]
 }
 
-function cellsOf(numbers: WorkNumbers): string[] {
+export function cellsOf(numbers: WorkNumbers): string[] {
   const { failed_percent, losses, p50_ms, p95_ms, per_second } = numbers
   const lost = Object.entries(losses).map(([reason, count]) => `${count} ${reason}`)
   return [
@@ -150,6 +125,6 @@ function cellsOf(numbers: WorkNumbers): string[] {
   ]
 }
 
-function rangeText(since: number, until: number): string {
+export function rangeText(since: number, until: number): string {
   return `from ${localTime(since)} to ${localTime(until)}`
 }

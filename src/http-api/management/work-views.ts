@@ -18,16 +18,16 @@ export interface WorkFilter {
   /** The name of a node. */
   readonly node?: string | undefined
   readonly program?: string | undefined
-  /** Includes the kinds and operations that release 0.4.0 does not know, and example traces. */
+  /** Includes the kinds and operations that release 0.4.0 does not know. */
   readonly all?: boolean | undefined
 }
 
 export interface WorkViews {
   summaries(filter: WorkFilter, range: TimeRange, by?: WorkSplit): Answer<'/work'>
   series(filter: WorkFilter, range: TimeRange, by?: WorkSplit): Answer<'/work/series'>
-  graph(range: TimeRange): Answer<'/work/graph'>
+  graph(range: TimeRange, all?: boolean): Answer<'/work/graph'>
   /** @param withPrivate Whether the reader may see settings and the actions of operators. */
   changes(range: TimeRange, withPrivate: boolean): Answer<'/work/changes'>
   resources(): Answer<'/work/resources'>
-  moment(range: TimeRange, withPrivate: boolean): Answer<'/work/moment'>
+  moment(range: TimeRange, withPrivate: boolean, all?: boolean): Answer<'/work/moment'>
 }

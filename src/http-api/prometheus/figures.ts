@@ -4,13 +4,13 @@
  * undefined and its metrics are omitted.
  */
 import type { Histogram } from '../../base/index.ts'
-import type { MonitoredSystem, ResourceReading } from '../../wire/index.ts'
+import type { MonitoredSystem, ResourceReading, WorkKind, WorkRow } from '../../wire/index.ts'
 
 type Counts<K extends string> = { readonly [name in K]: number }
 /** Counts keyed by the name of a reason, verdict or kind. */
 type CountsByName = Readonly<Record<string, number>>
 
-/** What one function, or the handlers of one queue, did since the node started. */
+/** What one subject, such as a function or the handlers of a queue, did since the node started. */
 export interface WorkTotal {
   readonly count: number
   readonly failures: number
@@ -22,8 +22,9 @@ export interface WorkTotal {
 
 export interface NodeFigures {
   readonly work?: {
-    readonly functions: ReadonlyMap<string, WorkTotal>
-    readonly queues: ReadonlyMap<string, WorkTotal>
+    readonly totals: ReadonlyMap<WorkKind, ReadonlyMap<string, WorkTotal>>
+    /** The levels of the latest interval. */
+    readonly levels: readonly WorkRow[]
     readonly resources: readonly ResourceReading[]
   }
   readonly node: NodeCounts

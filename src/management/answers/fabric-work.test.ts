@@ -95,6 +95,23 @@ describe('levels', () => {
     expect(nodes[1]?.history.handover()).toBeUndefined()
   })
 
+  it('show the average process and the sum of open work, whatever the length of a step', async () => {
+    const { env, last, start } = fabric()
+    const [a, b] = [await start('a'), await start('b')]
+    a.table.addLevels(() => [heap(100), open])
+    b.table.addLevels(() => [heap(300), open])
+    await env.advance(7_225_000)
+    for (const seconds of [60, 7_000]) {
+      const valuesOf = async (subject: typeof HEAP | typeof QUOTE) => {
+        const { operations } = await a.work.series({ ...subject, all: true }, last(seconds))
+        const { level, limit, oldest_ms } = operations[0]?.all.values ?? {}
+        return [level, limit, oldest_ms].map((values) => [...new Set(values)])
+      }
+      expect(await valuesOf(HEAP)).toEqual([[200], [1_000], []])
+      expect(await valuesOf(QUOTE)).toEqual([[8], [], [9_000]])
+    }
+  })
+
   it('are hidden from the questions of release 0.4.0, and in the history that it reads', async () => {
     const { last, start } = fabric()
     const { history, serve, table, work } = await start('a')

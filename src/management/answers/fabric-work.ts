@@ -45,6 +45,7 @@ const CHANGES_MAX = 1_000
 const SETTLING_SECONDS = 1
 /** In these operations a program receives work. In all others it starts the work. */
 const RECEIVING: ReadonlySet<string | undefined> = new Set(['handle', 'deliver'])
+const GRAPH_KINDS: ReadonlySet<string> = new Set(['call', 'message', 'publication', 'dependency'])
 
 export class FabricWork implements WorkViews {
   readonly #deps: FabricWorkDeps
@@ -96,8 +97,8 @@ export class FabricWork implements WorkViews {
     return this.#steps({ kind: 'call', node }, range)
   }
 
-  async graph(range: TimeRange) {
-    const query = { ...this.#aligned(range), labels: ['caller', 'program'] as const }
+  async graph(range: TimeRange, all?: boolean) {
+    const query = { ...this.#aligned(range), all, labels: ['caller', 'program'] as const }
     const { rows, seconds, ...coverage } = await this.#totals(query)
     const linked = rows.flatMap((row) => {
       const ends = endsOf(row)
@@ -134,12 +135,12 @@ export class FabricWork implements WorkViews {
     return { ...coverage, resources: resources.sort((a, b) => b.used / b.limit - a.used / a.limit) }
   }
 
-  async moment(range: TimeRange, withPrivate: boolean) {
+  async moment(range: TimeRange, withPrivate: boolean, all?: boolean) {
     const { problems } = this.#deps
     const { since, until } = this.#aligned(range)
     const [{ work, ...coverage }, before, { changes }] = await Promise.all([
-      this.summaries({}, { since, until }),
-      this.summaries({}, { since: since - BASELINE_SECONDS, until: since }),
+      this.summaries({ all }, { since, until }),
+      this.summaries({ all }, { since: since - BASELINE_SECONDS, until: since }),
       this.changes({ since: since - CHANGES_BEFORE_SECONDS, until: range.until }, withPrivate),
     ])
     return {
@@ -216,7 +217,11 @@ export class FabricWork implements WorkViews {
       (name === undefined || id === name || id.endsWith(`/${name}`))
     return [...problems.present(), ...problems.past()]
       .filter(({ severity }) => severity !== 'info')
-      .filter((one) => [one, ...one.consequences].some(({ subjects }) => subjects.some(isMeant)))
+      .filter(
+        (one) =>
+          (name !== undefined && one.work?.name === name) ||
+          [one, ...one.consequences].some(({ subjects }) => subjects.some(isMeant)),
+      )
       .map(({ since, until }) => ({ since, until: until ?? Number.POSITIVE_INFINITY }))
   }
 
@@ -250,8 +255,8 @@ export class FabricWork implements WorkViews {
 }
 
 /** Returns the edge of the call graph that a row belongs to, if it belongs to one. */
-function endsOf({ kind, labels, name }: WorkRow): { from: string; to: string } | undefined {
-  if (kind !== 'call' && kind !== 'message' && kind !== 'publication') return undefined
+function endsOf({ cell, kind, labels, name }: WorkRow): { from: string; to: string } | undefined {
+  if (!GRAPH_KINDS.has(kind) || cell.level !== undefined) return undefined
   const subject = `${kind}:${name}`
   const program = `program:${labels.program ?? '(unnamed)'}`
   if (RECEIVING.has(labels.operation)) return { from: subject, to: program }

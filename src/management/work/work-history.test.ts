@@ -77,6 +77,9 @@ describe('the history of measurements', () => {
 it('gives Prometheus at most 100 functions, and the others in one series', () => {
   const totals = new WorkTotals()
   totals.add(Array.from({ length: 300 }, (_, index) => row(`f${index}`, 2)))
-  expect(totals.functions.size).toBe(100)
-  expect(totals.functions.get('other')).toMatchObject({ count: 402, duration: { sum: 402 } })
+  expect(totals.totals.get('call')?.size).toBe(100)
+  expect(totals.totals.get('call')?.get('other')).toMatchObject({
+    count: 402,
+    duration: { sum: 402 },
+  })
 })

@@ -1,10 +1,12 @@
 /** Turns the steps that nodes report into the lines of a chart, with their usual range. */
+import { threeDigits } from '../../base/index.ts'
 import type { TimeRange } from '../../http-api/index.ts'
 import { mergeCells } from '../../telemetry/index.ts'
 import {
   type OperationSeries,
   type UsualWork,
   WORK_MEASURES,
+  type WorkExample,
   type WorkLine,
   type WorkMeasure,
   type WorkRow,
@@ -27,7 +29,15 @@ export interface SteppedWork {
 /** A range from fewer steps with work would say little. */
 const USUAL_STEPS_MIN = 3
 /** The order in which the steps of some work happen. */
-const FIRST_OPERATIONS: ReadonlySet<string> = new Set(['send', 'publish', 'acquire', 'read'])
+const FIRST_OPERATIONS: ReadonlySet<string> = new Set([
+  'send',
+  'publish',
+  'acquire',
+  'read',
+  'start',
+  '',
+])
+const LEVEL_MEASURES = ['level', 'limit', 'oldest_ms'] as const
 
 export function timesOf({ since, step, until }: SteppedWork): number[] {
   const length = Math.ceil((until - since) / step)
@@ -38,9 +48,10 @@ export function timesOf({ since, step, until }: SteppedWork): number[] {
 export function operationsOf(work: SteppedWork, before: SteppedWork): OperationSeries[] {
   const rows = work.steps.flatMap(([, rows]) => rows)
   // Work that has stopped still gets its chart.
-  const operations = new Set(
-    [...rows, ...before.steps.flatMap(([, rows]) => rows)].map(operationOf),
-  )
+  const earlier = before.steps
+    .flatMap(([, rows]) => rows)
+    .filter(({ cell }) => cell.level === undefined)
+  const operations = new Set([...rows, ...earlier].map(operationOf))
   return [...operations]
     .sort((a, b) => Number(FIRST_OPERATIONS.has(b)) - Number(FIRST_OPERATIONS.has(a)))
     .map((operation) => {
@@ -56,7 +67,24 @@ export function operationsOf(work: SteppedWork, before: SteppedWork): OperationS
         ),
         // If the work began within the range, its first third is all the past that there is.
         usual: usualOf(before, lineOf(before, null, isIn), 1) ?? usualOf(work, all, 1 / 3),
+        examples: examplesOf(work, isIn),
       }
+    })
+}
+
+function examplesOf(
+  { step, steps, until }: SteppedWork,
+  isIn: (row: WorkRow) => boolean,
+): WorkExample[] {
+  return steps
+    .toSorted(([a], [b]) => a - b)
+    .flatMap(([start, rows]) => {
+      const { failed_id, slowest } = mergeCells(rows.filter(isIn).map(({ cell }) => cell))
+      const at = Math.min(until, start + step)
+      return [
+        ...(slowest ? [{ id: slowest.id, at, ms: threeDigits(slowest.ms) }] : []),
+        ...(failed_id ? [{ id: failed_id, at, ms: null }] : []),
+      ]
     })
 }
 
@@ -79,10 +107,17 @@ function lineOf(
     if (end <= knownSince && cell === undefined) return undefined
     return numbersOf(cell ?? { count: 0 }, knownSeconds(start, end, knownSince))
   })
+  const numbers = numbersOf(mergeCells([...cells.values()]), knownSeconds(since, until, knownSince))
+  const valuesOf = (measure: WorkMeasure | (typeof LEVEL_MEASURES)[number]) =>
+    points.map((point) => point?.[measure] ?? null)
+  const levels = LEVEL_MEASURES.filter((measure) => numbers[measure] !== undefined)
   return {
     label,
-    numbers: numbersOf(mergeCells([...cells.values()]), knownSeconds(since, until, knownSince)),
-    values: perMeasure((measure) => points.map((point) => point?.[measure] ?? null)),
+    numbers,
+    values: {
+      ...perMeasure(valuesOf),
+      ...Object.fromEntries(levels.map((measure) => [measure, valuesOf(measure)])),
+    },
   }
 }
 

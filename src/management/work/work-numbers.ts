@@ -2,12 +2,14 @@
  * Turns cells of the table of measurements into the rates, shares and quantiles that people read.
  */
 import { threeDigits } from '../../base/index.ts'
-import { quantileMs } from '../../telemetry/index.ts'
+import { quantileMs, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import type { Durations, WorkCell, WorkNumbers } from '../../wire/index.ts'
 import { lostOf } from './top-rows.ts'
 
 export function numbersOf(cell: WorkCell, seconds: number): WorkNumbers {
-  const { bytes = 0, count, errors = {}, failures = 0, losses = {} } = cell
+  const { bytes = 0, count, errors = {}, failures = 0, level, limit, losses = {}, oldest_ms } = cell
+  const readings = cell.readings ?? Math.ceil(seconds / WORK_INTERVAL_SECONDS)
+  const average = (sum: number): number => Math.round((10 * sum) / readings) / 10
   return {
     per_second: threeDigits(count / seconds),
     failed_percent: count === 0 ? null : threeDigits((100 * failures) / count),
@@ -21,6 +23,9 @@ export function numbersOf(cell: WorkCell, seconds: number): WorkNumbers {
     bytes,
     losses,
     errors: Object.values(errors).sort((a, b) => b.count - a.count),
+    ...(level !== undefined && { level: average(level) }),
+    ...(limit !== undefined && { limit: average(limit) }),
+    ...(oldest_ms !== undefined && { oldest_ms }),
   }
 }
 

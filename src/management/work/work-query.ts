@@ -88,10 +88,15 @@ export function mergeSteps(steps: readonly Step[]): Step[] {
   ])
 }
 
-export function labelOf({ labels, name }: WorkRow, by: WorkSplit | undefined): string | undefined {
+export function labelOf(
+  { cell, labels, name }: WorkRow,
+  by: WorkSplit | undefined,
+): string | undefined {
   if (by === undefined) return undefined
   if (by === 'name') return name
-  return by === 'caller' ? (labels.caller ?? labels.program) : labels[by]
+  const label = by === 'caller' ? (labels.caller ?? labels.program) : labels[by]
+  // A level that lacks the label is split by what it has, so that one view shows all the evidence.
+  return cell.level === undefined ? label : (label ?? labels.reason ?? labels.key ?? labels.program)
 }
 
 function rowsOf({ packed }: Period, { all, kind, name, node, program }: WorkFilter): WorkRow[] {

@@ -1,30 +1,35 @@
 /**
- * The totals of each function and queue since the node started, which Prometheus reads as counters
+ * The totals of each subject of work since the node started, which Prometheus reads as counters
  * and histograms. They advance at the end of each interval of the table of measurements.
  */
 import { Histogram } from '../../base/index.ts'
 import type { WorkTotal } from '../../http-api/index.ts'
-import { histogramOf } from '../../telemetry/index.ts'
-import { OTHER_WORK, type WorkRow } from '../../wire/index.ts'
+import { groupRows, histogramOf } from '../../telemetry/index.ts'
+import { OTHER_WORK, type WorkKind, type WorkRow } from '../../wire/index.ts'
 
 /** With the row for all others, this is the number of series that a metric may have. */
 const NAMES_MAX = 99
 /** The label value that every metric uses for the series that did not fit. */
 const OTHER = 'other'
+const KINDS = ['call', 'message', 'run', 'dependency', 'admission', 'database'] as const
 
 type Total = { -readonly [K in keyof WorkTotal]: WorkTotal[K] } & { losses: Record<string, number> }
 
 export class WorkTotals {
-  readonly functions = new Map<string, Total>()
-  readonly queues = new Map<string, Total>()
+  readonly totals = new Map<WorkKind, Map<string, Total>>(KINDS.map((kind) => [kind, new Map()]))
+  levels: readonly WorkRow[] = []
 
   add(rows: readonly WorkRow[]): void {
+    this.levels = groupRows(
+      rows.filter(({ cell }) => cell.level !== undefined),
+      [],
+    )
     for (const { cell, kind, labels, name } of rows) {
-      if (kind !== 'call' && kind !== 'message') continue
-      const totals = kind === 'call' ? this.functions : this.queues
-      const isRun = labels.operation === (kind === 'call' ? undefined : 'handle')
+      const totals = this.totals.get(kind)
+      if (totals === undefined || cell.level !== undefined) continue
+      const isRun = labels.operation === (kind === 'message' ? 'handle' : undefined)
       // Callers can ask for any name. Only work that has run may take one of the places.
-      const total = totalOf(totals, isRun || kind === 'message' || totals.has(name) ? name : OTHER)
+      const total = totalOf(totals, isRun || kind !== 'call' || totals.has(name) ? name : OTHER)
       for (const [reason, count] of Object.entries(cell.losses ?? {}))
         total.losses[reason] = (total.losses[reason] ?? 0) + count
       if (!isRun) continue

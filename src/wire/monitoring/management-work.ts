@@ -60,6 +60,14 @@ const workNumbers = record({
   losses: mapOf(count),
   /** The most frequent errors first. */
   errors: list(record({ example: text, count })),
+  /**
+   * The average of an amount that is read and not counted, such as the open runs of a workflow. For
+   * a resource, it is the average of one process.
+   */
+  level: optional(amount),
+  limit: optional(amount),
+  /** The highest age that one of the counted things reached. */
+  oldest_ms: optional(amount),
 })
 export type WorkNumbers = ReadOnly<typeof workNumbers>
 
@@ -73,12 +81,19 @@ export const workSummary = record({
 })
 export type WorkSummary = ReadOnly<typeof workSummary>
 
+const points = list(nullable(amount))
+
 const workLine = record({
   label: nullable(text),
   /** The numbers of the whole range. */
   numbers: workNumbers,
   /** Each list has one value for each of the `times`. */
-  values: record(perMeasure(list(nullable(amount)))),
+  values: record({
+    ...perMeasure(points),
+    level: optional(points),
+    limit: optional(points),
+    oldest_ms: optional(points),
+  }),
 })
 export type WorkLine = ReadOnly<typeof workLine>
 
@@ -90,6 +105,16 @@ const usualWork = record({
 })
 export type UsualWork = ReadOnly<typeof usualWork>
 
+/** An operation whose trace was kept. `/timelines/{id}` shows it until newer ones replace it. */
+const workExample = record({
+  id: text,
+  /** The end of its step. */
+  at: time,
+  /** Its duration, or null if it failed. */
+  ms: nullable(amount),
+})
+export type WorkExample = ReadOnly<typeof workExample>
+
 const operationSeries = record({
   operation: text,
   all: workLine,
@@ -97,6 +122,8 @@ const operationSeries = record({
   parts: list(workLine),
   /** Null until there is enough history. */
   usual: nullable(usualWork),
+  /** At most one slow and one failed example for each step, the oldest first. */
+  examples: optional(list(workExample)),
 })
 export type OperationSeries = ReadOnly<typeof operationSeries>
 

@@ -22,7 +22,11 @@ const NOUNS: Readonly<Record<string, string>> = {
 }
 
 export function CallMap() {
-  const state = useAnswer('/work/graph', { query: wholeRangeQuery() }, WORK_EVERY_MS)
+  const state = useAnswer(
+    '/work/graph',
+    { query: { ...wholeRangeQuery(), all: 'true' } },
+    WORK_EVERY_MS,
+  )
   return (
     <>
       <h1>Call map</h1>
@@ -88,10 +92,12 @@ function Drawing({ edges }: { readonly edges: readonly WorkEdge[] }) {
           (sum, { edge, to }) => sum + (to === box ? (edge.per_second ?? 0) : 0),
           0,
         )
-        const hasProblem = faults.value.some(({ subjects }) =>
-          subjects.some(
-            (one) => one.kind === NOUNS[kind] && (one.id === name || one.id.endsWith(`/${name}`)),
-          ),
+        const hasProblem = faults.value.some(
+          ({ subjects, work }) =>
+            (work?.kind === kind && work.name === name) ||
+            subjects.some(
+              (one) => one.kind === NOUNS[kind] && (one.id === name || one.id.endsWith(`/${name}`)),
+            ),
         )
         return (
           <div

@@ -7,8 +7,8 @@ import { nameOf, problems } from '../data/fabric.ts'
 import { useChanges, WORK_EVERY_MS } from '../data/work-changes.ts'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
-import { WorkCharts } from '../parts/work-charts.tsx'
-import { workPage } from '../parts/work-table.tsx'
+import { isWorkKind, WorkCharts } from '../parts/work-charts.tsx'
+import { WorkName, workPage } from '../parts/work-table.tsx'
 import { isRangeChosen, wholeRangeQuery } from '../range.ts'
 import { visible } from '../words.ts'
 import { Missing } from './missing.tsx'
@@ -42,7 +42,7 @@ export function OneProblem({ id }: { readonly id: string }) {
 }
 
 function ProblemCharts({ problem }: { readonly problem: Problem }) {
-  const { since, until } = problem
+  const { since, until, work } = problem
   const ownTime = {
     from: Math.floor(since - MARGIN_SECONDS),
     to: until === null ? undefined : Math.ceil(until + MARGIN_SECONDS),
@@ -54,13 +54,24 @@ function ProblemCharts({ problem }: { readonly problem: Problem }) {
       scope={scope}
       marked={[problem]}
       range={isRangeChosen() ? wholeRangeQuery() : ownTime}
-      split={isDeployed && scope.name !== undefined ? 'version' : undefined}
-    />
+      split={
+        work?.by ??
+        (isDeployed && scope.kind === 'call' && scope.name !== undefined ? 'version' : undefined)
+      }
+      first={work && (work.operation ?? '')}
+    >
+      {work && (
+        <h2>
+          <WorkName {...work} />
+        </h2>
+      )}
+    </WorkCharts>
   )
 }
 
 /** Returns the work that the problem names, or else the calls of its node or of the fabric. */
-function scopeOf({ subjects }: Problem): Parameters<typeof WorkCharts>[0]['scope'] {
+function scopeOf({ subjects, work }: Problem): Parameters<typeof WorkCharts>[0]['scope'] {
+  if (work !== undefined && isWorkKind(work.kind)) return { kind: work.kind, name: work.name }
   for (const { id, kind } of subjects) {
     if (kind === 'function') return { kind: 'call', name: id }
     if (kind === 'queue') return { kind: 'message', name: id.slice(id.indexOf('/') + 1) }
@@ -72,7 +83,7 @@ function scopeOf({ subjects }: Problem): Parameters<typeof WorkCharts>[0]['scope
 
 function Moves({ problem: { since, until } }: { readonly problem: Problem }) {
   const around = Math.ceil(Math.min(ONSET_SECONDS, (until ?? Number.POSITIVE_INFINITY) - since) / 2)
-  const query = { at: Math.floor(since + around), around }
+  const query = { at: Math.floor(since + around), around, all: 'true' }
   const { answer } = useAnswer('/work/moment', { query }, 3 * WORK_EVERY_MS).value
   if (answer === undefined) return null
   return (

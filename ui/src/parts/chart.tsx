@@ -5,7 +5,7 @@
 import { useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import type { Problem } from '../../../src/wire/monitoring/management.ts'
-import type { ListedChange } from '../../../src/wire/monitoring/management-work.ts'
+import type { ListedChange, WorkExample } from '../../../src/wire/monitoring/management-work.ts'
 import { go, link } from '../address.ts'
 import { now } from '../data/fabric.ts'
 import { isDark } from '../preferences.ts'
@@ -13,11 +13,14 @@ import { clock, named, visible } from '../words.ts'
 import { plainly, problemPage } from './links.tsx'
 import type { Shown } from './metrics.ts'
 import type { PlotCanvas, PlotData, PlotLine } from './plot-canvas.ts'
+import { tracePage } from './work-evidence.tsx'
 
 /** A latest value that is more steps old than this is not a value of now. */
 const OLD_STEPS = 4
 /** Changes that are closer than this share of the width have one mark. */
 const MARK_SHARE = 0.015
+/** The same for examples, whose marks are links and need more room. */
+const EXAMPLE_SHARE = 0.05
 const CHANGES_TOLD_MAX = 3
 
 export interface ChartLine extends PlotLine {
@@ -37,6 +40,7 @@ interface ChartProps {
   readonly usual?: PlotData['usual']
   readonly changes: readonly ListedChange[]
   readonly marked: readonly Problem[]
+  readonly examples?: readonly WorkExample[]
   /** The other charts have the same marks, and one set is enough for keys and screen readers. */
   readonly isFirst: boolean
 }
@@ -58,6 +62,12 @@ export function Chart(props: ChartProps) {
   const marks = Map.groupBy(
     changes.filter((change) => isWithin(change.at)),
     (change) => Math.round(share(change.at) / MARK_SHARE),
+  )
+  // The slowest example comes last, and so takes the place.
+  const examples = new Map(
+    props.examples
+      ?.toSorted((a, b) => (a.ms ?? 0) - (b.ms ?? 0))
+      .map((one) => [Math.round(share(one.at) / EXAMPLE_SHARE), one]),
   )
   const time = at === undefined ? undefined : times[at]
   const near = Math.max(step, MARK_SHARE * (until - since))
@@ -92,6 +102,18 @@ export function Chart(props: ChartProps) {
               class="change-mark"
               style={{ left: `${share(all[0]?.at ?? 0) * 100}%` }}
             />
+          ))}
+          {[...examples].map(([place, example]) => (
+            <a
+              key={place}
+              class="example-mark"
+              href={tracePage(example)}
+              tabIndex={-1}
+              title={`Example trace: ${example.ms === null ? 'failed' : `${example.ms} ms`}`}
+              style={{ left: `${share(example.at) * 100}%` }}
+            >
+              <span class="unseen">Example trace</span>
+            </a>
           ))}
           {marked
             .filter((problem) => isWithin(problem.since))

@@ -7,21 +7,34 @@ import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import type {
   ListedChange,
   OperationSeries,
+  WorkLine,
   WorkMeasure,
   WorkOverTime,
   WorkSplit,
 } from '../../../src/wire/monitoring/management-work.ts'
 import type { WorkKind } from '../../../src/wire/monitoring/work-kinds.ts'
+import { levelUnit } from '../../../src/wire/monitoring/work-units.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'
 import { everyMsOf, useChanges, WORK_EVERY_MS, type WorkScope } from '../data/work-changes.ts'
 import { type RangeQuery, wholeRangeQuery } from '../range.ts'
-import { amount, capitalized, clock, counted, named, percent, visible, whole } from '../words.ts'
+import {
+  amount,
+  capitalized,
+  clock,
+  counted,
+  named,
+  percent,
+  plainNumber,
+  visible,
+  whole,
+} from '../words.ts'
 import { Chart, Swatch } from './chart.tsx'
 import { whyUnknown } from './charts.tsx'
 import { Listing } from './listing.tsx'
 import type { Shown } from './metrics.ts'
+import { DependsOn, ExampleTraces, LevelsTable } from './work-evidence.tsx'
 import { ChangeList, endOf, NumbersTable, WorkName } from './work-table.tsx'
 
 const COLOURS = 8
@@ -29,7 +42,7 @@ const COLOURS = 8
 /** What each kind of work is called, and what it can be split by. */
 const KINDS: Readonly<Record<WorkKind, readonly [title: string, ...splits: WorkSplit[]]>> = {
   call: ['Calls', 'node', 'version', 'release', 'caller', 'entry'],
-  message: ['Messages', 'caller', 'node', 'key'],
+  message: ['Messages', 'caller', 'node', 'key', 'reason'],
   publication: ['Publications', 'caller', 'node'],
   lock: ['Locks', 'program', 'node'],
   cache: ['Cache', 'node'],
@@ -39,7 +52,7 @@ const KINDS: Readonly<Record<WorkKind, readonly [title: string, ...splits: WorkS
   run: ['Workflow runs', 'reason', 'release'],
   dependency: ['Dependencies', 'caller', 'node', 'release'],
   admission: ['Admission', 'reason', 'program', 'node'],
-  database: ['Database', 'program'],
+  database: ['Database', 'program', 'node'],
   resource: ['Resources', 'node', 'release'],
 }
 
@@ -53,12 +66,23 @@ const OPERATIONS: Readonly<Record<string, string>> = {
   hold: 'Held',
   read: 'Read',
   load: 'Loaded',
+  start: 'Started',
+  signal: 'Signals',
+  open: 'Unfinished',
+  transactions: 'Long transactions',
 }
 
 /** In these operations a program receives the work, so it is not a caller. */
 const RECEIVING: ReadonlySet<string> = new Set(['handle', 'deliver'])
+/** The kinds of work that can start other work. */
+const CALLERS: ReadonlySet<WorkKind> = new Set(['call', 'message', 'step'])
 
-const MEASURES: readonly (Shown & { measure: WorkMeasure; isSum?: true })[] = [
+interface Measure extends Shown {
+  readonly measure: keyof WorkLine['values']
+  readonly isSum?: boolean
+}
+
+const MEASURES: readonly Measure[] = [
   { measure: 'per_second', title: 'Per second', write: amount, isSum: true },
   { measure: 'p95_ms', title: 'Latency p95, ms', write: amount },
   { measure: 'wait_p95_ms', title: 'Waited p95, ms', write: amount },
@@ -76,7 +100,9 @@ interface WorkChartsProps {
   /** Without it, the charts show the time range of the page. */
   readonly range?: RangeQuery
   /** The split that is shown until the reader chooses another. */
-  readonly split?: WorkSplit | undefined
+  readonly split?: string | undefined
+  /** The operation whose charts come first. */
+  readonly first?: string | undefined
   /** The charts of values that are not work, such as a backlog. They come first. */
   readonly gauges?: ComponentChildren
   /** Shown in place of the heading. */
@@ -84,16 +110,20 @@ interface WorkChartsProps {
 }
 
 export function WorkCharts(props: WorkChartsProps) {
-  const { children, gauges, marked, range = wholeRangeQuery(), scope, split } = props
+  const { children, first, gauges, marked, range = wholeRangeQuery(), scope, split } = props
   const [title, ...ofKind] = KINDS[scope.kind]
-  const splits = [...(scope.name === undefined ? (['name'] as const) : []), ...ofKind].filter(
+  const byName = scope.name === undefined ? ['name'] : []
+  const splits = [...new Set([...byName, ...ofKind, ...(split ? [split] : [])])].filter(
     (one) => one !== 'node' || scope.node === undefined,
   )
   const by = splits.find((one) => one === (parameter('by') ?? split)) ?? splits[0]
-  const query = { ...scope, by, ...range }
+  const query = { ...scope, by, ...range, all: 'true' }
   const { answer, problem } = useAnswer('/work/series', { query }, everyMsOf(range)).value
   const changes = useChanges(range, scope)
-  const operations = answer?.operations ?? []
+  const operations = (answer?.operations ?? [])
+    // A level that stayed at zero needs no chart.
+    .filter(({ all }) => all.values.level?.some(Boolean) ?? true)
+    .sort((a, b) => Number(b.operation === first) - Number(a.operation === first))
   const errors = operations.flatMap(({ all }) => all.numbers.errors)
   return (
     <section class="work">
@@ -125,9 +155,14 @@ export function WorkCharts(props: WorkChartsProps) {
             key={series.operation}
             {...{ answer, by, changes, marked, series }}
             kind={scope.kind}
+            name={scope.name}
             title={series.operation === '' ? gauges && title : operationTitle(series.operation)}
           />
         ))}
+      {scope.name !== undefined && CALLERS.has(scope.kind) && (
+        <DependsOn caller={`${scope.kind}:${scope.name}`} range={range} />
+      )}
+      <ExampleTraces examples={operations.flatMap(({ examples = [] }) => examples)} />
       {operations.length > 0 && (
         <div class="halves">
           <ChangeList changes={changes} />
@@ -157,11 +192,13 @@ export function WorkOfAllKinds({
 }: Pick<WorkChartsProps, 'gauges' | 'marked'> & { readonly scope: WorkScope }) {
   const { answer } = useAnswer(
     '/work',
-    { query: { ...scope, ...wholeRangeQuery() } },
+    { query: { ...scope, ...wholeRangeQuery(), all: 'true' } },
     3 * WORK_EVERY_MS,
   ).value
   const kinds = Object.keys(KINDS)
     .filter(isWorkKind)
+    // Resources have different units, so each has its own page.
+    .filter((kind) => kind !== 'resource')
     .filter((kind) => answer?.work.some((one) => one.kind === kind))
   const kind = kinds.find((one) => one === parameter('kind')) ?? kinds[0] ?? 'call'
   return (
@@ -203,29 +240,56 @@ interface OperationProps {
   readonly series: OperationSeries
   readonly kind: WorkKind
   readonly title: ComponentChildren
-  readonly by: WorkSplit | undefined
+  readonly name: string | undefined
+  readonly by: string | undefined
   readonly changes: readonly ListedChange[]
   readonly marked: readonly Problem[]
 }
 
 function operationTitle(operation: string): string {
-  return OPERATIONS[operation] ?? named(operation)
+  return OPERATIONS[operation] ?? capitalized(named(operation).replaceAll('_', ' '))
 }
 
-function Operation({ answer, by, changes, kind, marked, series, title }: OperationProps) {
-  const { all, operation, parts, usual } = series
+function levelMeasures({ values }: WorkLine, kind: WorkKind, name?: string): [Measure, Measure] {
+  const { title, unit } = levelUnit(kind, name)
+  const inUnits = (size: number): Pick<Shown, 'unit' | 'write'> => ({
+    unit: size,
+    write: (value) => plainNumber(value && value / size),
+  })
+  const limit = values.limit?.findLast((value) => value !== null)
+  return [
+    {
+      measure: 'level',
+      title: limit === undefined ? title : `${title}, limit ${whole(limit / unit)}`,
+      isSum: kind !== 'resource',
+      limit,
+      ...inUnits(unit),
+    },
+    { measure: 'oldest_ms', title: 'Age of the oldest, s', ...inUnits(1000) },
+  ]
+}
+
+function Operation({ answer, by, changes, kind, marked, name, series, title }: OperationProps) {
+  const { all, examples = [], operation, parts, usual } = series
   const colourOf = (index: number): string => `--series-${index % COLOURS}`
-  const measures = MEASURES.filter(({ measure }) => all.numbers[measure] !== null)
-  const rows = parts.map(({ label, numbers }, index) => ({
-    key: label ?? '',
-    numbers,
+  const levels = all.numbers.level === undefined ? undefined : levelMeasures(all, kind, name)
+  const measures = (levels ?? MEASURES)
+    .filter(({ measure }) => typeof all.numbers[measure] === 'number')
+    // The event loop is sampled, so only its delay means anything.
+    .filter(({ measure }) => kind !== 'resource' || levels || measure === 'p95_ms')
+  const examplesOf = (measure: string) =>
+    examples.filter(({ ms }) => measure === (ms === null ? 'failed_percent' : 'p95_ms'))
+  const split = parts.map((line, index) => ({
+    ...line,
+    key: line.label ?? '',
     title: (
       <>
         <Swatch colour={colourOf(index)} />
-        <PartName label={label} by={by} kind={kind} />
+        <PartName label={line.label} by={levels && by !== 'name' ? undefined : by} kind={kind} />
       </>
     ),
   }))
+  const rows = split.length > 0 ? split : [{ ...all, key: '', title: 'All' }]
   return (
     <div class="operation">
       {title && <h3>{title}</h3>}
@@ -237,20 +301,25 @@ function Operation({ answer, by, changes, kind, marked, series, title }: Operati
             isFirst={place === 0}
             times={answer.times}
             step={answer.step_seconds}
-            values={all.values[measure]}
-            usual={usual?.ranges[measure]}
+            values={all.values[measure] ?? []}
+            examples={examplesOf(measure)}
+            usual={usual?.ranges[measure as WorkMeasure]}
             parts={parts.map(({ label, values }, index) => ({
               label: label ?? 'none',
-              values: values[measure],
+              values: values[measure] ?? answer.times.map(() => null),
               colour: colourOf(index),
             }))}
           />
         ))}
       </div>
-      <NumbersTable
-        head={by === 'caller' && RECEIVING.has(operation) ? 'Program' : capitalized(by ?? '')}
-        rows={rows.length > 0 ? rows : [{ key: '', title: 'All', numbers: all.numbers }]}
-      />
+      {levels ? (
+        <LevelsTable write={levels[0].write} rows={rows} />
+      ) : (
+        <NumbersTable
+          head={by === 'caller' && RECEIVING.has(operation) ? 'Program' : capitalized(by ?? '')}
+          rows={rows}
+        />
+      )}
     </div>
   )
 }

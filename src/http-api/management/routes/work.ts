@@ -1,5 +1,5 @@
 /** The paths under `/work`: what the fabric did, how well, and what changed at that time. */
-import { managementAnswers, WORK_KINDS, WORK_SPLITS } from '../../../wire/index.ts'
+import { isOriginalWork, managementAnswers, WORK_KINDS, WORK_SPLITS } from '../../../wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
 import { queryText } from '../../route.ts'
 import {
@@ -17,12 +17,17 @@ const CHART_SECONDS = 3_600
 const DAY_SECONDS = 86_400
 const AROUND_SECONDS = 120
 
+const ALL_QUERY = {
+  all: 'With true, also open work, runs, dependencies, admissions, the database and resources',
+}
+
 const WORK_QUERY = {
   kind: `Only work of this kind: ${WORK_KINDS.join(', ')}`,
   name: 'Only the function, queue, topic, lock or namespace with this name',
   node: 'Only work that ran on the node with this name',
   program: 'Only work that this application did or requested',
   by: `Split the work by one of ${WORK_SPLITS.join(', ')}`,
+  ...ALL_QUERY,
   ...RANGE_QUERY,
 }
 
@@ -63,8 +68,8 @@ export function workRoutes({ views }: ManagementContext, now: () => number): Man
     get(
       '/work/graph',
       'Who calls, sends to and publishes on what; by default in the last five minutes',
-      RANGE_QUERY,
-      (request) => views.work.graph(rangeOf(request, RECENT_SECONDS, now)),
+      { ...ALL_QUERY, ...RANGE_QUERY },
+      (request) => views.work.graph(rangeOf(request, RECENT_SECONDS, now), wantsAll(request)),
     ),
     get(
       '/work/changes',
@@ -81,19 +86,27 @@ export function workRoutes({ views }: ManagementContext, now: () => number): Man
       {
         at: 'The time, in Unix seconds; default now',
         around: `Seconds before and after that time; default ${AROUND_SECONDS}`,
+        ...ALL_QUERY,
       },
-      (request) => views.work.moment(momentOf(request, now()), mayReadChanges(request)),
+      (request) =>
+        views.work.moment(momentOf(request, now()), mayReadChanges(request), wantsAll(request)),
     ),
   ]
 }
 
 function filterOf(request: ManagementRequest): WorkFilter {
+  const [kind] = queryWords(request, 'kind', WORK_KINDS)
   return {
-    kind: queryWords(request, 'kind', WORK_KINDS)[0],
+    kind,
+    all: wantsAll(request) || (kind !== undefined && !isOriginalWork(kind, undefined)),
     name: queryText(request, 'name'),
     node: queryText(request, 'node'),
     program: queryText(request, 'program'),
   }
+}
+
+function wantsAll(request: ManagementRequest): boolean {
+  return queryWords(request, 'all', ['true', 'false'])[0] === 'true'
 }
 
 function momentOf(request: ManagementRequest, now: number): TimeRange {
