@@ -18,6 +18,7 @@ import { benchMonitoring } from './monitoring.ts'
 import type { BenchOptions } from './options.ts'
 import { benchPostgres } from './postgres.ts'
 import { benchProcesses } from './processes.ts'
+import { benchProfiles } from './profiles.ts'
 import { benchPubsub } from './pubsub.ts'
 import { benchQueue } from './queue.ts'
 import { benchQueueCalls } from './queue-calls.ts'
@@ -116,6 +117,7 @@ const benches: Readonly<
     about: 'two processes beside one, with a function that takes 1 ms of processor time',
     run: benchProcesses,
   },
+  profiles: { about: 'calls while a profile is being taken', run: benchProfiles },
   tracing: { about: 'calls with none, 1 % and all of them traced', run: benchTracing },
   versions: {
     about: 'processor time of a call and a publication beside the last release, or --beside DIR',

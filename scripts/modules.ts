@@ -280,6 +280,7 @@ export const layers: readonly Layer[] = [
       queues: 'The messages and statistics of queues',
       actions: 'Runs and records all actions, and declares those that belong to no system',
       answers: "This node's answers to other nodes, and the answers for the whole fabric",
+      profiles: 'Takes profiles of the process, and attaches them to findings',
       monitoring: 'Starts all this, and gives `http-api` its views',
     },
   },

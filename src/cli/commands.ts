@@ -272,6 +272,12 @@ export const topCommands: readonly TopCommand[] = [
     },
   },
   {
+    name: 'profile',
+    summary: "Show which code uses a node's processor time or memory.",
+    declare: async (command) => (await import('./work/profile.ts')).declareProfileCommand(command),
+    examples: { '': 'mpreg profile --seconds 1' },
+  },
+  {
     name: 'what',
     summary: 'Show what happened at a given time: problems, changes and metrics that moved.',
     declare: async (command) => (await import('./work/commands.ts')).declareWhatCommand(command),

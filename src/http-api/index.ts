@@ -15,6 +15,7 @@ export { RequestRefusal } from './errors.ts'
 export type { FindHolder, FoundHolder, ShownCredentials } from './holders.ts'
 export type { JobViews, QueueAddress } from './management/job-views.ts'
 export { type MountedDashboard, type MountPlace, mountDashboard } from './management/mounted.ts'
+export type { ProfileViews } from './management/profile-views.ts'
 export { systemRowKey } from './management/routes/catalog.ts'
 export type { SharedSession, SharedSessions } from './management/sessions.ts'
 export type {

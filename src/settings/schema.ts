@@ -783,6 +783,11 @@ const monitoring = {
     true,
     'Measure the requests that the process makes with `fetch`, `node:http` and node-redis, by host.',
   ),
+  profiling: setting(
+    boolean(),
+    true,
+    'Take a short profile of the process when a problem may be caused by its code, and for `mpreg profile`.',
+  ),
   monitoringPort: optional(
     port(),
     'Port of the monitoring service. 0 or null means the first free port from 50000 to 55000.',

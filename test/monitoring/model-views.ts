@@ -56,6 +56,7 @@ export function modelViews(size: number, changes: Partial<ManagementViews> = {})
         return problems.get(id)
       },
     },
+    profiles: { take: () => Promise.reject(new Error('no process')), find: async () => undefined },
     work: noWork(),
     silences: () => [],
     nodes: () => nodes,

@@ -30,6 +30,7 @@ import { SignIn } from './pages/sign-in.tsx'
 import { SystemPages } from './pages/system.tsx'
 import { Tokens } from './pages/tokens.tsx'
 import { Topics } from './pages/topics.tsx'
+import { KeptProfile } from './parts/profile.tsx'
 import { Search } from './search.tsx'
 
 export function Page() {
@@ -87,6 +88,13 @@ function contentOf(path: readonly string[]): ComponentChildren {
         return <OneFunction name={first} />
       case 'topics':
         return <OneTopic name={first} />
+      case 'profiles':
+        return (
+          <>
+            <h1>Profile</h1>
+            <KeptProfile id={first} />
+          </>
+        )
       case 'programs':
         return <OneProgram name={first} />
       case 'calls':

@@ -7,6 +7,7 @@ import type { comparedFindings } from '../../diagnosis/index.ts'
 import { bodyIfAny } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
 import { listAt, numberAt, textAt } from '../output/json-value.ts'
+import { withProfiledPlace } from '../work/profile.ts'
 
 export interface KnownProblems {
   readonly problems: Parameters<typeof comparedFindings>[1]
@@ -46,8 +47,9 @@ export async function knownProblems(
 async function askOnce(client: MonitorClient): Promise<KnownProblems | undefined> {
   const body = await bodyIfAny(client, '/mgmt/v1/problems?limit=1000')
   if (textAt(body, 'health', 'status') === undefined) return undefined
+  const problems = listAt(body, 'problems') as KnownProblems['problems']
   return {
-    problems: listAt(body, 'problems') as KnownProblems['problems'],
+    problems: await Promise.all(problems.map((one) => withProfiledPlace(client, one))),
     pending: numberAt(body, 'health', 'nodes_pending') ?? 0,
   }
 }

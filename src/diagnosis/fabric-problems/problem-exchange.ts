@@ -71,13 +71,14 @@ export function problemsFunction({
     findings = (examined() ?? []).slice(0, FINDINGS_MAX)
     untilMs = nowMs + ANSWERS_STAND_MS
     const now = JSON.stringify(
-      findings.map(({ acknowledged, code, minor, severity, subject, withdrawnAt }) => [
+      findings.map(({ acknowledged, code, minor, profile, severity, subject, withdrawnAt }) => [
         code,
         severity,
         subject,
         acknowledged?.at,
         withdrawnAt,
         minor,
+        profile,
       ]),
     )
     const said = findings.flatMap(({ evidence, summary }) => [summary, ...evidence]).join('\n')
@@ -128,6 +129,7 @@ const check = record<ProblemsAnswer>({
           record({ kind: text, name: text, operation: optional(text), by: optional(text) }),
         ),
         wantsProfile: optional(text),
+        profile: optional(text),
         machine: optional(text),
         place: optional(text),
         nodes: optional(listOf(text)),

@@ -456,6 +456,7 @@ function entryOf(
     subject: copiedText(finding.subject, TEXT_MAX),
     subjects: finding.subjects,
     ...(finding.work && { work: finding.work }),
+    ...(finding.profile !== undefined && { profile: copiedText(finding.profile, TEXT_MAX) }),
     since,
     last_at: now,
     until: null,
@@ -500,6 +501,7 @@ function stateOf({
   acknowledged,
   consequences,
   nodes_count,
+  profile,
   severity,
   silenced,
   until,
@@ -510,6 +512,7 @@ function stateOf({
     acknowledged,
     silenced,
     nodes_count,
+    profile,
     consequences.map(({ code, subjects }) => [code, subjects]),
   ])
 }

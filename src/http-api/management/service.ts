@@ -50,6 +50,7 @@ import { messageRoutes } from './routes/messages.ts'
 import { nodeLogRoute } from './routes/node-log.ts'
 import { nodeRoutes } from './routes/nodes.ts'
 import { problemRoutes } from './routes/problems.ts'
+import { profileRoutes } from './routes/profiles.ts'
 import { routingRoutes } from './routes/routing.ts'
 import { sessionRoutes } from './routes/sessions.ts'
 import { settingsRoutes } from './routes/settings.ts'
@@ -146,6 +147,7 @@ class ManagementService {
       ...catalogRoutes(context),
       ...historyRoutes(context, clock.wall),
       ...workRoutes(context, clock.wall),
+      ...profileRoutes(context),
       ...auditRoutes(context, clock.wall),
       ...actionRoutes(context),
       ...tokenRoutes(context),

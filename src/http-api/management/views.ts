@@ -44,10 +44,12 @@ import type {
   Whoami,
 } from '../../wire/index.ts'
 import type { JobViews } from './job-views.ts'
+import type { ProfileViews } from './profile-views.ts'
 import type { WorkViews } from './work-views.ts'
 
 export interface ManagementViews {
   readonly problems: ProblemViews
+  readonly profiles: ProfileViews
   readonly work: WorkViews
   readonly jobs: JobViews
   /**

@@ -45,6 +45,7 @@ import { resolveNode } from '../nodes/find-node.ts'
 import { pagesOfNeighbours } from '../nodes/neighbour-dashboards.ts'
 import { followNodes } from '../nodes/node-changes.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
+import { NodeProfiles } from '../profiles/node-profiles.ts'
 import { GoneQueues } from '../queues/unavailable-queues.ts'
 import type { OwnWork } from '../work/own-work.ts'
 import type { WorkTotals } from '../work/work-totals.ts'
@@ -68,6 +69,7 @@ export class NodeManagement {
   /** The handlers for queries from other nodes. */
   readonly answers: SelfAnswers
   readonly explainElsewhere: SystemViews['explainElsewhere']
+  readonly profiles: NodeProfiles
   readonly #explain: Explainer
   readonly #problems: NodeProblems
   readonly #audit: Audit
@@ -89,6 +91,7 @@ export class NodeManagement {
     this.#problems = problems
     this.#audit = systems.of(auditSystem).api as Audit
     this.#records = new NodeRecords(deps)
+    this.profiles = new NodeProfiles(running, this.#records)
     const { details, history, table } = this.#records
     const events = followedEvents(env, createEventRing(env))
     const edges = () => clusterEdges(details)
@@ -125,6 +128,7 @@ export class NodeManagement {
       ...acknowledgements.answers,
       ...cluster.answers,
       ...clients.answers,
+      ...this.profiles.answers,
       ...history.answers,
       ...ownJobAnswers(running),
     }
@@ -137,6 +141,7 @@ export class NodeManagement {
     const unavailable = new GoneQueues({ clock, catalog, table })
     this.#work = new FabricWork({ clock, details, history, asking, problems, others })
     this.views = {
+      profiles: this.profiles,
       work: this.#work,
       jobs: jobViews(sources),
       ...nodeAnswers(sources),

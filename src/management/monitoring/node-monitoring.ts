@@ -28,6 +28,7 @@ import type { Silence } from '../../wire/index.ts'
 import type { SelfAnswers } from '../answers/own-answers.ts'
 import { LogSwitches } from '../common/log-switches.ts'
 import type { MonitoredNode } from '../common/monitored-node.ts'
+import { ProfiledFindings } from '../profiles/profiled-findings.ts'
 import { NodeWork } from '../work/node-work.ts'
 import { type ClusterLookup, clustersOf } from './cluster-verdicts.ts'
 import { NodeManagement } from './management.ts'
@@ -60,6 +61,7 @@ export class NodeMonitoring {
   readonly #running: RunningFabric
   readonly #management: NodeManagement
   readonly #work: NodeWork
+  readonly #profiled: ProfiledFindings
   readonly #log: LogSwitches
   readonly #silences: Silences
   readonly #quietAlerts: QuietAlerts
@@ -84,7 +86,7 @@ export class NodeMonitoring {
         fabric,
         callNode: remote.callNode,
         thresholds: telemetry.thresholds,
-        examine: () => [...examine(), ...this.degradations.findings()],
+        examine: () => this.#profiled.attach([...examine(), ...this.degradations.findings()]),
         statuses: () => this.#management.views.nodes().map(({ status }) => status),
         silences: {
           of: (problem) => this.#silenceOf(problem),
@@ -107,6 +109,7 @@ export class NodeMonitoring {
     const given = { node, running, meters, telemetry, problems, log: this.#log }
     this.#management = new NodeManagement(given)
     const management = this.#management
+    this.#profiled = new ProfiledFindings(env.clock, management.profiles)
     this.views = () => nodeViews({ ...given, management })
     this.managementViews = management.views
     if (machine === undefined)
@@ -182,6 +185,8 @@ export class NodeMonitoring {
   }
 
   async stop(): Promise<void> {
+    // The server would wait for a request that is taking a profile.
+    this.#management.profiles.stop()
     await this.#server?.stop()
     this.degradations.stop()
     this.#work.stop()

@@ -20,9 +20,9 @@ import {
 import type { HealthStatus, TopologyEdge, TopologyNode } from '../../wire/index.ts'
 import { type LogSwitches, linesText } from '../common/log-switches.ts'
 import type { MonitoredNode } from '../common/monitored-node.ts'
+import { createEvidence } from '../profiles/evidence.ts'
 import { withClusterVerdicts } from './cluster-verdicts.ts'
 import { configurationView } from './configuration.ts'
-import { createEvidence } from './evidence.ts'
 import type { NodeManagement } from './management.ts'
 import { telemetryStores } from './stores.ts'
 

@@ -46,6 +46,8 @@ export interface Finding {
   readonly work?: ProblemWork
   /** Set if the cause may be code in the process of `node`, which such a profile would name. */
   readonly wantsProfile?: 'cpu' | 'heap'
+  /** The id of the profile that names the code at fault. */
+  readonly profile?: string
   /**
    * The host on which to run the command, given as a node or a client's address. Absent if any host
    * will do.

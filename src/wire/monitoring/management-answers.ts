@@ -29,6 +29,7 @@ import { clientRow } from './management-clients.ts'
 import { healthOf } from './management-health.ts'
 import { jobDetail, jobRow } from './management-jobs.ts'
 import { deadLetterGroup, deadLetterRow, messageRow } from './management-messages.ts'
+import { profile } from './management-profiles.ts'
 import { nodeSettings, settingDifference } from './management-settings.ts'
 import { silence } from './management-silences.ts'
 import { tokenRow } from './management-tokens.ts'
@@ -202,6 +203,8 @@ export const managementAnswers = {
     page,
   }),
   '/metrics/timeline': answer({ timeline }),
+  '/profiles': answer({ profile }),
+  '/profiles/{id}': answer({ profile }),
   '/work': answer({ ...workRange, work: list(workSummary) }),
   '/work/series': answer({ ...workSeries.properties }),
   '/work/graph': answer({ ...workRange, edges: list(workEdge) }),

@@ -265,6 +265,8 @@ export const problem = record({
   subject: optional(text),
   subjects: list(subject),
   work: optional(problemWork),
+  /** The id of a profile that names the code at fault. Operators read it at `/profiles/{id}`. */
+  profile: optional(text),
   /** When the problem was first seen. */
   since: time,
   /** When the problem was last confirmed. */

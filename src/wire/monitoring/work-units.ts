@@ -1,4 +1,4 @@
-/** How the command line and the dashboard name and scale levels. */
+/** How the command line and the dashboard name and scale levels and profiles. */
 
 export interface LevelUnit {
   readonly title: string
@@ -14,4 +14,9 @@ const RESOURCES: ReadonlyMap<string, LevelUnit> = new Map([
 
 export function levelUnit(kind: string, name = ''): LevelUnit {
   return (kind === 'resource' && RESOURCES.get(name)) || { title: 'Count', unit: 1 }
+}
+
+/** Writes a value of a profile with its unit. */
+export function profiledAmount(kind: 'cpu' | 'heap', value: number): string {
+  return kind === 'cpu' ? `${Math.round(value)} ms` : `${(value / 2 ** 20).toFixed(1)} MB`
 }

@@ -29,6 +29,7 @@ import { Facts, Listing } from '../parts/listing.tsx'
 import { NodeLog, onNodeItself } from '../parts/node-log.tsx'
 import { NodeSettings, onSettings } from '../parts/node-settings.tsx'
 import { ProblemList } from '../parts/problem.tsx'
+import { TakeProfile } from '../parts/profile.tsx'
 import { Silenced, silenceOn, useSilences } from '../parts/silences.tsx'
 import { WhenOpened } from '../parts/when-opened.tsx'
 import { WorkOfAllKinds } from '../parts/work-charts.tsx'
@@ -96,6 +97,9 @@ function Detail({ nodeId }: { readonly nodeId: string }) {
             </div>
             <NodeCharts node={node} />
             <Resources node={node.name} />
+            {node.status !== 'unavailable' && mayReadChanges() && (
+              <TakeProfile node={node.node_id} />
+            )}
             {node.status !== 'unavailable' && <NodeLog node={node} />}
             {node.status !== 'unavailable' && mayReadChanges() && <NodeSettings node={node} />}
             <WhenOpened title="More charts">

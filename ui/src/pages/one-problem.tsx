@@ -3,10 +3,11 @@ import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'
-import { nameOf, problems } from '../data/fabric.ts'
+import { mayReadChanges, nameOf, problems } from '../data/fabric.ts'
 import { useChanges, WORK_EVERY_MS } from '../data/work-changes.ts'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
+import { KeptProfile } from '../parts/profile.tsx'
 import { isWorkKind, WorkCharts } from '../parts/work-charts.tsx'
 import { WorkName, workPage } from '../parts/work-table.tsx'
 import { isRangeChosen, wholeRangeQuery } from '../range.ts'
@@ -32,6 +33,7 @@ export function OneProblem({ id }: { readonly id: string }) {
     <>
       <h1>{problem.until === null ? 'Problem' : 'Problem that is over'}</h1>
       <ProblemList problems={[problem]} detail="full" isOpen />
+      {problem.profile && mayReadChanges() && <KeptProfile id={problem.profile} />}
       <ProblemCharts problem={problem} />
       <Moves problem={problem} />
       <section>

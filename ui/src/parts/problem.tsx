@@ -5,12 +5,13 @@
 import type { ComponentChildren } from 'preact'
 import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
-import { nodeOf, now } from '../data/fabric.ts'
+import { mayReadChanges, nodeOf, now } from '../data/fabric.ts'
 import { clock, duration, named, visible } from '../words.ts'
 import { Actions } from './actions.tsx'
 import { Command } from './command.tsx'
 import { Glyph } from './glyph.tsx'
 import { Name, plainly, problemPage, Sentence } from './links.tsx'
+import { ProfiledPlace } from './profile.tsx'
 import { Silenced, Silencing } from './silences.tsx'
 import { useStill } from './still.ts'
 
@@ -70,6 +71,7 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
       <div>
         <p class="what">
           <Sentence text={summary} subjects={subjects} />
+          {problem.profile && mayReadChanges() && <ProfiledPlace id={problem.profile} />}
         </p>
         <p class="do">
           <Sentence text={problem.remedy} subjects={subjects} />

@@ -5,7 +5,7 @@ import { rangeTitle, wholeRangeQuery } from '../range.ts'
 import { named, whole } from '../words.ts'
 import { isFound } from './filter.tsx'
 import { Listing } from './listing.tsx'
-import { NumbersTable, WorkName } from './work-table.tsx'
+import { NumbersTable, WorkName, workPage } from './work-table.tsx'
 
 const ROWS_MAX = 100
 
@@ -26,6 +26,7 @@ export function PublishedTopics() {
   )
 }
 
+const CHARTED: ReadonlySet<string> = new Set(['heap', 'memory', 'file_descriptors'])
 const IN_BYTES: ReadonlySet<string> = new Set(['heap', 'memory', 'send_buffer', 'cache_bytes'])
 
 function amountOf(resource: string, value: number): string {
@@ -52,7 +53,13 @@ export function Resources({ node }: { readonly node: string }) {
     >
       {readings.map(({ evicts, limit, name = '', resource, setting = '', used }) => (
         <tr key={`${resource} ${name}`}>
-          <td class="wrap">{named(`${resource.replaceAll('_', ' ')} ${name}`)}</td>
+          <td class="wrap">
+            {CHARTED.has(resource) ? (
+              <a href={workPage('resource', resource)}>{resource.replaceAll('_', ' ')}</a>
+            ) : (
+              named(`${resource.replaceAll('_', ' ')} ${name}`)
+            )}
+          </td>
           <td class={used >= 0.8 * limit && evicts !== true ? 'warn strong' : undefined}>
             <span class="fill">
               <i style={{ width: `${Math.min(100, (100 * used) / limit)}%` }} />

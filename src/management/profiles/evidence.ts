@@ -1,9 +1,10 @@
 /**
- * Captures CPU profiles and heap snapshots of the process for debugging.
+ * Captures profiles and heap snapshots of the process for debugging.
  *
  * Only one capture runs at a time in the whole process, however many nodes it contains. Each
  * capture slows the process down, and two would measure each other.
  */
+import type { HeapProfiler, Profiler } from 'node:inspector'
 import type { Session } from 'node:inspector/promises'
 import type { Readable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -11,28 +12,26 @@ import { getHeapSnapshot } from 'node:v8'
 import type { LogScope } from '../../base/index.ts'
 import type { EvidenceViews } from '../../http-api/index.ts'
 import { EvidenceRefusedError } from '../../telemetry/index.ts'
+import type { ProfileKind } from '../../wire/index.ts'
+
+interface Sampling {
+  readonly kind: ProfileKind
+  readonly seconds: number
+  /** The time between two samples of the processor. */
+  readonly everyUs?: number
+  readonly signal: AbortSignal
+}
+
+/** The average distance between two sampled allocations. */
+const SAMPLE_EVERY_BYTES = 65_536
 
 /** The capture in progress and its start time. This state is shared by all nodes in the process. */
 let taking: { readonly what: string; readonly startedMs: number } | undefined
 
 export function createEvidence(log: LogScope): EvidenceViews {
   return {
-    async cpuProfile(seconds, gone) {
-      const release = claim(`a profile of ${seconds} s`)
-      try {
-        const session = await profiling()
-        try {
-          log.info(`processor profile of ${seconds} s begins`)
-          await pause(seconds * 1000, undefined, { signal: gone, ref: false })
-          const { profile } = await session.post('Profiler.stop')
-          log.info(`processor profile taken samples=${profile.samples?.length ?? 0}`)
-          return JSON.stringify(profile)
-        } finally {
-          session.disconnect()
-        }
-      } finally {
-        release()
-      }
+    async cpuProfile(seconds, signal) {
+      return JSON.stringify(await sampleProcess(log, { kind: 'cpu', seconds, signal }))
     },
 
     heapSnapshot(gone) {
@@ -50,6 +49,30 @@ export function createEvidence(log: LogScope): EvidenceViews {
         throw error
       }
     },
+  }
+}
+
+/** Rejects with `EvidenceRefusedError` if no profile can be taken now. */
+export async function sampleProcess(
+  log: LogScope,
+  sampling: Sampling,
+): Promise<Profiler.Profile | HeapProfiler.SamplingHeapProfile> {
+  const { kind, seconds, signal } = sampling
+  signal.throwIfAborted()
+  const release = claim(`a profile of ${seconds} s`)
+  let session: Session | undefined
+  try {
+    session = await profiling(sampling)
+    log.info(`${kind === 'cpu' ? 'processor' : 'allocation'} profile of ${seconds} s begins`)
+    await pause(seconds * 1000, undefined, { signal, ref: false })
+    // V8 collects garbage first, so the profile has only the allocations that are still in use.
+    if (kind === 'heap') return (await session.post('HeapProfiler.stopSampling')).profile
+    const { profile } = await session.post('Profiler.stop')
+    log.info(`processor profile taken samples=${profile.samples?.length ?? 0}`)
+    return profile
+  } finally {
+    session?.disconnect()
+    release()
   }
 }
 
@@ -75,19 +98,24 @@ function claim(what: string): () => void {
  * Opens an inspector session and starts its profiler.
  * @throws {EvidenceRefusedError} If the runtime was built without the inspector.
  */
-async function profiling(): Promise<Session> {
+async function profiling({ everyUs = 1_000, kind }: Sampling): Promise<Session> {
   let session: Session | undefined
   try {
     const inspector = await import('node:inspector/promises')
     session = new inspector.Session()
     session.connect()
+    if (kind === 'heap') {
+      await session.post('HeapProfiler.startSampling', { samplingInterval: SAMPLE_EVERY_BYTES })
+      return session
+    }
     await session.post('Profiler.enable')
+    await session.post('Profiler.setSamplingInterval', { interval: everyUs })
     await session.post('Profiler.start')
     return session
   } catch (cause) {
     session?.disconnect()
     const reason = cause instanceof Error ? cause.message : String(cause)
-    throw new EvidenceRefusedError(`no processor profile can be taken: ${reason}`, {
+    throw new EvidenceRefusedError(`no profile can be taken: ${reason}`, {
       code: 'EVIDENCE_UNAVAILABLE',
       cause,
     })
