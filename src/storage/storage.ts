@@ -8,6 +8,7 @@ import type { SharedQueueStore } from './postgres/queues.ts'
 import type { ReplicaTable } from './postgres/replicas.ts'
 import type { SharedQueueState } from './postgres/shared-queue-store.ts'
 import type { SettingTable } from './postgres/shared-settings.ts'
+import type { DatabaseStatistics } from './postgres/statistics.ts'
 import type { Promised } from './promised.ts'
 import type { Added, NewMessage, QueueStore } from './queue-store.ts'
 
@@ -108,6 +109,7 @@ export interface SharedStorage extends StateStorage {
   readonly replicas: ReplicaTable
   readonly leases: LeaseTable
   readonly settings: SettingTable
+  readonly statistics: DatabaseStatistics
   /** The queues that existed when the storage was opened. */
   readonly found: readonly SharedQueueState[]
   /** Sets the id by which other nodes know this node. */

@@ -291,6 +291,7 @@ export {
   type LogScopes,
 } from './scopes.ts'
 export * from './tracing/index.ts'
+export { AdmissionMeters } from './work/admission-meters.ts'
 export { groupRows, mergeCells } from './work/cells.ts'
 export {
   bucketOf,
@@ -304,6 +305,7 @@ export { type LevelReading, type OpenWork, openLevels } from './work/levels.ts'
 export { errorKind, NAME_CHARACTERS_MAX } from './work/names.ts'
 export type { FailureSource } from './work/noted-failures.ts'
 export type { WorkOrigin, WorkOrigins } from './work/origins.ts'
+export { type LevelSource, PolledLevels } from './work/polled-levels.ts'
 export type { RecentInterval, RecentRows } from './work/recent-rows.ts'
 export {
   EXAMPLE_MS_MIN,

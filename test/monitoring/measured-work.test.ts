@@ -113,7 +113,7 @@ it('records the wait for a lock, its hold, and who kept another program from it'
   const late = exporter.coordination.lock('invoice:17', { timeoutMs: 2_000 })
   await expect(fabric.settle(late)).rejects.toThrow('was not free')
   await fabric.settle(held.release())
-  const rows = await world.rowsOf('invoice:*', 'program')
+  const rows = (await world.rowsOf('invoice:*', 'program')).filter(({ level }) => !level)
   expect(rows).toMatchObject([
     { operation: 'acquire', program: 'billing', count: 1 },
     { operation: 'acquire', program: 'export', losses: { refused: 1 } },
@@ -122,6 +122,15 @@ it('records the wait for a lock, its hold, and who kept another program from it'
   expect(examples(rows[1])[0]).toMatch(/^the lock was held by billing at /)
   expect(rows[2]?.total?.sum_ms).toBeCloseTo(2_000, -3)
   expect(await world.rowsOf('logs.write')).not.toEqual([])
+
+  await fabric.settle(billing.coordination.lock('report:1'))
+  exporter.coordination.lock('report:1', { timeoutMs: 60_000 }).catch(() => {})
+  await fabric.advance(2_000)
+  expect((await world.rowsOf('report:*', 'reason')).at(-1)).toMatchObject({
+    operation: 'open',
+    reason: 'its holder billing',
+    level: 1,
+  })
 })
 
 it('records the reads and loads of the cache by namespace', async () => {

@@ -23,8 +23,6 @@ export function foldIds(name: string): string {
  */
 function foldIfRandom(word: string): string {
   const runs = word.match(/[A-Z]?[a-z]+/g) ?? []
-  const readable = runs.filter(
-    (run) => run.length > 2 && /[aeiouy]/i.test(run) && !/[^aeiouy]{5}/i.test(run),
-  )
+  const readable = runs.filter((run) => run.length > 2 && /[aeiouy]/i.test(run))
   return runs.length > 3 && readable.join('').length < 0.65 * word.length ? '*' : word
 }

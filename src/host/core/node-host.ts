@@ -269,7 +269,7 @@ export class NodeHost {
 
   /** Call this only after all writers have stopped. */
   async close(): Promise<void> {
-    this.meters?.dependencies.close()
+    this.meters?.close()
     this.work.close()
     await this.storage.close()
   }
@@ -377,6 +377,7 @@ export class NodeHost {
       foreign: this.foreign,
       diagnostics: this.diagnostics,
       events: this.meters?.events,
+      admissions: this.meters?.admissions,
       work: this.meters && this.work,
       ownOrigin: () => this.originWithin(currentScope()?.site?.label),
       publishEverywhere: (message) => publications.notice(message),

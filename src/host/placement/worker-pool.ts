@@ -4,10 +4,12 @@
  * A worker imports the user's module once and calls one of its exports for each call. The pool
  * starts on the first call, so a node without such functions has no threads.
  */
+
 import { availableParallelism } from 'node:os'
 import { pathToFileURL } from 'node:url'
 import type { Piscina } from 'piscina'
 import { type LogScope, markAnswered, silentLog } from '../../base/index.ts'
+import type { WorkMeter } from '../../telemetry/index.ts'
 import { answeredError, errorLine, RPC_CODES, RpcError } from '../../wire/index.ts'
 import type { WorkerFailure, WorkerOutcome, WorkerTask } from './worker.ts'
 import { workerFile } from './worker-file.ts'
@@ -57,20 +59,7 @@ export function createWorkerPool(options: WorkerPoolOptions) {
 
   async function start(): Promise<Pool> {
     try {
-      const { Piscina } = await import('piscina')
-      // `minThreads` must be at least one. Piscina terminates the thread of an aborted call, and
-      // only that minimum makes it start another for the waiting calls. Atomics are disabled
-      // because a thread that waits on them is frozen between calls, so a timer left by one call
-      // would fire during another.
-      const atomics = 'disabled'
-      started = new Piscina({
-        filename: workerFile(),
-        minThreads: 1,
-        maxThreads: threadsMax,
-        idleTimeout: 30_000,
-        atomics,
-        ...withoutInputType(process.execArgv),
-      }) as Pool
+      started = await createPool(threadsMax)
       // An error from something that a function left behind, such as a timer that throws, ends its
       // thread but not the node.
       started.on('error', (error: unknown) =>
@@ -106,19 +95,27 @@ export function createWorkerPool(options: WorkerPoolOptions) {
     /**
      * Runs a function in a worker thread. Rejects with the signal's reason once the signal has
      * aborted.
+     * @param meter Receives the time that the call has waited for a thread.
      * @throws {RpcError} With code 503 if too many calls are waiting, with code 1003 if no threads
      *   are allowed, or with the function's own code if it threw an RPC error.
      * @throws {Error} With the name and message of any other error that the function threw.
      */
-    async run(target: WorkerFunction, args: readonly unknown[], signal: AbortSignal) {
+    async run(
+      target: WorkerFunction,
+      args: readonly unknown[],
+      signal: AbortSignal,
+      meter?: WorkMeter,
+    ) {
       if (threadsMax === 0) throw noThreads()
       const task = `${target.export} of ${moduleUrl(target.module)}`
       if (log.debugOn) log.debug(`task started ${task}`)
       try {
+        const askedMs = performance.now()
         const outcome = await outcomeOf(
           { module: moduleUrl(target.module), exported: target.export, args },
           signal,
         )
+        meter?.waited(performance.now() - askedMs - outcome.ranMs)
         if (!outcome.ok) throw errorOf(outcome)
         if (log.debugOn) log.debug(`task ended ${task}`)
         return outcome.value
@@ -147,6 +144,23 @@ export function createWorkerPool(options: WorkerPoolOptions) {
       }
     },
   }
+}
+
+async function createPool(threadsMax: number): Promise<Pool> {
+  const { Piscina } = await import('piscina')
+  // `minThreads` must be at least one. Piscina terminates the thread of an aborted call, and
+  // only that minimum makes it start another for the waiting calls. Atomics are disabled
+  // because a thread that waits on them is frozen between calls, so a timer left by one call
+  // would fire during another.
+  const atomics = 'disabled'
+  return new Piscina({
+    filename: workerFile(),
+    minThreads: 1,
+    maxThreads: threadsMax,
+    idleTimeout: 30_000,
+    atomics,
+    ...withoutInputType(process.execArgv),
+  }) as Pool
 }
 
 function overloaded(waiting: number): RpcError {

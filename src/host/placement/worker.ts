@@ -15,7 +15,9 @@ export interface WorkerTask {
   readonly args: readonly unknown[]
 }
 
-export type WorkerOutcome = { readonly ok: true; readonly value: unknown } | WorkerFailure
+export type WorkerOutcome = Outcome & { readonly ranMs: number }
+
+type Outcome = { readonly ok: true; readonly value: unknown } | WorkerFailure
 
 export interface WorkerFailure {
   readonly ok: false
@@ -29,6 +31,12 @@ export interface WorkerFailure {
 }
 
 export default async function run(task: WorkerTask): Promise<WorkerOutcome> {
+  const startedMs = performance.now()
+  const outcome = await outcomeOf(task)
+  return { ...outcome, ranMs: performance.now() - startedMs }
+}
+
+async function outcomeOf(task: WorkerTask): Promise<Outcome> {
   try {
     const exports = (await import(task.module)) as Record<string, unknown>
     const target = exports[task.exported]

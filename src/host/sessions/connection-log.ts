@@ -27,7 +27,7 @@ export function createConnectionLog(
     const called = node?.name ? ` ('${node.name}')` : ''
     const text = node ? `node ${node.node}${called}, by its own word: ${problem}` : problem
     refusals.record('connection', remote, reason, text, undefined, node)
-    meters?.refused(request.headers, remote, text)
+    meters?.refused(request.headers, remote, reason, text)
     once.log(`${remote} ${reason}`, (more) =>
       log
         .scope('server')

@@ -44,7 +44,7 @@ export interface SessionRecordsDeps {
   readonly open: Set<OpenSession>
   readonly refusals: Pick<RefusalLedger, 'record'>
   /** Undefined if monitoring is disabled. */
-  readonly meters: Pick<Meters, 'connections' | 'subscribed'> | undefined
+  readonly meters: Pick<Meters, 'admissions' | 'connections' | 'subscribed'> | undefined
   /** Undefined if monitoring is disabled. */
   readonly work?: Pick<WorkTable, 'origins'> | undefined
   /** Records a loss that a client reports. */
@@ -98,6 +98,11 @@ export class SessionRecords {
   /** Undefined if monitoring is disabled. */
   get connections(): Meters['connections'] | undefined {
     return this.#deps.meters?.connections
+  }
+
+  /** Undefined if monitoring is disabled. */
+  get admissions(): Meters['admissions'] | undefined {
+    return this.#deps.meters?.admissions
   }
 
   /** Returns the origin of work that a client started inside a function or handler. */

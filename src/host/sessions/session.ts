@@ -410,6 +410,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   /** Answers a frame that is not a valid request. */
   #refuse(u: unknown, reason: unknown): void {
     if (reason instanceof RpcError) {
+      this.#deps.records.admissions?.threw('requests', this.origin?.program, reason)
       this.#send(encodeRpcError(idOf(u), reason.toObject()))
       return
     }
@@ -428,6 +429,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   /** Answers a publish, subscribe or unsubscribe frame that was not carried out. */
   #refuseOperation(frame: Frame, error: unknown): void {
     const reason = this.#reasonOf(error)
+    const door = /-subscribe|^presence-/.test(roleText(frame.role)) ? 'subscriptions' : 'requests'
+    this.#deps.records.admissions?.threw(door, this.origin?.program, error)
     if (error instanceof FrameError && !this.#mayAnswerError()) return
     const ack = encodeAck(idOf(frame.u), false, reason)
     this.#send(error instanceof TemporaryRefusal ? asTemporary(ack) : ack)

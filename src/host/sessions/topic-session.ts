@@ -142,10 +142,14 @@ export class TopicSession {
         fabric.presence.admit(subscription)
       })
       records.subscribed(outcome.ok)
+      const program = this.#owner.origin?.program
       if (!outcome.ok) {
+        const reason = outcome.error.startsWith('overloaded') ? 'limit' : 'invalid'
+        records.admissions?.refused('subscriptions', program, reason, outcome.error)
         this.#answers.send(encodeAck(u, false, outcome.error))
         return
       }
+      records.admissions?.admitted('subscriptions', program)
       this.#notifier.takesBatches ||= this.#agreesToBatches(frame)
       const missed = subscription.getBacklog ? exchange.backlogFor(this.#owner, subscription) : []
       const synced = fabric.synced()
@@ -202,6 +206,7 @@ export class TopicSession {
         }
         isFirst = false
       })
+      records.admissions?.admitted('subscriptions', this.#owner.origin?.program)
     } catch (error) {
       this.#answers.refuse(frame, error)
     }

@@ -1,6 +1,6 @@
 /** Records the connections of applications, and reports when an application starts. */
 import type { Clock } from '../../base/index.ts'
-import type { WorkOrigin, WorkSeries, WorkTable } from '../../telemetry/index.ts'
+import type { AdmissionMeters, WorkOrigin, WorkSeries, WorkTable } from '../../telemetry/index.ts'
 import { type CloseInfo, type Connection, dialingProgram, nodeIn } from '../../transport/index.ts'
 import { errorLine } from '../../wire/index.ts'
 
@@ -30,13 +30,15 @@ interface KnownProgram {
 export class ConnectionMeters {
   readonly #clock: Clock
   readonly #work: WorkTable
+  readonly #admissions: AdmissionMeters
   readonly #series: WorkSeries
   readonly #reconnections: WorkSeries
   /** When the latest connection of each process closed, in monotonic milliseconds. */
   readonly #closedMs = new Map<string, number>()
   readonly #programs = new Map<string, KnownProgram>()
 
-  constructor(clock: Clock, work: WorkTable) {
+  constructor(clock: Clock, work: WorkTable, admissions: AdmissionMeters) {
+    this.#admissions = admissions
     this.#clock = clock
     this.#work = work
     this.#series = work.series('connection')
@@ -52,6 +54,7 @@ export class ConnectionMeters {
   accepted(connection: Connection): void {
     if (isOfNode(connection)) return
     this.#series.meter(programOf(connection), NO_LABELS).count()
+    this.#admissions.admitted('connections', programOf(connection))
     const dialing = dialingProgram(connection.headers)
     if (dialing === undefined || dialing.program === COMMAND_LINE) return
     this.#noteStart(dialing)
@@ -73,10 +76,11 @@ export class ConnectionMeters {
     this.#series.meter(programOf(connection), NO_LABELS).failedLater(text)
   }
 
-  refused(headers: Connection['headers'], address: string, reason: string): void {
+  refused(headers: Connection['headers'], address: string, reason: string, text: string): void {
     if (nodeIn(headers) !== undefined) return
     const program = dialingProgram(headers)?.program ?? address
-    this.#series.meter(program, NO_LABELS).lost('refused', 1, reason)
+    this.#series.meter(program, NO_LABELS).lost('refused', 1, text)
+    this.#admissions.refused('connections', program, reason, text)
   }
 
   #noteStart(dialing: DialingProgram): void {

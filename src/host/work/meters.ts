@@ -3,7 +3,7 @@
  * as timelines in the event log. The node's components report here, and
  * src/diagnosis/thresholds/telemetry.ts evaluates the results.
  */
-import type { Clock, Env } from '../../base/index.ts'
+import type { Cancel, Clock, Env } from '../../base/index.ts'
 import {
   type CallOutcome,
   FailedElsewhere,
@@ -14,6 +14,7 @@ import {
 import type { Settings } from '../../settings/index.ts'
 import type { NodeStorage } from '../../storage/index.ts'
 import {
+  AdmissionMeters,
   EventLog,
   FailingFunctions,
   FederationLinks,
@@ -35,6 +36,7 @@ import {
   type RpcRequest,
 } from '../../wire/index.ts'
 import { ConnectionMeters } from './connection-meters.ts'
+import { measureDatabase } from './database-meters.ts'
 import { DependencyMeters } from './dependency-meters.ts'
 import { failureSourceOf } from './failure-source.ts'
 import { FunctionWindow } from './function-window.ts'
@@ -83,6 +85,7 @@ export class Meters implements RequestObserver {
    * `emit_federation_metrics` is off.
    */
   readonly federationDecisions: Record<string, number> | undefined
+  readonly admissions: AdmissionMeters
   readonly connections: ConnectionMeters
   readonly dependencies: DependencyMeters
   /** Returns the storage with its operations measured. */
@@ -96,6 +99,7 @@ export class Meters implements RequestObserver {
   readonly #published: WorkMeter
   readonly #delivered: WorkMeter
   readonly #subscribed: WorkMeter
+  #stopDatabase: Cancel | undefined
 
   constructor(deps: MetersDeps) {
     const { connections, env, release, settings, subscribers, waitingFunctions, work } = deps
@@ -103,10 +107,14 @@ export class Meters implements RequestObserver {
     const { clock } = env
     const { clusterId, federationConfig, name } = settings
     this.#clusterId = clusterId
-    this.connections = new ConnectionMeters(clock, work)
+    this.admissions = new AdmissionMeters(work, release)
+    this.connections = new ConnectionMeters(clock, work, this.admissions)
     this.dependencies = new DependencyMeters(env, work, release)
     work.addLevels(() => openCallLevels(deps))
-    this.measuredStorage = (storage) => measuredStorage(storage, clock, work)
+    this.measuredStorage = (storage) => {
+      if ('shared' in storage) this.#stopDatabase = measureDatabase(storage, env, work, release)
+      return measuredStorage(storage, clock, work)
+    }
     this.#clock = clock
     this.#work = work
     this.#answered = work.meter('request', '')
@@ -274,6 +282,11 @@ export class Meters implements RequestObserver {
   decided(verdict: string): void {
     if (this.federationDecisions !== undefined)
       this.federationDecisions[verdict] = (this.federationDecisions[verdict] ?? 0) + 1
+  }
+
+  close(): void {
+    this.dependencies.close()
+    this.#stopDatabase?.()
   }
 
   #failed(fun: string, ms: number, error: unknown): void {

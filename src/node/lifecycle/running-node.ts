@@ -80,6 +80,7 @@ import {
   forNodes,
   type RegisteredFunction,
   RegistrationError,
+  type RunningCall,
   withCheckedArguments,
   withSchemas,
 } from '../../rpc/index.ts'
@@ -311,7 +312,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
         code: 'invalid_option',
       })
     }
-    return { invoke: (args, call) => this.#workers.run(worker, args, call.signal) }
+    return {
+      invoke: (args, call) =>
+        this.#workers.run(worker, args, call.signal, (call as RunningCall).meter),
+    }
   }
 
   unregister(name: string, version?: string): number {

@@ -4,6 +4,7 @@
  */
 import { closeScope, type Env, runInScope, WorkSite } from '../../base/index.ts'
 import {
+  AdmissionMeters,
   EXAMPLE_MS_MIN,
   type WorkOrigin,
   type WorkSeries,
@@ -46,6 +47,7 @@ const VERSIONS_MAX = 1_000
 
 export class CallMeters {
   readonly examples: CallExamples
+  readonly admissions: AdmissionMeters
   readonly #table: WorkTable
   readonly #options: CallMetersOptions
   readonly #requests: WorkSeries
@@ -59,6 +61,7 @@ export class CallMeters {
     this.#table = table
     this.#options = options
     this.examples = new CallExamples(table.examples, options.env.clock, options.waitingFunctions)
+    this.admissions = new AdmissionMeters(table, options.release)
     this.#requests = table.series('call', { operation: 'request', release: undefined })
     this.#forwards = table.series('call', { operation: 'forward', release: undefined })
   }
@@ -139,6 +142,8 @@ export class CallMeters {
 
   /** Records a call that never ran, or whose caller did not get the answer. */
   lost(fun: string, origin: WorkOrigin, reason: LossReason, error: unknown, times = 1): void {
+    if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden)
+      this.admissions.threw('requests', origin.program, error)
     if (!this.#options.isMeasured(fun)) return
     this.#requests
       .meter(fun, origin)

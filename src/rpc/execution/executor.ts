@@ -270,10 +270,8 @@ export class Executor {
   }
 
   /** Returns the error with which a new request is refused, or undefined if it is accepted. */
-  #refusal(
-    { caller, inFlight }: RequestSource,
-    cmds: readonly Command[],
-  ): RpcErrorObject | undefined {
+  #refusal(source: RequestSource, cmds: readonly Command[]): RpcErrorObject | undefined {
+    const { caller, inFlight } = source
     const isClosed = this.#isClosedToOutside
     if (
       this.#isStopping ||
@@ -284,6 +282,8 @@ export class Executor {
     if (inFlight.size < max) return undefined
     this.#host.counters.overloaded++
     const why = `${inFlight.size} requests in flight on this connection, limit ${max}`
+    const { meters } = this.#deps
+    meters?.admissions.refused('requests', meters.originOf(source).program, 'limit', why)
     return overloaded(why, RETRY_AFTER_SECONDS)
   }
 

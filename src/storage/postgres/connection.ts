@@ -60,17 +60,19 @@ const BEGIN = `
   SET LOCAL idle_in_transaction_session_timeout = '5s';
   ${settingsFor('LOCAL')}`
 
+/** How many connections the server, the user and the database admit. The last two may be NULL. */
+export const CONNECTION_LIMITS = `
+  current_setting('max_connections')::integer
+    - current_setting('superuser_reserved_connections')::integer
+    - coalesce(current_setting('reserved_connections', true)::integer, 0),
+  (SELECT nullif(rolconnlimit, -1) FROM pg_roles WHERE rolname = session_user),
+  (SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database())`
+
 /** This only reads, so it leaves nothing in a session that other applications use. */
 const PROBE = `
   SELECT pg_backend_pid() AS pid,
     current_setting('transaction_read_only')::boolean AS "isReadOnly",
-    least(
-      current_setting('max_connections')::integer
-        - current_setting('superuser_reserved_connections')::integer
-        - coalesce(current_setting('reserved_connections', true)::integer, 0),
-      (SELECT nullif(rolconnlimit, -1) FROM pg_roles WHERE rolname = session_user),
-      (SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database())
-    ) AS admitted`
+    least(${CONNECTION_LIMITS}) AS admitted`
 
 interface Probed {
   readonly pid: number

@@ -2,7 +2,9 @@
  * The database that a URL names. If the URL lists several servers, the node uses the first one that
  * accepts writes, and chooses again when that server fails or becomes a standby.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
+import { describeThrown } from '../../base/index.ts'
 import { StorageError, storageClosed } from '../errors.ts'
 import { Connection } from './connection.ts'
 import { CONNECTIONS_MIN, connectionBudget } from './connection-budget.ts'
@@ -19,6 +21,13 @@ export interface DatabaseOptions {
   /** Called for each direct connection that becomes the reserved one, so that it can listen. */
   onListening(connection: Connection): void
 }
+
+/** @param ranMs Undefined if the statement got no connection. */
+export type StatementObserver = (
+  waitMs: number,
+  ranMs: number | undefined,
+  failure: string | undefined,
+) => void
 
 const DEADLOCK = '40P01'
 /** The server has rolled back the victim of a deadlock, so running it again is safe. */
@@ -48,6 +57,7 @@ export class Database {
   #latest: Connection | undefined
   /** The number of live nodes, or undefined until it is known. */
   nodes: number | undefined
+  observer: StatementObserver | undefined
 
   constructor(options: DatabaseOptions) {
     const { hasApplicationName, place, servers, warnings } = serversOf(options.url)
@@ -91,9 +101,17 @@ export class Database {
   async query<Row>(sql: string, values: readonly unknown[], lane: Lane = 'work'): Promise<Row[]> {
     const limitMs = lane === 'heartbeat' ? HEARTBEAT_LIMIT_MS : undefined
     for (let attempt = 1; ; attempt++) {
+      const askedMs = performance.now()
+      let begunMs: number | undefined
       try {
-        return await this.withConnection((one) => one.query<Row>(sql, values, limitMs), lane)
+        const rows = await this.withConnection((one) => {
+          begunMs = performance.now()
+          return one.query<Row>(sql, values, limitMs)
+        }, lane)
+        this.#observe(askedMs, begunMs, undefined)
+        return rows
       } catch (error) {
+        this.#observe(askedMs, begunMs, failureText(error))
         if (sqlStateOf(error) !== DEADLOCK || attempt === ATTEMPTS_MAX) throw error
       }
     }
@@ -126,6 +144,11 @@ export class Database {
     const last = this.#current
     this.#current = undefined
     await last?.pool.end()
+  }
+
+  #observe(askedMs: number, begunMs: number | undefined, failure: string | undefined): void {
+    const nowMs = performance.now()
+    this.observer?.((begunMs ?? nowMs) - askedMs, begunMs && nowMs - begunMs, failure)
   }
 
   #use(server: Server, first: Connection): void {
@@ -200,4 +223,10 @@ function refusalIn(error: unknown): Error | undefined {
   const isWrapped = error instanceof PoolTimeoutError || error instanceof StorageError
   const cause = isWrapped ? error.cause : error
   return isFull(cause) ? (cause as Error) : undefined
+}
+
+/** The message of an error about data, or of one that a trigger has raised, may quote a value. */
+function failureText(error: unknown): string {
+  const code = String(sqlStateOf(error))
+  return /^(?:22|23|P0)/.test(code) ? `SQLSTATE ${code}` : describeThrown(error).message
 }

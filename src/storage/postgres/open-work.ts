@@ -2,6 +2,7 @@
 import { JOB_RELAY_PREFIX } from '../../wire/index.ts'
 import type { Cursors } from './cursors.ts'
 import { gathered } from './gather.ts'
+import { IntervalClaims } from './interval-claims.ts'
 import type { Query } from './query.ts'
 import { statement } from './statement.ts'
 import { type Bounds, readyIn, spansOf, TIMED } from './statements/spans.ts'
@@ -38,9 +39,6 @@ const MESSAGES_MAX = 2_000
 /** This many of the oldest suspended jobs are read, and as many of the newest. */
 const JOBS_MAX = 2_500
 const QUEUES_AT_ONCE = 50
-/** A claim ends by itself, in case the clock of its node was far ahead. */
-const CLAIM_MS = 30_000
-const SERVER_MS = 'floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint'
 
 /** A row does not say when its delay ended, but the head of its body has the delay. */
 const DUE_SINCE = `sent + interval '1 s' * coalesce(substring(
@@ -105,25 +103,10 @@ const groupOpenRows = statement<Bounds & { queues: readonly number[] }, OpenRows
     GROUP BY source, state, reason) groups
   WHERE number = ANY (@queues::integer[])`)
 
-interface Claim {
-  readonly namespace: string
-  readonly start: number
-}
-
-const claimInterval = statement<Claim>(`
-  INSERT INTO mpreg.pair AS p (namespace, key, value, expires)
-  VALUES (@namespace, '', @start::bigint::text, ${SERVER_MS} + ${CLAIM_MS})
-  ON CONFLICT (namespace, key) DO UPDATE SET value = excluded.value, expires = excluded.expires
-  WHERE p.value::bigint < @start OR p.expires <= ${SERVER_MS}
-  RETURNING key`)
-
-const releaseInterval = statement<Claim>(`
-  DELETE FROM mpreg.pair WHERE namespace = @namespace AND key = '' AND value = @start::bigint::text`)
-
 export class PostgresOpenWork {
   readonly #query: Query
   readonly #cursors: Cursors
-  readonly #namespace: string
+  readonly claims: IntervalClaims
 
   /** Groups the unfinished rows of a queue. Callers that ask together share one statement. */
   readonly groups = gathered<number, OpenRows[]>({
@@ -138,19 +121,6 @@ export class PostgresOpenWork {
   constructor(query: Query, cluster: string, cursors: Cursors) {
     this.#query = query
     this.#cursors = cursors
-    this.#namespace = `open work of ${encodeURIComponent(cluster)}`
-  }
-
-  /**
-   * Resolves with true on the first node of the cluster that asks for an interval of measurements.
-   * @param start The start of the interval, in Unix seconds.
-   */
-  async claim(start: number): Promise<boolean> {
-    return (await claimInterval(this.#query, { namespace: this.#namespace, start })).length > 0
-  }
-
-  /** Lets another node claim an interval that this node has claimed, and will not report. */
-  async release(start: number): Promise<void> {
-    await releaseInterval(this.#query, { namespace: this.#namespace, start })
+    this.claims = new IntervalClaims(query, 'open work', cluster)
   }
 }

@@ -10,6 +10,7 @@ import type { Lane } from './connection-pool.ts'
 import { Database } from './database.ts'
 import { Epochs } from './epochs.ts'
 import { Heartbeats } from './heartbeats.ts'
+import { IntervalClaims } from './interval-claims.ts'
 import { LeaseTable } from './leases.ts'
 import { createLogTables } from './logs.ts'
 import { createPairTables } from './pairs.ts'
@@ -20,6 +21,7 @@ import { clusterHome, ReplicaTable, replicaHome } from './replicas.ts'
 import { migrate } from './schema.ts'
 import type { SharedQueueState } from './shared-queue-store.ts'
 import { SettingTable } from './shared-settings.ts'
+import { DatabaseStatistics } from './statistics.ts'
 import { Wakes } from './wakes.ts'
 
 export interface PostgresOptions {
@@ -93,6 +95,7 @@ export function openPostgresStorage(options: PostgresOptions): SharedStorage {
     replicas: new ReplicaTable(tables),
     leases: new LeaseTable(whenOpen(askIn('lease')), cluster, epochs),
     settings: new SettingTable(query, cluster, epochs),
+    statistics: new DatabaseStatistics(database, new IntervalClaims(query, 'statistics', cluster)),
     identify(id) {
       nodeId = id
     },

@@ -25,6 +25,7 @@ import type { BuiltinFunctions, Call, CallNode, Executor, Registry } from '../..
 import type { Settings } from '../../settings/index.ts'
 import type { NodeStorage } from '../../storage/index.ts'
 import type {
+  AdmissionMeters,
   Diagnostics,
   EventLog,
   ExplainedReason,
@@ -90,6 +91,8 @@ export interface SystemHost {
   readonly events: Pick<EventLog, 'report' | 'answered'> | undefined
   /** The table of measurements, or undefined if the node takes no measurements. */
   readonly work?: WorkTable | undefined
+  /** Undefined if the node takes no measurements. */
+  readonly admissions?: AdmissionMeters | undefined
   /** Returns the labels of work that the node's own application starts now. */
   ownOrigin?(): WorkOrigin
   /**

@@ -2,13 +2,15 @@
  * The components that a node has once its queues are turned on. This module and its imports are
  * loaded only for the first such node of a process, so that other nodes start faster.
  */
+
 import type { Caller } from '../../rpc/index.ts'
 import type { NodeStorage, SharedStorage, Storage } from '../../storage/index.ts'
+import { PolledLevels } from '../../telemetry/index.ts'
 import type { QueueConfig, QueueSendResult, ResourceReading } from '../../wire/index.ts'
 import type { SystemFunction, SystemHost, SystemMeter } from '../contract/index.ts'
 import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
-import { OpenLevels } from './diagnosis/open-levels.ts'
+import { queueLevels } from './diagnosis/open-levels.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
 import type { KnownConsumer } from './front/counts/known-consumer.ts'
 import { measuredSend } from './front/counts/measured-sends.ts'
@@ -58,7 +60,7 @@ export class ServedQueues implements QueueApi {
   merging: QueueMerging | undefined
   /** Set by `start`, if the node takes measurements. */
   #watch: ConsumerWatch | undefined
-  #levels: OpenLevels | undefined
+  #levels: PolledLevels | undefined
 
   constructor(host: SystemHost) {
     const { env, events, settings, work } = host
@@ -168,8 +170,8 @@ export class ServedQueues implements QueueApi {
     const { env, events, nodeId, storage, work } = this.#host
     this.#jobs.start()
     if (events === undefined) return
-    const claims = this.local ? undefined : (storage() as SharedStorage).shared.openWork
-    this.#levels = work && new OpenLevels({ env, work, queues: this.registry, claims })
+    const claims = this.local ? undefined : (storage() as SharedStorage).shared.openWork.claims
+    this.#levels = work && new PolledLevels(env, work, queueLevels(this.registry, claims))
     this.#watch = new ConsumerWatch({
       clock: env.clock,
       timers: env.timers,

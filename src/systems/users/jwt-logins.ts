@@ -21,6 +21,8 @@ const EVENT_TYPE = /^(?:application\/)?(?:logout|secevent)\+jwt$/i
 const LOGOUT_EVENT = 'http://schemas.openid.net/event/backchannel-logout'
 /** The claims that name the application in the tokens of providers that write no audience. */
 const CLIENT_CLAIMS = ['azp', 'client_id']
+export const LOGIN_EXPIRED = 'the login has expired'
+export const TOKEN_MISSING = 'a token is required'
 
 export class JwtLogins {
   readonly #env: Env
@@ -38,7 +40,7 @@ export class JwtLogins {
   async authenticate({ cookies, token }: Login): Promise<UserGrant | undefined> {
     const { cookie, grant } = this.#options
     const text = token ?? (cookie === undefined ? undefined : cookies[cookie])
-    if (text === undefined) throw new LoginRefusedError('a token is required')
+    if (text === undefined) throw new LoginRefusedError(TOKEN_MISSING)
     const verified = await this.#verify(text)
     const problem = this.#purposeProblem(verified)
     if (problem !== undefined) throw new LoginRefusedError(problem)
@@ -97,7 +99,7 @@ export class JwtLogins {
       })
     } catch (error) {
       if (error instanceof jose.errors.JWTExpired)
-        throw new LoginRefusedError('the login has expired', { cause: error })
+        throw new LoginRefusedError(LOGIN_EXPIRED, { cause: error })
       if (!(error instanceof jose.errors.JOSEError)) throw error
       throw new LoginRefusedError(`the token is not valid: ${error.message}`, { cause: error })
     }

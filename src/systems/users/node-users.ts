@@ -28,7 +28,7 @@ import {
 import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
 import { RecordExchange } from '../records/index.ts'
 import { userIdRule } from './check-users.ts'
-import { CLOCK_SKEW_SECONDS } from './jwt-logins.ts'
+import { CLOCK_SKEW_SECONDS, LOGIN_EXPIRED, TOKEN_MISSING } from './jwt-logins.ts'
 import type { AdmittedLogin, Limits, Logins } from './logins.ts'
 import { StoredRevocations } from './stored-revocations.ts'
 import { type KeptOrder, ORDERS_MAX, UserOrders } from './user-orders.ts'
@@ -84,6 +84,7 @@ export class NodeUsers implements Users {
   readonly #accounts = new Map<string, Account>()
   readonly #orders: UserOrders
   readonly #once: OncePer
+  readonly #admissions: SystemHost['admissions']
   readonly #storage: SystemHost['storage']
   /** Undefined if the node has no storage, and while it reads the stored revocations. */
   #stored: StoredRevocations | undefined
@@ -96,7 +97,8 @@ export class NodeUsers implements Users {
   #loginsRefused = 0
   #limited = 0
 
-  constructor({ env, settings, storage, visibility }: SystemHost) {
+  constructor({ admissions, env, settings, storage, visibility }: SystemHost) {
+    this.#admissions = admissions
     this.#storage = storage
     this.#env = env
     this.#clusterId = settings.clusterId
@@ -141,7 +143,11 @@ export class NodeUsers implements Users {
   async logIn(logins: Logins, presented: Login): Promise<AdmittedLogin | AccessRefused> {
     const login = await logins.admit(presented)
     const refusal = 'status' in login ? login : this.#loginRefusal(login)
-    if (refusal === undefined) return login
+    if (refusal === undefined) {
+      this.#admissions?.admitted('logins', USER_IDENTITY)
+      return login
+    }
+    this.#admissions?.refused('logins', USER_IDENTITY, refusalCode(refusal, login), refusal.reason)
     this.#loginsRefused++
     this.#once.log('login', (more) =>
       this.#env.log
@@ -157,7 +163,9 @@ export class NodeUsers implements Users {
     if (reason !== undefined) return { status: 401, reason }
     const { connectionsMax } = login.limits
     if (this.#accountOf(login).connections.length < connectionsMax) return undefined
-    return { status: 429, reason: this.#limit(`${connectionsMax} connections`, 'connectionsMax') }
+    const limited = this.#limit(`${connectionsMax} connections`, 'connectionsMax')
+    this.#admissions?.refused('connections', USER_IDENTITY, 'limit', limited)
+    return { status: 429, reason: limited }
   }
 
   /** Counts requests against the user's rate. Returns the reason if they exceed it. */
@@ -275,7 +283,7 @@ export class NodeUsers implements Users {
 
   #loginRefusal(login: AdmittedLogin): AccessRefused | undefined {
     const isExpired = login.expiresAt !== undefined && login.expiresAt <= this.#env.clock.wall()
-    const reason = isExpired ? 'the login has expired' : this.#orders.reasonAgainst(login)
+    const reason = isExpired ? LOGIN_EXPIRED : this.#orders.reasonAgainst(login)
     if (reason !== undefined) return { status: 401, reason }
     const account = this.#accountOf(login)
     // The latest login decides the limits, for example after the user has changed their plan.
@@ -377,6 +385,17 @@ export class NodeUsers implements Users {
     )
     return reason
   }
+}
+
+/** @param answer What the application has said about the login. */
+function refusalCode(
+  { reason, status }: AccessRefused,
+  answer: AdmittedLogin | AccessRefused,
+): string {
+  if (status !== 401) return status === 429 ? 'limit' : 'unavailable'
+  if (reason === LOGIN_EXPIRED) return 'expired'
+  if (reason === TOKEN_MISSING) return 'missing'
+  return 'status' in answer ? 'invalid' : 'revoked'
 }
 
 /** After a reconnect, a client restores all its subscriptions at once. */

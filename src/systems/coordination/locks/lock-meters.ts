@@ -1,6 +1,11 @@
 /** Records how long locks are waited for and held. Only the leader sees all of that. */
-import type { Clock } from '../../../base/index.ts'
-import type { WorkSeries, WorkTable } from '../../../telemetry/index.ts'
+import { type Clock, foldIds } from '../../../base/index.ts'
+import {
+  type OpenWork,
+  openLevels,
+  type WorkSeries,
+  type WorkTable,
+} from '../../../telemetry/index.ts'
 import type { WorkLabels } from '../../../wire/index.ts'
 import { placeKey } from './leases.ts'
 import type { Locks } from './locks.ts'
@@ -42,6 +47,7 @@ export class LockMeters {
     this.#work = work
     this.#acquire = work.series('lock', { operation: 'acquire', entry: undefined })
     this.#hold = work.series('lock', { operation: 'hold', entry: undefined })
+    work.addLevels(() => openLevels('lock', this.#waiters(), clock.monotonic()))
   }
 
   /** @param origin The text of the requester's origin, if it is known. */
@@ -126,5 +132,16 @@ export class LockMeters {
 
   clear(): void {
     this.#places.clear()
+  }
+
+  /** The holder is known only if it has requested the lock here too. */
+  #waiters(): OpenWork[] {
+    return [...Map.groupBy(this.#places.values(), ({ name }) => name)].flatMap(([name, places]) => {
+      const holder = places.findLast(({ isHeld }) => isHeld)?.labels.program
+      const labels = { reason: holder === undefined ? 'its holder' : `its holder ${holder}` }
+      return places
+        .filter(({ isHeld }) => !isHeld)
+        .map(({ sinceMs }) => ({ name: foldIds(name), labels, sinceMs }))
+    })
   }
 }

@@ -1,0 +1,159 @@
+/**
+ * Reads what the server's statistics views say about its sessions and about our tables. It reads no
+ * statement's text, locks none of our tables, and leaves nothing in its session.
+ *
+ * Without the role `pg_read_all_stats`, the sessions of other users show only their application and
+ * their transaction ids. https://www.postgresql.org/docs/current/monitoring-stats.html
+ */
+import type { WorkLabels } from '../../wire/index.ts'
+import { CONNECTION_LIMITS } from './connection.ts'
+import type { Database, StatementObserver } from './database.ts'
+import type { IntervalClaims } from './interval-claims.ts'
+
+interface DatabaseLevel {
+  readonly labels: WorkLabels
+  readonly level: number
+  readonly limit?: number | undefined
+  readonly oldestMs?: number | undefined
+}
+
+interface Session {
+  readonly pid: number
+  readonly program: string
+  readonly state: string
+  readonly isOfUser: boolean
+  readonly isOfDatabase: boolean
+  readonly isOfNode: boolean
+  /** The id of its transaction, if that has written. */
+  readonly xid: string | null
+  /** The oldest transaction that was running when it took its snapshot, if it has one. */
+  readonly xmin: string | null
+  readonly transactionMs: number | null
+  readonly statementMs: number | null
+  readonly blocker: number | null
+}
+
+interface Views {
+  readonly sessions: readonly Session[]
+  readonly limits: readonly [server: number, user: number | null, database: number | null]
+  readonly deadRows: Readonly<Record<string, number>> | null
+}
+
+const LASTING_MS = 1_000
+
+const READ_VIEWS = `
+  WITH session AS (
+    SELECT pid,
+      coalesce(nullif(application_name, ''), 'user ' || usename) AS program,
+      coalesce(state, 'unknown') AS state,
+      usename = session_user AS "isOfUser",
+      datname = current_database() AS "isOfDatabase",
+      application_name LIKE 'mpreg %'
+        OR application_name = current_setting('application_name') AS "isOfNode",
+      backend_xid::text AS xid,
+      backend_xmin::text AS xmin,
+      extract(epoch FROM now() - xact_start) * 1000 AS "transactionMs",
+      extract(epoch FROM now() - query_start) * 1000 AS "statementMs",
+      CASE WHEN pid IN (SELECT pid FROM pg_locks WHERE NOT granted)
+        THEN (pg_blocking_pids(pid))[1] END AS blocker
+    FROM pg_stat_activity
+    WHERE datname IS NOT NULL AND usename IS NOT NULL
+      AND coalesce(backend_type, 'client backend') = 'client backend')
+  SELECT json_build_object(
+    'sessions', (SELECT json_agg(session) FROM session),
+    'limits', json_build_array(${CONNECTION_LIMITS}),
+    'deadRows', (
+      SELECT json_object_agg(relname, pg_stat_get_dead_tuples(oid)) FROM pg_class
+      WHERE relkind = 'r' AND relnamespace = 'mpreg'::regnamespace)
+  )::text AS views`
+
+export class DatabaseStatistics {
+  readonly claims: IntervalClaims
+  readonly #database: Database
+  /** When each transaction was first seen. This gives an age to those whose start is hidden. */
+  #firstSeenMs = new Map<string, number>()
+
+  constructor(database: Database, claims: IntervalClaims) {
+    this.#database = database
+    this.claims = claims
+  }
+
+  onStatement(observer: StatementObserver): void {
+    this.#database.observer = observer
+  }
+
+  /** Uses the reserved connection, because all others may be taken or blocked. */
+  async levels(): Promise<DatabaseLevel[]> {
+    const [row] = await this.#database.query<{ views: string }>(READ_VIEWS, [], 'lease')
+    const views: Views = JSON.parse((row as { views: string }).views)
+    const here = views.sessions.filter(({ isOfDatabase }) => isOfDatabase)
+    return [
+      ...connections(views),
+      ...this.#transactions(here),
+      ...lockWaits(here),
+      ...Object.entries(views.deadRows ?? {}).map(([key, level]) => ({
+        labels: { operation: 'dead_rows', key },
+        level,
+      })),
+    ]
+  }
+
+  #transactions(sessions: readonly Session[]): DatabaseLevel[] {
+    const nowMs = performance.now()
+    const earlier = this.#firstSeenMs
+    this.#firstSeenMs = new Map()
+    // While a transaction is open, all new snapshots have its id, however short they are.
+    const writers = new Set(sessions.map(({ xid }) => xid))
+    const open = sessions.map(({ pid, program, state, transactionMs, xid, xmin }) => {
+      const id = xid ?? (writers.has(xmin) ? null : xmin)
+      const sinceMs = earlier.get(`${pid} ${id}`) ?? nowMs
+      if (id !== null) this.#firstSeenMs.set(`${pid} ${id}`, sinceMs)
+      return { labels: { program, reason: state }, ms: transactionMs ?? nowMs - sinceMs }
+    })
+    return lasting('transactions', open)
+  }
+}
+
+/** Counts the sessions that fall under the limit with the fewest free connections. */
+function connections({ limits: [server, user, database], sessions }: Views): DatabaseLevel[] {
+  const { counted, limit } = [
+    { limit: server, counted: sessions },
+    { limit: user ?? server, counted: sessions.filter(({ isOfUser }) => isOfUser) },
+    { limit: database ?? server, counted: sessions.filter(({ isOfDatabase }) => isOfDatabase) },
+  ].reduce((a, b) => (b.limit - b.counted.length < a.limit - a.counted.length ? b : a))
+  return [...Map.groupBy(counted, ({ program }) => program)]
+    .sort(([, a], [, b]) => b.length - a.length)
+    .map(([program, { length }], index) => ({
+      labels: { operation: 'connections', program },
+      level: length,
+      limit: index === 0 ? limit : undefined,
+    }))
+}
+
+/** Counts the statements of nodes that wait for a lock, by the session at the head of the chain. */
+function lockWaits(sessions: readonly Session[]): DatabaseLevel[] {
+  const byPid = new Map(sessions.map((session) => [session.pid, session]))
+  const waits = sessions
+    .filter(({ blocker, isOfNode }) => isOfNode && blocker !== null)
+    .map((waiter) => {
+      let head: Session | undefined = waiter
+      // The sessions of a deadlock form a cycle.
+      for (let hops = 0; head !== undefined && head.blocker !== null && hops < byPid.size; hops++)
+        head = byPid.get(head.blocker)
+      return { labels: { program: head?.program }, ms: waiter.statementMs ?? 0 }
+    })
+  return lasting('lock_waits', waits)
+}
+
+function lasting(
+  operation: string,
+  open: readonly { readonly labels: WorkLabels; readonly ms: number }[],
+): DatabaseLevel[] {
+  const old = open.filter(({ ms }) => ms > LASTING_MS).sort((a, b) => b.ms - a.ms)
+  if (old.length === 0) return [{ labels: { operation }, level: 0 }]
+  return [...Map.groupBy(old, ({ labels }) => JSON.stringify(labels)).values()].map((group) => ({
+    labels: { ...group[0]?.labels, operation },
+    level: group.length,
+    oldestMs: group[0]?.ms,
+  }))
+}

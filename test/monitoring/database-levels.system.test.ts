@@ -1,0 +1,109 @@
+import { Client } from 'pg'
+import { it, type TestContext } from 'vitest'
+import { createNode } from '../../src/index.ts'
+import { openPostgresStorage } from '../../src/storage/postgres/storage.ts'
+import type { WorkInterval } from '../../src/wire/index.ts'
+import { isPgBouncerNeeded, startPgBouncer } from '../storage/pgbouncer.ts'
+import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
+
+const PATIENCE = { timeout: 90_000 }
+
+/** Starts a server on which the nodes and the other applications are different ordinary users. */
+async function startServer({ onTestFinished }: TestContext) {
+  const server = await createPostgresServer({ settings: ['max_connections=20', 'autovacuum=off'] })
+  onTestFinished(() => server.dispose())
+  await server.start()
+  const urlOf = (username: string) => Object.assign(new URL(server.url), { username }).href
+  async function session(url: string, name: string, sql = '') {
+    const client = new Client({ connectionString: url })
+    client.on('error', () => {})
+    await client.connect()
+    onTestFinished(() => client.end())
+    await client.query(`SET application_name = '${name}'`)
+    await client.query(sql)
+    return client
+  }
+  const admin = await session(
+    server.url,
+    'admin',
+    `CREATE USER app; CREATE USER other IN ROLE pg_write_all_data;
+    GRANT CREATE ON DATABASE ${new URL(server.url).pathname.slice(1)} TO app`,
+  )
+  return { admin, session, app: urlOf('app'), other: urlOf('other') }
+}
+
+it.runIf(isPostgresNeeded).concurrent(
+  'one replica reports who holds connections, transactions and locks, even on a full server',
+  { timeout: 180_000 },
+  async (context) => {
+    const { expect, onTestFinished } = context
+    const { app, other, session } = await startServer(context)
+    const intervals: WorkInterval[] = []
+    for (const name of ['a', 'b']) {
+      const node = await createNode({
+        name,
+        host: '127.0.0.1',
+        port: 0,
+        databaseUrl: app,
+        logLevel: 'CRITICAL',
+      })
+      await node.start()
+      onTestFinished(() => node.stop())
+      node.debugWork().onInterval((interval) => intervals.push(interval))
+    }
+    const rows = (operation?: string) =>
+      intervals.flatMap(({ rows, start }) =>
+        rows
+          .filter(({ kind, labels }) => kind === 'database' && labels.operation === operation)
+          .map(({ cell, labels }) => ({ start, ...labels, ...cell })),
+      )
+    await expect.poll(() => rows('connections'), PATIENCE).not.toEqual([])
+    expect(rows()[0]).toMatchObject({ wait: {}, total: {} })
+    expect(rows().filter(({ failures }) => failures)).toEqual([])
+
+    await session(app, 'report', 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1')
+    await session(other, 'migration', 'BEGIN; LOCK mpreg.pair')
+    let hogs = 0
+    while (await session(other, 'hog').catch(() => false)) hogs++
+    const has = (row: object) => expect.objectContaining(row)
+    await expect
+      .poll(() => rows('transactions'), PATIENCE)
+      .toContainEqual(has({ program: 'migration', reason: 'unknown', level: 1 }))
+    await expect
+      .poll(() => rows('lock_waits'), PATIENCE)
+      .toContainEqual(has({ program: 'migration' }))
+    expect(rows('transactions')).toContainEqual(
+      has({ program: 'report', reason: 'idle in transaction' }),
+    )
+    expect(rows('connections')).toContainEqual(has({ program: 'hog', level: hogs, limit: 17 }))
+    const limits = rows('connections').filter(({ limit }) => limit)
+    expect(new Set(limits.map(({ start }) => start)).size).toBe(limits.length)
+  },
+)
+
+it.runIf(isPgBouncerNeeded).concurrent(
+  'reads dead rows and the limit of its user through a pooler',
+  { timeout: 120_000 },
+  async (context) => {
+    const { expect } = context
+    const { admin, app } = await startServer(context)
+    await admin.query('ALTER USER app CONNECTION LIMIT 9')
+    const pooler = await startPgBouncer(app)
+    context.onTestFinished(async () => pooler[Symbol.asyncDispose]())
+    const storage = openPostgresStorage({ url: pooler.url, cluster: 'c', node: 'a' })
+    context.onTestFinished(() => storage.close())
+    await storage.opened
+    const connections = (await storage.statistics.levels()).filter(
+      ({ labels }) => labels.operation === 'connections',
+    )
+    expect(connections[0]?.limit).toBe(9)
+    expect(connections.map(({ labels }) => labels.program)).not.toContain('admin')
+    await admin.query(`
+      INSERT INTO mpreg.pair (namespace, key, value) SELECT 'n', n, '' FROM generate_series(1, 500) n;
+      DELETE FROM mpreg.pair WHERE namespace = 'n'`)
+    await admin.end()
+    await expect
+      .poll(() => storage.statistics.levels(), PATIENCE)
+      .toContainEqual({ labels: { operation: 'dead_rows', key: 'pair' }, level: 500 })
+  },
+)
