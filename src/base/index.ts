@@ -11,6 +11,7 @@
 export { isAnswered, markAnswered } from './answered-errors.ts'
 export type { CallEnding, Replica } from './balancing/replica.ts'
 export * from './balancing/replica-balancer.ts'
+export * from './call-graph/caller-label.ts'
 export * from './call-graph/nested-work.ts'
 export * from './call-graph/own-requests.ts'
 export * from './call-graph/steps.ts'

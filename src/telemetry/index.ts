@@ -129,7 +129,7 @@ export {
   shapedFacts,
   type UnreachableNode,
 } from './doctor/facts/node-facts.ts'
-export { type Fault, faults, faultText, type WorkState } from './doctor/faults.ts'
+export { type Fault, faults, faultText, slowNodesIn, type WorkState } from './doctor/faults.ts'
 export {
   DETECTOR_CODES,
   FINDING_CODES,
@@ -253,7 +253,6 @@ export {
 } from './metrics/performance-views.ts'
 export type { IntervalUsage, ProcessProbe, ProcessReading } from './metrics/process-probe.ts'
 export { SystemReader, type SystemReading, type SystemSource } from './metrics/system-reading.ts'
-export { transportHealthSnapshot } from './metrics/transport-snapshot.ts'
 export {
   UnifiedMonitor,
   type UnifiedMonitorDeps,

@@ -125,6 +125,18 @@ export interface EndpointHealthSnapshot {
   readonly last_health_check: number
 }
 
+export function scoreCounts(
+  scores: readonly number[],
+): Pick<EndpointHealthSnapshot, `${'degraded' | 'failed' | 'healthy'}_connections`> {
+  const healthy = scores.filter((score) => score >= 0.8).length
+  const degraded = scores.filter((score) => score >= 0.5 && score < 0.8).length
+  return {
+    healthy_connections: healthy,
+    degraded_connections: degraded,
+    failed_connections: scores.length - healthy - degraded,
+  }
+}
+
 export class EndpointHealth {
   readonly #clock: Clock
   readonly #endpoint: string
@@ -159,14 +171,10 @@ export class EndpointHealth {
     const operations = sum((health) => health.operations)
     const successes = sum((health) => health.successes)
     const latencyMs = sum((health) => health.averageLatencyMs() * health.operations)
-    const healthy = scores.filter((score) => score >= 0.8).length
-    const degraded = scores.filter((score) => score >= 0.5 && score < 0.8).length
     return {
       endpoint: this.#endpoint,
       health_score: scores.length === 0 ? 1 : mean(scores),
-      healthy_connections: healthy,
-      degraded_connections: degraded,
-      failed_connections: all.length - healthy - degraded,
+      ...scoreCounts(scores),
       average_latency_ms: operations === 0 ? 0 : latencyMs / operations,
       error_rate_percent: operations === 0 ? 0 : (100 * (operations - successes)) / operations,
       total_operations_last_hour: sum((health) => health.operationsLastHour),

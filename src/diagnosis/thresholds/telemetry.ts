@@ -82,7 +82,7 @@ export class NodeTelemetry {
     systems.onTurnedOn(({ meter, name }) => {
       if (meter !== undefined && isMonitored(name)) this.monitor.attach(name, meter)
     })
-    this.monitor.attachTransport(meters.linkHealth.snapshots)
+    this.monitor.attachTransport(() => meters.links.endpoints())
     this.performance = new PerformanceService({ env, monitor: this.monitor, probe })
     this.thresholds = new ThresholdWatch(env, {
       contributor: (metric) => this.contributorTo(metric)?.text,
@@ -182,14 +182,12 @@ export class NodeTelemetry {
     if (cluster !== host.settings.clusterId)
       this.#meters.decided(fabric.peers.federationAllows(cluster, id).verdict)
     this.#meters.links.opened(id, cluster)
-    this.#meters.linkHealth.opened(id)
   }
 
   #linkLost({ node_url: id, why }: LostConnection): void {
-    const { linkHealth, links } = this.#meters
+    const { links } = this.#meters
     const isFault = why !== 'goodbye' && why !== 'stopping'
     links.closed(id)
-    linkHealth.closed(id)
     if (isFault) this.#reportDial(id, why)
   }
 

@@ -40,7 +40,6 @@ import { measureDatabase } from './database-meters.ts'
 import { DependencyMeters } from './dependency-meters.ts'
 import { failureSourceOf } from './failure-source.ts'
 import { FunctionWindow } from './function-window.ts'
-import { createLinkHealth, type LinkHealth } from './link-health.ts'
 import { measuredStorage } from './measured-storage.ts'
 
 export interface MetersDeps {
@@ -71,7 +70,6 @@ const FORBIDDEN = { operation: 'forbidden' } as const
 export class Meters implements RequestObserver {
   readonly events: EventLog
   readonly links: FederationLinks
-  readonly linkHealth: LinkHealth
   readonly rpc: SystemReader
   readonly pubsub: SystemReader
   /** The calls of each function, as the table of measurements reports them. */
@@ -129,7 +127,6 @@ export class Meters implements RequestObserver {
       systemName: name,
       localClusterId: clusterId,
     })
-    this.linkHealth = createLinkHealth(clock)
     this.rpc = new SystemReader(clock, {
       system: 'rpc',
       systemName: name,
@@ -206,7 +203,6 @@ export class Meters implements RequestObserver {
     const hasWaited =
       durationMs >= WAIT_MS && error === undefined && this.#waitingFunctions.has(fun)
     this.links.forwarded(hop, hasWaited ? null : durationMs, error === undefined)
-    if (!hasWaited) this.linkHealth.used(hop, durationMs, error === undefined)
     const isForeign = cluster !== this.#clusterId
     // The hop need not be recorded if the request's timeline is not kept.
     if (!isForeign && !this.events.hasRoom() && !this.events.isKept(requestId)) return

@@ -43,7 +43,7 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
   const { log, management, meters, node, problems, running, telemetry } = deps
   const { fabric, host, nodeId } = running
   const { env, settings, systems } = host
-  const { events, linkHealth, links } = meters
+  const { events, links } = meters
   const { monitor, performance } = telemetry
   const { clusterId, name, federationConfig } = settings
   const { explain } = node
@@ -74,7 +74,7 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
     },
     connections: () => connectionMetrics(links.links()),
     // Requests over links are tracked in aggregate, not individually.
-    transport: () => ({ snapshots: linkHealth.snapshots(), correlations: [] }),
+    transport: () => ({ snapshots: links.endpoints(), correlations: [] }),
     endpoints() {
       const { assignments, last_updated } = node.endpoints()
       return { last_updated: last_updated ?? 0, assignments }
@@ -169,6 +169,7 @@ function alertViews({ problems, running, telemetry }: ViewsDeps): MonitorViews['
       await running.host.systems.of(auditSystem).api?.record({
         ...by,
         outcome: 'done',
+        action: 'alert.acknowledge',
         text: `Alert ${id} was acknowledged${note === undefined ? '' : ` (${note})`}`,
       })
       return true

@@ -3,6 +3,7 @@
  * `causes`, and another lists the same fault in `effects`. To see both ends of a link, find the
  * references to its constructor in {@link faults}.
  */
+import { callerLabel } from '../../base/index.ts'
 import type { WorkSubject } from '../../wire/index.ts'
 import { pair } from './pair.ts'
 
@@ -22,7 +23,7 @@ export type WorkState =
 type MeasuredWork = WorkSubject | { readonly caller: string }
 
 function labelOf(work: MeasuredWork): string {
-  return 'caller' in work ? work.caller : `${work.kind}:${work.name}`
+  return 'caller' in work ? work.caller : callerLabel(work)
 }
 
 function about<const Name extends string>(fault: Name) {
@@ -132,6 +133,12 @@ export type Fault =
   | Readonly<ReturnType<(typeof faults)[keyof typeof faults]>>
   /** A fault that only a later release or a system of the application knows. */
   | { readonly fault: string & { readonly isForeign: true }; readonly subject: string | undefined }
+
+/** Reverses `faults.nodesSlow`. */
+export function slowNodesIn(effects: readonly Fault[] = []): string[] {
+  const { subject } = effects.find(({ fault }) => fault === 'slow-nodes') ?? {}
+  return subject ? subject.split(' ') : []
+}
 
 /** Returns the form in which a fault is sent to other nodes. Equal faults have equal texts. */
 export function faultText({ fault, subject }: Fault): string {

@@ -5,6 +5,7 @@
 import type { WorkCell } from '../../wire/index.ts'
 import { mergeCells } from '../work/cells.ts'
 import { histogramOf } from '../work/durations.ts'
+import type { TableRow } from '../work/kinds.ts'
 import type { RecentRows } from '../work/recent-rows.ts'
 import {
   CLUSTER_DEGRADED,
@@ -43,7 +44,7 @@ export interface ClusterRanking {
 export type ClusterTraffic = ReturnType<typeof createClusterTraffic>
 
 /**
- * @param calls The rows of the calls over links, which are named by their cluster.
+ * @param calls The rows of the calls over links, whose operation is their cluster.
  * @param linked Returns the clusters that this node has a link to.
  */
 export function createClusterTraffic(
@@ -54,19 +55,21 @@ export function createClusterTraffic(
   return {
     of(clusterId: string): CrossCluster | undefined {
       if (!linked().has(clusterId)) return undefined
-      return summary(calls.total(({ name }) => name === clusterId))
+      return summary(calls.total((row) => clusterOf(row) === clusterId))
     },
     /** Returns the combined statistics of all clusters except the local one. */
     crossCluster(): CrossCluster {
       const clusters = linked()
-      return summary(calls.total(({ name }) => name !== localClusterId && clusters.has(name)))
+      return summary(
+        calls.total((row) => clusterOf(row) !== localClusterId && clusters.has(clusterOf(row))),
+      )
     },
     /** Ranks the clusters that have had enough calls for a meaningful result. */
     ranking(): ClusterRanking {
       const measured: RankedCluster[] = []
       const rows = Map.groupBy(
         calls.intervals().flatMap(({ rows }) => rows),
-        ({ name }) => name,
+        clusterOf,
       )
       for (const cluster_id of linked()) {
         const cells = (rows.get(cluster_id) ?? []).map(({ cell }) => cell)
@@ -88,6 +91,10 @@ export function createClusterTraffic(
       return { slow: slow.slice(0, RANKED_CLUSTERS_MAX), fast: fast.slice(0, RANKED_CLUSTERS_MAX) }
     },
   }
+}
+
+function clusterOf({ labels }: TableRow): string {
+  return labels.operation ?? ''
 }
 
 /** Long polls have no duration, and are not counted. */

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { observedTable } from '../../../test/support/observed-table.ts'
 import { createVirtualEnv } from '../../base/index.ts'
+import { EndpointHealth } from '../../transport/index.ts'
 import { clusterHealthMap, connectionMetrics } from './cluster-health.ts'
 import { FederationLinks } from './federation-links.ts'
 
@@ -162,3 +163,27 @@ describe('clusters without a link', () => {
     })
   })
 })
+
+it.each([0, 5, 90, 2_000])(
+  'rates a link after %i calls like a connection that keeps each call',
+  async (calls) => {
+    const { env, links } = setup()
+    const model = new EndpointHealth(env.clock, 'ws://p')
+    const connection = model.open('ws://p')
+    links.opened('ws://p', 'home')
+    for (let no = 0; no < calls; no++) {
+      const [ms, ok] = [15 + 20 * env.random.next(), env.random.next() > 0.1]
+      links.forwarded('ws://p', ms, ok)
+      links.forwarded('ws://p', null, true)
+      connection.record(ok, ms)
+      await env.advance(400)
+    }
+    const { average_latency_ms, error_rate_percent, health_score, ...exact } = model.snapshot()
+    expect(links.endpoints()['ws://p']).toEqual({
+      ...exact,
+      error_rate_percent: expect.closeTo(error_rate_percent, 6),
+      overall_health_score: expect.closeTo(health_score, 1.5),
+      average_response_time_ms: expect.closeTo(average_latency_ms, 0),
+    })
+  },
+)

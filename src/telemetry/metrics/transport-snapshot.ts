@@ -1,26 +1,6 @@
-/**
- * Converts the health of transport endpoints into its reported form, and combines it into the
- * health of the transport as a whole.
- */
-import type { EndpointHealthSnapshot } from '../../transport/index.ts'
+/** Combines the health of the links into that of the transport as a whole. */
 import type { TransportHealthSnapshot } from '../../wire/index.ts'
 import type { SystemFacts } from './overall-health.ts'
-
-export function transportHealthSnapshot(health: EndpointHealthSnapshot): TransportHealthSnapshot {
-  return {
-    endpoint: health.endpoint,
-    overall_health_score: health.health_score,
-    active_connections: health.active_connections,
-    total_connections: health.total_connections,
-    healthy_connections: health.healthy_connections,
-    degraded_connections: health.degraded_connections,
-    failed_connections: health.failed_connections,
-    average_response_time_ms: health.average_latency_ms,
-    total_operations_last_hour: health.total_operations_last_hour,
-    error_rate_percent: health.error_rate_percent,
-    last_health_check: health.last_health_check,
-  }
-}
 
 /**
  * Averages the endpoints, weighted by their operations in the last hour. If no endpoint had

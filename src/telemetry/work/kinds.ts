@@ -6,8 +6,9 @@ import type { WorkKind, WorkRow } from '../../wire/index.ts'
  * which includes built-in functions and the fabric's own topics.
  *
  * - `request`: a request that entered here, wherever its calls ran. Only the rows of failed
- *   requests have a name, that of the first function.
- * - `link_call`: a call over a link to another node, by the cluster of that node.
+ *   requests have a name, that of the function that failed.
+ * - `link_call`: a call over a link to another node, with the link as its name and the cluster of
+ *   that node as its operation.
  * - `topic_operation`: a `publish`, a `deliver` or a `subscribe`.
  * - `queue_send`: a message that a queue accepted.
  * - `queue_outcome`: a message that was acknowledged or failed for good.

@@ -33,6 +33,7 @@ export class RecentRows {
   readonly #lastFailed = new Map<string, FailedName>()
   #lifetime: WorkCell = { count: 0 }
   #openedMs: number
+  readonly #observers: ((rows: readonly TableRow[]) => void)[] = []
 
   constructor(clock: Pick<Clock, 'monotonic'>, open: KindRows) {
     this.#clock = clock
@@ -47,8 +48,16 @@ export class RecentRows {
     this.#ended.push({ ...span, rows, ...notes })
     noteLast(this.#lastFailed, notes.failed)
     if (rows.length === 0) return
+    for (const observer of this.#observers) observer(rows)
     this.#counts.push({ ...span, count: countIn(rows) })
     this.#lifetime = mergeCells([this.#lifetime, ...rows.map(({ cell }) => cell)])
+  }
+
+  /**
+   * Calls the observer with the rows of each interval that ends, for as long as the table exists.
+   */
+  observe(observer: (rows: readonly TableRow[]) => void): void {
+    this.#observers.push(observer)
   }
 
   /** Returns the last 30 intervals that have ended, the oldest first. */
