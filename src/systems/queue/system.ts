@@ -91,6 +91,9 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
   async load(settings) {
     const { loadOwnQueues, RunningQueues } = await import('./running-queues.ts')
     if (settings?.enableDefaultQueue !== false) await loadOwnQueues()
+    // The simulator gives no settings, and cannot load code later.
+    if (settings === undefined)
+      await (await import('./remote/on-demand-sends.ts')).loadClusterSends()
     return (host) => new RunningQueues(host)
   },
 }

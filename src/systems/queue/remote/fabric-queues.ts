@@ -2,13 +2,13 @@
 import type { ClusterSendResult, QueueEntry, QueueSendResult } from '../../../wire/index.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { ClusterSendInit } from './cross-cluster/cluster-send-options.ts'
-import type { ClusterSends } from './cross-cluster/cluster-sends.ts'
 import type { QueueFederation, RemoteSendInit } from './federation.ts'
+import type { OnDemandSends } from './on-demand-sends.ts'
 
 /** The components that reach the queues of other nodes. */
 export interface QueueWay {
   readonly federation: QueueFederation
-  readonly clusters: ClusterSends
+  readonly clusters: OnDemandSends
   /**
    * Resolves when this node knows what its linked nodes have announced. Returns undefined if there
    * are none.

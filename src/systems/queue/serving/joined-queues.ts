@@ -5,9 +5,8 @@
 import type { NodeStorage } from '../../../storage/index.ts'
 import type { FabricHost, FabricPart, SystemHost } from '../../contract/index.ts'
 import { NewsLinks } from '../engines/postgres/news-links.ts'
-import { ClusterSends } from '../remote/cross-cluster/cluster-sends.ts'
+import { VOTE_TOPICS } from '../remote/cross-cluster/constants.ts'
 import { explainDispatch } from '../remote/cross-cluster/explain-dispatch.ts'
-import { VOTE_TOPICS } from '../remote/cross-cluster/vote-exchange.ts'
 import { QueueFederation } from '../remote/federation.ts'
 import { HubLookups } from '../remote/hub-lookups.ts'
 import { LostQueues } from '../remote/lost-queues.ts'
@@ -18,6 +17,7 @@ import {
   createNodeQuestions,
   EXCHANGE_FUNCTION,
 } from '../remote/merging/node-questions.ts'
+import { OnDemandSends } from '../remote/on-demand-sends.ts'
 import type { AnnouncedQueues } from '../remote/queue-directory.ts'
 import { UnavailableQueues, type UnavailableReport } from '../remote/unavailable-queues.ts'
 import { explainQueue } from './explain.ts'
@@ -57,7 +57,7 @@ export class JoinedQueues {
   readonly #joinedMs: number
   readonly absent: UnavailableQueues
   readonly federation: QueueFederation
-  readonly clusters: ClusterSends
+  readonly clusters: OnDemandSends
   readonly lost: LostQueues
   /** Set only if the queues are in PostgreSQL. */
   readonly #news: NewsLinks | undefined
@@ -91,7 +91,7 @@ export class JoinedQueues {
           .catch(() => {}),
       absent: (name) => this.absent.of(name),
     })
-    this.clusters = new ClusterSends({
+    this.clusters = new OnDemandSends({
       ...common,
       get queues() {
         return served()?.registry

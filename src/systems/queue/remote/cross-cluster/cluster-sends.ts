@@ -29,6 +29,7 @@ import {
   checkClusterSend,
 } from './cluster-send-options.ts'
 import { ClusterVotes, type VoteDecider } from './cluster-votes.ts'
+import { NO_DISPATCHES } from './constants.ts'
 import {
   type DispatchFailure,
   type DispatchRecord,
@@ -104,18 +105,7 @@ export class ClusterSends {
   readonly #records = new Map<string, DispatchRecord>()
   /** Clusters that have contradicted themselves. */
   readonly #untrusted = new Set<string>()
-  readonly #dispatches: Record<DispatchOutcome, number> = {
-    delivered: 0,
-    no_target_clusters: 0,
-    consensus_failed: 0,
-    consensus_timeout: 0,
-    byzantine_faults_detected: 0,
-    delivery_failed: 0,
-    dependency_failed: 0,
-    dependency_timeout: 0,
-    too_many_dispatches: 0,
-    stopping: 0,
-  }
+  readonly #dispatches: Record<DispatchOutcome, number> = { ...NO_DISPATCHES }
   /** The number of finished votes. `#decidedMs` is their total duration. */
   #decisions = 0
   #decidedMs = 0

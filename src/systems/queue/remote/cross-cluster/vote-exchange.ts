@@ -17,8 +17,7 @@ import { andThen } from '../../front/and-then.ts'
 import { makerOf } from '../maker.ts'
 import type { QueueContext, QueueDirectory } from '../queue-directory.ts'
 import type { ClusterVotes } from './cluster-votes.ts'
-
-export const VOTE_TOPICS = 'mpreg.queue.consensus.'
+import { VOTE_TOPICS } from './constants.ts'
 
 /** The maximum length of a vote's payload, which contains only a queue name and yes or no. */
 const ANSWER_CHARACTERS_MAX = 4_000
