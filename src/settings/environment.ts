@@ -136,6 +136,6 @@ function givenBy({ kind, name, path }: SettingVariable, text: string): GivenSett
  * Returns whether a variable's value is written as JSON. This applies to lists of tables, and to
  * objects whose keys the operator chooses.
  */
-function isJson({ fields, name }: AnyKind): boolean {
-  return fields !== undefined || name.startsWith('an object')
+function isJson({ fields, isOpenObject = false }: AnyKind): boolean {
+  return fields !== undefined || isOpenObject
 }

@@ -34,6 +34,10 @@ export interface Kind<Value, Input = Value> {
   readonly choices?: readonly string[]
   /** Whether the value is the path of a file or directory. */
   readonly isPath?: boolean
+  /** Whether the value cannot be written in a file or a variable, like a function. */
+  readonly isCodeOnly?: boolean
+  /** Whether the value is an object whose keys are not all declared as `fields`. */
+  readonly isOpenObject?: boolean
   /** The fields, if the value is an object or a collection of objects. */
   readonly fields?: Fields
   /**
@@ -465,6 +469,7 @@ export function record<Value, Input>(
   const secret = value.secret === true
   return {
     name,
+    isOpenObject: true,
     none: {},
     ...(secret && { secret }),
     ...(value.fields === undefined ? {} : { fields: value.fields }),
@@ -508,6 +513,7 @@ export function object<const F extends Fields>(
 export function callback<Callback extends (...args: never[]) => unknown>(): Kind<Callback> {
   return {
     name: 'a function (in code only)',
+    isCodeOnly: true,
     check: (raw, place) =>
       typeof raw === 'function' ? (raw as Callback) : codeOnly(place, 'a function', raw),
     show: () => undefined,
@@ -519,6 +525,7 @@ export function plugin<Plugin extends object>(method: keyof Plugin & string): Ki
   const name = `an object with the method ${method}`
   return {
     name: `${name} (in code only)`,
+    isCodeOnly: true,
     check(raw, place) {
       const fits = isObject(raw) && typeof raw[method] === 'function'
       return fits ? (raw as Plugin) : codeOnly(place, name, raw)

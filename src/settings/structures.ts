@@ -517,6 +517,7 @@ export function routeKeyProvider(): Kind<RouteKeyProvider, RouteKeyProvider | Ro
   return {
     ...wanted,
     name: 'a function, or an object with the method refresh (in code only)',
+    isCodeOnly: true,
     check: (raw, place) => wanted.check(typeof raw === 'function' ? { refresh: raw } : raw, place),
   }
 }
@@ -528,6 +529,7 @@ export function routeKeyProvider(): Kind<RouteKeyProvider, RouteKeyProvider | Ro
 export function notifierConfig(): Kind<NotifierConfig | null, object> {
   return {
     name: 'an object: channels, routing_rules, escalation_policies, templates',
+    isOpenObject: true,
     nullable: true,
     secret: true,
     check(raw, place) {

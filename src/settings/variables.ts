@@ -24,17 +24,13 @@ export function settingVariables(
   return Object.entries(fields).flatMap(([key, { kind }]) => {
     const path = [...above, snakeCase(key)]
     if (kind.isTable === true) return settingVariables(kind.fields, path)
-    return isCodeOnly(kind) ? [] : [{ name: variableName(path), path, kind }]
+    return kind.isCodeOnly ? [] : [{ name: variableName(path), path, kind }]
   })
 }
 
 export function variableName(path: readonly string[]): string {
   const name = path.join('__').toUpperCase()
   return otherMeanings.has(`MPREG_${name}`) ? `MPREG_NODE_${name}` : `MPREG_${name}`
-}
-
-function isCodeOnly({ name }: AnyKind): boolean {
-  return name.endsWith('(in code only)')
 }
 
 /** Variables that configure commands, tests and the process rather than a node. */

@@ -63,6 +63,12 @@ export const ROUTE_SENDER_TEXT: FixedText<{ readonly sender: string; readonly cl
   },
 }
 
+/** The cluster whose call a node has refused by its rules for other clusters. */
+export const FOREIGN_CALLER_TEXT: FixedText<string> = {
+  write: (cluster) => `Node of cluster '${cluster}'`,
+  read: (message) => /^Node of cluster '(.*?)'/.exec(message)?.[1],
+}
+
 /** The HTTP status with which a server refused a WebSocket connection. */
 export const DIAL_STATUS_TEXT: FixedText<number> = {
   write: (status) => `answered ${status}`,

@@ -2,6 +2,7 @@
  * Runs the handlers of a queue so that their calls, sends and publications are linked to the queue
  * and, where there is a tracer, continue the trace of the message's sender.
  */
+import { callerLabel } from '../../base/index.ts'
 import {
   closeScope,
   type Env,
@@ -37,7 +38,7 @@ export class HandlerScopes {
   constructor(deps: HandlerScopesDeps, queue: string) {
     this.#deps = deps
     this.#queue = queue
-    this.#site = new WorkSite(`message:${queue}`, deps.env)
+    this.#site = new WorkSite(callerLabel({ kind: 'message', name: queue }), deps.env)
   }
 
   single<T>(handle: (message: QueuedMessage<T>) => unknown): typeof handle {

@@ -5,6 +5,7 @@
  * even if another node judges it.
  */
 
+import { callerLabel } from '../../base/index.ts'
 import type { Finding } from '../../telemetry/index.ts'
 import { type Fault, faults, type WorkState } from '../../telemetry/index.ts'
 import { jobWaitReason, queueOfStep, type WorkKind, workflowQueue } from '../../wire/index.ts'
@@ -101,7 +102,7 @@ function when(condition: boolean, ...links: Fault[]): Fault[] {
 }
 
 export function subjectOf({ series }: Degradation): string {
-  return `${series.kind}:${series.name}`
+  return callerLabel(series)
 }
 
 function withinSubject(degradation: Degradation, { similarTopic }: LinkContext): Links {

@@ -1,5 +1,6 @@
 /** Turns degradations into the findings from which the list of problems is made. */
 
+import { callerLabel, callingWork } from '../../base/index.ts'
 import type { Finding } from '../../telemetry/index.ts'
 import { commands, subjects } from '../../telemetry/index.ts'
 import { queueOfStep, type Subject, workflowQueue } from '../../wire/index.ts'
@@ -183,7 +184,7 @@ function subjectsOf(
       .flatMap((one) => (one ? namedScopes(one) : []))
       .map(({ value }) => value),
     change?.labels.program ?? change?.labels.node,
-    ...(change?.subjects?.slice(0, 1) ?? []).map((subject) => `${subject.kind}:${subject.name}`),
+    ...(change?.subjects?.slice(0, 1) ?? []).map(callerLabel),
   ])
   const { kind, name } = degradation.series
   const nodes = new Set([
@@ -207,10 +208,10 @@ function subjectsOf(
     ...(kind === 'publication' ? [subjects.topic(name)] : []),
     ...(similar === undefined ? [] : [subjects.topic(similar)]),
     ...affectedValues(degradation, 'caller')
-      .filter((caller) => caller.startsWith('call:') && named.has(caller))
-      .map((caller) => caller.slice('call:'.length))
-      .filter((caller) => caller !== name)
-      .map((caller) => subjects.function(caller)),
+      .filter((caller) => named.has(caller))
+      .map(callingWork)
+      .filter((caller) => caller.kind === 'call' && caller.name !== name)
+      .map((caller) => subjects.function(caller.name)),
     ...[...nodes].flatMap((node) => {
       const id = names.nodeIdOf(node)
       return id !== undefined && (named.has(node) || kind === 'resource')

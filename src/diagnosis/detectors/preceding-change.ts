@@ -3,6 +3,7 @@
  * changes all the time in a large fabric. The change must also have touched the affected rows.
  */
 
+import { callerLabel } from '../../base/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import type { WorkChange, WorkLabels } from '../../wire/index.ts'
 import type { Degradation } from './degradation.ts'
@@ -153,7 +154,7 @@ function fitting(
 }
 
 function touchesCaller({ subjects = [] }: WorkChange, { caller }: WorkLabels): boolean {
-  return subjects.some(({ kind, name }) => `${kind}:${name}` === caller)
+  return subjects.some((subject) => callerLabel(subject) === caller)
 }
 
 function isAlongside(change: WorkChange, first: WorkChange): boolean {

@@ -5,7 +5,7 @@
  */
 
 import type { Finding } from '../../telemetry/index.ts'
-import { commands, faults, subjects } from '../../telemetry/index.ts'
+import { commands, faults, slowNodesIn, subjects } from '../../telemetry/index.ts'
 import { listed } from './amounts.ts'
 
 const SUBJECTS_MIN = 3
@@ -15,17 +15,17 @@ const TOGETHER_SECONDS = 30
 export function slowNodes(findings: readonly Finding[]): Finding[] {
   const byNodes = Map.groupBy(
     findings.filter(({ code }) => code === 'work_slower'),
-    ({ effects }) => effects?.find(({ fault }) => fault === 'slow-nodes')?.subject,
+    ({ effects }) => slowNodesIn(effects).join(),
   )
   return [...byNodes].flatMap(([nodeIds, slower]): Finding | [] => {
-    if (nodeIds === undefined || nodeIds === '') return []
+    if (nodeIds === '') return []
     const onsets = slower.map(({ since = 0 }) => since).sort((a, b) => a - b)
     const middle = onsets[onsets.length >> 1] ?? 0
     const together = slower.filter(({ since = 0 }) => Math.abs(since - middle) <= TOGETHER_SECONDS)
     const names = [...new Set(together.map(({ subject }) => subject))].sort()
     const [first] = together
     if (first === undefined || names.length < SUBJECTS_MIN) return []
-    const nodes = nodeIds.split(' ')
+    const nodes = slowNodesIn(first.effects)
     const named = together.flatMap((one) => one.subjects).find(({ id }) => id === nodes[0])
     const where = nodes.length === 1 && named ? named.text : `the same ${nodes.length} nodes`
     const change = together.every((one) => one.afterChange) ? first.afterChange : undefined

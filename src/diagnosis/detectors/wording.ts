@@ -1,6 +1,6 @@
 /** Describes a degradation in the words of an operator. */
 
-import { USER_IDENTITY } from '../../base/index.ts'
+import { callingWork, USER_IDENTITY } from '../../base/index.ts'
 import { asSentence } from '../../telemetry/index.ts'
 import type { MissReason, WorkChange, WorkKind } from '../../wire/index.ts'
 import { countText, listed, rounded, sizeText, timeText } from './amounts.ts'
@@ -254,12 +254,12 @@ function scopeText({ label, value }: Scope, series: Series): string {
     case 'entry':
       return `through ${value}`
     case 'key':
-      return `with key '${value}'`
+      return `with ${series.kind === 'call' ? 'credential' : 'key'} '${value}'`
     case 'program':
       return `${isRequester(label, series) ? 'from' : 'at'} ${value === USER_IDENTITY ? 'users' : value}`
     case 'caller': {
-      const colon = value.indexOf(':')
-      return `from ${CALLER_NOUNS[value.slice(0, colon) as WorkKind] ?? ''}'${value.slice(colon + 1)}'`
+      const { kind, name } = callingWork(value)
+      return `from ${CALLER_NOUNS[kind as WorkKind] ?? ''}'${name}'`
     }
   }
 }

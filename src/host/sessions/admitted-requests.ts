@@ -10,7 +10,12 @@ import {
   type RequestSource,
   resolveAliases,
 } from '../../rpc/index.ts'
-import { encodeRpcError, RPC_CODES, type RpcRequest } from '../../wire/index.ts'
+import {
+  encodeRpcError,
+  FOREIGN_CALLER_TEXT,
+  RPC_CODES,
+  type RpcRequest,
+} from '../../wire/index.ts'
 import type { Admission } from './admission.ts'
 
 type Respond = (text: string) => void
@@ -74,7 +79,7 @@ export class AdmittedRequests
       respond(
         encodeRpcError(u, {
           code: reason === 'rate_limited' ? RPC_CODES.rateLimited : RPC_CODES.forbidden,
-          message: `Node of cluster '${cluster}' may not call '${fun}' here`,
+          message: `${FOREIGN_CALLER_TEXT.write(cluster)} may not call '${fun}' here`,
           details: { reason, command: fun, source_cluster: cluster },
         }),
       )

@@ -26,7 +26,7 @@ const GATHER_MS = 200
 const SUBJECTS_MAX = 100
 const CHANGES_AT_ONCE_MAX = 10
 /** Actions on these things change what operators are told, but no work. */
-const NO_EFFECT = /^(?:problem|silence)\.|^Acknowledge/
+const NO_EFFECT = /^(?:alert|problem|silence)\./
 
 export class ChangeSources {
   readonly #host: NodeHost
@@ -153,7 +153,7 @@ export class ChangeSources {
   }
 
   #acted({ action, actor, outcome, subjects, text }: AuditRecord): void {
-    if (outcome !== 'done' || NO_EFFECT.test(action ?? text)) return
+    if (outcome !== 'done' || NO_EFFECT.test(action ?? '')) return
     const touched = subjects.flatMap(workSubjectOf)
     const node = subjects.find(({ kind }) => kind === 'node')
     this.#host.work.changed({

@@ -9,9 +9,10 @@
  */
 import { isAnswered, isTransientError } from '../../base/index.ts'
 import { MpregError, RPC_CODES, type RpcError } from '../errors.ts'
+import { FOREIGN_CALLER_TEXT } from '../fixed-texts.ts'
 
-/** The messages with which nodes, as opposed to functions, refuse a caller with 403 or 429. */
-const REFUSED_BY_NODE = /^(?:forbidden: ForbiddenError: |discovery_|Node of cluster ')/
+/** The codes with which nodes, as opposed to functions, refuse a caller with 403 or 429. */
+const REFUSED_BY_NODE = /^(?:forbidden: ForbiddenError: |discovery_)/
 
 /** Callers see it as the cause of an "execution failed" error. */
 export class NestedCallError extends MpregError {
@@ -31,6 +32,6 @@ export function ownFailure(error: unknown): unknown {
 function describesCall(error: RpcError): boolean {
   const { code, message, rpcCode } = error
   if (rpcCode === RPC_CODES.forbidden || rpcCode === RPC_CODES.rateLimited)
-    return REFUSED_BY_NODE.test(message)
+    return REFUSED_BY_NODE.test(message) || FOREIGN_CALLER_TEXT.read(message) !== undefined
   return code === 'schema_mismatch' || isTransientError(error, true)
 }

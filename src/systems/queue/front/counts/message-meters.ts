@@ -1,6 +1,6 @@
 /** Records the sending and handling of messages in the table of measurements, for both engines. */
 
-import { type Clock, copiedText, type NestedStep } from '../../../../base/index.ts'
+import { type Clock, callerLabel, copiedText, type NestedStep } from '../../../../base/index.ts'
 import {
   foldIds,
   type WorkMeter,
@@ -108,7 +108,9 @@ export class MessageMeters {
       if (this.#latestTicks.size >= SCHEDULES_MAX) this.#latestTicks.clear()
       this.#latestTicks.set(copiedText(key), copiedText(dueAt))
     }
-    const origin = this.#work.origins.of({ caller: `schedule:${schedule}` })
+    const origin = this.#work.origins.of({
+      caller: callerLabel({ kind: 'schedule', name: schedule }),
+    })
     this.sent(queue, origin, null)
     this.runs.started(queue, null, origin)
   }

@@ -5,7 +5,9 @@
  * acknowledgement. The error rate is the fraction of permanent failures among all outcomes, since a
  * waiting message has neither succeeded nor failed.
  */
+
 import type { Clock } from '../../../../base/index.ts'
+import { callerLabel } from '../../../../base/index.ts'
 import {
   type EventLog,
   foldIds,
@@ -62,7 +64,7 @@ export function createQueueMeter({
       events.answered(message_id, 'queue', queue, 0, clock.monotonic(), reason)
     },
     routed: (queue, { messageId, topic }, { error_message: error, message_id, success: ok }) => {
-      meters.sentBy(queue, `publication:${foldIds(topic)}`, error)
+      meters.sentBy(queue, callerLabel({ kind: 'publication', name: foldIds(topic) }), error)
       events.report({
         kind: 'enqueue',
         id: messageId,
