@@ -98,8 +98,9 @@ describe('mpreg monitor alerts', () => {
     const listed = { ...failing, alert_id: 'listed', problem_id: 'alert_active-1-2' }
     const ending = { ...failing, alert_id: 'ending', problem_id: null }
     const young = { ...ending, alert_id: 'young', timestamp: now }
+    const slow = { ...young, alert_id: 'slow', metric_name: 'avg_latency_ms' }
     const active = await startFakeMonitoring({
-      '/alerts': { body: { active_alerts: [listed, ending, young], timestamp: now } },
+      '/alerts': { body: { active_alerts: [listed, ending, young, slow], timestamp: now } },
       '/alerts/history': { body: { alert_history: [] } },
     })
     const { stdout } = await mpreg(['monitor', 'alerts', '--url', active.url])
@@ -108,6 +109,7 @@ describe('mpreg monitor alerts', () => {
       expect.stringContaining('- part of problem alert_active-1-2\n'),
       expect.stringContaining('- its cause is over: the figure is that of the last minutes\n'),
       expect.stringContaining('- the doctor reports it once it has lasted for 10 s\n'),
+      expect.stringContaining('- the doctor reports latency only while it is worse than usual'),
     ])
   })
 

@@ -96,6 +96,8 @@ function doctorStatusLines(alert: JsonObject, now: number): string[] {
   const problem = textAt(alert, 'problem_id')
   if (problem !== undefined) return [`- part of problem ${problem}`]
   if (alert.problem_id !== null || textAt(alert, 'severity') !== 'critical') return []
+  if (textAt(alert, 'metric_name') === 'avg_latency_ms')
+    return ['- the doctor reports latency only while it is worse than usual']
   return now - (numberAt(alert, 'timestamp') ?? 0) < ALERT_LASTING_SECONDS
     ? [`- the doctor reports it once it has lasted for ${ALERT_LASTING_SECONDS} s`]
     : ['- its cause is over: the figure is that of the last minutes']

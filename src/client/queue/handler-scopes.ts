@@ -2,8 +2,8 @@
  * Runs the handlers of a queue so that their calls, sends and publications are linked to the queue
  * and, where there is a tracer, continue the trace of the message's sender.
  */
-import { callerLabel } from '../../base/index.ts'
 import {
+  callerLabel,
   closeScope,
   type Env,
   isThenable,

@@ -1,5 +1,6 @@
 /** Makes an attempt of a step the `caller` of the work that its code starts. */
 import {
+  callerLabel,
   closeScope,
   foldIds,
   type NestedWork,
@@ -26,7 +27,10 @@ export class StepScope implements WorkScope {
   }
 
   run<T>(workflow: string, step: string, work: () => T): T {
-    const site = new WorkSite(`step:${workflow}/${foldIds(step)}`, this.outer.site?.env)
+    const site = new WorkSite(
+      callerLabel({ kind: 'step', name: `${workflow}/${foldIds(step)}` }),
+      this.outer.site?.env,
+    )
     return runInScope(this, site, work)
   }
 

@@ -2,7 +2,7 @@
  * Records calls in the table of measurements: where they run, or where they are refused. If the
  * node that runs a call has no table, the node that forwarded the call records it.
  */
-import { closeScope, type Env, runInScope, WorkSite } from '../../base/index.ts'
+import { callerLabel, closeScope, type Env, runInScope, WorkSite } from '../../base/index.ts'
 import {
   AdmissionMeters,
   EXAMPLE_MS_MIN,
@@ -22,6 +22,7 @@ import { knownIdentity } from '../forwarding/remote-caller.ts'
 import { NotAuthorized } from '../functions/authorize.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { CallExamples } from './call-examples.ts'
+import { CredentialLabels } from './credential-labels.ts'
 
 export interface CallMetersOptions {
   readonly env: Pick<Env, 'clock'>
@@ -52,6 +53,7 @@ export class CallMeters {
   readonly #options: CallMetersOptions
   readonly #requests: WorkSeries
   readonly #forwards: WorkSeries
+  readonly #credentials = new CredentialLabels()
   readonly #versions = new Map<string, WorkSeries>()
   /** Null for a function that is not measured. */
   readonly #functions = new WeakMap<RegisteredFunction, MeasuredFunction | null>()
@@ -90,7 +92,10 @@ export class CallMeters {
     const known = this.#functions.get(fn)
     const measured = known === undefined ? this.#add(fn) : known
     if (measured === null || call.origin === undefined) return invoke()
-    call.meter = measured.series.meter(fn.name, call.origin)
+    call.meter = measured.series.meter(
+      fn.name,
+      this.#credentials.of(call.origin, call.caller, call.startedMs),
+    )
     return measured.site === undefined ? invoke() : runInScope(call, measured.site, invoke)
   }
 
@@ -126,12 +131,12 @@ export class CallMeters {
    * Notes that a function threw while its caller was still waiting. Unlike a timeout or a mistake
    * of the caller, this shows that the function itself is failing. {@link ended} counts the call.
    */
-  threw(fn: RegisteredFunction, origin: WorkOrigin, error: unknown): void {
+  threw(fn: RegisteredFunction, origin: WorkOrigin, caller: Caller, error: unknown): void {
     if (isOfCaller(error)) return
     const { clock } = this.#options.env
     this.#functions
       .get(fn)
-      ?.series.meter(fn.name, origin)
+      ?.series.meter(fn.name, this.#credentials.of(origin, caller, clock.monotonic()))
       .note({
         error: errorLine(error),
         because: calledFunction(error),
@@ -152,7 +157,9 @@ export class CallMeters {
 
   #add(fn: RegisteredFunction): MeasuredFunction | null {
     const { callGraph, env, isMeasured } = this.#options
-    const site = callGraph ? new WorkSite(`call:${fn.name}`, env) : undefined
+    const site = callGraph
+      ? new WorkSite(callerLabel({ kind: 'call', name: fn.name }), env)
+      : undefined
     const measured = isMeasured(fn.name) ? { series: this.#seriesOf(fn.versionText), site } : null
     this.#functions.set(fn, measured)
     return measured

@@ -349,7 +349,7 @@ export abstract class Run {
   #threw(fn: RegisteredFunction, error: unknown): void {
     fn.ended++
     if (this.#origin !== undefined)
-      this.host.deps.meters?.threw(fn, this.#origin, readableThrown(error))
+      this.host.deps.meters?.threw(fn, this.#origin, this.source.caller, readableThrown(error))
   }
 
   /** Fails the run because the node is shutting down. */

@@ -37,7 +37,7 @@ export interface WorkLabels {
   readonly caller?: string
   /** The name of the node at which a call entered the fabric. */
   readonly entry?: string
-  /** The fairness key of a message. */
+  /** The fairness key of a message, or the credential of a call whose program uses several. */
   readonly key?: string
   /**
    * Why a cache entry had to be loaded (see {@link MissReason}), why a request was refused, or what

@@ -42,6 +42,10 @@ export class QueueRegistry {
     this.#catalog.close()
   }
 
+  get isClosed(): boolean {
+    return this.#open.isClosed
+  }
+
   // --- find and send ---
 
   /** Once the node is stopping, this returns undefined for every name. */

@@ -222,7 +222,7 @@ export class QueueFederation {
     targetCluster: string | undefined,
     entry: QueueEntry | undefined,
   ): QueueRefusal | string | undefined {
-    const { clusterId, fabric, knowsCluster } = this.#deps
+    const { clusterId, fabric, knowsCluster, queues } = this.#deps
     const cluster = targetCluster ?? entry?.cluster_id
     if (entry === undefined) {
       const where = [
@@ -234,6 +234,8 @@ export class QueueFederation {
         ),
       ]
       if (where.length > 0) return `Queue ${name} cannot be reached: it is on ${where.join(', ')}`
+      // A stopping node no longer finds its own queues, so it cannot tell that this one is missing.
+      if (queues?.isClosed) return queueRefusal('node_stopping')
     }
     if (cluster === undefined) {
       const text = `Queue ${name} not found in fabric catalog; create it with declareQueue() or mpreg queue declare`

@@ -172,6 +172,10 @@ function messageOf(
   id?: string,
   repeatKey?: string,
 ): OutgoingMessage {
+  if (typeof topic === 'object' && topic !== null)
+    throw new TypeError(
+      'node.queues.send takes a topic before the payload; use node.send(queue, payload)',
+    )
   return { topic, payload, guarantee, options, id, repeatKey }
 }
 

@@ -144,7 +144,7 @@ function ranHere<Row extends { readonly labels: WorkLabels }>(rows: readonly Row
 }
 
 function countOf({ labels }: { labels: WorkLabels }, calls: number, failed: number): Count {
-  return { caller: `${labels.entry} ${labels.program}`, calls, failed }
+  return { caller: `${labels.entry} ${labels.program} ${labels.key}`, calls, failed }
 }
 
 /**
