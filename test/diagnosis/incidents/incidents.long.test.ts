@@ -1,6 +1,7 @@
 /** The fabric names the causes of incidents on real processes, and is silent when it is healthy. */
 import { describe, expect, it } from 'vitest'
 import { isPostgresNeeded } from '../../storage/postgres-server.ts'
+import { CAUSE_INCIDENTS } from './causes/set.ts'
 import type { Incident } from './harness/scenario.ts'
 import { describeOutcome, runIncidents, type Verdict } from './harness/trial.ts'
 import { runHealthy } from './healthy-run.ts'
@@ -10,7 +11,7 @@ import { PUBLIC_INCIDENTS } from './public/set.ts'
 /** Runs a set, and returns a function that describes the incidents with the given verdicts. */
 async function run(set: readonly Incident[]): Promise<(...verdicts: Verdict[]) => string[]> {
   const outcomes = await runIncidents(
-    set.filter(({ storage }) => storage !== 'postgres' || isPostgresNeeded),
+    set.filter(({ storage = 'sqlite' }) => storage === 'sqlite' || isPostgresNeeded),
     { onOutcome: (outcome) => console.log(describeOutcome(outcome)) },
   )
   return (...verdicts) =>
@@ -28,6 +29,13 @@ describe('incidents on real processes', { timeout: 2_700_000 }, () => {
   it('names no false cause for incidents from public reports', async () => {
     const withVerdict = await run(PUBLIC_INCIDENTS)
     expect(withVerdict('false', 'not provoked')).toEqual([])
+  })
+
+  it('gives the whole answer for all but two incidents whose cause lies deeper', async () => {
+    const withVerdict = await run(CAUSE_INCIDENTS)
+    expect(withVerdict('false', 'not provoked')).toEqual([])
+    const missed = withVerdict('symptom only', 'silent')
+    expect(missed.length, missed.join('\n')).toBeLessThanOrEqual(2)
   })
 
   it('lists no problem in 30 healthy minutes with rolling deploys', async () => {

@@ -1,13 +1,14 @@
 /**
  * Runs incidents on real processes, and judges the problem that the fabric lists first.
  *
- *     node test/diagnosis/incidents/run.ts [known|public|NAME…] [--parallel 6] [--warm-up 90]
+ *     node test/diagnosis/incidents/run.ts [SET|NAME…] [--parallel N] [--warm-up S]
  *     node test/diagnosis/incidents/run.ts healthy [--minutes 30]
  *
- * Without a name it runs the set `known`. The exit code is 0 if every verdict is "right", or if the
- * healthy run had no problem. CONTRIBUTING.md explains the verdicts.
+ * The sets are `known`, which is the default, `public` and `causes`. The exit code is 0 if every
+ * verdict is "right", or if the healthy run had no problem. CONTRIBUTING.md explains the verdicts.
  */
 import { parseArgs } from 'node:util'
+import { CAUSE_INCIDENTS } from './causes/set.ts'
 import type { Incident } from './harness/scenario.ts'
 import { describeOutcome, runIncidents } from './harness/trial.ts'
 import { runHealthy } from './healthy-run.ts'
@@ -38,10 +39,15 @@ function countOf(option: keyof typeof values): number | undefined {
 function incidentsNamed(word: string): readonly Incident[] {
   if (word === 'known') return KNOWN_INCIDENTS
   if (word === 'public') return PUBLIC_INCIDENTS
-  const incident = [...KNOWN_INCIDENTS, ...PUBLIC_INCIDENTS].find(({ name }) => name === word)
+  if (word === 'causes') return CAUSE_INCIDENTS
+  const incident = [...KNOWN_INCIDENTS, ...CAUSE_INCIDENTS, ...PUBLIC_INCIDENTS].find(
+    ({ name }) => name === word,
+  )
   if (incident !== undefined) return [incident]
   const names = KNOWN_INCIDENTS.map(({ name }) => name).join(', ')
-  return refuse(`There is no incident ${word}. Use healthy alone, or known, public, ${names}`)
+  return refuse(
+    `There is no incident ${word}. Use healthy alone, or known, public, causes, ${names}`,
+  )
 }
 
 async function reportHealthy(): Promise<boolean> {
@@ -65,6 +71,11 @@ async function reportIncidents(words: readonly string[]): Promise<boolean> {
   })
   const byVerdict = Map.groupBy(outcomes, ({ verdict }) => verdict)
   console.log([...byVerdict].map(([verdict, some]) => `${some.length} ${verdict}`).join(', '))
+  const followed = outcomes.filter(({ isShown }) => isShown !== undefined)
+  if (followed.length > 0)
+    console.log(
+      `${followed.filter(({ isShown }) => isShown).length} of ${followed.length} commands show the evidence`,
+    )
   return outcomes.every(({ verdict }) => verdict === 'right')
 }
 

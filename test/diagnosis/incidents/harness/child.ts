@@ -56,6 +56,7 @@ const role: Role = {
   name: assignment.name,
   release: process.env.MPREG_RELEASE ?? '',
   folder: assignment.folder,
+  httpPort: assignment.httpPort,
   isFaulty: () => isFaulty,
   onFault: (begin) => void fault.promise.then(begin),
   onStop: (stop) => void stops.push(stop),
@@ -78,6 +79,7 @@ async function runNode(plan: NodePlan): Promise<void> {
   role.onStop(() => node.stop())
   for (const [queue, options] of Object.entries(plan.queues ?? {}))
     await node.anywhere.queues.create(queue, options)
+  await plan.started?.(node, role)
 }
 
 async function runProgram(plan: ProgramPlan): Promise<void> {

@@ -13,6 +13,12 @@ export interface Truth {
   readonly headline: readonly Clue[]
   /** It also has all of these in its headline, its nodes or its evidence. */
   readonly details?: readonly Clue[]
+  /** With two faults at once, a second problem has all of these in its headline. */
+  readonly beside?: readonly Clue[]
+  /**
+   * The command that the right problem prints shows the evidence if its output has all of these.
+   */
+  readonly shown?: readonly Clue[]
   /** Another problem is a true symptom if its headline has one of these, and false otherwise. */
   readonly symptoms: readonly Clue[]
   /** A problem that is not right is false if its summary has one of these, even with a symptom. */
@@ -32,7 +38,20 @@ export const LATENCY_ALERT = /latency/i
 export const ERROR_RATE_ALERT = /error rate/i
 export const THROUGHPUT_ALERT = /throughput/i
 
-export function judge(problem: Problem, truth: Truth): Judgement {
+/** Judges the first of some problems, or the first two if there are two faults. */
+export function judgeFirst(
+  [first, second]: readonly [Problem, ...Problem[]],
+  truth: Truth,
+): Judgement {
+  if (truth.beside === undefined) return judge(first, truth)
+  const other = { ...truth, headline: truth.beside }
+  const isPair = (a?: Problem, b?: Problem) =>
+    a && b && judge(a, truth) === 'right' && judge(b, other) === 'right'
+  if (isPair(first, second) || isPair(second, first)) return 'right'
+  return judge(first, truth) === 'false' ? 'false' : 'symptom only'
+}
+
+function judge(problem: Problem, truth: Truth): Judgement {
   const { evidence, nodes, subjects, summary } = problem
   const headline = [
     summary,
@@ -46,7 +65,7 @@ export function judge(problem: Problem, truth: Truth): Judgement {
   return symptoms.some(isIn(headline)) ? 'symptom only' : 'false'
 }
 
-function isIn(text: string): (clue: Clue) => boolean {
+export function isIn(text: string): (clue: Clue) => boolean {
   return (clue) => (typeof clue === 'string' ? wholeName(clue) : clue).test(text)
 }
 

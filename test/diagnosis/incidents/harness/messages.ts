@@ -11,6 +11,7 @@ export interface Assignment {
   /** The URL of each node, by its name. */
   readonly urls: Readonly<Record<string, string>>
   readonly databaseUrl: string
+  readonly httpPort: number
   /** Set only for nodes. */
   readonly settings: SettingsInput | undefined
 }

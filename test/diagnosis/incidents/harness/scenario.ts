@@ -16,13 +16,14 @@ export interface Scenario {
   readonly name: string
   /** The `import.meta.url` of the module that exports this scenario. Children import it. */
   readonly file: string
-  /** The runner asks the first node for its problems, so that node must stay up. */
+  /** The runner asks the first of these nodes that is running for its problems. */
   readonly nodes: Readonly<Record<string, NodePlan>>
   /** A trailing number marks a replica: `mailer-1` and `mailer-2` are both the program `mailer`. */
   readonly programs: Readonly<Record<string, ProgramPlan>>
   /** The settings of all nodes, where the defaults do not suffice. */
   readonly settings?: SettingsInput
-  readonly storage?: 'sqlite' | 'postgres'
+  /** With `replicas`, the nodes get only a database URL, and find each other through it. */
+  readonly storage?: 'sqlite' | 'postgres' | 'replicas'
 }
 
 export interface Incident extends Scenario {
@@ -31,13 +32,18 @@ export interface Incident extends Scenario {
   /** Runs after the warm-up, when all processes have been told that the fault begins. */
   inject?(stage: Deployment): Promise<void>
   readonly provoked: Provocation
-  readonly truth: Truth
+  /** It is absent for a harmless event, which must raise no warning. */
+  readonly truth?: Truth
+  /** How long the problems are read after the fault has begun. The default is 120. */
+  readonly watchSeconds?: number
 }
 
 /** What an incident can do to its running processes. */
 export interface Deployment {
   /** Replaces the processes one after the other, each with a graceful stop. */
   deploy(names: readonly string[], change: Change): Promise<void>
+  /** Starts a spare node. */
+  start(name: string, change: Change): Promise<void>
   /** Stops a process gracefully. */
   stop(name: string): Promise<void>
 }
@@ -56,12 +62,16 @@ interface ProcessPlan {
 }
 
 export interface NodePlan extends ProcessPlan {
+  /** The node runs only once the incident starts it. */
+  readonly isSpare?: boolean
   /** The node is a member of the coordination group. */
   readonly isMember?: boolean
   /** The queues that this node creates. */
   readonly queues?: Readonly<Record<string, QueueOptions>>
   /** Runs before the node starts. */
   setUp?(node: Node, role: Role): void
+  /** Runs once the node has started. */
+  started?(node: Node, role: Role): unknown
 }
 
 export interface ProgramPlan extends ProcessPlan {
@@ -76,6 +86,8 @@ export interface Role {
   readonly release: string
   /** A temporary folder for this process. */
   readonly folder: string
+  /** A free port, which is the same in all processes. One of them may serve HTTP on it. */
+  readonly httpPort: number
   isFaulty(): boolean
   /** Calls `begin` when the fault begins, or at once in a process that started after that. */
   onFault(begin: () => unknown): void

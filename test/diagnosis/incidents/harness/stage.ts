@@ -1,9 +1,9 @@
 /** The running processes of one scenario, and what their users have seen. */
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { delimiter, dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SettingsInput } from '../../../../src/node/index.ts'
 import { createPortAllocator } from '../../../../src/transport/index.ts'
@@ -21,6 +21,7 @@ const HOST = '127.0.0.1'
 const SOURCES = new URL('../../../../scripts/load-sources.mjs', import.meta.url).href
 const CHILD = new URL('./child.ts', import.meta.url).href
 const DATABASE_KEEPER = join(import.meta.dirname, 'database-keeper.ts')
+const COMMANDS = join(import.meta.dirname, '../../../../bin')
 const START_MS = 180_000
 const STOP_MS = 60_000
 const ANSWER_MS = 5_000
@@ -52,6 +53,7 @@ export class Stage implements Deployment {
   readonly #alive = new Set<ChildProcess>()
   #database: ChildProcess | undefined
   #databaseUrl = ''
+  #httpPort = 0
   #isFaulty = false
   #isClosed = false
   #failure: Error | undefined
@@ -77,9 +79,37 @@ export class Stage implements Deployment {
   async deploy(names: readonly string[], change: Change): Promise<void> {
     for (const name of names) {
       await this.stop(name)
-      await this.#start(name, change)
-      await sleep(SETTLE_MS)
+      await this.start(name, change)
     }
+  }
+
+  async start(name: string, change: Change): Promise<void> {
+    await this.#start(name, change)
+    await sleep(SETTLE_MS)
+  }
+
+  /** Runs the command that a problem suggests against this fabric, and returns its output. */
+  follow(command: string): Promise<string> {
+    if (!command.startsWith('mpreg ')) return Promise.resolve('')
+    const env = {
+      ...process.env,
+      PATH: [COMMANDS, dirname(process.execPath), process.env.PATH].join(delimiter),
+      MPREG_URL: this.#url(this.#asked),
+      MPREG_MONITORING_URL: this.#monitoringUrl,
+    }
+    return new Promise((resolve) => {
+      execFile('sh', ['-c', command], { env, timeout: STOP_MS }, (_error, output, errors) =>
+        resolve(output + errors),
+      )
+    })
+  }
+
+  get #asked(): string {
+    return [...this.#ports.keys()].find((name) => this.#running.has(name)) ?? ''
+  }
+
+  get #monitoringUrl(): string {
+    return `http://${HOST}:${this.#ports.get(this.#asked)?.monitoringPort}`
   }
 
   async stop(name: string): Promise<void> {
@@ -125,18 +155,20 @@ export class Stage implements Deployment {
       allocator.release(port)
       allocator.release(monitoringPort)
     }
+    allocator.release(this.#httpPort)
     rmSync(this.#folder, { recursive: true, force: true })
     folders.delete(this.#folder)
   }
 
   async #startAll(): Promise<void> {
     const { nodes, programs, storage } = this.#scenario
-    const [first = '', ...others] = Object.keys(nodes)
-    for (const name of [first, ...others]) {
+    const [first = '', ...others] = Object.keys(nodes).filter((name) => !nodes[name]?.isSpare)
+    this.#httpPort = (await allocator.allocateMany(1, 'testing'))[0] ?? 0
+    for (const name of Object.keys(nodes)) {
       const [port = 0, monitoringPort = 0] = await allocator.allocateMany(2, 'testing')
       this.#ports.set(name, { port, monitoringPort })
     }
-    if (storage === 'postgres') await this.#startDatabase()
+    if (storage === 'postgres' || storage === 'replicas') await this.#startDatabase()
     await this.#start(first)
     await Promise.all(others.map((name) => this.#start(name)))
     await this.#awaitFabric()
@@ -160,7 +192,7 @@ export class Stage implements Deployment {
     const deadlineMs = performance.now() + START_MS
     while (performance.now() < deadlineMs) {
       const health = (await this.#ask())?.health
-      if (health?.nodes === this.#ports.size && !health.nodes_pending) return
+      if (health?.nodes === this.#running.size && !health.nodes_pending) return
       await sleep(500)
     }
     throw new Error(`the nodes did not form a fabric within ${START_MS / 1000} s`)
@@ -168,10 +200,9 @@ export class Stage implements Deployment {
 
   async #ask(): Promise<ProblemsAnswer | undefined> {
     if (this.#failure !== undefined) throw this.#failure
-    const [first] = this.#ports.values()
     let text: string
     try {
-      const response = await fetch(`http://${HOST}:${first?.monitoringPort}/mgmt/v1/problems`, {
+      const response = await fetch(`${this.#monitoringUrl}/mgmt/v1/problems`, {
         signal: AbortSignal.timeout(ANSWER_MS),
       })
       text = await response.text()
@@ -179,8 +210,11 @@ export class Stage implements Deployment {
     } catch {
       return undefined
     }
-    for (const [name, { port }] of this.#ports) text = text.replaceAll(`ws://${HOST}:${port}`, name)
-    return JSON.parse(text) as ProblemsAnswer
+    const named = (value: string): string =>
+      [...this.#ports.keys()].reduce((all, name) => all.replaceAll(this.#url(name), name), value)
+    return JSON.parse(text, (key, value) =>
+      typeof value === 'string' && key !== 'command' ? named(value) : value,
+    ) as ProblemsAnswer
   }
 
   #url(name: string): string {
@@ -209,6 +243,7 @@ export class Stage implements Deployment {
       ...(storage === 'postgres' && {
         persistenceConfig: { mode: 'postgres', postgresUrl: this.#databaseUrl },
       }),
+      ...(storage === 'replicas' && { peers: [], databaseUrl: this.#databaseUrl }),
       ...settings,
       ...change.settings,
     }
@@ -228,6 +263,7 @@ export class Stage implements Deployment {
       isFaulty: this.#isFaulty,
       urls: Object.fromEntries([...this.#ports.keys()].map((node) => [node, this.#url(node)])),
       databaseUrl: this.#databaseUrl,
+      httpPort: this.#httpPort,
       settings: this.#ports.has(name) ? this.#settingsOf(name, change) : undefined,
     }
     const limit =

@@ -1,6 +1,7 @@
 /** Runs incidents: a healthy warm-up, the fault, and a verdict on the problem that stands first. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Judgement, judge } from './judge.ts'
+import type { Problem } from '../../../../src/wire/index.ts'
+import { isIn, type Judgement, judgeFirst } from './judge.ts'
 import type { Effect } from './provocation.ts'
 import type { Period } from './samples.ts'
 import type { Incident } from './scenario.ts'
@@ -15,6 +16,8 @@ export interface Outcome {
   readonly seconds?: number | undefined
   /** The summary of the problem that decided the verdict. */
   readonly sentence?: string | undefined
+  /** Whether the command of the right problem showed the evidence, if the incident checks that. */
+  readonly isShown?: boolean | undefined
   /** What the users saw, and whatever else a reader needs to check the verdict. */
   readonly notes: readonly string[]
 }
@@ -30,7 +33,7 @@ interface Spell {
   readonly judgement: Judgement | 'silent' | 'no answer'
   readonly fromSeconds: number
   untilSeconds: number
-  sentence: string | undefined
+  problem: Problem | undefined
 }
 
 export const POLL_MS = 1_000
@@ -78,14 +81,22 @@ async function runIncident(incident: Incident, warmUpSeconds: number): Promise<O
         .filter((spell) => spell !== decisive && spell.judgement !== 'silent')
         .map(describeSpell),
     ]
+    const sentence = decisive?.problem?.summary
     const seconds = spells.find((spell) => hasHeld(spell, 'right'))?.fromSeconds
-    if (!effect.happened)
-      return { name, verdict: 'not provoked', sentence: decisive?.sentence, notes }
+    if (!effect.happened) return { name, verdict: 'not provoked', sentence, notes }
     if (sentences.length > 0) {
       const rest = decisive === undefined ? [] : [describeSpell(decisive)]
       return { name, verdict: 'false', seconds, sentence: sentences[0], notes: [...notes, ...rest] }
     }
-    return { name, verdict: verdictOf(decisive), seconds, sentence: decisive?.sentence, notes }
+    const verdict = incident.truth === undefined && !decisive ? 'right' : verdictOf(decisive)
+    const { shown } = incident.truth ?? {}
+    if (verdict !== 'right' || shown === undefined)
+      return { name, verdict, seconds, sentence, notes }
+    const command = decisive?.problem?.command ?? ''
+    const output = await stage.follow(command)
+    const isShown = shown.every(isIn(output))
+    notes.push(`${command}: ${isShown ? 'shows the evidence' : `lacks the evidence:\n${output}`}`)
+    return { name, verdict, seconds, sentence, isShown, notes }
   } catch (error) {
     return { name, verdict: 'not provoked', notes: [`the script failed: ${String(error)}`] }
   } finally {
@@ -119,6 +130,7 @@ async function watchFault(
   before: Period,
 ): Promise<{ effect: Effect; spells: Spell[] }> {
   const startMs = performance.now()
+  const { watchSeconds = WATCH_SECONDS } = incident
   stage.beginFault()
   stage.inBackground(incident.inject?.(stage))
   const spells: Spell[] = []
@@ -127,16 +139,14 @@ async function watchFault(
     const problems = await stage.problems()
     const nowMs = performance.now()
     const seconds = (nowMs - startMs) / 1000
-    const first = problems?.[0]
-    const withoutProblem = problems === undefined ? 'no answer' : 'silent'
-    const judgement = first === undefined ? withoutProblem : judge(first, incident.truth)
+    const judgement = judgementOf(problems, incident)
     let spell = spells.at(-1)
     if (spell?.judgement !== judgement) {
-      spell = { judgement, fromSeconds: seconds, untilSeconds: seconds, sentence: undefined }
+      spell = { judgement, fromSeconds: seconds, untilSeconds: seconds, problem: undefined }
       spells.push(spell)
     }
     spell.untilSeconds = seconds
-    spell.sentence = first?.summary
+    spell.problem = judgement === 'silent' ? undefined : problems?.[0]
 
     if (!effect.happened && nowMs - startMs >= LATELY_MS) {
       const after = stage.samples.since(startMs)
@@ -144,11 +154,22 @@ async function watchFault(
     }
     const isFound = spells.some((one) => hasHeld(one, 'right'))
     // A right problem that appears just before the limit still gets the time to hold.
-    const mayHold = !isFound && judgement === 'right' && spell.fromSeconds <= WATCH_SECONDS
-    if ((isFound && effect.happened) || (seconds >= WATCH_SECONDS && !mayHold))
+    const mayHold = !isFound && judgement === 'right' && spell.fromSeconds <= watchSeconds
+    if ((isFound && effect.happened) || (seconds >= watchSeconds && !mayHold))
       return { effect, spells }
     await sleep(POLL_MS)
   }
+}
+
+function judgementOf(
+  problems: readonly Problem[] | undefined,
+  { truth }: Incident,
+): Spell['judgement'] {
+  if (problems === undefined) return 'no answer'
+  const [first, ...others] = problems
+  if (first === undefined) return 'silent'
+  if (truth === undefined) return first.severity === 'info' ? 'silent' : 'false'
+  return judgeFirst([first, ...others], truth)
 }
 
 function hasHeld(spell: Spell, judgement: Judgement): boolean {
@@ -163,7 +184,7 @@ function decisiveSpell(spells: readonly Spell[]): Spell | undefined {
   return (
     spells.find((spell) => hasHeld(spell, 'right') || hasHeld(spell, 'false')) ??
     spells.find(({ judgement }) => judgement === 'false') ??
-    spells.findLast(({ sentence }) => sentence !== undefined) ??
+    spells.findLast(({ problem }) => problem !== undefined) ??
     spells.find((spell) => spell.judgement === 'no answer' && spells.length === 1)
   )
 }
@@ -176,7 +197,7 @@ function verdictOf(decisive: Spell | undefined): Verdict {
   return hasHeld(decisive, 'right') ? 'right' : 'symptom only'
 }
 
-function describeSpell({ fromSeconds, judgement, sentence, untilSeconds }: Spell): string {
+function describeSpell({ fromSeconds, judgement, problem, untilSeconds }: Spell): string {
   const period = `${Math.round(fromSeconds)} to ${Math.round(untilSeconds)} s`
-  return `${period}, ${judgement}${sentence === undefined ? '' : `: ${sentence}`}`
+  return `${period}, ${judgement}${problem === undefined ? '' : `: ${problem.summary}`}`
 }
