@@ -26,6 +26,7 @@ const MAY_FAIL = new Map([
   ['client dns-resolve', /does not answer/],
   // The first interval of measurements may not have ended yet.
   ['work show', /No work named 'echo' was measured/],
+  ['trace show', /no node that was asked knows of a call/],
   ['raft hand-over', /No member can take over/],
   // This node has cluster discovery turned off.
   ['explain cluster', /switched off/],

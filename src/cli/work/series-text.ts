@@ -21,6 +21,8 @@ const TITLES: readonly (readonly [WorkMeasure, string])[] = [
   ['wait_p95_ms', 'waited, p95 ms'],
   ['lost_per_second', 'lost per second'],
 ]
+/** The event loop is sampled, so only its delay means anything. */
+const DELAY_TITLES: typeof TITLES = [['p95_ms', 'delay, p95 ms']]
 const EXAMPLES_MAX = 2
 
 export function seriesText(
@@ -31,7 +33,7 @@ export function seriesText(
   const sections = operations.map((one) => [
     colors.bold(`${`${name} ${one.operation}`.trim()}, ${rangeText(since, until)}`),
     ...(one.all.numbers.level === undefined
-      ? operationLines(one, by)
+      ? operationLines(one, by, kind === 'resource' ? DELAY_TITLES : TITLES)
       : levelLines(one, levelUnit(kind, name))),
     ...exampleLines(one),
   ])
@@ -73,15 +75,19 @@ function exampleLines({ examples = [] }: OperationSeries): string[] {
     )
 }
 
-function operationLines({ all, parts, usual }: OperationSeries, by: string): string[] {
-  const curves = TITLES.filter(([measure]) => all.numbers[measure] !== null).map(
-    ([measure, title]) => {
+function operationLines(
+  { all, parts, usual }: OperationSeries,
+  by: string,
+  titles: typeof TITLES,
+): string[] {
+  const curves = titles
+    .filter(([measure]) => all.numbers[measure] !== null)
+    .map(([measure, title]) => {
       const range = usual?.ranges[measure]
       const latest = all.values[measure].findLast((value) => value !== null)
       const usually = range ? `, usually ${range.low} to ${range.high}` : ''
       return `  ${title.padEnd(16)}${bars(all.values[measure])}  latest ${latest}${usually}`
-    },
-  )
+    })
   const row = ({ label, numbers }: WorkLine) => [label ?? '-', ...cellsOf(numbers)]
   return [
     ...curves,

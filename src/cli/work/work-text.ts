@@ -21,6 +21,7 @@ export function summariesText({ since, until, work }: ManagementAnswer<'/work'>)
     head: ['Kind', 'Name', ...NUMBERS_HEAD],
     rows: work
       .filter(({ level }) => level === undefined)
+      .sort((a, b) => Number(a.kind === 'resource') - Number(b.kind === 'resource'))
       .map((one) => [...titles(one), ...cellsOf(one)]),
   }
   const levels = {

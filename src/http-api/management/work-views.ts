@@ -15,6 +15,7 @@ export interface TimeRange {
 export interface WorkFilter {
   readonly kind?: WorkKind | undefined
   readonly name?: string | undefined
+  readonly cluster?: string | undefined
   /** The name of a node. */
   readonly node?: string | undefined
   readonly program?: string | undefined

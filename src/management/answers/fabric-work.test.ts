@@ -126,6 +126,16 @@ describe('levels', () => {
 })
 
 describe('the work of a fabric', () => {
+  it('tells apart work of the same name in two clusters', async () => {
+    const { last, start } = fabric()
+    const [here, there] = [await start('a'), await start('b', { cluster: 'far' })]
+    await here.serve(10, '1.0.0', 8)
+    await there.serve(30, '1.0.0', 8)
+    const countIn = async (cluster: string) =>
+      (await here.work.summaries({ cluster }, last(60))).work[0]?.count
+    expect(await Promise.all(['shop', 'far', 'none'].map(countIn))).toEqual([100, 200, undefined])
+  })
+
   it('compares two versions after a deploy has replaced every node', async () => {
     const { env, last, start } = fabric()
     const [web, old] = [await start('web'), await start('api-1')]

@@ -180,7 +180,10 @@ export class FabricWork implements WorkViews {
   async #totals(query: WorkQuery) {
     const { since, until } = query
     const { answers, ...coverage } = await this.#askAll('workTotals', query)
-    const knownSince = Math.min(...answers.map(({ answer }) => answer.knownSince))
+    const knownSince = Math.min(
+      this.#deps.clock.wall(),
+      ...answers.map(({ answer }) => answer.knownSince),
+    )
     const rows = answers.flatMap(({ answer }) => answer.rows)
     return {
       ...coverage,
@@ -202,7 +205,10 @@ export class FabricWork implements WorkViews {
     const work: SteppedWork = {
       ...grid,
       troubled: this.#troubledTimes(filter),
-      knownSince: Math.min(...answers.map(({ answer }) => answer.knownSince)),
+      knownSince: Math.min(
+        this.#deps.clock.wall(),
+        ...answers.map(({ answer }) => answer.knownSince),
+      ),
       steps: mergeSteps(answers.flatMap(({ answer }) => answer.steps)),
     }
     return { ...work, ...coverage }
@@ -232,25 +238,29 @@ export class FabricWork implements WorkViews {
   ) {
     type Answer = Awaited<ReturnType<WorkAnswers[K]>>
     const { asking, details, history, others } = this.#deps
-    const { node } = (question ?? {}) as WorkFilter
-    const rows = others().toSorted(
-      (a, b) =>
-        Number(b.name === node) - Number(a.name === node) ||
-        (b.calls_per_second ?? 0) - (a.calls_per_second ?? 0),
-    )
+    const { cluster, node } = (question ?? {}) as WorkFilter
+    const isWanted = (id: string): boolean => cluster === undefined || id === cluster
+    const asksItself = isWanted(details.clusterId)
+    const rows = others()
+      .filter((row) => isWanted(row.cluster_id))
+      .toSorted(
+        (a, b) =>
+          Number(b.name === node) - Number(a.name === node) ||
+          (b.calls_per_second ?? 0) - (a.calls_per_second ?? 0),
+      )
     const names = new Map(rows.map((row) => [row.node_id, row.name]))
     const [own, given] = await Promise.all([
-      history.answers[name](question as never, details.clusterId),
+      asksItself && history.answers[name](question as never, details.clusterId),
       asking.askAll(idsOf(rows), name, ...([question] as never)),
     ])
     const answers = [
-      { node: details.name, answer: own as Answer },
+      ...(asksItself ? [{ node: details.name, answer: own as Answer }] : []),
       ...given.map(({ answer, nodeId }) => ({
         node: names.get(nodeId) ?? nodeId,
         answer: answer as Answer,
       })),
     ]
-    return { answers, asked: rows.length + 1, answered: answers.length }
+    return { answers, asked: rows.length + Number(asksItself), answered: answers.length }
   }
 }
 

@@ -67,9 +67,11 @@ const RULES: readonly Rule[] = [
   {
     measure: 'per_second',
     words: (rate) => `${rate} a second`,
-    hasMoved: ({ per_second: before }, { count, per_second: during }, seconds) =>
-      (count >= OPERATIONS_MIN && rose(before, during)) ||
-      ((before ?? 0) * seconds >= OPERATIONS_MIN && rose(during, before)),
+    hasMoved: ({ per_second: before }, { count, kind, per_second: during }, seconds) =>
+      // The rate of a resource is only that of its samples.
+      kind !== 'resource' &&
+      ((count >= OPERATIONS_MIN && rose(before, during)) ||
+        ((before ?? 0) * seconds >= OPERATIONS_MIN && rose(during, before))),
   },
 ]
 

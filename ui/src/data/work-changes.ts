@@ -8,6 +8,7 @@ import { useAnswer } from './answer.ts'
 export interface WorkScope {
   readonly kind?: WorkKind | undefined
   readonly name?: string | undefined
+  readonly cluster?: string | undefined
   /** The name of a node. */
   readonly node?: string | undefined
   readonly program?: string | undefined

@@ -60,7 +60,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
           <QueueHolds queue={queue} />
           {queue.status !== 'unavailable' && mayOperate() && <WaitingMessages queue={queue} />}
           <WorkCharts
-            scope={{ kind: 'message', name }}
+            scope={{ kind: 'message', name, cluster }}
             marked={problemsOfQueue(queue)}
             gauges={
               queue.status === 'unavailable' ? (

@@ -24,6 +24,7 @@ const ALL_QUERY = {
 const WORK_QUERY = {
   kind: `Only work of this kind: ${WORK_KINDS.join(', ')}`,
   name: 'Only the function, queue, topic, lock or namespace with this name',
+  cluster: 'Only work that ran in this cluster',
   node: 'Only work that ran on the node with this name',
   program: 'Only work that this application did or requested',
   by: `Split the work by one of ${WORK_SPLITS.join(', ')}`,
@@ -100,6 +101,7 @@ function filterOf(request: ManagementRequest): WorkFilter {
     kind,
     all: wantsAll(request) || (kind !== undefined && !isOriginalWork(kind, undefined)),
     name: queryText(request, 'name'),
+    cluster: queryText(request, 'cluster'),
     node: queryText(request, 'node'),
     program: queryText(request, 'program'),
   }
