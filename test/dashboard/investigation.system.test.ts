@@ -180,6 +180,14 @@ describe.skipIf(skipBrowser)('the dashboard after a bad deploy', () => {
   })
 })
 
+it('leads from the measurements to the trace of a call that took less than a second', async () => {
+  await shop.call('price.quote', 1)
+  await counted(2 * CALLS + 1)
+  const shown = await run('work', 'show', 'price.quote')
+  const id = [...shown.matchAll(/ms: mpreg trace show (\S+)/g)].at(-1)?.[1] ?? ''
+  expect(await run('trace', 'show', id)).toMatch(/price\.quote +│ api-2/)
+})
+
 it('counts a call at the node that ran it, in its vitals, in top and for Prometheus', async () => {
   const calling = setInterval(() => void shop.call('price.quote', 1).catch(() => {}), 100)
   try {

@@ -22,7 +22,7 @@ export function renderRows(): number {
   return sum
 }
 export function rememberAll(): number {
-  return kept.push(Array(100_000).fill(0.5))
+  return kept.push(...[1, 2].map(() => Array(50_000).fill(0.5)))
 }
 export function discardAll(): number {
   return Array(500_000).fill(0.5).length
@@ -46,6 +46,8 @@ async function keepCalling(names: readonly string[], output: OutputOptions): Pro
   writeFileSync(input, SOURCE)
   await build({ input, output: { ...output, file } })
   const app = await import(pathToFileURL(file).href)
+  // In production, V8 has optimized the code long before a profile begins.
+  for (const name of names) app[name]()
   const timers = names.map((name) => setInterval(app[name], 50))
   const stop = () => timers.forEach(clearInterval)
   onTestFinished(stop)

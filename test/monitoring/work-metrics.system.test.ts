@@ -16,6 +16,12 @@ const SERIES = [
   'queue_wait_seconds_count{queue="mails"}',
   'resource_used{resource="queue_capacity",name="idle"}',
   'resource_limit{resource="queue_capacity",name="idle"}',
+  'workflow_runs_total{workflow="doomed"}',
+  'workflow_run_failures_total{workflow="doomed"}',
+  'workflow_run_duration_seconds_count{workflow="doomed"}',
+  'dependency_requests_total{dependency="bank"}',
+  'dependency_request_failures_total{dependency="bank"}',
+  'dependency_request_duration_seconds_count{dependency="bank"}',
   'work_level{kind="message",name="idle",operation="open"}',
   'work_oldest_seconds{kind="message",name="idle",operation="open"}',
   'work_level_limit{kind="resource",name="heap",operation=""}',
@@ -43,6 +49,10 @@ it('exposes measured work by function, queue and resource', async () => {
   await node.send('idle', 1)
   await node.send('mails', 1)
   node.consume('mails', () => Promise.reject(new Error('no server')))
+  const fail = () => Promise.reject(new Error('closed'))
+  await expect(node.measure('bank', fail)).rejects.toThrow()
+  node.workflow('doomed', fail)
+  await node.workflows.start('doomed', 1)
 
   const unmoved = async () => {
     const lines = (await (await get('/metrics/prometheus')).text()).split('\n')

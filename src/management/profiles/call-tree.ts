@@ -16,16 +16,17 @@ interface Branch {
 /** V8 counts much of the wait for events as `(program)`. */
 const IDLE: ReadonlySet<string> = new Set(['(idle)', '(program)'])
 const FRAMES_MAX = 1_000
+const PASSED_ON_SHARE = 0.9
 const HOTSPOTS_MAX = 10
 
 export async function summarize(
   raw: Profiler.Profile | HeapProfiler.SamplingHeapProfile,
 ): Promise<Pick<Profile, 'frames' | 'hotspots' | 'total'>> {
   const root = 'head' in raw ? heapTree(raw.head) : cpuTree(raw)
-  const all = flattened(root, 0, [])
-  const bySize = all.map(({ branch }) => branch).sort((a, b) => b.total - a.total)
   const places = new SourcePlaces()
-  for (const url of new Set(bySize.map(({ frame }) => frame.url))) await places.load(url)
+  for (const url of new Set(scriptsOf(root))) await places.load(url)
+  const all = flattened(root, places)
+  const bySize = all.map(({ branch }) => branch).sort((a, b) => b.total - a.total)
   // The sort is stable, so a frame is kept only if its caller is.
   const kept = new Set(bySize.slice(0, FRAMES_MAX))
   const frames = all
@@ -40,12 +41,15 @@ export async function summarize(
 /** Charges each value to the innermost function of the application on its stack. */
 function hotspotsOf(root: Branch, places: SourcePlaces): ProfiledCode[] {
   const charges: { readonly owner: Branch; readonly branch: Branch }[] = []
-  function visit(branch: Branch, caller: Branch | undefined): void {
-    const owner = places.of(branch.frame).isApplication ? branch : caller
+  function visit(branch: Branch, caller: Branch | undefined, isInBuiltIn: boolean): void {
+    const { functionName, url } = branch.frame
+    // An anonymous callback, such as that of `map`, counts as part of the function that passes it.
+    const isCallback = isInBuiltIn && functionName === '' && url === caller?.frame.url
+    const owner = places.of(branch.frame).isApplication && !isCallback ? branch : caller
     if (owner !== undefined && branch.own > 0) charges.push({ owner, branch })
-    for (const child of branch.children) visit(child, owner)
+    for (const child of branch.children) visit(child, owner, url === '')
   }
-  visit(root, undefined)
+  visit(root, undefined, false)
   const byFunction = Map.groupBy(
     charges,
     ({ owner: { frame } }) => `${frame.url} ${frame.lineNumber} ${frame.columnNumber}`,
@@ -100,12 +104,24 @@ function branchOf(
   return { frame, own, total: own + sum(children.map(({ total }) => total)), lines, children }
 }
 
-/** Appends the branches below a parent in depth-first order. */
-function flattened(parent: Branch, depth: number, all: { branch: Branch; depth: number }[]) {
-  for (const branch of parent.children) {
-    all.push({ branch, depth })
-    flattened(branch, depth + 1, all)
+function scriptsOf({ children, frame }: Branch): string[] {
+  return [frame.url, ...children.flatMap(scriptsOf)]
+}
+
+/**
+ * Lists the branches in depth-first order. A call passes through dozens of frames of libraries, so
+ * only the first one of such a chain is listed.
+ */
+function flattened(root: Branch, places: SourcePlaces) {
+  const all: { branch: Branch; depth: number }[] = []
+  function visit(branch: Branch, depth: number, isInLibrary: boolean): void {
+    const isLibrary = !places.of(branch.frame).isApplication
+    const passesOn = (branch.children[0]?.total ?? 0) >= PASSED_ON_SHARE * branch.total
+    const isListed = !(isInLibrary && isLibrary && passesOn)
+    if (isListed) all.push({ branch, depth })
+    for (const child of branch.children) visit(child, depth + Number(isListed), isLibrary)
   }
+  for (const child of root.children) visit(child, 0, false)
   return all
 }
 

@@ -104,10 +104,11 @@ async function profiling({ everyUs = 1_000, kind }: Sampling): Promise<Session> 
     const inspector = await import('node:inspector/promises')
     session = new inspector.Session()
     session.connect()
-    if (kind === 'heap') {
-      await session.post('HeapProfiler.startSampling', { samplingInterval: SAMPLE_EVERY_BYTES })
-      return session
-    }
+    await session.post('HeapProfiler.startSampling', { samplingInterval: SAMPLE_EVERY_BYTES })
+    if (kind === 'heap') return session
+    // The profiler cannot see a hot loop that V8 compiled earlier by on-stack replacement. This
+    // call collects garbage at once, which drops such code, so V8 compiles it again in view.
+    await session.post('HeapProfiler.stopSampling')
     await session.post('Profiler.enable')
     await session.post('Profiler.setSamplingInterval', { interval: everyUs })
     await session.post('Profiler.start')

@@ -3,6 +3,7 @@
  * a profile, because a node that leaks memory may soon be gone. Profiles name files, so they never
  * leave the cluster.
  */
+import { getHeapStatistics } from 'node:v8'
 import { BoundedQueue, TokenBucket } from '../../base/index.ts'
 import { type Asking, createAsking, type RunningFabric } from '../../host/index.ts'
 import { type ProfileViews, RequestRefusal } from '../../http-api/index.ts'
@@ -38,6 +39,8 @@ const KEPT_MAX = 20
 /** Findings that ask within this time of each other get the same sample. */
 const SHARED_MS = 45_000
 const AUTOMATIC_RATE = { ratePerSecond: 1 / 600, burst: 3 }
+/** Starting the CPU profiler blocks the process for about 2 ms for each MB of small objects. */
+const AUTOMATIC_HEAP_BYTES_MAX = 500 * 2 ** 20
 /** A prime number keeps the samples out of step with the application's timers. */
 const SAMPLE_EVERY_US = 4_999
 /** A node that needs a profile is often slow to answer. */
@@ -122,6 +125,8 @@ export class NodeProfiles implements ProfileViews {
     const nowMs = env.clock.monotonic()
     const shared = this.#shared.get(kind)
     if (shared !== undefined && nowMs < shared.untilMs) return shared.outcome
+    if (kind === 'cpu' && getHeapStatistics().used_heap_size > AUTOMATIC_HEAP_BYTES_MAX)
+      return { refusal: 'the heap is too large' }
     if (!this.#automatic.tryTake()) return { refusal: 'the node has taken enough profiles for now' }
     // A leak often slows the process too, and the second kind must wait for the first.
     const earlier = Promise.all([...this.#shared.values()].map((one) => one.outcome))

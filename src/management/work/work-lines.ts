@@ -57,7 +57,9 @@ export function operationsOf(work: SteppedWork, before: SteppedWork): OperationS
     .map((operation) => {
       const isIn = (row: WorkRow): boolean => operationOf(row) === operation
       const all = lineOf(work, null, isIn)
-      const names = [...new Set(rows.filter(isIn).map(({ name }) => name))].sort()
+      const names = [
+        ...new Set(rows.filter((row) => isIn(row) && row.cell.level !== 0).map(({ name }) => name)),
+      ].sort()
       const isSplit = names.some((name) => name !== '')
       return {
         operation,

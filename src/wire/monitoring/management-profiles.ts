@@ -41,7 +41,7 @@ export const profile = record({
   total: amount,
   /** The application's functions with the libraries that they call, the largest first. */
   hotspots: list(profiledCode),
-  /** The call tree in depth-first order, without its smallest branches. */
+  /** The call tree in depth-first order, without its smallest branches and chains of libraries. */
   frames: list(profileFrame),
 })
 export type Profile = ReadOnly<typeof profile>

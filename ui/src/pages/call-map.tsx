@@ -19,6 +19,7 @@ const NOUNS: Readonly<Record<string, string>> = {
   call: 'function',
   message: 'queue',
   publication: 'topic',
+  dependency: 'service',
 }
 
 export function CallMap() {

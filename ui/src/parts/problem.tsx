@@ -10,7 +10,7 @@ import { clock, duration, named, visible } from '../words.ts'
 import { Actions } from './actions.tsx'
 import { Command } from './command.tsx'
 import { Glyph } from './glyph.tsx'
-import { Name, plainly, problemPage, Sentence } from './links.tsx'
+import { Name, plainly, problemPage, queuePath, Sentence } from './links.tsx'
 import { ProfiledPlace } from './profile.tsx'
 import { Silenced, Silencing } from './silences.tsx'
 import { useStill } from './still.ts'
@@ -70,7 +70,7 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
       <Glyph mark={problem.until === null ? severity : (problem.worst_severity ?? severity)} />
       <div>
         <p class="what">
-          <Sentence text={summary} subjects={subjects} />
+          <Summary problem={problem} />
           {problem.profile && mayReadChanges() && <ProfiledPlace id={problem.profile} />}
         </p>
         <p class="do">
@@ -133,6 +133,21 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
       </div>
       <When since={since} until={until} hasLength={CODES_WITH_DURATION.has(code)} />
     </li>
+  )
+}
+
+/** The example of an error ends with the id of its run, which becomes a link. */
+function Summary({ problem: { subjects, summary } }: { readonly problem: Problem }) {
+  const queue = subjects.find(({ kind }) => kind === 'queue')
+  const [, before = '', id, after = ''] = /^(.*\(run )([^\s()]+)(\).*)$/s.exec(summary) ?? []
+  if (queue === undefined || id === undefined)
+    return <Sentence text={summary} subjects={subjects} />
+  return (
+    <>
+      <Sentence text={before} subjects={subjects} />
+      <a href={link(`${queuePath(queue.id)}/jobs/${encodeURIComponent(id)}`)}>{named(id)}</a>
+      <Sentence text={after} subjects={subjects} />
+    </>
   )
 }
 

@@ -80,11 +80,11 @@ export function TakeProfile({ node }: { readonly node: string }) {
   return (
     <section>
       <h2>Profile</h2>
-      <div class="what-to-do">
-        <button type="button" disabled={isTaking.value} onClick={() => take('cpu')}>
+      <div class="actions">
+        <button type="button" class="act" disabled={isTaking.value} onClick={() => take('cpu')}>
           Sample processor time
         </button>
-        <button type="button" disabled={isTaking.value} onClick={() => take('heap')}>
+        <button type="button" class="act" disabled={isTaking.value} onClick={() => take('heap')}>
           Sample allocations
         </button>
         <span aria-live="polite">
