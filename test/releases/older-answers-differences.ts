@@ -13,6 +13,24 @@ const INCOMPARABLE = [
   /request_id$| version$|mpreg_node_info|mpreg_monitor_request_duration/,
   // A later version has more built-in functions.
   /mpreg_functions$|catalog_entries|mpreg_sync_entries/,
+  // It also asks other nodes more questions, which moves their ids and their times of contact.
+  /mpreg_rpc_(remote_requests\w*|relayed)_total$|event_id$/,
+]
+
+/** The sentences and commands of the doctor that have been rewritten, in the order of replacing. */
+const REWORDED: readonly (readonly [string | RegExp, string])[] = [
+  [/Mend what the error names(, or the consumer)?/, 'Fix the cause of this error'],
+  ['before its last release, start that one again', 'in the previous release, roll back to it'],
+  ['put the messages back', 'redrive the dead letters'],
+  [/Queue (\S+) of node \S+ gives up some of its messages: (.*) \(\d+ of (\d+) dead letters\)/, 'Messages of queue $1 are failing, and it has $3 dead letters. The most frequent recent error is: $2'],
+  [/: (\d+) by: /, ': $1 messages failed recently with: '],
+  [/, against (.*?) before/, ', up from $1'],
+  [/^(.*) have differed from the usual since (.*) are affected/, 'this began at $2 $1 are affected'],
+  [', such as a database, another service or a busy machine', '. To see a database or another library as a dependency, wrap its calls in node.measure'],
+  [/gone for (.*), without a goodbye/, 'down for $1, without a clean shutdown'],
+  ['somebody who killed it. If it is gone for good', 'a kill signal. If it will not return'],
+  [/^mpreg explain function price$/, 'mpreg work show price --kind call --by node'],
+  [/^mpreg explain function (\w+)$/, 'mpreg work show $1 --kind call'],
 ]
 
 /**
@@ -29,6 +47,9 @@ const APPROXIMATE: readonly (readonly [path: RegExp, share: number])[] = [
   [/requests_per_second/, 0.06],
   [/^ repaired .*(last_5_minutes|(frames|probes|commands|requests)_\w*total)/, 0.04],
   [/^ repaired \/alerts\/history .*(timestamp|resolved_at)$/, 10 / 1.7e9],
+  // These include the messages in which nodes report their resources to each other.
+  [/mpreg_(rpc_(requests|commands|calls_\w+)|(peer_)?frames_\w+)_total/, 0.02],
+  [/^ repaired .*(last_seen|observed_at)$/, 10 / 1.7e9],
   // While the last failures leave the five minutes, one step is a large share of those that remain.
   [/^ repaired .*(error_rate_percent body data|alerts\/history .*current_value)/, 1],
 ]
@@ -48,6 +69,8 @@ function agree(at: string, was: unknown, is: unknown): boolean {
     return at.startsWith(' repaired')
       ? was.split(':')[0] === is.split(':')[0]
       : anyItem(was) === anyItem(is)
+  if (typeof was === 'string')
+    return was === is || REWORDED.reduce((text, [from, to]) => text.replace(from, to), was) === is
   if (typeof was !== 'number' || typeof is !== 'number') return was === is
   const [, share = 1e-9] = APPROXIMATE.find(([path]) => path.test(at)) ?? []
   return Math.abs(was - is) <= share * Math.abs(was)
@@ -61,7 +84,9 @@ function anyItem(text: string): string {
 function leavesOf(value: unknown, at = '', leaves: Leaves = new Map()): Leaves {
   if (Array.isArray(value)) {
     leaves.set(`${at}.length`, value.length)
-    for (const [index, item] of value.entries()) leavesOf(item, `${at}[${index}]`, leaves)
+    // An alert on a threshold now follows the other consequences, whatever its severity.
+    const items = at.endsWith('consequences') ? value.toSorted((a, b) => a.code.localeCompare(b.code)) : value
+    for (const [index, item] of items.entries()) leavesOf(item, `${at}[${index}]`, leaves)
   } else if (typeof value === 'object' && value !== null) {
     for (const [key, member] of Object.entries(value)) leavesOf(member, `${at} ${key}`, leaves)
   } else if (typeof value === 'string' && at.endsWith('/prometheus body')) {

@@ -37,7 +37,8 @@ export class Judges {
 
   /** Returns the subject's owner, followed by the nodes that would succeed it. */
   of({ kind, name }: WorkSubject): string[] {
-    const [own] = hash64(`${kind}:${name}`)
+    // Every busy node reports its resources, so they share one owner and need only one batch.
+    const [own] = hash64(kind === 'resource' ? kind : `${kind}:${name}`)
     return this.#judges
       .map(({ hash, id }) => ({ id, weight: mixed32(own ^ hash) }))
       .sort((a, b) => b.weight - a.weight)

@@ -67,6 +67,8 @@ const LINKS_OF_KIND: Partial<Record<WorkKind, typeof LINKS_OF_WORK>> = {
 }
 /** One operation is taken to wait for the storage or the event loop at most this often. */
 const DELAYS_PER_OPERATION = 10
+/** What cannot delay an operation by this much does not explain why work is stuck. */
+const STUCK_DELAY_MS = 1_000
 
 export function causalLinks(
   degradation: Degradation,
@@ -74,7 +76,10 @@ export function causalLinks(
 ): Pick<Finding, 'causes' | 'delayMs' | 'effects' | 'explainsMs' | 'parts'> {
   const { series, symptom } = degradation
   const { nodes } = context
-  const links = (LINKS_OF_KIND[series.kind] ?? LINKS_OF_WORK).map((of) => of(degradation, context))
+  const links = (LINKS_OF_KIND[series.kind] ?? LINKS_OF_WORK)
+    // A flood is explained by its sender, and not by the load that it puts on the nodes.
+    .filter((of) => of !== toNodes || degradation.flood === undefined)
+    .map((of) => of(degradation, context))
   const delayMs = delayMsOf(degradation)
   const isUnderlying = series.kind === 'storage' || series.kind in LINKS_OF_KIND
   const stalls = nodes.map((id) => ({ effect: faults.loopStalled(id), share: 1 / nodes.length }))
@@ -84,6 +89,7 @@ export function causalLinks(
     ...(isHarmful(STATES[symptom]) && { parts: stalls }),
     // A wait in a queue grows without bound once its consumers fall behind, however slightly.
     ...(delayMs !== undefined && symptom !== 'wait' && { delayMs }),
+    ...(symptom === 'age' && { delayMs: STUCK_DELAY_MS }),
     ...(delayMs !== undefined && isUnderlying && { explainsMs: DELAYS_PER_OPERATION * delayMs }),
   }
 }

@@ -78,10 +78,18 @@ it('lists failed work before slow work, and a bare threshold after both', () => 
   ])
 })
 
+it('lists a large slowdown before an earlier small one', () => {
+  const mail = (ms: number) => row('call', 'mail', timed(80, ms))
+  const bench = afterHealthyMinute([healthy, mail(9)])
+  bench.run(5, [healthy, mail(40)])
+  bench.run(5, [slow, mail(40)])
+  expect(bench.roots().map(({ finding }) => finding.subject)).toEqual(['quote', 'mail'])
+})
+
 it('does not report housekeeping that has become a little slower', () => {
   const sweeps = (ms: number) => [row('storage', 'queues.sweep', timed(10, ms), { node: 'a' })]
   expect(afterHealthyMinute(sweeps(5)).run(9, sweeps(30))).toEqual([])
-  expect(afterHealthyMinute(sweeps(5)).run(9, sweeps(900))).toHaveLength(1)
+  expect(afterHealthyMinute(sweeps(5)).run(9, sweeps(2_000))).toHaveLength(1)
 })
 
 it.each([

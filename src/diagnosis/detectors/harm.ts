@@ -11,7 +11,7 @@ import { isReconnecting } from './slices.ts'
 export type Harm = 'none' | 'minor' | 'info' | 'warning'
 
 /** No user waits for housekeeping. Other storage operations show in the work that needs them. */
-const HARMFUL_STORAGE_MS = 250
+const HARMFUL_STORAGE_MS = 1_000
 /** A delay of the event loop is added to all work of the process, and no measurement has it. */
 const HARMFUL_LOOP_MS = 50
 /** Smaller answers than this do no harm by themselves, however much they have grown. */
@@ -21,7 +21,7 @@ const ONE_USER_RATE = 5
 
 /** @param alike All degradations of the same subject. */
 export function harmOf(degradation: Degradation, alike: readonly Degradation[]): Harm {
-  const { isPrivate, levels, series, symptom } = degradation
+  const { isPrivate, series, symptom } = degradation
   const { kind, operation } = series
   const isTraffic = symptom === 'stopped' || symptom === 'surged'
   // Users come and go, and their topics with them.
@@ -32,8 +32,15 @@ export function harmOf(degradation: Degradation, alike: readonly Degradation[]):
   // Consumers that work off a backlog do what they should.
   if (symptom === 'surged' && operation === 'handle' && alike.some((one) => one.symptom === 'age'))
     return 'none'
-  if (degradation.isMinor) return 'minor'
-  if (isTraffic) return harmOfTraffic(degradation)
+  return degradation.isMinor ? 'minor' : harmOfSymptom(degradation)
+}
+
+function harmOfSymptom(degradation: Degradation): Harm {
+  const { levels, series, symptom } = degradation
+  const { kind } = series
+  // A host that has never worked, such as a customer's webhook, matters only if work fails with it.
+  if (kind === 'dependency' && symptom === 'failures' && levels.usual === undefined) return 'minor'
+  if (symptom === 'stopped' || symptom === 'surged') return harmOfTraffic(degradation)
   if (symptom === 'bytes')
     return kind === 'call' && levels.now < LARGE_ANSWER_BYTES ? 'minor' : 'warning'
   if (symptom === 'time' || symptom === 'wait') return harmOfDelay(degradation)

@@ -2,6 +2,7 @@
 import type { DegradationCode, Finding } from '../../telemetry/index.ts'
 import type { ProblemWork, WorkSplit } from '../../wire/index.ts'
 import type { Degradation, Symptom } from './degradation.ts'
+import { delayMsOf } from './harm.ts'
 
 interface Advice {
   readonly code: DegradationCode
@@ -108,7 +109,8 @@ export function adviceFor({ flood, ignoredSignal, series, symptom }: Degradation
 /** Returns the measurements that show a degradation, split by the label that explains most. */
 export function evidenceWork(degradation: Degradation): ProblemWork {
   const { kind, name, operation } = degradation.series
-  return { kind, name, ...(operation && { operation }), by: splitOf(degradation) }
+  const delayMs = delayMsOf(degradation)
+  return { kind, name, ...(operation && { operation }), by: splitOf(degradation), ...(delayMs && { delay_ms: Math.max(0, Math.round(delayMs)) }) }
 }
 
 function splitOf({ change, flood, scope, series, symptom }: Degradation): WorkSplit {

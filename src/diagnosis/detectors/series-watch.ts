@@ -381,7 +381,9 @@ export class SeriesWatch {
 function isOutage({ isStanding, scope, series, symptom }: Degradation): boolean {
   const isHabit = isStanding && scope && isRequester(scope.label, series)
   // Connections that break are normal for browsers and phones, and lose no work by themselves.
-  return OUTAGES.has(symptom) && !isHabit && series.kind !== 'connection'
+  // Nor can an operator always fix another party's service, or stop a stranger's logins.
+  const isOfOthers = ['connection', 'dependency', 'admission'].includes(series.kind)
+  return OUTAGES.has(symptom) && !isHabit && !isOfOthers
 }
 
 function differenceOf({ scope, symptom }: Pick<Degradation, 'scope' | 'symptom'>): string {

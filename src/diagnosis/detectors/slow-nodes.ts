@@ -14,7 +14,7 @@ const TOGETHER_SECONDS = 30
 
 export function slowNodes(findings: readonly Finding[]): Finding[] {
   const byNodes = Map.groupBy(
-    findings.filter(({ code }) => code === 'work_slower'),
+    findings.filter(({ code, minor }) => code === 'work_slower' && !minor),
     ({ effects }) => slowNodesIn(effects).join(),
   )
   return [...byNodes].flatMap(([nodeIds, slower]): Finding | [] => {

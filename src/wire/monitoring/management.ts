@@ -210,6 +210,8 @@ const problemWork = record({
   operation: optional(text),
   /** The label by which the work is best split, such as `release` or `reason`. */
   by: optional(text),
+  /** By how much the work has become slower, if that is what is wrong. */
+  delay_ms: optional(amount),
 })
 export type ProblemWork = ReadOnly<typeof problemWork>
 

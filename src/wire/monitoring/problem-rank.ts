@@ -48,20 +48,24 @@ const OUTAGE_CODES: ReadonlySet<string> = new Set<DegradationCode>([
   'work_stuck',
 ])
 
+const NOTICEABLE_MS = 100
+
 interface Ranked extends Coded {
   readonly severity: (typeof SEVERITIES)[number]
+  readonly work?: { readonly delay_ms?: number }
   readonly consequences?: readonly Coded[]
 }
 
 /**
  * Returns a number below 100 by which problems are listed, the lowest first. Within a severity,
- * known causes come first, then work that is not done, and then other symptoms. A metric alert says
+ * known causes come first, then work that is not done, then other symptoms, and last slight delays. A metric alert says
  * nothing about its cause, so even a critical one follows all warnings.
  */
 export function rankOf(one: Ranked): number {
   const severity = SEVERITIES.indexOf(one.severity)
-  if (isFigure(one)) return 10 * Math.max(1, severity) + 3 + severity
+  if (isFigure(one)) return 10 * Math.max(1, severity) + 4 + severity
   if (!isDegradation(one)) return 10 * severity
   const isOutage = [one, ...(one.consequences ?? [])].some(({ code }) => OUTAGE_CODES.has(code))
-  return 10 * severity + (isOutage ? 1 : 2)
+  if (isOutage) return 10 * severity + 1
+  return 10 * severity + ((one.work?.delay_ms ?? NOTICEABLE_MS) < NOTICEABLE_MS ? 3 : 2)
 }
