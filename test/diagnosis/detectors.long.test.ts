@@ -1,5 +1,6 @@
-/** The two measures of the detectors at full size. */
+/** The measures of the detectors at full size. */
 import { expect, it } from 'vitest'
+import { type CauseResult, totalsOf as causeTotals, runCause } from './causes.ts'
 import { type DegradationResult, runDegradation } from './degradation-seed.ts'
 import { totalsOf } from './generated.ts'
 import { falseProblems } from './silence.ts'
@@ -17,6 +18,15 @@ it(
     expect(blamedUnrelatedChange / withUnrelatedChange).toBeLessThanOrEqual(0.02)
   },
 )
+
+it('names nine in ten causes through deploys, and stays calm in the controls', LONG, async () => {
+  const results: CauseResult[] = []
+  for (let seed = 1; seed <= 200; seed++) results.push(await runCause(seed))
+  const { controls, controlsWarned, faults, first, wrongBlame } = causeTotals(results)
+  expect(first / faults).toBeGreaterThanOrEqual(0.9)
+  expect(wrongBlame / results.length).toBeLessThanOrEqual(0.02)
+  expect(controlsWarned / controls).toBeLessThanOrEqual(0.02)
+})
 
 it('reports at most one false problem in 100 hours of healthy traffic', LONG, () => {
   const lines = [1, 2, 3, 4, 5].flatMap((seed) => falseProblems(seed, 200))

@@ -2,8 +2,9 @@
  * An application on simulated replicas, and the faults that it can have. Node 0 has the queues and
  * the clients. Nodes 1 to 3 run release r1, and a deploy replaces them by nodes 4 to 6 with r2.
  *
- * The simulator has no PostgreSQL and no web server, so the rows of the database and of logins are
- * written to the table directly. All other rows come from the product's own measurements.
+ * The simulator has no PostgreSQL, web server or event loop, so the rows of the database, of logins
+ * and of the loop's delay are written to the table directly. All other rows come from the product's
+ * own measurements.
  */
 import type { Random } from '../../src/base/index.ts'
 import { type Client, connectWith } from '../../src/client/index.ts'
@@ -113,11 +114,17 @@ export class ReplicaApp {
         this.#importer.send('mails', 1).catch(() => {})
     for (const index of fabric.live.slice(1)) {
       if (this.#has('leak', index)) fabric.machine(index).memoryShare += size / 12_000
-      if (this.#has('blocked loop', index)) fabric.stall(index, 250 + 20 * size)
+      this.#block(index, this.#has('blocked loop', index) ? 250 + 20 * size : 0)
     }
     for (let left = Math.floor(2 * rate * this.#random.next() + 0.5); left > 0; left--)
       this.#visit().catch(() => {})
     await fabric.advance(1_000)
+  }
+
+  #block(index: number, ms: number): void {
+    const loop = this.#table(index).meter('resource', 'event_loop', { release: releaseOf(index) })
+    for (let sample = 0; sample < 10; sample++) loop.done(Math.max(0, ms - this.#random.int(1_000)))
+    if (ms > 0) this.fabric.stall(index, ms)
   }
 
   async #visit(): Promise<unknown> {

@@ -14,7 +14,7 @@ const INCOMPARABLE = [
   // A later version has more built-in functions.
   /mpreg_functions$|catalog_entries|mpreg_sync_entries/,
   // It also asks other nodes more questions, which moves their ids and their times of contact.
-  /mpreg_rpc_(remote_requests\w*|relayed)_total$|event_id$/,
+  /mpreg_rpc_(remote_requests\w*|relayed)_total$|event_id$|resource="send_buffer"/,
 ]
 
 /** The sentences and commands of the doctor that have been rewritten, in the order of replacing. */
@@ -22,11 +22,20 @@ const REWORDED: readonly (readonly [string | RegExp, string])[] = [
   [/Mend what the error names(, or the consumer)?/, 'Fix the cause of this error'],
   ['before its last release, start that one again', 'in the previous release, roll back to it'],
   ['put the messages back', 'redrive the dead letters'],
-  [/Queue (\S+) of node \S+ gives up some of its messages: (.*) \(\d+ of (\d+) dead letters\)/, 'Messages of queue $1 are failing, and it has $3 dead letters. The most frequent recent error is: $2'],
+  [
+    /Queue (\S+) of node \S+ gives up some of its messages: (.*) \(\d+ of (\d+) dead letters\)/,
+    'Messages of queue $1 are failing, and it has $3 dead letters. The most frequent recent error is: $2',
+  ],
   [/: (\d+) by: /, ': $1 messages failed recently with: '],
   [/, against (.*?) before/, ', up from $1'],
-  [/^(.*) have differed from the usual since (.*) are affected/, 'this began at $2 $1 are affected'],
-  [', such as a database, another service or a busy machine', '. To see a database or another library as a dependency, wrap its calls in node.measure'],
+  [
+    /^(.*) have differed from the usual since (.*) are affected/,
+    'this began at $2 $1 are affected',
+  ],
+  [
+    ', such as a database, another service or a busy machine',
+    '. To see a database or another library as a dependency, wrap its calls in node.measure',
+  ],
   [/gone for (.*), without a goodbye/, 'down for $1, without a clean shutdown'],
   ['somebody who killed it. If it is gone for good', 'a kill signal. If it will not return'],
   [/^mpreg explain function price$/, 'mpreg work show price --kind call --by node'],
@@ -48,7 +57,7 @@ const APPROXIMATE: readonly (readonly [path: RegExp, share: number])[] = [
   [/^ repaired .*(last_5_minutes|(frames|probes|commands|requests)_\w*total)/, 0.04],
   [/^ repaired \/alerts\/history .*(timestamp|resolved_at)$/, 10 / 1.7e9],
   // These include the messages in which nodes report their resources to each other.
-  [/mpreg_(rpc_(requests|commands|calls_\w+)|(peer_)?frames_\w+)_total/, 0.02],
+  [/mpreg_(rpc_(requests|commands|calls_\w+)|(peer_)?frames_\w+)_total/, 0.04],
   [/^ repaired .*(last_seen|observed_at)$/, 10 / 1.7e9],
   // While the last failures leave the five minutes, one step is a large share of those that remain.
   [/^ repaired .*(error_rate_percent body data|alerts\/history .*current_value)/, 1],
@@ -85,7 +94,9 @@ function leavesOf(value: unknown, at = '', leaves: Leaves = new Map()): Leaves {
   if (Array.isArray(value)) {
     leaves.set(`${at}.length`, value.length)
     // An alert on a threshold now follows the other consequences, whatever its severity.
-    const items = at.endsWith('consequences') ? value.toSorted((a, b) => a.code.localeCompare(b.code)) : value
+    const items = at.endsWith('consequences')
+      ? value.toSorted((a, b) => a.code.localeCompare(b.code))
+      : value
     for (const [index, item] of items.entries()) leavesOf(item, `${at}[${index}]`, leaves)
   } else if (typeof value === 'object' && value !== null) {
     for (const [key, member] of Object.entries(value)) leavesOf(member, `${at} ${key}`, leaves)

@@ -98,6 +98,7 @@ const handover = record<Handover>({
         record({
           symptom: text,
           since: time,
+          foundAt: optional(time),
           until: optional(time),
           change: optional(change),
           flood: optional(flood),

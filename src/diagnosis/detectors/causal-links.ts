@@ -320,9 +320,14 @@ function ofDatabase({ series }: Degradation, { clusterId, nodes }: LinkContext):
   }
 }
 
-function ofResource({ series, symptom }: Degradation, { nodes }: LinkContext): Links {
+function ofResource(degradation: Degradation, { nodes }: LinkContext): Links {
+  const { series, symptom } = degradation
+  const blocking = affectedValues(degradation, 'release').map(faults.releaseBlocking)
   if (symptom === 'time')
-    return { causes: nodes.map(faults.loopStalled), effects: nodes.map(faults.memoryShort) }
+    return {
+      causes: [...nodes.map(faults.loopStalled), ...blocking],
+      effects: nodes.map(faults.memoryShort),
+    }
   if (symptom !== 'memory')
     return { causes: [], effects: nodes.map((id) => faults.resourceShort(id, series.name)) }
   const leaks = nodes.map(faults.memoryLeaking)
@@ -352,6 +357,11 @@ function toNodes(degradation: Degradation, { clusterId, entries, nodes }: LinkCo
       ...when(isHarm, ...sole.map(faults.loopStalled), ...sole.map(faults.limitReached)),
       ...when(isHarm, ...(state === 'stopped' ? involved : sole).map(faults.nodeUnavailable)),
       ...when(state === 'losing' || state === 'stopped', ...sole.map(faults.waitingForPeers)),
+      // The row of a handler names the node of its queue, so only its release says where it runs.
+      ...when(
+        operation === 'handle' && delayMsOf(degradation) !== undefined,
+        ...affectedValues(degradation, 'release').map(faults.releaseBlocking),
+      ),
       ...when(isOwnSlowness && isOfNodes, faults.nodesSlow(nodes)),
     ],
   }

@@ -6,7 +6,7 @@ import { commands, subjects } from '../../telemetry/index.ts'
 import { queueOfStep, type Subject, workflowQueue } from '../../wire/index.ts'
 import { causalLinks, subjectOf } from './causal-links.ts'
 import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
-import { type Harm, harmOf } from './harm.ts'
+import { type Harm, harmOf, isUnconfirmed } from './harm.ts'
 import { adviceFor, evidenceWork, profileFor } from './next-steps.ts'
 import { similarTopic } from './similar-topic.ts'
 import { isRequester } from './slices.ts'
@@ -112,7 +112,8 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
   const blamed = isAtNode ? names.nodeIdOf(scope.value) : undefined
   const node = blamed ?? nodes[0] ?? entries[0] ?? nodeId
   const summary = [
-    summaryOf(degradation, similar),
+    // What is harmless by itself blames its change only once it explains some harm.
+    summaryOf(harm === 'warning' ? degradation : { ...degradation, change: undefined }, similar),
     ...(loss ? [resultOf(loss)] : []),
     ...(coinciding ? [coincidenceOf(coinciding)] : []),
   ].join(' ')
@@ -130,7 +131,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
       ...(series.operation === undefined ? [] : [series.operation]),
       ...(code === 'work_lost' ? [symptom] : []),
     ].join(' '),
-    ...(harm === 'minor' && { minor: true }),
+    ...((harm === 'minor' || isUnconfirmed(degradation)) && { minor: true }),
     since,
     seenAt,
     summary,
@@ -164,9 +165,9 @@ function isExplained(degradation: Degradation): boolean {
   )
 }
 
-function remedyOf(degradation: Degradation, { coinciding }: Related): string {
-  const { change, symptom } = degradation
-  const isUndone = change !== undefined && change.kind !== 'start' && symptom !== 'surged'
+function remedyOf(degradation: Degradation, { coinciding, harm }: Related): string {
+  const { change } = degradation
+  const isUndone = change !== undefined && change.kind !== 'start' && harm === 'warning'
   return [isUndone && UNDO, coinciding && RETRIES, adviceFor(degradation).remedy]
     .filter(Boolean)
     .join(' ')

@@ -43,6 +43,8 @@ export interface Degradation {
   readonly symptom: Symptom
   /** The start of the first affected interval, in Unix seconds. */
   readonly since: number
+  /** For how long the detectors have been reporting it. */
+  readonly knownSeconds?: number
   /** The ends of the latest affected intervals, in Unix seconds. */
   readonly seenAt: readonly number[]
   /** The label value that accounts for most of the excess, if one does. */

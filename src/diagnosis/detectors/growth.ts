@@ -19,6 +19,8 @@ const READINGS_MIN = 6
 const HORIZON_SECONDS = 2 * 3_600
 /** The rates of both halves must be this similar. Otherwise it is a warm-up or a single step. */
 const EVENNESS_MIN = 0.5
+/** Growth that began recently shows only in the latest readings, which must agree more closely. */
+const RECENT_EVENNESS_MIN = 0.8
 
 /** Returns the node that will reach its limit soonest first. */
 export function steadyGrowth(recent: readonly IntervalRows[]): GrowingNode[] {
@@ -30,7 +32,9 @@ export function steadyGrowth(recent: readonly IntervalRows[]): GrowingNode[] {
       if (!first || !last || last.at < presentSince || readings.length < READINGS_MIN) return []
       const levels = readings.map(({ row }) => row.cell.level ?? 0)
       const secondsEach = (last.at - first.at) / (levels.length - 1)
-      const perSecond = risePerReading(levels) / secondsEach
+      const perSecond =
+        (risePerReading(levels, EVENNESS_MIN) ||
+          risePerReading(levels.slice(-READINGS_MIN), RECENT_EVENNESS_MIN)) / secondsEach
       const { level = 0, limit = 0 } = last.row.cell
       const secondsLeft = Math.max(0, limit - level) / perSecond
       if (!(limit > 0 && secondsLeft < HORIZON_SECONDS)) return []
@@ -43,10 +47,10 @@ export function steadyGrowth(recent: readonly IntervalRows[]): GrowingNode[] {
  * Compares the lowest readings of three equal parts, because garbage raises single readings but not
  * the floor. Returns 0 unless the floor rises evenly.
  */
-function risePerReading(levels: readonly number[]): number {
+function risePerReading(levels: readonly number[], evennessMin: number): number {
   const size = Math.floor(levels.length / 3)
   const floorFrom = (part: number): number => Math.min(...levels.slice(-part * size))
   const rises = [floorFrom(2) - floorFrom(3), floorFrom(1) - floorFrom(2)]
-  const isEven = Math.min(...rises) >= EVENNESS_MIN * Math.max(...rises)
+  const isEven = Math.min(...rises) >= evennessMin * Math.max(...rises)
   return isEven ? (floorFrom(1) - floorFrom(3)) / (2 * size) : 0
 }

@@ -1,5 +1,6 @@
 /** Decides how much a degradation matters by itself, before its consequences are known. */
 import { USER_IDENTITY } from '../../base/index.ts'
+import { PROFILE_SECONDS, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import { affectedValues, type Degradation } from './degradation.ts'
 import { isReconnecting } from './slices.ts'
 
@@ -45,6 +46,14 @@ function harmOfSymptom(degradation: Degradation): Harm {
     return kind === 'call' && levels.now < LARGE_ANSWER_BYTES ? 'minor' : 'warning'
   if (symptom === 'time' || symptom === 'wait') return harmOfDelay(degradation)
   return kind === 'database' && (symptom === 'age' || symptom === 'amount') ? 'minor' : 'warning'
+}
+
+/**
+ * Growth of the heap may be garbage that V8 has not yet collected. The profile that its finding
+ * asks for collects it, so the finding is listed only if the growth outlasts that profile.
+ */
+export function isUnconfirmed({ knownSeconds = 0, symptom }: Degradation): boolean {
+  return symptom === 'memory' && knownSeconds < PROFILE_SECONDS + WORK_INTERVAL_SECONDS
 }
 
 /** Returns how much longer the affected operations take, or undefined for other symptoms. */

@@ -103,6 +103,7 @@ describe('the heap', () => {
     ['is larger', () => 300],
     ['grows once', (step: number) => (step < 8 ? 100 : 400)],
     ['warms up', (step: number) => 300 * (1 - 0.7 ** step)],
+    ['gathers garbage until a profile', (step: number) => (step < 8 ? 50 + 10 * step : 50)],
     ['swings', (step: number) => 100 + 60 * (step % 4)],
   ])('is no problem if it only %s', (_, megabytes) => {
     const bench = afterDeploy()

@@ -110,7 +110,13 @@ export function adviceFor({ flood, ignoredSignal, series, symptom }: Degradation
 export function evidenceWork(degradation: Degradation): ProblemWork {
   const { kind, name, operation } = degradation.series
   const delayMs = delayMsOf(degradation)
-  return { kind, name, ...(operation && { operation }), by: splitOf(degradation), ...(delayMs && { delay_ms: Math.max(0, Math.round(delayMs)) }) }
+  return {
+    kind,
+    name,
+    ...(operation && { operation }),
+    by: splitOf(degradation),
+    ...(delayMs && { delay_ms: Math.max(0, Math.round(delayMs)) }),
+  }
 }
 
 function splitOf({ change, flood, scope, series, symptom }: Degradation): WorkSplit {

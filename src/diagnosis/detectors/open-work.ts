@@ -48,7 +48,7 @@ export function explainOpenWork(
 }
 
 function floodIn({ recent, whole }: SlicedSeries, since: number): Flood | undefined {
-  const intervals = recent.filter(({ at }) => at >= since - WORK_INTERVAL_SECONDS)
+  const intervals = recent.filter(({ at }) => at > since - 2 * WORK_INTERVAL_SECONDS)
   const rows = intervals.flatMap((interval) => interval.rows)
   const [largest] = [...Map.groupBy(rows, ({ labels }) => labels.caller ?? labels.program)]
     .map(([value, sent]) => ({

@@ -4,6 +4,7 @@
  */
 
 import { callerLabel } from '../../base/index.ts'
+import { DEFAULT_VERSION } from '../../rpc/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import type { WorkChange, WorkLabels } from '../../wire/index.ts'
 import type { Degradation } from './degradation.ts'
@@ -23,6 +24,8 @@ const START_BEFORE_SECONDS = 15
 const TOUCHED_MIN = 0.75
 /** Starts of one release within this time belong to the same rolling deploy. */
 const ROLLOUT_SECONDS = 900
+/** An application registers its functions within this time of its node's start. */
+const REGISTERED_SECONDS = 30
 /** A release is not blamed if it did this many operations well that the fault would have hit. */
 const SPARED_MIN = 8
 /** The kind of change that can make a sibling differ for good. */
@@ -53,7 +56,10 @@ export function precedingChanges(
   const hasDied = isConnection || isConsumerSilent === true
   const isResult = ({ kind, labels }: WorkChange): boolean =>
     kind === 'start' && labels.program !== undefined && hasDied
-  const latest = changes.filter((change) => isRecent(change) && !isResult(change))
+  const latest = changes.filter(
+    (change) =>
+      isRecent(change) && !isResult(change) && !isPartOfStart(change, changes, degradation),
+  )
   const recent = changes.filter(
     (change) =>
       latest.some((one) => one === change || isSameRollout(one, change)) &&
@@ -87,6 +93,24 @@ export function precedingChanges(
   ]
 }
 
+/** A new node reports the functions that it registers, also in the version that they always had. */
+function isPartOfStart(
+  { at, kind, labels }: WorkChange,
+  changes: readonly WorkChange[],
+  { spared }: Degradation,
+): boolean {
+  const { node, version } = labels
+  if (kind !== 'version') return false
+  const isKnown =
+    version === DEFAULT_VERSION ||
+    spared.some((one) => one.at < at - REGISTERED_SECONDS && one.labels.version === version)
+  const isStart = (one: WorkChange): boolean =>
+    one.kind === 'release' && one.labels.node === node && one.labels.program === undefined
+  return (
+    isKnown && changes.some((one) => isStart(one) && Math.abs(at - one.at) <= REGISTERED_SECONDS)
+  )
+}
+
 function isSameRollout(a: WorkChange, b: WorkChange): boolean {
   return (
     a.kind === 'release' &&
@@ -102,7 +126,7 @@ function isPlausible({ kind, labels }: WorkChange, degradation: Degradation): bo
   if (scope?.label === kind && labels[scope.label] !== scope.value) return false
   if (flood !== undefined) return labels.program === flood.value
   // New code in a node can multiply the work of its functions, but not the requests of its clients.
-  const isOfNode = labels.program === undefined && (kind === 'release' || kind === 'start')
+  const isOfNode = labels.program === undefined && kind !== 'setting' && kind !== 'action'
   return !(isOfNode && symptom === 'surged' && contributions.every((one) => !one.labels.caller))
 }
 
@@ -162,10 +186,12 @@ function isAlongside(change: WorkChange, first: WorkChange): boolean {
 }
 
 function touches({ kind, labels: changed, subjects }: WorkChange, labels: WorkLabels): boolean {
-  const { node, program, version } = changed
+  const { node, program, release, version } = changed
   // A program's change is reported by one node, but affects its work on all nodes.
   if (program !== undefined) return program === labels.program
   if (version !== undefined) return version === labels.version && node === labels.node
+  // The node with a queue records its handlers, which may run in another node.
+  if (kind === 'release' && labels.operation === 'handle' && release === labels.release) return true
   if (kind === 'action' && subjects !== undefined) return true
   return node === labels.node || node === labels.entry
 }

@@ -21,6 +21,8 @@ import { BURST_INTERVALS_MAX, idlePast } from './traffic.ts'
 export interface Episode {
   readonly symptom: Symptom
   readonly since: number
+  /** When the detectors first reported it. */
+  readonly foundAt?: number | undefined
   readonly until?: number | undefined
   readonly change?: WorkChange | undefined
   readonly flood?: Flood | undefined
@@ -331,6 +333,7 @@ export class SeriesWatch {
       const { symptom } = one
       const known = before.get(symptom)
       const since = known?.since ?? one.since
+      const foundAt = known?.foundAt ?? now
       const flood = known?.flood ?? one.flood
       const healthyAt = this.#sliced.recent.findLast(({ at }) => at < since)?.at ?? since
       // What happened before the baseline began cannot explain a departure from it. But work
@@ -346,8 +349,16 @@ export class SeriesWatch {
       )
       const change = known?.change ?? fitting[0]
       const otherChanges = fitting.filter(({ summary }) => summary !== change?.summary)
-      this.#open.set(symptom, { symptom, since, change, flood })
-      return { ...one, since, change, flood, otherChanges, isNew: this.#isNew }
+      this.#open.set(symptom, { symptom, since, foundAt, change, flood })
+      return {
+        ...one,
+        since,
+        change,
+        flood,
+        otherChanges,
+        knownSeconds: now - foundAt,
+        isNew: this.#isNew,
+      }
     })
     const ended = [...before.values()]
       .filter(({ change, symptom }) => !this.#open.has(symptom) && change === undefined)

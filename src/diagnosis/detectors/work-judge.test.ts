@@ -5,6 +5,7 @@ import {
   healthy,
   NAMES,
   quote,
+  row,
   slow,
   timed,
 } from '../../../test/support/judge-bench.ts'
@@ -197,15 +198,17 @@ describe('steady traffic', () => {
 describe('multiplied traffic', () => {
   const nested = (count: number) => quote(timed(count, 9), { caller: 'call:checkout' })
 
-  it('names the function that makes the calls, and its new version', () => {
-    const bench = afterHealthyMinute([nested(20)])
+  it('names the function that makes the calls, and its new version once it does harm', () => {
+    const checkout = (ms: number) => row('call', 'checkout', timed(20, ms))
+    const bench = afterHealthyMinute([nested(20), checkout(10)])
     bench.changed({
       kind: 'version',
       summary: 'checkout 2.0.0 started',
       subjects: [{ kind: 'call', name: 'checkout' }],
       labels: { node: 'api-7', version: '2.0.0' },
     })
-    expect(bench.run(5, [nested(240)])).toEqual([
+    expect(bench.run(5, [nested(240), checkout(10)])[0]).not.toContain('2.0.0')
+    expect(bench.run(5, [nested(240), checkout(200)])).toEqual([
       expect.stringMatching(/^Calls of 'quote' from 'checkout' have risen .* checkout 2.0.0/),
     ])
   })

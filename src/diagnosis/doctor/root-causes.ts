@@ -95,11 +95,11 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
 function harmText(finding: Finding, consequences: readonly Finding[]): string | undefined {
   if (finding.work === undefined || !isDegradation(finding) || finding.severity !== 'info')
     return undefined
-  const harmed = consequences.find(
-    (one) => one.severity !== 'info' && !isFigure(one) && one.subject !== finding.subject,
-  )
-  const repeated = finding.afterChange && harmed?.afterChange
-  return harmed && `${ALSO_AFFECTS}: ${harmed.summary.replace(repeated ? ` ${repeated}` : '', '')}`
+  const harmful = consequences.filter(({ severity }) => severity !== 'info')
+  const other = harmful.find((one) => !isFigure(one) && one.subject !== finding.subject)
+  if (other === undefined) return harmful.length > 0 ? finding.afterChange : undefined
+  const change = other.afterChange === undefined ? finding.afterChange : undefined
+  return [change, `${ALSO_AFFECTS}: ${other.summary}`].filter(Boolean).join(' ')
 }
 
 function isAboutSameFunction(one: Finding, other: Finding): boolean {

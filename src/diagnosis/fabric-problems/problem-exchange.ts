@@ -126,7 +126,13 @@ const check = record<ProblemsAnswer>({
         remedy: text,
         command: text,
         work: optional(
-          record({ kind: text, name: text, operation: optional(text), by: optional(text), delay_ms: optional(number) }),
+          record({
+            kind: text,
+            name: text,
+            operation: optional(text),
+            by: optional(text),
+            delay_ms: optional(number),
+          }),
         ),
         wantsProfile: optional(text),
         profile: optional(text),

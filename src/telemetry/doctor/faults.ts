@@ -116,6 +116,8 @@ export const faults = {
   /** One of its connections has reached a limit. */
   limitOfProgram: about('program-limit'),
 
+  /** The subject is a release of the application, whose code blocks the event loop. */
+  releaseBlocking: about('blocking'),
   /** The subject is the label `reason` of open runs, and what they wait for is in trouble. */
   awaited: about('awaited'),
 

@@ -58,8 +58,8 @@ interface Ranked extends Coded {
 
 /**
  * Returns a number below 100 by which problems are listed, the lowest first. Within a severity,
- * known causes come first, then work that is not done, then other symptoms, and last slight delays. A metric alert says
- * nothing about its cause, so even a critical one follows all warnings.
+ * known causes come first, then work that is not done, then other symptoms, and last slight delays.
+ * A metric alert says nothing about its cause, so even a critical one follows all warnings.
  */
 export function rankOf(one: Ranked): number {
   const severity = SEVERITIES.indexOf(one.severity)

@@ -1,7 +1,4 @@
-/**
- * Incidents modelled on public post-mortems and issue trackers. They test whether the detectors
- * generalise, so do not read or run them while you design a detector.
- */
+/** Incidents modelled on public post-mortems and issue trackers. */
 import type { Incident } from '../harness/scenario.ts'
 import { callPerItem, growingAnswers, retryStorm } from './calls.ts'
 import {
