@@ -99,7 +99,7 @@ function coincidingWith(
 }
 
 function findingAbout(degradation: Degradation, names: FabricNames, related: Related): Finding {
-  const { coinciding, harm, loss, similar } = related
+  const { coinciding, harm, similar } = related
   const { change, scope, seenAt, series, since, symptom } = degradation
   const { clusterId, nodeId } = names
   const { code } = adviceFor(degradation)
@@ -111,12 +111,6 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
   const isAtNode = scope?.label === 'node' || scope?.label === 'entry'
   const blamed = isAtNode ? names.nodeIdOf(scope.value) : undefined
   const node = blamed ?? nodes[0] ?? entries[0] ?? nodeId
-  const summary = [
-    // What is harmless by itself blames its change only once it explains some harm.
-    summaryOf(harm === 'warning' ? degradation : { ...degradation, change: undefined }, similar),
-    ...(loss ? [resultOf(loss)] : []),
-    ...(coinciding ? [coincidenceOf(coinciding)] : []),
-  ].join(' ')
   const surge = [degradation, coinciding].find((one) => one?.symptom === 'surged')
   return {
     code,
@@ -134,7 +128,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     ...((harm === 'minor' || isUnconfirmed(degradation)) && { minor: true }),
     since,
     seenAt,
-    summary,
+    summary: fullSummaryOf(degradation, related),
     ...(change && { afterChange: changeText(change) }),
     ...(!isExplained(degradation) && { unexplained: 'The cause is unknown.' }),
     subjects: subjectsOf(degradation, names, related),
@@ -152,6 +146,16 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
       hasSurged: coinciding?.symptom === 'surged',
     }),
   }
+}
+
+function fullSummaryOf(degradation: Degradation, related: Related): string {
+  const { coinciding, harm, loss, similar } = related
+  return [
+    // What is harmless by itself blames its change only once it explains some harm.
+    summaryOf(harm === 'warning' ? degradation : { ...degradation, change: undefined }, similar),
+    ...(loss ? [resultOf(loss)] : []),
+    ...(coinciding ? [coincidenceOf(coinciding)] : []),
+  ].join(' ')
 }
 
 /** Whether the summary names a cause, or something outside the fabric where the search ends. */
