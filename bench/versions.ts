@@ -23,6 +23,7 @@ import { Report } from './report.ts'
 import { type Operations, pin, type Role, startRole } from './role.ts'
 import type { CallClientInput } from './roles/fabric-client.ts'
 import type { FabricNodeInput, FabricNodes } from './roles/fabric-node.ts'
+import type { HttpApi } from './roles/http-api.ts'
 import type { NodeServer, NodeServerInput } from './roles/node-server.ts'
 import type { SubscribersInput } from './roles/node-subscribers.ts'
 
@@ -42,6 +43,7 @@ export async function benchVersions({
   for (const [what, start] of [
     ['call', startCalls],
     ['call_over_a_hop', startHop],
+    ['fetch', startFetches],
     ['publication', startPublications],
     ['queue_message', startQueue],
     ['durable_queue_message', startDurableQueue],
@@ -100,6 +102,18 @@ async function startHop(checkout: string, seconds: number): Promise<Contender> {
   return contender([near, far, client], seconds, (length) =>
     client.ask('throughput', { seconds: length, inFlight: 64 }),
   )
+}
+
+/** Measures a function that fetches from a server on loopback. The server's time is not counted. */
+async function startFetches(checkout: string, seconds: number): Promise<Contender> {
+  const api = await startRole<HttpApi>(role(root, 'http-api'), null)
+  pin(api, 1)
+  const url = await api.ask('url', undefined)
+  const node = await startRole<LoadOperations>(role(root, 'fetching-node'), { checkout, url })
+  const measured = contender([node], seconds, (length) =>
+    node.ask('throughput', { seconds: length, inFlight: 64 }),
+  )
+  return { ...measured, stop: () => node.stop().then(() => api.stop()) }
 }
 
 async function startPublications(checkout: string, seconds: number): Promise<Contender> {

@@ -12,6 +12,7 @@ import {
   type StreamOptions,
   type WaitFor,
 } from '../client-node.ts'
+import { COMMAND_PROGRAM } from './options/command-program.ts'
 import { firstNode, nodeUrls } from './options/first-node.ts'
 import {
   collect,
@@ -246,6 +247,7 @@ export async function withClient(
   const connectToFirst = (): Promise<Client> =>
     firstNode(url, (one) =>
       connect({
+        program: COMMAND_PROGRAM,
         url: one,
         reconnect: isLasting,
         onState: isLasting ? connectionReporter(one) : undefined,
@@ -256,10 +258,12 @@ export async function withClient(
     isLasting && urls.length > 1
       ? // Long-running commands use only methods that both client types have.
         // If no node answers, trying each URL in turn reports the reason.
-        connectCluster({ seeds: urls, preferredUrls: urls, ...shared }).then(
-          (cluster) => cluster as unknown as Client,
-          connectToFirst,
-        )
+        connectCluster({
+          program: COMMAND_PROGRAM,
+          seeds: urls,
+          preferredUrls: urls,
+          ...shared,
+        }).then((cluster) => cluster as unknown as Client, connectToFirst)
       : connectToFirst()
   const client = await connecting.catch((error: unknown) => {
     if ((error as { readonly status?: unknown }).status !== 401) throw error

@@ -6,7 +6,6 @@
 import { readFileSync } from 'node:fs'
 import { Command, CommanderError } from 'commander'
 import { hiddenVariables } from '../base/index.ts'
-import { nameProgram } from '../platform/program-name.ts'
 import { mainCommands, topCommands } from './commands.ts'
 import { examples } from './examples.ts'
 import { printable } from './output/lines.ts'
@@ -22,7 +21,6 @@ import { notice } from './output/remark.ts'
 import { abortOnInterrupt } from './terminal/interrupt.ts'
 
 Object.assign(process.env, hiddenVariables(process.env))
-nameProgram('mpreg')
 
 const { version } = JSON.parse(
   readFileSync(new URL('../../package.json', import.meta.url), 'utf8'),

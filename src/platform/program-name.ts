@@ -13,15 +13,8 @@ import type { ProgramName } from '../client/index.ts'
 const GENERIC_FILES: readonly string[] = ['index', 'main']
 const GENERIC_FOLDERS: readonly string[] = ['bin', 'build', 'dist', 'lib', 'out', 'src']
 
-let givenName: string | undefined
-
-/** The command line calls this, because it can be started through files of several names. */
-export function nameProgram(name: string): void {
-  givenName = name
-}
-
 export function ownProgram(): ProgramName {
-  return { program: givenName ?? programOf(process.argv[1]), pid: process.pid, host: hostname() }
+  return { program: programOf(process.argv[1]), pid: process.pid, host: hostname() }
 }
 
 /**

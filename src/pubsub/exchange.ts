@@ -23,7 +23,7 @@ export interface Subscriber {
 
 export type SubscribeOutcome =
   | { readonly ok: true }
-  | { readonly ok: false; readonly error: string }
+  | { readonly ok: false; readonly isLimit?: true; readonly error: string }
 
 export interface ExchangeSnapshot {
   readonly active_subscriptions: number
@@ -211,11 +211,12 @@ export class TopicExchange implements Exchange {
     ) {
       return {
         ok: false,
+        isLimit: true,
         error: `overloaded: ${this.#options.subscriptionsPerOwnerMax} subscriptions on this connection already; unsubscribe some first`,
       }
     }
     const full = present === undefined ? this.#options.full?.() : undefined
-    if (full !== undefined) return { ok: false, error: `overloaded: ${full}` }
+    if (full !== undefined) return { ok: false, isLimit: true, error: `overloaded: ${full}` }
     admit?.()
     if (present !== undefined) this.#remove(present)
     this.#add({ subscription, owner, deliveries: 0 })

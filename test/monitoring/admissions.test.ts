@@ -1,3 +1,4 @@
+import { SignJWT } from 'jose'
 import { expect, it, onTestFinished } from 'vitest'
 import {
   connect,
@@ -111,4 +112,14 @@ it('records how long a call waits for a worker thread, and no wait for other cal
   expect(fib?.wait?.sum_ms).toBeGreaterThan(0)
   expect(fib?.wait?.sum_ms).toBeLessThanOrEqual(fib?.total?.sum_ms ?? 0)
   expect(plain).not.toHaveProperty('wait')
+})
+
+it('tells a missing or expired JWT from one with a wrong signature', async () => {
+  const secret = 'kq3Vx8Lw0pZr5Tn7Yb2Mc9Hd4Fg6Js1A'
+  const { counts, node, open } = await start({}, { jwt: { secret, grant: () => ({}) } })
+  const expired = new SignJWT({ sub: 'ada', exp: 1 }).setProtectedHeader({ alg: 'HS256' })
+  await expect(connect(node.url)).rejects.toThrow()
+  for (const key of [secret, 'another'])
+    await expect(open(await expired.sign(Buffer.from(key)))).rejects.toThrow()
+  expect(counts()).toEqual({ 'logins missing': 1, 'logins expired': 1, 'logins invalid': 1 })
 })

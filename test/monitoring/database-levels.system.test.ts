@@ -1,6 +1,6 @@
 import { Client } from 'pg'
 import { it, type TestContext } from 'vitest'
-import { createNode } from '../../src/index.ts'
+import { connect, createNode } from '../../src/index.ts'
 import { openPostgresStorage } from '../../src/storage/postgres/storage.ts'
 import type { WorkInterval } from '../../src/wire/index.ts'
 import { isPgBouncerNeeded, startPgBouncer } from '../storage/pgbouncer.ts'
@@ -50,6 +50,13 @@ it.runIf(isPostgresNeeded).concurrent(
       await node.start()
       onTestFinished(() => node.stop())
       node.debugWork().onInterval((interval) => intervals.push(interval))
+      const client = await connect({
+        url: node.url,
+        program: { program: `cron-${name}`, pid: 1, host: 'h' },
+      })
+      onTestFinished(() => client.close())
+      const lock = client.coordination.lock('invoices', { timeoutMs: 180_000 }).catch(() => {})
+      if (name === 'a') await lock
     }
     const rows = (operation?: string) =>
       intervals.flatMap(({ rows, start }) =>
@@ -76,6 +83,10 @@ it.runIf(isPostgresNeeded).concurrent(
       has({ program: 'report', reason: 'idle in transaction' }),
     )
     expect(rows('connections')).toContainEqual(has({ program: 'hog', level: hogs, limit: 17 }))
+    const locks = () => intervals.flatMap(({ rows }) => rows.map(({ labels }) => labels))
+    await expect
+      .poll(locks, PATIENCE)
+      .toContainEqual({ operation: 'open', node: 'b', reason: 'its holder cron-a' })
     const limits = rows('connections').filter(({ limit }) => limit)
     expect(new Set(limits.map(({ start }) => start)).size).toBe(limits.length)
   },

@@ -5,6 +5,7 @@
  */
 import { type Client, connect } from '../../client-node.ts'
 import { MonitorClient } from '../monitoring/client.ts'
+import { COMMAND_PROGRAM } from '../options/command-program.ts'
 import { numberAt, objectAt, textAt } from '../output/json-value.ts'
 import { firstLine } from '../output/outcome.ts'
 import type { RegisteredCluster } from './registry-file.ts'
@@ -91,7 +92,13 @@ export async function probeServer(url: string, timeoutMs: number): Promise<Serve
   const started = performance.now()
   let client: Client | undefined
   try {
-    client = await connect({ url, reconnect: false, timeoutMs, connectTimeoutMs: timeoutMs })
+    client = await connect({
+      program: COMMAND_PROGRAM,
+      url,
+      reconnect: false,
+      timeoutMs,
+      connectTimeoutMs: timeoutMs,
+    })
     const map = objectAt(await client.call('cluster_map'))
     return {
       reachable: true,

@@ -3,6 +3,7 @@ import { connect } from '../../client-node.ts'
 import { listAt, objectAt, textAt } from '../output/json-value.ts'
 import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
+import { COMMAND_PROGRAM } from './command-program.ts'
 import { isHttpUrl } from './http-url.ts'
 import { environmentText } from './option-values.ts'
 import { otherNodes } from './other-nodes.ts'
@@ -42,6 +43,7 @@ async function ask(url: string, timeoutMs: number, source: string): Promise<Answ
   try {
     const authToken = environmentText('MPREG_TOKEN')
     const client = await connect({
+      program: COMMAND_PROGRAM,
       url,
       reconnect: false,
       timeoutMs,

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createColors } from 'picocolors'
 import { type Client, type CommandInit, CommandNotFoundError, connect } from '../../client-node.ts'
 import type { RouteTrace } from '../../node/index.ts'
+import { COMMAND_PROGRAM } from '../options/command-program.ts'
 import { isDecorated } from '../output/outcome.ts'
 import { explanationLines } from '../output/rpc-failure.ts'
 import { printEndpoint } from '../server.ts'
@@ -53,7 +54,7 @@ export class Tour {
   /** Resolves with the addresses of the first node, which stays up. */
   async run(): Promise<{ readonly url: string; readonly monitoringUrl: string | null }> {
     const url = await this.#startNodes()
-    await using client = await connect({ url, reconnect: false })
+    await using client = await connect({ program: COMMAND_PROGRAM, url, reconnect: false })
     await this.#waitForDiscovery(client)
     await this.#callFunctions(client)
     await this.#runGraph(client)
@@ -176,7 +177,11 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
 
   async #followTopic(client: Client): Promise<void> {
     this.#chapter('Subscribe on one node, publish on another')
-    await using elsewhere = await connect({ url: this.#fabric.urlOf('depot'), reconnect: false })
+    await using elsewhere = await connect({
+      program: COMMAND_PROGRAM,
+      url: this.#fabric.urlOf('depot'),
+      reconnect: false,
+    })
     const messages = client.messages('orders.*.created', { backlogSeconds: 0 })
     const first = messages.next()
     // The subscription must reach the other node first, so publish until a message arrives.

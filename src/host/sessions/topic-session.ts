@@ -144,7 +144,7 @@ export class TopicSession {
       records.subscribed(outcome.ok)
       const program = this.#owner.origin?.program
       if (!outcome.ok) {
-        const reason = outcome.error.startsWith('overloaded') ? 'limit' : 'invalid'
+        const reason = outcome.isLimit ? 'limit' : 'invalid'
         records.admissions?.refused('subscriptions', program, reason, outcome.error)
         this.#answers.send(encodeAck(u, false, outcome.error))
         return

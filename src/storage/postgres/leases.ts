@@ -54,6 +54,9 @@ const grantedLeases = statement<InCluster & { ids: string[] }, LeaseRow>(`${LEAS
 const leasesOfLock = statement<InCluster & { name: string }, LeaseRow>(`${LEASES}
   AND name = @name ORDER BY position`)
 
+const holdersOfLocks = statement<InCluster & { names: string[] }, LeaseRow>(`${LEASES}
+  AND token > 0 AND name = ANY (@names::text[])`)
+
 const oldestLeases = statement<InCluster & { max: number }, LeaseRow>(`${LEASES}
   ORDER BY position LIMIT @max`)
 
@@ -106,6 +109,10 @@ export class LeaseTable {
   /** Returns the holders of a lock, followed by the waiting requests in order. */
   ofLock(name: string): Promise<LeaseRow[]> {
     return leasesOfLock(this.#query, { cluster: this.#cluster, name })
+  }
+
+  holdersOf(names: string[]): Promise<LeaseRow[]> {
+    return holdersOfLocks(this.#query, { cluster: this.#cluster, names })
   }
 
   /** Returns the oldest leases of all locks. */

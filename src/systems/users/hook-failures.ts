@@ -1,5 +1,15 @@
 /** Tells a hook that has said no by throwing from one that could not answer. */
 import { describeThrown, printable } from '../../base/index.ts'
+import type { AccessRefused } from '../../transport/index.ts'
+import { LoginRefusedError } from './users-api.ts'
+
+export interface LoginRefusal extends AccessRefused {
+  /** The label `reason` in the table of measurements. */
+  readonly code: 'missing' | 'invalid' | 'expired' | 'revoked' | 'limit' | 'unavailable'
+}
+
+export class MissingTokenError extends LoginRefusedError {}
+export class ExpiredTokenError extends LoginRefusedError {}
 
 export interface HookFailure {
   /** Whether the error means no. Otherwise the question is still open. */

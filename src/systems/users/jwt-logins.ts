@@ -1,6 +1,7 @@
 /** The `authenticate` hook behind the option `jwt`. It follows RFC 7519 and RFC 8725. */
 import type { JWTPayload, JWTVerifyGetKey, JWTVerifyResult } from 'jose'
 import type { Env } from '../../base/index.ts'
+import { ExpiredTokenError, MissingTokenError } from './hook-failures.ts'
 import { ProviderKeys } from './provider-keys.ts'
 import { type JwtOptions, type Login, LoginRefusedError, type UserGrant } from './users-api.ts'
 
@@ -21,8 +22,6 @@ const EVENT_TYPE = /^(?:application\/)?(?:logout|secevent)\+jwt$/i
 const LOGOUT_EVENT = 'http://schemas.openid.net/event/backchannel-logout'
 /** The claims that name the application in the tokens of providers that write no audience. */
 const CLIENT_CLAIMS = ['azp', 'client_id']
-export const LOGIN_EXPIRED = 'the login has expired'
-export const TOKEN_MISSING = 'a token is required'
 
 export class JwtLogins {
   readonly #env: Env
@@ -40,7 +39,7 @@ export class JwtLogins {
   async authenticate({ cookies, token }: Login): Promise<UserGrant | undefined> {
     const { cookie, grant } = this.#options
     const text = token ?? (cookie === undefined ? undefined : cookies[cookie])
-    if (text === undefined) throw new LoginRefusedError(TOKEN_MISSING)
+    if (text === undefined) throw new MissingTokenError('a token is required')
     const verified = await this.#verify(text)
     const problem = this.#purposeProblem(verified)
     if (problem !== undefined) throw new LoginRefusedError(problem)
@@ -99,7 +98,7 @@ export class JwtLogins {
       })
     } catch (error) {
       if (error instanceof jose.errors.JWTExpired)
-        throw new LoginRefusedError(LOGIN_EXPIRED, { cause: error })
+        throw new ExpiredTokenError('the login has expired', { cause: error })
       if (!(error instanceof jose.errors.JOSEError)) throw error
       throw new LoginRefusedError(`the token is not valid: ${error.message}`, { cause: error })
     }

@@ -2,10 +2,16 @@
 import { UserRights } from '../../authorization/index.ts'
 import { type Env, type User, withTimeLimit } from '../../base/index.ts'
 import { logOncePer, type OncePer } from '../../telemetry/index.ts'
-import type { AccessRefused } from '../../transport/index.ts'
 import { encodeJson } from '../../wire/index.ts'
 import { grantProblem } from './check-users.ts'
-import { type HookFailure, hookFailureOf, NoAnswerError } from './hook-failures.ts'
+import {
+  ExpiredTokenError,
+  type HookFailure,
+  hookFailureOf,
+  type LoginRefusal,
+  MissingTokenError,
+  NoAnswerError,
+} from './hook-failures.ts'
 import { JwtLogins } from './jwt-logins.ts'
 import type { Login, UserGrant, UserLimits, UserOptions } from './users-api.ts'
 
@@ -42,8 +48,16 @@ const HOOK_TIMEOUT_MS = 8_000
 /** The maximum number of logins whose hook is running. Each holds an open socket. */
 const PENDING_MAX = 10_000
 const LOG_INTERVAL_MS = 60_000
-const NOT_ACCEPTED: AccessRefused = { status: 401, reason: 'the login was not accepted' }
-const UNAVAILABLE: AccessRefused = { status: 503, reason: 'the login cannot be checked right now' }
+const NOT_ACCEPTED: LoginRefusal = {
+  status: 401,
+  code: 'invalid',
+  reason: 'the login was not accepted',
+}
+const UNAVAILABLE: LoginRefusal = {
+  status: 503,
+  code: 'unavailable',
+  reason: 'the login cannot be checked right now',
+}
 
 export class Logins {
   readonly #env: Env
@@ -64,7 +78,7 @@ export class Logins {
   }
 
   /** Asks the application about a login. Never rejects. */
-  async admit(login: Login): Promise<AdmittedLogin | AccessRefused> {
+  async admit(login: Login): Promise<AdmittedLogin | LoginRefusal> {
     if (this.#pending >= PENDING_MAX) return UNAVAILABLE
     const startedMs = this.#env.clock.monotonic()
     this.#pending++
@@ -76,6 +90,10 @@ export class Logins {
       this.#warn('grant', `a login is refused because its grant is invalid: ${problem}`)
       return NOT_ACCEPTED
     } catch (error) {
+      if (error instanceof MissingTokenError)
+        return { status: 401, code: 'missing', reason: error.message }
+      if (error instanceof ExpiredTokenError)
+        return { status: 401, code: 'expired', reason: error.message }
       const { isRefusal, reason } = this.#failed('authenticate', error)
       const refusal = isRefusal ? NOT_ACCEPTED : UNAVAILABLE
       return reason === undefined ? refusal : { ...refusal, reason }

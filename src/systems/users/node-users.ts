@@ -28,7 +28,8 @@ import {
 import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
 import { RecordExchange } from '../records/index.ts'
 import { userIdRule } from './check-users.ts'
-import { CLOCK_SKEW_SECONDS, LOGIN_EXPIRED, TOKEN_MISSING } from './jwt-logins.ts'
+import type { LoginRefusal } from './hook-failures.ts'
+import { CLOCK_SKEW_SECONDS } from './jwt-logins.ts'
 import type { AdmittedLogin, Limits, Logins } from './logins.ts'
 import { StoredRevocations } from './stored-revocations.ts'
 import { type KeptOrder, ORDERS_MAX, UserOrders } from './user-orders.ts'
@@ -147,14 +148,14 @@ export class NodeUsers implements Users {
       this.#admissions?.admitted('logins', USER_IDENTITY)
       return login
     }
-    this.#admissions?.refused('logins', USER_IDENTITY, refusalCode(refusal, login), refusal.reason)
+    this.#admissions?.refused('logins', USER_IDENTITY, refusal.code, refusal.reason)
     this.#loginsRefused++
     this.#once.log('login', (more) =>
       this.#env.log
         .scope('server')
         .info(`login refused remote=${presented.address}: ${refusal.reason}${more}`),
     )
-    return refusal
+    return { status: refusal.status, reason: refusal.reason }
   }
 
   /** Returns why a login may not open a further connection, or undefined if it may. */
@@ -281,16 +282,17 @@ export class NodeUsers implements Users {
     for (const order of orders) this.#receive(order)
   }
 
-  #loginRefusal(login: AdmittedLogin): AccessRefused | undefined {
+  #loginRefusal(login: AdmittedLogin): LoginRefusal | undefined {
     const isExpired = login.expiresAt !== undefined && login.expiresAt <= this.#env.clock.wall()
-    const reason = isExpired ? LOGIN_EXPIRED : this.#orders.reasonAgainst(login)
-    if (reason !== undefined) return { status: 401, reason }
+    if (isExpired) return { status: 401, code: 'expired', reason: 'the login has expired' }
+    const reason = this.#orders.reasonAgainst(login)
+    if (reason !== undefined) return { status: 401, code: 'revoked', reason }
     const account = this.#accountOf(login)
     // The latest login decides the limits, for example after the user has changed their plan.
     if (burstOf(account.limits) !== burstOf(login.limits)) account.requests = this.#bucket(login)
     account.limits = login.limits
     const limited = this.rateRefusal(login, 1)
-    return limited === undefined ? undefined : { status: 429, reason: limited }
+    return limited === undefined ? undefined : { status: 429, code: 'limit', reason: limited }
   }
 
   /** @returns A promise for the stored order, if it is a revocation and the node has storage. */
@@ -385,17 +387,6 @@ export class NodeUsers implements Users {
     )
     return reason
   }
-}
-
-/** @param answer What the application has said about the login. */
-function refusalCode(
-  { reason, status }: AccessRefused,
-  answer: AdmittedLogin | AccessRefused,
-): string {
-  if (status !== 401) return status === 429 ? 'limit' : 'unavailable'
-  if (reason === LOGIN_EXPIRED) return 'expired'
-  if (reason === TOKEN_MISSING) return 'missing'
-  return 'status' in answer ? 'invalid' : 'revoked'
 }
 
 /** After a reconnect, a client restores all its subscriptions at once. */

@@ -68,6 +68,7 @@ export function createDatabaseCoordination(host: SystemHost): System<Coordinatio
       void page.refresh(tables(), host.nodeId())
       cancelRefresh = env.timers.every(REFRESH_MS, () => {
         meters.prune()
+        void meters.findHolders(tables().leases)
         void page.refresh(tables(), host.nodeId())
       })
     },

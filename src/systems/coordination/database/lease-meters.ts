@@ -3,7 +3,7 @@
  * that is released through another node, or never, is dropped without a measurement.
  */
 import type { Clock } from '../../../base/index.ts'
-import type { LeasePlace, LeaseRequest } from '../../../storage/index.ts'
+import type { LeasePlace, LeaseRequest, SharedStorage } from '../../../storage/index.ts'
 import type { WorkTable } from '../../../telemetry/index.ts'
 import { errorLine } from '../../../wire/index.ts'
 import { placeKey } from '../locks/leases.ts'
@@ -11,6 +11,8 @@ import { LockMeters } from '../locks/lock-meters.ts'
 import type { LockPlace } from '../locks/locks.ts'
 
 type Request = LeaseRequest & { readonly origin?: string | undefined }
+
+const HOLDERS_MAX = 200
 
 export class LeaseMeters {
   readonly #clock: Clock
@@ -58,6 +60,16 @@ export class LeaseMeters {
     const nowMs = this.#clock.monotonic()
     for (const { request, seenMs } of this.#places.values())
       if (nowMs - seenMs > 2 * request.leaseMs) this.#forget(request)
+  }
+
+  /** Asks the database who holds the locks for which requests wait here. Never rejects. */
+  async findHolders(leases: SharedStorage['leases']): Promise<void> {
+    const names = this.#meters.awaitedLocks().slice(0, HOLDERS_MAX)
+    const rows = names.length === 0 ? [] : await leases.holdersOf(names).catch(() => [])
+    // By default, a holder describes itself as `PROGRAM at ADDRESS`.
+    this.#meters.otherHolders = new Map(
+      rows.map(({ info, name }) => [name, info.replace(/ at \S+$/, '')]),
+    )
   }
 
   #changed({ holder, name }: LeasePlace, place: LockPlace | undefined): void {

@@ -35,6 +35,8 @@ interface MeasuredPlace {
 }
 
 export class LockMeters {
+  /** The holders by the name of their lock, for those that have asked through another node. */
+  otherHolders: ReadonlyMap<string, string> = new Map()
   readonly #clock: Clock
   readonly #work: WorkTable
   readonly #acquire: WorkSeries
@@ -134,11 +136,15 @@ export class LockMeters {
     this.#places.clear()
   }
 
-  /** The holder is known only if it has requested the lock here too. */
+  awaitedLocks(): string[] {
+    return [...new Set(this.#places.values().flatMap(({ isHeld, name }) => (isHeld ? [] : [name])))]
+  }
+
   #waiters(): OpenWork[] {
     return [...Map.groupBy(this.#places.values(), ({ name }) => name)].flatMap(([name, places]) => {
-      const holder = places.findLast(({ isHeld }) => isHeld)?.labels.program
-      const labels = { reason: holder === undefined ? 'its holder' : `its holder ${holder}` }
+      const holder =
+        places.findLast(({ isHeld }) => isHeld)?.labels.program ?? this.otherHolders.get(name)
+      const labels = { reason: holder ? `its holder ${holder}` : 'its holder' }
       return places
         .filter(({ isHeld }) => !isHeld)
         .map(({ sinceMs }) => ({ name: foldIds(name), labels, sinceMs }))

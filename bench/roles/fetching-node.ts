@@ -1,0 +1,15 @@
+/** A node of the given checkout that calls its own function, which fetches a URL after an await. */
+import { promiseLoad } from '../load.ts'
+import { roleInput, serveRole } from '../role.ts'
+
+const { checkout, url } = roleInput<{ readonly checkout: string; readonly url: string }>()
+const { createNode }: typeof import('../../src/node/index.ts') = await import(
+  `${checkout}/src/node/index.ts`
+)
+const node = await createNode({ host: '127.0.0.1', logLevel: 'ERROR' })
+node.register('bench.fetch', async () => {
+  await Promise.resolve()
+  return (await fetch(url)).text()
+})
+await node.start()
+serveRole(promiseLoad(() => node.call('bench.fetch')))
