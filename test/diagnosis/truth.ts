@@ -58,6 +58,7 @@ const FAILED_QUEUE = {
   work_failing: 'queues',
   work_slower: 'queues',
   work_waiting: 'queues',
+  work_stuck: 'queues',
   work_stopped: 'queues',
 } as const
 

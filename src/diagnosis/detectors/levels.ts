@@ -78,7 +78,8 @@ export function explainLevel(
     return { ...common, ...fastest, contributions, since: Math.min(one.since, fastest.since) }
   }
   const { age_ms: ageMs } = reading.cell
-  if (ageMs === 0 || (one.series.operation === OPEN_WORK && found.length < 2)) return undefined
+  const isOver = ageMs !== undefined && ageMs < WORK_INTERVAL_SECONDS * 1000
+  if (isOver || (one.series.operation === OPEN_WORK && found.length < 2)) return undefined
   const oldestAt = latest.at + WORK_INTERVAL_SECONDS - (ageMs ?? 0) / 1000
   const since = Math.min(one.since, Math.max(oldestAt, one.since - NOTICED_SECONDS))
   return { ...common, reading, since }
