@@ -1,4 +1,5 @@
 /** The text of `mpreg work show`: one subject over time, with the evidence around it. */
+import { callerLabel } from '../../base/index.ts'
 import {
   type LevelUnit,
   levelUnit,
@@ -38,7 +39,7 @@ export function seriesText(
     ...exampleLines(one),
   ])
   const used = edges
-    .filter(({ from, to }) => from === `${kind}:${name}` && !to.startsWith('program:'))
+    .filter(({ from, to }) => from === callerLabel({ kind, name }) && !to.startsWith('program:'))
     .sort((a, b) => (b.p95_ms ?? 0) * b.count - (a.p95_ms ?? 0) * a.count)
     .map((edge) => [edge.to, ...cellsOf(edge)])
   if (used.length > 0)
@@ -91,11 +92,20 @@ function operationLines(
   const row = ({ label, numbers }: WorkLine) => [label ?? '-', ...cellsOf(numbers)]
   return [
     ...curves,
+    ...sizeLines(all),
     tableText({
       head: [`By ${by}`, ...NUMBERS_HEAD],
       rows: (parts.length > 0 ? parts : [all]).map(row),
     }),
     ...all.numbers.errors.map(({ count, example }) => printable(`  ${count} x ${example}`)),
+  ]
+}
+
+function sizeLines({ values: { mean_bytes: sizes = [] } }: WorkLine): string[] {
+  const known = sizes.filter((size) => size !== null)
+  if (known.length === 0) return []
+  return [
+    `  ${'bytes each'.padEnd(16)}${bars(sizes)}  latest ${known.at(-1)}, at first ${known[0]}`,
   ]
 }
 

@@ -4,7 +4,7 @@
  * leave the cluster.
  */
 import { getHeapStatistics } from 'node:v8'
-import { BoundedQueue, TokenBucket } from '../../base/index.ts'
+import { BoundedQueue, callerLabel, TokenBucket } from '../../base/index.ts'
 import { type Asking, createAsking, type RunningFabric } from '../../host/index.ts'
 import { type ProfileViews, RequestRefusal } from '../../http-api/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
@@ -156,7 +156,8 @@ export class NodeProfiles implements ProfileViews {
     const loads: Record<string, number> = {}
     for (const { cell, kind, name } of this.#records.history.latest?.rows ?? []) {
       const load = ((cell.own ?? cell.total)?.sum_ms ?? 0) / 1000 / WORK_INTERVAL_SECONDS
-      if (load > 0) loads[`${kind}:${name}`] = load + (loads[`${kind}:${name}`] ?? 0)
+      const work = callerLabel({ kind, name })
+      if (load > 0) loads[work] = load + (loads[work] ?? 0)
     }
     return loads
   }

@@ -2,7 +2,7 @@
  * Attaches a profile to each finding that wants one, if the profile explains it. Findings reach all
  * readers and the alert channels, so they get only the profile's id and the function's name.
  */
-import type { Clock } from '../../base/index.ts'
+import { type Clock, callerLabel } from '../../base/index.ts'
 import { type Finding, findingKey, shellCommand } from '../../telemetry/index.ts'
 import { type Profile, type ProfiledCode, profiledAmount } from '../../wire/index.ts'
 import type { NodeProfiles, Sample } from './node-profiles.ts'
@@ -70,7 +70,7 @@ function explains({ loads, profile }: Sample, { work }: Finding): boolean {
   if (work === undefined || work.kind === 'resource' || load >= LOAD_SATURATED) return true
   // Work that takes much longer waits for something else. If it takes much less, the function
   // belongs to other work.
-  const ofWork = loads[`${work.kind}:${work.name}`] ?? 0
+  const ofWork = loads[callerLabel(work)] ?? 0
   return load >= SHARE_MIN * ofWork && ofWork >= SHARE_MIN * load
 }
 

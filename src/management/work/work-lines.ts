@@ -37,7 +37,7 @@ const FIRST_OPERATIONS: ReadonlySet<string> = new Set([
   'start',
   '',
 ])
-const LEVEL_MEASURES = ['level', 'limit', 'oldest_ms'] as const
+const OPTIONAL_MEASURES = ['mean_bytes', 'level', 'limit', 'oldest_ms'] as const
 
 export function timesOf({ since, step, until }: SteppedWork): number[] {
   const length = Math.ceil((until - since) / step)
@@ -110,15 +110,15 @@ function lineOf(
     return numbersOf(cell ?? { count: 0 }, knownSeconds(start, end, knownSince))
   })
   const numbers = numbersOf(mergeCells([...cells.values()]), knownSeconds(since, until, knownSince))
-  const valuesOf = (measure: WorkMeasure | (typeof LEVEL_MEASURES)[number]) =>
+  const valuesOf = (measure: WorkMeasure | (typeof OPTIONAL_MEASURES)[number]) =>
     points.map((point) => point?.[measure] ?? null)
-  const levels = LEVEL_MEASURES.filter((measure) => numbers[measure] !== undefined)
+  const present = OPTIONAL_MEASURES.filter((measure) => numbers[measure] !== undefined)
   return {
     label,
     numbers,
     values: {
       ...perMeasure(valuesOf),
-      ...Object.fromEntries(levels.map((measure) => [measure, valuesOf(measure)])),
+      ...Object.fromEntries(present.map((measure) => [measure, valuesOf(measure)])),
     },
   }
 }

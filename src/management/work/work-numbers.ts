@@ -21,6 +21,7 @@ export function numbersOf(cell: WorkCell, seconds: number): WorkNumbers {
     failures,
     own_p95_ms: quantile(cell.own, 0.95),
     bytes,
+    ...(bytes > 0 && count > 0 && { mean_bytes: Math.round(bytes / count) }),
     losses,
     errors: Object.values(errors).sort((a, b) => b.count - a.count),
     ...(level !== undefined && { level: average(level) }),

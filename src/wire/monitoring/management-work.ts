@@ -56,6 +56,8 @@ const workNumbers = record({
   /** The 95th percentile of the time outside nested calls, or null if there were none. */
   own_p95_ms: nullable(amount),
   bytes: count,
+  /** The average size of a message, publication or answer, where sizes are measured. */
+  mean_bytes: optional(amount),
   /** The work that was not done, by reason. */
   losses: mapOf(count),
   /** The most frequent errors first. */
@@ -90,6 +92,7 @@ const workLine = record({
   /** Each list has one value for each of the `times`. */
   values: record({
     ...perMeasure(points),
+    mean_bytes: optional(points),
     level: optional(points),
     limit: optional(points),
     oldest_ms: optional(points),

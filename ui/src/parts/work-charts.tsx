@@ -38,6 +38,8 @@ import { DependsOn, ExampleTraces, LevelsTable } from './work-evidence.tsx'
 import { ChangeList, endOf, NumbersTable, WorkName } from './work-table.tsx'
 
 const COLOURS = 8
+/** Smaller messages and answers get no chart of their size. */
+const CHARTED_BYTES_MIN = 1_000
 
 /** What each kind of work is called, and what it can be split by. */
 const KINDS: Readonly<Record<WorkKind, readonly [title: string, ...splits: WorkSplit[]]>> = {
@@ -88,6 +90,7 @@ const MEASURES: readonly Measure[] = [
   { measure: 'wait_p95_ms', title: 'Waited p95, ms', write: amount },
   { measure: 'failed_percent', title: 'Failed, %', write: percent },
   { measure: 'lost_per_second', title: 'Lost a second', write: amount, isSum: true },
+  { measure: 'mean_bytes', title: 'Average size, bytes', write: whole },
 ]
 
 export function isWorkKind(kind: string): kind is WorkKind {
@@ -273,8 +276,10 @@ function Operation({ answer, by, changes, kind, marked, name, series, title }: O
   const { all, examples = [], operation, parts, usual } = series
   const colourOf = (index: number): string => `--series-${index % COLOURS}`
   const levels = all.numbers.level === undefined ? undefined : levelMeasures(all, kind, name)
+  const isLarge = all.values.mean_bytes?.some((bytes) => (bytes ?? 0) >= CHARTED_BYTES_MIN)
   const measures = (levels ?? MEASURES)
     .filter(({ measure }) => typeof all.numbers[measure] === 'number')
+    .filter(({ measure }) => measure !== 'mean_bytes' || isLarge)
     // The event loop is sampled, so only its delay means anything.
     .filter(({ measure }) => kind !== 'resource' || levels || measure === 'p95_ms')
   const examplesOf = (measure: string) =>
