@@ -19,7 +19,7 @@ const MAP_COMMENT = '//# sourceMappingURL='
 
 export class SourcePlaces {
   readonly #maps = new Map<string, { readonly map: SourceMap; readonly base: string }>()
-  readonly #ownFolders = ownFolders()
+  readonly #ownFolder = ownFolder()
   #bytesLeft = READ_BYTES_MAX
 
   /** Reads the map of a script. Without a readable map, its places are those of the script. */
@@ -72,7 +72,7 @@ export class SourcePlaces {
     return (
       url.includes('://') &&
       !/^wasm:|\/node_modules\//.test(url) &&
-      !this.#ownFolders.some((folder) => url.startsWith(folder))
+      !(this.#ownFolder !== undefined && url.startsWith(this.#ownFolder))
     )
   }
 
@@ -84,16 +84,14 @@ export class SourcePlaces {
   }
 }
 
-/** Returns the folders of MPREG's code, which a linked package has outside `node_modules`. */
-function ownFolders(): string[] {
-  try {
-    return ['../src/', '../dist/'].map(
-      (folder) => new URL(folder, import.meta.resolve('mpreg')).href,
-    )
-  } catch {
-    // MPREG is bundled into the application, and only a source map tells the two apart.
-    return []
-  }
+/**
+ * Returns the folder of MPREG's code, which a checkout or a linked package has outside
+ * `node_modules`. If MPREG is bundled into the application, only a source map tells the two apart.
+ */
+function ownFolder(): string | undefined {
+  return /^(.*\/)(?:management\/profiles\/source-places|parts\/call-tree)/.exec(
+    import.meta.url,
+  )?.[1]
 }
 
 function asUrl(script: string): string {
