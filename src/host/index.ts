@@ -54,7 +54,6 @@ export {
   type ToSupervisor,
   type WantedPorts,
 } from './processes/messages.ts'
-export { createSharedSessions } from './processes/shared-sessions.ts'
 export { SupervisorChannel } from './processes/supervisor-channel.ts'
 export { cpuWaitMs } from './runtime/cpu-wait.ts'
 export { openDescriptors } from './runtime/descriptors.ts'

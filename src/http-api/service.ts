@@ -19,6 +19,7 @@ import { type FindHolder, RequestHolders } from './holders.ts'
 import { refuseEarly, serveRoutes } from './http.ts'
 import type { PageFolder } from './management/page-files.ts'
 import { serveManagement } from './management/service.ts'
+import type { SharedSessions } from './management/sessions.ts'
 import type { ManagementViews } from './management/views.ts'
 import { openapiText } from './openapi.ts'
 import { OVERFLOW_LABEL, SERIES_MAX } from './prometheus/render.ts'
@@ -74,6 +75,7 @@ export interface MonitorServiceOptions {
 export interface ManagementServing {
   readonly views: ManagementViews
   readonly pageFolder: PageFolder
+  readonly sharedSessions?: SharedSessions | undefined
   /** Whether to serve the commands that change nodes. */
   readonly changesEnabled: boolean
   /** Whether to accept credentials for changes from other machines over plain HTTP. */

@@ -261,6 +261,7 @@ export {
 export { type Verdict, verdictOf, withVerdict } from './metrics/verdict.ts'
 export { didYouMean, editDistance, nearestName } from './nearest-name.ts'
 export {
+  type Deployment,
   DRAINED_LABEL,
   givenName,
   JUDGE_LABEL,

@@ -14,20 +14,33 @@ export function givenName(name: string): string {
   return DEFAULTS.has(name.trim()) ? '' : name.slice(0, NAME_MAX)
 }
 
+export interface Deployment {
+  /** The release of the application. */
+  readonly release?: string | undefined
+  /** Whether the node's queues are those of its whole cluster, in PostgreSQL. */
+  readonly sharesQueues?: boolean | undefined
+}
+
 /**
  * Returns the labels of the node's report function, from which other nodes learn its name and
  * version.
  */
-export function labelsOf(name: string, version: string): string[] {
+export function labelsOf(
+  name: string,
+  version: string,
+  { release, sharesQueues }: Deployment = {},
+): string[] {
   return [
     `${VERSION}${version}`,
     JUDGE_LABEL,
     JUDGES_ALL_KINDS_LABEL,
     ...(DEFAULTS.has(name.trim()) ? [] : [`${NAME}${name.slice(0, NAME_MAX)}`]),
+    ...(release ? [`${RELEASE}${release.slice(0, NAME_MAX)}`] : []),
+    ...(sharesQueues ? [SHARED_QUEUES] : []),
   ]
 }
 
-export function reportIn(labels: readonly string[]): {
+export function reportIn(labels: readonly string[]): Deployment & {
   readonly name?: string
   readonly version?: string
   readonly isDrained: boolean
@@ -40,6 +53,8 @@ export function reportIn(labels: readonly string[]): {
   return {
     ...(name !== undefined && { name }),
     ...(version !== undefined && { version }),
+    release: after(RELEASE),
+    sharesQueues: labels.includes(SHARED_QUEUES),
     isDrained: labels.includes(DRAINED_LABEL),
     measuresWork: labels.includes(JUDGE_LABEL),
   }
@@ -52,4 +67,6 @@ export const JUDGES_ALL_KINDS_LABEL = 'judge-2'
 export const DRAINED_LABEL = 'node-state=drained'
 const NAME = 'node-name='
 const VERSION = 'node-version='
+const RELEASE = 'node-release='
+const SHARED_QUEUES = 'node-queues=shared'
 const NAME_MAX = 100

@@ -119,7 +119,7 @@ export function testScreens(at: Looking): void {
     await at.window.follow(at.large, 'nodes')
     await page.getByRole('heading', { name: 'Nodes' }).waitFor()
     expect(await shown()).toEqual(
-      expect.arrayContaining(['Version', 'Loop ms', 'CPU %', 'MB', 'Failed %']),
+      expect.arrayContaining(['Release', 'Loop ms', 'CPU %', 'MB', 'Failed %']),
     )
   })
 

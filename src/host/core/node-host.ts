@@ -126,6 +126,7 @@ export class NodeHost {
   readonly systems: Systems
   readonly drain: Drain
   readonly release: string | undefined
+  readonly sharesQueues: boolean
   readonly #program: string | undefined
   #ownOrigin: WorkOrigin | undefined
 
@@ -141,6 +142,7 @@ export class NodeHost {
     this.machine = deps.machine
     this.#program = deps.program
     this.release = deps.release
+    this.sharesQueues = this.settings.persistenceConfig?.mode === 'postgres'
     this.work = new WorkTable(env, () => nodeName(settings.name, deps.nodeId()))
     const work = deps.createMeters && this.work
     this.storage = createNodeStorage(

@@ -66,16 +66,18 @@ describe('after too many wrong tokens from the address of a proxy', () => {
     expect(() => all.identify({ ...shown(LONG, ada), apiKey: 'short' })).toThrow('too many wrong')
   })
 
-  it('a session opened by another process remains valid', async () => {
-    const records = new Map<string, SharedSession>()
+  it('a session opened by another process remains valid, also while its store is down', async () => {
+    const records = new Map<string, SharedSession | 'unavailable'>()
     const sharedSessions = {
-      put: records.set.bind(records),
-      get: records.get.bind(records),
-      remove: records.delete.bind(records),
+      put: async (secret: string, session: SharedSession) => records.set(secret, session).size > 0,
+      get: async (secret: string) => records.get(secret),
+      remove: async () => {},
     }
     const { cookie } = await actors({ sharedSessions }).signIn('secret', visitor)
     const other = blocked({ sharedSessions })
 
+    await other.followSession({ ...visitor, cookie })
+    for (const secret of records.keys()) records.set(secret, 'unavailable')
     await other.followSession({ ...visitor, cookie })
 
     expect(other.identify({ ...visitor, cookie }).name).toBe('monitoring_token')

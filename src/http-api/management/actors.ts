@@ -172,9 +172,9 @@ export class Actors {
 
   /**
    * Picks up a session that another process opened or ended, when several processes serve the same
-   * port. Call it before {@link identify}.
+   * address. Call it before {@link identify}.
    */
-  followSession(credentials: Pick<Credentials, 'address' | 'cookie'>): Promise<void> {
+  followSession(credentials: Credentials): Promise<void> {
     return this.#sessions.follow(credentials, async (token) => {
       const found = await this.#findHolder?.({ authorization: `Bearer ${token}` })
       const holder = this.#matching(token, found)
@@ -196,10 +196,10 @@ export class Actors {
    * or expired.
    * @throws {RequestRefusal} If the session cannot be opened.
    */
-  enter(
+  async enter(
     code: string,
     credentials: Credentials,
-  ): { readonly actor: Actor; readonly cookie: string } | undefined {
+  ): Promise<{ readonly actor: Actor; readonly cookie: string } | undefined> {
     const holder = this.#codes.take(code)
     return holder && this.#sessions.open(holder, credentials)
   }
@@ -208,7 +208,7 @@ export class Actors {
    * Ends the session, if there is one.
    * @returns The cookie to set.
    */
-  signOut(credentials: Credentials): string {
+  signOut(credentials: Credentials): Promise<string> {
     return this.#sessions.end(credentials)
   }
 

@@ -1,7 +1,7 @@
 /**
  * Browser sessions. The token is presented once, and an HttpOnly cookie stands in for it
- * afterwards. A session ends when the process ends, when its token becomes invalid, or after twelve
- * hours.
+ * afterwards. A session ends when its token becomes invalid, or after twelve hours. Unless it is
+ * shared, it also ends with the process.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -22,7 +22,7 @@ export interface SessionDeps {
    * HTTP.
    */
   readonly allowInsecure: boolean
-  /** The shared session store. It is set only if other processes serve the same port. */
+  /** It is set only if other processes or replicas serve the same address. */
   readonly sharedSessions?: SharedSessions | undefined
 }
 
@@ -36,11 +36,12 @@ export interface SharedSession {
   readonly endsAt: number
 }
 
-/** The sessions of all processes that serve one port, keyed by the secret in their cookie. */
+/** The sessions of several processes, keyed by the secret in their cookie. No method rejects. */
 export interface SharedSessions {
-  put(secret: string, session: SharedSession): void
-  get(secret: string): SharedSession | undefined
-  remove(secret: string): void
+  /** Resolves with false if the session could not be stored. */
+  put(secret: string, session: SharedSession): Promise<boolean>
+  get(secret: string): Promise<SharedSession | 'unavailable' | undefined>
+  remove(secret: string): Promise<void>
 }
 
 interface Session {
@@ -62,12 +63,14 @@ export function createSessions(deps: SessionDeps) {
   const { allowInsecure, clock, port, sharedSessions } = deps
   /** The sessions by cookie secret, oldest first. */
   const sessions = new Map<string, Session>()
-  const cookieName = () => `mpreg_session_${port()}`
-  const cookieOf = (secret: string, seconds: number, prefix: string) =>
-    `${cookieName()}=${secret}; Path=${prefix}/mgmt; HttpOnly; SameSite=Strict; Max-Age=${seconds}`
+  // Replicas may listen on different ports, so they use the one that the browser has asked for.
+  const cookieName = (host: string | undefined) =>
+    `mpreg_session_${sharedSessions ? (URL.parse(`http://${host}`)?.port ?? '') : port()}`
+  const cookieOf = (secret: string, seconds: number, { host, prefix }: Credentials) =>
+    `${cookieName(host)}=${secret}; Path=${prefix}/mgmt; HttpOnly; SameSite=Strict; Max-Age=${seconds}`
 
-  function shown({ cookie = '' }: Pick<Credentials, 'cookie'>): string | undefined {
-    const start = `${cookieName()}=`
+  function shown({ cookie = '', host }: Credentials): string | undefined {
+    const start = `${cookieName(host)}=`
     const found = cookie.split(';').find((one) => one.trimStart().startsWith(start))
     return found?.trim().slice(start.length)
   }
@@ -95,25 +98,26 @@ export function createSessions(deps: SessionDeps) {
      * @param holderOf Resolves a token to its actor, or to undefined if the token is invalid.
      */
     async follow(
-      credentials: Pick<Credentials, 'cookie'>,
+      credentials: Credentials,
       holderOf: (token: string) => Promise<Actor | undefined>,
     ): Promise<void> {
       const secret = sharedSessions && shown(credentials)
       if (secret === undefined) return
-      const shared = sharedSessions?.get(secret)
+      const shared = await sharedSessions?.get(secret)
+      // The dashboard must keep working while the database is down.
+      if (shared === 'unavailable') return
       if (shared === undefined && sessions.get(secret)?.isShared) sessions.delete(secret)
       if (shared === undefined || sessions.has(secret)) return
       const holder = await holderOf(shared.token)
-      if (holder === undefined) sharedSessions?.remove(secret)
+      if (holder === undefined) await sharedSessions?.remove(secret)
       else add(secret, holder, shared.csrfToken, shared.endsAt - clock.wall(), true)
     },
-    wasShown: (credentials: Pick<Credentials, 'cookie'>): boolean =>
-      shown(credentials) !== undefined,
+    wasShown: (credentials: Credentials): boolean => shown(credentials) !== undefined,
     /**
      * Returns the actor of the request's session, or undefined if there is no session cookie or the
      * session has ended.
      */
-    of(credentials: Pick<Credentials, 'cookie'>): Actor | undefined {
+    of(credentials: Credentials): Actor | undefined {
       const secret = shown(credentials)
       const session = secret === undefined ? undefined : sessions.get(secret)
       if (session === undefined || clock.monotonic() >= session.untilMs) return undefined
@@ -124,11 +128,12 @@ export function createSessions(deps: SessionDeps) {
      * @throws {RequestRefusal} If a remote browser uses plain HTTP and `allowInsecure` is off. The
      *   browser would not store the secure cookie.
      */
-    open(
+    async open(
       holder: Actor,
-      { host, origin, prefix }: Pick<Credentials, 'host' | 'origin' | 'prefix'>,
+      credentials: Credentials,
       token?: string,
-    ): { readonly actor: Actor; readonly cookie: string } {
+    ): Promise<{ readonly actor: Actor; readonly cookie: string }> {
+      const { host, origin } = credentials
       const isLocal = isLoopbackName(host)
       const isPlain = origin?.startsWith('http:') === true
       if (!isLocal && isPlain && !allowInsecure) {
@@ -140,23 +145,24 @@ export function createSessions(deps: SessionDeps) {
       const secret = randomBytes(SECRET_BYTES).toString('base64url')
       const csrfToken = randomBytes(SECRET_BYTES).toString('base64url')
       const endsAt = clock.wall() + LIFE_SECONDS
-      if (token !== undefined) sharedSessions?.put(secret, { token, csrfToken, endsAt })
+      const isShared =
+        token !== undefined && (await sharedSessions?.put(secret, { token, csrfToken, endsAt }))
       return {
-        actor: add(secret, holder, csrfToken, LIFE_SECONDS, token !== undefined),
-        cookie: `${cookieOf(secret, LIFE_SECONDS, prefix)}${isLocal || isPlain ? '' : '; Secure'}`,
+        actor: add(secret, holder, csrfToken, LIFE_SECONDS, isShared === true),
+        cookie: `${cookieOf(secret, LIFE_SECONDS, credentials)}${isLocal || isPlain ? '' : '; Secure'}`,
       }
     },
     /**
      * Ends the request's session.
      * @returns The `Set-Cookie` value that removes the cookie.
      */
-    end(credentials: Pick<Credentials, 'cookie' | 'prefix'>): string {
+    async end(credentials: Credentials): Promise<string> {
       const secret = shown(credentials)
       if (secret !== undefined) {
         sessions.delete(secret)
-        sharedSessions?.remove(secret)
+        await sharedSessions?.remove(secret)
       }
-      return cookieOf('', 0, credentials.prefix)
+      return cookieOf('', 0, credentials)
     },
   }
 }

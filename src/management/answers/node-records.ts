@@ -154,6 +154,8 @@ export class NodeRecords {
       own: () => ({
         name,
         version,
+        release: host.release,
+        sharesQueues: host.sharesQueues,
         vitals: this.#vitals(),
         observedAt: clock.wall(),
         isDrained: host.drain.isOn,

@@ -118,6 +118,7 @@ export function selfAnswers(
     topics: work.topics,
     queues: () => queues.rows(),
     queue: (id: string) => queues.detail(id),
+    queueShare: (id: string) => queues.share(id),
     ...messageAnswers(running),
     calls: (outcome: CallOutcomeKind | undefined) =>
       examples

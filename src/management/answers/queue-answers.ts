@@ -3,21 +3,25 @@
  * for nodes that do not respond in time.
  */
 
+import type { Clock } from '../../base/index.ts'
 import { ASKED_AT_ONCE_MAX } from '../../host/index.ts'
 import type { ManagementViews } from '../../http-api/index.ts'
-import type { Problem, QueueRow } from '../../wire/index.ts'
+import type { Problem, QueueDetail, QueueRow } from '../../wire/index.ts'
 import type { OwnQueue } from '../queues/queue-statistics.ts'
+import { mergedConsumers, mergedRow } from '../queues/shared-queues.ts'
 import type { GoneQueues } from '../queues/unavailable-queues.ts'
 import { type FabricSources, idsOf } from './fabric-sources.ts'
 
 export function queueAnswers(
-  { asking, details, others, problems, self }: FabricSources,
+  sources: FabricSources,
   unavailable: GoneQueues,
+  clock: Clock,
 ): Pick<ManagementViews, 'deadLetters' | 'messages' | 'queue' | 'queues'> {
+  const { asking, details, others, problems, self } = sources
   const { clusterId, fabric, nodeId } = details
   const { catalog } = fabric
 
-  /** Adds the id of the problem that concerns the queue or causes its fault. */
+  /** Adds the id and the start of the problem that concerns the queue or causes its fault. */
   function withProblem<Row extends QueueRow>(row: Row): Row {
     const id = `${row.cluster_id}/${row.name}`
     const isAbout = (subjects: Problem['subjects']): boolean =>
@@ -28,7 +32,9 @@ export function queueAnswers(
         ({ consequences, subjects }) =>
           isAbout(subjects) || consequences.some((one) => isAbout(one.subjects)),
       )
-    return problem === undefined ? row : { ...row, problem_id: problem.id }
+    if (problem === undefined) return row
+    const isFault = (row.status === 'degraded' || row.status === 'critical') && row.full_at === null
+    return { ...row, problem_id: problem.id, since: isFault ? problem.since : row.since }
   }
 
   /**
@@ -70,7 +76,7 @@ export function queueAnswers(
       const answered = new Set([nodeId, ...answers.map((one) => one.nodeId)])
       const known = [...own, ...answers.flatMap(({ answer }) => answer)]
       unavailable.note(known)
-      const rows = [...mergedQueues(known), ...unavailable.rows(answered, known)]
+      const rows = [...mergedQueues(known, clock.wall()), ...unavailable.rows(answered, known)]
       return {
         rows: rows.map(withProblem).sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)),
         asked: Math.min(asked.length, ASKED_AT_ONCE_MAX) + 1,
@@ -81,11 +87,11 @@ export function queueAnswers(
     async queue(cluster, name, at) {
       const isHere = cluster === clusterId && (at === undefined || at === nodeId)
       const own = isHere ? await self.queue(name) : undefined
-      if (own !== undefined) return withProblem(own)
+      if (own !== undefined) return withProblem(await withShares(sources, own, clock))
       for (const { node_id: id } of catalog.queues(name, cluster)) {
         if (id === nodeId || (at !== undefined && at !== id)) continue
         const answer = await asking.ask(id, 'queue', name)
-        if (answer !== undefined) return withProblem(answer)
+        if (answer !== undefined) return withProblem(await withShares(sources, answer, clock))
       }
       const last = unavailable.detail(cluster, name, at)
       return last && withProblem(last)
@@ -93,26 +99,38 @@ export function queueAnswers(
   }
 }
 
+/** Completes one node's view of a queue with the shares of all nodes that serve it. */
+async function withShares(
+  { asking, details, others, self, table }: FabricSources,
+  queue: QueueDetail,
+  clock: Clock,
+): Promise<QueueDetail> {
+  const { cluster_id: cluster, name, nodes } = queue
+  const entries = details.fabric.catalog.queues(name, cluster)
+  const id = entries.find(({ node_id }) => node_id === nodes[0])?.metadata.shared_id
+  if (id === undefined) return queue
+  const asked = others((row) => entries.some(({ node_id }) => node_id === row.node_id))
+  const [own, answers] = await Promise.all([
+    self.queueShare(name),
+    asking.askAll(idsOf(asked), 'queueShare', name),
+  ])
+  const shares = [own ?? [], answers.map(({ answer }) => answer)]
+    .flat()
+    .filter(({ row }) => row.shared_id === id)
+  if (shares.length === 0) return queue
+  const isUp = (node: string) => (table.row(node)?.status ?? 'unavailable') !== 'unavailable'
+  const rows = shares.map(({ row }) => row)
+  const consumers = mergedConsumers(queue.consumer_list, shares, isUp)
+  return { ...queue, ...mergedRow(rows, clock.wall()), consumer_list: consumers }
+}
+
 const keyOf = ({ cluster_id, name, nodes }: QueueRow): string =>
   `${name}\n${cluster_id}\n${nodes[0]}`
 
-/**
- * Merges the rows of a queue that several nodes serve. They share the same messages, but their
- * consumers are added up.
- */
-function mergedQueues(all: readonly OwnQueue[]): QueueRow[] {
+function mergedQueues(all: readonly OwnQueue[], now: number): QueueRow[] {
   const alike = Map.groupBy(
     all,
     (row) => row.shared_id ?? JSON.stringify([row.cluster_id, row.name, row.nodes]),
   )
-  return [...alike.values()].map((same) => {
-    const { shared_id: _, ...row } = same.toSorted(
-      (a, b) => b.consumers + b.in_flight - a.consumers - a.in_flight,
-    )[0] as OwnQueue
-    return {
-      ...row,
-      nodes: same.flatMap(({ nodes }) => nodes),
-      consumers: same.reduce((sum, { consumers }) => sum + consumers, 0),
-    }
-  })
+  return [...alike.values()].map((same) => mergedRow(same, now))
 }

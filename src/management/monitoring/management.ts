@@ -147,7 +147,7 @@ export class NodeManagement {
       ...nodeAnswers(sources),
       ...routeAnswers(sources),
       ...historyAnswers(sources, shown, this.#work, clock),
-      ...queueAnswers(sources, unavailable),
+      ...queueAnswers(sources, unavailable, clock),
       ...shown.views,
       ...cluster.views,
       problems: this.#problemViews(),

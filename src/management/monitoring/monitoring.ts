@@ -3,14 +3,8 @@
  * serves them over HTTP if it has real sockets.
  */
 import type { TLSSocket } from 'node:tls'
-import { type Env, hostForUrl } from '../../base/index.ts'
-import {
-  claimPort,
-  createSharedSessions,
-  machineViews,
-  releasePort,
-  tlsFiles,
-} from '../../host/index.ts'
+import { hostForUrl } from '../../base/index.ts'
+import { claimPort, machineViews, type NodeHost, releasePort, tlsFiles } from '../../host/index.ts'
 import {
   createMonitorService,
   type FindHolder,
@@ -21,7 +15,6 @@ import {
   type MountPlace,
   mountDashboard,
 } from '../../http-api/index.ts'
-import type { Settings } from '../../settings/index.ts'
 import {
   clientCertificateName,
   isWildcardHost,
@@ -30,6 +23,8 @@ import {
 } from '../../transport/index.ts'
 import { errorLine } from '../../wire/index.ts'
 import { pageFolder } from '../common/page-folder.ts'
+import { sessionsInDatabase, sessionsInFiles } from '../sessions/session-stores.ts'
+import { createSharedSessions } from '../sessions/shared-sessions.ts'
 
 export type MonitoringServer = ReturnType<typeof createMonitoringServer>
 
@@ -38,13 +33,13 @@ export type MonitoringServer = ReturnType<typeof createMonitoringServer>
  *   others cannot connect to a wildcard.
  */
 export function createMonitoringServer(
-  env: Env,
-  settings: Settings,
+  node: NodeHost,
   nodeId: string,
   views: () => MonitorViews,
   management: ManagementViews,
   findHolder: FindHolder | undefined,
 ) {
+  const { env, settings } = node
   const host = settings.monitoringHost ?? settings.host
   let claimed: number | undefined
   let service: MonitorService | undefined
@@ -64,9 +59,8 @@ export function createMonitoringServer(
 
     /** Mounts another instance of the dashboard and its API on the application's web server. */
     mount(place: MountPlace): Promise<MountedDashboard> {
-      const machine = machineViews.get(settings)
       return mountDashboard(place, {
-        sharedSessions: machine && createSharedSessions(machine.directory),
+        sharedSessions: sessionsOf(node, machineViews.get(settings)?.directory),
         env,
         views: management,
         pageFolder,
@@ -101,6 +95,7 @@ export function createMonitoringServer(
         tls,
         ...(tls && { certificateName: (socket) => clientCertificateName(socket as TLSSocket) }),
         management: {
+          sharedSessions: sessionsOf(node),
           views: management,
           pageFolder,
           changesEnabled: settings.mgmtEnabled,
@@ -134,4 +129,12 @@ export function createMonitoringServer(
       release()
     },
   }
+}
+
+/** @param machineDirectory Set if several processes of this machine serve the port. */
+function sessionsOf({ env, storage }: NodeHost, machineDirectory?: string) {
+  const keys = storage.open()?.cluster?.keys
+  if (keys) return createSharedSessions(env.timers, sessionsInDatabase(env.clock, keys))
+  if (machineDirectory) return createSharedSessions(env.timers, sessionsInFiles(machineDirectory))
+  return undefined
 }

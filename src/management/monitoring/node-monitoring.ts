@@ -114,8 +114,7 @@ export class NodeMonitoring {
     this.managementViews = management.views
     if (machine === undefined)
       this.#server = createMonitoringServer(
-        env,
-        settings,
+        running.host,
         nodeId,
         this.views,
         this.managementViews,

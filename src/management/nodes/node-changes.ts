@@ -27,6 +27,7 @@ const STATES = [
   'reason',
   'problem_id',
   'version',
+  'release',
 ] as const
 
 /** Starts publishing node changes and returns a function that stops it. */

@@ -5,13 +5,13 @@
 
 import type { Clock } from '../../base/index.ts'
 import type { Fabric } from '../../host/index.ts'
-import { nodeName } from '../../telemetry/index.ts'
+import { type Deployment, nodeName } from '../../telemetry/index.ts'
 import type { ManagedStatus, NodeRow, Problem, Vitals } from '../../wire/index.ts'
 import { troubleWords } from './problem-labels.ts'
 import { VITALS } from './vitals.ts'
 
 /** What a node reports about itself with its heartbeats. */
-export interface NodeReport {
+export interface NodeReport extends Deployment {
   readonly name?: string | undefined
   readonly version?: string | undefined
   readonly vitals?: Vitals | undefined
@@ -25,7 +25,7 @@ export interface NodeTableDeps {
   readonly nodeId: string
   readonly clusterId: string
   readonly fabric: Pick<Fabric, 'catalog' | 'membership' | 'peers'>
-  own(): Required<NodeReport>
+  own(): NodeReport
   reportOf(nodeId: string): NodeReport | undefined
   /** Returns the ongoing problems, most severe first. */
   problems(): readonly Problem[]
@@ -38,7 +38,8 @@ const CACHE_TTL_MS = 1_000
 const KEPT_SECONDS = 3_600
 const UNKNOWN = Object.fromEntries(VITALS.map((name) => [name, null])) as unknown as Vitals
 
-type Reported = Vitals & Pick<NodeRow, 'name' | 'observed_at' | 'version'>
+type Reported = Vitals &
+  Pick<NodeRow, 'name' | 'observed_at' | 'release' | 'shares_queues' | 'version'>
 
 /** The most severe known problem of a node. */
 interface Trouble {
@@ -204,6 +205,7 @@ function isSameReport(a: NodeReport = NOTHING, b: NodeReport = NOTHING): boolean
     a.observedAt === b.observedAt &&
     a.name === b.name &&
     a.version === b.version &&
+    a.release === b.release &&
     a.isDrained === b.isDrained
   )
 }
@@ -220,13 +222,15 @@ function reported(
   before: NodeRow | undefined,
   isGone: boolean,
 ): Reported {
-  const { name, observedAt, version, vitals } = report ?? {}
+  const { name, observedAt, release, sharesQueues, version, vitals } = report ?? {}
   // Keep the last values while the node is down, but not for a new process that reports none.
   const last = isGone ? before : undefined
   const { memory_bytes, messages_waiting, started_at } = vitals ?? last ?? UNKNOWN
   return {
     name: name === undefined ? (before?.name ?? nodeName(undefined, id)) : nodeName(name, id),
     version: version ?? before?.version ?? null,
+    release: release ?? last?.release ?? null,
+    shares_queues: sharesQueues ?? before?.shares_queues ?? false,
     observed_at: observedAt === undefined ? (last?.observed_at ?? null) : Math.round(observedAt),
     // A node that is down handles no calls.
     ...(isGone ? UNKNOWN : (vitals ?? UNKNOWN)),

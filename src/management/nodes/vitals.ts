@@ -4,7 +4,7 @@ import { threeDigits } from '../../base/index.ts'
 import type { NodeTelemetry } from '../../diagnosis/index.ts'
 import type { SystemMeter } from '../../systems/contract/index.ts'
 import { mergeCells, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
-import type { Vitals } from '../../wire/index.ts'
+import type { NodeRow, Vitals } from '../../wire/index.ts'
 import { vitals } from '../../wire/index.ts'
 import type { OwnWork } from '../work/own-work.ts'
 import { numbersOf } from '../work/work-numbers.ts'
@@ -52,16 +52,14 @@ export function ownVitals(
  * durations are weighted by call rate.
  */
 export function together(
-  all: readonly Vitals[],
+  all: readonly NodeRow[],
 ): Pick<Vitals, 'calls_per_second' | 'failed_percent' | 'p95_ms' | 'messages_waiting'> {
   let calls: number | null = null
-  let waiting: number | null = null
   let failed = 0
   let p95 = 0
   let judged = 0
-  for (const { calls_per_second, failed_percent, messages_waiting, p95_ms } of all) {
+  for (const { calls_per_second, failed_percent, p95_ms } of all) {
     if (calls_per_second !== null) calls = (calls ?? 0) + calls_per_second
-    if (messages_waiting !== null) waiting = (waiting ?? 0) + messages_waiting
     if (failed_percent === null || p95_ms === null) continue
     // A node whose last call was minutes ago still gets a tiny weight.
     const weight = Math.max(calls_per_second ?? 0, 0.001)
@@ -73,6 +71,18 @@ export function together(
     calls_per_second: calls && threeDigits(calls),
     failed_percent: judged === 0 ? null : threeDigits(failed / judged),
     p95_ms: judged === 0 ? null : threeDigits(p95 / judged),
-    messages_waiting: waiting,
+    messages_waiting: waitingOn(all),
   }
+}
+
+/** Nodes that share their queues all report the same messages, so only the latest report counts. */
+function waitingOn(all: readonly NodeRow[]): number | null {
+  const reporting = all.filter(({ messages_waiting }) => messages_waiting !== null)
+  if (reporting.length === 0) return null
+  const sharing = reporting
+    .filter((row) => row.shares_queues)
+    .sort((a, b) => (a.observed_at ?? 0) - (b.observed_at ?? 0))
+  const latest = new Map(sharing.map((row) => [row.cluster_id, row]))
+  const counted = [...latest.values(), ...reporting.filter((row) => !row.shares_queues)]
+  return counted.reduce((sum, row) => sum + (row.messages_waiting ?? 0), 0)
 }

@@ -11,6 +11,7 @@ import {
   type QueueDetail,
   type QueueRow,
   type QueueVerdict,
+  workflowOfQueue,
 } from '../../wire/index.ts'
 
 type Queue = ReturnType<QueueApi['list']>[number]
@@ -26,6 +27,16 @@ export interface OwnQueue extends QueueRow {
    */
   readonly shared_id: string | null
 }
+
+export type Consumer = QueueDetail['consumer_list'][number]
+
+/** What one node contributes to a queue that several nodes serve. */
+export interface QueueShare {
+  readonly row: OwnQueue
+  readonly consumers: readonly Consumer[]
+}
+
+export const SUBSCRIBERS = 'subscribers of the node'
 
 export interface QueueNumbersDeps {
   readonly clock: Clock
@@ -46,13 +57,15 @@ const ASKED_AGAIN_SECONDS = 25
  * larger.
  */
 const SHARE_STEADY = 0.05
+/** After this long without a request, a verdict may have changed unnoticed. */
+const WATCHED_SECONDS = 15
 
 export class QueueNumbers {
   readonly #deps: QueueNumbersDeps
   readonly #counts: ReturnType<typeof createCountRates>
   /** A queue has no rates until it has two samples. */
   #rates = new Map<string, Rates>()
-  readonly #verdicts = new Map<string, { readonly summary: string; readonly since: number }>()
+  readonly #verdicts = new Map<string, { summary: string; since: number | null; seenAt: number }>()
 
   constructor(deps: QueueNumbersDeps) {
     this.#deps = deps
@@ -99,6 +112,17 @@ export class QueueNumbers {
     return queue && this.#detailOf(queue)
   }
 
+  async share(name: string): Promise<QueueShare | undefined> {
+    const queue = this.#deps.queues()?.get(name)
+    if (queue?.shared === undefined) return undefined
+    const { acknowledgedMs } = queue.shared
+    const consumers = this.#ownConsumers(queue).map((one) => ({
+      ...one,
+      last_acknowledged_at: this.#timeOf(acknowledgedMs(one.id === SUBSCRIBERS ? '' : one.id)),
+    }))
+    return { row: await this.#rowOf(queue), consumers }
+  }
+
   async #rowOf(queue: Queue): Promise<OwnQueue> {
     const { name } = queue
     const counts = queue.statistics()
@@ -108,8 +132,10 @@ export class QueueNumbers {
     // messages too.
     const consumers = Math.max(
       queue.subscriptionCount + counts.waiting_receivers,
-      queue.shared === undefined ? queue.heldMessages().size : 0,
+      queue.shared?.services().filter((one) => one.node === this.#deps.nodeId && one.inFlight > 0)
+        .length ?? queue.heldMessages().size,
     )
+    const { suspended = 0 } = queue.jobs.summary()
     const rates = this.#rates.get(name)
     const now = this.#deps.clock.wall()
     const faults = this.#deps.queues()?.faultsOf(queue) ?? []
@@ -123,12 +149,11 @@ export class QueueNumbers {
       inFlight,
       delayed: queue.delayedCount,
       held: queue.heldByKey()?.messages,
-      blocked: queue.jobs.summary().blocked,
+      blocked: blockedIn(queue),
+      suspended,
       now,
     })
-    const known = this.#verdicts.get(name)
-    const since = known?.summary === state.summary ? known.since : now
-    this.#verdicts.set(name, { summary: state.summary, since })
+    const since = this.#since(name, state.summary, now)
     const faultSeconds = faults[0]?.seconds
     const faultSince = faultSeconds === undefined ? since : now - faultSeconds
     // A forecast of when the queue will be full or empty has no start time.
@@ -144,6 +169,7 @@ export class QueueNumbers {
       waiting_max: waitingMax,
       delayed: queue.delayedCount,
       in_flight: inFlight,
+      suspended,
       consumers,
       sent_per_second: rates === undefined ? null : threeDigits(rates.sent),
       acknowledged_per_second: rates === undefined ? null : threeDigits(rates.acknowledged),
@@ -154,18 +180,29 @@ export class QueueNumbers {
     }
   }
 
+  /** Verdicts are computed on request, so their start is known only if the queue was watched. */
+  #since(name: string, summary: string, now: number): number | null {
+    const known = this.#verdicts.get(name)
+    let since: number | null = null
+    if (known !== undefined && now - known.seenAt <= WATCHED_SECONDS)
+      since = known.summary === summary ? known.since : now
+    this.#verdicts.set(name, { summary, since, seenAt: now })
+    return since
+  }
+
+  /** The database does not know when the consumers of a shared queue have acknowledged. */
+  #consumersOf(queue: Queue): Consumer[] {
+    if (queue.shared === undefined) return this.#ownConsumers(queue)
+    return queue.shared.services().map(({ consumer, inFlight, node }) => ({
+      ...this.#consumer(consumer || SUBSCRIBERS, node, inFlight),
+      status: node === '' ? 'gone' : 'here',
+    }))
+  }
+
   /** Returns the current consumers, and those that polled within the last hour. */
-  #consumersOf(queue: Queue): QueueDetail['consumer_list'] {
-    if (queue.shared !== undefined) {
-      return queue.shared.services().map(({ consumer, inFlight, node }) => ({
-        ...this.#consumer(consumer, node, inFlight),
-        id: consumer === '' ? 'subscribers of the node' : consumer,
-        status: node === '' ? 'gone' : 'here',
-      }))
-    }
+  #ownConsumers(queue: Queue): Consumer[] {
     const { clock, nodeId, queues } = this.#deps
     const now = clock.wall()
-    const atMs = (ms: number): number => now - (clock.monotonic() - ms) / 1000
     const held = new Map(queue.heldMessages())
     const asking = (queues()?.asked(queue.name) ?? []).map((consumer) => {
       const { acknowledgedMs, address, askedAt, id, node } = consumer
@@ -176,15 +213,27 @@ export class QueueNumbers {
         ...this.#consumer(id, node, holding?.count ?? 0, address),
         status: isHere ? ('here' as const) : ('gone' as const),
         last_at: askedAt,
-        last_acknowledged_at: acknowledgedMs === undefined ? null : atMs(acknowledgedMs),
-        holding_since: holding === undefined ? null : atMs(holding.sinceMs),
+        last_acknowledged_at: this.#timeOf(acknowledgedMs),
+        holding_since: this.#timeOf(holding?.sinceMs),
       }
     })
     const others = [...held].map(([id, { count, sinceMs }]) => ({
       ...this.#consumer(id, nodeId, count),
-      holding_since: atMs(sinceMs),
+      holding_since: this.#timeOf(sinceMs),
     }))
-    return [...asking, ...others]
+    const hasIdleSubscribers = queue.subscriptionCount > others.length
+    return [
+      ...asking,
+      ...others,
+      ...(hasIdleSubscribers ? [this.#consumer(SUBSCRIBERS, nodeId, 0)] : []),
+    ]
+  }
+
+  #timeOf(monotonicMs: number | undefined): number | null {
+    const { clock } = this.#deps
+    return monotonicMs === undefined
+      ? null
+      : clock.wall() - (clock.monotonic() - monotonicMs) / 1000
   }
 
   #consumer(id: string, node: string, inFlight: number, address = '') {
@@ -197,7 +246,6 @@ export class QueueNumbers {
       status: 'here' as const,
       in_flight: inFlight,
       last_at: null,
-      last_acknowledged_at: null,
       holding_since: null,
     }
   }
@@ -227,14 +275,19 @@ export class QueueNumbers {
 function holdsOf(queue: Queue): Pick<QueueDetail, 'blocked_jobs' | 'held_by_key'> {
   const held = queue.heldByKey()
   const byKey = held === undefined ? {} : { held_by_key: held }
-  const { blocked, waits } = queue.jobs.summary()
+  const blocked = blockedIn(queue)
   if (blocked === 0) return byKey
-  const oldest = waits.map(({ job_id, waits_for: open }) => ({
+  const oldest = queue.jobs.summary().waits.map(({ job_id, waits_for: open }) => ({
     job_id,
     waits_for: open[0] ?? null,
     open: open.length,
   }))
   return { ...byKey, blocked_jobs: { count: blocked, oldest } }
+}
+
+/** The blocked jobs of a workflow's queue are internal. They relay outcomes to suspended runs. */
+function blockedIn(queue: Queue): number {
+  return workflowOfQueue(queue.name) === undefined ? queue.jobs.summary().blocked : 0
 }
 
 interface QueueState {
@@ -252,6 +305,7 @@ interface QueueState {
   readonly held?: number | undefined
   /** Jobs that wait for other jobs. They are not among the waiting messages. */
   readonly blocked?: number
+  readonly suspended?: number
   readonly now: number
 }
 
@@ -260,7 +314,6 @@ type StateOfQueue = Pick<QueueRow, 'verdict' | 'status' | 'summary' | 'empty_at'
 /**
  * Returns a queue's verdict and short summary. A queue with a problem uses that problem's summary.
  * Any other queue is healthy or is waiting intentionally.
- * @internal
  */
 export function stateOf(state: QueueState): StateOfQueue {
   const [fault] = state.faults
@@ -284,8 +337,7 @@ function flowOf(state: QueueState): StateOfQueue {
     status: QueueRow['status'] = 'healthy',
   ) => ({ verdict, status, summary, empty_at: null, full_at: null })
   if (isPaused) return plain('paused', 'paused', 'drained')
-  if (waiting === 0 && (state.blocked ?? 0) > 0) return plain('later', 'jobs wait for other jobs')
-  if (waiting === 0) return plain('idle', 'empty')
+  if (waiting === 0) return plain(...verdictWhenEmpty(state))
   if (delayed >= waiting) return plain('later', 'all wait for their time')
   if (delayed + (state.held ?? 0) >= waiting) return plain('later', 'limits for each key hold them')
   if (consumers === 0 && inFlight === 0)
@@ -311,6 +363,11 @@ function flowOf(state: QueueState): StateOfQueue {
     ...plain('growing', `full in ${inWords(seconds)}`),
     full_at: now + seconds,
   }
+}
+
+function verdictWhenEmpty({ blocked = 0, suspended = 0 }: QueueState): [QueueVerdict, string] {
+  if (blocked > 0) return ['later', 'jobs wait for other jobs']
+  return suspended > 0 ? ['later', 'runs sleep or wait'] : ['idle', 'empty']
 }
 
 function inWords(seconds: number): string {

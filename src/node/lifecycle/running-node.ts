@@ -222,7 +222,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       ? [
           reportFunction(
             () => this.#monitoring?.answers,
-            labelsOf(settings.name, SOFTWARE_VERSION),
+            labelsOf(settings.name, SOFTWARE_VERSION, host),
             authorize,
           ),
         ]

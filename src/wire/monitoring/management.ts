@@ -88,6 +88,10 @@ export const nodeRow = record({
   problem_id: nullable(text),
   /** The node's software version, or null for a Python node. */
   version: nullable(text),
+  /** The release of the application that runs the node, if it names one. */
+  release: optional(nullable(text)),
+  /** Whether `messages_waiting` counts queues that the whole cluster shares. */
+  shares_queues: optional(flag),
   /** When the node was last seen alive. */
   last_seen: time,
   /** When the node's vitals were measured, or null if it has reported none. */
@@ -528,6 +532,8 @@ export const queueRow = record({
   /** The number of waiting messages that are still delayed. */
   delayed: count,
   in_flight: count,
+  /** The runs of a workflow that sleep or wait. They are not among the waiting messages. */
+  suspended: optional(count),
   consumers: count,
   sent_per_second: nullable(amount),
   acknowledged_per_second: nullable(amount),

@@ -38,7 +38,11 @@ interface Sortable {
 const SORTS = {
   name: { title: 'Node', by: (row) => row.name },
   cluster: { title: 'Cluster', by: (row) => row.cluster_id },
-  version: { title: 'Version', by: (row) => row.version },
+  version: {
+    title: 'Release',
+    about: 'The release of the application, or else the version of MPREG',
+    by: releaseOf,
+  },
   calls: { title: 'Calls/s', by: (row) => row.calls_per_second },
   failed: { title: 'Failed %', by: (row) => row.failed_percent },
   p95: { title: 'p95 ms', about: '95 of 100 calls are faster', by: (row) => row.p95_ms },
@@ -119,6 +123,10 @@ function grouped(rows: readonly Item[]): (Item | Heading)[] {
     const about = `${counted(members.length, 'node')}${unwell > 0 ? `, ${unwell} not healthy` : ''}`
     return [{ heading: named(cluster), about }, ...members]
   })
+}
+
+function releaseOf({ release, version }: NodeRow): string | null {
+  return release ?? (version && `MPREG ${version}`)
 }
 
 function orderOf(sort: string): (a: Item, b: Item) => number {
@@ -250,9 +258,9 @@ const COLUMNS: readonly Column<Item>[] = [
   },
   {
     title: <SortLink name="version" />,
-    width: '68px',
+    width: 'minmax(68px, 104px)',
     priority: 2,
-    cell: (row) => named(row.value.version ?? '–'),
+    cell: (row) => <bdi>{named(releaseOf(row.value) ?? '–')}</bdi>,
   },
   numberColumn('calls', (row) => amount(row.calls_per_second), 1, 58),
   numberColumn('failed', (row) => percent(row.failed_percent), 1, 58),

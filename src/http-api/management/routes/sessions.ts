@@ -1,4 +1,5 @@
 /** `/whoami` identifies the caller, and `/session` exchanges a token for a session cookie. */
+import { nodeName } from '../../../telemetry/index.ts'
 import { managementAnswers, type Whoami } from '../../../wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
 import { queryText, TextAnswer } from '../../route.ts'
@@ -18,13 +19,13 @@ export function sessionRoutes({
   views,
 }: ManagementContext): ManagementRoute[] {
   function whoami({ csrfToken, name, permissions, role }: Actor): Whoami {
-    const { cluster_id, name: nodeName, node_id, version } = identity()
+    const { cluster_id, name: given, node_id, version } = identity()
     return {
       actor: name,
       role,
       permissions,
       csrf_token: csrfToken,
-      node: { node_id, name: nodeName, cluster_id, version },
+      node: { node_id, name: nodeName(given, node_id), cluster_id, version },
       pages: [...views.pages()],
       changes_enabled: changesEnabled,
       can_sign_in: actors.canSignIn,
@@ -75,9 +76,9 @@ export function sessionRoutes({
       description: 'For browsers: signs in with a code, and redirects to the dashboard',
       query: { code: 'Of POST /session/code' },
       permission: null,
-      reply(request) {
+      async reply(request) {
         const page = `${request.credentials.prefix}/ui/`
-        const entered = actors.enter(queryText(request, 'code') ?? '', request.credentials)
+        const entered = await actors.enter(queryText(request, 'code') ?? '', request.credentials)
         if (entered === undefined) return new TextAnswer(401, HTML_TYPE, usedHtml(page))
         request.setCookie(entered.cookie)
         return new TextAnswer(200, HTML_TYPE, enteredHtml(page))
@@ -88,10 +89,10 @@ export function sessionRoutes({
       path: '/session',
       description: 'Sign out',
       permission: null,
-      reply({ credentials, setCookie }) {
+      async reply({ credentials, setCookie }) {
         // Run the origin and CSRF checks first, so that another website cannot sign the user out.
         actors.identify(credentials)
-        setCookie(actors.signOut(credentials))
+        setCookie(await actors.signOut(credentials))
         return {}
       },
     },

@@ -34,6 +34,8 @@ export interface SharedView {
    * at most a few seconds old.
    */
   services(): readonly QueueService[]
+  /** Returns when a consumer last acknowledged a message through this node, in monotonic ms. */
+  acknowledgedMs(consumer: string): number | undefined
   /**
    * Returns why the counts are stale, or undefined if the latest poll of the database succeeded.
    */

@@ -104,6 +104,7 @@ export class PostgresEngine implements QueueEngine {
     this.shared = {
       id,
       services: () => this.#services,
+      acknowledgedMs: (consumer) => this.settlements.taken?.acknowledgedMs(consumer),
       lookFailure: () => this.#pollFailure,
       refresh: () => this.#refresh(),
       prepare: (...args) => this.intake.prepare(...args),

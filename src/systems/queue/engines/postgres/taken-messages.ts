@@ -2,7 +2,7 @@
  * Measures the deliveries of a queue in PostgreSQL. The database does not report which consumer had
  * a message, so this node remembers that for the messages that it delivered itself.
  */
-import type { Clock } from '../../../../base/index.ts'
+import { type Clock, copiedText } from '../../../../base/index.ts'
 import type { ReceivedQueueMessage } from '../../../../wire/index.ts'
 import type { HandledMessage, MessageMeters } from '../../front/counts/message-meters.ts'
 
@@ -15,12 +15,14 @@ interface Taken extends HandledMessage {
  * newer ones evict it.
  */
 const TAKEN_MAX = 5_000
+const CONSUMERS_MAX = 1_000
 
 export class TakenMessages {
   readonly #clock: Clock
   readonly #meters: MessageMeters
   readonly #queue: string
   readonly #taken = new Map<string, Taken>()
+  readonly #acknowledgedMs = new Map<string, number>()
 
   constructor(clock: Clock, meters: MessageMeters, queue: string) {
     this.#clock = clock
@@ -37,7 +39,17 @@ export class TakenMessages {
   }
 
   handled(id: string, consumer: string | undefined, ms: number): void {
-    this.#meters.handled(this.#queue, this.#take(id, consumer), ms, this.#clock.monotonic())
+    const nowMs = this.#clock.monotonic()
+    const times = this.#acknowledgedMs
+    if (times.has(consumer ?? '')) times.set(consumer ?? '', nowMs)
+    else times.set(copiedText(consumer ?? ''), nowMs)
+    if (times.size > CONSUMERS_MAX) times.delete(times.keys().next().value as string)
+    this.#meters.handled(this.#queue, this.#take(id, consumer), ms, nowMs)
+  }
+
+  /** @param consumer An empty string stands for the subscribers of this node. */
+  acknowledgedMs(consumer: string): number | undefined {
+    return this.#acknowledgedMs.get(consumer)
   }
 
   failed(id: string, consumer: string | undefined, error: string): void {
