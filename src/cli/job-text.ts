@@ -30,6 +30,7 @@ export function jobText(queue: string, job: JobDetail, now: number): string {
     ['Submitted', [localTime(job.submitted_at)]],
     ['Ended', ended_at === null ? [] : [localTime(ended_at)]],
     ['Key', given(key)],
+    ['Release', job.releases ?? []],
     ['Progress', job.progress],
     ['Waits for', linkLines(awaited)],
     ['Children', linkLines(children.filter(({ is_awaited }) => !is_awaited))],

@@ -1,8 +1,10 @@
 /** The commands `mpreg workflow …`, which start, inspect and control runs. */
 import type { Command } from 'commander'
 import { type Client, JobError, type JobQuery, type WorkflowHandle } from '../client-node.ts'
-import { encodeJson, workflowQueue } from '../wire/index.ts'
+import { shownJob, shownRow } from '../management/index.ts'
+import { encodeJson, type JobDetails, type JobPage, RawJson, workflowQueue } from '../wire/index.ts'
 import { type ConnectionFlags, connecting, LASTING, print, value, withClient } from './client.ts'
+import { jobListText, jobText } from './job-text.ts'
 import { CommandFailure } from './output/outcome.ts'
 
 type Flags<More> = ConnectionFlags & Readonly<More>
@@ -25,15 +27,15 @@ export function declareWorkflowCommands(workflow: Command): void {
       }),
     )
 
-  onWorkflow('list', 'List the latest runs.')
+  onWorkflow('list', 'List the latest runs. In a pipe, it prints JSON.')
     .option('--state <state>', 'only runs in this state, such as suspended or failed')
     .action((name: string, flags: Flags<Pick<JobQuery, 'state'>>) =>
       withClient(flags, async (client) =>
-        print(encodeJson(await client.jobs.list(workflowQueue(name), { state: flags.state }))),
+        printRuns(name, await client.jobs.list(workflowQueue(name), { state: flags.state })),
       ),
     )
 
-  onRun('show', 'Show the state, steps, signals and result of a run.')
+  onRun('show', 'Show the state, steps, signals and result of a run. In a pipe, it prints JSON.')
     .option('--wait', 'wait for the run to end, and fail unless it completed')
     .action((name: string, id: string, flags: Flags<{ wait?: true }>) =>
       withClient(flags, (client) => show(client, name, id, flags), flags.wait && LASTING),
@@ -76,8 +78,28 @@ async function show(
   }
   const details = await client.jobs.details(workflowQueue(name), id)
   if (details === undefined) throw new CommandFailure(`Workflow ${name} has no run ${id}.`)
-  print(encodeJson(details))
+  printRun(name, details)
   if (failure !== undefined) throw new CommandFailure(failure.message)
+}
+
+function printRuns(name: string, page: JobPage): void {
+  if (!process.stdout.isTTY) return print(encodeJson(page))
+  const text = page.jobs.length === 0 ? 'No run matches.' : jobListText(page.jobs.map(shownRow))
+  const more =
+    page.cursor === null ? '' : `\nTo find older runs, use: mpreg job list ${workflowQueue(name)}`
+  process.stdout.write(`${text}${more}\n`)
+}
+
+function printRun(name: string, run: JobDetails<unknown>): void {
+  if (!process.stdout.isTTY) return print(encodeJson(run))
+  const raw = (data: unknown) => (data === null ? null : new RawJson(encodeJson(data)))
+  const shown = shownJob({ ...run, payload: raw(run.payload), result: raw(run.result) })
+  const text = jobText(
+    workflowQueue(name),
+    { ...shown, withheld: null, commands: [] },
+    Date.now() / 1000,
+  )
+  process.stdout.write(`${text}\n`)
 }
 
 function change(

@@ -107,6 +107,7 @@ export {
   type JobSignal,
   type JobStep,
   RETRY_LATER,
+  RUN_INPUT_KEPT,
   RUN_WAIT_NAMES_MAX,
   type RunNote,
   type RunStart,

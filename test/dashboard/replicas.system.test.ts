@@ -16,6 +16,7 @@ import { visit } from './visitor.ts'
 
 const seed = randomInt(2 ** 31)
 const load = randomLoad(seed)
+const suspended = load.approval + load.asleep + load.parent
 const held = Promise.withResolvers<void>()
 const replicas: Node[] = []
 let server: PostgresServer
@@ -39,6 +40,18 @@ async function columns(...titles: string[]): Promise<(string | number)[][]> {
 
 const textOf = async (selector: string) =>
   (await page.locator(selector).allInnerTexts()).join(' ').replace(/\s+/g, ' ')
+
+/** Returns the second column by the first. */
+const pairs = async (key: string, value: string) => Object.fromEntries(await columns(key, value))
+
+async function act(title: string, fields: Record<string, string> = {}): Promise<void> {
+  await page.getByRole('button', { name: `${title}…` }).click()
+  const dialog = page.getByRole('dialog')
+  for (const [name, text] of Object.entries(fields))
+    await dialog.getByRole('textbox', { name }).fill(text)
+  await page.locator('.do-it:enabled').click()
+  await dialog.waitFor({ state: 'detached' })
+}
 
 const suite = describe.runIf(isPostgresNeeded && !skipBrowser)
 
@@ -80,7 +93,7 @@ suite(`the dashboard on replicas, seed ${seed}`, { shuffle: false, timeout: 180_
     expect(await columns('Queue')).toHaveLength(3)
   })
 
-  it('shows the consumers of all replicas, and the dead letters of a queue', async () => {
+  it('shows the consumers of all replicas', async () => {
     await open('queues/shop/mails')
     await eventually(() => textOf('.lead')).toContain(
       `${load.later} messages wait, ${load.held} in flight`,
@@ -95,7 +108,49 @@ suite(`the dashboard on replicas, seed ${seed}`, { shuffle: false, timeout: 180_
     expect(times.filter((time) => /\d:\d\d/.test(`${time}`))).toHaveLength(workers.size)
   })
 
-  //WORKFLOWS
+  it('groups failed jobs by their error', async () => {
+    await page.getByRole('link', { name: 'Failed jobs' }).click()
+    await eventually(() => pairs('Error', 'Failed')).toEqual({
+      'Error: the mail was bounced': load.bounced,
+      'Error: the mail was refused': load.refused,
+    })
+    await page.getByRole('link', { name: 'was bounced' }).click()
+    await eventually(() => columns('Job')).toHaveLength(load.bounced)
+  })
+
+  it('counts the runs of a workflow by state, wait, step and error', async () => {
+    const { approval, asleep, busy, declined, done, parent } = load
+    await open('workflows')
+    await eventually(() =>
+      columns('Workflow', 'Waiting', 'Running', 'Suspended', 'Workers'),
+    ).toEqual([['order', 0, busy, suspended, 3]])
+    await page.getByRole('main').getByRole('link', { name: 'order' }).click()
+    await eventually(() => textOf('.run-states')).toBe(
+      `Waiting 0 Running ${busy} Suspended ${suspended} Completed ${done} Failed ${declined} Cancelled 0`,
+    )
+    expect.soft(await pairs('Waiting for', 'Runs')).toEqual({
+      "Signal 'approved'": approval,
+      'A timer': asleep,
+      "A job of queue 'labels'": parent,
+      'A running step': busy,
+    })
+    expect
+      .soft(await columns('Error', 'Failed'))
+      .toEqual([[expect.stringContaining('the card was declined'), declined]])
+    await eventually(() => columns('Attempts', 'Failures')).toEqual([
+      [suspended + busy + done + declined, declined],
+    ])
+  })
+
+  it('hides the jobs that relay outcomes to runs', async () => {
+    await open('queues/shop/workflow.order')
+    await eventually(() => textOf('.lead')).toContain(`${suspended} runs suspended`)
+    expect(await textOf('main')).not.toMatch(/mpreg-relay|blocked job/)
+    await open('queues/shop/workflow.order/jobs/parent-0')
+    await page.locator('.relatives a').click()
+    await page.getByText('This job is waiting').waitFor()
+    expect(await textOf('main')).not.toContain('mpreg-relay')
+  })
 
   it('counts shared messages once on the overview, and names the release', async () => {
     await open('')
@@ -109,7 +164,18 @@ suite(`the dashboard on replicas, seed ${seed}`, { shuffle: false, timeout: 180_
     await eventually(() => textOf('main')).toContain(`Messages waiting ${waiting} `)
   })
 
-  //ACTIONS
+  it('signals, cancels and retries a run, and shows its input and release', async () => {
+    await open('queues/shop/workflow.order/jobs/approval-0')
+    await act('Send signal', { Signal: 'approved', Value: '{"by":"Ada"}' })
+    await eventually(() => textOf('main')).toMatch(
+      /Completed at.*Release 2026\.12\.4.*Input.*{"fate":"approval"} Result.*{"by":"Ada"}/,
+    )
+    await open('queues/shop/workflow.order/jobs/asleep-0')
+    await act('Cancel job')
+    await page.getByText(/^Cancelled at/).waitFor()
+    await act('Retry')
+    await page.getByText('This run sleeps or waits').waitFor()
+  })
 
   it('no longer lists the consumer of a replica that has left', async () => {
     held.resolve()

@@ -22,6 +22,7 @@ const ADDRESSES: Readonly<Record<string, string>> = {
   topics: 'Topics',
   clients: 'Clients',
   queues: 'Queues',
+  workflows: 'Workflows',
   'queues/eu-pay/invoices': 'invoices',
   cache: 'Cache',
   services: 'Services',

@@ -236,6 +236,10 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   'queue.delete-messages': { subject: queue, input: { message_ids: ['none'] } },
   'queue.job-cancel': { subject: () => queueWithJob('waiting'), input: { job_ids: ['report'] } },
   'queue.job-retry': { subject: () => queueWithJob('cancelled'), input: { state: 'cancelled' } },
+  'queue.job-signal': {
+    subject: () => queueWithJob('waiting'),
+    input: { job_ids: ['report'], signal: 'go' },
+  },
   'queue.move': { subject: queueBesideAnother, input: { to: 'letters' } },
   'queue.pause': { subject: queue },
   'queue.purge': { subject: queue },
@@ -335,6 +339,7 @@ const NOT_ON_PAGE = [
   'queue.delete-messages',
   'queue.job-cancel',
   'queue.job-retry',
+  'queue.job-signal',
   'queue.update',
 ]
 

@@ -72,6 +72,22 @@ describe.runIf(isPostgresNeeded).concurrent('replicas', { timeout: 180_000 }, ()
     await test.expect.poll(() => client.call('refund').catch(String), PATIENCE).toBe('done')
   })
 
+  it('stop calling a replica frozen once it has been killed', async (test) => {
+    const ada = await start(test)
+    const bob = spawn(test, [])
+    const url = await bob.ready
+    const textOf = async (path: string) => JSON.stringify(await ask(ada, path))
+    const problems = async () => JSON.stringify((await ask(ada, '/problems')).problems)
+    await test.expect.poll(() => textOf('/nodes'), PATIENCE).toContain(url)
+    bob.signal('SIGSTOP')
+    await test.expect.poll(problems, PATIENCE).toContain('accepts connections')
+    await test.expect
+      .poll(() => count('mpreg.replica WHERE cluster = $1', test.task.id), PATIENCE)
+      .toBe(1)
+    await bob.end()
+    await test.expect.poll(problems, PATIENCE).not.toMatch(/accepts connections|peer_auth_token/)
+  })
+
   it('carry the user of a web server to each other, and refuse its anonymous clients', async (test) => {
     const everywhere = { host: undefined, advertisedHost: '127.0.0.1' }
     const [ada, bob] = [await start(test, everywhere), await start(test, everywhere)]

@@ -44,6 +44,7 @@ export const ENTRIES: readonly Entry[] = [
   { path: '/functions', title: 'Functions', key: 'f' },
   { path: '/topics', title: 'Topics', key: undefined },
   { path: '/queues', title: 'Queues', key: 'q' },
+  { path: '/workflows', title: 'Workflows', key: undefined },
   { path: '/cache', title: 'Cache', key: 'a' },
   { path: '/clients', title: 'Clients', key: undefined },
   { path: '/calls', title: 'Calls', key: undefined },

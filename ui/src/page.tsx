@@ -22,6 +22,7 @@ import { OneNode } from './pages/one-node.tsx'
 import { OneProblem } from './pages/one-problem.tsx'
 import { OneQueue } from './pages/one-queue.tsx'
 import { OneProgram, OneTopic, OneWork } from './pages/one-work.tsx'
+import { OneWorkflow } from './pages/one-workflow.tsx'
 import { Overview } from './pages/overview.tsx'
 import { Problems } from './pages/problems.tsx'
 import { Queues } from './pages/queues.tsx'
@@ -30,6 +31,7 @@ import { SignIn } from './pages/sign-in.tsx'
 import { SystemPages } from './pages/system.tsx'
 import { Tokens } from './pages/tokens.tsx'
 import { Topics } from './pages/topics.tsx'
+import { Workflows } from './pages/workflows.tsx'
 import { KeptProfile } from './parts/profile.tsx'
 import { Search } from './search.tsx'
 
@@ -53,6 +55,7 @@ const LISTS: ReadonlyMap<string, FunctionComponent> = new Map([
   ['functions', Functions],
   ['topics', Topics],
   ['queues', Queues],
+  ['workflows', Workflows],
   ['cache', Caches],
   ['clients', Clients],
   ['calls', Calls],
@@ -73,10 +76,8 @@ function contentOf(path: readonly string[]): ComponentChildren {
     const shown = systems.value.filter((system) => system.path === kind)
     if (shown.length > 0) return <SystemPages systems={shown} />
   }
-  const queuePage = kind === 'queues' ? queuePageOf(path.slice(1)) : undefined
-  if (queuePage !== undefined) return queuePage
-  if (kind === 'work' && first !== undefined && rest.length === 1)
-    return <OneWork kind={first} name={rest[0] ?? ''} />
+  const nested = kind === 'queues' ? queuePageOf(path.slice(1)) : twoPartPageOf(path)
+  if (nested !== undefined) return nested
   if (path.join('/') === 'settings/nodes') return <ComparedSettings />
   if (first !== undefined && rest.length === 0) {
     switch (kind) {
@@ -108,6 +109,12 @@ function contentOf(path: readonly string[]): ComponentChildren {
       known={ENTRIES.map(({ path: known, title }) => ({ name: title, href: known }))}
     />
   )
+}
+
+function twoPartPageOf([kind, first, name, ...rest]: readonly string[]): ComponentChildren {
+  if (first === undefined || name === undefined || rest.length > 0) return undefined
+  if (kind === 'work') return <OneWork kind={first} name={name} />
+  return kind === 'workflows' ? <OneWorkflow cluster={first} workflow={name} /> : undefined
 }
 
 function queuePageOf([cluster, name, part, id, ...rest]: readonly string[]): ComponentChildren {

@@ -40,7 +40,7 @@ type Handler<T> = (message: QueuedMessage<T>) => unknown
 
 export type ProgramOptions = Pick<
   ClientOptions,
-  'callGraph' | 'contract' | 'program' | 'tracer'
+  'callGraph' | 'contract' | 'program' | 'release' | 'tracer'
 > & {
   readonly [SHARED_WARNINGS]?: ValueWarnings
   /** Returns the 26 characters that make a consumer's id unique. By default they are a ULID. */
@@ -54,6 +54,7 @@ export abstract class QueueClient {
   /** The contract's validators, or undefined if the application has no contract. */
   readonly checks: ContractChecks | undefined
   readonly valueWarnings: ValueWarnings
+  readonly release: string | undefined
   readonly #env: Env
   readonly #program: ProgramName | undefined
   readonly #uniqueId: ProgramOptions['uniqueId']
@@ -87,6 +88,7 @@ export abstract class QueueClient {
       )
     this.#env = env
     this.#program = program
+    this.release = options.release
     this.#uniqueId = options.uniqueId
     this.#scopeDeps = {
       env,

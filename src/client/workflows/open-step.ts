@@ -14,6 +14,7 @@ import { StepFailedError } from './workflow-errors.ts'
 
 /** What steps need of their client. */
 export interface RunClient {
+  readonly release?: string | undefined
   readonly checks: ContractChecks | undefined
   readonly valueWarnings: ValueWarnings
   callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>

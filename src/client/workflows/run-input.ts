@@ -16,6 +16,7 @@ export async function inputOf(deps: InputDeps, store: RunStore): Promise<unknown
   const { history, message } = store
   const hasBegun = history.size > 0 || history.start !== undefined
   if (hasBegun) return storedInputOf(deps, history, message.payload)
+  store.keepInput()
   const { validated, value } = (await client.checks?.startInput(workflow, message.payload)) ?? {
     value: message.payload,
   }

@@ -8,6 +8,7 @@ import {
   JOB_PLACE_MAX,
   JOB_RESULT_CHARACTERS_MAX,
   type JobHistoryPage,
+  RUN_INPUT_KEPT,
   type RunNote,
   type RunStart,
   type RunWait,
@@ -34,6 +35,8 @@ export class RunStore {
   readonly #unstored: string[] = []
   #writing: Promise<void> | undefined
   #canWrite = true
+  /** It is stored with the next record, so that it costs no write of its own. */
+  #forOperators: Pick<StepRecord, 'input' | 'release'> | undefined
   /** The number of signals that the run is known to have. */
   #signalCount = 0
   #reading: Promise<void> | undefined
@@ -52,8 +55,9 @@ export class RunStore {
   failure: { readonly error: unknown } | undefined
   onChange: () => void = () => {}
 
-  constructor(env: Env, message: JobMessage<unknown>) {
+  constructor(env: Env, message: JobMessage<unknown>, release: string | undefined) {
     this.#env = env
+    this.#forOperators = { release }
     this.history = new History(message.retryKey)
     this.#requests = this.#requestsFor(message)
   }
@@ -135,12 +139,19 @@ export class RunStore {
 
   /** Adds a record to the history at once. Records that come during a write are stored together. */
   append(record: Omit<StepRecord, 'at'>): PlacedRecord {
-    const text = this.#textOf(record)
+    const text = this.#textOf({ ...record, ...this.#forOperators })
+    this.#forOperators = undefined
     const placed = this.history.addNew(text)
     this.#unstored.push(text)
     this.#writing ??= this.#writeAll()
     this.#checkSize()
     return placed
+  }
+
+  /** Call it before the function of a new run can change its input. */
+  keepInput(): void {
+    const input = encodeJson(this.message.payload).slice(0, RUN_INPUT_KEPT).toWellFormed()
+    this.#forOperators = { ...this.#forOperators, input }
   }
 
   note(note: RunNote, more: Partial<StepRecord> = {}): PlacedRecord {

@@ -180,7 +180,7 @@ export class Worker implements WorkflowWorker {
     const candidate = this.#kept.get(id)
     this.#kept.delete(id)
     const kept = (await candidate?.store.continueWith(message)) ? candidate : undefined
-    const store = kept?.store ?? new RunStore(this.#deps.env, message)
+    const store = kept?.store ?? new RunStore(this.#deps.env, message, this.#deps.client.release)
     if (kept === undefined) await store.load()
     return this.#deps.trials.run(store, async () => {
       const execution = kept ?? (await this.#start(store))

@@ -1,5 +1,5 @@
 /** What the routes of the job browser need from a node. */
-import type { JobDetail, JobPage, JobQuery } from '../../wire/index.ts'
+import type { JobCounts, JobDetail, JobPage, JobQuery } from '../../wire/index.ts'
 
 export interface QueueAddress {
   readonly cluster: string
@@ -12,6 +12,7 @@ export interface QueueAddress {
  */
 export interface JobViews {
   list(queue: QueueAddress, query: JobQuery): Promise<JobPage & { readonly missing: string | null }>
+  counts(queue: QueueAddress): Promise<JobCounts & { readonly missing: string | null }>
   /** @param withheld Why the caller may not see payloads and results, or null if the caller may. */
   detail(queue: QueueAddress, id: string, withheld: string | null): Promise<JobDetail>
 }

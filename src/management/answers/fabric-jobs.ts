@@ -5,6 +5,7 @@
 import { type JobViews, type QueueAddress, RequestRefusal } from '../../http-api/index.ts'
 import { isJobCursor, isMessageId, mergedPages } from '../../systems/queue/index.ts'
 import { nearestName } from '../../telemetry/index.ts'
+import { mergedCounts } from '../jobs/job-counts.ts'
 import type { JobAnswer } from '../jobs/own-jobs.ts'
 import type { FabricSources } from './fabric-sources.ts'
 
@@ -28,6 +29,15 @@ export function jobViews(sources: FabricSources): JobViews {
         id === details.nodeId ? self.jobs(question) : asking.ask(id, 'jobs', question),
       )
       return { ...mergedPages(found, query), missing }
+    },
+
+    async counts(queue) {
+      const { found, missing } = await gather(sources, queue, (id) =>
+        id === details.nodeId
+          ? self.jobCounts(queue.name)
+          : asking.ask(id, 'jobCounts', queue.name),
+      )
+      return { ...mergedCounts(found), missing }
     },
 
     async detail(queue, jobId, withheld) {

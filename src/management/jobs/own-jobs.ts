@@ -4,6 +4,8 @@ import type { RunningFabric } from '../../host/index.ts'
 import { describeJob, listJobs, type Queue, queueSystem } from '../../systems/queue/index.ts'
 import { commands } from '../../telemetry/index.ts'
 import { errorLine, type JobDetail, type JobPage, type JobQuery } from '../../wire/index.ts'
+import { countJobs } from './job-counts.ts'
+import { RunOrigin } from './run-origin.ts'
 import { shownJob, shownRow } from './shown-job.ts'
 
 /** The answer of a node that has the queue. A node without the queue answers undefined. */
@@ -53,6 +55,10 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
         const page = await listJobs(jobs, query)
         return { ...page, jobs: page.jobs.map(shownRow) }
       }),
+    jobCounts: (name: string, cluster = settings.clusterId) =>
+      answer(name, { cluster, fun: 'queue_job_list' }, (queue) =>
+        countJobs(queue, host.env.clock.wall()),
+      ),
     job: ({ id, queue, withheld: ofCaller }: JobQuestion, cluster = settings.clusterId) =>
       answer(
         queue,
@@ -62,9 +68,20 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
             ? null
             : `Payloads, results and stack traces are not shown, because the queue's node ${settings.name} does not have the setting mgmt_enabled.`
           const withheld = ofCaller ?? ofNode
-          const job = await describeJob(jobs, id, { withData: withheld === null })
+          const withData = withheld === null
+          const origin = new RunOrigin()
+          const job = await describeJob(jobs, id, { withData, onRecord: (one) => origin.add(one) })
+          if (job === null) return null
+          const shown = shownJob(job)
+          const payload = withData ? origin.input(shown.payload) : null
           const command = commands.jobShow(`${settings.clusterId}/${queue}`, id)
-          return job && { ...shownJob(job), withheld, commands: [command] }
+          return {
+            ...shown,
+            payload,
+            releases: [...origin.releases],
+            withheld,
+            commands: [command],
+          }
         },
       ),
   }

@@ -6,6 +6,7 @@ import {
   consumerProgram,
   encodeJson,
   isOpenJob,
+  JOB_RELAY_PREFIX,
   type JobDetail,
   type JobDetails,
   type JobReference,
@@ -44,7 +45,7 @@ export function shownJob(job: JobDetails): Omit<JobDetail, 'commands' | 'withhel
     progress: job.progress.map((text) =>
       cut(text.startsWith('\u001e') ? text.slice(1) : text, LENGTH_MAX.error),
     ),
-    parents: job.parents,
+    parents: job.parents.filter(({ job_id }) => !job_id.startsWith(JOB_RELAY_PREFIX)),
     children: job.children.map((child) => ({ ...child, is_awaited: awaited.has(keyOf(child)) })),
     steps: shownSteps(job.steps),
     step_count: job.step_count,

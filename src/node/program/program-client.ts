@@ -30,7 +30,14 @@ const HANDLER_SECONDS_MIN = 30
 export function createProgramClient(
   host: Pick<
     NodeHost,
-    'callMiddleware' | 'env' | 'executor' | 'originWithin' | 'settings' | 'systems' | 'tracer'
+    | 'callMiddleware'
+    | 'env'
+    | 'executor'
+    | 'originWithin'
+    | 'release'
+    | 'settings'
+    | 'systems'
+    | 'tracer'
   >,
   isReal: boolean,
   contract: Contract | undefined,
@@ -59,6 +66,7 @@ export function createProgramClient(
     {
       contract,
       program: isReal ? ownProgram() : undefined,
+      release: host.release,
       tracer,
       callGraph: settings.callGraph,
       uniqueId,

@@ -10,10 +10,18 @@ export type { QueueNodeFacts } from './diagnosis/doctor.ts'
 export type { QueueFault } from './diagnosis/faults.ts'
 export { deliveriesMax, isMessageId } from './front/config.ts'
 export type { KnownConsumer } from './front/counts/known-consumer.ts'
+export type { OpenGroup } from './front/counts/open-groups.ts'
+export { openWaits } from './front/counts/open-work.ts'
 export { errorOf } from './front/dead-letters.ts'
 export type { HeldMessage } from './front/message-operations.ts'
 export type { Queue } from './front/queue.ts'
-export { describeJob, isJobCursor, listJobs, mergedPages } from './jobs/job-inspection.ts'
+export {
+  describeJob,
+  isJobCursor,
+  listJobs,
+  mergedPages,
+  unsuccessfulJobs,
+} from './jobs/job-inspection.ts'
 export type { QueuesSnapshot } from './registry/queue-registry.ts'
 export type { ScheduleInit } from './registry/schedules.ts'
 export type { ClusterSendInit } from './remote/cross-cluster/cluster-send-options.ts'

@@ -27,7 +27,7 @@ import {
 import { actionResult, offeredAction, REFUSAL_REASONS } from './management-actions.ts'
 import { clientRow } from './management-clients.ts'
 import { healthOf } from './management-health.ts'
-import { jobDetail, jobRow } from './management-jobs.ts'
+import { jobCounts, jobDetail, jobRow } from './management-jobs.ts'
 import { deadLetterGroup, deadLetterRow, messageRow } from './management-messages.ts'
 import { profile } from './management-profiles.ts'
 import { nodeSettings, settingDifference } from './management-settings.ts'
@@ -181,6 +181,10 @@ export const managementAnswers = {
     is_partial: flag,
     missing: nullable(text),
     page: record({ limit: count, next_cursor: nullable(text) }),
+  }),
+  '/queues/{cluster}/{name}/job-counts': answer({
+    ...jobCounts.properties,
+    missing: nullable(text),
   }),
   '/queues/{cluster}/{name}/jobs/{id}': answer({ job: jobDetail }),
   '/calls': answer({ calls: list(callRow), known_since: time, page }),

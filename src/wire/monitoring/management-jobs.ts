@@ -34,6 +34,22 @@ export const jobRow = record({
 })
 export type JobRow = ReadOnly<typeof jobRow>
 
+/** Each list has at most 20 groups, the largest first, and no empty one. */
+export const jobCounts = record({
+  /** `waiting` and `running` include the messages of the queue that are not jobs. */
+  states: list(record({ state: text, count })),
+  /** What the open jobs wait for, with the one that has waited longest if it is known. */
+  waits: list(record({ reason: text, count, since: nullable(time), job_id: nullable(text) })),
+  /** The failed jobs, by the beginning of their error. */
+  errors: list(record({ error: text, count, last_at: time })),
+  /**
+   * True if so many jobs ended without a result that only the newest were counted. The number of
+   * completed jobs is then unknown.
+   */
+  is_partial: flag,
+})
+export type JobCounts = ReadOnly<typeof jobCounts>
+
 /** A step of a workflow's run. */
 const runStep = record({
   name: text,
@@ -83,9 +99,14 @@ export const jobDetail = record({
   steps: list(runStep),
   step_count: count,
   signals: list(record({ name: text, at: time })),
+  /** The releases of the workers that have stored steps of the run, the earliest first. */
+  releases: optional(list(text)),
   can_retry: flag,
   can_cancel: flag,
-  /** It is null if it is withheld, and once the job has completed or was removed. */
+  /**
+   * It is null if it is withheld, and once the job has completed or was removed. A run with steps
+   * keeps the beginning of its input.
+   */
   payload: nullable(jobValue),
   /** It is null if it is withheld, and unless the job has completed. */
   result: nullable(jobValue),

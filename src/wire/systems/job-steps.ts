@@ -7,6 +7,9 @@ import type { StoredError } from './stored-error.ts'
 /** The number of steps, and also the number of signals, that one job can have. */
 export const JOB_STEPS_MAX = 10_000
 
+/** The length of {@link StepRecord.input}. An input of this length is taken to be cut. */
+export const RUN_INPUT_KEPT = 1_000
+
 /** No list of records and no signal has this place, so a read from there on returns none. */
 export const JOB_PLACE_MAX = 10_000_000
 
@@ -123,6 +126,13 @@ export interface StepRecord {
   /** How often in a row the queue of `job` has refused it. */
   readonly refusals?: number | undefined
   readonly note?: RunNote | undefined
+  /** The release of the worker, in the first record that it adds. Only operators read it. */
+  readonly release?: string | undefined
+  /**
+   * The beginning of the run's input as JSON, in its first record. It is there for operators,
+   * because a completed job has no payload.
+   */
+  readonly input?: string | undefined
 }
 
 export interface SignalRecord {

@@ -5,7 +5,16 @@ import { go, link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'
 import { Asked } from '../parts/asked.tsx'
-import { JobActions, JobName, jobsPage, type QueueProps, StateGlyph } from '../parts/job-parts.tsx'
+import { JobErrors } from '../parts/job-errors.tsx'
+import {
+  hasRuns,
+  JobActions,
+  JobName,
+  jobsPage,
+  type QueueProps,
+  StateGlyph,
+  WorkflowName,
+} from '../parts/job-parts.tsx'
 import { Name } from '../parts/links.tsx'
 import { Heads } from '../parts/listing.tsx'
 import { isRangeChosen, rangeName, rangeTitle, wholeRangeQuery } from '../range.ts'
@@ -26,7 +35,7 @@ export function Jobs(queue: QueueProps) {
   const query = { state, id, key, error, cursor, limit: PAGE_SIZE, ...times }
   const parts = { cluster, name }
   const found = useAnswer('/queues/{cluster}/{name}/jobs', { parts, query }, EVERY_MS).value
-  const isFiltered = Boolean(state ?? id ?? key ?? error ?? times.last ?? times.from ?? times.to)
+  const isSearched = Boolean(id ?? key ?? error ?? times.last ?? times.from ?? times.to)
   const retried = {
     state,
     job_ids: id && [id.trim()],
@@ -39,16 +48,20 @@ export function Jobs(queue: QueueProps) {
   return (
     <>
       <h1>
-        {'Jobs of '}
-        <Name kind="queue" id={`${cluster}/${name}`}>
-          {name}
-        </Name>
+        {hasRuns(queue) ? 'Runs of ' : 'Jobs of '}
+        {hasRuns(queue) ? (
+          <WorkflowName {...queue} />
+        ) : (
+          <Name kind="queue" id={`${cluster}/${name}`}>
+            {name}
+          </Name>
+        )}
       </h1>
       <p class="lead">
         {times.last === undefined
           ? `Submitted ${(times.from ?? times.to) === undefined ? 'at any time' : 'in the time below'}, the newest first. `
           : `Submitted in the ${rangeTitle().toLowerCase()}, the newest first. `}
-        {isFiltered && <a href={jobsPage(queue)}>Show all jobs</a>}
+        {(isSearched || state !== undefined) && <a href={jobsPage(queue)}>Show all jobs</a>}
       </p>
       <nav class="filters" aria-label="State">
         {[undefined, ...statesOf(name)].map((one) => (
@@ -68,6 +81,7 @@ export function Jobs(queue: QueueProps) {
         <TimeFilter name="since" label="Submitted from" />
         <TimeFilter name="until" label="Submitted until" />
       </div>
+      {state === 'failed' && !isSearched && cursor === undefined && <Failures {...queue} />}
       <JobActions {...queue} inputs={{ 'job-retry': canRetry && retried }}>
         <span class="quiet">{`All ${state} jobs that match:`}</span>
       </JobActions>
@@ -76,9 +90,18 @@ export function Jobs(queue: QueueProps) {
   )
 }
 
+function Failures(queue: QueueProps) {
+  const { answer } = useAnswer(
+    '/queues/{cluster}/{name}/job-counts',
+    { parts: { ...queue } },
+    EVERY_MS,
+  ).value
+  return answer?.errors.length ? <JobErrors counts={answer} queue={queue} /> : null
+}
+
 /** Only the runs of a workflow can be suspended. */
 function statesOf(queue: string): readonly string[] {
-  return STATES.filter((state) => state !== 'suspended' || queue.startsWith('workflow.'))
+  return STATES.filter((state) => state !== 'suspended' || hasRuns({ name: queue }))
 }
 
 /** Unlike a chart, the list has no time limit unless the URL names one. */

@@ -6,12 +6,14 @@ import { asSentence } from '../parts/actions.tsx'
 import { Asked } from '../parts/asked.tsx'
 import { Commands, Copy } from '../parts/command.tsx'
 import {
+  hasRuns,
   JobActions,
   JobName,
   jobsPage,
   Lines,
   type QueueProps,
   StateGlyph,
+  WorkflowName,
 } from '../parts/job-parts.tsx'
 import { Name } from '../parts/links.tsx'
 import { Facts, Listing } from '../parts/listing.tsx'
@@ -51,6 +53,7 @@ export function OneJob({ id, ...queue }: QueueProps & { readonly id: string }) {
             {...queue}
             inputs={{
               'job-retry': job.can_retry && chosen,
+              'job-signal': job.can_cancel && hasRuns(queue) && chosen,
               'job-cancel': job.can_cancel && chosen,
             }}
           />
@@ -59,9 +62,14 @@ export function OneJob({ id, ...queue }: QueueProps & { readonly id: string }) {
           <RunTimeline cluster={cluster} job={job} />
           <Attempts job={job} />
           <Progress job={job} />
+          <Relatives
+            title="Started"
+            cluster={cluster}
+            jobs={job.steps.flatMap((step) => step.job ?? [])}
+          />
           <Relatives title="Depends on" cluster={cluster} jobs={job.children} />
           <Relatives title="Needed by" cluster={cluster} jobs={job.parents} />
-          <Data job={job} />
+          <Data job={job} title={hasRuns(queue) ? 'Input' : 'Payload'} />
           <section>
             <Commands>{job.commands}</Commands>
           </section>
@@ -82,16 +90,18 @@ function sentenceOf({ attempts, children, ended_at: ended, error, state }: JobDe
 }
 
 function JobFacts({ job, queue }: JobProps & { readonly queue: QueueProps }) {
-  const { ended_at: ended, key, submitted_at: submitted, trace_id: trace } = job
+  const { ended_at: ended, key, releases = [], submitted_at: submitted, trace_id: trace } = job
   return (
     <Facts>
       {[
+        hasRuns(queue) && ['Workflow', <WorkflowName key="" {...queue} />],
         [
           'Queue',
           <a key="" href={jobsPage(queue)}>
             <bdi>{named(queue.name)}</bdi>
           </a>,
         ],
+        releases.length > 0 && ['Release', releases.map((one) => named(one)).join(', then ')],
         ['Submitted', clock(submitted, now.value, true)],
         ended !== null && ['Ended after', elapsed(ended - submitted)],
         key !== null && [
@@ -194,17 +204,20 @@ function Relatives({ cluster, jobs, title }: RelativesProps) {
   )
 }
 
-function Data({ job: { payload, result, withheld } }: JobProps) {
+function Data({
+  job: { payload, result, withheld },
+  title,
+}: JobProps & { readonly title: string }) {
   if (withheld !== null)
     return (
       <section>
-        <h2>Payload, result and stack traces</h2>
+        <h2>{`${title}, result and stack traces`}</h2>
         <p class="quiet">{visible(withheld)}</p>
       </section>
     )
   return (
     <>
-      <Value title="Payload" value={payload} />
+      <Value title={title} value={payload} />
       <Value title="Result" value={result} />
     </>
   )

@@ -115,7 +115,7 @@ function NoQueue({ id }: { readonly id: string }) {
 }
 
 function sentenceOf(queue: QueueDetail): string {
-  const { in_flight, since, status, summary, waiting } = queue
+  const { in_flight, since, status, summary, suspended = 0, waiting } = queue
   if (status === 'unavailable') {
     const heard = since === null ? '' : ` It was last heard of at ${clock(since, now.value)}.`
     const left =
@@ -128,7 +128,8 @@ function sentenceOf(queue: QueueDetail): string {
   const numbers = `${waiting === 0 ? 'No message waits' : `${counted(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`}, ${whole(in_flight)} in flight`
   // The summary of an unhealthy queue describes its problem and does not mention that it is paused.
   const paused = queue.paused === true && queue.verdict !== 'paused' ? 'Paused. ' : ''
-  return `${paused}${what}. ${numbers}.${forecastOf(queue)}`
+  const runs = suspended > 0 ? `, ${counted(suspended, 'run')} suspended` : ''
+  return `${paused}${what}. ${numbers}${runs}.${forecastOf(queue)}`
 }
 
 /**

@@ -1,6 +1,7 @@
 /** What the pages about jobs share: links, the icon of a state, and the buttons of actions. */
 import type { ComponentChildren } from 'preact'
 import type { JobLink } from '../../../src/wire/monitoring/management-jobs.ts'
+import { workflowOfQueue } from '../../../src/wire/systems/job-steps.ts'
 import { link } from '../address.ts'
 import { named, visible } from '../words.ts'
 import { schemaOf } from './action-fields.tsx'
@@ -34,13 +35,31 @@ export function JobName({ cluster, job }: { readonly cluster: string; readonly j
   )
 }
 
+/** Links to the workflow whose runs are in this queue. */
+export function WorkflowName({
+  children,
+  cluster,
+  name,
+}: QueueProps & { readonly children?: string }) {
+  const workflow = workflowOfQueue(name) ?? name
+  return (
+    <a href={link(`/workflows/${encodeURIComponent(cluster)}/${encodeURIComponent(workflow)}`)}>
+      {children ?? <bdi>{named(workflow)}</bdi>}
+    </a>
+  )
+}
+
+export function hasRuns({ name }: Pick<QueueProps, 'name'>): boolean {
+  return workflowOfQueue(name) !== undefined
+}
+
 /** The state must also be written beside the icon. */
 export function StateGlyph({ state }: { readonly state: string }) {
   return <Glyph mark={MARKS[state] ?? 'info'} isQuiet />
 }
 
 interface JobActionsProps extends QueueProps {
-  /** The complete input of each action that is offered, by the action's name. */
+  /** The input of each action that is offered, by its name. The user fills in a signal. */
   readonly inputs: Readonly<Record<string, Preset | false>>
   readonly children?: ComponentChildren
 }
@@ -54,7 +73,9 @@ export function JobActions({ children, cluster, inputs, name }: JobActionsProps)
       thing={{}}
       preset={(action) => {
         const input = inputs[action.name]
-        const members = Object.keys(schemaOf(action).properties)
+        const members = Object.keys(schemaOf(action).properties).filter(
+          (one) => one !== 'signal' && one !== 'value',
+        )
         return input ? Object.fromEntries(members.map((one) => [one, input[one]])) : undefined
       }}
     >
@@ -67,6 +88,7 @@ export function JobActions({ children, cluster, inputs, name }: JobActionsProps)
 export function JobLinks(queue: QueueProps) {
   return (
     <nav class="filters" aria-label="Jobs">
+      {hasRuns(queue) && <WorkflowName {...queue}>Workflow</WorkflowName>}
       <a href={jobsPage(queue)}>All jobs</a>
       <a href={jobsPage(queue, { state: 'failed' })}>Failed jobs</a>
       <a href={jobsPage(queue, { state: 'running' })}>Running jobs</a>

@@ -68,6 +68,14 @@ export function jobRoutes(
         return { job: await views.jobs.detail(queueOf(request), id, withheldFrom(request)) }
       },
     },
+    {
+      method: 'GET',
+      path: '/queues/{cluster}/{name}/job-counts',
+      description: 'The number of jobs of a queue by state, by what they wait for, and by error',
+      permission: 'read',
+      answer: managementAnswers['/queues/{cluster}/{name}/job-counts'],
+      reply: (request) => views.jobs.counts(queueOf(request)),
+    },
   ]
 }
 

@@ -1,12 +1,13 @@
 /**
- * The actions that retry and cancel jobs. They are named after the functions `queue_job_retry` and
- * `queue_job_cancel`, so that the rules for other clusters apply to both in the same way.
+ * The actions that retry, cancel and signal jobs. They are named after functions such as
+ * `queue_job_retry`, so that the rules for other clusters apply to both in the same way.
  */
 import { Type } from 'typebox'
 import { counted } from '../../../base/index.ts'
 import {
   isOpenJob,
   isRetryableJob,
+  JOB_RELAY_PREFIX,
   type JobQuery,
   type JobState,
   type ListedJob,
@@ -115,7 +116,57 @@ export const jobActions = [
       }
     },
   }),
+  action({
+    name: 'job-signal',
+    title: 'Send signal',
+    description: 'Send a signal to runs of a workflow that have not ended',
+    done: 'asked to signal runs',
+    permission: 'operate',
+    input: {
+      job_ids: jobIds('Ids of the runs'),
+      signal: Type.String({
+        description: 'Name of the signal',
+        minLength: 1,
+        maxLength: 255,
+        pattern: `^(?!${JOB_RELAY_PREFIX})`,
+      }),
+      value: Type.Optional(
+        Type.String({
+          description: 'Its value, as JSON or plain text; default: null',
+          maxLength: 10_000,
+        }),
+      ),
+    },
+    async preview(queues, { input: { job_ids, signal, value = 'null' }, name }) {
+      const ids = idsOf(await withIds(queueOf(queues, name), { job_ids }, SIGNALLED))
+      const form = asJson(value) === value ? '' : '. Its value is not JSON, and is sent as text'
+      return `signal '${signal}' is sent to ${jobsText(ids, name)}${form}`
+    },
+    async run(queues, { id: key, input: { job_ids, signal, value = 'null' }, name }) {
+      const queue = queueOf(queues, name)
+      // With the id of the order as its key, the signal arrives once even if the action is resumed.
+      const sent = { key, name: signal.toWellFormed(), value: asJson(value.toWellFormed()) }
+      const ids: string[] = []
+      for (const id of idsOf(await withIds(queue, { job_ids }, SIGNALLED))) {
+        const state = await queue.jobs.steps.signal(id, sent)
+        if (state !== 'full' && isOpenJob(state)) ids.push(id)
+      }
+      return {
+        summary: `signal '${signal}' was sent to ${jobsText(ids, name)}`,
+        details: { jobs: ids.length },
+      }
+    },
+  }),
 ]
+
+function asJson(text: string): string {
+  try {
+    JSON.parse(text)
+    return text
+  } catch {
+    return JSON.stringify(text)
+  }
+}
 
 interface Change {
   readonly done: string
@@ -123,6 +174,7 @@ interface Change {
 }
 
 const RETRIED: Change = { done: 'retried', isPossible: isRetryableJob }
+const SIGNALLED: Change = { done: 'signalled', isPossible: isOpenJob }
 const CANCELLED: Change = { done: 'cancelled', isPossible: isOpenJob }
 
 /**

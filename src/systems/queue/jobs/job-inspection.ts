@@ -14,7 +14,7 @@ import {
 } from '../../../wire/index.ts'
 import { type AttemptError, dependencyPart, outcomeIn, placeOf } from '../front/jobs/job-parts.ts'
 import { errorOfJob, type JobStore, type StoredJob } from '../front/jobs/job-store.ts'
-import { describeSteps } from './step-history.ts'
+import { type DescribeOptions, describeSteps } from './step-history.ts'
 
 /** The number of jobs that one request examines. It bounds the time of a search for a text. */
 const EXAMINED_MAX = 5_000
@@ -48,6 +48,21 @@ export async function listJobs(store: JobStore, query: JobQuery): Promise<JobPag
   return { jobs: found.map(listed), cursor: cursorOf(before), is_partial: found.length < limit }
 }
 
+/** Returns the newest jobs that ended without a result, as many as one search examines. */
+export async function unsuccessfulJobs(store: JobStore) {
+  const jobs = await store.scan({
+    states: FAILED_STATES,
+    sinceMs: 0,
+    before: LATEST,
+    max: EXAMINED_MAX,
+  })
+  return {
+    jobs: jobs.filter(matcherOf({})).map(listed),
+    examined: jobs.length,
+    isPartial: jobs.length === EXAMINED_MAX,
+  }
+}
+
 /** Combines the pages that separate queues of one name have returned for the same query. */
 export function mergedPages(pages: readonly JobPage[], { limit = PAGE_SIZE }: JobQuery): JobPage {
   if (pages.length === 1) return pages[0] as JobPage
@@ -72,20 +87,18 @@ export function isJobCursor(given: unknown): boolean {
   return typeof given === 'string' && /^\d{1,15}(\.\d{1,9})? [!-~]{1,128}$/.test(given)
 }
 
-/**
- * Returns null if the queue does not know the job.
- * @param options.withData Whether to include the payload, the result and stack traces.
- */
+/** Returns null if the queue does not know the job. */
 export async function describeJob(
   store: JobStore,
   id: string,
-  { withData }: { readonly withData: boolean },
+  options: DescribeOptions,
 ): Promise<JobDetails | null> {
+  const { withData } = options
   const [job, [report], parents, steps] = await Promise.all([
     store.stored(id),
     store.reports([id]),
     parentsOf(store, id),
-    describeSteps(store, id, { withData }),
+    describeSteps(store, id, options),
   ])
   if (job === undefined || report === undefined) return null
   const { attemptLog, children, message } = job

@@ -19,10 +19,17 @@ const RESULT_CHARACTERS_MAX = 2_000
 const RESULTS_CHARACTERS_MAX = 200_000
 const ERRORS_BYTES_MAX = 100_000
 
+export interface DescribeOptions {
+  /** Whether to include the payload, results and stack traces. */
+  readonly withData: boolean
+  /** Called with each stored record of a run, oldest first. */
+  readonly onRecord?: (record: StepRecord) => void
+}
+
 export async function describeSteps(
   store: JobStore,
   id: string,
-  { withData }: { readonly withData: boolean },
+  { onRecord, withData }: DescribeOptions,
 ): Promise<Pick<JobDetails, 'signals' | 'step_count' | 'steps'>> {
   const signals = await signalsOf(store, id)
   const steps = new Map<string, JobStep>()
@@ -30,9 +37,10 @@ export async function describeSteps(
   let characters = 0
   for await (const text of partsOf(store, id, JOB_PARTS.step))
     for (const record of parseJson(text) as StepRecord[]) {
+      onRecord?.(record)
       if (record.followed_by !== undefined || record.note !== undefined) continue
       errors.add(record)
-      const isSmall = text.length <= RESULT_CHARACTERS_MAX
+      const isSmall = text.length - (record.input?.length ?? 0) <= RESULT_CHARACTERS_MAX
       characters += isSmall ? text.length : 0
       const isShown = withData && isSmall && characters <= RESULTS_CHARACTERS_MAX
       const result = record.kind === 'wait' ? signals[record.signal ?? -1]?.value : record.result
