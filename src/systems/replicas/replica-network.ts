@@ -6,6 +6,7 @@ import { isSameNodeUrl } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import type { Replica } from '../../storage/index.ts'
 import {
+  AccessDeniedError,
   type AccessOptions,
   type AccessPolicy,
   type AccessRefused,
@@ -86,9 +87,24 @@ export class ReplicaNetwork implements Network {
     const { peerApiKey, peerAuthToken, tlsRequireClientCert } = settings
     if (peerAuthToken !== null || peerApiKey !== null || tlsRequireClientCert)
       return network.dial(url, options)
+    await this.#probe(url, options)
     throw new TransportConnectionError(
       `no replica has registered ${url} in the database. To link with other nodes, set peer_auth_token`,
     )
+  }
+
+  /**
+   * Rejects unless something answers at an address. The doctor needs that error to tell a frozen
+   * replica from one that has ended. The connection carries no token, and is closed unread.
+   */
+  async #probe(url: string, { connectTimeoutMs, signal, tls }: DialOptions): Promise<void> {
+    try {
+      const connection = await this.#deps.network.dial(url, { connectTimeoutMs, signal, tls })
+      connection.attach({ message() {}, malformed() {}, close() {} })
+      connection.close()
+    } catch (error) {
+      if (!(error instanceof AccessDeniedError)) throw error
+    }
   }
 
   #guarded(access: AccessPolicy): AccessPolicy {
