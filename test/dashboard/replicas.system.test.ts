@@ -108,11 +108,27 @@ suite(`the dashboard on replicas, seed ${seed}`, { shuffle: false, timeout: 180_
     expect(times.filter((time) => /\d:\d\d/.test(`${time}`))).toHaveLength(workers.size)
   })
 
+  it('counts the dead letters, sends and attempts of a queue', async () => {
+    const { bounced, held, later, refused, sent } = load
+    const dead = bounced + refused
+    const ofLetters = [`All ${dead}`, `was bounced ${bounced}`, `was refused ${refused}`]
+    for (const text of [...ofLetters, `Dead letters ${dead}`, `Messages waiting ${later}`])
+      await eventually(() => textOf('main')).toContain(`${text} `)
+    // The charts show rates, which depend on the time, so this checks the counts behind them.
+    const work = async () =>
+      (await (await page.request.get(`${balancer.url}/mgmt/v1/work?kind=message`)).json()).work
+    for (const row of [
+      { operation: 'send', count: sent + dead + held + later },
+      { operation: 'handle', count: sent + dead, failures: dead },
+    ])
+      await eventually(work).toContainEqual(expect.objectContaining({ name: 'mails', ...row }))
+  })
+
   it('groups failed jobs by their error', async () => {
     await page.getByRole('link', { name: 'Failed jobs' }).click()
     await eventually(() => pairs('Error', 'Failed')).toEqual({
-      'Error: the mail was bounced': load.bounced,
-      'Error: the mail was refused': load.refused,
+      'the mail was bounced': load.bounced,
+      'the mail was refused': load.refused,
     })
     await page.getByRole('link', { name: 'was bounced' }).click()
     await eventually(() => columns('Job')).toHaveLength(load.bounced)
@@ -128,15 +144,15 @@ suite(`the dashboard on replicas, seed ${seed}`, { shuffle: false, timeout: 180_
     await eventually(() => textOf('.run-states')).toBe(
       `Waiting 0 Running ${busy} Suspended ${suspended} Completed ${done} Failed ${declined} Cancelled 0`,
     )
-    expect.soft(await pairs('Waiting for', 'Runs')).toEqual({
+    expect(await pairs('Waiting for', 'Runs')).toEqual({
       "Signal 'approved'": approval,
       'A timer': asleep,
-      "A job of queue 'labels'": parent,
+      "Job of queue 'labels'": parent,
       'A running step': busy,
     })
-    expect
-      .soft(await columns('Error', 'Failed'))
-      .toEqual([[expect.stringContaining('the card was declined'), declined]])
+    expect(await columns('Error', 'Failed')).toEqual([
+      [expect.stringContaining('the card was declined'), declined],
+    ])
     await eventually(() => columns('Attempts', 'Failures')).toEqual([
       [suspended + busy + done + declined, declined],
     ])

@@ -8,7 +8,7 @@ import { type Client, connect, type SettingsInput } from '../../src/index.ts'
 import { type JobRow, managementAnswers } from '../../src/wire/index.ts'
 import { CAUSE, chargeCard, errorOfCharge, jobWithSteps } from '../queue/job-errors.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
-import { mpreg } from '../support/run-mpreg.ts'
+import { mpreg, startMpreg } from '../support/run-mpreg.ts'
 
 export const OPERATOR = 'may-operate'
 const READER = 'may-read'
@@ -108,8 +108,58 @@ export function jobBrowserTests(storageOf: (name: string) => SettingsInput): voi
     await Promise.all([bob?.stop(), ada?.stop()])
   })
   listingTests()
+  summaryTests()
   detailTests()
   actionTests()
+}
+
+function summaryTests(): void {
+  it('counts jobs by state and by error', async () => {
+    const { body } = await get('/queues/shop/pages/job-counts', READER)
+    expect([
+      ...Value.Errors(managementAnswers['/queues/{cluster}/{name}/job-counts'], body),
+    ]).toEqual([])
+    expect(body.states).toEqual([
+      { state: 'failed', count: 4 },
+      { state: 'completed', count: 1 },
+    ])
+    expect(body.errors).toHaveLength(4)
+  })
+
+  it('shows the beginning of the input of a completed run, to operators only', async () => {
+    await using worker = client.workflow('note', (run) => run.step('count', () => 1))
+    await worker.ready
+    await (await client.workflows.start('note', SECRET.repeat(200), { id: 'n' })).result()
+    const path = '/queues/shop/workflow.note/jobs/n'
+    await expect
+      .poll(async () => (await get(path)).body.job?.payload, WAIT)
+      .toEqual({ json: `"${SECRET.repeat(111)}`, is_cut: true })
+    expect(JSON.stringify((await get(path, READER)).body)).not.toContain(SECRET)
+  })
+
+  it.each([
+    ['list', []],
+    ['show', ['r']],
+  ])('prints workflow %s as a table on a terminal, and as JSON in a pipe', async (verb, more) => {
+    await using worker = client.workflow(verb, (run) => run.step('count', () => 1))
+    await worker.ready
+    await (await client.workflows.start(verb, {}, { id: 'r' })).result()
+    const words = ['workflow', verb, verb, ...more, '--url', ada.node.url]
+    const queue = `workflow.${verb}`
+    const data = await (verb === 'list' ? client.jobs.list(queue) : client.jobs.details(queue, 'r'))
+    expect(JSON.parse((await mpreg(words)).stdout)).toEqual(data)
+    const terminal = { NODE_OPTIONS: '--import=data:text/javascript,process.stdout.isTTY=true' }
+    expect((await startMpreg(words, terminal).finished).stdout).toMatch(/│.* completed .*│/)
+  })
+
+  it('lists an idle subscriber, and does not date a verdict from the first request', async () => {
+    await client.declareQueue('pushed')
+    ada.node.queues
+      ?.get('pushed')
+      ?.subscribe({ subscriberId: 'own', topicPattern: '#', deliver() {} })
+    const { body } = await ada.json('/mgmt/v1/queues/shop/pushed')
+    expect(body.queue).toMatchObject({ since: null, consumer_list: [{ status: 'here' }] })
+  })
 }
 
 function listingTests(): void {

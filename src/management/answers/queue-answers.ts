@@ -8,7 +8,7 @@ import { ASKED_AT_ONCE_MAX } from '../../host/index.ts'
 import type { ManagementViews } from '../../http-api/index.ts'
 import type { Problem, QueueDetail, QueueRow } from '../../wire/index.ts'
 import type { OwnQueue } from '../queues/queue-statistics.ts'
-import { mergedConsumers, mergedRow } from '../queues/shared-queues.ts'
+import { hasFault, mergedConsumers, mergedRow } from '../queues/shared-queues.ts'
 import type { GoneQueues } from '../queues/unavailable-queues.ts'
 import { type FabricSources, idsOf } from './fabric-sources.ts'
 
@@ -33,7 +33,7 @@ export function queueAnswers(
           isAbout(subjects) || consequences.some((one) => isAbout(one.subjects)),
       )
     if (problem === undefined) return row
-    const isFault = (row.status === 'degraded' || row.status === 'critical') && row.full_at === null
+    const isFault = hasFault(row) && row.full_at === null
     return { ...row, problem_id: problem.id, since: isFault ? problem.since : row.since }
   }
 

@@ -17,8 +17,10 @@ const OF_FLOW: readonly QueueVerdict[] = ['steady', 'draining', 'growing', 'stuc
 
 /** @param rows At least one row. */
 export function mergedRow(rows: readonly OwnQueue[], now: number): QueueRow {
-  const { shared_id: _, ...busiest } = rows.reduce((a, b) => (b.consumers > a.consumers ? b : a))
-  if (rows.length === 1) return busiest
+  // Only a node with consumers sees them fail, and one without may wrongly miss them.
+  const weight = (row: QueueRow) => (row.consumers > 0 ? 2 : 0) + Number(hasFault(row))
+  const { shared_id: _, ...leading } = rows.reduce((a, b) => (weight(b) > weight(a) ? b : a))
+  if (rows.length === 1) return leading
   const sum = (of: (row: QueueRow) => number | null) =>
     rows.reduce((all, row) => all + (of(row) ?? 0), 0)
   const rates = rows.some((row) => row.sent_per_second !== null)
@@ -28,17 +30,20 @@ export function mergedRow(rows: readonly OwnQueue[], now: number): QueueRow {
       }
     : undefined
   const row = {
-    ...busiest,
+    ...leading,
     nodes: rows.flatMap(({ nodes }) => nodes).sort(),
     consumers: sum(({ consumers }) => consumers),
     sent_per_second: rates?.sent ?? null,
     acknowledged_per_second: rates?.acknowledged ?? null,
   }
-  const hasFault = row.status === 'degraded' || row.status === 'critical'
-  if (hasFault || !OF_FLOW.includes(row.verdict)) return row
+  if (hasFault(row) || !OF_FLOW.includes(row.verdict)) return row
   const { in_flight: inFlight, waiting_max: waitingMax } = row
   const state = stateOf({ ...row, faults: [], isPaused: false, inFlight, waitingMax, rates, now })
   return { ...row, ...state, since: state.summary === row.summary ? row.since : null }
+}
+
+export function hasFault({ status }: QueueRow): boolean {
+  return status === 'degraded' || status === 'critical'
 }
 
 /**

@@ -5,7 +5,7 @@
 import type { Problem, QueueDetail } from '../../../src/wire/monitoring/management.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
-import { isWell, mayOperate, now, problems, problemsOf } from '../data/fabric.ts'
+import { isWell, mayOperate, now, problems, problemsOf, statusWith } from '../data/fabric.ts'
 import { Actions } from '../parts/actions.tsx'
 import { Asked } from '../parts/asked.tsx'
 import { Charts } from '../parts/charts.tsx'
@@ -34,7 +34,10 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
       {({ queue }) => (
         <>
           <h1 class="title">
-            <Glyph mark={MARK_OF[queue.status]} isQuiet />
+            <Glyph
+              mark={MARK_OF[statusWith('queue', `${cluster}/${name}`, queue.status)]}
+              isQuiet
+            />
             <bdi>{named(queue.name)}</bdi>
           </h1>
           <p class="lead">{sentenceOf(queue)}</p>
@@ -230,9 +233,11 @@ function isHanging(
  */
 function isMakingNoProgress(
   { last_acknowledged_at: last }: Consumer,
-  { since, status }: QueueDetail,
+  { since, status, verdict }: QueueDetail,
 ): boolean {
   if (isWell(status) || last === undefined) return false
+  // A consumer cannot acknowledge anything while no message is due.
+  if (verdict === 'idle' || verdict === 'later') return false
   // The trouble may have begun a moment ago, between two acknowledgements.
   return (last ?? 0) < (since ?? 0) && now.value - (last ?? 0) > HELD_SECONDS
 }

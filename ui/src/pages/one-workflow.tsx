@@ -1,12 +1,17 @@
 /** Where are the runs of one workflow: what do they wait for, and which steps are slow or fail? */
 import type { JobCounts } from '../../../src/wire/monitoring/management-jobs.ts'
-import { workflowQueue } from '../../../src/wire/systems/job-steps.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now, problemsOf } from '../data/fabric.ts'
 import { WORK_EVERY_MS } from '../data/work-changes.ts'
 import { Asked } from '../parts/asked.tsx'
 import { JobErrors } from '../parts/job-errors.tsx'
-import { JobActions, JobName, jobsPage, type QueueProps } from '../parts/job-parts.tsx'
+import {
+  JobActions,
+  JobName,
+  jobsPage,
+  type QueueProps,
+  WORKFLOW_PREFIX,
+} from '../parts/job-parts.tsx'
 import { Name } from '../parts/links.tsx'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
@@ -31,7 +36,7 @@ const OPEN_STATES = ['waiting', 'running', 'suspended']
 const USUAL_STATES = [...OPEN_STATES, 'completed', 'failed', 'cancelled']
 
 export function OneWorkflow({ cluster, workflow }: WorkflowProps) {
-  const queue = { cluster, name: workflowQueue(workflow) }
+  const queue = { cluster, name: WORKFLOW_PREFIX + workflow }
   const id = `${cluster}/${queue.name}`
   const state = useAnswer('/queues/{cluster}/{name}/job-counts', { parts: queue }, EVERY_MS)
   const problems = problemsOf('queue', id)
@@ -63,7 +68,7 @@ export function OneWorkflow({ cluster, workflow }: WorkflowProps) {
             >
               <span class="quiet">All failed runs:</span>
             </JobActions>
-            <WorkCharts scope={{ kind: 'run', name: workflow }} marked={problems} />
+            <WorkCharts scope={{ kind: 'run', name: workflow, cluster }} marked={problems} />
           </>
         )}
       </Asked>

@@ -1,7 +1,6 @@
 /** What the pages about jobs share: links, the icon of a state, and the buttons of actions. */
 import type { ComponentChildren } from 'preact'
 import type { JobLink } from '../../../src/wire/monitoring/management-jobs.ts'
-import { workflowOfQueue } from '../../../src/wire/systems/job-steps.ts'
 import { link } from '../address.ts'
 import { named, visible } from '../words.ts'
 import { schemaOf } from './action-fields.tsx'
@@ -13,6 +12,9 @@ export interface QueueProps {
   readonly cluster: string
   readonly name: string
 }
+
+/** The runs of a workflow are the jobs of the queue with this prefix and its name. */
+export const WORKFLOW_PREFIX = 'workflow.'
 
 const MARKS: Readonly<Record<string, Mark>> = {
   completed: 'ok',
@@ -41,7 +43,7 @@ export function WorkflowName({
   cluster,
   name,
 }: QueueProps & { readonly children?: string }) {
-  const workflow = workflowOfQueue(name) ?? name
+  const workflow = name.slice(WORKFLOW_PREFIX.length)
   return (
     <a href={link(`/workflows/${encodeURIComponent(cluster)}/${encodeURIComponent(workflow)}`)}>
       {children ?? <bdi>{named(workflow)}</bdi>}
@@ -50,7 +52,7 @@ export function WorkflowName({
 }
 
 export function hasRuns({ name }: Pick<QueueProps, 'name'>): boolean {
-  return workflowOfQueue(name) !== undefined
+  return name.startsWith(WORKFLOW_PREFIX)
 }
 
 /** The state must also be written beside the icon. */
