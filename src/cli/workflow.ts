@@ -1,7 +1,7 @@
 /** The commands `mpreg workflow …`, which start, inspect and control runs. */
 import type { Command } from 'commander'
 import { type Client, JobError, type JobQuery, type WorkflowHandle } from '../client-node.ts'
-import { shownJob, shownRow } from '../management/index.ts'
+import { shownJob, shownRow } from '../telemetry/index.ts'
 import { encodeJson, type JobDetails, type JobPage, RawJson, workflowQueue } from '../wire/index.ts'
 import { type ConnectionFlags, connecting, LASTING, print, value, withClient } from './client.ts'
 import { jobListText, jobText } from './job-text.ts'

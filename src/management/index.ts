@@ -12,6 +12,5 @@ export {
   /** @internal */
   createSharedAcknowledgements,
 } from './common/shared-acknowledgements.ts'
-export { shownJob, shownRow } from './jobs/shown-job.ts'
 export type { MonitoringServer } from './monitoring/monitoring.ts'
 export type { NodeMonitoring } from './monitoring/node-monitoring.ts'

@@ -290,6 +290,7 @@ export {
   type LogComponents,
   type LogScopes,
 } from './scopes.ts'
+export { shownJob, shownRow } from './shown-job.ts'
 export * from './tracing/index.ts'
 export { AdmissionMeters } from './work/admission-meters.ts'
 export { groupRows, mergeCells } from './work/cells.ts'

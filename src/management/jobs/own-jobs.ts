@@ -2,11 +2,10 @@
 
 import type { RunningFabric } from '../../host/index.ts'
 import { describeJob, listJobs, type Queue, queueSystem } from '../../systems/queue/index.ts'
-import { commands } from '../../telemetry/index.ts'
+import { commands, shownJob, shownRow } from '../../telemetry/index.ts'
 import { errorLine, type JobDetail, type JobPage, type JobQuery } from '../../wire/index.ts'
 import { countJobs } from './job-counts.ts'
 import { RunOrigin } from './run-origin.ts'
-import { shownJob, shownRow } from './shown-job.ts'
 
 /** The answer of a node that has the queue. A node without the queue answers undefined. */
 export type JobAnswer<T> =

@@ -23,8 +23,8 @@ import {
 } from '../../transport/index.ts'
 import { errorLine } from '../../wire/index.ts'
 import { pageFolder } from '../common/page-folder.ts'
-import { sessionsInDatabase, sessionsInFiles } from '../sessions/session-stores.ts'
-import { createSharedSessions } from '../sessions/shared-sessions.ts'
+import { sessionsInDatabase, sessionsInFiles } from '../common/session-stores.ts'
+import { createSharedSessions } from '../common/shared-sessions.ts'
 
 export type MonitoringServer = ReturnType<typeof createMonitoringServer>
 

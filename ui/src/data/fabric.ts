@@ -151,8 +151,16 @@ function rowsOf(columns: NodeColumns): NodeRow[] {
 
 /** Applies the news that a problem has started, changed or ended. */
 export function updateProblem(problem: Problem): void {
-  const others = problems.peek().filter(({ id }) => id !== problem.id)
+  const others = problems.peek().filter((one) => identityOf(one) !== identityOf(problem))
   problems.value = problem.until === null ? [...others, problem].sort(inOrder) : others
+}
+
+/**
+ * The id of a problem ends with its start time, on which the nodes behind a load balancer may
+ * disagree. The rest is the same on all of them.
+ */
+export function identityOf({ code, id }: Problem): string {
+  return id.startsWith(`${code}-`) ? id.split('-', 2).join('-') : id
 }
 
 function inOrder(a: Problem, b: Problem): number {

@@ -5,7 +5,7 @@
 import { useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import type { Problem } from '../../../src/wire/monitoring/management.ts'
-import { health, openFaults } from '../data/fabric.ts'
+import { health, identityOf, openFaults } from '../data/fabric.ts'
 import { Glyph } from './glyph.tsx'
 import { plainly, problemPage } from './links.tsx'
 
@@ -19,11 +19,11 @@ export function News() {
   useEffect(() => {
     if (!isKnown) return
     const { current: before } = known
-    known.current = new Set(critical.map(({ id }) => id))
+    known.current = new Set(critical.map(identityOf))
     // Problems that already exist when the dashboard is opened are not announced.
-    const news = before && critical.filter(({ id }) => !before.has(id))
+    const news = before && critical.filter((one) => !before.has(identityOf(one)))
     if (news?.[0] !== undefined) [fresh.value] = news
-  }, [isKnown, critical.map(({ id }) => id).join()])
+  }, [isKnown, critical.map(identityOf).join()])
   useEffect(() => {
     if (fresh.value === undefined) return
     const timer = setTimeout(() => {

@@ -17,7 +17,7 @@ import {
   type RunStep,
   type StoredError,
   storedErrorText,
-} from '../../wire/index.ts'
+} from '../wire/index.ts'
 
 /** The maximum lengths of texts, in characters. */
 const LENGTH_MAX = { line: 500, error: 2_000, value: 100_000, stepResult: 200 }
