@@ -1,5 +1,6 @@
 /** Finds where a function was written, through the source map of its script if there is one. */
 
+import { existsSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import type { Runtime } from 'node:inspector'
 import { findSourceMap, SourceMap, type SourceMapping } from 'node:module'
@@ -89,9 +90,15 @@ export class SourcePlaces {
  * `node_modules`. If MPREG is bundled into the application, only a source map tells the two apart.
  */
 function ownFolder(): string | undefined {
-  return /^(.*\/)(?:management\/profiles\/source-places|parts\/call-tree)/.exec(
-    import.meta.url,
-  )?.[1]
+  try {
+    // Without the variable, bundlers would take the folder for an asset.
+    const own = import.meta.url
+    const folder = new URL('../../', own)
+    return existsSync(new URL('../bin/mpreg', folder)) ? folder.href : undefined
+  } catch {
+    // A CommonJS bundle has no URL.
+    return undefined
+  }
 }
 
 function asUrl(script: string): string {
