@@ -8,7 +8,7 @@ import { ASKED_AT_ONCE_MAX } from '../../host/index.ts'
 import type { ManagementViews } from '../../http-api/index.ts'
 import type { Problem, QueueDetail, QueueRow } from '../../wire/index.ts'
 import type { OwnQueue } from '../queues/queue-statistics.ts'
-import { hasFault, mergedConsumers, mergedRow } from '../queues/shared-queues.ts'
+import { hasFault, mergedConsumers, mergedRow } from '../queues/replica-rows.ts'
 import type { GoneQueues } from '../queues/unavailable-queues.ts'
 import { type FabricSources, idsOf } from './fabric-sources.ts'
 

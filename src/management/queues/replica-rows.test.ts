@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { OwnQueue } from './queue-statistics.ts'
-import { mergedRow } from './shared-queues.ts'
+import { mergedRow } from './replica-rows.ts'
 
 it('judges a shared queue by the rates of all its nodes together', () => {
   const counts = { waiting: 100, waiting_max: 1_000, delayed: 0, in_flight: 1, consumers: 1 }
