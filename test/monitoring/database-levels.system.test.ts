@@ -5,6 +5,7 @@ import { openPostgresStorage } from '../../src/storage/postgres/storage.ts'
 import type { WorkInterval } from '../../src/wire/index.ts'
 import { isPgBouncerNeeded, startPgBouncer } from '../storage/pgbouncer.ts'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
+import { startMonitored } from '../support/monitored-node.ts'
 
 const PATIENCE = { timeout: 90_000 }
 
@@ -116,5 +117,32 @@ it.runIf(isPgBouncerNeeded).concurrent(
     await expect
       .poll(() => storage.statistics.levels(), PATIENCE)
       .toContainEqual({ labels: { operation: 'dead_rows', key: 'pair' }, level: 500 })
+  },
+)
+
+it.runIf(isPostgresNeeded).concurrent(
+  'exposes its statements and their failures to Prometheus',
+  { timeout: 120_000 },
+  async (context) => {
+    const { admin, app } = await startServer(context)
+    const { get, node, stop } = await startMonitored({
+      port: 0,
+      databaseUrl: app,
+      enableDefaultQueue: true,
+    })
+    context.onTestFinished(stop)
+    await node.send('mails', 1)
+    await admin.query('ALTER SCHEMA mpreg RENAME TO away')
+    await context.expect(node.send('mails', 2)).rejects.toThrow()
+    await admin.query('ALTER SCHEMA away RENAME TO mpreg')
+    const metrics = async () => (await get('/metrics/prometheus')).text()
+    for (const name of [
+      'statements_total',
+      'statement_failures_total',
+      'statement_duration_seconds_count',
+    ])
+      await context.expect
+        .poll(metrics, PATIENCE)
+        .toMatch(new RegExp(`^mpreg_database_${name}\\S+ [1-9]`, 'm'))
   },
 )

@@ -410,6 +410,7 @@ export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
     text: "new Set(['degraded'])",
   },
   'measured work': { file: 'test/monitoring/work-metrics.system.test.ts', text: 'const SERIES' },
+  statement: { file: 'test/monitoring/database-levels.system.test.ts', text: 'mpreg_database_' },
   warning: { file: 'src/diagnosis/alerts/alerts.test.ts', text: "severity: 'warning'" },
   'unreachable owner': { file: 'src/fabric/catalog/owner-updates.test.ts', text: 'hidden_entries' },
   'request of a refused cluster': {

@@ -8,6 +8,7 @@ const SERIES = [
   'function_calls_total{function="quote"}',
   'function_failures_total{function="quote"}',
   'function_calls_refused_total{function="quote"}',
+  'admission_refusals_total{door="requests"}',
   'function_calls_abandoned_total{function="quote"}',
   'function_duration_seconds_count{function="quote"}',
   'queue_handler_runs_total{queue="mails"}',
@@ -62,7 +63,7 @@ it('exposes measured work by function, queue and resource', async () => {
     )
   }
   const patience = { timeout: 30_000, interval: 300 }
-  await expect.poll(unmoved, patience).toEqual([expect.stringContaining('refused')])
+  await expect.poll(unmoved, patience).toEqual(SERIES.filter((one) => /refus/.test(one)))
   isAllowed = false
   await expect(client.call('quote', 'now')).rejects.toThrow()
   await expect.poll(unmoved, patience).toEqual([])
