@@ -3,7 +3,7 @@ import * as fixedTexts from './fixed-texts.ts'
 
 const texts = { ...fixedTexts }
 
-/** Messages as release 0.3.0 writes them, each with the data that it carries. */
+/** Messages as released nodes write them, each with the data that it carries. */
 const RELEASED = [
   ['SIZE_LIMIT_TEXT', 'Message too large: over 1024 bytes', 1024],
   ['RETRY_AFTER_TEXT', 'OverloadedError: too many requests; retry after 0.5 s', 0.5],
@@ -24,6 +24,8 @@ const RELEASED = [
     { sender: 'ws://a:1', cluster: 'eu' },
   ],
   ['DIAL_STATUS_TEXT', 'WebSocket connection failed: ws://a:1 answered 401: no token', 401],
+  ['FAILED_RUN_TEXT', 'Error: declined (run order-7)', 'order-7'],
+  ['LOCK_HOLDER_TEXT', 'cron at 10.0.0.1:4711', { program: 'cron', remote: '10.0.0.1:4711' }],
 ] as const
 
 describe('the phrases that carry data', () => {

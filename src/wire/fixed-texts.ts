@@ -75,6 +75,21 @@ export const DIAL_STATUS_TEXT: FixedText<number> = {
   read: (message) => numberIn(/answered (\d{3})\b/, message),
 }
 
+/** The run that failed, which the example of an error names in parentheses. */
+export const FAILED_RUN_TEXT: FixedText<string> = {
+  write: (id) => `run ${id}`,
+  read: (message) => /^.*\(run ([^\s()]+)\)/s.exec(message)?.[1],
+}
+
+/** The stored description of a lock's holder that has not given one itself. */
+export const LOCK_HOLDER_TEXT: FixedText<{ readonly program: string; readonly remote: string }> = {
+  write: ({ program, remote }) => `${program} at ${remote}`,
+  read(message) {
+    const [, program, remote = ''] = /^(.*) at (\S+)$/s.exec(message) ?? []
+    return program === undefined ? undefined : { program, remote }
+  },
+}
+
 /** Why a node refuses a link after the connection was accepted. */
 export const CREDENTIAL_TEXTS = {
   forClients: 'admits clients, not nodes',

@@ -3,6 +3,7 @@
  * nodes observed it.
  */
 import type { ComponentChildren } from 'preact'
+import { FAILED_RUN_TEXT } from '../../../src/wire/fixed-texts.ts'
 import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { mayReadChanges, nodeOf, now } from '../data/fabric.ts'
@@ -139,14 +140,16 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
 /** The example of an error ends with the id of its run, which becomes a link. */
 function Summary({ problem: { subjects, summary } }: { readonly problem: Problem }) {
   const queue = subjects.find(({ kind }) => kind === 'queue')
-  const [, before = '', id, after = ''] = /^(.*\(run )([^\s()]+)(\).*)$/s.exec(summary) ?? []
+  const id = FAILED_RUN_TEXT.read(summary)
   if (queue === undefined || id === undefined)
     return <Sentence text={summary} subjects={subjects} />
+  const phrase = FAILED_RUN_TEXT.write(id)
+  const at = summary.lastIndexOf(phrase) + phrase.lastIndexOf(id)
   return (
     <>
-      <Sentence text={before} subjects={subjects} />
+      <Sentence text={summary.slice(0, at)} subjects={subjects} />
       <a href={link(`${queuePath(queue.id)}/jobs/${encodeURIComponent(id)}`)}>{named(id)}</a>
-      <Sentence text={after} subjects={subjects} />
+      <Sentence text={summary.slice(at + id.length)} subjects={subjects} />
     </>
   )
 }

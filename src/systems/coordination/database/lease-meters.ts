@@ -5,7 +5,7 @@
 import type { Clock } from '../../../base/index.ts'
 import type { LeasePlace, LeaseRequest, SharedStorage } from '../../../storage/index.ts'
 import type { WorkTable } from '../../../telemetry/index.ts'
-import { errorLine } from '../../../wire/index.ts'
+import { errorLine, LOCK_HOLDER_TEXT } from '../../../wire/index.ts'
 import { placeKey } from '../locks/leases.ts'
 import { LockMeters } from '../locks/lock-meters.ts'
 import type { LockPlace } from '../locks/locks.ts'
@@ -66,9 +66,8 @@ export class LeaseMeters {
   async findHolders(leases: SharedStorage['leases']): Promise<void> {
     const names = this.#meters.awaitedLocks().slice(0, HOLDERS_MAX)
     const rows = names.length === 0 ? [] : await leases.holdersOf(names).catch(() => [])
-    // By default, a holder describes itself as `PROGRAM at ADDRESS`.
     this.#meters.otherHolders = new Map(
-      rows.map(({ info, name }) => [name, info.replace(/ at \S+$/, '')]),
+      rows.map(({ info, name }) => [name, LOCK_HOLDER_TEXT.read(info)?.program ?? info]),
     )
   }
 

@@ -1,5 +1,7 @@
 /** Exposes locks as RPC functions, so that clients in any language can use them. */
+
 import { type Call, originOf } from '../../../rpc/index.ts'
+import { LOCK_HOLDER_TEXT } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import {
   declare,
@@ -88,7 +90,7 @@ function acquireFunction(context: FunctionContext): SystemFunction {
       // its place in the queue.
       const waitMs = Math.min(waitMsOf(call, wait), leaseMs / 2)
       const { connectionId, program = 'a program', remote } = call.caller
-      const who = info || (connectionId === '' ? '' : `${program} at ${remote}`)
+      const who = info || (connectionId === '' ? '' : LOCK_HOLDER_TEXT.write({ program, remote }))
       const origin = originOf(call)?.text
       return context.ask(
         { ask: 'acquire', name, holder, holders, info: who, leaseMs, waitMs, origin },

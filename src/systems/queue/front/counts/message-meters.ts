@@ -10,6 +10,7 @@ import {
 import {
   CONSUMER_STOPPED,
   errorLine,
+  FAILED_RUN_TEXT,
   programIn,
   type QueueMessage,
   readQueueRefusal,
@@ -169,7 +170,8 @@ export class MessageMeters {
     const ms = Math.max(0, 1000 * (at - startedAt))
     const nestedMs = Math.min(ms, Math.max(0, Number(record.nested_ms) || 0))
     if (error === undefined) meter.done(ms, nestedMs)
-    else meter.failedOn(`run ${id}`, `${error?.name}: ${error?.message}`, ms, nestedMs)
+    else
+      meter.failedOn(FAILED_RUN_TEXT.write(id), `${error?.name}: ${error?.message}`, ms, nestedMs)
   }
 
   /** Records messages that left their queue without being handled or kept as dead letters. */

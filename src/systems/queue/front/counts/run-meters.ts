@@ -1,7 +1,9 @@
 /** Records the starts, signals and ends of the runs of workflows in the table of measurements. */
+
 import type { StoredWait } from '../../../../storage/index.ts'
 import type { WorkSeries, WorkTable } from '../../../../telemetry/index.ts'
 import {
+  FAILED_RUN_TEXT,
   JOB_RELAY_PREFIX,
   type JobEnd,
   type WorkLabels,
@@ -47,7 +49,8 @@ export class RunMeters {
     if (workflow === undefined || state === 'removed') return
     const meter = this.#ends.meter(workflow, worker ? this.#labelsOf(worker) : NO_LABELS)
     if (state === 'completed' || state === 'cancelled') meter.done(Math.max(0, ms))
-    else meter.failedOn(`run ${id}`, errorOfJob(state, error) ?? state, Math.max(0, ms))
+    else
+      meter.failedOn(FAILED_RUN_TEXT.write(id), errorOfJob(state, error) ?? state, Math.max(0, ms))
   }
 
   /** Records runs that PostgreSQL has expired without saying which. */
