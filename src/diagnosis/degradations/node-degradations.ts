@@ -221,11 +221,16 @@ export class NodeDegradations {
     const hasLeft = (id: string): boolean => membership.stateOf(id) === 'left'
     const { missingNodes, rows } = this.#inbox.take(judges.digest, hasLeft)
     const isSettled = ++this.#settledIntervals > UNSETTLED_INTERVALS
+    let ids: ReadonlyMap<string, string> | undefined
+    const nodeIdOf = (name: string): string | undefined => {
+      ids ??= this.#nodeIds()
+      return ids.get(name)
+    }
     const found = this.#judge.judge({
       start,
       rows: [...rows, ...own.filter(isJudgedLocally)],
       missingNodes,
-      hasLeft: (name) => this.#nodeIdOf(name) === undefined,
+      hasLeft: (name) => nodeIdOf(name) === undefined,
       isComplete: (subject) =>
         isSettled && !isJudgedLocally(subject) && this.#handovers.owns(judges, subject),
       judges: judges.size,
@@ -234,7 +239,7 @@ export class NodeDegradations {
     this.#degradations = findingsAbout(found, {
       clusterId: host.settings.clusterId,
       nodeId,
-      nodeIdOf: (name) => this.#nodeIdOf(name),
+      nodeIdOf,
       subscribedPatterns: () => this.#subscribedPatterns(),
     })
     if (hadFindings || this.#degradations.size > 0) this.#problems?.refresh()
@@ -294,11 +299,12 @@ export class NodeDegradations {
     )
   }
 
-  #nodeIdOf(name: string): string | undefined {
-    if (name === this.#name) return this.#running.nodeId
-    return this.#running.fabric.catalog
+  /** Returns the ids of all nodes by their names. */
+  #nodeIds(): Map<string, string> {
+    const named = this.#running.fabric.catalog
       .functionsNamed(REPORT_FUNCTION)
-      .find(({ node_id, tags }) => nodeName(reportIn(tags).name, node_id) === name)?.node_id
+      .map(({ node_id, tags }) => [nodeName(reportIn(tags).name, node_id), node_id] as const)
+    return new Map(named.reverse()).set(this.#name, this.#running.nodeId)
   }
 
   #subscribedPatterns(): Set<string> {

@@ -278,7 +278,7 @@ function toRules(degradation: Degradation, context: LinkContext): Links {
 
 /** Steps explain the runs of their workflow, and runs that are stuck explain the later steps. */
 function withinWorkflow(
-  { reading, series, symptom }: Degradation,
+  { ignoredSignal, reading, series, symptom }: Degradation,
   { clusterId }: LinkContext,
 ): Links {
   const state = STATES[symptom]
@@ -291,7 +291,7 @@ function withinWorkflow(
     causes: when(isFaultOfStep || state === 'stuck', workers, faults.awaited(jobWaitReason(queue))),
     effects: [
       ...(reason === undefined ? [] : [faults.awaited(reason)]),
-      ...when(!isFaultOfStep, workers),
+      ...when(!isFaultOfStep && ignoredSignal === undefined, workers),
       ...(isTraffic ? [faults.supply(state, { kind: 'message', name: queue })] : []),
     ],
   }

@@ -6,7 +6,7 @@ import { commands, subjects } from '../../telemetry/index.ts'
 import { queueOfStep, type Subject, workflowQueue } from '../../wire/index.ts'
 import { causalLinks, subjectOf } from './causal-links.ts'
 import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
-import { type Harm, harmOf, isUnconfirmed } from './harm.ts'
+import { type Harm, harmOf, isUnconfirmed, mayLevelOff } from './harm.ts'
 import { adviceFor, evidenceWork, profileFor } from './next-steps.ts'
 import { similarTopic } from './similar-topic.ts'
 import { isRequester } from './slices.ts'
@@ -115,7 +115,11 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
   return {
     code,
     severity:
-      harm !== 'warning' || (symptom === 'unheard' && similar === undefined) ? 'info' : 'warning',
+      harm !== 'warning' ||
+      mayLevelOff(degradation) ||
+      (symptom === 'unheard' && similar === undefined)
+        ? 'info'
+        : 'warning',
     node,
     nodes: series.kind === 'resource' ? nodes : [blamed ?? []].flat(),
     subject: series.name,
@@ -150,9 +154,10 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
 
 function fullSummaryOf(degradation: Degradation, related: Related): string {
   const { coinciding, harm, loss, similar } = related
+  const isHarmlessSurge = degradation.symptom === 'surged' && harm !== 'warning'
   return [
-    // What is harmless by itself blames its change only once it explains some harm.
-    summaryOf(harm === 'warning' ? degradation : { ...degradation, change: undefined }, similar),
+    // More traffic blames its change only once it explains some harm.
+    summaryOf(isHarmlessSurge ? { ...degradation, change: undefined } : degradation, similar),
     ...(loss ? [resultOf(loss)] : []),
     ...(coinciding ? [coincidenceOf(coinciding)] : []),
   ].join(' ')

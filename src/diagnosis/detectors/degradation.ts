@@ -58,6 +58,8 @@ export interface Degradation {
   readonly flood?: Flood | undefined
   /** A signal that open runs receive while they wait for another. */
   readonly ignoredSignal?: string | undefined
+  /** Whether the work has lasted no longer than the session of one user may. */
+  readonly isYoung?: boolean
   /** Whether the subject is a topic for the application's users. */
   readonly isPrivate?: boolean
   /** The affected operations in the latest intervals, and all operations of the scope. */

@@ -103,3 +103,33 @@ it.each([
   const bench = afterHealthyMinute([published({ count: 100 }), delivered])
   expect(bench.run(6, [published({ losses: { no_subscriber: 100 } })])).toHaveLength(problems)
 })
+
+it('reports the end of a broadcast to users, and of calls that users have made for hours', () => {
+  const program = '(user)'
+  const broadcast = [
+    row('publication', 'prices', { count: 50 }, { operation: 'publish' }),
+    row('publication', 'prices', { count: 50_000 }, { operation: 'deliver', program }),
+  ]
+  expect(afterHealthyMinute(broadcast).run(6, [])).toHaveLength(1)
+  const calls = [quote(timed(40, 9), { program })]
+  expect(afterHealthyMinute(calls).run(6, [])).toEqual([])
+  const bench = afterHealthyMinute(calls)
+  bench.run(720, calls)
+  expect(bench.run(6, [])).toHaveLength(1)
+})
+
+it('judges a new function although the application calls thousands of hosts', () => {
+  const hosts = Array.from({ length: 2_500 }, (_, no) =>
+    row('dependency', `h${no}.test`, timed(1, 9)),
+  )
+  const bench = afterHealthyMinute(hosts)
+  bench.run(6, [healthy])
+  expect(bench.run(5, [slow])).toHaveLength(1)
+})
+
+it('ends a surge even if rows are always missing', () => {
+  const bench = afterHealthyMinute()
+  const incomplete = { isComplete: () => false }
+  expect(bench.run(5, [quote(timed(400, 9))], incomplete)).toHaveLength(1)
+  expect(bench.run(5, [healthy], incomplete)).toEqual([])
+})

@@ -15,6 +15,12 @@ export type Harm = 'none' | 'minor' | 'info' | 'warning'
 const HARMFUL_STORAGE_MS = 1_000
 /** A delay of the event loop is added to all work of the process, and no measurement has it. */
 const HARMFUL_LOOP_MS = 50
+/** A smaller delay matters only if it shows in the work that waits for it. */
+const HARMFUL_DEPENDENCY_MS = 100
+/** A smaller share of refusals may be strangers, while all real users get in. */
+const HARMFUL_REFUSED_SHARE = 0.5
+/** Growth becomes a warning when the limit is this near, or when it has lasted this long. */
+const URGENT_GROWTH_SECONDS = 1_200
 /** Smaller answers than this do no harm by themselves, however much they have grown. */
 const LARGE_ANSWER_BYTES = 10_000
 /** A single user may be behind traffic up to this rate, in operations per second. */
@@ -42,6 +48,7 @@ function harmOfSymptom(degradation: Degradation): Harm {
   // A host that has never worked, such as a customer's webhook, matters only if work fails with it.
   if (kind === 'dependency' && symptom === 'failures' && levels.usual === undefined) return 'minor'
   if (symptom === 'stopped' || symptom === 'surged') return harmOfTraffic(degradation)
+  if (kind === 'admission' && levels.now < HARMFUL_REFUSED_SHARE) return 'info'
   if (symptom === 'bytes')
     return kind === 'call' && levels.now < LARGE_ANSWER_BYTES ? 'minor' : 'warning'
   if (symptom === 'time' || symptom === 'wait') return harmOfDelay(degradation)
@@ -54,6 +61,11 @@ function harmOfSymptom(degradation: Degradation): Harm {
  */
 export function isUnconfirmed({ knownSeconds = 0, symptom }: Degradation): boolean {
   return symptom === 'memory' && knownSeconds < PROFILE_SECONDS + WORK_INTERVAL_SECONDS
+}
+
+/** Whether a resource may only be growing until a cache is full. */
+export function mayLevelOff({ growth, knownSeconds = 0 }: Degradation): boolean {
+  return (growth?.secondsLeft ?? 0) > URGENT_GROWTH_SECONDS && knownSeconds < URGENT_GROWTH_SECONDS
 }
 
 /** Returns how much longer the affected operations take, or undefined for other symptoms. */
@@ -70,7 +82,9 @@ function harmOfTraffic(degradation: Degradation): Harm {
   const programs =
     series.kind === 'connection' ? [series.name] : affectedValues(degradation, 'program')
   const isOfUsers = programs.length === 1 && programs[0] === USER_IDENTITY
-  return isOfUsers && (levels.usual ?? 0) <= ONE_USER_RATE ? 'minor' : 'warning'
+  return isOfUsers && degradation.isYoung && (levels.usual ?? 0) <= ONE_USER_RATE
+    ? 'minor'
+    : 'warning'
 }
 
 function harmOfDelay(degradation: Degradation): Harm {
@@ -81,6 +95,8 @@ function harmOfDelay(degradation: Degradation): Harm {
       return delayMs < HARMFUL_STORAGE_MS ? 'minor' : 'warning'
     case 'resource':
       return delayMs < HARMFUL_LOOP_MS ? 'minor' : 'warning'
+    case 'dependency':
+      return delayMs < HARMFUL_DEPENDENCY_MS ? 'info' : 'warning'
     case 'run':
       // The time of a run includes its waits for people and timers.
       return 'info'

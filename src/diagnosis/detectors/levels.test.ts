@@ -27,6 +27,20 @@ describe('open runs', () => {
     expect(bench.run(3, usual)).toEqual([])
   })
 
+  it('are reported although their starts once had a burst, and also after a handover', () => {
+    const bench = afterHealthyMinute(usual)
+    bench.run(3, [starts, starts, starts, ...usual])
+    bench.run(30, usual)
+    const piling = (from: number) => (step: number) => [
+      starts,
+      ends,
+      waiting(10 * (from + step), 10 * (from + step)),
+    ]
+    expect(bench.vary(6, piling(0))).toHaveLength(1)
+    bench.handOver()
+    expect(bench.vary(20, piling(6))).toHaveLength(1)
+  })
+
   it('may have been piling up from the start, as those do that wait for days', () => {
     const bench = new Bench()
     for (let step = 1; step < 2_000; step++)
@@ -146,5 +160,8 @@ describe('our database', () => {
     expect(afterHealthyMinute(connections(5)).run(2, connections(88))).toEqual([
       '97 of the 97 connections that PostgreSQL allows are in use, 88 of them by reports.',
     ])
+    const bench = afterHealthyMinute(connections(88))
+    bench.acknowledge()
+    expect(bench.run(9, connections(88))).toEqual([])
   })
 })

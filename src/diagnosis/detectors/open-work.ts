@@ -27,22 +27,27 @@ export function arrivalsOf({ kind }: Series, related: SeriesOfSubject): SlicedSe
   return related(ARRIVALS[kind])
 }
 
-/** @param wasEven Whether the work used to arrive evenly. A batch is meant to wait. */
-export function explainOpenWork(
-  one: Degradation,
-  related: SeriesOfSubject,
-  wasEven: boolean,
-): Degradation {
+export function usedToEnd({ series, since }: Degradation, related: SeriesOfSubject): boolean {
+  return (
+    related(ENDS[series.kind])?.recent.some(({ at }) => at < since - WORK_INTERVAL_SECONDS) === true
+  )
+}
+
+export function explainOpenWork(one: Degradation, related: SeriesOfSubject): Degradation {
   const { reading, series, since } = one
   const arrivals = arrivalsOf(series, related)
   const ignored = related('signal')
     ?.recent.flatMap(({ at, rows }) => (at >= since ? rows : []))
     .findLast(({ cell }) => (cell.losses?.no_subscriber ?? 0) > cell.count / 2)
+  const flood = one.flood ?? (arrivals && floodIn(arrivals, since))
+  // A batch is meant to wait. It does harm only if it delays the steady work of other senders.
+  const hasOthers = arrivals?.varies('program') || arrivals?.varies('caller')
+  const isBatch = !arrivals?.whole.traffic.isSteady || (flood !== undefined && !hasOthers)
   return {
     ...one,
     ...describedByPast(related(ENDS[series.kind])?.recent ?? [], since),
-    isMinor: !wasEven || (reading?.cell.level ?? 0) < OPEN_MIN,
-    flood: arrivals && floodIn(arrivals, since),
+    isMinor: isBatch || (reading?.cell.level ?? 0) < OPEN_MIN,
+    flood,
     ignoredSignal: ignored?.labels.reason,
   }
 }

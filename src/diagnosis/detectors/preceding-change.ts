@@ -56,15 +56,20 @@ export function precedingChanges(
   const hasDied = isConnection || isConsumerSilent === true
   const isResult = ({ kind, labels }: WorkChange): boolean =>
     kind === 'start' && labels.program !== undefined && hasDied
-  const latest = changes.filter(
-    (change) =>
-      isRecent(change) && !isResult(change) && !isPartOfStart(change, changes, degradation),
-  )
-  const recent = changes.filter(
-    (change) =>
-      latest.some((one) => one === change || isSameRollout(one, change)) &&
-      isPlausible(change, degradation),
-  )
+  const releases = changes.filter(({ kind }) => kind === 'release')
+  const starts = Map.groupBy(releases, ({ labels }) => labels.program === undefined && labels.node)
+  const rollouts = [
+    ...Map.groupBy(releases, ({ labels }) => `${labels.program} ${labels.release}`).values(),
+  ]
+    .map((steps) => {
+      const recentAt = Math.min(...steps.filter(isRecent).map(({ at }) => at))
+      return steps.filter(({ at }) => at >= recentAt - ROLLOUT_SECONDS)
+    })
+    .filter((steps) => !wasHarmless(steps, degradation))
+  const others = changes
+    .filter((change) => change.kind !== 'release' && isRecent(change) && !isResult(change))
+    .filter((change) => !isPartOfStart(change, starts.get(change.labels.node) ?? [], degradation))
+  const recent = [...rollouts.flat(), ...others].filter((one) => isPlausible(one, degradation))
   const isAbsent = symptom === 'stopped' || symptom === 'age'
   const own = recent.filter(
     ({ subjects = [] }) =>
@@ -78,7 +83,7 @@ export function precedingChanges(
   const ofKind = (kind: WorkChange['kind']): WorkChange[] =>
     fitting(
       degradation,
-      own.filter((change) => change.kind === kind && !wasHarmless(change, own, degradation)),
+      own.filter((change) => change.kind === kind),
       touchesOwn,
     )
   // A new version of a caller may call more often, not at all, or with other arguments.
@@ -96,29 +101,15 @@ export function precedingChanges(
 /** A new node reports the functions that it registers, also in the version that they always had. */
 function isPartOfStart(
   { at, kind, labels }: WorkChange,
-  changes: readonly WorkChange[],
+  starts: readonly WorkChange[],
   { spared }: Degradation,
 ): boolean {
-  const { node, version } = labels
+  const { version } = labels
   if (kind !== 'version') return false
   const isKnown =
     version === DEFAULT_VERSION ||
     spared.some((one) => one.at < at - REGISTERED_SECONDS && one.labels.version === version)
-  const isStart = (one: WorkChange): boolean =>
-    one.kind === 'release' && one.labels.node === node && one.labels.program === undefined
-  return (
-    isKnown && changes.some((one) => isStart(one) && Math.abs(at - one.at) <= REGISTERED_SECONDS)
-  )
-}
-
-function isSameRollout(a: WorkChange, b: WorkChange): boolean {
-  return (
-    a.kind === 'release' &&
-    b.kind === 'release' &&
-    a.labels.release === b.labels.release &&
-    a.labels.program === b.labels.program &&
-    Math.abs(a.at - b.at) <= ROLLOUT_SECONDS
-  )
+  return isKnown && starts.some((start) => Math.abs(at - start.at) <= REGISTERED_SECONDS)
 }
 
 function isPlausible({ kind, labels }: WorkChange, degradation: Degradation): boolean {
@@ -131,12 +122,7 @@ function isPlausible({ kind, labels }: WorkChange, degradation: Degradation): bo
 }
 
 /** Whether the work went well in a release before it got worse. */
-function wasHarmless(
-  change: WorkChange,
-  changes: readonly WorkChange[],
-  { spared }: Degradation,
-): boolean {
-  const rollout = changes.filter((one) => isSameRollout(one, change))
+function wasHarmless(rollout: readonly WorkChange[], { spared }: Degradation): boolean {
   const inRelease = spared.filter(({ at, labels }) =>
     rollout.some((step) =>
       labels.release === undefined

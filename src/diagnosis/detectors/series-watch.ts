@@ -3,15 +3,15 @@
  * degradation is reported and when it has become the new normal.
  */
 
-import { USER_IDENTITY } from '../../base/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import { OPEN_WORK, type WorkChange } from '../../wire/index.ts'
 import { explainDeviation, explainTraffic, type SliceDeviation } from './attribution.ts'
 import type { Degradation, Flood, Symptom } from './degradation.ts'
 import { explainLevel, isOfLevel, NOTHING_OPEN } from './levels.ts'
-import { arrivalsOf, explainOpenWork, type SeriesOfSubject } from './open-work.ts'
+import { explainOpenWork, type SeriesOfSubject, usedToEnd } from './open-work.ts'
 import type { IntervalRows } from './own-past.ts'
 import { type FabricPast, precedingChanges } from './preceding-change.ts'
+import { isPrivateTopic } from './private-topics.ts'
 import { type Outlier, outliersIn } from './siblings.ts'
 import { type SavedSlices, type SeriesConditions, SlicedSeries } from './sliced-series.ts'
 import { isReconnecting, isRequester, type Series, type Slice } from './slices.ts'
@@ -60,8 +60,8 @@ const SETTLED_INTERVALS = 6
 const NESTED_DELAY_SECONDS = 50
 /** Open work that appears for the first time is given this many empty readings as its past. */
 const IDLE_READINGS = 6
-/** The manual names the topics of one user like this. */
-const USER_TOPIC = /^user\.[^.]+\./
+/** Work that has lasted less than this may be the session of one user. */
+const SESSION_INTERVALS = 360
 const NONE: readonly never[] = []
 /** The measures that are reported, frozen and accepted as a part of another. */
 const COMPANIONS: Partial<Record<Symptom, Symptom>> = { time: 'own_time', age: 'amount' }
@@ -71,8 +71,6 @@ export class SeriesWatch {
   readonly #sliced: SlicedSeries
   #intervals: number
   #isNew = false
-  /** For open work, whether it arrived evenly before it began to pile up. */
-  #wasEven: boolean | undefined
   /** The end of the first interval with work, in Unix seconds, if this watch saw it. */
   #firstAt = Number.NEGATIVE_INFINITY
   #open = new Map<Symptom, Episode>()
@@ -148,8 +146,6 @@ export class SeriesWatch {
     related: SeriesOfSubject,
   ): readonly Degradation[] {
     const sliced = this.#sliced
-    if (this.series.operation === OPEN_WORK && !(this.#wasEven && this.#isSuspicious))
-      this.#wasEven = arrivalsOf(this.series, related)?.whole.traffic.isEven
     for (const earlier of this.#inherited)
       sliced.observe(earlier, { ...conditions, isRepeated: true }, this.#frozen)
     this.#inherited = NONE
@@ -221,14 +217,19 @@ export class SeriesWatch {
   #inSubject(found: readonly Degradation[], related: SeriesOfSubject): readonly Degradation[] {
     const { kind, name, operation } = this.series
     if (found.length === 0) return found
-    if (operation === OPEN_WORK)
-      return found.map((one) => explainOpenWork(one, related, this.#wasEven === true))
-    if (kind !== 'publication') return found
-    const users = { label: 'program', value: USER_IDENTITY } as const
-    const deliveries = related('deliver')
-    const isPrivate =
-      USER_TOPIC.test(name) || (deliveries?.has(users) && !deliveries.varies('program'))
-    return found.map((one) => ({ ...one, isPrivate }))
+    if (operation === OPEN_WORK) return found.flatMap((one) => this.#stuck(one, related))
+    const isYoung = this.#intervals < SESSION_INTERVALS
+    const isPrivate = kind === 'publication' && isPrivateTopic(name, related, isYoung)
+    return found.map((one) => ({ ...one, isYoung, isPrivate }))
+  }
+
+  /** Until some work has ended, it is not known what that work usually waits for. */
+  #stuck(one: Degradation, related: SeriesOfSubject): Degradation[] {
+    const known = this.#open.get(one.symptom)
+    if (known !== undefined || usedToEnd(one, related))
+      return [explainOpenWork({ ...one, flood: known?.flood }, related)]
+    for (const detector of this.#sliced.whole.detectors) detector.accept()
+    return []
   }
 
   #isComparisonDue(): boolean {
@@ -259,6 +260,7 @@ export class SeriesWatch {
     for (const one of this.#explainedTraffic(traffic, at, conditions)) found.set(one.symptom, one)
     if (found.has('time')) found.delete('own_time')
     if (found.has('no_subscriber') || this.#accepted.includes('unheard')) found.delete('unheard')
+    if (this.#accepted.includes('full')) found.delete('full')
     const all = [...found.values()]
     return all.some(isOfLevel) ? [explainLevel(all, sliced.recent) ?? []].flat() : all
   }
@@ -334,7 +336,7 @@ export class SeriesWatch {
       const known = before.get(symptom)
       const since = known?.since ?? one.since
       const foundAt = known?.foundAt ?? now
-      const flood = known?.flood ?? one.flood
+      const { flood } = one
       const healthyAt = this.#sliced.recent.findLast(({ at }) => at < since)?.at ?? since
       // What happened before the baseline began cannot explain a departure from it. But work
       // that is new, and has been wrong from its beginning, may have come with a deploy.

@@ -47,6 +47,7 @@ const IDLE_USUAL = 0.15
 /** This many operations must be missing or in excess. Chance loses as many once in e^20 times. */
 const DIFFERENCE_MIN = 20
 const PAUSE_MARGIN = 3
+const UNCONFIRMED_MAX = 3
 /** A surge that ends within this many intervals was a burst. */
 export const BURST_INTERVALS_MAX = 60
 /** The longest pause and burst fade by this factor per interval, which halves them in a week. */
@@ -72,6 +73,8 @@ export class TrafficDetector {
   #longestBurst: number
   #isEstablished = false
   #run: Run | undefined
+  /** The number of incomplete intervals in a row that have not shown the present surge. */
+  #unconfirmed = 0
   /**
    * Since when the traffic has looked stopped or multiplied, in Unix seconds, or 0. Unlike a run,
    * this includes incomplete intervals and outlasts a handover, so a deploy does not move the
@@ -112,9 +115,13 @@ export class TrafficDetector {
 
   /** Whether the traffic is known to arrive evenly, rather than in batches. */
   get isEven(): boolean {
+    return this.isSteady && !this.hasBursts
+  }
+
+  /** Whether the traffic is known to have no long pauses. */
+  get isSteady(): boolean {
     return (
       this.#isEstablished &&
-      !this.hasBursts &&
       (this.#longestPause < 2 || this.#longestPause * this.#usual < DIFFERENCE_MIN)
     )
   }
@@ -137,7 +144,14 @@ export class TrafficDetector {
     const onsets = this.#onsets
     onsets.stopped = direction === 'stopped' ? onsets.stopped || at : 0
     // Missing rows can hide a surge, but cannot feign one.
-    if (!isComplete && direction !== 'surged') return
+    if (!isComplete && direction !== 'surged') {
+      if (this.#run?.direction === 'surged' && ++this.#unconfirmed > UNCONFIRMED_MAX) {
+        this.#run = undefined
+        onsets.surged = 0
+      }
+      return
+    }
+    this.#unconfirmed = 0
     onsets.surged = direction === 'surged' ? onsets.surged || at : 0
     if (this.#run !== undefined && this.#run.direction !== direction) this.#endRun(this.#run)
     if (direction === undefined) {

@@ -41,6 +41,8 @@ export interface JudgedInterval {
 }
 
 const SERIES_MAX = 2_000
+/** An application may call any number of hosts, which must not crowd out its own work. */
+const DEPENDENCIES_MAX = 500
 const SLICES_MAX = 10_000
 /** A series without work is forgotten after this time, or after an hour if room is short. */
 const KEPT_SECONDS = 8 * 86_400
@@ -65,6 +67,7 @@ export class WorkJudge {
   #watchedSince: number
   #intervals = 0
   #slices = 0
+  #dependencies = 0
   #hasBursts = false
   #overflows = 0
 
@@ -120,6 +123,7 @@ export class WorkJudge {
     const found: Degradation[] = []
     const hasBursts = this.#hasBursts
     this.#slices = 0
+    this.#dependencies = 0
     this.#hasBursts = false
     for (const watch of this.#watches.values()) {
       const conditions = {
@@ -142,6 +146,7 @@ export class WorkJudge {
       const rows = rowsOf.get(watch) ?? (isEmpty ? [NOTHING_OPEN] : [])
       found.push(...watch.observe({ at: start, rows }, conditions, past, related))
       this.#slices += watch.slices
+      if (watch.series.kind === 'dependency') this.#dependencies++
       this.#hasBursts ||= watch.hasBursts
     }
     return found
@@ -167,7 +172,7 @@ export class WorkJudge {
   adopt(saved: SavedWatch, now: number): void {
     const key = seriesKey(saved.series)
     const known = this.#watches.get(key)
-    if (known === undefined ? this.#watches.size < SERIES_MAX : known.intervals < saved.intervals)
+    if (known === undefined ? this.#reserve(saved.series) : known.intervals < saved.intervals)
       this.#watches.set(key, new SeriesWatch(saved.series, now, saved))
   }
 
@@ -231,7 +236,7 @@ export class WorkJudge {
     const key = seriesKey(series)
     const known = this.#watches.get(key)
     if (known !== undefined) return known
-    if (this.#watches.size >= SERIES_MAX) {
+    if (!this.#reserve(series)) {
       this.#overflows++
       return undefined
     }
@@ -243,9 +248,21 @@ export class WorkJudge {
     return watch
   }
 
+  /** Returns false if there is no room for another series of this kind. */
+  #reserve(series: Series): boolean {
+    if (this.#watches.size >= SERIES_MAX || this.#isOverQuota(series)) return false
+    if (series.kind === 'dependency') this.#dependencies++
+    return true
+  }
+
+  #isOverQuota({ kind }: Series): boolean {
+    return kind === 'dependency' && this.#dependencies >= DEPENDENCIES_MAX
+  }
+
   #prune(now: number): void {
-    const isFull = this.#watches.size >= SERIES_MAX
+    const hasNoRoom = this.#watches.size >= SERIES_MAX
     for (const [key, watch] of this.#watches) {
+      const isFull = hasNoRoom || this.#isOverQuota(watch.series)
       const kept = watch.series.kind === 'connection' ? CONNECTIONS_KEPT_SECONDS : KEPT_SECONDS
       const isOld = now - watch.lastAt > (isFull ? KEPT_WHEN_FULL_SECONDS : kept)
       // Names that came once and never again must not keep out those that matter.

@@ -97,8 +97,9 @@ function harmText(finding: Finding, consequences: readonly Finding[]): string | 
     return undefined
   const harmful = consequences.filter(({ severity }) => severity !== 'info')
   const other = harmful.find((one) => !isFigure(one) && one.subject !== finding.subject)
-  if (other === undefined) return harmful.length > 0 ? finding.afterChange : undefined
-  const change = other.afterChange === undefined ? finding.afterChange : undefined
+  const withheld = finding.code === 'work_surged' ? finding.afterChange : undefined
+  if (other === undefined) return harmful.length > 0 ? withheld : undefined
+  const change = other.afterChange === undefined ? withheld : undefined
   return [change, `${ALSO_AFFECTS}: ${other.summary}`].filter(Boolean).join(' ')
 }
 

@@ -40,7 +40,11 @@ export class ProfiledFindings {
     this.#inquiries = new Map()
     return findings.map((finding) => {
       const { node, severity, wantsProfile: kind } = finding
-      if (kind === undefined || severity === 'info' || this.#inquiries.size >= INQUIRIES_MAX)
+      if (
+        kind === undefined ||
+        (severity === 'info' && kind === 'cpu') ||
+        this.#inquiries.size >= INQUIRIES_MAX
+      )
         return finding
       const key = findingKey(finding)
       const nowMs = this.#clock.monotonic()

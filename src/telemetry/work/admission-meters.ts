@@ -20,17 +20,22 @@ export class AdmissionMeters {
     this.#release = release
   }
 
-  admitted(door: Door, program: string | undefined): void {
+  readonly admitted = (door: Door, program: string | undefined): void => {
     this.#work.meter('admission', door, { program, release: this.#release }).count()
   }
 
-  refused(door: Door, program: string | undefined, reason: string, error: string): void {
+  readonly refused = (
+    door: Door,
+    program: string | undefined,
+    reason: string,
+    error: string,
+  ): void => {
     const labels = { program, reason, release: this.#release }
     this.#work.meter('admission', door, labels).lost('refused', 1, error)
   }
 
   /** Records an error if it stands for a limit, or a right that is missing or cannot be checked. */
-  threw(door: Door, program: string | undefined, error: unknown): void {
+  readonly threw = (door: Door, program: string | undefined, error: unknown): void => {
     if (!(error instanceof RpcError)) return
     const reason = REASONS.get(error.rpcCode)
     if (reason !== undefined)
