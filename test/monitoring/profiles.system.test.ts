@@ -117,3 +117,9 @@ it.skipIf(skipBrowser)('draws a flame graph that zooms to a function', async () 
   await page.getByText(/^renderRows at .*report\.ts:5: \d+ ms$/).waitFor()
   expect(complaints).toEqual([])
 })
+
+it('takes a new profile for a request that follows another at once', async () => {
+  const take = async () =>
+    (await ask('POST', '/profiles?node=api&kind=heap&seconds=1')).body.profile.id
+  expect(await take()).not.toBe(await take())
+})

@@ -5,7 +5,7 @@
  */
 import { getHeapStatistics } from 'node:v8'
 import { BoundedQueue, callerLabel, TokenBucket } from '../../base/index.ts'
-import { type Asking, createAsking, type RunningFabric } from '../../host/index.ts'
+import { type Asking, createAsking, type OwnAsking, type RunningFabric } from '../../host/index.ts'
 import { type ProfileViews, RequestRefusal } from '../../http-api/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import {
@@ -51,7 +51,7 @@ export class NodeProfiles implements ProfileViews {
   readonly #records: NodeRecords
   readonly #clusterId: string
   readonly #asking: Asking<ProfileAnswers>
-  readonly #patient: Asking<ProfileAnswers>
+  readonly #patient: OwnAsking<ProfileAnswers>
   readonly #automatic: TokenBucket
   readonly #kept = new BoundedQueue<Profile>(KEPT_MAX)
   readonly #shared = new Map<ProfileKind, { untilMs: number; outcome: Promise<Outcome> }>()
@@ -109,6 +109,8 @@ export class NodeProfiles implements ProfileViews {
   async #ask(nodeId: string, question: Question): Promise<Outcome> {
     if (nodeId === this.#running.nodeId) return this.#answer(question)
     const outcome = await this.#patient.ask(nodeId, 'takeProfile', question)
+    // The next request must get a new profile, however soon it follows.
+    this.#patient.forget()
     if (outcome === undefined)
       return {
         refusal: `${nodeId} gave no profile. It may be down, run an older release, or belong to another cluster`,
