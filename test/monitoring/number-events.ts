@@ -120,6 +120,7 @@ export async function createScene(): Promise<Scene> {
     }
     const peer = await startMonitored(settings, (each) => {
       each.register(`${name}.good`, () => name)
+      each.register(`${name}.slow`, sleep)
       each.register(`${name}.hang`, () => new Promise(() => {}))
       each.subscribe([`news.${name}`], () => {})
     })
@@ -244,8 +245,12 @@ export async function createScene(): Promise<Scene> {
         await join('d', 'oak')
       },
       async 'calls to peers'() {
+        // A percentile changes only if enough calls fall into another bucket of the histogram.
+        const slowerMs =
+          2 * (await node.json('/performance')).body.performance_summary.p95_latency_ms + 5
         for (let i = 0; i < CALLS / 2; i++)
           for (const name of ['b', 'c', 'd']) await client.call(`${name}.good`)
+        await Promise.all(Array.from({ length: CALLS / 8 }, () => client.call('c.slow', slowerMs)))
       },
       async 'calls under way'() {
         const times = { 'b.hang': HANGING_NEAR, 'c.hang': HANGING_FAR, 'd.hang': HANGING_SELDOM }
