@@ -15,6 +15,8 @@ const INCOMPARABLE = [
   /mpreg_functions$|catalog_entries|mpreg_sync_entries/,
   // It also asks other nodes more questions, which moves their ids and their times of contact.
   /mpreg_rpc_(remote_requests\w*|relayed)_total$|event_id$|resource="send_buffer"/,
+  // Release 0.4.0 gave the time of the request as the start of a queue's state.
+  /body queue since$/,
 ]
 
 /** The sentences and commands of the doctor that have been rewritten, in the order of replacing. */
