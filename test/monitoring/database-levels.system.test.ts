@@ -131,6 +131,7 @@ it.runIf(isPostgresNeeded).concurrent(
       enableDefaultQueue: true,
     })
     context.onTestFinished(stop)
+    await node.declareQueue('mails')
     await node.send('mails', 1)
     await admin.query('ALTER SCHEMA mpreg RENAME TO away')
     await context.expect(node.send('mails', 2)).rejects.toThrow()

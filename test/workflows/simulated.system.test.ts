@@ -25,6 +25,8 @@ describe.each([
 describe('the list of problems', () => {
   it('names a step that has become slow, and none of the runs that wait', async () => {
     const listed = await problemsAfterFault((isBroken, sleep) => sleep(isBroken ? 400 : 8))
-    expect(listed).toEqual([expect.stringMatching(/step 'order\/charge-\*' .*take \d+ ms/)])
+    expect(listed).toEqual([
+      expect.stringMatching(/Step 'charge-\*' of workflow 'order' takes \d+ ms/),
+    ])
   })
 })

@@ -226,6 +226,8 @@ describe('the list of problems', () => {
     const listed = await problemsAfterFault(
       (isBroken) => isBroken && Promise.reject(new Error('card declined')),
     )
-    expect(listed).toEqual([expect.stringMatching(/step 'order\/charge-\*' .*fail.*card declined/)])
+    expect(listed).toEqual([
+      expect.stringMatching(/step 'charge-\*' of workflow 'order' .*fail.*card declined/),
+    ])
   })
 })
