@@ -24,6 +24,7 @@ const simulated = [
   'fabric/{namespace-policy,own-changes,topologies}',
   'monitoring/{measured-work,measured-messages}',
   'queue/{jobs-in-fabric,one-queue,queue-federation,queue-reach,trouble}',
+  'output/generated',
   'raft/{histories,mixed-groups}',
   'simulator/**',
   'workflows/{engine,generated,simulated}',

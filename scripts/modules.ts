@@ -141,6 +141,7 @@ export const layers: readonly Layer[] = [
       registry: 'The queues of a node by name, with their routes and schedules',
       remote: 'Queues on other nodes and in other clusters, and the merging of two queues',
       serving: 'What the functions and the node use of the queues, including the older API',
+      output: 'Stores the output of jobs, and serves its readers',
       jobs: 'Submitting, cancelling and finding jobs, and their dependencies',
       functions: 'The implementations of the operations that clients call',
       actions: 'The actions of operators',

@@ -207,6 +207,13 @@ const RULES = {
   waitFor: { timeoutMs: is.milliseconds, step: is.text } satisfies OptionRules<WaitOptions>,
   signal: { id: is.text },
   progress: { signal: is.abortSignal },
+  output: {
+    after: {
+      holds: (value) => Number.isSafeInteger(value) && (value as number) >= 0,
+      wanted: '0 or the offset of an event, as a number',
+    },
+    signal: is.abortSignal,
+  },
   schedule: {
     cron: is.text,
     timeZone: is.text,

@@ -118,6 +118,7 @@ export type { TypedClient, TypedClusterClient } from './contract/typed-client.ts
 export { createClientCoordination } from './coordination.ts'
 export * from './errors.ts'
 export type { MessageHeaders } from './headers.ts'
+export { JobOutputError, type OutputEvent, type OutputWriter } from './output/output-api.ts'
 export type { Backoff } from './queue/backoff.ts'
 export type { Batch, BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
 export type { ConsumeOptions, Consumer } from './queue/consumer-api.ts'

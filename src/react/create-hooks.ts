@@ -24,6 +24,7 @@ import { CONNECTING, type Provided, useClient } from './use-client.ts'
 import { useIsHydrating } from './use-is-hydrating.ts'
 import { useLatest } from './use-latest.ts'
 import { useLive, type Views } from './use-live.ts'
+import { useOutput } from './use-output.ts'
 
 const MESSAGES_KEPT = 100
 const MESSAGES: Views<SubscriptionView<Message>> = {
@@ -68,6 +69,8 @@ export function createHooks({ contract }: { readonly contract?: Contract } = {})
     useJob: (queue: string, id: string | null | undefined) => useJob(useProvided(), queue, id),
     useWorkflow: (name: string, id: string | null | undefined) =>
       useJob(useProvided(), workflowQueue(name), id),
+    useOutput: (queue: string, id: string | null | undefined) =>
+      useOutput(useProvided(), queue, id),
   }
 }
 

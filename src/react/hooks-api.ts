@@ -1,6 +1,7 @@
 /** The types of the React hooks. */
 import type { ReactNode } from 'react'
 import type {
+  JobChunk,
   JobResult,
   KnownPattern,
   MessageFor,
@@ -78,6 +79,17 @@ export interface JobView<Result> {
   readonly error: Error | undefined
 }
 
+export interface OutputView<Chunk> {
+  /** The chunks so far, without those of failed attempts. */
+  readonly chunks: readonly Chunk[]
+  /** How the job has ended. It is undefined until all chunks have arrived. */
+  readonly state: JobStatus['state'] | undefined
+  /** Why the job has ended without a result, if it has. */
+  readonly reason: string | undefined
+  /** Why the output cannot be read. */
+  readonly error: Error | undefined
+}
+
 /** Each hook does nothing while its name, pattern or id is null or undefined. */
 export interface Hooks<A> {
   /**
@@ -106,4 +118,9 @@ export interface Hooks<A> {
     name: W,
     id: string | null | undefined,
   ) => JobView<WorkflowResult<A, W>>
+  /** Follows the output of a job until it ends. The queue of a run is `workflow.NAME`. */
+  readonly useOutput: <Q extends QueueName<A> | `workflow.${WorkflowName<A>}`>(
+    queue: Q,
+    id: string | null | undefined,
+  ) => OutputView<JobChunk<A, Q>>
 }

@@ -4,6 +4,7 @@ export type {
   Connection,
   Hooks,
   JobView,
+  OutputView,
   PresenceOptions,
   PresenceView,
   ProviderProps,

@@ -21,9 +21,16 @@ export interface JobTable {
   flaggedJobs(queue: string, flag: JobFlag, afterId: string, max: number): readonly ScannedJob[]
   /**
    * Returns the parts whose names start with `prefix` and sort after `afterName`, in that order. It
-   * stops after about {@link PART_CHARACTERS_MAX} characters, so an empty list marks the end.
+   * stops after about `charactersMax` or {@link PART_CHARACTERS_MAX} characters, so an empty list
+   * marks the end.
    */
-  jobParts(queue: string, id: string, prefix: string, afterName: string): readonly JobPart[]
+  jobParts(
+    queue: string,
+    id: string,
+    prefix: string,
+    afterName: string,
+    charactersMax?: number,
+  ): readonly JobPart[]
   /** Returns the name and the size of every part whose name starts with `prefix`. */
   jobPartSizes(queue: string, id: string, prefix: string): readonly JobPartSize[]
   /**
@@ -176,6 +183,9 @@ export const JOB_PARTS = {
   signalKey: 'signalled/',
   /** The number of signals. PostgreSQL has a column for it. */
   signalCount: 'signals',
+  /** See systems/queue/output/stored-output.ts. */
+  outputChunks: 'stream/chunks/',
+  outputMark: 'stream/marks/',
 } as const
 
 export function numberedPart(prefix: string, place: number): string {
@@ -233,14 +243,17 @@ export function dueAmong(
   return { ids: due.map(({ id }) => id), nextWakeMs: first[due.length]?.wakeMs ?? null }
 }
 
-/** Returns the first parts, up to the one that reaches {@link PART_CHARACTERS_MAX}. */
-export function firstParts(parts: Iterable<JobPart>): JobPart[] {
+/** Returns the first parts, up to the one that reaches the limit. */
+export function firstParts(
+  parts: Iterable<JobPart>,
+  charactersMax = PART_CHARACTERS_MAX,
+): JobPart[] {
   const first: JobPart[] = []
   let characters = 0
   for (const part of parts) {
     first.push(part)
     characters += part.value.length
-    if (characters >= PART_CHARACTERS_MAX) break
+    if (characters >= charactersMax) break
   }
   return first
 }

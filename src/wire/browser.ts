@@ -97,6 +97,14 @@ export {
   OutcomeUnknownError,
 } from './systems/coordination-errors.ts'
 export {
+  OUTPUT_BATCH_CHARACTERS,
+  OUTPUT_BYTES_MAX,
+  OUTPUT_CHUNK_CHARACTERS_MAX,
+  type OutputChange,
+  type OutputPage,
+  type OutputPosition,
+} from './systems/job-output.ts'
+export {
   CANCEL_SIGNAL,
   type CancelRequest,
   JOB_PLACE_MAX,
@@ -116,6 +124,7 @@ export {
   type StepKind,
   type StepRecord,
   type Suspension,
+  workflowOfQueue,
   workflowQueue,
 } from './systems/job-steps.ts'
 export {

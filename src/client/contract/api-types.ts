@@ -24,8 +24,8 @@ type Table = object & { readonly [Symbol.hasInstance]?: never }
  *   matches any number of words.
  * - `queues` maps each name to a payload type, or to a signature whose parameter is the payload and
  *   whose return type is the job's result.
- * - `workflows` maps each name to `{ input, result, signals }`, where `signals` maps the name of
- *   each signal to the type of its value.
+ * - `workflows` maps each name to `{ input, result, output, signals }`, where `output` is the type
+ *   of one chunk, and `signals` maps the name of each signal to the type of its value.
  *
  * The type of a contract is also an `Api`: `typeof defineContract({ … })`.
  */
@@ -123,6 +123,13 @@ export type WorkflowInput<A, W, S extends Side> = ValueOf<
   S
 >
 export type WorkflowResult<A, W> = DeclaredResult<WorkflowOf<A, W>, 'result'>
+export type WorkflowChunk<A, W> = DeclaredResult<WorkflowOf<A, W>, 'output'>
+/** The type of one chunk of a job's output. `Q` may be the queue of a workflow. */
+export type JobChunk<A, Q> = Q extends `workflow.${infer W extends WorkflowName<A>}`
+  ? WorkflowChunk<A, W>
+  : Queues<A>[Q & QueueName<A>] extends { readonly output: infer Schema extends StandardSchema }
+    ? ValueOf<Schema, 'input'>
+    : unknown
 export type SignalName<A, W> = keyof Signals<A, W> & string
 export type SignalValue<A, W, Name, S extends Side> = ValueOf<
   Signals<A, W>[Name & keyof Signals<A, W>],

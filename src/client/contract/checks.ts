@@ -63,6 +63,7 @@ export class ContractChecks {
   readonly #log: LogScope
   readonly #queues: ReadonlyMap<string, StandardSchema>
   readonly #jobResults = new Map<string, StandardSchema | undefined>()
+  readonly #outputs = new Map<string, StandardSchema | undefined>()
   readonly #functions: NonNullable<ContractSchemas['functions']>
   readonly #workflows: NonNullable<ContractSchemas['workflows']>
   readonly #topics: ReadonlyMap<string, StandardSchema>
@@ -75,14 +76,17 @@ export class ContractChecks {
   constructor(env: Pick<Env, 'clock' | 'log'>, schemas: ContractSchemas) {
     const { functions = {}, richValues = false, topics = {}, workflows = {} } = schemas
     const queues = { ...schemas.queues }
-    for (const [name, { input, result }] of Object.entries(workflows))
-      queues[workflowQueue(name)] = { payload: input, result }
+    for (const [name, { input, output, result }] of Object.entries(workflows))
+      queues[workflowQueue(name)] = { payload: input, output, result }
     this.#workflows = workflows
     this.#form = richValues ? RICH_VALUES : PLAIN_JSON
     this.richCalls = richValues ? new RichCalls(Object.keys(functions)) : undefined
     this.#functions = functions
     for (const [name, entry] of Object.entries(queues))
-      if (!isStandardSchema(entry)) this.#jobResults.set(name, entry.result)
+      if (!isStandardSchema(entry)) {
+        this.#jobResults.set(name, entry.result)
+        this.#outputs.set(name, entry.output)
+      }
     this.#clock = env.clock
     this.#log = env.log.scope('client.api')
     this.#queues = new Map(
@@ -124,6 +128,22 @@ export class ContractChecks {
     const schema = this.#signalSchema(workflow, name)
     if (schema === undefined) return send(this.encodeFor(workflowQueue(workflow), value))
     return this.#checkOutgoing(schema, value, `signal ${name} of workflow ${workflow}`, send)
+  }
+
+  /**
+   * Calls `write` with the stripped chunk if it fits the output of its queue.
+   * @throws SchemaError, EncodingError
+   */
+  writing(
+    queue: string,
+    chunk: unknown,
+    write: (chunk: unknown) => Promise<void> | undefined,
+  ): Promise<void> | undefined {
+    const schema = this.#outputs.get(queue)
+    if (schema === undefined) return write(this.encodeFor(queue, chunk))
+    return this.#checkOutgoing(schema, chunk, `output of ${queue}`, write) as ReturnType<
+      typeof write
+    >
   }
 
   /**

@@ -75,9 +75,19 @@ export function defineContract<const S extends ContractSchemas>(
     checkMembers(`function '${name}'`, entry, { params: schemas, returns: schema }, 'params')
   for (const [name, entry] of Object.entries(queues))
     if (!isStandardSchema(entry))
-      checkMembers(`queue '${name}'`, entry, { payload: schema, result: schema }, 'payload')
+      checkMembers(
+        `queue '${name}'`,
+        entry,
+        { payload: schema, result: schema, output: schema },
+        'payload',
+      )
   for (const [name, entry] of Object.entries(workflows))
-    checkMembers(`workflow '${name}'`, entry, { input: schema, result: schema, signals }, 'input')
+    checkMembers(
+      `workflow '${name}'`,
+      entry,
+      { input: schema, result: schema, output: schema, signals },
+      'input',
+    )
   for (const [key, entry] of Object.entries(topics)) checkTopic(key, entry)
   return { ...given, createChecks: (env) => new ContractChecks(env, given) }
 }

@@ -23,15 +23,22 @@ export interface ContractSchemas {
   readonly topics?: ByName<StandardSchema>
   /**
    * The payload schema of each queue. `result` provides the type that the queue's handler returns.
+   * `output` is the schema of one chunk that a job writes.
    */
   readonly queues?: ByName<
     | StandardSchema
-    | { readonly payload: StandardSchema; readonly result?: StandardSchema | undefined }
+    | {
+        readonly payload: StandardSchema
+        readonly result?: StandardSchema | undefined
+        readonly output?: StandardSchema | undefined
+      }
   >
   /** The schemas of each workflow. `result` provides the type that its function returns. */
   readonly workflows?: ByName<{
     readonly input: StandardSchema
     readonly result?: StandardSchema | undefined
+    /** The schema of one chunk that its steps write. */
+    readonly output?: StandardSchema | undefined
     readonly signals?: ByName<StandardSchema>
   }>
 }

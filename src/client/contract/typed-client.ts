@@ -25,6 +25,7 @@ import type {
   ConsumedPayload,
   FunctionsOf,
   HandlerResult,
+  JobChunk,
   JobResult,
   KnownPattern,
   MessageFor,
@@ -50,19 +51,22 @@ export interface TypedQueueMethods<A> {
     queue: Q,
     payload: SentPayload<A, Q>,
     options?: SubmitOptions,
-  ): Promise<Job<JobResult<A, Q>>>
+  ): Promise<Job<JobResult<A, Q>, JobChunk<A, Q>>>
   /** See {@link Client.job}. */
-  job<Q extends QueueName<A>>(queue: Q, id: string): Job<JobResult<A, Q>>
+  job<Q extends QueueName<A>>(queue: Q, id: string): Job<JobResult<A, Q>, JobChunk<A, Q>>
   /** See {@link Client.consume}. */
   consume<Q extends QueueName<A>>(
     queue: Q,
-    handle: (message: QueuedMessage<ConsumedPayload<A, Q>>) => HandlerResult<A, Q>,
+    handle: (message: QueuedMessage<ConsumedPayload<A, Q>, JobChunk<A, Q>>) => HandlerResult<A, Q>,
     options?: ConsumeOptions,
   ): Consumer
   /** See {@link Client.consumeBatch}. */
   consumeBatch<Q extends QueueName<A>>(
     queue: Q,
-    handle: (messages: QueuedMessage<ConsumedPayload<A, Q>>[], batch: Batch) => unknown,
+    handle: (
+      messages: QueuedMessage<ConsumedPayload<A, Q>, JobChunk<A, Q>>[],
+      batch: Batch,
+    ) => unknown,
     options?: ConsumeBatchOptions,
   ): Consumer
 }

@@ -1,6 +1,7 @@
 /** The calls that one consumer makes to its queue, and how it reports their errors. */
 import { describeThrown, type Env, type LogScope } from '../../base/index.ts'
 import { consumerId, type ProgramName, type QueueOperationName } from '../../wire/browser.ts'
+import type { ContractChecks } from '../contract/checks.ts'
 import { isPassing, ResultUnknownError } from '../errors.ts'
 import type { ConsumeOptions } from './consumer-api.ts'
 import type { QueuedMessage } from './queued-message.ts'
@@ -12,8 +13,7 @@ export interface ConsumerDeps {
   readonly uniqueId?: (() => string) | undefined
   /** Returns whether the present code runs inside this consumer's handler. */
   isInOwnHandler?(): boolean
-  /** Restores the rich values in a payload or a result of a queue. */
-  decode?(queue: string, json: unknown): unknown
+  readonly checks?: ContractChecks | undefined
   call(
     options: { readonly kwargs: Readonly<Record<string, unknown>>; readonly timeoutMs: number },
     fun: string,

@@ -11,13 +11,15 @@ import { backoffMs, withTimeLimit } from '../../base/index.ts'
 import { type DependencyOutcome, JOB_HEADER } from '../../wire/browser.ts'
 import { checksOwnPayload } from '../contract/own-payload.ts'
 import { ClientClosedError } from '../errors.ts'
+import { JobOutputError } from '../output/output-api.ts'
+import { OutputPublisher } from '../output/output-publisher.ts'
 import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { ConsumerCalls, type ConsumerDeps, isConnectionError } from './consumer-calls.ts'
 import { FailureHandler } from './failure-handler.ts'
 import type { FailedJob } from './job-api.ts'
 import { JobFollowers } from './job-followers.ts'
 import { JobMessage } from './job-message.ts'
-import { HandledMessage, type QueuedMessage } from './queued-message.ts'
+import { HandledMessage, type MessageFields, type QueuedMessage } from './queued-message.ts'
 import { needsWatching, runHandler } from './run-handler.ts'
 import { Settler } from './settler.ts'
 import { countedFailures, isStorageFailure } from './storage-failures.ts'
@@ -65,6 +67,7 @@ export class QueueConsumer<T> implements Consumer {
   readonly #calls: ConsumerCalls
   readonly #settler: Settler<T>
   readonly #reports: WorkReports
+  readonly #publisher: OutputPublisher
   readonly #extender: WorkExtender
   readonly #stopped = Promise.withResolvers<void>()
   /** Watches running jobs to detect their cancellation. It is created for the first job. */
@@ -101,6 +104,9 @@ export class QueueConsumer<T> implements Consumer {
     this.#calls = new ConsumerCalls(deps, queue, options)
     this.#settler = new Settler(this.#calls, options, (work) => this.#end(work))
     this.#reports = new WorkReports(this.#calls)
+    this.#publisher = new OutputPublisher(deps.env.timers, (...call) =>
+      this.#calls.askQueue(...call),
+    )
     this.#extender = createWorkExtender(deps.env, (work) => this.#reports.extend(work))
     this.#failures = options.onFailed && this.#handleFailures(options.onFailed)
     if (signal?.aborted === true) void this.stop()
@@ -250,7 +256,7 @@ export class QueueConsumer<T> implements Consumer {
       work.handled = undefined
       if (job !== undefined) {
         const encoded = job.encoded(result)
-        const reports = job.end()
+        const reports = job.keepOutput()?.then(() => job.end()) ?? job.end()
         // The result must leave before the next long poll, which would delay it at a Python node.
         if (reports !== undefined) await reports
         this.#settler.complete(job, { work, result: encoded }, hasKey)
@@ -264,7 +270,11 @@ export class QueueConsumer<T> implements Consumer {
       const settle = () =>
         isWithdrawn
           ? this.#settler.letGo(work, hasKey && !job.isSettled)
-          : this.#settler.fail(message, error, job?.isFailureFinal === true)
+          : this.#settler.fail(
+              message,
+              error,
+              job?.isFailureFinal === true || error instanceof JobOutputError,
+            )
       const { stillRunning } = message
       if (hasKey && stillRunning !== undefined) {
         const ended = this.#outwait(stillRunning, timeoutSeconds * 1000)
@@ -314,11 +324,14 @@ export class QueueConsumer<T> implements Consumer {
     cancel()
   }
 
-  #jobOf(message: Omit<QueuedMessage<T>, 'dependencies' | 'signal'>): JobMessage<T> {
+  #jobOf(message: MessageFields<T>): JobMessage<T> {
     const { attempt, messageId } = message
     this.#followers ??= new JobFollowers(this.#deps.env, (...call) => this.#deps.call(...call))
     return new JobMessage(message, {
+      env: this.#deps.env,
       queue: this.queue,
+      checks: this.#deps.checks,
+      publisher: this.#publisher,
       followers: this.#followers,
       consumerId: this.#calls.subscriberId,
       isConsumerStopping: () => this.#isStopping,
@@ -335,13 +348,13 @@ export class QueueConsumer<T> implements Consumer {
 
   #handleFailures(onFailed: (job: FailedJob) => unknown): FailureHandler {
     const { env } = this.#deps
-    const decode = checksOwnPayload(this.#options) ? undefined : this.#deps.decode
+    const checks = checksOwnPayload(this.#options) ? undefined : this.#deps.checks
     return new FailureHandler({
       timers: env.timers,
       queue: this.queue,
       ask: (fun, kwargs) => this.#calls.askQueue(fun, kwargs),
       onFailed: (job) =>
-        onFailed(decode ? { ...job, payload: decode(this.queue, job.payload) } : job),
+        onFailed(checks ? { ...job, payload: checks.decodeFor(this.queue, job.payload) } : job),
       onError: (error) => void (isConnectionError(error) || this.#calls.report(error)),
     })
   }

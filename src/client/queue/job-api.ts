@@ -9,6 +9,7 @@ import type {
   JobQuery,
   JobState,
 } from '../../wire/browser.ts'
+import type { OutputEvent, OutputOptions } from '../output/output-api.ts'
 import type { JobError } from './job-errors.ts'
 import type { SendOptions } from './queue-sender.ts'
 
@@ -95,7 +96,7 @@ export interface JobStatus<Result = unknown, Progress = string> {
 }
 
 /** A handle for a job. It holds only the job's id, so discarding it has no effect on the job. */
-export interface Job<Result = unknown> extends JobId {
+export interface Job<Result = unknown, Chunk = unknown> extends JobId {
   /**
    * Whether `submit` added the job. It is false if the queue already knew the id. It is undefined
    * for a handle from `job()`, for a job submitted in a transaction, and on a node of release
@@ -128,6 +129,11 @@ export interface Job<Result = unknown> extends JobId {
    * latest status and skips those in between. The loop survives reconnects.
    */
   watch(options?: Pick<JobWaitOptions, 'signal'>): AsyncIterableIterator<JobStatus<Result>>
+  /**
+   * Yields the chunks that the job has written and those that it writes from now on, and then how
+   * it has ended. The loop survives reconnects, and throws `JobNotFoundError` for an unknown job.
+   */
+  output(options?: OutputOptions): AsyncIterableIterator<OutputEvent<Chunk>>
   /**
    * Cancels the job. A waiting job is removed, and a running job has the `signal` of its handler
    * aborted. The job is not delivered again, and its result is discarded. A run of a workflow

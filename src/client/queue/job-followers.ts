@@ -50,7 +50,7 @@ interface Follower {
  * The timeout of each poll. Besides the poll's own wait, it allows for the 20 s that a node waits
  * for a queue that it does not know.
  */
-const TIMEOUT_MS = 35_000
+export const POLL_TIMEOUT_MS = 35_000
 
 export class JobFollowers {
   readonly #env: Pick<Env, 'log' | 'random' | 'timers'>
@@ -101,7 +101,7 @@ export class JobFollowers {
       versions: versionsOf(followers),
     }
     try {
-      const options = { kwargs, timeoutMs: TIMEOUT_MS, idempotent: true }
+      const options = { kwargs, timeoutMs: POLL_TIMEOUT_MS, idempotent: true }
       const reports = (await this.#call(options, 'queue_job_status')) as JobReport<unknown>[]
       this.#isFailing = false
       const byId = new Map(reports.map((report) => [report.job_id, report]))
@@ -150,7 +150,7 @@ function versionsOf(followers: readonly Follower[]): Record<string, string> {
  * Returns whether a failed poll should be retried. A poll fails on the node while the queue's own
  * node or its database is unreachable.
  */
-function isRetryable(error: unknown, wasSeen: boolean): boolean {
+export function isRetryable(error: unknown, wasSeen: boolean): boolean {
   if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed)
     return wasSeen || !lacksJobs(error)
   return error instanceof TooManyPendingError || isTransientError(error, wasSeen)

@@ -10,6 +10,8 @@ import {
 import { checkName, checkOptions } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
 import { RequestTimeoutError } from '../errors.ts'
+import type { OutputEvent, OutputOptions } from '../output/output-api.ts'
+import { readOutput } from '../output/read-output.ts'
 import type {
   Job,
   JobCancelOptions,
@@ -204,6 +206,11 @@ class JobHandle<R> implements Job<R> {
 
   async *watch(options: Pick<JobWaitOptions, 'signal'> = {}): AsyncIterableIterator<JobStatus<R>> {
     for await (const report of this.#reports(options)) yield this.#statusOf(report)
+  }
+
+  output(options: OutputOptions = {}): AsyncIterableIterator<OutputEvent> {
+    checkOptions('output', options)
+    return readOutput(this.#jobs, this, options)
   }
 
   async *#reports(options: Pick<JobWaitOptions, 'signal'>): AsyncGenerator<JobReport<unknown>> {

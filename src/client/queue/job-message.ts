@@ -2,7 +2,7 @@
  * A job as its consumer receives it. It carries the results of the jobs that it depended on, and a
  * signal that aborts when the job is cancelled.
  */
-import { type Cancel, describeThrown, type User } from '../../base/index.ts'
+import { type Cancel, describeThrown, type Env, type User } from '../../base/index.ts'
 import {
   type DependencyOutcome,
   encodeJson,
@@ -16,10 +16,21 @@ import {
   parseJson,
   RawJson,
 } from '../../wire/browser.ts'
+import type { ContractChecks } from '../contract/checks.ts'
+import { DeliveryEndedError } from '../errors.ts'
+import { AttemptOutput } from '../output/attempt-output.ts'
+import { DeliveryOutput } from '../output/delivery-output.ts'
+import type { OutputWriter } from '../output/output-api.ts'
+import type { OutputPublisher } from '../output/output-publisher.ts'
 import type { JobDependency } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
 import type { JobFollowers } from './job-followers.ts'
-import { type DependencyRange, HandledMessage, type QueuedMessage } from './queued-message.ts'
+import {
+  type DependencyRange,
+  HandledMessage,
+  type MessageFields,
+  type QueuedMessage,
+} from './queued-message.ts'
 
 /**
  * The value that a job's handler returned cannot be stored, because it is too large or is not JSON.
@@ -35,7 +46,10 @@ const PREFETCHED_CHARACTERS_MAX = 16_000_000
 
 /** How a job reaches its queue. */
 export interface JobLink {
+  readonly env: Env
   readonly queue: string
+  readonly checks: ContractChecks | undefined
+  readonly publisher: OutputPublisher
   readonly followers: JobFollowers
   readonly consumerId: string
   isConsumerStopping(): boolean
@@ -68,9 +82,11 @@ export class JobMessage<T> extends HandledMessage<T> {
   #sending: Promise<void> | undefined
   #stopFollowing: Cancel | undefined
   #hasEnded = false
+  #attemptOutput: AttemptOutput | undefined
+  #deliveryOutput: DeliveryOutput | undefined
   /**
    * Whether the job was cancelled or removed while it ran. This is detected only if its handler has
-   * accessed `signal`.
+   * accessed `signal` or has written output.
    */
   isWithdrawn = false
   /** Whether a retry would fail too, for example because the result cannot be stored. */
@@ -81,7 +97,7 @@ export class JobMessage<T> extends HandledMessage<T> {
   readonly retryKey: string | undefined
   observer: JobObserver | undefined
 
-  constructor(message: Omit<QueuedMessage<T>, 'dependencies' | 'signal'>, link: JobLink) {
+  constructor(message: MessageFields<T>, link: JobLink) {
     // Remove the job header, so that a handler that forwards the headers does not turn its own
     // messages into jobs.
     const {
@@ -123,6 +139,35 @@ export class JobMessage<T> extends HandledMessage<T> {
       }
     }
     return all.slice(0, limit)
+  }
+
+  override get output(): OutputWriter {
+    this.#attemptOutput ??= new AttemptOutput(this)
+    if (this.#hasEnded) this.#attemptOutput.end()
+    return this.#attemptOutput.writer
+  }
+
+  get deliveryOutput(): DeliveryOutput {
+    this.#deliveryOutput ??= new DeliveryOutput(this.#link.env, this, this.#link.publisher)
+    return this.#deliveryOutput
+  }
+
+  /** The handler has returned. If it has written output, this resolves when that is stored. */
+  keepOutput(): Promise<void> | undefined {
+    return this.#attemptOutput?.end() ? this.#attemptOutput.keep() : undefined
+  }
+
+  giveUp(error: Error): void {
+    if (error instanceof DeliveryEndedError) this.isWithdrawn = true
+    this.abort(error)
+  }
+
+  get queue(): string {
+    return this.#link.queue
+  }
+
+  get checks(): ContractChecks | undefined {
+    return this.#link.checks
   }
 
   get consumerId(): string {
@@ -174,6 +219,8 @@ export class JobMessage<T> extends HandledMessage<T> {
   /** The handler has ended. Returns a promise if progress reports are still being sent. */
   end(): Promise<void> | undefined {
     this.#hasEnded = true
+    this.#attemptOutput?.end()
+    this.#deliveryOutput?.close()
     this.#stopFollowing?.()
     return this.#sending
   }

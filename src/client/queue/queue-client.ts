@@ -288,8 +288,7 @@ export abstract class QueueClient {
       uniqueId: this.#uniqueId,
       call,
       isInOwnHandler: () => own.isRunning,
-      decode: (name: string, json: unknown) =>
-        this.checks === undefined ? json : this.checks.decodeFor(name, json),
+      checks: this.checks,
     }
     const checked = this.checks?.consuming(queue, handle as Handler<unknown>, options)
     const consumer = new QueueConsumer<T>(deps, queue, ...(checked ?? ([handle, options] as const)))

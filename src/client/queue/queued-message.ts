@@ -1,8 +1,9 @@
 import type { User } from '../../base/index.ts'
+import { JobOutputError, type OutputWriter } from '../output/output-api.ts'
 import type { JobDependency } from './job-api.ts'
 
 /** A queue message as its consumer receives it. */
-export interface QueuedMessage<T = unknown> {
+export interface QueuedMessage<T = unknown, Chunk = unknown> {
   readonly messageId: string
   readonly topic: string
   readonly payload: T
@@ -17,6 +18,8 @@ export interface QueuedMessage<T = unknown> {
    * If the report cannot be recorded, the failure is logged.
    */
   reportProgress(progress: unknown): void
+  /** Adds to the output of a job. If this attempt fails, its chunks are taken back. */
+  readonly output: OutputWriter<Chunk>
   /**
    * Aborts when the `timeoutMs` of the consumer is over, its job is cancelled, or the queue has
    * taken the message back. The function should end then.
@@ -39,6 +42,9 @@ export interface QueuedMessage<T = unknown> {
   dependencies<R = unknown>(range?: DependencyRange): Promise<JobDependency<R>[]>
 }
 
+/** What the queue says about a message. */
+export type MessageFields<T> = Omit<QueuedMessage<T>, 'dependencies' | 'output' | 'signal'>
+
 export interface DependencyRange {
   readonly offset?: number | undefined
   readonly limit?: number | undefined
@@ -60,7 +66,7 @@ export class HandledMessage<T> implements QueuedMessage<T> {
   /** Set when the handler was given up while it still ran. Resolves when it has ended. */
   #running: Promise<void> | undefined
 
-  constructor(message: Omit<QueuedMessage<T>, 'dependencies' | 'signal'>) {
+  constructor(message: MessageFields<T>) {
     this.messageId = message.messageId
     this.topic = message.topic
     this.payload = message.payload
@@ -78,6 +84,15 @@ export class HandledMessage<T> implements QueuedMessage<T> {
   /** It is a getter, so that a handler can take the function out of its message. */
   get dependencies(): QueuedMessage['dependencies'] {
     return async () => []
+  }
+
+  get output(): OutputWriter {
+    const problem = `message ${this.messageId} is not a job, so it has no output: use submit instead of send`
+    return {
+      write() {
+        throw new JobOutputError(problem)
+      },
+    }
   }
 
   get stillRunning(): Promise<void> | undefined {

@@ -18,6 +18,8 @@ import {
   workflowQueue,
 } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
+import { AttemptOutput } from '../output/attempt-output.ts'
+import { JobOutputError } from '../output/output-api.ts'
 import { runHandler } from '../queue/run-handler.ts'
 import type { Cancellation } from './branches.ts'
 import { type Move, OpenStep, type StepChange, type StepInit, type StepWait } from './open-step.ts'
@@ -110,27 +112,35 @@ export class CodeStep extends OpenStep {
     const delivery = deps.scopes.get(store.message)
     const scope = delivery && new StepScope(delivery)
     const started_at = store.now()
+    const output = new AttemptOutput(store.message, store.storedLists)
+    // A step that was cancelled has kept its chunks, and runs again after a retry of the run.
+    output.replace(store.history.outputs.get(this.name))
     let value: unknown
     try {
-      value = await this.#run(attempt, scope)
+      value = await this.#run(attempt, scope, output)
+      if (output.end()) await output.keep()
     } catch (error) {
+      const isCancelled = this.cancellation !== undefined
+      if (output.end()) await (isCancelled ? output.keep().catch(() => {}) : output.discard())
       const nested_ms = scope?.close()
       // The error of an aborted attempt says nothing about the step.
       if (store.failure !== undefined) return undefined
-      if (this.cancellation !== undefined) return this.cancelled({ started_at })
+      if (this.cancellation !== undefined)
+        return { ...this.cancelled({ started_at }), output: output.id }
       const failure = await this.#failed(attempt, error)
       // A compensation must not run beside an attempt that has timed out.
       if (failure.state === 'failed') await this.#attempt?.over
       return { ...failure, started_at, attempt, nested_ms }
     }
     const nested_ms = scope?.close()
-    return { state: 'completed', started_at, attempt, nested_ms, result: this.#encoded(value) }
+    const result = this.#encoded(value)
+    return { state: 'completed', started_at, attempt, nested_ms, result, output: output.id }
   }
 
   /**
    * Rejects if the work does, if it times out, or if it outlasts its grace after a cancellation.
    */
-  #run(number: number, scope: StepScope | undefined): Promise<unknown> {
+  #run(number: number, scope: StepScope | undefined, output: AttemptOutput): Promise<unknown> {
     const { host } = this
     const { deps, store } = host
     const idempotencyKey = this.#key
@@ -139,6 +149,7 @@ export class CodeStep extends OpenStep {
     const step: Step = {
       idempotencyKey,
       attempt: number,
+      output: output.writer,
       get signal() {
         host.watchRun()
         return attempt.signal
@@ -190,7 +201,7 @@ export class CodeStep extends OpenStep {
   /** @throws {WorkflowDefinitionError} If the option's function throws or returns nonsense. */
   #retryDelayMs(attempt: number, error: unknown): number | false {
     const { retries = RETRIES, retryDelayMs: delay } = this.#options
-    if (attempt > retries) return false
+    if (attempt > retries || error instanceof JobOutputError) return false
     if (typeof delay !== 'function')
       return delay ?? backoffMs(RETRY_DELAYS, attempt, this.host.deps.env.random.next())
     const option = `retryDelayMs of step '${this.name}'`

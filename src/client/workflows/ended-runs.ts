@@ -9,13 +9,13 @@ import {
   storedError,
   storedErrorText,
 } from '../../wire/browser.ts'
+import { mayPass } from '../queue/delivery-requests.ts'
 import type { FailedJob } from '../queue/job-api.ts'
 import { JobCancelledError } from '../queue/job-errors.ts'
 import { History } from './history.ts'
 import { cancelTiedJob, isMissingQueue } from './job-step.ts'
 import type { RunDeps } from './open-step.ts'
 import { storedInputOf } from './run-input.ts'
-import { mayPass } from './run-requests.ts'
 import type { EndedRun, WorkflowOptions } from './workflow-api.ts'
 
 type Ask = Parameters<typeof cancelTiedJob>[0]

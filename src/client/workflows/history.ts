@@ -47,6 +47,8 @@ export class History {
   /** The value of the job's retry header, which differs after each retry. */
   readonly retryKey: string | undefined
   readonly #latest = new Map<string, PlacedRecord>()
+  /** The latest attempt of each step whose output has been kept. */
+  readonly outputs = new Map<string, number>()
   readonly #notes = new Map<string, PlacedRecord>()
   /** The highest `after` among the records from before the run's latest retry. */
   #seenBeforeRetry = 0
@@ -169,6 +171,7 @@ export class History {
     else if (record.followed_by === undefined) this.#latest.set(record.name, placed)
     if (record.note !== undefined) this.notedLength = this.length
     this.trials = record.note === 'trial' ? this.trials + 1 : 0
+    if (record.output !== undefined) this.outputs.set(record.name, record.output)
     if (record.signal !== undefined) this.useSignal(record.signal)
     if (record.retry !== this.retryKey)
       this.#seenBeforeRetry = Math.max(this.#seenBeforeRetry, record.after)

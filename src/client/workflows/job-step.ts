@@ -21,6 +21,7 @@ import {
   workflowQueue,
 } from '../../wire/browser.ts'
 import { ClientClosedError, OperationRefusedError } from '../errors.ts'
+import { mayPass } from '../queue/delivery-requests.ts'
 import type { SubmitOptions } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
 import { withOwner } from '../queue/job-owner.ts'
@@ -34,7 +35,6 @@ import {
   type StepInit,
   type StepWait,
 } from './open-step.ts'
-import { mayPass } from './run-requests.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 export interface JobInit {

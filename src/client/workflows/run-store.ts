@@ -14,10 +14,10 @@ import {
   type RunWait,
   type StepRecord,
 } from '../../wire/browser.ts'
-import { ClientClosedError, DeliveryEndedError } from '../errors.ts'
+import { isPassingOrLost } from '../queue/delivery-requests.ts'
 import type { JobMessage } from '../queue/job-message.ts'
 import { HISTORY_CHARACTERS_MAX, History, noteName, type PlacedRecord } from './history.ts'
-import { QueueUnavailableError, RunRequests } from './run-requests.ts'
+import { RunRequests } from './run-requests.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 /** For how long after a request was sent its answer is taken to be current. */
@@ -94,6 +94,11 @@ export class RunStore {
    */
   get isCurrent(): boolean {
     return this.#signalCount <= this.history.signalCount && !this.#isStale
+  }
+
+  /** No record that is added from now on is among this many first lists. */
+  get storedLists(): number {
+    return this.#lists
   }
 
   /** During a read, the history may have signals that no step has looked at. */
@@ -279,12 +284,6 @@ export class RunStore {
   #textOf(record: Omit<StepRecord, 'at'>): string {
     return encodeJson(defined({ ...record, at: this.now(), retry: this.history.retryKey }))
   }
-}
-
-function isPassingOrLost(error: unknown): boolean {
-  return [DeliveryEndedError, ClientClosedError, QueueUnavailableError].some(
-    (kind) => error instanceof kind,
-  )
 }
 
 /** Another delivery would repeat the step, and be refused in the same way. */

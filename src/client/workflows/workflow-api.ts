@@ -18,11 +18,13 @@ import type {
   SentPayload,
   SignalName,
   SignalValue,
+  WorkflowChunk,
   WorkflowInput,
   WorkflowName,
   WorkflowResult,
 } from '../contract/api-types.ts'
 import type { Stored } from '../contract/stored-type.ts'
+import type { OutputWriter } from '../output/output-api.ts'
 import type { Job, SubmitOptions } from '../queue/job-api.ts'
 import type { JobError } from '../queue/job-errors.ts'
 import type { QueueOptions } from '../queue/management-api.ts'
@@ -47,7 +49,7 @@ export interface StepOptions {
 }
 
 /** What the function of a step receives. */
-export interface Step {
+export interface Step<Chunk = unknown> {
   /**
    * It is the same for every attempt of this step of this run. Pass it to services that drop
    * repeated requests, because a step runs again if its process ends before its result is stored.
@@ -60,6 +62,8 @@ export interface Step {
    * taken the run.
    */
   readonly signal: AbortSignal
+  /** Adds to the run's output. If this attempt fails, its chunks are taken back. */
+  readonly output: OutputWriter<Chunk>
 }
 
 export interface WaitOptions {
@@ -118,7 +122,7 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
   /** Runs a function, and stores its result. The result is the stored one, decoded again. */
   step<T>(
     name: string,
-    work: (step: Step) => T,
+    work: (step: Step<WorkflowChunk<A, W>>) => T,
     options?: StepOptions,
   ): Promise<StepResult<Awaited<T>, A, Exact>>
   /** Calls a function of the fabric as a step. */
@@ -262,7 +266,8 @@ export interface StartOptions
  * The handle of a run. Its `retry` continues from the failed step, and is refused if a later step
  * has run since.
  */
-export interface WorkflowHandle<A = unknown, W = string> extends Job<WorkflowResult<A, W>> {
+export interface WorkflowHandle<A = unknown, W = string>
+  extends Job<WorkflowResult<A, W>, WorkflowChunk<A, W>> {
   /**
    * Sends a signal, which is stored until the run waits for it. It rejects with a
    * `JobNotFoundError` if there is no such run.

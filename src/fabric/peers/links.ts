@@ -37,6 +37,7 @@ export type PeerExtension =
   | 'silences/1'
   | 'users/1'
   | 'queue-news/1'
+  | 'output/1'
   | 'batches/1'
   | 'hub/1'
   | 'leaf/1'
@@ -57,6 +58,7 @@ export const PEER_EXTENSIONS: readonly PeerExtension[] = [
   'silences/1',
   'users/1',
   'queue-news/1',
+  'output/1',
 ]
 
 export type LinkKind = 'dialed' | 'accepted'

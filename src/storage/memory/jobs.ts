@@ -118,8 +118,14 @@ export class MemoryJobs implements JobTable {
       .slice(0, max)
   }
 
-  jobParts(queue: string, id: string, prefix: string, afterName: string): JobPart[] {
-    return firstParts(this.#parts(queue, id, prefix, afterName))
+  jobParts(
+    queue: string,
+    id: string,
+    prefix: string,
+    afterName: string,
+    charactersMax?: number,
+  ): JobPart[] {
+    return firstParts(this.#parts(queue, id, prefix, afterName), charactersMax)
   }
 
   jobPartSizes(queue: string, id: string, prefix: string): JobPartSize[] {

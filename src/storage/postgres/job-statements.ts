@@ -170,36 +170,40 @@ export const failedParents = statement<
 
 // --- parts ---
 
+/** The bounds let the index skip the other parts. Every name continues in printable ASCII. */
+const HAS_PREFIX = 'name >= @prefix::text AND name < @prefix::text || chr(127)'
+
 export const readParts = statement<
-  OneJob & { prefix: string; afterName: string; bytesMax: number },
+  OneJob & { prefix: string; afterName: string; bytesMax: number; max: number },
   JobPart
 >(`
   SELECT name, value FROM (
     SELECT name, value, sum(octet_length(value)) OVER (ORDER BY name) - octet_length(value) AS before
     FROM ${partsOf('@queue', '@id')}
-    WHERE starts_with(name, @prefix) AND name > @afterName) parts
+    WHERE ${HAS_PREFIX} AND name > @afterName ORDER BY name LIMIT @max) parts
   WHERE before < @bytesMax::integer ORDER BY name`)
 
 export const readPartSizes = statement<OneJob & { prefix: string }, JobPartSize>(`
   SELECT name, octet_length(value) AS size FROM ${partsOf('@queue', '@id')}
-  WHERE starts_with(name, @prefix) ORDER BY name`)
+  WHERE ${HAS_PREFIX} ORDER BY name`)
 
 /**
  * Writes parts of jobs. Input parts are skipped for jobs that have completed or were removed, since
  * those no longer need input.
  */
 export const writeParts = statement<{
-  queue: number
+  queues: readonly number[]
   ids: readonly string[]
   names: readonly string[]
   values: readonly string[]
 }>(`
   INSERT INTO mpreg.job_part (queue, job, name, value)
-  SELECT @queue::integer, p.job, p.name, p.value
-  FROM unnest(@ids::text[], @names::text[], @values::text[]) AS p (job, name, value), LATERAL (
-    SELECT state FROM mpreg.job WHERE queue = @queue AND name = p.job LIMIT 1 FOR KEY SHARE) j
+  SELECT p.queue, p.job, p.name, p.value
+  FROM unnest(@queues::integer[], @ids::text[], @names::text[], @values::text[])
+    AS p (queue, job, name, value), LATERAL (
+    SELECT state FROM mpreg.job WHERE queue = p.queue AND name = p.job LIMIT 1 FOR KEY SHARE) j
   WHERE NOT (starts_with(p.name, 'input/') AND j.state IN ('completed', 'removed'))
-  ORDER BY p.job, p.name
+  ORDER BY p.queue, p.job, p.name
   ON CONFLICT DO NOTHING`)
 
 /** A part that is locked is being deleted by another node, so skipping it avoids a deadlock. */

@@ -27,6 +27,8 @@ export const JOB_BODY_START = '[ '
 /** `unchanged` means that the job still has the version that the caller named. */
 export type SharedJobReading = sql.SharedJob | 'unchanged' | undefined
 
+type NewPart = JobPart & { readonly queue: number; readonly id: string }
+
 interface Reading {
   readonly queue: number
   readonly ids: readonly string[]
@@ -34,6 +36,8 @@ interface Reading {
 }
 
 const READ_AT_ONCE = 2_000
+/** A part counts as at least this large, which bounds the rows of one statement. */
+const PART_BYTES = 100
 
 export class PostgresJobTables {
   readonly #query: Query
@@ -44,6 +48,20 @@ export class PostgresJobTables {
     weightMax: READ_AT_ONCE,
     weightOf: ({ ids }) => ids.length,
     run: (readings) => this.#readAll(readings),
+  })
+  readonly #addParts = gathered<readonly NewPart[], undefined>({
+    weightMax: PART_CHARACTERS_MAX,
+    weightOf: (parts) => parts.reduce((sum, { value }) => sum + PART_BYTES + value.length, 0),
+    run: async (calls) => {
+      const parts = calls.flat()
+      await sql.writeParts(this.#query, {
+        queues: parts.map(({ queue }) => queue),
+        ids: parts.map(({ id }) => id),
+        names: parts.map(({ name }) => name),
+        values: parts.map(({ value }) => value),
+      })
+      return calls.map(() => undefined)
+    },
   })
 
   constructor(query: Query, cluster: string, cursors: Cursors) {
@@ -83,9 +101,15 @@ export class PostgresJobTables {
 
   // --- parts ---
 
-  parts(queue: number, id: string, prefix: string, afterName: string): Promise<JobPart[]> {
-    const bytesMax = PART_CHARACTERS_MAX
-    return sql.readParts(this.#query, { queue, id, prefix, afterName, bytesMax })
+  parts(
+    queue: number,
+    id: string,
+    prefix: string,
+    afterName: string,
+    bytesMax = PART_CHARACTERS_MAX,
+  ): Promise<JobPart[]> {
+    const max = Math.ceil(bytesMax / PART_BYTES)
+    return sql.readParts(this.#query, { queue, id, prefix, afterName, bytesMax, max })
   }
 
   partSizes(queue: number, id: string, prefix: string): Promise<JobPartSize[]> {
@@ -94,12 +118,7 @@ export class PostgresJobTables {
 
   /** A part that exists keeps its value. Parts of unknown jobs are ignored. */
   async addParts(queue: number, parts: readonly (JobPart & { id: string })[]): Promise<void> {
-    await sql.writeParts(this.#query, {
-      queue,
-      ids: parts.map(({ id }) => id),
-      names: parts.map(({ name }) => name),
-      values: parts.map(({ value }) => value),
-    })
+    await this.#addParts(parts.map((part) => ({ ...part, queue })))
   }
 
   async removeParts(queue: number, parts: readonly { id: string; name: string }[]): Promise<void> {

@@ -211,11 +211,17 @@ export class SqliteJobTables implements JobTable {
     return this.#sql[flag].all(this.#numberOf(queue), afterId, max).map(scannedOf)
   }
 
-  jobParts(queue: string, id: string, prefix: string, afterName: string): JobPart[] {
+  jobParts(
+    queue: string,
+    id: string,
+    prefix: string,
+    afterName: string,
+    charactersMax?: number,
+  ): JobPart[] {
     const from = afterName > prefix ? afterName : prefix
     const number = this.#numberOf(queue)
     const parts = this.#sql.parts.iterate(number, id, from, prefix + LAST_NAME, afterName)
-    return firstParts(parts as Iterable<unknown> as Iterable<JobPart>)
+    return firstParts(parts as Iterable<unknown> as Iterable<JobPart>, charactersMax)
   }
 
   jobPartSizes(queue: string, id: string, prefix: string): JobPartSize[] {

@@ -117,6 +117,10 @@ export class ServedQueues implements QueueApi {
     return faultsOf(factsOfQueue(queue, this.#watch))
   }
 
+  get outputs(): NodeJobs['outputs'] {
+    return this.#jobs.outputs
+  }
+
   async retryJob(queue: Queue, id: string): Promise<boolean> {
     return (await this.#jobs.retry(queue, id)).retried
   }

@@ -54,6 +54,10 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
       'queue_job_dependencies',
       'queue_job_fail',
       'queue_job_history',
+      'queue_job_output',
+      'queue_job_output_mark',
+      'queue_job_output_publish',
+      'queue_job_output_store',
       'queue_job_read',
       'queue_job_restart',
       'queue_job_settle_failure',
@@ -66,11 +70,12 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
       'queue_note_work',
       'queue_progress',
     ],
-    queue_job_submit: ['queue_job_status', 'queue_job_submit_many'],
+    queue_job_status: ['queue_job_output'],
+    queue_job_submit: ['queue_job_output', 'queue_job_status', 'queue_job_submit_many'],
   },
   whereNone:
     'declare a queue first (in a program: declareQueue), or start a node with --enable-queue',
-  waitingFunctions: ['queue_job_status', 'queue_receive'],
+  waitingFunctions: ['queue_job_output', 'queue_job_status', 'queue_receive'],
   explains: [
     {
       kind: 'queue',

@@ -50,6 +50,8 @@ interface Account {
   connections: readonly UserConnection[]
   limits: Limits
   requests: TokenBucket
+  /** When the user's reads of output will have been paid for, in monotonic milliseconds. */
+  readsPaidMs?: number
 }
 
 class TooManyRevocationsError extends MpregError {
@@ -58,6 +60,8 @@ class TooManyRevocationsError extends MpregError {
 }
 
 const SWEEP_MS = 1_000
+/** A user may read this far ahead of their rate, and a read waits at most as long again. */
+const READS_AHEAD_MS = 3_000
 /** A node that is cut off for up to this time still gets an order when its link returns. */
 const ORDER_LIFETIME_MS = 300_000
 const REVOCATION_SECONDS = 86_400
@@ -173,6 +177,19 @@ export class NodeUsers implements Users {
   rateRefusal(login: AdmittedLogin, requests: number): string | undefined {
     if (this.#accountOf(login).requests.tryTake(requests)) return undefined
     return this.#limit(`${login.limits.requestsPerSecond} requests a second`, 'requestsPerSecond')
+  }
+
+  /**
+   * Returns how long a read of output must wait, or undefined if too many are waiting. A fast
+   * stream causes many reads, so they have a rate of their own, and a later read just gets more.
+   */
+  readDelayMs(login: AdmittedLogin): number | undefined {
+    const account = this.#accountOf(login)
+    const nowMs = this.#env.clock.monotonic()
+    const aheadMs = Math.max(0, (account.readsPaidMs ?? 0) - nowMs)
+    if (aheadMs > 2 * READS_AHEAD_MS) return undefined
+    account.readsPaidMs = nowMs + aheadMs + 1000 / login.limits.requestsPerSecond
+    return Math.max(0, aheadMs - READS_AHEAD_MS)
   }
 
   /** Returns why the user may not have this many further subscriptions, if they may not. */

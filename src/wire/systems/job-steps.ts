@@ -102,6 +102,8 @@ export interface StepRecord {
   /** How long that attempt waited for nested calls and dependencies, if it had any. */
   readonly nested_ms?: number | undefined
   readonly result?: unknown
+  /** The id of that attempt in the run's output. Storing it makes the attempt's chunks count. */
+  readonly output?: number | undefined
   readonly error?: StoredError | undefined
   readonly wake_at?: number | undefined
   /** The place of the job's signal with which the step has ended. */

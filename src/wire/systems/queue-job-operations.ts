@@ -1,4 +1,5 @@
 /** The entries of `QUEUE_OPERATIONS` for jobs, and for the steps of workflows. */
+import type { OutputBatch, OutputChange, OutputPage, OutputPosition } from './job-output.ts'
 import type { JobHistoryPage } from './job-steps.ts'
 import {
   type DependencyFailurePolicy,
@@ -224,6 +225,48 @@ export const JOB_OPERATIONS = {
       local_only,
     },
     output: output<object>(),
+  },
+  queue_job_output: {
+    summary:
+      'Reads a page of the output of a job. With wait_seconds, it waits until there is anything new.',
+    input: {
+      queue_name,
+      job_id,
+      after: optional<number>('int', 'an offset, or after of the previous page', 0),
+      revision: optional<number>('int', 'revision of the previous page', 0),
+      wait_seconds: optional<number>('float', `at most ${QUEUE_WAIT_SECONDS_MAX}`, 0),
+      max_bytes,
+      local_only,
+    },
+    output: output<OutputPage>(),
+  },
+  queue_job_output_mark: {
+    summary: 'Notes that an attempt begins to write output, has finished, or has failed.',
+    input: {
+      ...claim,
+      change: required<OutputChange>('dict', '{key, offset, begin, discard}'),
+      local_only,
+    },
+    output: output<OutputPosition>(),
+  },
+  queue_job_output_publish: {
+    summary: 'Passes chunks of output to their live readers, without storing them.',
+    input: {
+      queue_name,
+      batches: required<readonly OutputBatch[]>('list[list]', 'each as [job_id, after, lines]'),
+      local_only,
+    },
+    output: output<object>(),
+  },
+  queue_job_output_store: {
+    summary: 'Stores chunks of output, if the attempt is still in flight.',
+    input: {
+      ...claim,
+      after: required<number>('int', 'the offset before the first chunk'),
+      lines: required<string>('str', 'for each chunk, the id of its attempt, a space and its JSON'),
+      local_only,
+    },
+    output: output<{ readonly stored: boolean }>(),
   },
   queue_job_history: {
     summary: 'Reads the stored steps and signals of a job, as many as fit in one answer.',

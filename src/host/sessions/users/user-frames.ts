@@ -39,6 +39,14 @@ export function subscriptionIdIn(frame: Frame): string | undefined {
   return typeof id === 'string' ? id : undefined
 }
 
+/** A larger frame is not kept waiting, and counts as an ordinary request. */
+const READ_CHARACTERS_MAX = 4_000
+
+export function readsOutput({ cmds, role }: Frame, text: string): boolean {
+  const isSingle = role === 'rpc' && Array.isArray(cmds) && cmds.length === 1
+  return isSingle && cmds[0]?.fun === 'queue_job_output' && text.length <= READ_CHARACTERS_MAX
+}
+
 /** Returns how many requests a frame counts as, for the user's rate limit. */
 export function requestsIn({ cmds, role, rows }: Frame): number {
   // These frames only end or acknowledge earlier requests. Refusing them would free nothing.

@@ -12,6 +12,7 @@ import {
   ownerOfJob,
   RawJson,
   type RpcRequest,
+  unknownOutput,
   userJobId,
 } from '../../../wire/index.ts'
 
@@ -22,7 +23,13 @@ export type JobDecision =
 
 type Arguments = Command['kwargs']
 
-const JOB_FUNCTIONS = new Set(['queue_job_submit', 'queue_job_status', 'queue_job_cancel'])
+const JOB_FUNCTIONS = new Set([
+  'queue_job_submit',
+  'queue_job_status',
+  'queue_job_output',
+  'queue_job_cancel',
+])
+const NOT_OWN = 'this user has no job with that id'
 const TRACE_HEADERS = new Set(['baggage', 'traceparent', 'tracestate'])
 
 /**
@@ -43,7 +50,8 @@ export function decideOnJobs(
   const { queue_name: queue } = kwargs
   if (args.length > 0 || typeof queue !== 'string')
     throw forbidden(`a user must pass the arguments of ${fun} by name`)
-  if (fun === 'queue_job_status') return statusDecision(request, command, queue, login)
+  if (fun === 'queue_job_status' || fun === 'queue_job_output')
+    return readingDecision(request, command, queue, login)
   if (!login.rights.maySubmit(queue))
     throw userRefusal(`submit or cancel jobs of ${queue}`, 'submit')
   if (fun === 'queue_job_cancel') {
@@ -62,16 +70,19 @@ export function decideOnJobs(
  * The jobs of others are reported as unknown, whether or not they exist. An error would also fail
  * the user's own jobs, because a client asks for all jobs of a queue in one request.
  */
-function statusDecision(
+function readingDecision(
   request: RpcRequest,
   { fun, kwargs, name }: Command,
   queue: string,
   login: AdmittedLogin,
 ): JobDecision {
   if (!login.rights.mayFollowJobs(queue)) throw userRefusal(`follow jobs of ${queue}`, 'jobs')
-  const others = listIn(kwargs.job_ids).filter((id) => !isOwn(id, login))
+  const isOutput = fun === 'queue_job_output'
+  const others = (isOutput ? [kwargs.job_id] : listIn(kwargs.job_ids)).filter(
+    (id) => !isOwn(id, login),
+  )
   if (others.length === 0) return { request, fun }
-  const reports = encodeJson(others.map(unknownJob))
+  const reports = encodeJson(isOutput ? unknownOutput(NOT_OWN) : others.map(unknownJob))
   return { answer: encodeRpcResponse(request.u, new Map([[name, reports]]), [], null) }
 }
 
@@ -94,7 +105,7 @@ function checkSubmission({ after, options, topic }: Arguments, login: AdmittedLo
 }
 
 function demandOwn(jobId: unknown, login: AdmittedLogin): void {
-  if (!isOwn(jobId, login)) throw forbidden('this user has no job with that id')
+  if (!isOwn(jobId, login)) throw forbidden(NOT_OWN)
 }
 
 function isOwn(jobId: unknown, { user }: AdmittedLogin): boolean {
@@ -120,7 +131,7 @@ function unknownJob(id: unknown): object {
     progress: [],
     progress_count: 0,
     result: null,
-    error: 'this user has no job with that id',
+    error: NOT_OWN,
     waits_for: [],
   }
 }

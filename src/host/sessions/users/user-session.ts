@@ -29,7 +29,7 @@ import {
 } from '../../../wire/index.ts'
 import type { AdmittedRequests } from '../admitted-requests.ts'
 import { UnansweredTopics } from './unanswered-topics.ts'
-import { patternsReadBy, requestsIn, subscriptionIdIn } from './user-frames.ts'
+import { patternsReadBy, readsOutput, requestsIn, subscriptionIdIn } from './user-frames.ts'
 import { decideOnJobs } from './user-jobs.ts'
 import { type UserFrame, WaitingFrames } from './waiting-frames.ts'
 
@@ -182,6 +182,8 @@ export class UserSession implements UserConnection {
   #admit(frame: Frame, text: string): void {
     const { users } = this.#deps
     if (frame.role === 'auth-renew') return void this.#renew(frame.token)
+    const delayMs = readsOutput(frame, text) ? users.readDelayMs(this.login) : undefined
+    if (delayMs !== undefined) return this.#serveAfter(delayMs, frame, text)
     demandRate(users.rateRefusal(this.login, requestsIn(frame)))
     const patterns = patternsReadBy(frame, text)
     const undecided = this.#undecided(patterns)
@@ -200,6 +202,17 @@ export class UserSession implements UserConnection {
       answers: NO_ANSWERS,
       rightsVersion: -1,
       isRepetition: false,
+    })
+  }
+
+  #serveAfter(delayMs: number, frame: Frame, text: string): void {
+    if (delayMs === 0) return this.#session.serve(frame, text)
+    this.#deps.env.timers.after(delayMs, () => {
+      try {
+        if (!this.#isEnded) this.#session.serve(frame, text)
+      } catch (error) {
+        this.#session.refuse(frame, error)
+      }
     })
   }
 

@@ -10,7 +10,6 @@ import {
   JOB_RESULT_CHARACTERS_MAX,
   JOBS_PER_CALL_MAX,
   type JobReference,
-  QUEUE_WAIT_SECONDS_MAX,
   type QueueInput,
   queueRefusal,
 } from '../../../wire/index.ts'
@@ -22,17 +21,13 @@ import { jobReport } from '../front/jobs/job-store.ts'
 import { rawOf } from '../front/raw-payload.ts'
 import { checkCount, checkSeconds } from '../front/request-checks.ts'
 import type { NodeJobs, SubmitAnswer } from '../jobs/node-jobs.ts'
-import {
-  type QueueAccess,
-  type QueueFunctionsDeps,
-  QueueNotFoundError,
-} from '../serving/queue-access.ts'
+import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
 import { jobRepairFunctions } from './job-repair-functions.ts'
+import { waitMsOf, whyMissing } from './job-requests.ts'
+import { outputFunctions } from './output-functions.ts'
 import { operation, operationAtQueue, parsed } from './queue-operation.ts'
 import { stepFunctions } from './step-functions.ts'
 
-/** The part of a call's timeout that is reserved for the reply to reach the caller. */
-const ANSWER_MS = 1_000
 /**
  * How long a queue that must exist may take to appear, because another node has just declared it.
  */
@@ -71,6 +66,7 @@ export function jobFunctions(
       return { not_acknowledged: messages.filter((_, at) => !areCompleted[at]).map(([id]) => id) }
     }),
     statusFunction(access, jobs, deps),
+    ...outputFunctions(access, jobs, deps),
     ...jobRepairFunctions(access, jobs),
     ...stepFunctions(access, jobs, deps.meters),
     operation('queue_job_cancel', (input, call) => {
@@ -180,25 +176,17 @@ function statusFunction(
       )
     checkSeconds(queueName, 'wait_seconds', waitSeconds)
     checkCount(queueName, 'max_bytes', bytes)
-    const leftMs = Math.max(
-      1,
-      Math.min(QUEUE_WAIT_SECONDS_MAX * 1000, call.remainingMs() - ANSWER_MS),
-    )
-    const waitMs = Math.min(waitSeconds * 1000, leftMs)
     const request = {
       ids,
-      waitMs,
+      waitMs: waitMsOf(call, waitSeconds),
       versions: versions ?? {},
       bytesMax: access.bytesFor(call, bytes),
     }
     try {
       return await jobs.search.status(queueName, isLocal, call, request)
     } catch (error) {
-      if (!(error instanceof QueueNotFoundError) || isLocal || jobs.isStopping) throw error
-      // A node that has just started learns of the queues of others within a moment.
-      if (waitMs > 0 && (await anywhere.isKnown(queueName, leftMs))) return []
-      if (jobs.isStopping) throw error
-      return ids.map((id) => jobReport(id, 'unknown', { error: error.message }))
+      const why = await whyMissing(error, { anywhere, jobs }, input, call)
+      return why === undefined ? [] : ids.map((id) => jobReport(id, 'unknown', { error: why }))
     }
   })
 }

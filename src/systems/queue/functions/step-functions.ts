@@ -3,11 +3,9 @@
 import {
   CANCEL_SIGNAL,
   encodeJson,
-  JOB_PLACE_MAX,
   JOB_RESULT_CHARACTERS_MAX,
   JOB_STEPS_MAX,
   type JobHistoryPage,
-  type QueueInput,
   RawJson,
   RpcError,
   type StepRecord,
@@ -17,9 +15,11 @@ import { isMessageId } from '../front/config.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { LATEST_SECONDS, storedWaitOf } from '../front/jobs/run-waits.ts'
+import { isHeld } from '../front/jobs/step-store.ts'
 import { checkCount } from '../front/request-checks.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
+import { checkPlaces, claimOf } from './job-requests.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
 
 const NAME_CHARACTERS_MAX = 255
@@ -53,22 +53,17 @@ export function stepFunctions(
       checkPlaces(queue.name, id, { attempt })
       for (const place of dropped) checkPlaces(queue.name, id, { dropped: place })
       recordsIn(queue.name, records)
+      await jobs.outputs.settleBeforeRestart(queue, claimOf(input))
       return { stored: await queue.jobs.steps.restart(claimOf(input), records, dropped) }
     }),
     operationAtQueue(access, 'queue_job_unwound', async (queue, input) => {
       const { attempt, job_id: id, reason } = input
       checkPlaces(queue.name, id, { attempt })
-      const page = await queue.jobs.steps.history(id, JOB_PLACE_MAX, JOB_PLACE_MAX, claimOf(input))
-      return { cancelled: page.is_held === true && (await queue.jobs.cancel(id, reason)) }
+      const isOwn = await isHeld(queue.jobs.steps, claimOf(input))
+      return { cancelled: isOwn && (await queue.jobs.cancel(id, reason)) }
     }),
     signalFunction(access, jobs),
   ]
-}
-
-function claimOf(
-  input: Pick<QueueInput<'queue_job_read'>, 'attempt' | 'job_id' | 'subscriber_id'>,
-) {
-  return { id: input.job_id, consumer: input.subscriber_id, attempt: input.attempt }
 }
 
 function suspendFunction(access: QueueAccess): SystemFunction {
@@ -140,14 +135,6 @@ function signalFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
     },
     { raw: true },
   )
-}
-
-/** @throws JobArgumentError */
-function checkPlaces(queue: string, id: string, places: Readonly<Record<string, number>>): void {
-  if (!isMessageId(id)) throw new JobArgumentError(queue, 'job_id', 'the id of a job')
-  for (const [argument, place] of Object.entries(places))
-    if (!(Number.isInteger(place) && place >= 0 && place <= JOB_PLACE_MAX))
-      throw new JobArgumentError(queue, argument, `a number from 0 to ${JOB_PLACE_MAX}`)
 }
 
 /** @throws JobArgumentError */

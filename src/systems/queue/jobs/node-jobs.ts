@@ -31,6 +31,7 @@ import { announcedHolds, holdPart, parentPart } from '../front/jobs/job-parts.ts
 import { type JobHold, jobOptions } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { isRepeat } from '../front/send-result.ts'
+import { NodeOutputs } from '../output/node-outputs.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { cancelJob } from './cancel-job.ts'
@@ -81,6 +82,7 @@ export class NodeJobs {
   readonly #access: QueueAccess
   readonly #reports: JobReports
   readonly search: JobSearch
+  readonly outputs: NodeOutputs
   readonly #holds: JobHolds
   readonly #dependencies: JobDependencies
   /**
@@ -102,6 +104,7 @@ export class NodeJobs {
     this.#access = access
     this.#reports = new JobReports(env.timers, queues, access)
     this.search = new JobSearch(env, queues, access, this.#reports)
+    this.outputs = new NodeOutputs(env, access)
     this.#holds = new JobHolds(env, {
       setHolds: (name, holds, change) =>
         this.search.changeAll(name, this.#ownCall('queue_job_hold'), { holds, change }, (queue) =>
@@ -130,12 +133,16 @@ export class NodeJobs {
     for (const queue of this.#queues.list()) this.#dependencies.add(queue)
     this.#queues.observe({
       created: (queue) => this.#dependencies.add(queue),
-      removed: (queue) => this.#dependencies.remove(queue),
+      removed: (queue) => {
+        this.#dependencies.remove(queue)
+        this.outputs.forget(queue)
+      },
     })
   }
 
   close(): void {
     this.#reports.isStopping = true
+    this.outputs.close()
     // The holds of blocked jobs must outlast the node.
     this.#holds.close()
     this.#dependencies.close()

@@ -1,5 +1,5 @@
 /** Reads the steps and signals of a job, which are numbered parts of it. */
-import { JOB_PARTS, numberedPart } from '../../../storage/index.ts'
+import { JOB_PARTS } from '../../../storage/index.ts'
 import {
   CANCEL_SIGNAL,
   checkedStoredError,
@@ -13,6 +13,7 @@ import {
   type StoredError,
 } from '../../../wire/index.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
+import { numberedParts } from '../front/jobs/numbered-parts.ts'
 
 /** The details of a job must fit in one reply, so these limits cap what they include. */
 const LISTED_MAX = 1_000
@@ -39,7 +40,7 @@ export async function describeSteps(
   const steps = new Map<string, JobStep>()
   const errors = new LatestErrors()
   let characters = 0
-  for await (const text of partsOf(store, id, JOB_PARTS.step))
+  for await (const text of numberedParts(store, id, JOB_PARTS.step))
     for (const record of parseJson(text) as StepRecord[]) {
       onRecord?.(record)
       if (record.followed_by !== undefined || record.note !== undefined) continue
@@ -105,7 +106,7 @@ export async function retryRefusalOf(store: JobStore, id: string): Promise<strin
 
 async function signalsOf(store: JobStore, id: string): Promise<SignalRecord[]> {
   const signals: SignalRecord[] = []
-  for await (const text of partsOf(store, id, JOB_PARTS.signal)) {
+  for await (const text of numberedParts(store, id, JOB_PARTS.signal)) {
     const signal = parseJson(text) as SignalRecord
     signals.push(text.length <= RESULT_CHARACTERS_MAX ? signal : { ...signal, value: null })
   }
@@ -122,14 +123,5 @@ function stepOf(record: StepRecord, before: JobStep | undefined, result: unknown
     wake_at: state === 'waiting' ? wake_at : null,
     attempts: [...(before?.attempts ?? []), ...ended].slice(-JOB_ATTEMPTS_KEPT),
     result: result ?? null,
-  }
-}
-
-async function* partsOf(store: JobStore, id: string, prefix: string): AsyncGenerator<string> {
-  for (let count = 0; ; ) {
-    const parts = await store.parts(id, prefix, count === 0 ? '' : numberedPart(prefix, count - 1))
-    if (parts.length === 0) return
-    count += parts.length
-    for (const { value } of parts) yield value
   }
 }

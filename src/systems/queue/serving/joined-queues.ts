@@ -40,6 +40,7 @@ interface ServedQueues extends QueueApi {
   readonly offers: QueueOffers
   readonly claims: Claims | undefined
   readonly merging: QueueMerging | undefined
+  readonly outputs: { receive(from: string, payload: unknown): void }
   storage(): NodeStorage | undefined
 }
 
@@ -154,7 +155,10 @@ export class JoinedQueues {
           receive: (...args) => clusters.receive(...args),
         },
       ],
-      frames: { 'fabric-queue-news': (from, { payload }) => this.#news?.receive(from, payload) },
+      frames: {
+        'fabric-queue-news': (from, { payload }) => this.#news?.receive(from, payload),
+        'fabric-output': (from, { payload }) => this.#served()?.outputs.receive(from, payload),
+      },
       explanations: {
         queue: (name) =>
           explainQueue(

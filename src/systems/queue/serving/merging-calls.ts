@@ -12,6 +12,8 @@ export const SETTLING: ReadonlySet<string> = new Set([
   'queue_job_complete',
   'queue_job_complete_many',
   'queue_job_fail',
+  'queue_job_output_mark',
+  'queue_job_output_store',
   'queue_job_read',
   'queue_job_restart',
   'queue_job_step',

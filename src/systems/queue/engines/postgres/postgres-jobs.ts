@@ -210,8 +210,8 @@ export class SharedJobs implements JobStore {
     return this.#store.removeParts(this.#queue.number, parts)
   }
 
-  parts(id: string, prefix: string, afterName: string): Promise<JobPart[]> {
-    return this.#store.parts(this.#queue.number, id, prefix, afterName)
+  parts(id: string, prefix: string, afterName: string, charactersMax?: number): Promise<JobPart[]> {
+    return this.#store.parts(this.#queue.number, id, prefix, afterName, charactersMax)
   }
 
   partSizes(id: string, prefix: string): Promise<JobPartSize[]> {

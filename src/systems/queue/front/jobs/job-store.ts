@@ -99,7 +99,12 @@ export interface JobStore {
   addParts(parts: readonly (JobPart & { readonly id: string })[]): Promise<void>
   removeParts(parts: readonly { readonly id: string; readonly name: string }[]): Promise<void>
   /** Returns a bounded number of parts in the order of their names. An empty list marks the end. */
-  parts(id: string, prefix: string, afterName: string): Promise<readonly JobPart[]>
+  parts(
+    id: string,
+    prefix: string,
+    afterName: string,
+    charactersMax?: number,
+  ): Promise<readonly JobPart[]>
   partSizes(id: string, prefix: string): Promise<readonly JobPartSize[]>
 
   /**

@@ -7,6 +7,7 @@
  */
 import type { StoredWait } from '../../../../storage/index.ts'
 import {
+  JOB_PLACE_MAX,
   JOB_STEPS_MAX,
   type JobHistoryPage,
   type JobState,
@@ -35,6 +36,11 @@ export interface NewSignal {
  */
 export function signalsMaxFor({ isOwn }: NewSignal): number {
   return isOwn === true ? 10 * JOB_STEPS_MAX : JOB_STEPS_MAX
+}
+
+/** Returns whether the attempt is in flight. */
+export async function isHeld(steps: StepStore, claim: StepClaim): Promise<boolean> {
+  return (await steps.history(claim.id, JOB_PLACE_MAX, JOB_PLACE_MAX, claim)).is_held === true
 }
 
 export interface Appended {

@@ -297,8 +297,13 @@ export class LocalJobs implements JobStore {
     await this.#state.journal?.writtenSoon()
   }
 
-  async parts(id: string, prefix: string, afterName: string): Promise<readonly JobPart[]> {
-    return (await this.#table()).jobParts(this.#state.name, id, prefix, afterName)
+  async parts(
+    id: string,
+    prefix: string,
+    afterName: string,
+    charactersMax?: number,
+  ): Promise<readonly JobPart[]> {
+    return (await this.#table()).jobParts(this.#state.name, id, prefix, afterName, charactersMax)
   }
 
   async partSizes(id: string, prefix: string): Promise<readonly JobPartSize[]> {

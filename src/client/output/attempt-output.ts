@@ -1,0 +1,123 @@
+/** What one attempt of a job or of a step writes to. */
+import { describeThrown } from '../../base/index.ts'
+import { encodeJson, encodeValidated, OUTPUT_CHUNK_CHARACTERS_MAX } from '../../wire/browser.ts'
+import type { ContractChecks } from '../contract/checks.ts'
+import { DeliveryEndedError } from '../errors.ts'
+import type { DeliveryOutput, WritingAttempt } from './delivery-output.ts'
+import { JobOutputError, type OutputWriter } from './output-api.ts'
+
+export interface OutputSource {
+  readonly queue: string
+  readonly checks: ContractChecks | undefined
+  /** It is created by its first use, because most jobs have no output. */
+  readonly deliveryOutput: DeliveryOutput
+}
+
+const WRITTEN = Promise.resolve()
+
+export class AttemptOutput implements WritingAttempt {
+  readonly #source: OutputSource
+  readonly #steps: number | undefined
+  #hasBegun = false
+  #hasEnded = false
+  #refusal: { readonly error: unknown } | undefined
+  #isUsed = false
+  id: number | undefined
+
+  /** @param steps For a step, the number of lists of records that its run has stored. */
+  constructor(source: OutputSource, steps?: number) {
+    this.#source = source
+    this.#steps = steps
+  }
+
+  get writer(): OutputWriter {
+    return { write: (chunk) => this.#write(chunk) }
+  }
+
+  /** Takes back the chunks of an earlier attempt that has been kept, if there is one. */
+  replace(earlier: number | undefined): void {
+    if (earlier === undefined) return
+    this.#isUsed = true
+    void this.#source.deliveryOutput.discard({ id: earlier })
+  }
+
+  /** Refuses further chunks. Returns whether the attempt must now be kept or discarded. */
+  end(): boolean {
+    this.#hasEnded = true
+    return this.#isUsed
+  }
+
+  /** Resolves when all chunks are stored, and rejects if one was refused or cannot be stored. */
+  async keep(): Promise<void> {
+    const { checks, deliveryOutput } = this.#source
+    await checks?.pending
+    await deliveryOutput.confirm()
+    this.#throwIfFailed()
+    // A delivery learns the size of the earlier ones only after its first chunk.
+    deliveryOutput.checkRoom(0)
+  }
+
+  /** Takes the chunks back. If that fails, the queue does it when the delivery has ended. */
+  async discard(): Promise<void> {
+    await this.#source.checks?.pending
+    await this.#source.deliveryOutput.discard(this)
+  }
+
+  /** A caller need not await the promise, because `keep` reports the same error. */
+  #write(chunk: unknown): Promise<void> {
+    const { checks, queue } = this.#source
+    if (this.#hasEnded)
+      return rejected(new DeliveryEndedError('a chunk was written after its attempt had ended'))
+    this.#isUsed = true
+    const refuse = (error: unknown): void => {
+      this.#refusal ??= { error }
+    }
+    try {
+      const add = (kept: unknown) => this.#add(kept)
+      const waiting = checks === undefined ? add(chunk) : checks.writing(queue, chunk, add)
+      waiting?.catch(refuse)
+      return waiting ?? WRITTEN
+    } catch (error) {
+      refuse(error)
+      return rejected(error)
+    }
+  }
+
+  #add(chunk: unknown): Promise<void> | undefined {
+    const { deliveryOutput } = this.#source
+    this.#throwIfFailed()
+    const json = encoded(chunk)
+    if (!this.#hasBegun) deliveryOutput.begin(this, this.#steps)
+    this.#hasBegun = true
+    return deliveryOutput.add(this, json)?.then(() => this.#throwIfFailed())
+  }
+
+  #throwIfFailed(): void {
+    if (this.#refusal !== undefined) throw this.#refusal.error
+    const { failure } = this.#source.deliveryOutput
+    if (failure !== undefined) throw failure
+  }
+}
+
+function rejected(error: unknown): Promise<never> {
+  const promise = Promise.reject(error)
+  promise.catch(() => {})
+  return promise
+}
+
+/** @throws {JobOutputError} If the chunk is too large or is not JSON. */
+function encoded(chunk: unknown): string {
+  let json: string
+  try {
+    // Half of a surrogate pair stays as it is, because the next chunk may have the other half.
+    json = typeof chunk === 'string' ? JSON.stringify(chunk) : encodeValidated(encodeJson, chunk)
+  } catch (cause) {
+    const problem = `a chunk of output cannot be stored (${describeThrown(cause).message}): write plain data`
+    throw new JobOutputError(problem, { cause })
+  }
+  // Only raw JSON has line breaks, and they are white space there.
+  if (json.length <= OUTPUT_CHUNK_CHARACTERS_MAX) return json.replace(/[\n\r]/g, ' ')
+  throw new JobOutputError(
+    `a chunk of output has ${json.length} characters as JSON, and the limit is ${OUTPUT_CHUNK_CHARACTERS_MAX}: split it, or write a reference to the data`,
+  )
+}

@@ -1,0 +1,212 @@
+/**
+ * Writes the output of one delivery of a job. It gives each chunk its offset, publishes it at once,
+ * and stores it a moment later in a batch. The steps of a run share it.
+ */
+import { type Cancel, defined, describeThrown, type Env } from '../../base/index.ts'
+import {
+  OUTPUT_BATCH_CHARACTERS,
+  OUTPUT_BYTES_MAX,
+  type OutputChange,
+  type OutputPosition,
+} from '../../wire/browser.ts'
+import { DeliveryEndedError } from '../errors.ts'
+import {
+  type Delivery,
+  DeliveryRequests,
+  isPassingOrLost,
+  isUnknownToNode,
+} from '../queue/delivery-requests.ts'
+import { JobOutputError } from './output-api.ts'
+import type { OutputPublisher } from './output-publisher.ts'
+
+/** The id of an attempt is known once the queue has marked its beginning. */
+export interface WritingAttempt {
+  id: number | undefined
+}
+
+export interface WritingDelivery extends Delivery {
+  /** The delivery cannot go on, because its queue has taken it back or does not answer. */
+  giveUp(error: Error): void
+}
+
+const STORED_AFTER_MS = 250
+/** A writer waits while this much is not stored. */
+const UNSTORED_CHARACTERS_MAX = 4 * OUTPUT_BATCH_CHARACTERS
+/** About what the id of its attempt and its separators add to a chunk. */
+const LINE_OVERHEAD = 3
+const NOT_ASCII = /[^ -~]/
+
+export class DeliveryOutput {
+  readonly #env: Env
+  readonly #delivery: WritingDelivery
+  readonly #requests: DeliveryRequests
+  readonly #publisher: OutputPublisher
+  /** These chunks have no offsets yet, because a mark is about to open a new range. */
+  readonly #held: (readonly [attempt: WritingAttempt, json: string])[] = []
+  #heldBytes = 0
+  #isMarking = false
+  /** The lines that follow `#storedOffset`. */
+  readonly #unstored: string[] = []
+  #unstoredCharacters = 0
+  #storedOffset = 0
+  /** The size of the job's output, without the held chunks. */
+  #bytes = 0
+  /** The end of the line of requests, which run one after another. It never rejects. */
+  #turn: Promise<void> = Promise.resolve()
+  /** A flush that has not begun yet. */
+  #nextFlush: Promise<void> | undefined
+  #cancelTimer: Cancel | undefined
+  /** Once it is set, nothing more is sent. */
+  failure: Error | undefined
+
+  constructor(env: Env, delivery: WritingDelivery, publisher: OutputPublisher) {
+    this.#env = env
+    this.#delivery = delivery
+    this.#requests = new DeliveryRequests(env, delivery)
+    this.#publisher = publisher
+  }
+
+  /**
+   * Returns a promise if the writer must wait for the storage.
+   * @throws {JobOutputError} If the output is full.
+   */
+  add(attempt: WritingAttempt, json: string): Promise<void> | undefined {
+    const bytes = bytesOf(json)
+    this.checkRoom(bytes)
+    if (this.#isMarking || this.#held.length > 0 || attempt.id === undefined) {
+      this.#held.push([attempt, json])
+      this.#heldBytes += bytes
+    } else this.#place(attempt.id, json, bytes)
+    const isBehind = this.#heldBytes + this.#unstoredCharacters > UNSTORED_CHARACTERS_MAX
+    return isBehind ? this.#flush() : undefined
+  }
+
+  /** @throws {JobOutputError} If the output has no room for this many further bytes. */
+  checkRoom(bytes: number): void {
+    if (this.#bytes + this.#heldBytes + bytes <= OUTPUT_BYTES_MAX) return
+    throw new JobOutputError(
+      `the output of job ${this.#delivery.messageId} has reached its limit of ${OUTPUT_BYTES_MAX} bytes, which includes failed attempts: write a reference to the data instead, or continue in another job`,
+    )
+  }
+
+  /** @param steps For a step, the number of lists of records that its run has stored. */
+  begin(attempt: WritingAttempt, steps: number | undefined): void {
+    void this.#inTurn(() => this.#mark({ begin: defined({ steps }) }, attempt))
+  }
+
+  /** Resolves when all chunks so far are stored and can still count, or when `failure` is set. */
+  confirm(): Promise<void> {
+    return this.#inTurn(() => this.#mark({}))
+  }
+
+  discard(attempt: WritingAttempt): Promise<void> {
+    return this.#inTurn(() => this.#mark({ discard: attempt.id }))
+  }
+
+  /** What is not stored by now belongs to an attempt that does not count. */
+  close(): void {
+    this.failure ??= new DeliveryEndedError(
+      `the handler of job ${this.#delivery.messageId} has ended`,
+    )
+    this.#cancelTimer?.()
+  }
+
+  #place(attempt: number, json: string, bytes: number): void {
+    const line = `${attempt} ${json}`
+    const after = this.#storedOffset + this.#unstored.length
+    this.#unstored.push(line)
+    this.#unstoredCharacters += line.length + 1
+    this.#bytes += bytes
+    const isPublished = this.#publisher.add(this.#delivery.messageId, after, line)
+    if (!isPublished || this.#unstoredCharacters >= OUTPUT_BATCH_CHARACTERS) void this.#flush()
+    else this.#cancelTimer ??= this.#env.timers.after(STORED_AFTER_MS, () => void this.#flush())
+  }
+
+  #flush(): Promise<void> {
+    this.#nextFlush ??= this.#inTurn(() => {
+      this.#nextFlush = undefined
+      return this.#storeAll()
+    })
+    return this.#nextFlush
+  }
+
+  /** Stores the lines that are there now. */
+  async #storeAll(): Promise<void> {
+    this.#cancelTimer?.()
+    this.#cancelTimer = undefined
+    for (let left = this.#unstored.length; left > 0; ) {
+      const count = this.#batchLength()
+      const batch = { after: this.#storedOffset, lines: this.#unstored.slice(0, count).join('\n') }
+      const store = () => this.#requests.ask<{ stored: boolean }>('queue_job_output_store', batch)
+      await this.#requests.confirming(async () => (await store()).stored)
+      this.#unstored.splice(0, count)
+      this.#unstoredCharacters -= batch.lines.length + 1
+      this.#storedOffset += count
+      left -= count
+    }
+  }
+
+  #batchLength(): number {
+    let characters = 0
+    const end = this.#unstored.findIndex((line, at) => {
+      characters += line.length + 1
+      return at > 0 && characters > OUTPUT_BATCH_CHARACTERS
+    })
+    return end === -1 ? this.#unstored.length : end
+  }
+
+  async #mark(what: Partial<OutputChange>, begun?: WritingAttempt): Promise<void> {
+    // An attempt whose first chunk was refused has never begun.
+    if (this.#storedOffset === 0 && (what.begin ?? what.discard) === undefined) return
+    this.#isMarking = true
+    await this.#storeAll()
+    const change = { ...what, key: this.#env.random.ulid(), offset: this.#storedOffset }
+    const { attempt, bytes, offset } = await this.#requests.confirming(async () => {
+      const position = await this.#askForMark(change)
+      return position.is_held && position
+    })
+    if (begun !== undefined) begun.id = attempt
+    this.#storedOffset = offset
+    this.#bytes = bytes
+    this.#isMarking = false
+    const waiting = this.#held.findIndex(([{ id }]) => id === undefined)
+    for (const [{ id }, json] of this.#held.splice(0, waiting < 0 ? this.#held.length : waiting)) {
+      const size = bytesOf(json)
+      this.#heldBytes -= size
+      this.#place(id as number, json, size)
+    }
+  }
+
+  async #askForMark(change: OutputChange): Promise<OutputPosition> {
+    const ask = () => this.#requests.ask<OutputPosition>('queue_job_output_mark', { change })
+    try {
+      return await ask()
+    } catch (error) {
+      if (!isUnknownToNode(error)) throw error
+    }
+    // All functions of queues are missing while their only node restarts.
+    await this.#delivery.ask('queue_job_status', { job_ids: [this.#delivery.messageId] })
+    return ask().catch((cause: unknown) => {
+      const problem = 'output needs nodes of release 0.5.0 or later: upgrade the node of its queue'
+      throw isUnknownToNode(cause) ? new JobOutputError(problem, { cause }) : cause
+    })
+  }
+
+  #inTurn(request: () => Promise<void>): Promise<void> {
+    this.#turn = this.#turn
+      .then(() => (this.failure === undefined ? request() : undefined))
+      .catch((cause: unknown) => {
+        if (this.failure !== undefined) return
+        const isLost = isPassingOrLost(cause)
+        const problem = `the output of job ${this.#delivery.messageId} was refused: ${describeThrown(cause).message}`
+        this.failure = isLost ? (cause as Error) : new JobOutputError(problem, { cause })
+        this.#cancelTimer?.()
+        if (isLost) this.#delivery.giveUp(this.failure)
+      })
+    return this.#turn
+  }
+}
+
+function bytesOf(json: string): number {
+  return LINE_OVERHEAD + (NOT_ASCII.test(json) ? new TextEncoder().encode(json) : json).length
+}

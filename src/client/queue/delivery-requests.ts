@@ -1,0 +1,113 @@
+/** Sends the requests of one delivery of a job to its queue, and repeats those that may pass. */
+import { backOff, describeThrown, type Env, isTransientError } from '../../base/index.ts'
+import { SendBufferFullError } from '../../transport/browser.ts'
+import {
+  MpregError,
+  RPC_CODES,
+  RpcError,
+  thrownClassOf,
+  workflowOfQueue,
+} from '../../wire/browser.ts'
+import { ClientClosedError, DeliveryEndedError, TooManyPendingError } from '../errors.ts'
+import { lacksJobs } from './job-followers.ts'
+import { countedFailures } from './storage-failures.ts'
+
+/** A worker that gave up sooner would lose the results of steps to a restart of the storage. */
+const PATIENCE_MS = 600_000
+/** A worker that is stopping cannot wait that long. */
+const STOPPING_PATIENCE_MS = 30_000
+
+/** The errors of a node that blame the request, so that repeating it cannot help. */
+const MISTAKES: readonly unknown[] = [
+  'JobArgumentError',
+  'QueueOptionError',
+  'QueueSenderError',
+  'UnknownQueueOptionError',
+]
+
+/** The members of `JobMessage` that its requests need. */
+export interface Delivery {
+  readonly queue: string
+  readonly messageId: string
+  readonly attempt: number
+  readonly consumerId: string
+  readonly isSettled: boolean
+  readonly isConsumerStopping: boolean
+  ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
+}
+
+export class DeliveryRequests<Message extends Delivery = Delivery> {
+  readonly #env: Env
+  readonly message: Message
+  /** When the latest request was sent whose answer has confirmed the delivery, in monotonic ms. */
+  confirmedMs = Number.NEGATIVE_INFINITY
+
+  constructor(env: Env, message: Message) {
+    this.#env = env
+    this.message = message
+  }
+
+  get #name(): string {
+    const { messageId, queue } = this.message
+    return `${workflowOfQueue(queue) === undefined ? 'job' : 'run'} ${messageId}`
+  }
+
+  ask<Answer>(fun: string, kwargs: object): Promise<Answer> {
+    const { attempt, consumerId, messageId } = this.message
+    const claim = { job_id: messageId, subscriber_id: consumerId, attempt }
+    return this.message.ask(fun, { ...claim, ...kwargs }) as Promise<Answer>
+  }
+
+  /** @param request Resolves with false if the storage says that the delivery is over. */
+  async confirming<T>(request: () => Promise<T | false>): Promise<T> {
+    const { message } = this
+    const { clock } = this.#env
+    const firstMs = clock.monotonic()
+    for (let failures = 1; !message.isSettled; failures++) {
+      const sentMs = clock.monotonic()
+      try {
+        const answer = await request()
+        if (answer === false) break
+        this.confirmedMs = Math.max(this.confirmedMs, sentMs)
+        return answer
+      } catch (error) {
+        if (!mayPass(error)) throw error
+        if (sentMs - firstMs >= (message.isConsumerStopping ? STOPPING_PATIENCE_MS : PATIENCE_MS))
+          throw new QueueUnavailableError(
+            `the queue of ${this.#name} does not answer: ${describeThrown(error).message}`,
+            { cause: error },
+          )
+        failures = countedFailures(error, failures)
+        await backOff(this.#env, failures)
+      }
+    }
+    throw new DeliveryEndedError(`${this.#name} was cancelled, or another worker has taken it`)
+  }
+}
+
+/** The worker gives the job back, and the queue delivers it again. */
+export class QueueUnavailableError extends MpregError {
+  override readonly name = 'QueueUnavailableError'
+  readonly code = 'queue_unavailable'
+}
+
+/** A request fails on the node while the queue's node or its storage is unavailable. */
+export function mayPass(error: unknown): boolean {
+  if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed)
+    return !MISTAKES.includes(thrownClassOf(error))
+  const isBusy = error instanceof TooManyPendingError || error instanceof SendBufferFullError
+  return isBusy || isTransientError(error, true)
+}
+
+/** An older node either lacks a new function, or does not count it among a consumer's rights. */
+export function isUnknownToNode(error: unknown): boolean {
+  const code = error instanceof RpcError ? error.rpcCode : undefined
+  return lacksJobs(error) || code === RPC_CODES.commandNotFound || code === RPC_CODES.forbidden
+}
+
+/** Returns whether a request has failed for a reason that another delivery may not meet. */
+export function isPassingOrLost(error: unknown): boolean {
+  return [DeliveryEndedError, ClientClosedError, QueueUnavailableError].some(
+    (kind) => error instanceof kind,
+  )
+}

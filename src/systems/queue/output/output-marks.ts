@@ -1,0 +1,136 @@
+/**
+ * Decides which chunks of a job count, and what a reader has to drop.
+ *
+ * *Marks* divide the offsets into ranges. Each mark closes one range at its last stored chunk, and
+ * opens the next one. A writer that has lost its job can add only to a closed range, where no
+ * reader looks, as with a fenced ledger of Apache BookKeeper. An offset also tells how many marks
+ * its reader has known, so a reader needs nothing else to resume.
+ *
+ *     mark 0: attempt 1 begins             range 1: 100000001 "Hel", 100000002 "lo"
+ *     mark 1: attempt 1 is discarded       range 2 is empty
+ *     mark 2: attempt 3 begins             range 3: 300000001 "Hi"
+ */
+import type { JobAttempt } from '../../../wire/index.ts'
+
+/** The number of offsets in a range. No job has room for as many chunks. */
+export const RANGE_SIZE = 100_000_000
+
+/** Identifies an entry in the job's log of attempts. */
+export type Delivery = Pick<JobAttempt, 'attempt' | 'started_at' | 'worker'>
+
+export interface Mark {
+  /** The last offset of the range that the mark closes. */
+  readonly end: number
+  /** The size of all stored chunks and marks before it. */
+  readonly bytes: number
+  /** These two are set if a writer has asked for the mark. The new range is then that writer's. */
+  readonly key?: string | undefined
+  readonly delivery?: Delivery | undefined
+  /** An attempt begins. Its id is the number of the new range. */
+  readonly begin?: { readonly steps?: number | undefined } | undefined
+  readonly kept?: readonly number[] | undefined
+  readonly discarded?: readonly number[] | undefined
+}
+
+/** Consecutive chunks, each with the id of its attempt, and the offset before the first one. */
+export interface Batch {
+  readonly after: number
+  readonly lines: readonly string[]
+}
+
+export interface Selection {
+  readonly chunks: [offset: number, json: string][]
+  /** The reader has come this far, also past chunks that do not count. */
+  readonly after: number
+}
+
+/** What the offset and the punctuation of a chunk add to a page. */
+const CHUNK_OVERHEAD = 20
+
+export function rangeOf(offset: number): number {
+  return Math.floor(offset / RANGE_SIZE)
+}
+
+export class OutputMarks {
+  readonly #marks: Mark[] = []
+  readonly #discarded = new Set<number>()
+  /** The attempts that are neither kept nor discarded yet. All belong to one delivery. */
+  readonly undecided = new Map<number, Mark>()
+
+  get length(): number {
+    return this.#marks.length
+  }
+
+  get last(): Mark | undefined {
+    return this.#marks.at(-1)
+  }
+
+  /** The offset before the first chunk of the last range. */
+  get lastStart(): number {
+    return this.length * RANGE_SIZE
+  }
+
+  /** Whether a writer may still add to the last range. */
+  get isOpen(): boolean {
+    return this.last?.delivery !== undefined
+  }
+
+  /** The delivery whose end has yet to be marked, or whose attempts are undecided. */
+  get delivery(): Delivery | undefined {
+    return this.last?.delivery ?? this.undecided.values().next().value?.delivery
+  }
+
+  has(key: string): boolean {
+    return this.#marks.some((mark) => mark.key === key)
+  }
+
+  add(mark: Mark): void {
+    const { begin, discarded = [], kept = [] } = mark
+    this.#marks.push(mark)
+    if (begin !== undefined) this.undecided.set(this.length, mark)
+    for (const attempt of discarded) this.#discarded.add(attempt)
+    for (const attempt of [...kept, ...discarded]) this.undecided.delete(attempt)
+  }
+
+  /**
+   * Returns the offset up to which the chunks of a reader still count.
+   * @param known The number of marks of which the reader has been told.
+   */
+  validUntil(after: number, known: number): number {
+    const range = rangeOf(after)
+    // The reader knows more than the storage, which has been restored or has another job now.
+    if (Math.max(range, known) > this.length) return 0
+    const end = this.#marks[range]?.end ?? (this.isOpen ? after : this.lastStart)
+    let valid = Math.min(after, end)
+    for (const { discarded = [] } of this.#marks.slice(Math.max(range, known)))
+      for (const attempt of discarded) valid = Math.min(valid, attempt * RANGE_SIZE)
+    return valid
+  }
+
+  /** Moves from the end of a closed range to the start of the next one that may have chunks. */
+  skipEnds(after: number): number {
+    let next = after
+    while (next >= (this.#marks[rangeOf(next)]?.end ?? Number.POSITIVE_INFINITY))
+      next = (rangeOf(next) + 1) * RANGE_SIZE
+    return next
+  }
+
+  /** Returns the chunks that count, from an offset up to the first gap or the size of a page. */
+  select(batches: readonly Batch[], from: number, charactersMax: number): Selection {
+    const chunks: Selection['chunks'] = []
+    let after = this.skipEnds(from)
+    let characters = 0
+    for (const batch of batches)
+      while (after >= batch.after && after < batch.after + batch.lines.length) {
+        const line = batch.lines[after - batch.after] as string
+        const space = line.indexOf(' ')
+        if (!this.#discarded.has(Number(line.slice(0, space)))) {
+          characters += line.length + CHUNK_OVERHEAD
+          if (characters > charactersMax && chunks.length > 0) return { chunks, after }
+          chunks.push([after + 1, line.slice(space + 1)])
+        }
+        after = this.skipEnds(after + 1)
+      }
+    return { chunks, after }
+  }
+}

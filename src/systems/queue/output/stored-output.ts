@@ -1,0 +1,199 @@
+/**
+ * The stored output of one job. Its marks and its batches of chunks are parts of the job, so this
+ * one class serves every storage, and the output is merged and pruned with its job.
+ *
+ * A worker that crashes cannot take its chunks back. So whichever node next reads or writes the
+ * output decides from the job itself which attempts have counted, and adds the mark.
+ */
+import { JOB_PARTS, numberedPart } from '../../../storage/index.ts'
+import type {
+  JobAttempt,
+  JobReport,
+  OutputChange,
+  OutputPosition,
+  StepRecord,
+} from '../../../wire/index.ts'
+import type { JobStore } from '../front/jobs/job-store.ts'
+import { numberedParts } from '../front/jobs/numbered-parts.ts'
+import { isHeld, type StepClaim } from '../front/jobs/step-store.ts'
+import {
+  type Batch,
+  type Delivery,
+  type Mark,
+  OutputMarks,
+  RANGE_SIZE,
+  rangeOf,
+} from './output-marks.ts'
+
+type Extent = Pick<Mark, 'bytes' | 'end'>
+
+/** A read that returns fewer characters than this has certainly reached the last mark. */
+const SHORT_READ = 100_000
+
+/**
+ * The methods that read or add marks must not run concurrently. All may reject with StorageError.
+ */
+export class StoredOutput {
+  readonly #jobs: JobStore
+  readonly #id: string
+  #lastText = ''
+  marks = new OutputMarks()
+
+  constructor(jobs: JobStore, id: string) {
+    this.#jobs = jobs
+    this.#id = id
+  }
+
+  /** Reads the new marks. The last known one is read again, in case the job is another one now. */
+  async load(): Promise<void> {
+    for (let isMore = true; isMore; ) {
+      const known = this.marks.length
+      const before = known < 2 ? '' : numberedPart(JOB_PARTS.outputMark, known - 2)
+      const parts = await this.#jobs.parts(this.#id, JOB_PARTS.outputMark, before)
+      if (known > 0 && parts[0]?.value !== this.#lastText) {
+        this.marks = new OutputMarks()
+        continue
+      }
+      for (const { value } of parts.slice(Math.min(1, known))) this.marks.add(JSON.parse(value))
+      this.#lastText = parts.at(-1)?.value ?? ''
+      const characters = parts.reduce((sum, { value }) => sum + value.length, 0)
+      isMore = this.marks.length > known && characters > SHORT_READ
+    }
+  }
+
+  /** Returns about a page of batches, from the one that has the chunk after this offset. */
+  async read(after: number, charactersMax: number): Promise<Batch[]> {
+    const prefix = JOB_PARTS.outputChunks
+    const parts = await this.#jobs.parts(this.#id, prefix, batchName(after), charactersMax)
+    return parts.map(({ name, value }) => {
+      const lines = value.split('\n')
+      return { after: offsetIn(name) - lines.length, lines }
+    })
+  }
+
+  /** Stores the batch that ends at this offset. Returns false if the delivery is over. */
+  async write(claim: StepClaim, end: number, lines: string): Promise<boolean> {
+    if (!(await isHeld(this.#jobs.steps, claim))) return false
+    await this.#jobs.addParts([{ id: this.#id, name: batchName(end), value: lines }])
+    return true
+  }
+
+  /** Also confirms that all chunks which the writer has stored are there, and can still count. */
+  async change(claim: StepClaim, change: OutputChange): Promise<OutputPosition> {
+    const { begin, discard, key, offset } = change
+    for (await this.load(); this.marks.last?.key !== key; ) {
+      const delivery = await this.#running()
+      if (!isOf(claim, delivery)) return { is_held: false }
+      // A run may be delivered twice in one millisecond, and then only its writer is another one.
+      const isNewWriter = offset === 0 && !this.marks.has(key)
+      if (await this.#settleUnless(isNewWriter ? undefined : delivery)) continue
+      const extent = await this.#extent()
+      if (offset !== (this.marks.isOpen ? extent.end : 0)) return { is_held: false }
+      if (begin === undefined && discard === undefined)
+        return { is_held: true, attempt: 0, offset, bytes: extent.bytes }
+      const discarded = discard === undefined ? undefined : [discard]
+      await this.#add({ ...extent, key, delivery, begin, discarded })
+    }
+    const { last, lastStart, length } = this.marks
+    return { is_held: true, attempt: length, offset: lastStart, bytes: (last as Mark).bytes }
+  }
+
+  /** Closes the range of a delivery that is over, and decides on its attempts. */
+  async settle(): Promise<void> {
+    while (this.marks.delivery !== undefined)
+      if (!(await this.#settleUnless(await this.#running()))) return
+  }
+
+  /** A run that continues as a new one deletes the records from which its attempts are judged. */
+  async settleBeforeRestart(claim: StepClaim): Promise<void> {
+    for (await this.load(); this.marks.delivery !== undefined; )
+      if (!isOf(claim, await this.#running()) || !(await this.#settleUnless(undefined))) return
+  }
+
+  /**
+   * Returns false if there was nothing to mark.
+   * @param running The delivery that was in flight at some time after the marks were read.
+   */
+  async #settleUnless(running: Delivery | undefined): Promise<boolean> {
+    const { delivery, isOpen, undecided } = this.marks
+    if (delivery === undefined || isSame(delivery, running)) return false
+    const ended = (await this.#attemptLog()).find((entry) => isSame(delivery, entry))
+    const { error, state } = await this.#report()
+    const hasCompleted = state === 'completed' && ended?.ended_at != null && ended.error === null
+    // The chunks of a cancelled delivery stay undecided, because a retry discards them after all.
+    const isCancelled = state === 'cancelled' && ended?.error === error
+    const recorded = await this.#recordedAttempts()
+    const kept: number[] = []
+    const discarded: number[] = []
+    for (const [attempt, { begin }] of undecided)
+      if (begin?.steps === undefined ? hasCompleted : recorded.has(attempt)) kept.push(attempt)
+      else if (!isCancelled) discarded.push(attempt)
+    if (!isOpen && kept.length + discarded.length === 0) return false
+    await this.#add({ ...(await this.#extent()), kept, discarded })
+    return true
+  }
+
+  /** The attempt of a step counts if the step's record names it. */
+  async #recordedAttempts(): Promise<Set<number | undefined>> {
+    const [first] = this.marks.undecided.values()
+    const recorded = new Set<number | undefined>()
+    if (first?.begin?.steps === undefined) return recorded
+    for await (const list of numberedParts(this.#jobs, this.#id, JOB_PARTS.step, first.begin.steps))
+      for (const { output } of JSON.parse(list) as StepRecord[]) recorded.add(output)
+    return recorded
+  }
+
+  /** A crash of the queue's node leaves an attempt without an end, so the state is needed too. */
+  async #running(): Promise<Delivery | undefined> {
+    const [{ state }, log] = await Promise.all([this.#report(), this.#attemptLog()])
+    const entry = state === 'running' ? log.findLast((one) => one.ended_at === null) : undefined
+    return entry && { attempt: entry.attempt, worker: entry.worker, started_at: entry.started_at }
+  }
+
+  async #report(): Promise<JobReport> {
+    return (await this.#jobs.reports([this.#id]))[0] as JobReport
+  }
+
+  async #attemptLog(): Promise<readonly JobAttempt[]> {
+    return (await this.#jobs.stored(this.#id))?.attemptLog ?? []
+  }
+
+  async #extent(): Promise<Extent> {
+    const { isOpen, last, lastStart, length } = this.marks
+    const batches = isOpen ? await this.#jobs.partSizes(this.#id, rangeName(length)) : []
+    const before = (last?.bytes ?? 0) + this.#lastText.length
+    const name = batches.at(-1)?.name
+    return {
+      end: name === undefined ? lastStart : offsetIn(name),
+      bytes: batches.reduce((sum, { size }) => sum + size, before),
+    }
+  }
+
+  /** If nodes add a mark at the same time, the first one stays, and all of them then read it. */
+  async #add(mark: Mark): Promise<void> {
+    const name = numberedPart(JOB_PARTS.outputMark, this.marks.length)
+    await this.#jobs.addParts([{ id: this.#id, name, value: JSON.stringify(mark) }])
+    await this.load()
+  }
+}
+
+function isOf(claim: StepClaim, delivery: Delivery | undefined): boolean {
+  return delivery?.worker === claim.consumer && delivery.attempt === claim.attempt
+}
+
+function isSame(a: Delivery, b: Delivery | undefined): boolean {
+  return a.started_at === b?.started_at && a.attempt === b.attempt && a.worker === b.worker
+}
+
+function rangeName(range: number): string {
+  return numberedPart(JOB_PARTS.outputChunks, range)
+}
+
+/** A batch is named after its last offset, in sixteen digits. */
+function batchName(offset: number): string {
+  return numberedPart(rangeName(rangeOf(offset)), offset % RANGE_SIZE)
+}
+
+function offsetIn(name: string): number {
+  return Number(name.slice(JOB_PARTS.outputChunks.length))
+}
