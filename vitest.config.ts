@@ -21,7 +21,7 @@ const simulated = [
   'client/presence',
   'diagnosis/detectors',
   'fabric/{discovery,doctor,explanations,fabric,federation,forwarding,hubs,losses}',
-  'fabric/{namespace-policy,own-changes,topologies}',
+  'fabric/{backlog-gaps,namespace-policy,own-changes,topologies}',
   'monitoring/{measured-work,measured-messages}',
   'queue/{jobs-in-fabric,one-queue,queue-federation,queue-reach,trouble}',
   'output/generated',

@@ -28,6 +28,11 @@ export interface RealEnvOptions {
  * `monotonic()` is never affected by one.
  */
 export function createRealEnv(options: RealEnvOptions): Env {
+  return { ...createLiteEnv(options), uncaught: UNCAUGHT }
+}
+
+/** Like {@link createRealEnv}, without what only workers need. It keeps `mpreg/lite` small. */
+export function createLiteEnv(options: RealEnvOptions): Env {
   const random = createSystemRandom()
   const timers = createTimers(options, random)
   return {
@@ -35,7 +40,6 @@ export function createRealEnv(options: RealEnvOptions): Env {
     timers,
     random,
     log: options.log,
-    uncaught: UNCAUGHT,
     ...('ononline' in globalThis && { onOnline }),
   }
 }
@@ -61,7 +65,9 @@ interface NodeProcess {
   on(event: 'uncaughtExceptionMonitor', listener: ErrorListener): void
 }
 
-const UNCAUGHT = uncaughtErrorsOf((globalThis as { process?: unknown }).process as NodeProcess)
+const UNCAUGHT = /* @__PURE__ */ uncaughtErrorsOf(
+  (globalThis as { process?: unknown }).process as NodeProcess,
+)
 
 /**
  * The async context is created on first use, because it slows every promise on Node.js 22. The

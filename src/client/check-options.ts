@@ -157,6 +157,7 @@ const RULES = {
   } satisfies OptionRules<RequestOptions & { idempotent?: boolean }>,
   subscribe: {
     backlogSeconds: is.seconds,
+    onGap: is.callback,
     onLost: is.callback,
     presence: is.anything,
     queueMax: is.count,

@@ -2,6 +2,7 @@
  * The base class of the single-node client and the cluster client. It implements the operations
  * that are built from calls, publications and subscriptions.
  */
+
 import type {
   Coordination,
   Env,
@@ -45,6 +46,7 @@ import type {
   Subscription,
   SubscriptionRequest,
 } from './topics/subscription.ts'
+import { warnOfGap } from './topics/subscription.ts'
 import { tracedReceiver } from './traced-call.ts'
 
 export type SubscribeArguments = [
@@ -150,10 +152,12 @@ export abstract class ClientBase extends QueueClient {
     patterns: string | readonly string[],
     options: MessagesOptions = {},
   ): AsyncIterableIterator<Message> {
+    const log = this.#env.log.scope('client.pubsub')
+    const { onGap = (gap) => warnOfGap(log, patterns, gap) } = options
     return streamOf(
       (...args) => this.subscribe(...args),
       patterns,
-      options,
+      { ...options, onGap },
       ({ topic }) => this.losses.add('dropped', topic),
     )
   }

@@ -351,6 +351,7 @@ export class NodeClient extends ClientBase {
       this.#badFrame(`it is ${frame === null ? 'null' : `a ${typeof frame}`}`)
     else if (frame.role === 'auth-expiring') void this.#login.renew(this.#connection)
     else if (frame.role === 'pubsub-ended') this.#subscriptions.ended(frame)
+    else if (frame.role === 'pubsub-backlog') this.#subscriptions.noticed(frame)
     else if (frame.role !== 'pubsub-notification' && frame.role !== 'pubsub-notification-batch')
       this.#handleAnswer(frame, text)
     else if (!this.#subscriptions.notified(frame)) this.#framesIgnored++

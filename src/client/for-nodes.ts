@@ -15,6 +15,7 @@ export type { TypedPresence, TypedQueueMethods } from './contract/typed-client.t
 export type { ValueForm } from './contract/value-forms.ts'
 export { InProcessClient, type OwnNode, type PlainSend } from './in-process-client.ts'
 export type { QueueManagement, QueueOptions } from './queue/management-api.ts'
-export { SeenIds } from './topics/seen-ids.ts'
+export { BacklogPosition, lendPosition, POSITION } from './topics/backlog-position.ts'
+export type { SubscriptionRequest } from './topics/subscription.ts'
 export type { ValueWarnings } from './value-warnings.ts'
 export type { WorkflowMethods } from './workflows/workflow-api.ts'

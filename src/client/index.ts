@@ -43,6 +43,7 @@ export {
   TransportTimeoutError,
 } from '../transport/browser.ts'
 export type {
+  Gap,
   JobAttempt,
   JobDetails,
   JobPage,

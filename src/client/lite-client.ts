@@ -3,7 +3,7 @@
  * shares the login, the reconnects and the subscriptions with the full client, and leaves out the
  * batching and the data structures that only a busy server needs.
  */
-import { consoleLogWith, createRealEnv, type Env, maskCredentials } from '../base/index.ts'
+import { consoleLog, createLiteEnv, type Env, maskCredentials } from '../base/index.ts'
 import {
   type CloseInfo,
   type Connection,
@@ -73,7 +73,7 @@ export class LiteNodeClient {
 
   constructor(dial: Dial, options: LiteOptions) {
     allowOnly(options, ['authToken', 'env', 'onState', 'timeoutMs', 'tokenInUrl', 'url'])
-    const env = options.env ?? createRealEnv({ log: consoleLogWith(undefined) })
+    const env = options.env ?? createLiteEnv({ log: consoleLog })
     this.#options = options
     this.#url = maskCredentials(options.url)
     this.#env = env
@@ -123,7 +123,7 @@ export class LiteNodeClient {
     receive: (message: Message) => void,
     options: SubscribeOptions = {},
   ): Promise<Subscription> {
-    allowOnly(options, ['backlogSeconds', 'onLost'])
+    allowOnly(options, ['backlogSeconds', 'onGap', 'onLost'])
     return this.#subscriptions.subscribe(patterns, receive, options)
   }
 
@@ -192,6 +192,7 @@ export class LiteNodeClient {
     }
     if (frame.role === 'auth-expiring') void this.#login.renew(this.#connection)
     else if (frame.role === 'pubsub-ended') this.#subscriptions.ended(frame)
+    else if (frame.role === 'pubsub-backlog') this.#subscriptions.noticed(frame)
     else if (!this.#subscriptions.notified(frame)) this.#answer(frame)
   }
 

@@ -10,6 +10,7 @@
  */
 import { type Clock, TopicTrie } from '../base/index.ts'
 import type { Message, TopicPattern } from '../wire/index.ts'
+import { DroppedTopics, type LastDrop, reportedId, UNKNOWN_ID } from './dropped-topics.ts'
 
 export interface BacklogOptions {
   readonly messagesPerTopicMax: number
@@ -38,6 +39,12 @@ export interface KeptMessage {
   readonly order: number
 }
 
+export interface Lacks {
+  /** The id of the newest dropped message of each topic. */
+  readonly dropped: string[]
+  readonly hasRestarted: boolean
+}
+
 interface Entry extends KeptMessage {
   readonly bytes: number
   readonly topic: Topic
@@ -47,7 +54,7 @@ interface Entry extends KeptMessage {
   newerInTopic: Entry | undefined
 }
 
-interface Topic {
+interface Topic extends LastDrop {
   oldest: Entry | undefined
   newest: Entry | undefined
   count: number
@@ -57,6 +64,7 @@ interface Topic {
 const ENTRY_BYTES = 160
 /** Expired messages are removed once every this many additions. */
 const PURGE_EVERY = 64
+const DROPPED_IDS_MAX = 100
 /**
  * The number of characters sampled to estimate whether the JavaScript engine stores a long text
  * with one or two bytes per character.
@@ -81,10 +89,32 @@ function isWide(text: string): boolean {
   return false
 }
 
+/** Returns the topics that match any of the patterns. */
+function matching<T>(
+  topics: ReadonlyMap<string, T>,
+  patterns: readonly TopicPattern[],
+): [string, T][] {
+  const wildcards = new TopicTrie<true>()
+  const exact = new Set<string>()
+  for (const { pattern, exact: isExact } of patterns) {
+    if (isExact) exact.add(pattern)
+    else wildcards.add(pattern, true)
+  }
+  const found: [string, T][] = []
+  for (const name of exact.size === patterns.length ? exact : topics.keys()) {
+    const topic = exact.has(name) || wildcards.match(name).length > 0 ? topics.get(name) : undefined
+    if (topic !== undefined) found.push([name, topic])
+  }
+  return found
+}
+
 export class Backlog {
   readonly #clock: Clock
   readonly #options: BacklogOptions
   readonly #topics = new Map<string, Topic>()
+  readonly #droppedTopics = new DroppedTopics()
+  /** When the messages of an earlier run were restored. What that run has lost is not known. */
+  #restoredMs = Number.NEGATIVE_INFINITY
   #oldest: Entry | undefined
   #newest: Entry | undefined
   #bytes = 0
@@ -114,15 +144,8 @@ export class Backlog {
     if (windowSeconds <= 0) return []
     const expiredMs =
       this.#clock.monotonic() - Math.min(windowSeconds, this.#options.retentionSeconds) * 1000
-    const wildcards = new TopicTrie<true>()
-    const exact = new Set<string>()
-    for (const { pattern, exact: isExact } of patterns) {
-      if (isExact) exact.add(pattern)
-      else wildcards.add(pattern, true)
-    }
     const found: Entry[] = []
-    for (const [name, topic] of this.#topics) {
-      if (!exact.has(name) && wildcards.match(name).length === 0) continue
+    for (const [, topic] of matching(this.#topics, patterns)) {
       for (
         let entry = topic.newest;
         entry !== undefined && entry.arrivedMs >= expiredMs;
@@ -131,6 +154,27 @@ export class Backlog {
         found.push(entry)
     }
     return found.sort((a, b) => a.order - b.order).map(({ message }) => message)
+  }
+
+  /**
+   * Returns what a replay with the same arguments lacks.
+   * @param isHidden Says which topics to leave out.
+   */
+  lacks(
+    patterns: readonly TopicPattern[],
+    windowSeconds: number,
+    isHidden: (topic: string) => boolean,
+  ): Lacks {
+    this.#purge()
+    const fromMs = this.#clock.monotonic() - windowSeconds * 1000
+    const { forgottenMs, topics } = this.#droppedTopics
+    const ids = [...matching(this.#topics, patterns), ...matching(topics, patterns)]
+      .filter(([name, { droppedMs }]) => droppedMs >= fromMs && !isHidden(name))
+      .map(([, { droppedId }]) => droppedId)
+    return {
+      dropped: forgottenMs >= fromMs || ids.length > DROPPED_IDS_MAX ? [UNKNOWN_ID] : ids,
+      hasRestarted: this.#restoredMs >= fromMs,
+    }
   }
 
   /**
@@ -150,6 +194,7 @@ export class Backlog {
    */
   restore({ arrivedMs, message, order }: KeptMessage): void {
     this.#additions = order
+    this.#restoredMs = this.#clock.monotonic()
     this.#add(message, arrivedMs)
   }
 
@@ -196,7 +241,12 @@ export class Backlog {
     entry.newer = undefined
     entry.newerInTopic = undefined
     topic.count--
-    if (topic.count === 0) this.#topics.delete(entry.message.topic)
+    topic.droppedId = reportedId(entry.message.messageId)
+    topic.droppedMs = entry.arrivedMs
+    if (topic.count === 0) {
+      this.#topics.delete(entry.message.topic)
+      this.#droppedTopics.add(entry.message.topic, topic)
+    }
     this.#bytes -= entry.bytes
     this.#count--
   }
@@ -209,10 +259,22 @@ export class Backlog {
 
   #add(message: Message, arrivedMs: number): void {
     const size = heldBytes(message)
-    if (size > this.#options.bytesMax) return
+    if (size > this.#options.bytesMax) {
+      this.#droppedTopics.add(message.topic, {
+        droppedId: reportedId(message.messageId),
+        droppedMs: arrivedMs,
+      })
+      return
+    }
     let topic = this.#topics.get(message.topic)
     if (topic === undefined) {
-      topic = { oldest: undefined, newest: undefined, count: 0 }
+      topic = {
+        oldest: undefined,
+        newest: undefined,
+        count: 0,
+        droppedId: UNKNOWN_ID,
+        droppedMs: Number.NEGATIVE_INFINITY,
+      }
       this.#topics.set(message.topic, topic)
     }
     this.#link({

@@ -8,7 +8,7 @@
  */
 import { type Env, type LogScope, TopicTrie, type TopicTrieStats } from '../base/index.ts'
 import type { Message, Subscription } from '../wire/index.ts'
-import { Backlog, type BacklogOptions, type BacklogSnapshot } from './backlog.ts'
+import { Backlog, type BacklogOptions, type BacklogSnapshot, type Lacks } from './backlog.ts'
 
 /**
  * The owner of subscriptions, which is either a client session or in-process code. Its
@@ -273,6 +273,16 @@ export class TopicExchange implements Exchange {
     const kept = this.#backlog.replay(patterns, seconds)
     const prefix = this.#ruled?.prefix
     return prefix === undefined ? kept : kept.filter(({ topic }) => !topic.startsWith(prefix))
+  }
+
+  /** Returns what {@link keptFor} lacks. */
+  lacks(patterns: Subscription['patterns'], seconds: number): Lacks {
+    const prefix = this.#ruled?.prefix
+    return this.#backlog.lacks(
+      patterns,
+      seconds,
+      (topic) => prefix !== undefined && topic.startsWith(prefix),
+    )
   }
 
   rule(topics: RuledTopics): void {

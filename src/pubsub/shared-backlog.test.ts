@@ -28,7 +28,9 @@ function createNode(kept: readonly Message[] = []) {
   const backlog = new SharedBacklog({
     env,
     foundCharactersMax: 1_000,
-    exchange: { keptFor: () => [...kept] },
+    exchange: { keptFor: () => [...kept], lacks: () => ({ dropped: [], hasRestarted: false }) },
+    members: () => ['near', 'close'],
+    readsLosses: (id) => id === 'close',
     nodes: () => ['near', 'close'],
     isOfCluster: (id) => id !== 'far',
     send(to, frame) {
@@ -55,7 +57,26 @@ describe('the backlog of other nodes', () => {
     const id = sent[0]?.payload.id
     backlog.receive('near', { id, messages: [message('1').text] })
     backlog.receive('close', { id, messages: [message('1').text, message('2').text, '{'] })
-    expect((await answer)?.map(({ messageId }) => messageId)).toEqual(['1', '2'])
+    expect((await answer)?.messages.map(({ messageId }) => messageId)).toEqual(['1', '2'])
+  })
+
+  it('names the newest message that did not fit into an answer, except to an older node', () => {
+    const { backlog, sent } = createNode(
+      ['1', '2', '3'].map((id) => message(id, 'x'.repeat(1.5e6))),
+    )
+    for (const node of ['near', 'close'])
+      backlog.receive(node, { id: 'q', patterns: subscription.patterns, seconds: 60 })
+    expect(sent.map(({ payload }) => payload.losses?.dropped)).toEqual([undefined, ['2']])
+  })
+
+  it('has unknown losses if a node does not state them, or its answer finds no room', async () => {
+    const { backlog, sent } = createNode()
+    const answer = backlog.ask(subscription)
+    const id = sent[0]?.payload.id
+    const losses = { instance: 'i', dropped: [], lost_node: false }
+    backlog.receive('near', { id, messages: [] })
+    backlog.receive('close', { id, messages: [message('1', 'x'.repeat(1_000)).text], losses })
+    expect((await answer)?.losses).toEqual([undefined, undefined])
   })
 
   it('uses limited memory, however many subscriptions request it at once', async () => {
@@ -65,13 +86,13 @@ describe('the backlog of other nodes', () => {
     const ids = sent.filter(({ to }) => to === 'near').map(({ payload }) => payload.id)
     for (const id of ids) backlog.receive('near', { id, messages: [large] })
     for (const id of ids) backlog.receive('close', { id, messages: [] })
-    const counts = (await Promise.all(answers)).map((messages) => messages?.length)
+    const counts = (await Promise.all(answers)).map((answer) => answer?.messages.length)
     expect(counts).toEqual([1, 1, 1, 0])
     // Capacity is available again.
     const next = backlog.ask(subscription)
     const id = sent.at(-1)?.payload.id
     backlog.receive('near', { id, messages: [large] })
     backlog.receive('close', { id, messages: [] })
-    expect(await next).toHaveLength(1)
+    expect((await next)?.messages).toHaveLength(1)
   })
 })

@@ -1,8 +1,7 @@
 /**
  * Fetches the backlog for a new subscription from other nodes. A message is kept on the node where
  * it was published and on the nodes where it had a subscriber, so a node asks the other nodes of
- * its cluster for their backlogs. A client that moves here from a node that has stopped therefore
- * misses nothing.
+ * its cluster for their backlogs. Each node also says what its answer may lack.
  */
 import type { Cancel, Env, LogScope } from '../base/index.ts'
 import {
@@ -17,14 +16,19 @@ import {
   readBacklogFrame,
   type Subscription,
 } from '../wire/index.ts'
-import type { Exchange } from './exchange.ts'
+import { reportedId } from './dropped-topics.ts'
+import type { TopicExchange } from './exchange.ts'
 import { readMessage } from './forwarding.ts'
 
 export interface SharedBacklogDeps {
-  readonly env: Pick<Env, 'log' | 'random' | 'timers'>
-  readonly exchange: Pick<Exchange, 'keptFor'>
+  readonly env: Pick<Env, 'clock' | 'log' | 'random' | 'timers'>
+  readonly exchange: Pick<TopicExchange, 'keptFor' | 'lacks'>
   /** Returns the linked nodes of this cluster that can be asked for their backlog. */
   nodes(): readonly string[]
+  /** Returns all other nodes of this cluster, whether they can be asked or not. */
+  members(): readonly string[]
+  /** Returns whether a linked node reads the losses in an answer. */
+  readsLosses(nodeId: string): boolean
   /**
    * Returns whether a linked node belongs to this cluster. Nodes of other clusters get no backlog,
    * only the messages that they subscribe to.
@@ -39,11 +43,20 @@ export interface SharedBacklogDeps {
   readonly foundCharactersMax?: number
 }
 
+export type Losses = NonNullable<BacklogAnswer['losses']>
+
+export interface OthersBacklog {
+  readonly messages: readonly Message[]
+  /** The losses of each other node, or undefined where they are unknown. */
+  readonly losses: readonly (Losses | undefined)[]
+}
+
 /** A pending backlog request for one subscription. */
 interface PendingRequest {
   /** The nodes that have not answered yet. */
   readonly waiting: Set<string>
   readonly found: Map<string, Message>
+  readonly losses: Map<string, Losses | undefined>
   characters: number
   finish(): void
 }
@@ -65,14 +78,49 @@ const ANSWER_CHARACTERS_MAX = 2 * 1024 * 1024
 const FOUND_CHARACTERS_MAX = 64 * 1024 * 1024
 
 export class SharedBacklog {
+  /** Identifies this run of the node. */
+  readonly instance: string
   readonly #deps: SharedBacklogDeps
   readonly #log: LogScope
   readonly #pending = new Map<string, PendingRequest>()
+  readonly #watchers = new Set<() => void>()
   #foundCharacters = 0
+  /** When a link within the cluster was last lost, in monotonic milliseconds. */
+  #lostLinkMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: SharedBacklogDeps) {
     this.#deps = deps
     this.#log = deps.env.log.scope('pubsub')
+    this.instance = deps.env.random.ulid()
+  }
+
+  /**
+   * Notes a change of a link within the cluster. Publications do not cross a link before it is made
+   * or after it has broken. A node that says goodbye has sent them all, and only its backlog is
+   * lost.
+   */
+  linkChanged(change: 'made' | 'broken' | 'goodbye'): void {
+    if (change !== 'made') this.#lostLinkMs = this.#deps.env.clock.monotonic()
+    if (change !== 'goodbye') for (const watcher of this.#watchers) watcher()
+  }
+
+  /** Calls the watcher whenever a connected subscriber may have missed messages of another node. */
+  watchLinks(watcher: () => void): Cancel {
+    this.#watchers.add(watcher)
+    return () => void this.#watchers.delete(watcher)
+  }
+
+  /** Returns what this node's own backlog may lack. */
+  losses(patterns: Subscription['patterns'], seconds: number): Losses {
+    const { env, exchange } = this.#deps
+    const { dropped, hasRestarted } = exchange.lacks(patterns, seconds)
+    const hasLostLink = env.clock.monotonic() - this.#lostLinkMs <= seconds * 1000
+    return { instance: this.instance, dropped, lost_node: hasRestarted || hasLostLink }
+  }
+
+  /** Returns the outcome for a subscription for which no node is asked. */
+  unasked(): OthersBacklog {
+    return { messages: [], losses: this.#deps.members().map(() => undefined) }
   }
 
   /**
@@ -80,13 +128,9 @@ export class SharedBacklog {
    * be in this node's backlog. Call this only once the other nodes know about the subscription, or
    * messages published in between are missed. Returns undefined if no node is asked.
    */
-  ask({
-    backlogSeconds,
-    getBacklog,
-    patterns,
-  }: Subscription): Promise<readonly Message[]> | undefined {
+  ask({ backlogSeconds, getBacklog, patterns }: Subscription): Promise<OthersBacklog> | undefined {
     if (!getBacklog || backlogSeconds <= 0 || this.#pending.size >= PENDING_MAX) return undefined
-    const { env, nodes, send } = this.#deps
+    const { env, members, nodes, send } = this.#deps
     const id = env.random.ulid()
     const frame = backlogFrame({
       id,
@@ -95,17 +139,18 @@ export class SharedBacklog {
     })
     const waiting = new Set(nodes().filter((node) => send(node, frame)))
     if (waiting.size === 0) return undefined
-    const { promise, resolve } = Promise.withResolvers<readonly Message[]>()
+    const { promise, resolve } = Promise.withResolvers<OthersBacklog>()
     let cancel: Cancel = () => {}
     const question: PendingRequest = {
       waiting,
       found: new Map(),
+      losses: new Map([...members(), ...waiting].map((node) => [node, undefined])),
       characters: 0,
       finish: () => {
         cancel()
         this.#pending.delete(id)
         this.#foundCharacters -= question.characters
-        resolve([...question.found.values()])
+        resolve({ messages: [...question.found.values()], losses: [...question.losses.values()] })
       },
     }
     cancel = env.timers.after(ANSWER_MS, question.finish)
@@ -118,42 +163,50 @@ export class SharedBacklog {
       const frame = readBacklogFrame(payload)
       if ('messages' in frame) this.#answered(from, frame)
       else if (this.#deps.isOfCluster(from))
-        this.#deps.send(from, backlogFrame(this.#answerTo(frame)))
+        this.#deps.send(from, backlogFrame(this.#answerTo(from, frame)))
       else throw new FrameError('', 'is from another cluster, which gets no backlog')
     } catch (error) {
       this.#log.warn(`backlog frame skipped from=${from} reason=${errorLine(error)}`)
     }
   }
 
-  #answerTo({ id, patterns, seconds }: BacklogRequest): BacklogAnswer {
+  #answerTo(from: string, { id, patterns, seconds }: BacklogRequest): BacklogAnswer {
     const texts: string[] = []
     let characters = 0
-    for (const { text } of this.#deps.exchange.keptFor(patterns, seconds).reverse()) {
+    const kept = this.#deps.exchange.keptFor(patterns, seconds).reverse()
+    for (const { text } of kept) {
       characters += text.length
       if (characters > ANSWER_CHARACTERS_MAX || texts.length === ANSWER_MESSAGES_MAX) break
       texts.push(text)
     }
-    return { id, messages: texts.reverse() }
+    const messages = texts.reverse()
+    if (!this.#deps.readsLosses(from)) return { id, messages }
+    const losses = this.losses(patterns, seconds)
+    const omitted = kept[messages.length]
+    if (omitted !== undefined) losses.dropped.push(reportedId(omitted.messageId))
+    return { id, messages, losses }
   }
 
-  #answered(from: string, { id, messages }: BacklogAnswer): void {
+  #answered(from: string, { id, losses, messages }: BacklogAnswer): void {
     const question = this.#pending.get(id)
     if (question?.waiting.delete(from) !== true) return
     try {
-      for (const text of messages) this.#keep(question, text)
+      if (messages.every((text) => this.#keep(question, text))) question.losses.set(from, losses)
     } finally {
       if (question.waiting.size === 0) question.finish()
     }
   }
 
-  #keep(question: PendingRequest, text: string): void {
+  /** Returns false if there is no room for the message. */
+  #keep(question: PendingRequest, text: string): boolean {
     const { foundCharactersMax = FOUND_CHARACTERS_MAX } = this.#deps
-    if (this.#foundCharacters + text.length > foundCharactersMax) return
+    if (this.#foundCharacters + text.length > foundCharactersMax) return false
     const { message } = readMessage(new RawJson(text))
-    if (question.found.has(message.messageId)) return
+    if (question.found.has(message.messageId)) return true
     question.found.set(message.messageId, message)
     question.characters += text.length
     this.#foundCharacters += text.length
+    return true
   }
 }
 

@@ -1,7 +1,12 @@
 /** Creates the provider and the hooks for one API. */
 import { createContext, createElement, type ReactNode, useContext, useMemo } from 'react'
 import type { WhereNamed } from '../client/for-nodes.ts'
-import { workflowQueue } from '../client/for-nodes.ts'
+import {
+  lendPosition,
+  POSITION,
+  type SubscriptionRequest,
+  workflowQueue,
+} from '../client/for-nodes.ts'
 import {
   type Api,
   type Client,
@@ -98,7 +103,13 @@ function useSubscription(
     }
     const onLost = (error: Error): void => update(() => ({ error, isSubscribed: false }))
     const backlogSeconds = received.backlogSeconds(options.backlogSeconds, clock)
-    own(await client.subscribe(list, receive, { backlogSeconds, onLost }))
+    const request: SubscriptionRequest = {
+      backlogSeconds,
+      onLost,
+      onGap: options.onGap && ((gap) => latest.current.onGap?.(gap)),
+      [POSITION]: lendPosition(received.position, () => !signal.aborted),
+    }
+    own(await client.subscribe(list, receive, request))
     update(({ error }) => ({ isSubscribed: error === undefined }))
   })
 }

@@ -1,4 +1,5 @@
 /** The types of the React hooks. */
+
 import type { ReactNode } from 'react'
 import type {
   JobChunk,
@@ -13,6 +14,7 @@ import type {
 import type {
   ClientOptions,
   ClientState,
+  Gap,
   JobStatus,
   Member,
   Message,
@@ -47,6 +49,11 @@ export interface SubscriptionOptions<M> {
    * missed while the connection was down.
    */
   readonly backlogSeconds?: number | undefined
+  /**
+   * Called whenever a hook with `backlogSeconds` may have missed messages. Without this option, a
+   * warning is logged.
+   */
+  readonly onGap?: ((gap: Gap) => void) | undefined
   /** How many of the latest messages to keep in `messages`. Default 100. */
   readonly keep?: number | undefined
 }

@@ -3,15 +3,14 @@
  * and starts another when it shows it again. The new one continues where the old one has stopped.
  */
 import type { Clock } from '../base/index.ts'
-import { SeenIds } from '../client/for-nodes.ts'
+import { BacklogPosition } from '../client/for-nodes.ts'
 import type { Message } from '../client/index.ts'
 
-const SEEN_MAX = 1_000
 /** The replay reaches this much further back than the gap, to allow for clock skew. */
 const MARGIN_SECONDS = 5
 
 export class ReceivedMessages {
-  readonly #seen = new SeenIds(SEEN_MAX)
+  readonly position = new BacklogPosition()
   /** When the hook first tried to subscribe. Both times are in Unix seconds. */
   #startedAt: number | undefined
   /** The time up to which no message is missing. */
@@ -21,7 +20,7 @@ export class ReceivedMessages {
   add({ messageId, timestamp }: Message, clock: Clock): boolean {
     // A message from the backlog is older than its arrival, and its publisher's clock may be ahead.
     this.#completeUntil = Math.max(this.#completeUntil, Math.min(timestamp, clock.wall()))
-    return this.#seen.add(messageId)
+    return this.position.seen.add(messageId)
   }
 
   /**
@@ -33,6 +32,8 @@ export class ReceivedMessages {
     const startedAt = this.#startedAt
     this.#startedAt ??= now
     if (startedAt === undefined || !wanted) return wanted
+    // A node that has given a cursor replays from there. Older nodes need the estimate below.
+    if (this.position.cursor) return Math.min(wanted, MARGIN_SECONDS)
     const from = Math.max(startedAt - wanted, this.#completeUntil - MARGIN_SECONDS)
     // If the clock has been set back, the gap is unknown.
     return from < now ? now - from : wanted

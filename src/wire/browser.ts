@@ -25,6 +25,7 @@ export {
 } from './errors.ts'
 export { MISSING_FUNCTION_TEXT, RETRY_AFTER_TEXT, SIZE_LIMIT_TEXT } from './fixed-texts.ts'
 export type { ClientLoss } from './monitoring/work.ts'
+export { type BacklogNotice, type Gap, withCursor } from './pubsub/backlog-notices.ts'
 export {
   BATCH_CHARACTERS_MAX,
   encodePublishBatch,

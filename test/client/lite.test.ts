@@ -1,7 +1,7 @@
 /** The client of `mpreg/lite`, on the platform's WebSocket and against real nodes. */
 import { gzipSync } from 'node:zlib'
 import { rolldown } from 'rolldown'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type LiteOptions, RpcError } from '../../src/client/lite.ts'
 import { createNode, type SettingsInput } from '../../src/index.ts'
 import { startSite, tokenOf } from '../users/users-world.ts'
@@ -61,6 +61,17 @@ describe('the lite client', () => {
     await expect(client.call('absent' as never)).rejects.toMatchObject({
       code: 'command_not_found',
     })
+  })
+
+  it('warns of a gap in the backlog if it has no onGap', async () => {
+    using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+    const node = await startNode()
+    for (let n = 0; n <= 1_000; n++) node.publish('busy', n)
+    const client = await open({ url: node.url })
+    await client.subscribe('busy' as never, () => {}, { backlogSeconds: 600 })
+    await expect
+      .poll(() => String(warn.mock.calls))
+      .toMatch(/to busy may have missed messages.*onGap/)
   })
 
   it('ends a call at its timeout and when it is closed', async () => {

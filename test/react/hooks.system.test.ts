@@ -102,6 +102,27 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
     await shows({ state: 'connected', heard: [1, 2] })
   })
 
+  it('report a gap only if a hidden component has missed more than the backlog keeps', async () => {
+    const { node, render, shows } = await open({ order: 'a' })
+    const published: number[] = []
+    const publish = (count: number) => {
+      for (let n = 0; n < count; n++) node.publish('orders.a', published.push(published.length + 1))
+    }
+    async function publishWhileHidden(count: number) {
+      await render({ order: 'a', hidden: 'component' })
+      await shows({ isSubscribed: false })
+      publish(count)
+      await render({ order: 'a' })
+    }
+    await shows({ isSubscribed: true })
+    publish(1_500)
+    await shows({ heard: published })
+    await publishWhileHidden(1)
+    await shows({ heard: published, gap: null })
+    await publishWhileHidden(1_001)
+    await shows({ gap: 'dropped' })
+  })
+
   it.each(['component', 'provider'] as const)(
     'keep their state while an Activity hides the %s, and catch up without repeating',
     async (hidden) => {

@@ -24,10 +24,12 @@ const { MpregProvider, useConnection, useJob, usePresence, useSubscription, useW
 function Live({ job, name, order, run }: Props) {
   const { state } = useConnection()
   const [heard, setHeard] = useState<number[]>([])
+  const [gap, setGap] = useState<string>()
   const live = useSubscription(order ? (`orders.${order}` as const) : null)
   const orders = useSubscription(order ? (`orders.${order}` as const) : null, {
     backlogSeconds: 60,
     keep: 3,
+    onGap: ({ reason }) => setGap(reason),
     onMessage: ({ payload }) => setHeard((before) => [...before, payload]),
   })
   const lobby = usePresence<string>('lobby', { join: name })
@@ -36,6 +38,7 @@ function Live({ job, name, order, run }: Props) {
   const shown = {
     state,
     heard,
+    gap: gap ?? null,
     kept: orders.messages.map(({ payload }) => payload),
     isSubscribed: orders.isSubscribed,
     latest: live.latest?.payload,

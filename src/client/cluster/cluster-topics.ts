@@ -11,6 +11,7 @@ import {
   isTemporaryRefusal,
   OperationRefusedError,
 } from '../errors.ts'
+import { lendPosition, POSITION } from '../topics/backlog-position.ts'
 import {
   type Message,
   type Subscription,
@@ -89,17 +90,17 @@ export class ClusterTopics {
   async subscribe(
     patterns: string | readonly string[],
     receive: (message: Message) => void,
-    { backlogSeconds = 0, encode, onLost }: SubscriptionRequest,
+    options: SubscriptionRequest,
   ): Promise<Subscription> {
     const { clock } = this.#env
     const held: TrackedSubscription = {
-      record: new SubscriptionRecord(patterns, clock, backlogSeconds, receive, onLost, encode),
+      record: new SubscriptionRecord(patterns, clock, receive, options),
       subscription: undefined,
       former: new Set(),
     }
     this.#subscriptions.add(held)
     try {
-      await this.#subscribeAtHome(held, backlogSeconds)
+      await this.#subscribeAtHome(held, options.backlogSeconds ?? 0)
     } catch (error) {
       this.#subscriptions.delete(held)
       throw error
@@ -219,6 +220,8 @@ export class ClusterTopics {
       {
         backlogSeconds,
         encode: record.encode,
+        onGap: record.onGap,
+        [POSITION]: lendPosition(record.position, () => this.#home?.client === client),
         // A lost connection is handled by moving. Only a node's decision ends the subscription.
         onLost: (cause) => {
           if (cause instanceof OperationRefusedError && !record.ended) void this.#end(held, cause)

@@ -35,6 +35,10 @@ type Subscribe = (
 type Publish = (topic: string, payload: unknown, headers?: MessageHeaders) => Promise<void>
 
 const REPLY_TIMEOUT_MS = 30_000
+const OVERFLOW = {
+  reason: 'dropped',
+  message: 'more than queueMax messages waited for the loop',
+} as const
 
 /**
  * Returns an iterator that subscribes on the first `next()`, and unsubscribes when the loop ends.
@@ -70,8 +74,10 @@ async function* iterate(
   }
   const subscription = await subscribe(patterns, inbox.put, { ...options, onLost })
   try {
-    for (let message = await inbox.take(); message !== undefined; message = await inbox.take())
+    for (let message = await inbox.take(); message !== undefined; message = await inbox.take()) {
+      if (inbox.takeOverflow() && options.backlogSeconds) await options.onGap?.(OVERFLOW)
       yield message
+    }
   } finally {
     await subscription.unsubscribe()
   }

@@ -4,7 +4,13 @@
  */
 import { type Env, isThenable, type LogScope } from '../../base/index.ts'
 import type { Connection } from '../../transport/browser.ts'
-import { encodeUnsubscribe, offeringBatches, type Row } from '../../wire/browser.ts'
+import {
+  type BacklogNotice,
+  encodeUnsubscribe,
+  offeringBatches,
+  type Row,
+  withCursor,
+} from '../../wire/browser.ts'
 import type { Moment } from '../elapsed-time.ts'
 import {
   isPassing,
@@ -19,6 +25,7 @@ import {
   type Subscription,
   SubscriptionRecord,
   type SubscriptionRequest,
+  warnOfGap,
 } from './subscription.ts'
 
 /** The connection of the client to its node. */
@@ -114,11 +121,10 @@ export class NodeSubscriptions {
   async subscribe(
     patterns: string | readonly string[],
     receive: (message: Message) => void,
-    { backlogSeconds = 0, encode, onLost }: SubscriptionRequest,
+    options: SubscriptionRequest,
   ): Promise<Subscription> {
-    const { clock } = this.#env
-    const record = new SubscriptionRecord(patterns, clock, backlogSeconds, receive, onLost, encode)
-    await this.#sendSubscribe(record, 'ack', backlogSeconds)
+    const record = new SubscriptionRecord(patterns, this.#env.clock, receive, options)
+    await this.#sendSubscribe(record, 'ack', options.backlogSeconds ?? 0)
     return this.#handleOf(record)
   }
 
@@ -143,6 +149,16 @@ export class NodeSubscriptions {
     this.#records.delete(record.id)
     const patterns = record.patterns.join(', ')
     this.#end(record, new OperationRefusedError(`the subscription to ${patterns} ended: ${error}`))
+  }
+
+  /** Handles the node's notice about the backlog of a subscription. */
+  noticed(frame: NotificationFrame): void {
+    const record = this.#records.get(frame.subscription_id as string)
+    if (record === undefined) return
+    this.#link.callbacks.run('onGap', () => {
+      const gap = record.position?.noticed(frame as BacklogNotice)
+      return gap && (record.onGap ? record.onGap(gap) : warnOfGap(this.#log, record.patterns, gap))
+    })
   }
 
   /** Ends all subscriptions. */
@@ -174,7 +190,9 @@ export class NodeSubscriptions {
         getBacklog: backlogSeconds > 0,
         backlogSeconds: Math.ceil(backlogSeconds),
       })
-      if (!(await this.#link.ask(u, offeringBatches(text), kind)))
+      if (
+        !(await this.#link.ask(u, offeringBatches(withCursor(text, record.position?.cursor)), kind))
+      )
         throw new OperationRefusedError(
           `the node refused the subscription to ${record.patterns.join(', ')}`,
         )

@@ -2,11 +2,11 @@
  * The client's record of a subscription: what to request again after a reconnect, and which
  * messages it has already seen.
  */
-import { BoundedQueue, type Cancel, type Clock, type Env } from '../../base/index.ts'
+import { BoundedQueue, type Cancel, type Clock, type Env, type LogScope } from '../../base/index.ts'
 import { backoffMs } from '../../transport/browser.ts'
-import { encodeSubscribe, type Row, type SubscribeEncoder } from '../../wire/browser.ts'
+import { encodeSubscribe, type Gap, type Row, type SubscribeEncoder } from '../../wire/browser.ts'
 import { type Moment, secondsSince } from '../elapsed-time.ts'
-import { SeenIds } from './seen-ids.ts'
+import { BacklogPosition, POSITION, type Position } from './backlog-position.ts'
 
 export interface Message {
   readonly topic: string
@@ -30,6 +30,11 @@ export interface SubscribeOptions {
    */
   readonly backlogSeconds?: number | undefined
   /**
+   * Called whenever a subscription with `backlogSeconds` may have missed messages. The subscription
+   * goes on. Without this option, the client logs a warning.
+   */
+  readonly onGap?: ((gap: Gap) => void) | undefined
+  /**
    * Called once if the subscription ends without `unsubscribe`, either because the client was
    * closed or because the node ended the subscription or refused it after a reconnect. After a
    * temporary refusal, the client keeps trying instead.
@@ -48,6 +53,7 @@ export interface SubscriptionRequest extends SubscribeOptions {
    * Builds the subscribe frame for each connection. Defaults to the frame of a plain subscription.
    */
   readonly encode?: SubscribeEncoder
+  readonly [POSITION]?: Position
 }
 
 export interface Subscription {
@@ -57,8 +63,6 @@ export interface Subscription {
   unsubscribe(): Promise<void>
 }
 
-/** The number of message ids that a subscription remembers in order to drop duplicates. */
-const SEEN_MAX = 1000
 /**
  * After a reconnect, the replay reaches this much further back than the gap, to allow for clock
  * skew.
@@ -85,6 +89,9 @@ export class SubscriptionRecord {
   #cancelRetry: Cancel | undefined
   readonly patterns: readonly string[]
   readonly encode: SubscribeEncoder
+  /** Undefined if the subscriber wants no backlog. */
+  readonly position: Position | undefined
+  readonly onGap: SubscribeOptions['onGap']
   readonly #subscribed: Moment
   /**
    * How much backlog from before the subscription was requested. With 0, no backlog is requested
@@ -93,22 +100,30 @@ export class SubscriptionRecord {
   readonly #backlogSeconds: number
   readonly #receive: (message: Message) => void
   readonly #onEnd: ((cause: Error) => void) | undefined
-  readonly #seen = new SeenIds(SEEN_MAX)
+  readonly #seen: BacklogPosition['seen']
 
   constructor(
     patterns: string | readonly string[],
     clock: Clock,
-    backlogSeconds: number,
     receive: (message: Message) => void,
-    onEnd?: (cause: Error) => void,
-    encode: SubscribeEncoder = encodeSubscribe,
+    {
+      backlogSeconds = 0,
+      encode = encodeSubscribe,
+      onGap,
+      onLost,
+      [POSITION]: position,
+    }: SubscriptionRequest,
   ) {
+    const own = new BacklogPosition()
+    this.#seen = own.seen
+    this.position = backlogSeconds > 0 ? (position ?? own) : undefined
+    this.onGap = onGap
     this.encode = encode
     this.patterns = typeof patterns === 'string' ? [patterns] : [...patterns]
     this.#subscribed = { wall: clock.wall(), monotonicMs: clock.monotonic() }
     this.#backlogSeconds = backlogSeconds
     this.#receive = receive
-    this.#onEnd = onEnd
+    this.#onEnd = onLost
   }
 
   /** @param lastHeard The time up to which no message was missed. */
@@ -183,6 +198,17 @@ export class SubscriptionRecord {
   }
 }
 
+/** Logs a gap for a subscriber that has no `onGap`. */
+export function warnOfGap(
+  log: LogScope,
+  patterns: string | readonly string[],
+  { message }: Gap,
+): void {
+  log.warn(
+    `the subscription to ${patterns} may have missed messages: ${message}; handle this with onGap`,
+  )
+}
+
 /**
  * Decodes the messages of a batch. The first row has every field except possibly the headers. Later
  * rows inherit an omitted timestamp, topic or publisher from the previous row.
@@ -208,7 +234,11 @@ export type Inbox = ReturnType<typeof createInbox>
  * Creates a buffer of messages for one reader. When it is full, the oldest messages are dropped.
  */
 export function createInbox(capacity = 1000, onDrop?: (message: Message) => void) {
-  const queue = new BoundedQueue<Message>(capacity, onDrop)
+  let hasOverflowed = false
+  const queue = new BoundedQueue<Message>(capacity, (message) => {
+    hasOverflowed = true
+    onDrop?.(message)
+  })
   let waiting:
     | { resolve(message: Message | undefined): void; reject(error: Error): void }
     | undefined
@@ -231,6 +261,12 @@ export function createInbox(capacity = 1000, onDrop?: (message: Message) => void
       return new Promise((resolve, reject) => {
         waiting = { resolve, reject }
       })
+    },
+    /** Returns whether messages were dropped since the previous call. */
+    takeOverflow(): boolean {
+      const had = hasOverflowed
+      hasOverflowed = false
+      return had
     },
     end(error?: Error): void {
       if (ended) return

@@ -33,6 +33,7 @@ export type PeerExtension =
   | 'status/1'
   | 'callers/1'
   | 'backlog/1'
+  | 'backlog/2'
   | 'tokens/1'
   | 'silences/1'
   | 'users/1'
@@ -54,6 +55,7 @@ export const PEER_EXTENSIONS: readonly PeerExtension[] = [
   'status/1',
   'callers/1',
   'backlog/1',
+  'backlog/2',
   'tokens/1',
   'silences/1',
   'users/1',

@@ -359,6 +359,7 @@ describe('accepting a peer', () => {
         'status/1',
         'callers/1',
         'backlog/1',
+        'backlog/2',
         'tokens/1',
         'silences/1',
         'users/1',

@@ -117,14 +117,24 @@ export class RunningFabric {
       host.functionNames,
     )
     const joinedSystems = this.#joinSystems()
-    const stopLinks = peers.events.observe(({ node_url: id, type }) =>
-      joinedSystems.linked(id, type !== 'connection_lost'),
-    )
+    const stopLinks = peers.events.observe((event) => {
+      joinedSystems.linked(event.node_url, event.type !== 'connection_lost')
+      if (event.type === 'instance_restarted' || event.cluster_id !== clusterId) return
+      if (event.type === 'connection_established') this.#sharedBacklog.linkChanged('made')
+      else if (event.why !== 'stopping')
+        this.#sharedBacklog.linkChanged(event.why === 'goodbye' ? 'goodbye' : 'broken')
+    })
     const { links } = remote
     this.#sharedBacklog = new SharedBacklog({
       env,
       exchange,
       nodes: () => remote.hops.siblings().filter((id) => links.has(id, 'backlog/1')),
+      members: () =>
+        catalog
+          .nodes({ clusterId })
+          .map(({ node_id: id }) => id)
+          .filter((id) => id !== nodeId),
+      readsLosses: (id) => links.has(id, 'backlog/2'),
       isOfCluster: (id) => links.clusterOf(id) === clusterId,
       send: (id, frame) => links.send(id, frame),
     })

@@ -50,10 +50,16 @@ export class Notifier {
   openBatch: OpenBatch | undefined
   readonly #connection: Connection
   readonly #records: Pick<SessionRecords, 'warnOnce'>
+  readonly #onSkipped: (subscriptionId: string) => void
   /** The encoded end of a notification, keyed by subscription id. */
   readonly #tails = new Map<string, { readonly id: string }>()
 
-  constructor(connection: Connection, records: Pick<SessionRecords, 'warnOnce'>) {
+  constructor(
+    connection: Connection,
+    records: Pick<SessionRecords, 'warnOnce'>,
+    onSkipped: (subscriptionId: string) => void,
+  ) {
+    this.#onSkipped = onSkipped
     this.#connection = connection
     this.#records = records
   }
@@ -66,6 +72,7 @@ export class Notifier {
       const { remote } = this.#connection
       const line = `notification to ${remote} left out: ${errorLine(error)}`
       this.#records.warnOnce('notification', remote, line)
+      this.#onSkipped(subscription.subscriptionId)
     }
   }
 

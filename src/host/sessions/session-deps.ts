@@ -51,5 +51,5 @@ export interface SessionFabric {
   /**
    * Fetches the backlog that other nodes have for a subscription, once they know the subscription.
    */
-  readonly backlog: Pick<SharedBacklog, 'ask'>
+  readonly backlog: SharedBacklog
 }

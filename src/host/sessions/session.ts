@@ -294,6 +294,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   close(info: CloseInfo): void {
     const { fabric, records } = this.#deps
     const { exchange } = this.#deps.topics
+    this.#topics?.closed()
     this.user?.closed()
     fabric.presence.removeOwner(this)
     const subscriptions = exchange.removeOwner(this)

@@ -2,7 +2,7 @@
  * Handles publish, subscribe and presence on one connection. It processes their frames in order and
  * sends the notifications.
  */
-import type { Subscriber } from '../../pubsub/index.ts'
+import type { OthersBacklog, Subscriber } from '../../pubsub/index.ts'
 import { type Caller, knownIdentity, knownUser } from '../../rpc/index.ts'
 import type { WorkOrigin } from '../../telemetry/index.ts'
 import {
@@ -19,6 +19,7 @@ import {
   decodeSubscribe,
   decodeUnsubscribe,
   encodeAck,
+  encodeBacklogNotice,
   encodeBatchAck,
   encodeNotification,
   errorLine,
@@ -29,6 +30,7 @@ import {
   type RefusedRow,
   type Subscription,
 } from '../../wire/index.ts'
+import { GapReporter } from './gap-reporter.ts'
 import { Notifier } from './notifier.ts'
 import { Replay } from './replay.ts'
 import type { SessionDeps } from './session-deps.ts'
@@ -71,12 +73,16 @@ export class TopicSession {
   readonly #notifier: Notifier
   /** The running replays, keyed by subscription id. An idle connection keeps no empty map. */
   #replays: Map<string, Replay> | undefined
+  /** The reporters of the subscriptions that asked for one, keyed by subscription id. */
+  #reporters: Map<string, GapReporter> | undefined
 
   constructor(owner: Owner, deps: SessionDeps, answers: Answers) {
     this.#owner = owner
     this.#deps = deps
     this.#answers = answers
-    this.#notifier = new Notifier(owner.connection, deps.records)
+    this.#notifier = new Notifier(owner.connection, deps.records, (id) =>
+      this.#reporters?.get(id)?.report('dropped'),
+    )
   }
 
   /** The total length of the live messages that are queued behind replays. */
@@ -151,31 +157,59 @@ export class TopicSession {
       }
       records.admissions?.admitted('subscriptions', program)
       this.#notifier.takesBatches ||= this.#agreesToBatches(frame)
-      const missed = subscription.getBacklog ? exchange.backlogFor(this.#owner, subscription) : []
-      const synced = fabric.synced()
-      if (synced === undefined) {
-        this.#answers.send(encodeAck(u, true, null))
-        if (missed.length > 0) this.#continueReplay(this.#holdBack(subscription, missed))
-        return
-      }
-      // The client's next publication may go to another node, which must know the subscription
-      // before it is acknowledged. Live messages are held back until then.
-      const replay = this.#holdBack(subscription, missed)
-      void synced.then(() => {
-        this.#answers.send(encodeAck(u, true, null))
-        const others = fabric.backlog.ask(subscription)
-        if (others === undefined) {
-          this.#continueReplay(replay)
-          return
-        }
-        void others.then((messages) => {
-          replay.addMissed(messages)
-          this.#continueReplay(replay)
-        })
-      })
+      const reporter = this.#startReporter(subscription, frame.cursor)
+      this.#acknowledge(u, reporter?.subscription ?? subscription, reporter)
     } catch (error) {
       this.#answers.refuse(frame, error)
     }
+  }
+
+  /** Acknowledges a new subscription, and replays its backlog. */
+  #acknowledge(u: string, subscription: Subscription, reporter: GapReporter | undefined): void {
+    const { fabric, topics } = this.#deps
+    const { backlogSeconds, getBacklog, patterns } = subscription
+    const missed = getBacklog ? topics.exchange.backlogFor(this.#owner, subscription) : []
+    const ownLosses = reporter && fabric.backlog.losses(patterns, backlogSeconds)
+    const replay = this.#holdBack(subscription, missed)
+    const begin = (others?: OthersBacklog): void => {
+      if (others !== undefined) replay.addMissed(others.messages)
+      reporter?.beforeReplay([ownLosses, ...(others ?? fabric.backlog.unasked()).losses])
+      this.#continueReplay(replay)
+    }
+    const acknowledge = (): void => {
+      this.#answers.send(encodeAck(u, true, null))
+      const others = fabric.backlog.ask(subscription)
+      if (others === undefined) begin()
+      else void others.then(begin)
+    }
+    // The client's next publication may go to another node, which must know the subscription
+    // before it is acknowledged. Live messages are held back until then.
+    const synced = fabric.synced()
+    if (synced === undefined) acknowledge()
+    else void synced.then(acknowledge)
+  }
+
+  #startReporter(subscription: Subscription, cursor: unknown): GapReporter | undefined {
+    const { env, fabric } = this.#deps
+    const id = subscription.subscriptionId
+    this.#stopReporter(id)
+    if (typeof cursor !== 'string' || !subscription.getBacklog) return undefined
+    const reporter = new GapReporter(env, fabric.backlog, { cursor, subscription }, (notice) =>
+      this.#answers.send(encodeBacklogNotice(id, notice)),
+    )
+    this.#reporters ??= new Map()
+    this.#reporters.set(id, reporter)
+    return reporter
+  }
+
+  #stopReporter(subscriptionId: string): void {
+    this.#reporters?.get(subscriptionId)?.stop()
+    this.#reporters?.delete(subscriptionId)
+  }
+
+  /** Called when the connection has ended. */
+  closed(): void {
+    for (const id of this.#reporters?.keys() ?? []) this.#stopReporter(id)
   }
 
   /** The acknowledgement is sent after the first report, which lists all members. */
@@ -234,6 +268,7 @@ export class TopicSession {
       topics.exchange.unsubscribe(this.#owner, subscriptionId) ||
       fabric.presence.unwatch(this.#owner, subscriptionId)
     this.#endReplay(subscriptionId)
+    this.#stopReporter(subscriptionId)
     this.#answers.send(notice(known))
     this.#notifier.forget(subscriptionId)
     return known
@@ -280,6 +315,7 @@ export class TopicSession {
       this.#notifier.send(message, subscription, origin)
     }
     this.#endReplay(subscription.subscriptionId)
+    this.#reporters?.get(subscription.subscriptionId)?.afterReplay()
   }
 
   #endReplay(subscriptionId: string): void {

@@ -8,7 +8,8 @@
  *     {"role":"fabric-backlog","payload":{"id":"01J…",
  *       "messages":["{\"topic\":\"news.today\",…}"]}}
  *
- * Messages are sent as JSON strings, so that the numbers in them keep their exact form.
+ * Messages are sent as JSON strings, so that the numbers in them keep their exact form. An answer
+ * to a node that has announced `backlog/2` also has `losses`.
  */
 import { Type } from 'typebox'
 import { encodeJson } from '../codec/json.ts'
@@ -23,7 +24,23 @@ const backlogRequest = frameSchema(
   }),
 )
 const backlogAnswer = frameSchema(
-  Type.Object({ id: Type.String(), messages: Type.Array(Type.String()) }),
+  Type.Object({
+    id: Type.String(),
+    messages: Type.Array(Type.String()),
+    /** What the answer may lack. */
+    losses: Type.Optional(
+      Type.Object({
+        /** Identifies the answering process. */
+        instance: Type.String(),
+        /**
+         * The id of the newest message that each matching topic has dropped in the requested time.
+         */
+        dropped: Type.Array(Type.String()),
+        /** Whether the node has restarted or lost a link within its cluster in that time. */
+        lost_node: Type.Boolean(),
+      }),
+    ),
+  }),
 )
 
 export type BacklogRequest = ReturnType<typeof backlogRequest.parse>
