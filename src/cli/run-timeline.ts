@@ -39,7 +39,10 @@ export function timelineLines(job: JobDetail, now: number): string[] {
   return count > steps.length ? [`The latest ${steps.length} of ${count} steps:`, table] : [table]
 }
 
-function notesOf({ attempts, error, job, result, wake_at }: RunStep, isOpen: boolean): string[] {
+function notesOf(
+  { attempts, error, job, limit, result, wake_at }: RunStep,
+  isOpen: boolean,
+): string[] {
   const failures = attempts.flatMap((one) =>
     one.error === null
       ? []
@@ -49,6 +52,7 @@ function notesOf({ attempts, error, job, result, wake_at }: RunStep, isOpen: boo
   return [
     ...(job === null ? [] : [`${job.queue_name} ${job.job_id}`]),
     ...(failures.length === 0 && error !== null ? [error] : failures),
+    ...(limit !== undefined && isOpen ? [`for limit '${limit}'`] : []),
     ...(wake_at !== null && isOpen ? [`${next} ${localTime(wake_at)}`] : []),
     ...(result === null ? [] : [`result: ${result.json}${result.is_cut ? '…' : ''}`]),
   ]

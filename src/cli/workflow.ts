@@ -3,10 +3,18 @@
 import type { Command } from 'commander'
 import { type Client, JobError, type JobQuery, type WorkflowHandle } from '../client-node.ts'
 import { shellCommand, shownJob, shownRow } from '../telemetry/index.ts'
-import { encodeJson, type JobDetails, type JobPage, RawJson, workflowQueue } from '../wire/index.ts'
+import {
+  encodeJson,
+  type JobDetails,
+  type JobPage,
+  type LimitStatus,
+  RawJson,
+  workflowQueue,
+} from '../wire/index.ts'
 import { type ConnectionFlags, connecting, LASTING, print, value, withClient } from './client.ts'
 import { jobListText, jobText } from './job-text.ts'
 import { CommandFailure } from './output/outcome.ts'
+import { printTable } from './output/table.ts'
 
 type Flags<More> = ConnectionFlags & Readonly<More>
 
@@ -62,6 +70,14 @@ export function declareWorkflowCommands(workflow: Command): void {
     (name: string, id: string, flags: ConnectionFlags) =>
       change([name, id], flags, 'retried', (run) => run.retry()),
   )
+
+  connecting(workflow.command('limits'))
+    .description('List the limits that steps are using. In a pipe, it prints JSON.')
+    .action((flags: ConnectionFlags) =>
+      withClient(flags, async (client) =>
+        printLimits((await client.call('queue_limit_list')) as LimitStatus[]),
+      ),
+    )
 }
 
 async function show(
@@ -81,6 +97,21 @@ async function show(
   if (details === undefined) throw new CommandFailure(`Workflow ${name} has no run ${id}.`)
   printRun(name, details)
   if (failure !== undefined) throw new CommandFailure(failure.message)
+}
+
+function printLimits(limits: readonly LimitStatus[]): void {
+  if (!process.stdout.isTTY) return print(encodeJson(limits))
+  printTable({
+    title: 'Limits in use',
+    head: ['Limit', 'Per second', 'Running', 'Steps wait', 'Paused by a 429'],
+    rows: limits.map(({ concurrency, hasWaiters, name, pausedMs, permits, perSecond }) => [
+      name,
+      `${perSecond ?? '-'}`,
+      concurrency === undefined ? '-' : `${permits} of ${concurrency}`,
+      hasWaiters ? 'yes' : 'no',
+      pausedMs > 0 ? `for another ${Math.ceil(pausedMs / 1000)} s` : 'no',
+    ]),
+  })
 }
 
 function printRuns(name: string, page: JobPage): void {

@@ -10,7 +10,7 @@ import {
   optionProblem,
   type WatchPresenceOptions,
 } from '../base/index.ts'
-import { InvalidOptionError } from '../wire/browser.ts'
+import { InvalidOptionError, STEP_LIMIT_RULES } from '../wire/browser.ts'
 import type { CallOptions, ClientOptions, RequestOptions, StreamOptions } from './api.ts'
 import type { CachePutOptions } from './cache/cache-api.ts'
 import type { ClusterCallOptions, ClusterClientOptions } from './cluster/cluster-api.ts'
@@ -204,7 +204,9 @@ const RULES = {
     },
     timeoutMs: is.positiveMilliseconds,
     abortGraceMs: is.milliseconds,
+    limit: is.object,
   } satisfies OptionRules<StepOptions>,
+  limit: STEP_LIMIT_RULES,
   waitFor: { timeoutMs: is.milliseconds, step: is.text } satisfies OptionRules<WaitOptions>,
   signal: { id: is.text },
   progress: { signal: is.abortSignal },
@@ -255,6 +257,7 @@ const REQUIRED_OPTIONS: Partial<
   Record<keyof typeof RULES, readonly [name: string, wanted: string]>
 > = {
   connect: ['url', 'the URL of a node, such as ws://127.0.0.1:10000'],
+  limit: ['name', "a name, as in { name: 'model', perSecond: 5 }"],
   schedule: ['cron', "a cron expression, such as { cron: '0 2 * * *' }"],
   connectCluster: ['seeds', "URLs of nodes, such as { seeds: ['ws://127.0.0.1:10000'] }"],
 }
@@ -269,6 +272,12 @@ export function checkOptions(where: keyof typeof RULES, given: object): void {
     throw new InvalidOptionError(`${where} needs ${needed[1]}`)
   const problem = optionProblem(where, given, RULES[where])
   if (problem !== undefined) throw new InvalidOptionError(problem)
+}
+
+/** @throws {InvalidOptionError} If an option of the step or of its limit is wrong. */
+export function checkStepOptions(given: StepOptions): void {
+  checkOptions('step', given)
+  if (given.limit !== undefined) checkOptions('limit', given.limit)
 }
 
 /**

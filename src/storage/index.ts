@@ -40,6 +40,7 @@ export {
 } from './job-table.ts'
 export { journalsOf } from './journal/place.ts'
 export type { KeyValueStore } from './key-value-store.ts'
+export { type LimitTable, LocalLimitTable } from './limit-table.ts'
 export type { LogBounds, LogStore } from './log-store.ts'
 export { MemoryJobs } from './memory/jobs.ts'
 export { createMemoryData, openMemoryStorage } from './memory/storage.ts'

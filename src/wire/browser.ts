@@ -164,6 +164,15 @@ export {
   readQueueRefusal,
 } from './systems/queue-refusals.ts'
 export {
+  LIMIT_PAUSE_MS_MAX,
+  type LimitAnswer,
+  type LimitRequest,
+  type LimitWaiter,
+  PERMIT_LEASE_MS,
+  STEP_LIMIT_RULES,
+  type StepLimit,
+} from './systems/step-limits.ts'
+export {
   restoredError,
   type StoredError,
   storedError,

@@ -1,7 +1,33 @@
 /** Tests who can reach the runs of workflows: the application's users, and the command line. */
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { connect } from '../../src/index.ts'
+import { startQueueNode } from '../queue/start-queue-node.ts'
 import { startSite } from '../users/users-world.ts'
 import { suspended } from './flows.ts'
+
+describe('a token', () => {
+  it('may use the limits of steps only if it may receive', async () => {
+    const node = await startQueueNode('Ada', {
+      authTokens: { sender: 's', worker: 'w' },
+      tokenRights: { sender: { call: ['queue_job_submit'] }, worker: { call: ['queue_receive'] } },
+    })
+    onTestFinished(() => node.stop())
+    await node.declareQueue('workflow.a')
+    await using sender = await connect({ url: node.url, authToken: 's' })
+    await using worker = await connect({ url: node.url, authToken: 'w' })
+    const limit = { name: 'model', concurrency: 1 }
+    const options = { steps: { limit }, onError() {} }
+    worker.workflow(
+      'a',
+      (run) => Promise.all([run.step('a', () => 1), run.step('b', () => 2)]),
+      options,
+    )
+    expect(await (await sender.workflows.start('a', null)).result()).toEqual([1, 2])
+    await expect(sender.call('queue_limit', limit, {})).rejects.toMatchObject({ code: 'forbidden' })
+    await expect(worker.call('queue_limit', limit, {})).rejects.toThrow('request must be')
+    await expect(worker.call('queue_limit', {}, {})).rejects.toThrow("'name' of limit must be")
+  })
+})
 
 describe("one of the application's users", () => {
   it('follows only their own runs, and cannot signal, retry or read the steps of any', async () => {
@@ -19,6 +45,9 @@ describe("one of the application's users", () => {
     await expect(own.cancel('now', { force: true })).rejects.toMatchObject(forbidden)
     await expect(own.retry()).rejects.toMatchObject(forbidden)
     await expect(ada.call('queue_job_history', own.queue, id)).rejects.toMatchObject(forbidden)
+    const pause = { to: 'release', permit: 'a', pauseMs: 1_000 }
+    await expect(ada.call('queue_limit', { name: 'model' }, pause)).rejects.toMatchObject(forbidden)
+    await expect(ada.call('queue_limit_list')).rejects.toMatchObject(forbidden)
     await expect(bob.workflows.start('document', null)).rejects.toMatchObject(forbidden)
     expect((await ada.workflows.start('document', null, { id: 'a' })).isNew).toBe(false)
 

@@ -19,6 +19,7 @@ import {
   uniqueName,
   worker,
 } from './flows.ts'
+import { limitPromises } from './limit-promises.ts'
 import { treePromises } from './tree-promises.ts'
 
 const DAY = 86_400_000
@@ -36,6 +37,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('retries', retryPromises)
   describe('deploys', deployPromises)
   describe('operations', operationPromises)
+  limitPromises()
   treePromises()
 }
 

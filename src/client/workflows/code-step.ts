@@ -22,7 +22,9 @@ import { AttemptOutput } from '../output/attempt-output.ts'
 import { JobOutputError } from '../output/output-api.ts'
 import { runHandler } from '../queue/run-handler.ts'
 import type { Cancellation } from './branches.ts'
+import { LimitGate } from './limit-gate.ts'
 import { type Move, OpenStep, type StepChange, type StepInit, type StepWait } from './open-step.ts'
+import type { Permit } from './permit.ts'
 import type { RunningAttempt } from './running-attempts.ts'
 import { StepScope } from './step-scope.ts'
 import type { Step, StepOptions } from './workflow-api.ts'
@@ -37,6 +39,7 @@ const TRACED_ATTEMPTS = 3
 export class CodeStep extends OpenStep {
   readonly #work: (step: Step) => unknown
   readonly #options: StepOptions
+  readonly #gate: LimitGate | undefined
   /** The work runs in the async context in which the function asked for it. */
   #inContext: InContext | undefined
   /** This step's own attempt, or the one of an earlier delivery for which it waits. */
@@ -46,10 +49,13 @@ export class CodeStep extends OpenStep {
     super(init)
     this.#work = work
     this.#options = options
+    this.#gate = options.limit && new LimitGate(init.host, options.limit)
   }
 
   override get awaited(): StepWait {
-    return { kind: 'retry', names: [this.name] }
+    const limit = this.latest?.record.limit
+    if (limit === undefined) return { kind: 'retry', names: [this.name] }
+    return { kind: 'limit', names: [limit.name, limit.trouble ?? ''] }
   }
 
   override open(): Promise<unknown> {
@@ -61,21 +67,26 @@ export class CodeStep extends OpenStep {
     const earlier = this.host.deps.attempts.get(this.#key)
     if (earlier !== undefined && !this.isLeft)
       return { to: 'act', act: () => this.#outwait(earlier) }
-    const isFirst = waiting === undefined && earlier === undefined
+    const isFirst = waiting === undefined && earlier === undefined && this.#gate === undefined
     const withdrawal = this.withdrawal(waiting)
-    if (withdrawal !== undefined && !(isFirst && this.cancellation?.isEnd !== false))
+    if (withdrawal !== undefined && !(isFirst && this.cancellation?.isEnd !== false)) {
+      this.#gate?.leave(waiting)
       return withdrawal
-    const { attempt: failures = 0, wake_at: until = 0 } = waiting ?? {}
+    }
+    const { attempt: failures = waiting?.limit?.failures ?? 0, wake_at: until = 0 } = waiting ?? {}
     if (this.host.store.readAt < until) return { to: 'pause', until }
-    return { to: 'act', act: () => this.#try(failures + 1) }
+    const act = (permit?: Permit) => this.#try(failures + 1, permit)
+    return this.#gate?.nextMove(waiting, act) ?? { to: 'act', act }
   }
 
   override cancel(cancellation: Cancellation): void {
     super.cancel(cancellation)
+    this.#gate?.abort()
     this.#attempt?.abort(cancellation.error, this.#graceMs)
   }
 
   override abort(reason: unknown, isForced: boolean): void {
+    this.#gate?.abort()
     this.#attempt?.abort(reason, isForced ? this.#graceMs : undefined)
   }
 
@@ -107,7 +118,7 @@ export class CodeStep extends OpenStep {
     return undefined
   }
 
-  async #try(attempt: number): Promise<StepChange | undefined> {
+  async #try(attempt: number, permit: Permit | undefined): Promise<StepChange | undefined> {
     const { deps, store } = this.host
     const delivery = deps.scopes.get(store.message)
     const scope = delivery && new StepScope(delivery)
@@ -117,7 +128,7 @@ export class CodeStep extends OpenStep {
     output.replace(store.history.outputs.get(this.name))
     let value: unknown
     try {
-      value = await this.#run(attempt, scope, output)
+      value = await this.#run(attempt, scope, output, permit)
       if (output.end()) await output.keep()
     } catch (error) {
       const isCancelled = this.cancellation !== undefined
@@ -127,7 +138,7 @@ export class CodeStep extends OpenStep {
       if (store.failure !== undefined) return undefined
       if (this.cancellation !== undefined)
         return { ...this.cancelled({ started_at }), output: output.id }
-      const failure = await this.#failed(attempt, error)
+      const failure = await this.#failed(attempt, error, permit?.pauseMs ?? 0)
       // A compensation must not run beside an attempt that has timed out.
       if (failure.state === 'failed') await this.#attempt?.over
       return { ...failure, started_at, attempt, nested_ms }
@@ -140,7 +151,12 @@ export class CodeStep extends OpenStep {
   /**
    * Rejects if the work does, if it times out, or if it outlasts its grace after a cancellation.
    */
-  #run(number: number, scope: StepScope | undefined, output: AttemptOutput): Promise<unknown> {
+  #run(
+    number: number,
+    scope: StepScope | undefined,
+    output: AttemptOutput,
+    permit: Permit | undefined,
+  ): Promise<unknown> {
     const { host } = this
     const { deps, store } = host
     const idempotencyKey = this.#key
@@ -163,7 +179,9 @@ export class CodeStep extends OpenStep {
     const work = () => scope?.run(deps.workflow, this.name, owned) ?? owned()
     const { promise, reject, resolve } = Promise.withResolvers()
     const handle = () => {
-      void work().then(resolve, reject).then(attempt.end)
+      const working = work()
+      permit?.hold(working, attempt.over)
+      void working.then(resolve, reject).then(attempt.end)
       return promise
     }
     void attempt.over.then(() => reject(this.cancellation?.error))
@@ -178,6 +196,7 @@ export class CodeStep extends OpenStep {
   async #failed(
     attempt: number,
     thrown: unknown,
+    pauseMs: number,
   ): Promise<Pick<StepChange, 'error' | 'state' | 'wake_at'>> {
     const { deps, store } = this.host
     const delayMs = this.#retryDelayMs(attempt, thrown)
@@ -194,7 +213,8 @@ export class CodeStep extends OpenStep {
         )
     }
     if (delayMs === false) return { state: 'failed', error }
-    const wake_at = delayMs > 0 ? (await store.readTime()) + delayMs / 1000 : store.readAt
+    const waitMs = Math.max(delayMs, pauseMs)
+    const wake_at = waitMs > 0 ? (await store.readTime()) + waitMs / 1000 : store.readAt
     return { state: 'waiting', error, wake_at }
   }
 

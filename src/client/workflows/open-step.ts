@@ -18,6 +18,7 @@ export interface RunClient {
   readonly checks: ContractChecks | undefined
   readonly valueWarnings: ValueWarnings
   callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
+  callWith(options: CallOptions, fun: string): Promise<unknown>
   submit(queue: string, payload: unknown, options: SubmitOptions): Promise<Job>
 }
 

@@ -2,7 +2,7 @@
 import { defined, type User } from '../../base/index.ts'
 import { InvalidOptionError, ownerOfJob, type StepKind, workflowQueue } from '../../wire/browser.ts'
 import type { CallTarget } from '../call-frame.ts'
-import { checkCallback, checkName, checkOptions } from '../check-options.ts'
+import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
 import { MUST_EXIST } from '../queue/job-handle.ts'
 import type { Branch } from './branches.ts'
 import { CodeStep } from './code-step.ts'
@@ -63,7 +63,7 @@ export class Run {
 
   readonly step = (name: string, work: (step: Step) => unknown, options: StepOptions = {}) => {
     checkCallback('the second argument of step', work)
-    checkOptions('step', options)
+    checkStepOptions(options)
     return this.#begin(
       name,
       'step',
@@ -80,10 +80,10 @@ export class Run {
     fun: string,
     ...args: unknown[]
   ) => {
-    const { abortGraceMs, retries, retryDelayMs, timeoutMs, ...target } = given
-    const own = { abortGraceMs, retries, retryDelayMs, timeoutMs }
+    const { abortGraceMs, limit, retries, retryDelayMs, timeoutMs, ...target } = given
+    const own = { abortGraceMs, limit, retries, retryDelayMs, timeoutMs }
     checkName('the function of a step, which follows the name of the step,', fun)
-    checkOptions('step', own)
+    checkStepOptions(own)
     checkOptions('call', target)
     const options = this.#withDefaults(own)
     const { client } = this.#execution.deps

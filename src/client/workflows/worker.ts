@@ -6,7 +6,6 @@ import {
   thrownClassOf,
   workflowQueue,
 } from '../../wire/browser.ts'
-import type { CallOptions } from '../api.ts'
 import { CHECKS_OWN_PAYLOAD } from '../contract/own-payload.ts'
 import { ClientClosedError, DeliveryEndedError } from '../errors.ts'
 import type { ConsumeOptions, Consumer } from '../queue/consumer-api.ts'
@@ -35,7 +34,6 @@ export interface WorkerClient extends RunClient {
     handle: (message: QueuedMessage) => unknown,
     options: ConsumeOptions,
   ): Consumer
-  callWith(options: CallOptions, fun: string): Promise<unknown>
 }
 
 export interface WorkerDeps extends Pick<RunDeps, 'env' | 'workflow'> {

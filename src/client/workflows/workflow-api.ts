@@ -8,6 +8,7 @@
  * form, and run-store.ts stores them.
  */
 import type { User } from '../../base/index.ts'
+import type { StepLimit } from '../../wire/browser.ts'
 import type { CallTarget } from '../call-frame.ts'
 import type { Callable } from '../callable.ts'
 import type {
@@ -46,6 +47,11 @@ export interface StepOptions {
    * next attempt begins. Default 3,000.
    */
   readonly abortGraceMs?: number | undefined
+  /**
+   * Each attempt first waits for its turn under this limit, which the whole cluster shares. If an
+   * attempt throws an error with the status 429 and `Retry-After`, the limit pauses for that time.
+   */
+  readonly limit?: StepLimit | undefined
 }
 
 /** What the function of a step receives. */

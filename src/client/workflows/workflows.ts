@@ -2,7 +2,7 @@
 
 import type { Env } from '../../base/index.ts'
 import { JOB_HEADER, type JobReport, workflowQueue } from '../../wire/browser.ts'
-import { checkCallback, checkName, checkOptions } from '../check-options.ts'
+import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
 import type { Job } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
@@ -43,7 +43,7 @@ export class ClientWorkflows implements Workflows {
     checkName('the name of a workflow', workflow)
     checkCallback('the second argument of workflow', define)
     checkOptions('workflow', options)
-    checkOptions('step', options.steps ?? {})
+    checkStepOptions(options.steps ?? {})
     const deps = { env: this.#env, client: this.#client, workflow, trials: this.#trials }
     const worker = new Worker(deps, define, options)
     const forget = () => this.#declaring.delete(workflow)

@@ -13,6 +13,7 @@ import { type CursorLimits, Cursors } from './cursors.ts'
 import { createFetches, type Fetches } from './fetches.ts'
 import { PostgresJobTables } from './jobs.ts'
 import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.ts'
+import { PostgresLimitTable } from './limits.ts'
 import { PostgresOpenWork } from './open-work.ts'
 import type { Query } from './query.ts'
 import type {
@@ -70,6 +71,7 @@ export class PostgresQueueTables {
   readonly choose: ReturnType<typeof createChoices>
   readonly fetch: Fetches['fetch']
   readonly jobs: PostgresJobTables
+  readonly limits: PostgresLimitTable
   readonly openWork: PostgresOpenWork
   readonly wakes: Wakes
   readonly commits: AwaitedCommits
@@ -92,6 +94,7 @@ export class PostgresQueueTables {
     this.fetch = this.#fetches.fetch
     this.add = createAdds(query, (replaced) => this.#onReplaced(replaced))
     this.jobs = new PostgresJobTables(query, cluster, this.cursors)
+    this.limits = new PostgresLimitTable(query, cluster)
     this.openWork = new PostgresOpenWork(query, cluster, this.cursors)
     this.choose = createChoices(query, `${encodeURIComponent(cluster)} `)
   }

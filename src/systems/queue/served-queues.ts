@@ -23,6 +23,7 @@ import type { ClusterDeclaration } from './functions/declarations/cluster-declar
 import { CreationWarnings } from './functions/declarations/creation-warnings.ts'
 import { queueFunctions } from './functions/queue-functions.ts'
 import type { NodeJobs } from './jobs/node-jobs.ts'
+import type { NodeLimits } from './limits/node-limits.ts'
 import { LocalCatalog } from './registry/local-catalog.ts'
 import { PostgresCatalog } from './registry/postgres-catalog.ts'
 import type { QueueCatalog } from './registry/queue-catalog.ts'
@@ -53,6 +54,7 @@ export class ServedQueues implements QueueApi {
   /** Undefined if the queues are in PostgreSQL, where no two can have the same name. */
   readonly claims: Claims | undefined
   readonly #jobs: NodeJobs
+  readonly #limits: NodeLimits
   readonly #warnings: CreationWarnings
   /** Set by `join`. */
   #joined: JoinedQueues | undefined
@@ -87,7 +89,7 @@ export class ServedQueues implements QueueApi {
     this.anywhere = new FabricQueues(queues, settings.clusterId)
     work?.addResources(() => queues.list().flatMap(capacityOf))
     this.offers = new QueueOffers(settings, this, claims)
-    const { declaration, functions, jobs } = queueFunctions({
+    const { declaration, functions, jobs, limits } = queueFunctions({
       host,
       queues,
       anywhere: this.anywhere,
@@ -99,6 +101,7 @@ export class ServedQueues implements QueueApi {
     this.functions = functions
     this.declaration = declaration
     this.#jobs = jobs
+    this.#limits = limits
   }
 
   get(name: string): Queue | undefined {
@@ -173,6 +176,7 @@ export class ServedQueues implements QueueApi {
   start(): void {
     const { env, events, nodeId, storage, work } = this.#host
     this.#jobs.start()
+    this.#limits.start(this.registry)
     if (events === undefined) return
     const claims = this.local ? undefined : (storage() as SharedStorage).shared.openWork.claims
     this.#levels = work && new PolledLevels(env, work, queueLevels(this.registry, claims))
@@ -189,6 +193,7 @@ export class ServedQueues implements QueueApi {
   drain(): void {
     this.#levels?.close()
     this.#jobs.close()
+    this.#limits.close()
     this.registry.close()
   }
 

@@ -42,7 +42,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
   subjects: { queue: queueSubject },
   includedRights: {
     queue_declare: ['queue_update'],
-    queue_list: ['queue_counts'],
+    queue_list: ['queue_counts', 'queue_limit_list'],
     queue_send: ['queue_prepare_send', 'queue_send_many'],
     queue_receive: [
       'queue_ack',
@@ -66,6 +66,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
       'queue_job_suspend',
       'queue_job_take_failure',
       'queue_job_unwound',
+      'queue_limit',
       'queue_nack',
       'queue_note_work',
       'queue_progress',

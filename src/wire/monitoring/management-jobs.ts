@@ -68,6 +68,8 @@ const runStep = record({
   job: nullable(jobLink),
   /** It is null if it is withheld, and if it is large. */
   result: nullable(jobValue),
+  /** The name of the limit for which the step is waiting. */
+  limit: optional(text),
 })
 export type RunStep = ReadOnly<typeof runStep>
 

@@ -127,6 +127,8 @@ export interface StepRecord {
   readonly is_inserted?: true | undefined
   /** How often in a row the queue of `job` has refused it. */
   readonly refusals?: number | undefined
+  /** Set while the step waits for a permit. */
+  readonly limit?: LimitWait | undefined
   readonly note?: RunNote | undefined
   /** The release of the worker, in the first record that it adds. Only operators read it. */
   readonly release?: string | undefined
@@ -135,6 +137,17 @@ export interface StepRecord {
    * because a completed job has no payload.
    */
   readonly input?: string | undefined
+}
+
+interface LimitWait {
+  readonly name: string
+  readonly ticket: string
+  /** The number of attempts that have failed before this wait. */
+  readonly failures: number
+  /** When the step asks again, unless it is called earlier. */
+  readonly ask_at: number
+  /** What was wrong with the limit when the step last asked. */
+  readonly trouble?: 'paused' | 'unreachable'
 }
 
 export interface SignalRecord {
@@ -158,8 +171,11 @@ export interface JobHistoryPage {
 
 /** What a run waits for when it is suspended. It is shown to operators, and decides nothing. */
 export interface RunWait {
-  readonly kind: 'signal' | 'job' | 'retry' | 'timer'
-  /** The names of the signals, of the job's queue, or of the step that is retried. */
+  readonly kind: 'signal' | 'job' | 'retry' | 'timer' | 'limit'
+  /**
+   * The names of the signals, of the job's queue, or of the step that is retried. For a limit, they
+   * are its name and its trouble.
+   */
   readonly names: readonly string[]
   /** When the wait began, in Unix seconds. */
   readonly since: number
@@ -184,6 +200,8 @@ export interface JobStep<Value = unknown> {
   readonly ended_at: number | null
   /** For a waiting step, when its sleep ends, its wait times out, or its next attempt begins. */
   readonly wake_at: number | null
+  /** The name of the limit for which the step is waiting, if it is. */
+  readonly limit?: string
   /** The error of the latest attempt, unless the step has completed. */
   readonly error: string | null
   /**

@@ -26,6 +26,13 @@ import {
   subscriber_id,
   topic,
 } from './queue-parameters.ts'
+import {
+  LIMITS_QUEUE,
+  type LimitAnswer,
+  type LimitRequest,
+  type LimitStatus,
+  type StepLimit,
+} from './step-limits.ts'
 
 /** The maximum number of jobs in one status call, and of dependencies of one job. */
 export const JOBS_PER_CALL_MAX = 1_000
@@ -39,6 +46,10 @@ const value = optional<unknown>(
 const records = required<string>('str', 'a JSON list of records')
 /** Names the attempt that a worker is running. */
 const claim = { queue_name, job_id, subscriber_id, attempt: required<number>('int') }
+const atLimits = {
+  queue_name: optional<string>('str', 'only nodes pass it', LIMITS_QUEUE),
+  local_only,
+}
 const skipped = {
   steps: optional<number>('int', 'the number of lists of steps to skip', 0),
   signals: optional<number>('int', 'the number of signals to skip', 0),
@@ -326,5 +337,19 @@ export const JOB_OPERATIONS = {
       local_only,
     },
     output: output<{ readonly state: string }>(),
+  },
+  queue_limit: {
+    summary: 'Takes, renews or releases a permit of a limit that the steps of workflows share.',
+    input: {
+      limit: required<StepLimit>('dict', '{name, perSecond, concurrency}'),
+      request: required<LimitRequest>('dict', '{to, permit, ticket, queue, run, pauseMs}'),
+      ...atLimits,
+    },
+    output: output<LimitAnswer>(),
+  },
+  queue_limit_list: {
+    summary: 'Lists the limits that steps are using, with their permits and pauses.',
+    input: atLimits,
+    output: output<readonly LimitStatus[]>('list[dict]'),
   },
 } as const satisfies Readonly<Record<string, QueueOperation>>

@@ -132,7 +132,8 @@ function Step({ axis, cluster, isOpen, step }: StepProps) {
   )
 }
 
-function waitText({ attempts, kind, wake_at: wake }: RunStep): string {
+function waitText({ attempts, kind, limit, wake_at: wake }: RunStep): string {
+  if (limit !== undefined) return `Waiting for limit '${limit}'`
   if (wake === null) return 'Waiting'
   const when = clock(wake, now.peek(), true)
   if (attempts.length > 0) return `Next attempt at ${when}`

@@ -6,6 +6,7 @@
 
 import type { SystemFunction } from '../../contract/index.ts'
 import { NodeJobs } from '../jobs/node-jobs.ts'
+import { NodeLimits } from '../limits/node-limits.ts'
 import { QueueAccess, type QueueFunctionsDeps } from '../serving/queue-access.ts'
 import { clusterFunctions } from './cluster-functions.ts'
 import { consumerFunctions } from './consumer-functions.ts'
@@ -15,6 +16,7 @@ import { creationFunctions, QueueCreation } from './creation-functions.ts'
 import { ClusterDeclaration } from './declarations/cluster-declaration.ts'
 import { inspectFunctions } from './inspect-functions.ts'
 import { jobFunctions } from './job-functions.ts'
+import { limitFunctions } from './limit-functions.ts'
 import { mergeFunction } from './merge-function.ts'
 import { noteFunction } from './note-function.ts'
 import { ReplacedProcess } from './replaced-process.ts'
@@ -28,11 +30,13 @@ import { afterWaiting } from './waiting-calls.ts'
 export function queueFunctions(deps: QueueFunctionsDeps): {
   readonly functions: SystemFunction[]
   readonly jobs: NodeJobs
+  readonly limits: NodeLimits
   readonly declaration: ClusterDeclaration
 } {
   const { host, queues } = deps
   const access = new QueueAccess(deps)
   const jobs = new NodeJobs(host.env, queues, access)
+  const limits = new NodeLimits(host)
   const creation = new QueueCreation(access, deps)
   const declaration = new ClusterDeclaration(access, deps, creation)
   const functions = [
@@ -42,6 +46,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     noteFunction(access, deps.meters),
     ...consumerFunctions(access, deps),
     ...jobFunctions(access, jobs, deps),
+    ...limitFunctions(access, host, limits),
     ...inspectFunctions(access, deps),
     countFunction(access, deps),
     ...controlFunctions(access, queues),
@@ -56,5 +61,10 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     isShared
       ? afterWaiting(fn, (name) => queues.lookFor(name, () => access.isOutsideDatabase(name)))
       : fn
-  return { functions: functions.map((fn) => replaced.awaiting(found(fn))), jobs, declaration }
+  return {
+    functions: functions.map((fn) => replaced.awaiting(found(fn))),
+    jobs,
+    limits,
+    declaration,
+  }
 }

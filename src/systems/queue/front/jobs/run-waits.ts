@@ -35,7 +35,7 @@ export function waitName(name: string): string {
 }
 
 function reasonOf(kind: RunWait['kind'], names: readonly string[]): string | undefined {
-  const [first = ''] = names
+  const [first = '', trouble] = names
   const quoted = (name: string) => `'${waitName(name)}'`
   switch (kind) {
     case 'signal':
@@ -44,6 +44,8 @@ function reasonOf(kind: RunWait['kind'], names: readonly string[]): string | und
       return jobWaitReason(waitName(first))
     case 'retry':
       return `a retry of step ${quoted(first)}`
+    case 'limit':
+      return `limit ${quoted(first)}${trouble ? `, which was ${waitName(trouble)}` : ''}`
     case 'timer':
       return WAIT_FOR_TIMER
     default:

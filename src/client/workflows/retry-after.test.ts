@@ -1,0 +1,37 @@
+import { describe, expect, it } from 'vitest'
+import { retryAfterMs } from './retry-after.ts'
+
+const NOW = 'Wed, 21 Oct 2026 07:28:00 GMT'
+const LATER = 'Wed, 21 Oct 2026 07:28:30 GMT'
+const pauseOf = (error: unknown) => retryAfterMs(error, Date.parse(NOW))
+
+describe('the pause of an error', () => {
+  it.each<[Record<string, string>, number]>([
+    [{ 'Retry-After': '2' }, 2_000],
+    [{ 'retry-after': '2', 'retry-after-ms': '1500' }, 1_500],
+    [{ 'retry-after': LATER }, 30_000],
+    [{ 'retry-after': LATER, date: 'Wed, 21 Oct 2026 07:28:20 GMT' }, 10_000],
+    [{ 'retry-after': NOW, date: LATER }, 0],
+    [{ 'retry-after': '1e999' }, 900_000],
+    [{ 'retry-after': '-5' }, 0],
+    [{ 'retry-after': 'soon' }, 0],
+    [{}, 0],
+  ])('with the headers %j is %i ms in each shape', (headers, ms) => {
+    const ofAiSdk = { statusCode: 429, responseHeaders: headers }
+    for (const cause of [
+      new Response(null, { status: 429, headers }),
+      { status: 429, headers },
+      ofAiSdk,
+      { lastError: ofAiSdk },
+    ])
+      expect([cause, new Error('outer', { cause })].map(pauseOf)).toEqual([ms, ms])
+  })
+
+  it('is 0 for any other error', () => {
+    const loop = new Error('loop')
+    loop.cause = loop
+    const others = [null, '429', loop, { status: 429 }, { status: 429, headers: { get: 1 } }]
+    for (const error of [...others, { status: 503, headers: { 'retry-after': '1' } }])
+      expect(pauseOf(error)).toBe(0)
+  })
+})

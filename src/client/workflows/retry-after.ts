@@ -1,0 +1,40 @@
+/** Finds the pause that a provider has asked for with a 429 (RFC 6585, section 4). */
+import { LIMIT_PAUSE_MS_MAX } from '../../wire/browser.ts'
+
+const DEPTH_MAX = 5
+
+/**
+ * Returns 0 if the error asks for no pause. A `Response` and the errors of the OpenAI and Anthropic
+ * SDKs have `status` and `headers`. The AI SDK has `statusCode` and `responseHeaders`, and its
+ * `RetryError` has `lastError`.
+ * @param nowMs Unix milliseconds.
+ */
+export function retryAfterMs(thrown: unknown, nowMs: number, depth = 0): number {
+  if (typeof thrown !== 'object' || thrown === null || depth > DEPTH_MAX) return 0
+  try {
+    const error = thrown as Readonly<Record<string, unknown>>
+    const isRefused = error.status === 429 || error.statusCode === 429
+    const ms = isRefused ? askedMs(Object(error.headers ?? error.responseHeaders), nowMs) : 0
+    if (ms > 0) return Math.min(ms, LIMIT_PAUSE_MS_MAX)
+    const inner = [error.lastError, error.cause, error.response]
+    return Math.max(...inner.map((one) => retryAfterMs(one, nowMs, depth + 1)))
+  } catch {
+    // A getter that throws must not hide the step's own error.
+    return 0
+  }
+}
+
+/** Returns NaN if no header can be read. See RFC 9110, section 10.2.3. */
+function askedMs(headers: { get?(name: string): unknown }, nowMs: number): number {
+  const header = (name: string) =>
+    String(
+      headers.get?.(name) ??
+        Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1],
+    )
+  const ms = Number(header('retry-after-ms'))
+  if (ms > 0) return ms
+  const text = header('retry-after')
+  if (!Number.isNaN(Number(text))) return 1000 * Number(text)
+  // The provider's clock may differ from this one.
+  return Date.parse(text) - (Date.parse(header('date')) || nowMs)
+}

@@ -1,0 +1,226 @@
+/**
+ * Decides on one batch of requests to a limit. It is pure, so all storages have the same rules.
+ *
+ * The rate is a sliding window log. A permit counts from its grant until one window after its
+ * worker has reported that the attempt began. So the rate holds however late a permit arrives,
+ * which the delivery rate of a queue cannot promise.
+ */
+import {
+  LIMIT_MAX,
+  LIMIT_PAUSE_MS_MAX,
+  type LimitRequest,
+  type LimitWaiter,
+  PERMIT_LEASE_MS,
+  type StepLimit,
+} from '../../../wire/index.ts'
+
+/** A round sees this many of the stored waiters. */
+export const WAITERS_READ = 100
+/** How long a place is reserved for a waiter whose run has been woken. */
+const OFFER_MS = 3_000
+/** It begins when a lease is found expired, so that workers can renew after an outage. */
+const GRACE_MS = 5_000
+const IDLE_KEPT_MS = 60_000
+
+interface Permit {
+  readonly untilMs: number
+  readonly hasBegun: boolean
+  readonly isOverdue?: true
+}
+
+interface Offer extends LimitWaiter {
+  readonly untilMs: number
+}
+
+/** It is stored as JSON. Times are Unix milliseconds on the clock of the storage. */
+export interface LimitState {
+  /** The numbers that the latest step has asked with. */
+  readonly limit: StepLimit
+  /** It makes a change of the waiters a change of the state, for the compare-and-swap. */
+  readonly version: number
+  readonly permits: readonly (readonly [id: string, Permit])[]
+  readonly offers: readonly Offer[]
+  /** The times by which the attempts of the present window had begun. */
+  readonly begunMs: readonly number[]
+  readonly pausedUntilMs: number
+  /** When the next round is due even without a request. It is null if no step waits. */
+  readonly dueMs: number | null
+}
+
+export class LimitRound {
+  readonly #nowMs: number
+  readonly #limit: StepLimit
+  readonly #version: number
+  readonly #permits: Map<string, Permit>
+  readonly #offers: Map<string, Offer>
+  readonly #begunMs: number[]
+  #pausedUntilMs: number
+  /** The known waiters by ticket. Those that are asking now have the id of their permit. */
+  readonly #line: Map<string, LimitWaiter & { readonly permit?: string }>
+  /** Set if the storage may have waiters after this ticket, whom no later one may overtake. */
+  readonly #lastRead: string | undefined
+  /** The changes of the stored waiters, by ticket. */
+  readonly joined = new Map<string, LimitWaiter>()
+  readonly left = new Set<string>()
+  /** The waiters whose runs must be woken once the state is stored. */
+  readonly called: LimitWaiter[] = []
+
+  constructor(
+    limit: StepLimit,
+    state: LimitState | null,
+    waiters: readonly LimitWaiter[],
+    nowMs: number,
+  ) {
+    this.#nowMs = nowMs
+    this.#limit = limit
+    this.#version = state?.version ?? 0
+    this.#permits = new Map(state?.permits)
+    this.#offers = new Map(state?.offers.map((offer) => [offer.ticket, offer]))
+    this.#begunMs = state?.begunMs.filter((ms) => ms + this.#windowMs > nowMs) ?? []
+    this.#pausedUntilMs = state?.pausedUntilMs ?? 0
+    this.#line = new Map(waiters.map((waiter) => [waiter.ticket, waiter]))
+    this.#lastRead = waiters[WAITERS_READ - 1]?.ticket
+  }
+
+  /** Call it once. Returns the new state. */
+  decide(requests: readonly LimitRequest[]): LimitState {
+    for (const request of requests) this.#apply(request)
+    this.#expirePermits()
+    this.#expireOffers()
+    this.#serve()
+    return {
+      limit: this.#limit,
+      version: this.#version + this.joined.size + this.left.size,
+      permits: [...this.#permits],
+      offers: [...this.#offers.values()],
+      begunMs: this.#begunMs,
+      pausedUntilMs: this.#pausedUntilMs,
+      dueMs: this.#dueMs(),
+    }
+  }
+
+  has(permit: string): boolean {
+    return this.#permits.has(permit)
+  }
+
+  get isPaused(): boolean {
+    return this.#pausedUntilMs > this.#nowMs
+  }
+
+  /** When the state no longer matters, unless a step waits. */
+  get idleAtMs(): number {
+    return Math.max(this.#pausedUntilMs, this.#nowMs + this.#windowMs) + IDLE_KEPT_MS
+  }
+
+  get #windowMs(): number {
+    // The extra millisecond makes up for the rounding of times.
+    return Math.ceil(1000 / Math.min(1, this.#limit.perSecond ?? 1)) + 1
+  }
+
+  #apply(request: LimitRequest): void {
+    switch (request.to) {
+      case 'take': {
+        const { permit, queue, run, ticket } = request
+        if (this.has(permit)) break
+        this.#offers.delete(ticket)
+        this.left.delete(ticket)
+        if (!this.#line.has(ticket)) this.joined.set(ticket, { ticket, queue, run })
+        this.#line.set(ticket, { ticket, queue, run, permit })
+        break
+      }
+      case 'renew':
+        // An attempt whose permit has expired is still running, so it counts again.
+        this.#end(request.permit)
+        if (this.#limit.concurrency !== undefined && this.#permits.size < 2 * LIMIT_MAX)
+          this.#lease(request.permit, { hasBegun: true })
+        break
+      case 'release': {
+        const untilMs = this.#nowMs + Math.min(Math.ceil(request.pauseMs) + 1, LIMIT_PAUSE_MS_MAX)
+        if (request.pauseMs > 0) this.#pausedUntilMs = Math.max(this.#pausedUntilMs, untilMs)
+        this.#end(request.permit)
+        break
+      }
+      case 'leave':
+        this.#offers.delete(request.ticket)
+        this.#leave(request.ticket)
+        break
+      default:
+        request satisfies never
+    }
+  }
+
+  #lease(id: string, { hasBegun }: Pick<Permit, 'hasBegun'>): void {
+    this.#permits.set(id, { untilMs: this.#nowMs + PERMIT_LEASE_MS, hasBegun })
+  }
+
+  #end(id: string): void {
+    if (this.#permits.get(id)?.hasBegun === false && this.#limit.perSecond !== undefined)
+      this.#begunMs.push(this.#nowMs)
+    this.#permits.delete(id)
+  }
+
+  #leave(ticket: string): void {
+    this.#line.delete(ticket)
+    this.joined.delete(ticket)
+    this.left.add(ticket)
+  }
+
+  #expirePermits(): void {
+    for (const [id, permit] of this.#permits) {
+      if (permit.untilMs > this.#nowMs) continue
+      if (permit.isOverdue) this.#end(id)
+      else this.#permits.set(id, { ...permit, untilMs: this.#nowMs + GRACE_MS, isOverdue: true })
+    }
+  }
+
+  /**
+   * An offer expires if its workflow has no free worker. So that this workflow does not hold up the
+   * others, its next waiters are woken without an offer. Each gets its place back when it asks.
+   */
+  #expireOffers(): void {
+    const expired = [...this.#offers.values()].filter(({ untilMs }) => untilMs <= this.#nowMs)
+    const queues = new Set(expired.map(({ queue }) => queue))
+    for (const { ticket } of expired) this.#offers.delete(ticket)
+    // The first signal may have been lost with its node.
+    this.called.push(...expired)
+    const waiters = [...this.#line.values()]
+    if (this.#lastRead === undefined && waiters.every(({ queue }) => queues.has(queue))) return
+    for (const waiter of waiters) {
+      if (!queues.has(waiter.queue) || waiter.permit !== undefined) continue
+      this.#leave(waiter.ticket)
+      this.called.push(waiter)
+    }
+  }
+
+  #serve(): void {
+    const first = [...this.#line.values()]
+      .filter(({ ticket }) => ticket <= (this.#lastRead ?? ticket))
+      .sort((a, b) => (a.ticket < b.ticket ? -1 : 1))
+    for (const { permit, ...waiter } of first.slice(0, this.#free())) {
+      this.#leave(waiter.ticket)
+      if (permit !== undefined) this.#lease(permit, { hasBegun: false })
+      else {
+        this.#offers.set(waiter.ticket, { ...waiter, untilMs: this.#nowMs + OFFER_MS })
+        this.called.push(waiter)
+      }
+    }
+  }
+
+  /** Returns how many more attempts may begin now. */
+  #free(): number {
+    if (this.isPaused) return 0
+    const { concurrency = LIMIT_MAX, perSecond = Number.POSITIVE_INFINITY } = this.#limit
+    const beginning = [...this.#permits.values()].filter(({ hasBegun }) => !hasBegun).length
+    const byRate = Math.max(1, Math.floor(perSecond)) - this.#begunMs.length - beginning
+    return Math.max(0, Math.min(byRate, concurrency - this.#permits.size) - this.#offers.size)
+  }
+
+  #dueMs(): number | null {
+    if (this.#lastRead !== undefined && this.#free() > 0) return this.#nowMs
+    if (this.#lastRead === undefined && this.#line.size + this.#offers.size === 0) return null
+    return Math.min(
+      ...[...this.#permits.values(), ...this.#offers.values()].map(({ untilMs }) => untilMs),
+      ...(this.isPaused ? [this.#pausedUntilMs] : this.#begunMs.map((ms) => ms + this.#windowMs)),
+    )
+  }
+}

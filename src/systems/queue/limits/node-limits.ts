@@ -1,0 +1,164 @@
+/** Runs the rounds of the limits that this node keeps, and wakes the runs whose turn has come. */
+import { type Cancel, describeThrown } from '../../../base/index.ts'
+import { type LimitTable, LocalLimitTable, openMemoryStorage } from '../../../storage/index.ts'
+import {
+  isOpenJob,
+  JOB_RELAY_PREFIX,
+  type JobState,
+  LIMITS_QUEUE,
+  type LimitAnswer,
+  type LimitRequest,
+  type LimitStatus,
+  type LimitWaiter,
+  type StepLimit,
+} from '../../../wire/index.ts'
+import type { SystemHost } from '../../contract/index.ts'
+import type { QueueRegistry } from '../registry/queue-registry.ts'
+import { LimitRound, type LimitState, WAITERS_READ } from './limit-round.ts'
+
+/** A sweep finds the rounds that have failed, or whose timer was lost with its node. */
+const SWEEP_MS = 5_000
+
+interface Asked extends PromiseWithResolvers<LimitAnswer> {
+  readonly limit: StepLimit
+  /** It is undefined if only the time has come. */
+  readonly request: LimitRequest | undefined
+}
+
+export class NodeLimits {
+  readonly #host: SystemHost
+  #opened: LimitTable | undefined
+  /** The requests for the next round of each limit that is in a round now. */
+  readonly #asked = new Map<string, Asked[]>()
+  readonly #timers = new Map<string, Cancel>()
+  #stopSweeping: Cancel | undefined
+  #isClosed = false
+
+  constructor(host: SystemHost) {
+    this.#host = host
+  }
+
+  start(queues: QueueRegistry): void {
+    const sweep = () => void this.#sweep().catch(this.#report)
+    const follow = ({ name }: { name: string }) => {
+      if (name === LIMITS_QUEUE) this.#stopSweeping ??= this.#host.env.timers.every(SWEEP_MS, sweep)
+    }
+    for (const queue of queues.list()) follow(queue)
+    queues.observe({ created: follow, removed() {} })
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#stopSweeping?.()
+    for (const cancel of this.#timers.values()) cancel()
+  }
+
+  /** Resolves when the change is stored. Requests that come during a round share the next one. */
+  ask(limit: StepLimit, request?: LimitRequest): Promise<LimitAnswer> {
+    const asked = { limit, request, ...Promise.withResolvers<LimitAnswer>() }
+    const next = this.#asked.get(limit.name)
+    if (next === undefined) void this.#runRounds(limit.name, [asked])
+    else next.push(asked)
+    return asked.promise
+  }
+
+  async list(): Promise<LimitStatus[]> {
+    const { nowMs, states } = await this.#table.list()
+    return states.map((text) => {
+      const { dueMs, limit, pausedUntilMs, permits } = JSON.parse(text) as LimitState
+      const pausedMs = Math.max(0, pausedUntilMs - nowMs)
+      return { ...limit, permits: permits.length, hasWaiters: dueMs !== null, pausedMs }
+    })
+  }
+
+  get #table(): LimitTable {
+    this.#opened ??= tableOf(this.#host)
+    return this.#opened
+  }
+
+  /** Never rejects. A swap fails only if that of another node has succeeded. */
+  async #runRounds(name: string, next: Asked[]): Promise<void> {
+    this.#asked.set(name, next)
+    while (next.length > 0) {
+      const batch = next.splice(0)
+      try {
+        if (!(await this.#round(name, batch))) next.unshift(...batch)
+      } catch (error) {
+        for (const { reject } of batch) reject(error)
+      }
+    }
+    this.#asked.delete(name)
+  }
+
+  async #round(name: string, batch: readonly Asked[]): Promise<boolean> {
+    const { nowMs, state: before, waiters } = await this.#table.read(name, WAITERS_READ)
+    const old = JSON.parse(before ?? 'null') as LimitState | null
+    const taker = batch.findLast(({ request }) => request?.to === 'take')
+    const { limit } = taker ?? old ?? (batch[0] as Asked)
+    const line = waiters.map((text) => JSON.parse(text) as LimitWaiter)
+    const round = new LimitRound(limit, old, line, nowMs)
+    const wasPaused = round.isPaused
+    const state = round.decide(batch.flatMap(({ request }) => request ?? []))
+    const change = {
+      before,
+      state: JSON.stringify(state),
+      expiresMs: state.dueMs === null ? round.idleAtMs : null,
+      joined: [...round.joined].map(([key, waiter]) => ({ key, value: JSON.stringify(waiter) })),
+      left: [...round.left],
+    }
+    if (change.state !== before && !(await this.#table.write(name, change))) return false
+
+    const { isPaused } = round
+    for (const { request, resolve } of batch)
+      resolve({ isGranted: request?.to === 'take' && round.has(request.permit), isPaused })
+    for (const waiter of round.called) this.#wake(limit, waiter).catch(this.#report)
+    this.#schedule(state, nowMs)
+    if (isPaused && !wasPaused)
+      this.#host.env.log
+        .scope('queue')
+        .warn(
+          `limit '${name}' is paused for ${((state.pausedUntilMs - nowMs) / 1000).toFixed(1)} s, because a step got a 429 with Retry-After. Lower the limit if this happens often`,
+        )
+    return true
+  }
+
+  async #wake(limit: StepLimit, { queue, run, ticket }: LimitWaiter): Promise<void> {
+    const signal = { queue_name: queue, job_id: run, name: JOB_RELAY_PREFIX + ticket }
+    const { state } = (await this.#host.call('queue_job_signal', signal)) as { state: JobState }
+    if (!isOpenJob(state)) await this.ask(limit, { to: 'leave', ticket })
+  }
+
+  #schedule({ dueMs, limit }: LimitState, nowMs: number): void {
+    this.#timers.get(limit.name)?.()
+    this.#timers.delete(limit.name)
+    if (dueMs === null || this.#isClosed) return
+    const run = () => {
+      this.#timers.delete(limit.name)
+      this.ask(limit).catch(this.#report)
+    }
+    this.#timers.set(limit.name, this.#host.env.timers.after(Math.max(0, dueMs - nowMs), run))
+  }
+
+  async #sweep(): Promise<void> {
+    const { nowMs, states } = await this.#table.list()
+    for (const state of states.map((text) => JSON.parse(text) as LimitState)) {
+      if (state.dueMs === null) continue
+      if (state.dueMs <= nowMs || !this.#timers.has(state.limit.name)) this.#schedule(state, nowMs)
+    }
+  }
+
+  /** An outage is reported elsewhere. A sweep, or the waiting step itself, tries again. */
+  readonly #report = (error: unknown): void => {
+    const log = this.#host.env.log.scope('queue')
+    if (log.debugOn) log.debug(`a limit could not serve its line: ${describeThrown(error).message}`)
+  }
+}
+
+function tableOf(host: SystemHost): LimitTable {
+  const storage = host.storage() ?? openMemoryStorage()
+  if ('shared' in storage) return storage.shared.limits
+  // Setting the wall clock must not shorten a window or a lease.
+  const { clock } = host.env
+  const offsetMs = clock.wall() * 1000 - clock.monotonic()
+  return new LocalLimitTable(storage.keys, () => Math.ceil(clock.monotonic() + offsetMs))
+}
