@@ -37,7 +37,7 @@ export function jobText(
     ['Key', given(key)],
     ['Release', job.releases ?? []],
     ['Progress', job.progress],
-    ['Waits for', linkLines(awaited)],
+    ['Waits for', [...linkLines(awaited), ...slotLines(job)]],
     ['Children', linkLines(children.filter(({ is_awaited }) => !is_awaited))],
     ['Parents', linkLines(parents)],
     ['Trace', given(trace_id)],
@@ -86,6 +86,12 @@ function stateCell(state: string): Cell {
 
 function given(text: string | null): string[] {
   return text === null ? [] : [text]
+}
+
+function slotLines({ slot_holders: holders }: JobDetail): string[] {
+  if (holders === undefined) return []
+  if (holders.length === 0) return ['a slot of its key, after its delay if it has one']
+  return ['a slot of its key, behind these runs:', ...holders]
 }
 
 function linkLines(links: readonly JobLink[]): string[] {

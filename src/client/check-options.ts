@@ -191,7 +191,7 @@ const RULES = {
     onFailed: is.callback,
     onCancelled: is.callback,
   } satisfies OptionRules<WorkflowOptions>,
-  start: { ...START, transaction } satisfies OptionRules<StartOptions>,
+  start: { ...START, replaceKey: is.text, transaction } satisfies OptionRules<StartOptions>,
   child: { ...START, detached: is.flag } satisfies OptionRules<ChildOptions>,
   step: {
     retries: {

@@ -21,6 +21,7 @@ const METHODS = {
     'pruneJobs',
     'countHeld',
     'groupSuspended',
+    'openTickets',
   ],
   logs: ['bounds', 'write', 'read', 'trim'],
   queues: [

@@ -14,6 +14,10 @@ export interface JobTable {
   /** Returns the suspended jobs that are due, and the time at which the next one is. */
   dueJobs(queue: string, untilMs: number, max: number): DueJobs
   countSuspended(queue: string): number
+  /**
+   * Returns the part {@link JOB_PARTS.ticket} of each job that is open, or is arriving in a merge.
+   */
+  openTickets(queue: string): readonly StoredTicket[]
   /** Groups the `max` oldest and the `max` newest suspended jobs by what they wait for. */
   groupSuspended(queue: string, max: number): readonly SuspendedGroup[]
   scanJobs(queue: string, scan: JobScan): readonly ScannedJob[]
@@ -100,6 +104,8 @@ export interface JobPartSize {
   readonly size: number
 }
 
+export interface StoredTicket extends Pick<ScannedJob, 'state'>, Pick<JobPart, 'value'> {}
+
 export interface DueJobs {
   readonly ids: readonly string[]
   readonly nextWakeMs: number | null
@@ -176,6 +182,8 @@ export const JOB_PARTS = {
   error: 'input/error',
   /** The {@link WaitPart} of the job's latest suspension. */
   wait: 'input/wait',
+  /** The run's claim to a slot. PostgreSQL has columns for it. */
+  ticket: 'input/ticket',
   /** The parts with these two prefixes are numbered from 0, without gaps. */
   step: 'step/',
   signal: 'signal/',

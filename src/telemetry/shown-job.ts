@@ -50,6 +50,7 @@ export function shownJob(job: JobDetails): Omit<JobDetail, 'commands' | 'withhel
     steps: shownSteps(job.steps),
     step_count: job.step_count,
     signals: job.signals,
+    ...(job.slot_holders && { slot_holders: job.slot_holders }),
     can_retry: job.can_retry,
     can_cancel: isOpenJob(job.state),
     payload: shownValue(job.payload, LENGTH_MAX.value),

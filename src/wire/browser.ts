@@ -163,6 +163,7 @@ export {
   queueRefusal,
   readQueueRefusal,
 } from './systems/queue-refusals.ts'
+export { RUN_ANCESTORS_HEADER, RUN_NESTED_HEADER } from './systems/run-slots.ts'
 export {
   LIMIT_PAUSE_MS_MAX,
   type LimitAnswer,

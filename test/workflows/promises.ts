@@ -20,6 +20,7 @@ import {
   worker,
 } from './flows.ts'
 import { limitPromises } from './limit-promises.ts'
+import { slotPromises } from './slots/promises.ts'
 import { treePromises } from './tree-promises.ts'
 
 const DAY = 86_400_000
@@ -39,6 +40,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('operations', operationPromises)
   limitPromises()
   treePromises()
+  slotPromises()
 }
 
 function stepPromises(nodes: () => readonly [Node, Node]): void {

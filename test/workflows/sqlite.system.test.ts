@@ -2,10 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe } from 'vitest'
+import { afterAll, beforeAll, describe, it } from 'vitest'
 import type { Node, SettingsInput } from '../../src/index.ts'
 import { startPair, stopAll } from '../queue/job-nodes.ts'
+import { inSqlite } from './generated/worlds.ts'
 import { workflowPromises } from './promises.ts'
+import { checkSlots } from './slots/compare.ts'
 
 describe('workflows in SQLite', () => {
   const folder = mkdtempSync(join(tmpdir(), 'mpreg-workflows-'))
@@ -21,4 +23,6 @@ describe('workflows in SQLite', () => {
     rmSync(folder, { recursive: true })
   })
   workflowPromises(() => nodes)
+
+  it('give slots as the model does', () => checkSlots(inSqlite, 2))
 })

@@ -9,7 +9,9 @@ import {
   type PostgresServer,
 } from '../storage/postgres-server.ts'
 import { suspended } from './flows.ts'
+import { inPostgres } from './generated/worlds.ts'
 import { workflowPromises } from './promises.ts'
+import { checkSlots } from './slots/compare.ts'
 
 describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
   let server: PostgresServer
@@ -50,6 +52,33 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
     expect(await ada.workflows.get('signup', 'ROLLBACK').status()).toMatchObject({
       state: 'unknown',
     })
+  })
+
+  it('give slots as the model does', () => checkSlots(inPostgres(server.url), 1))
+
+  it('take a slot and supersede only once their transaction commits', async () => {
+    const [ada, bob] = nodes
+    const transaction = await openDatabase()
+    await using worker = ada.workflow('chat', (run) => run.waitFor('go'), {
+      queue: { maxOpenPerKey: 1 },
+    })
+    await worker.ready
+    const keys = { fairKey: 'north', replaceKey: 'talk' }
+    for (const end of ['ROLLBACK', 'COMMIT']) {
+      const older = await bob.workflows.start('chat', null, { ...keys, fairKey: 'south' })
+      await transaction.query('BEGIN')
+      await ada.workflows.start('chat', null, { ...keys, id: end, transaction })
+      const other = await bob.workflows.start('chat', null, { fairKey: 'north' })
+      await other.signal('go', 'not delayed')
+      expect(await other.result()).toBe('not delayed')
+      await transaction.query(end)
+      if (end === 'ROLLBACK') await older.signal('go', null)
+      await older.result().catch(() => {})
+      expect((await older.status()).state).toBe(end === 'COMMIT' ? 'cancelled' : 'completed')
+    }
+    const committed = bob.workflows.get('chat', 'COMMIT')
+    await committed.signal('go', 'newest')
+    expect(await committed.result()).toBe('newest')
   })
 
   it('do not count a suspension as time in the backlog', async () => {

@@ -25,15 +25,16 @@ import { QueueConsumer } from './consumer.ts'
 import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { HandlerScopes, type HandlerScopesDeps } from './handler-scopes.ts'
 import type { Job, JobListing, SubmitOptions } from './job-api.ts'
-import { Jobs } from './job-handle.ts'
+import { Jobs, MUST_EXIST } from './job-handle.ts'
 import { createJobListing } from './job-listing.ts'
 import { withOwner } from './job-owner.ts'
 import { JobSubmitter } from './job-submitter.ts'
 import { createQueueManagement, declareQueue } from './management.ts'
 import type { DeclaredQueue, QueueManagement, QueueOptions } from './management-api.ts'
 import { OwnHandler } from './own-handler.ts'
-import { QueueSender, type SendOptions, type SendToQueue } from './queue-sender.ts'
+import { IS_RUN, QueueSender, type SendOptions, type SendToQueue } from './queue-sender.ts'
 import type { QueuedMessage } from './queued-message.ts'
+import { SPARE_RECEIVES, type SpareReceives } from './spare-receives.ts'
 import { withPinnedTransaction } from './transactional-send.ts'
 
 type Handler<T> = (message: QueuedMessage<T>) => unknown
@@ -166,7 +167,8 @@ export abstract class QueueClient {
     checkName('the name of a queue', queue)
     checkOptions('submit', options)
     this.valueWarnings.sample('a message for queue', queue, payload)
-    const owned = withOwner(withPinnedTransaction(options), this.#env.random)
+    const marked = MUST_EXIST in options ? { ...options, [IS_RUN]: true } : options
+    const owned = withOwner(withPinnedTransaction(marked), this.#env.random)
     const span = sendSpan(this.#scopeDeps.tracer, queue)
     let isNew: boolean | undefined
     const onAnswer = (answer: boolean | undefined): void => {
@@ -278,6 +280,7 @@ export abstract class QueueClient {
   ): QueueConsumer<T> {
     checkName('the name of a queue', queue)
     const call = (given: CallOptions, fun: string): Promise<unknown> => this.callWith(given, fun)
+    const spare = (asked as { [SPARE_RECEIVES]?: SpareReceives })[SPARE_RECEIVES]
     const options: ConsumeOptions = {
       ...asked,
       onFailed: asked.onFailed && own.track(asked.onFailed),
@@ -286,7 +289,7 @@ export abstract class QueueClient {
       env: this.#env,
       program: this.#program,
       uniqueId: this.#uniqueId,
-      call,
+      call: spare?.call.bind(spare, call) ?? call,
       isInOwnHandler: () => own.isRunning,
       checks: this.checks,
     }

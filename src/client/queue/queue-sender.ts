@@ -267,6 +267,9 @@ function kwargsOf(options: SendOptions): Record<string, unknown> {
   }
 }
 
+/** An internal option that marks the start of a run, whose `replaceKey` also cancels. */
+export const IS_RUN = Symbol('is run')
+
 /** Converts send options into the `options` of a message, under their wire names. */
 export function messageOptionsOf(options: SendOptions): Record<string, unknown> {
   const { delaySeconds, headers, orderKey, priority } = options
@@ -274,7 +277,7 @@ export function messageOptionsOf(options: SendOptions): Record<string, unknown> 
     priority,
     delay_seconds: delaySeconds,
     order_key: orderKey,
-    replace_key: options.replaceKey,
+    [IS_RUN in options ? 'run_replace_key' : 'replace_key']: options.replaceKey,
     fair_key: options.fairKey,
     headers,
   }

@@ -35,6 +35,7 @@ import {
   type StepInit,
   type StepWait,
 } from './open-step.ts'
+import { ancestorHeaders } from './run-ancestors.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 export interface JobInit {
@@ -172,7 +173,10 @@ export class JobStep extends OpenStep {
     const { queue_name, job_id: messageId } = planned.job
     const { options, payload } = this.#init
     const waiter = jobWaiterHeaders({ queue_name: workflowQueue(workflow), job_id: planned.relay })
-    const headers = { ...options.headers, ...waiter }
+    const { fairKey, message } = this.host.store
+    const parent = { queue: workflowQueue(workflow), fairKey, headers: message.headers }
+    const ancestors = ancestorHeaders(parent, { queue: queue_name, fairKey: options.fairKey })
+    const headers = { ...options.headers, ...waiter, ...ancestors }
     const { id } = await client.submit(queue_name, payload, { ...options, headers, messageId })
     return this.#relay(planned, { queue_name, job_id: id })
   }

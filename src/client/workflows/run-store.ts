@@ -51,6 +51,8 @@ export class RunStore {
   readAt = 0
   /** The number of records that are known to be stored. */
   storedLength = 0
+  /** The run's fair key. A node of release 0.4.0 does not report it. */
+  fairKey: string | undefined
   /** Why this worker cannot go on with the run. */
   failure: { readonly error: unknown } | undefined
   onChange: () => void = () => {}
@@ -228,6 +230,7 @@ export class RunStore {
     )
     this.#signalCount = this.history.signalCount
     this.readAt = page.now
+    this.fairKey = page.fair_key
     this.#readMs = this.#env.clock.monotonic()
     this.readsEnded = number
     if (this.#isStale) this.#lateAnswers++

@@ -14,6 +14,7 @@ import { JobCancelledError } from '../queue/job-errors.ts'
 import { JobMessage } from '../queue/job-message.ts'
 import type { QueueOptions } from '../queue/management-api.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
+import { SPARE_RECEIVES, SpareReceives } from '../queue/spare-receives.ts'
 import { conclude } from './conclusion.ts'
 import { handleEndedRun } from './ended-runs.ts'
 import { Execution, type Verdict } from './execution.ts'
@@ -63,6 +64,8 @@ export class Worker implements WorkflowWorker {
   readonly #options: WorkflowOptions
   readonly #stopping = new AbortController()
   #consumer: Consumer | undefined
+  /** It takes cancelled runs while the consumer is full. */
+  #spare: Consumer | undefined
   /** The latest delivery of each run that this worker is handling. */
   readonly #deliveries = new Map<string, JobMessage<unknown>>()
   /** The suspended executions by the id of their run, oldest first. */
@@ -83,6 +86,8 @@ export class Worker implements WorkflowWorker {
     }
     this.#define = define
     this.#options = options
+    if (options.queue?.maxInFlightPerKey && options.queue.maxOpenPerKey === undefined)
+      this.#adviseOnce('limit', ONLY_ON_WORKERS)
     this.ready = this.#declare().finally(() => this.#consume())
     this.ready.catch((error: unknown) => {
       if (!(error instanceof ClientClosedError || this.#stopping.signal.aborted))
@@ -92,7 +97,7 @@ export class Worker implements WorkflowWorker {
 
   async stop(): Promise<void> {
     this.#stopping.abort()
-    await this.#consumer?.stop()
+    await Promise.all([this.#consumer?.stop(), this.#spare?.stop()])
     this.#kept.clear()
   }
 
@@ -136,11 +141,17 @@ export class Worker implements WorkflowWorker {
       onFailed: unwinds || (onCancelled ?? onFailed) ? onEnded : undefined,
       ...CHECKS_OWN_PAYLOAD,
     }
-    this.#consumer = client.consume(
-      workflowQueue(workflow),
-      (message) => this.#handle(message),
-      options,
-    )
+    const isFull = () => (this.#consumer?.running ?? 0) >= concurrency
+    const spare = new SpareReceives(this.#deps.env.timers, isFull)
+    const handle = (message: QueuedMessage) => {
+      spare.check()
+      return this.#handle(message)
+    }
+    const consume = (more: object) =>
+      client.consume(workflowQueue(workflow), handle, { ...options, ...more })
+    this.#consumer = consume({})
+    if (unwinds && !this.#advised.has('old node'))
+      this.#spare = consume({ onFailed: undefined, [SPARE_RECEIVES]: spare })
   }
 
   async #handle(message: QueuedMessage): Promise<unknown> {
@@ -250,5 +261,7 @@ export class Worker implements WorkflowWorker {
 
 const OLD_NODE =
   'its queue is on a node of an earlier release, which cancels runs without their cleanup and without onCancelled. Upgrade that node, and then restart a worker'
+const ONLY_ON_WORKERS =
+  'maxInFlightPerKey counts only the runs that are on a worker, so any number of runs of one key can be open while they sleep or wait. Set maxOpenPerKey to limit the open runs, or set it to null if that is intended'
 const NO_CLEANUP =
   "a run was cancelled, and its catch and finally blocks did not run. Pass cancellation: 'unwind' to workflow() if it must clean up"

@@ -86,7 +86,7 @@ interface Detachable {
 
 export type StepJobOptions = Omit<SubmitOptions, 'messageId' | 'transaction'> & Detachable
 
-export type ChildOptions = Omit<StartOptions, 'transaction'> & Detachable
+export type ChildOptions = Omit<StartOptions, 'replaceKey' | 'transaction'> & Detachable
 
 /** What `continueAsNew` gives. The function must return it. */
 export interface Continuation {
@@ -266,6 +266,11 @@ export interface StartOptions
    * `isNew` is false.
    */
   readonly id?: string | undefined
+  /**
+   * Cancels the open runs of this workflow that were started earlier with the same key and the same
+   * `user`. The new run begins when they have ended.
+   */
+  readonly replaceKey?: string | undefined
 }
 
 /**

@@ -7,6 +7,7 @@ import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import {
   OPEN_WORK,
   WAIT_FOR_RESUME,
+  WAIT_FOR_SLOT,
   WAIT_FOR_SOCKET,
   WAIT_FOR_TIMER,
   type WorkRow,
@@ -24,7 +25,11 @@ export const NOTHING_OPEN: JudgedRow = {
   cell: { count: 0, amount: 0, age_ms: 0, turnover_ms: 0 },
 }
 
-const INTENDED_WAITS: ReadonlySet<unknown> = new Set([WAIT_FOR_TIMER, WAIT_FOR_RESUME])
+const INTENDED_WAITS: ReadonlySet<unknown> = new Set([
+  WAIT_FOR_TIMER,
+  WAIT_FOR_RESUME,
+  WAIT_FOR_SLOT,
+])
 const LEVEL_SYMPTOMS: ReadonlySet<Symptom> = new Set([
   'amount',
   'memory',

@@ -17,6 +17,7 @@ import {
   type PrunedJobs,
   type PruningLimits,
   type ScannedJob,
+  type StoredTicket,
   type SuspendedGroup,
   scanned,
   waitOf,
@@ -85,6 +86,14 @@ export class MemoryJobs implements JobTable {
 
   countSuspended(queue: string): number {
     return this.#rows(queue).filter(({ state }) => state === 'suspended').length
+  }
+
+  openTickets(queue: string): StoredTicket[] {
+    return [...this.#of(queue).all.values()].flatMap(({ parts, row }) => {
+      const value = parts.get(JOB_PARTS.ticket)
+      const isOpen = !hasEnded(row) || row.state === 'arriving'
+      return value !== undefined && isOpen ? { state: row.state, value } : []
+    })
   }
 
   groupSuspended(queue: string, max: number): SuspendedGroup[] {

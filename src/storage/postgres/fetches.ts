@@ -17,6 +17,7 @@ import {
   type Fetch,
   type Fetched,
   fetchAtRate,
+  fetchCancelling,
   fetchFairly,
   fetchKeyedAtRate,
   fetchKeyedMessages,
@@ -111,9 +112,10 @@ export function createFetches(
   return {
     lost,
     async fetch(queue: number, request: SharedRequest): Promise<SharedTakes> {
-      return request.consumer === undefined
-        ? partOf(await rows(queue, request, request.max), 0, request.max)
-        : lineOf(queue)(request)
+      const { consumer, max, onlyCancelling } = request
+      if (consumer !== undefined && onlyCancelling !== true) return lineOf(queue)(request)
+      const consumers = consumer === undefined ? max : new Array<string>(max).fill(consumer)
+      return partOf(await rows(queue, request, consumers), 0, max)
     },
     /** Forgets all queues but these. */
     retain(queues: ReadonlySet<number>): void {
@@ -152,9 +154,10 @@ async function runWith(
 }
 
 function statementFor(
-  { keyLimits, perSecond }: SharedRequest,
+  { keyLimits, onlyCancelling, perSecond }: SharedRequest,
   hasKeys: boolean,
 ): Statement<Fetch, Fetched> {
+  if (onlyCancelling === true) return fetchCancelling
   if (keyLimits !== undefined) return fetchFairly
   if (perSecond !== null) return hasKeys ? fetchKeyedAtRate : fetchAtRate
   return hasKeys ? fetchKeyedMessages : fetchMessages

@@ -312,7 +312,7 @@ export const reopenJob = statement<OneJob & SharedBlockedJob & { endedMs: number
   UPDATE mpreg.job
   SET state = 'blocked', message = @message, after = @after, ended = NULL, attempts = 0,
       error = NULL, reason = NULL, cause = NULL, failure_due = NULL, progress = '{}',
-      progress_count = 0
+      progress_count = 0, slot_stage = NULL
   WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')}
     AND NOT EXISTS (
       SELECT FROM mpreg.message

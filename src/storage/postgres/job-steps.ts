@@ -79,17 +79,19 @@ const readHistories = statement<
     place: number
     now: number
     isHeld: boolean
+    fair_key: string | null
     name: string | null
     value: string
     total: number | null
   }
 >(`
   SELECT place, date_part('epoch', now()) AS now, claimed.id IS NOT NULL AS "isHeld",
-         p.name, p.value, p.total
+         claimed.fair_key, p.name, p.value, p.total
   FROM unnest(@queues::integer[], @ids::text[], @consumers::text[], @attempts::integer[],
       @signals::text[], @steps::text[])
     WITH ORDINALITY AS s (queue, job, consumer, attempt, first_signal, first_step, place)
-  LEFT JOIN LATERAL (SELECT id FROM mpreg.message m WHERE ${IS_CLAIMED} LIMIT 1) claimed ON true
+  LEFT JOIN LATERAL (
+    SELECT id, fair_key FROM mpreg.message m WHERE ${IS_CLAIMED} LIMIT 1) claimed ON true
   LEFT JOIN LATERAL (
     SELECT name, value, count(*) OVER () AS total,
            sum(octet_length(value)) OVER (ORDER BY name) - octet_length(value) AS before
@@ -213,9 +215,12 @@ export class PostgresJobSteps {
     return [...Map.groupBy(rows, ({ place }) => place).values()].map((parts, at) => {
       const textsOf = (prefix: string) =>
         parts.filter(({ name }) => name?.startsWith(prefix)).map(({ value }) => value)
-      const { isHeld, now, total } = parts[0] as (typeof parts)[number]
+      const { fair_key, isHeld, now, total } = parts[0] as (typeof parts)[number]
       const [steps, signals] = [textsOf(JOB_PARTS.step), textsOf(JOB_PARTS.signal)]
-      const held = readings[at]?.consumer !== undefined && { is_held: isHeld }
+      const held = readings[at]?.consumer !== undefined && {
+        is_held: isHeld,
+        ...(fair_key && { fair_key }),
+      }
       return { steps, signals, is_complete: parts.length >= (total ?? 0), now, ...held }
     })
   }

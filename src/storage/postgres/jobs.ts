@@ -12,6 +12,7 @@ import {
 } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
 import { gathered } from './gather.ts'
+import { PostgresJobSlots } from './job-slots.ts'
 import * as sql from './job-statements.ts'
 import { PostgresJobSteps } from './job-steps.ts'
 import type { Query } from './query.ts'
@@ -43,6 +44,7 @@ export class PostgresJobTables {
   readonly #query: Query
   readonly #cluster: string
   readonly steps: PostgresJobSteps
+  readonly slots: PostgresJobSlots
   /** Callers that ask at the same time share one statement. */
   readonly #read = gathered<Reading, SharedJobReading[]>({
     weightMax: READ_AT_ONCE,
@@ -67,6 +69,7 @@ export class PostgresJobTables {
   constructor(query: Query, cluster: string, cursors: Cursors) {
     this.#query = query
     this.#cluster = cluster
+    this.slots = new PostgresJobSlots(query)
     this.steps = new PostgresJobSteps(query, cursors)
   }
 

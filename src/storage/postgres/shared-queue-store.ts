@@ -13,6 +13,9 @@ export interface SharedQueueState {
   /** The configuration with which the queue was created, or null if it has never changed. */
   readonly firstConfig: string | null
   readonly isPaused: boolean
+  /** Whether any run waits for a slot, and whether any is being cancelled. */
+  readonly hasHeld: boolean
+  readonly hasCancelling: boolean
   /** A JSON object that maps topic patterns to delivery guarantees. */
   readonly routes: string
   /** A JSON object that says, for each topic pattern, how the queue shares it with other queues. */
@@ -103,6 +106,8 @@ export interface SharedHeldKey {
 }
 
 export interface SharedRequest {
+  /** If true, only runs that are being cancelled are fetched, and no rate or key limit applies. */
+  readonly onlyCancelling?: boolean
   readonly max: number
   /** The consumer's id, or undefined for the subscribers of this node. */
   readonly consumer: string | undefined

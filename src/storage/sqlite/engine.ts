@@ -92,6 +92,7 @@ const LIGHT: ReadonlySet<string> = new Set([
   'countHeld',
   'countDelayed',
   'groupSuspended',
+  'openTickets',
 ])
 
 function isFull(answer: Answer): boolean {

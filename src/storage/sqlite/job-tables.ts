@@ -24,6 +24,7 @@ import {
   type PrunedJobs,
   type PruningLimits,
   type ScannedJob,
+  type StoredTicket,
   type SuspendedGroup,
   scanned,
 } from '../job-table.ts'
@@ -34,6 +35,11 @@ import { prepared } from './database.ts'
  * index of ended jobs.
  */
 const SET_ASIDE = "has_ended = 0 AND state NOT IN ('blocked', 'queued', 'suspended')"
+
+/**
+ * With a plain `name =`, SQLite would prepare other statements anew for each name that they bind.
+ */
+const IS_TICKET = `+name = '${JOB_PARTS.ticket}'`
 
 /**
  * The key and the error are stored as JSON strings, because they may contain U+0000. The large
@@ -58,6 +64,7 @@ export const JOB_TABLES = `
     queue INTEGER NOT NULL, id TEXT NOT NULL, name TEXT NOT NULL, value TEXT NOT NULL,
     UNIQUE (queue, id, name)
   ) STRICT;
+  CREATE INDEX IF NOT EXISTS job_ticket ON job_part (queue) WHERE ${IS_TICKET};
 
   -- Counting a million rows for each round of pruning would take too long.
   CREATE TABLE IF NOT EXISTS job_count (queue INTEGER PRIMARY KEY, ended INTEGER NOT NULL) STRICT;
@@ -102,6 +109,8 @@ const STATEMENTS = {
     WHERE queue = ? AND state = 'suspended' AND wake IS NOT NULL ORDER BY wake LIMIT ?`,
   suspended: `SELECT count(*) AS jobs FROM job INDEXED BY job_wake
     WHERE queue = ? AND state = 'suspended'`,
+  tickets: `SELECT state, value FROM job_part INDEXED BY job_ticket CROSS JOIN job USING (queue, id)
+    WHERE queue = ? AND ${IS_TICKET} AND +state IN ('blocked', 'queued', 'suspended', 'arriving')`,
   // Beside min(), SQLite takes the plain column `id` from the row that has the minimum.
   byWait: `SELECT value ->> 'reason' AS reason, count(*) AS count, job.id,
       min(ifnull(value ->> 'sinceMs', since)) AS sinceMs
@@ -186,6 +195,10 @@ export class SqliteJobTables implements JobTable {
 
   countSuspended(queue: string): number {
     return Number(this.#sql.suspended.get(this.#numberOf(queue))?.jobs)
+  }
+
+  openTickets(queue: string): StoredTicket[] {
+    return this.#sql.tickets.all(this.#numberOf(queue)) as unknown as StoredTicket[]
   }
 
   groupSuspended(queue: string, max: number): SuspendedGroup[] {

@@ -105,6 +105,8 @@ export const jobDetail = record({
   releases: optional(list(text)),
   /** When the run was last asked to clean up and end. */
   cancel_asked_at: optional(time),
+  /** Set while the run waits for a slot. It has the ids of up to 20 runs that are in its way. */
+  slot_holders: optional(list(text)),
   can_retry: flag,
   can_cancel: flag,
   /**

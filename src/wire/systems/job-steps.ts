@@ -167,6 +167,8 @@ export interface JobHistoryPage {
   readonly now: number
   /** Whether the attempt that asks is in flight. Only `queue_job_read` checks that. */
   readonly is_held?: boolean
+  /** The job's fair key, if it has one and `is_held` is true. */
+  readonly fair_key?: string
 }
 
 /** What a run waits for when it is suspended. It is shown to operators, and decides nothing. */

@@ -214,6 +214,8 @@ export interface JobDetails<Value = RawJson | null> extends ListedJob {
   readonly children: readonly JobReference[]
   /** For a blocked job, the children that it still waits for. */
   readonly waits_for: readonly JobReference[]
+  /** Set while a run waits for a slot. It has the ids of up to 20 runs that are in its way. */
+  readonly slot_holders?: readonly string[]
   /** For a run of a workflow, its latest 1,000 steps in the order in which they began. */
   readonly steps: readonly JobStep[]
   readonly step_count: number

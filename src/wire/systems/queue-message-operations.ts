@@ -114,6 +114,11 @@ export const MESSAGE_OPERATIONS = {
       subscriber_id,
       max_bytes,
       local_only,
+      only_cancelling: optional<boolean>(
+        'bool',
+        'takes only runs that are being cancelled, and does not wait',
+        false,
+      ),
     },
     output: output<readonly object[]>('list[dict]'),
   },

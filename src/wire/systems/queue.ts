@@ -61,6 +61,11 @@ export interface QueueConfig {
   readonly max_size_per_key?: number | null | undefined
   /** Like `max_in_flight`, but for each `fair_key`. If null or absent, there is no limit. */
   readonly max_in_flight_per_key?: number | null | undefined
+  /**
+   * For the queue of a workflow, how many runs of one `fair_key` may have begun and not ended.
+   * Suspended runs count, and runs without a key do not. If null or absent, there is no limit.
+   */
+  readonly max_open_per_key?: number | null | undefined
   /** Like `max_deliveries_per_second`, but for each `fair_key`. */
   readonly max_deliveries_per_second_per_key?: number | null | undefined
   /**

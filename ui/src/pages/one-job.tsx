@@ -79,9 +79,20 @@ export function OneJob({ id, ...queue }: QueueProps & { readonly id: string }) {
   )
 }
 
-function sentenceOf({ attempts, children, ended_at: ended, error, state }: JobDetail): string {
+function sentenceOf({
+  attempts,
+  children,
+  ended_at: ended,
+  error,
+  slot_holders: holders,
+  state,
+}: JobDetail): string {
   const awaited = children.filter(({ is_awaited }) => is_awaited).length
   if (awaited > 0) return `This job is blocked: it waits for ${counted(awaited, 'other job')}.`
+  if (holders?.length === 0)
+    return 'This run waits for a slot of its key, after its delay if it has one.'
+  if (holders !== undefined)
+    return `This run waits for a slot of its key, behind ${holders.map((id) => named(id)).join(', ')}.`
   if (state === 'suspended') return 'This run sleeps or waits, and holds no worker meanwhile.'
   if (ended === null) return `This job is ${named(state)}.`
   const tried = attempts === 0 ? '' : ` after ${counted(attempts, 'attempt')}`

@@ -19,6 +19,7 @@ import { epochs } from './070-epochs.ts'
 import { copiedQueues } from './071-copied-queues.ts'
 import { markedFetches } from './072-marked-fetches.ts'
 import { jobWaits } from './080-job-waits.ts'
+import { runSlots } from './090-run-slots.ts'
 import type { Migration } from './migration.ts'
 
 /** Every migration, in the order of their numbers. The numbers may have gaps. */
@@ -44,4 +45,5 @@ export const MIGRATIONS: readonly Migration[] = [
   copiedQueues,
   markedFetches,
   jobWaits,
+  runSlots,
 ]

@@ -1,4 +1,6 @@
 /** Statements that hand ready messages to consumers. */
+
+import { inSlotStages } from '../job-slots.ts'
 import type { SharedTaken } from '../shared-queue-store.ts'
 import { type Statement, statement } from '../statement.ts'
 import { type Claims, SETTLING, type Settling } from './acknowledge.ts'
@@ -156,6 +158,19 @@ export const fetchMessages = unlimited(false)
 export const fetchKeyedMessages = unlimited(true)
 export const fetchAtRate = rateLimited(false)
 export const fetchKeyedAtRate = rateLimited(true)
+
+export const fetchCancelling = statement<Fetch, Fetched>(`
+  WITH next AS (
+    SELECT locked.id
+    FROM (SELECT name FROM mpreg.job WHERE ${inSlotStages('@queue', "'cancelling'")} OFFSET 0) j,
+    LATERAL (SELECT ctid AS tid FROM mpreg.message WHERE queue = @queue AND name = j.name LIMIT 1) c,
+    ${locked('c.tid', `${READY} AND key IS NULL AND ${WANTED}`)}
+    WHERE NOT (SELECT paused FROM mpreg.queue WHERE number = @queue)
+    LIMIT @max::bigint),
+  ${DELIVER}
+  SELECT place, attempt, body, "hasKey", 0::float8 AS wait
+  FROM taken
+  ORDER BY place`)
 
 /** Migration 4 defines the function, which serves the keys of a fair queue in turn. */
 export const fetchFairly = statement<Fetch, Fetched>(`

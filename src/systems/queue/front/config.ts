@@ -9,6 +9,8 @@ import {
   type QueueEntry,
   type QueueMessageGuarantee,
   type QueueSendOptions,
+  RUN_REPLACES_HEADER,
+  workflowOfQueue,
 } from '../../../wire/index.ts'
 import { QueueOptionError, UnknownQueueOptionError } from './errors.ts'
 import type { OutcomeLimits } from './jobs/job-store.ts'
@@ -136,6 +138,7 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   fair_share: flag,
   max_size_per_key: orNull(countFrom(1)),
   max_in_flight_per_key: orNull(countFrom(1)),
+  max_open_per_key: orNull(countFrom(1)),
   max_deliveries_per_second_per_key: orNull(rate),
   keep_jobs_seconds: orNull(positiveSeconds),
   keep_jobs_max: orNull(countFrom(1)),
@@ -197,6 +200,13 @@ export function queueConfig(
     check(where, option, value, rule)
     config[option] = value
   }
+  const { max_open_per_key: openMax = null } = config
+  if (openMax !== null && workflowOfQueue(name) === undefined) {
+    const wanted = 'for the queue of a workflow (other queues have max_in_flight_per_key)'
+    throw new QueueOptionError(where, 'max_open_per_key', openMax, wanted)
+  }
+  // The flag is stored, so that the queue still takes its held runs once the limit is removed.
+  if (openMax !== null) config.fair_share = true
   config.dead_letters_max = given.dead_letters_max ?? defaultLettersMax(config, defaults)
   return config as unknown as QueueConfig
 }
@@ -267,11 +277,30 @@ export function sendOptions(
     const value = given[option as keyof QueueSendOptions]
     if (value === undefined || value === null) continue
     const where = `message for queue ${name}`
-    check(where, option, value, ruleOf(where, option, OPTION_RULES))
+    check(
+      where,
+      option,
+      value,
+      option === 'run_replace_key' ? key : ruleOf(where, option, OPTION_RULES),
+    )
     asked ??= { ...defaults }
     asked[option] = value
   }
+  if (asked?.run_replace_key !== undefined) asked = withReplacesHeader(asked)
   return (asked as unknown as ConcreteQueueOptions | undefined) ?? defaults
+}
+
+/**
+ * The `replaceKey` of a run is sent as an option, so that release 0.4.0 refuses it. It is stored as
+ * a header, so that the same release can still resume the run.
+ */
+function withReplacesHeader({
+  headers,
+  run_replace_key: given,
+  ...others
+}: Record<string, unknown>) {
+  const text = encodeURIComponent((given as string).toWellFormed())
+  return { ...others, headers: { ...(headers as object), [RUN_REPLACES_HEADER]: text } }
 }
 
 /** The maximum length of a message id chosen by a sender. */

@@ -22,6 +22,8 @@ export interface ReceiveRequest {
   /** How long to wait for the first message. The default is 0, which returns immediately. */
   readonly waitSeconds?: number
   readonly subscriberId: string
+  /** Whether only runs that are being cancelled are wanted. Such a request must not wait. */
+  readonly onlyCancelling?: boolean
   /** Set only if the node monitors its consumers. */
   readonly consumer?: KnownConsumer | undefined
   /**

@@ -99,6 +99,8 @@ export class StoredMessage implements Ordered {
    * that handler has ended, and is then dropped.
    */
   isCancelled = false
+  /** Its run is being cancelled, so it is delivered first, whatever the limits of its key. */
+  isExpedited = false
   /**
    * A newer message with its `replace_key` arrived while it was being delivered. The running
    * attempt may finish, but there is no further one.
@@ -245,3 +247,10 @@ export interface Extension {
 }
 
 export type MessageAttempt = readonly [messageId: string, attempt: number]
+
+/** Returns a copy that can wait again, because a heap may still have the removed original. */
+export function waitingCopy(removed: StoredMessage, message = removed.message): StoredMessage {
+  const { attempt, isPagedOut, isSuspect, order, rank, readyMs, sentMs } = removed
+  const copy = new StoredMessage(message, rank, order, readyMs, sentMs)
+  return Object.assign(copy, { attempt, isPagedOut, isSuspect })
+}

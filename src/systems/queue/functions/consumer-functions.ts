@@ -63,13 +63,16 @@ function receiveFunction(
     const { max_messages: max, queue_name: name, subscriber_id: subscriberId } = input
     checkCount(name, 'max_messages', max)
     checkCount(name, 'max_bytes', input.max_bytes)
-    const wait = Math.max(0, input.wait_seconds)
+    const { only_cancelling: onlyCancelling } = input
+    const wait = onlyCancelling ? 0 : Math.max(0, input.wait_seconds)
     const bytesMax = access.bytesFor(call, input.max_bytes)
     const kwargs = () => ({
       max_messages: max,
       wait_seconds: wait,
       subscriber_id: subscriberId,
       max_bytes: bytesMax,
+      // Release 0.4.0 refuses an argument that it does not know.
+      ...(onlyCancelling && { only_cancelling: true }),
     })
     return access.at(name, input.local_only, call, kwargs, (queue) => {
       const leftSeconds = Math.max(0, (call.remainingMs() - ANSWER_MS) / 1000)
@@ -80,7 +83,10 @@ function receiveFunction(
         bytesMax,
         waitSeconds,
         subscriberId,
-        consumer: asked(name, subscriberId, call.caller, waitSeconds > 0),
+        onlyCancelling,
+        consumer: onlyCancelling
+          ? undefined
+          : asked(name, subscriberId, call.caller, waitSeconds > 0),
         takesUnstored: true,
         call: call instanceof RunningCall ? call : undefined,
         signal: call instanceof RunningCall ? undefined : call.signal,

@@ -8,6 +8,7 @@ import type { SystemFunction } from '../../contract/index.ts'
 import { checkMessageId } from '../front/config.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { rawOf } from '../front/raw-payload.ts'
+import { heldRunsRefusal } from '../jobs/slot-keeper.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { operation, parsed } from './queue-operation.ts'
 
@@ -22,12 +23,16 @@ export function transactionFunction(
       access.checkSender(call)
       const options = parsed(input.options) ?? {}
       const kwargs = () => ({ payload, topic, options, message_id: id })
-      return access.at(queueName, isLocal, call, kwargs, async ({ shared }) => {
+      return access.at(queueName, isLocal, call, kwargs, async (queue) => {
+        const { shared } = queue
         if (shared === undefined) return { queue_id: null, row: null, error_message: null }
         const text = rawOf(payload)
         const checkedId = id === null ? undefined : checkMessageId(queueName, id)
         const ofKey = await shared.waitingOfKey(options)
-        const prepared = shared.prepare(topic ?? queueName, text, options, checkedId, ofKey)
+        const noRoom = await heldRunsRefusal(queue, options)
+        const prepared = noRoom
+          ? { problem: noRoom.text, code: noRoom.code }
+          : shared.prepare(topic ?? queueName, text, options, checkedId, ofKey)
         // The node does not learn whether the transaction commits.
         meters?.sent(queueName, originOf(call), 'row' in prepared ? null : prepared.problem)
         if ('row' in prepared) meters?.runs.started(queueName, id, originOf(call))

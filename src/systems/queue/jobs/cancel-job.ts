@@ -34,5 +34,6 @@ export async function cancelJob(
   const [report] = await jobs.reports([id])
   if (report?.state !== 'running' && (await jobs.partSizes(id, JOB_PARTS.step)).length === 0)
     await jobs.cancel(id, reason)
+  else await jobs.slots.expedite(id)
   return true
 }

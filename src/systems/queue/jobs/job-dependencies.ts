@@ -221,7 +221,7 @@ export class JobDependencies {
     }
   }
 
-  async #release({ id, queue }: Followed): Promise<void> {
+  async #release({ id, queue, stopped }: Followed): Promise<void> {
     if (queue.moves?.isLeaving === true) throw new Error('its queue is moving to another node')
     const job = await queue.jobs.blockedJob(id)
     if (job === undefined) return
@@ -244,7 +244,9 @@ export class JobDependencies {
     if (sent.error_code === 'message_too_large' && fallback !== undefined)
       sent = await send(fallback)
     const { error_code: code, error_message: refusal, message_id: sentId } = sent
-    if (refusal === null && sentId === id) return queue.jobs.released(id)
+    // A run that was held for a slot may be blocked again by now, on its way back into the queue.
+    if (refusal === null && sentId === id)
+      return stopped.signal.aborted ? undefined : queue.jobs.released(id)
     if (refusal !== null && !LASTING_REFUSALS.includes(code)) throw new Error(refusal)
     // The queue gave the message a different id, which no handle of the job knows, so cancel it.
     if (refusal === null) await queue.jobs.cancel(sentId, 'its id was taken')

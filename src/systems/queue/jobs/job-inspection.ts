@@ -104,6 +104,7 @@ export async function describeJob(
   ])
   if (job === undefined || report === undefined) return null
   const { attemptLog, children, message } = job
+  const holders = job.state === 'suspended' ? await store.slots.holdersFor(id) : undefined
   return {
     ...listed(job),
     ...steps,
@@ -113,6 +114,7 @@ export async function describeJob(
     parents,
     children,
     waits_for: report.waits_for,
+    ...(holders && { slot_holders: holders }),
     can_retry:
       isRetryableJob(job.state as JobState) &&
       message !== undefined &&

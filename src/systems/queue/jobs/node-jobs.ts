@@ -40,6 +40,7 @@ import { JobHolds, type Waiter } from './job-holds.ts'
 import { parentsOf } from './job-inspection.ts'
 import { JobReports } from './job-reports.ts'
 import { JobSearch } from './job-search.ts'
+import { heldRunsRefusal, SlotKeeper } from './slot-keeper.ts'
 import { retryRefusalOf } from './step-history.ts'
 
 export interface Submission {
@@ -85,6 +86,7 @@ export class NodeJobs {
   readonly outputs: NodeOutputs
   readonly #holds: JobHolds
   readonly #dependencies: JobDependencies
+  readonly #slotKeepers = new Map<Queue, SlotKeeper>()
   /**
    * The abort controllers of the calls that wait for dependencies. Each call has its own, because a
    * signal warns about more than ten listeners.
@@ -130,14 +132,22 @@ export class NodeJobs {
   /** Begins to release blocked jobs. */
   start(): void {
     this.#startedMs = this.#env.clock.monotonic()
-    for (const queue of this.#queues.list()) this.#dependencies.add(queue)
+    for (const queue of this.#queues.list()) this.#add(queue)
     this.#queues.observe({
-      created: (queue) => this.#dependencies.add(queue),
+      created: (queue) => this.#add(queue),
       removed: (queue) => {
         this.#dependencies.remove(queue)
         this.outputs.forget(queue)
+        this.#slotKeepers.get(queue)?.close()
+        this.#slotKeepers.delete(queue)
       },
     })
+  }
+
+  #add(queue: Queue): void {
+    this.#dependencies.add(queue)
+    if (!this.#slotKeepers.has(queue))
+      this.#slotKeepers.set(queue, new SlotKeeper(this.#env, queue, this.#access))
   }
 
   close(): void {
@@ -146,6 +156,7 @@ export class NodeJobs {
     // The holds of blocked jobs must outlast the node.
     this.#holds.close()
     this.#dependencies.close()
+    for (const keeper of this.#slotKeepers.values()) keeper.close()
     for (const call of this.#calls) call.abort(new Error('the node is shutting down'))
   }
 
@@ -165,9 +176,18 @@ export class NodeJobs {
 
   async #submit(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
     const { after, id, options, payload, topic } = job
-    const turn = this.#turnOf(queue, id)
+    const room = heldRunsRefusal(queue, options)
+    const turn = this.#turnOf(queue, id, room)
     if (turn !== undefined && (await turn) && id !== null)
       return { job_id: id, error_message: null, is_new: false }
+    const noRoom = room && (await room)
+    if (noRoom !== undefined)
+      return {
+        job_id: id ?? this.newId(),
+        error_message: noRoom.text,
+        error_code: noRoom.code,
+        is_new: false,
+      }
     if (after.length > 0) return this.#block(queue, call, job)
     const all = jobOptions(options)
     const sent = await queue.enqueue({ topic, payload, options: all, id: id ?? undefined })
@@ -191,13 +211,18 @@ export class NodeJobs {
    * Looks up the id of a new job, and resolves with whether it is known. Lookups run concurrently,
    * but resolve in submission order, so that no job overtakes an earlier one. Returns undefined if
    * the job can be stored immediately.
+   * @param room Another lookup that the job needs.
    */
-  #turnOf(queue: Queue, id: string | null): Promise<boolean> | undefined {
+  #turnOf(
+    queue: Queue,
+    id: string | null,
+    room: Promise<unknown> | undefined,
+  ): Promise<boolean> | undefined {
     const before = this.#lookups.get(queue)
     const isNew = id === null || (before === undefined && queue.jobs.isNew?.(id) === true)
-    if (isNew && before === undefined) return undefined
+    if (isNew && (before ?? room) === undefined) return undefined
     const lookup = id !== null && this.#isTaken(queue, id)
-    const turn = Promise.allSettled([before, lookup]).then(() => lookup)
+    const turn = Promise.allSettled([before, lookup, room]).then(() => lookup)
     const forget = () => this.#lookups.get(queue) === turn && this.#lookups.delete(queue)
     this.#lookups.set(queue, turn)
     turn.then(forget, forget)

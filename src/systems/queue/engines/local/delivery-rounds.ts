@@ -88,7 +88,7 @@ export class DeliveryRounds {
     const out: ReceivedQueueMessage[] = []
     let bytesLeft = bytesMax ?? Number.POSITIVE_INFINITY
     while (out.length < max && !this.#state.isClosed) {
-      const stored = this.#canDeliver() ? this.#pending.first() : undefined
+      const stored = this.#nextFor(request)
       if (stored === undefined || this.#isPagedOut(stored)) break
       if (bytesMax !== undefined) {
         const { message } = stored
@@ -103,6 +103,11 @@ export class DeliveryRounds {
     }
     if (out.length > 0) this.#acknowledgements.answerStored()
     return out
+  }
+
+  #nextFor({ onlyCancelling }: ReceiveRequest): StoredMessage | undefined {
+    const stored = this.#canDeliver() ? this.#pending.first() : undefined
+    return onlyCancelling === true && stored?.isExpedited !== true ? undefined : stored
   }
 
   /**

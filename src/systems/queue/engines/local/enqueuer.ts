@@ -196,7 +196,7 @@ export class Enqueuer implements Intake {
   /** @param added The result from the store, if the queue has one. */
   #enqueue(message: QueueMessage, added: Added | undefined): QueueSendResult {
     const result = this.#state.accepted(message)
-    this.#enter(message, added, message.options.delay_seconds)
+    this.#enter(message, added, 'sent')
     return result
   }
 
@@ -206,18 +206,23 @@ export class Enqueuer implements Intake {
   }
 
   /** Makes an accepted message wait, either in memory or only in the store. */
-  #enter(message: QueueMessage, added: Added | undefined, delaySeconds: number): void {
-    const { isClosed, jobs, journal } = this.#state
+  #enter(message: QueueMessage, added: Added | undefined, how: 'sent' | 'redriven'): void {
+    const isRedriven = how === 'redriven'
+    const delaySeconds = isRedriven ? 0 : message.options.delay_seconds
+    const { isClosed, jobs } = this.#state
     if (isClosed && added !== undefined) return
-    if (!jobs.admits(message)) {
-      if (added?.isKept === true) journal?.record(['remove', added.id])
-      else if (added !== undefined) this.#store?.backlog.remove(added.id)
-      return
-    }
+    if (!jobs.admits(message)) return this.#unstore(added)
+    const mayBeKnown = isRedriven || (isJob(message) && jobs.blocked.has(message.message_id))
     jobs.entered(message, added?.id)
+    if (jobs.slots?.hold(message, delaySeconds, mayBeKnown)) return this.#unstore(added)
     if (added?.isKept === false) return
     this.#lifecycle.enqueue(message, added?.id ?? this.#nextOrder++, delaySeconds)
     this.#store?.limitMemory(message)
+  }
+
+  #unstore(added: Added | undefined): void {
+    if (added?.isKept === true) this.#state.journal?.record(['remove', added.id])
+    else if (added !== undefined) this.#store?.backlog.remove(added.id)
   }
 
   // --- storing ---
@@ -354,7 +359,7 @@ export class Enqueuer implements Intake {
 
   #requeue(message: QueueMessage, added: Added | undefined): void {
     this.#state.tally.redriven(1)
-    this.#enter(message, added, 0)
+    this.#enter(message, added, 'redriven')
     this.#replacements.returned(message)
   }
 }

@@ -16,7 +16,6 @@ import type {
 import type { CountedError } from '../../front/counts/error-counts.ts'
 import type { OpenGroup } from '../../front/counts/open-groups.ts'
 import type { MaybePromise } from '../../front/intake.ts'
-import type { JobStore } from '../../front/jobs/job-store.ts'
 import { hasKeyLimits } from '../../front/key-options.ts'
 import type { MessageOperations } from '../../front/message-operations.ts'
 import type { UnfinishedMessages } from '../../front/queue.ts'
@@ -50,7 +49,7 @@ export class LocalEngine implements QueueEngine {
   readonly settlements: Acknowledgements
   readonly moves: LocalTransfer
   readonly operations: MessageOperations
-  readonly jobs: JobStore
+  readonly jobs: LocalJobs
   readonly shared = undefined
   readonly isDurable: boolean
   readonly hasPast: boolean
@@ -87,7 +86,7 @@ export class LocalEngine implements QueueEngine {
     )
     this.moves = new LocalTransfer(state, contents, this.intake, lifecycle, store)
     this.operations = new LocalOperations(state, pending, contents, this.intake, this.moves)
-    this.jobs = new LocalJobs(state, lifecycle, this.settlements, contents, store?.backlog)
+    this.jobs = new LocalJobs(state, pending, lifecycle, this.settlements, contents, store?.backlog)
     this.isDurable = place !== undefined
     this.hasPast = (place?.messages ?? 0) > 0
     store?.onFetched((message) => replacements.returned(message))
@@ -167,6 +166,7 @@ export class LocalEngine implements QueueEngine {
     this.#store?.keepFirstConfig()
     this.#state.setConfig(config)
     this.#pending.reconfigure(before)
+    this.jobs.slots.reconfigure(before)
     this.#pending.offerUnwanted()
     if (config.max_deliveries_per_second !== before.max_deliveries_per_second) limits.resetRate()
     this.#store?.backlog.scheduleSweeps()

@@ -11,7 +11,7 @@ import {
   type SentMessage,
 } from '../../front/message-operations.ts'
 import type { MessageTransfer } from '../../front/message-transfer.ts'
-import { StoredMessage } from '../../front/stored-message.ts'
+import { type StoredMessage, waitingCopy } from '../../front/stored-message.ts'
 import { inOrder, type LocalContents } from './contents.ts'
 import type { Enqueuer } from './enqueuer.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
@@ -231,16 +231,13 @@ export class LocalOperations implements MessageOperations {
    * marked the old one as removed.
    */
   #putBack(reserved: StoredMessage): void {
-    const { attempt, sentMs, isPagedOut, isSuspect, message, order, rank, readyMs } = reserved
+    const { message } = reserved
     const { env, isClosed, messages } = this.#state
     // If the queue has closed, the stored message is restored together with it.
     if (isClosed) return
     const isTaken = messages.get(message.message_id) !== undefined
     const unique = isTaken ? { ...message, message_id: env.random.ulid() } : message
-    const stored = new StoredMessage(unique, rank, order, readyMs, sentMs)
-    stored.attempt = attempt
-    stored.isSuspect = isSuspect
-    stored.isPagedOut = isPagedOut
+    const stored = waitingCopy(reserved, unique)
     messages.set(unique.message_id, stored)
     this.#pending.add(stored)
   }

@@ -98,6 +98,8 @@ export class MessageLifecycle {
     stored.attempt = attempt
     stored.isSuspect = isSuspect
     jobs.entered(unique, id)
+    // The node may have ended between storing the message and holding its run.
+    if (jobs.slots?.hold(unique, delaySeconds, true)) return journal?.record(['remove', id])
     if (wasInFlight && attempt >= this.#state.deliveriesMax(message)) {
       this.deadLetter(stored, 'Max retries exceeded', 'its node ended before it was acknowledged')
       return

@@ -11,9 +11,10 @@
  */
 import { DeadlineQueue } from '../../../../base/index.ts'
 import type { QueueConfig } from '../../../../wire/index.ts'
+import { isJob } from '../../front/jobs/job-store.ts'
 import { isFair } from '../../front/key-options.ts'
 import { comesBefore, MessageHeap } from '../../front/message-heap.ts'
-import type { StoredMessage } from '../../front/stored-message.ts'
+import { type StoredMessage, waitingCopy } from '../../front/stored-message.ts'
 import { FairShare } from './keys/fair-share.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import { OrderKeys } from './order-keys.ts'
@@ -43,6 +44,8 @@ export class PendingMessages {
   readonly #state: LocalQueueState
   #ready: Line = new MessageHeap()
   #unwanted: Line = new MessageHeap()
+  /** The ready messages of runs that are being cancelled. They go before all others. */
+  readonly #expedited: Line = new MessageHeap()
   #fairShare: FairShare | undefined
   /** How long a message may wait. */
   #lifetimeMs = Number.POSITIVE_INFINITY
@@ -101,21 +104,21 @@ export class PendingMessages {
    * removing them.
    */
   upcoming(next: StoredMessage, count: number): StoredMessage[] {
-    return (next.place === 'unwanted' ? this.#unwanted : this.#ready).peek(count)
+    return this.#lineOf(next).peek(count)
   }
 
   get size(): number {
-    return this.#ready.size + this.#unwanted.size + this.#delayed + this.#keys.blocked
+    return this.readyOrBlocked + this.#unwanted.size + this.#delayed
   }
 
   /** Whether a `receive` call could get a message. */
   get hasReady(): boolean {
-    return this.#ready.size + this.#unwanted.size > 0
+    return this.#expedited.size + this.#ready.size + this.#unwanted.size > 0
   }
 
   /** The number of messages that are ready for subscribers, or are blocked by their order key. */
   get readyOrBlocked(): number {
-    return this.#ready.size + this.#keys.blocked
+    return this.#ready.size + this.#keys.blocked + this.#expedited.size
   }
 
   /** The number of messages whose delay is not over. */
@@ -158,8 +161,7 @@ export class PendingMessages {
 
   /** Removes what {@link first} or {@link firstReady} has just returned. */
   take(stored: StoredMessage): void {
-    const line = stored.place === 'unwanted' ? this.#unwanted : this.#ready
-    line.takeFirst()
+    this.#lineOf(stored).takeFirst()
     this.#fairShare?.countWaiting(stored, -1)
     this.#clearDeadline(stored)
   }
@@ -210,14 +212,35 @@ export class PendingMessages {
     this.end(stored)
   }
 
+  /** Moves the message of a run that is now being cancelled to the front, if it is ready. */
+  expedite(id: string): void {
+    const { gate, messages } = this.#state
+    const stored = messages.get(id)
+    const isInLine = stored?.place === 'ready' || stored?.place === 'unwanted'
+    // A transfer knows its messages by their identity.
+    if (!isInLine || gate.is('transferring')) return
+    const copy = waitingCopy(stored)
+    this.remove(stored)
+    messages.set(id, copy)
+    this.add(copy)
+  }
+
   close(): void {
     this.#deadlines.close()
     this.#fairShare?.close()
   }
 
+  #lineOf(stored: StoredMessage, place = stored.place): Line {
+    if (place === 'unwanted') return this.#unwanted
+    return stored.isExpedited ? this.#expedited : this.#ready
+  }
+
   #addReady(stored: StoredMessage): void {
     stored.place = 'ready'
-    this.#ready.add(stored)
+    const { message } = stored
+    stored.isExpedited =
+      isJob(message) && this.#state.jobs.slots?.isCancelling(message.message_id) === true
+    this.#lineOf(stored).add(stored)
     this.#setDeadline(stored, this.#expiresMs(stored))
   }
 
@@ -261,8 +284,7 @@ export class PendingMessages {
 
   #noteGone(stored: StoredMessage, place: StoredMessage['place']): void {
     if (place === 'delayed') this.#delayed--
-    else if (place === 'ready') this.#ready.noteGone(stored)
-    else if (place === 'unwanted') this.#unwanted.noteGone(stored)
+    else if (place === 'ready' || place === 'unwanted') this.#lineOf(stored, place).noteGone(stored)
     else this.#keys.noteGone(stored)
   }
 
@@ -287,6 +309,7 @@ export class PendingMessages {
    * `receive` call.
    */
   #firstLine(isReceiving: boolean): Line {
+    if (this.#expedited.size > 0) return this.#expedited
     const unwanted = isReceiving ? this.#unwanted.first() : undefined
     if (unwanted === undefined) return this.#ready
     const ready = this.#ready.first()

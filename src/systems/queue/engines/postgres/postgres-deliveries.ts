@@ -156,7 +156,7 @@ export class SharedDeliveries {
   }
 
   async #takeFitting(request: ReceiveRequest): Promise<Taken> {
-    const { mark, messages } = await this.#takeRows(request.max ?? 1, request.subscriberId)
+    const { mark, messages } = await this.#takeCancellingFirst(request)
     let taken: ReceivedQueueMessage[] = []
     try {
       taken = fitting(this.#rows.state.name, messages, request.bytesMax)
@@ -166,13 +166,32 @@ export class SharedDeliveries {
     }
   }
 
+  #takeCancellingFirst({ max = 1, onlyCancelling, subscriberId }: ReceiveRequest): Promise<Taken> {
+    const { slots } = this.#rows
+    const others = () =>
+      onlyCancelling
+        ? Promise.resolve({ mark: '', messages: [] })
+        : this.#takeRows(max, subscriberId)
+    if (!slots.hasCancelling) return others()
+    slots.hasCancelling = false
+    return this.#takeRows(max, subscriberId, { onlyCancelling: true }).then((taken) => {
+      if (taken.messages.length === 0) return others()
+      slots.hasCancelling = true
+      return taken
+    })
+  }
+
   get #flightRoom(): number {
     const { counts, state } = this.#rows
     return state.config.max_in_flight - counts.inFlight - this.#asked
   }
 
   /** @param consumer The consumer's id, or undefined for the subscribers of this node. */
-  async #takeRows(max: number, consumer: string | undefined): Promise<Taken> {
+  async #takeRows(
+    max: number,
+    consumer: string | undefined,
+    { onlyCancelling = false } = {},
+  ): Promise<Taken> {
     const { counts, number, state, store, wakeUps } = this.#rows
     while (this.#flightRoom <= 0 && this.#asked > 0) await this.#taking
     if (this.#flightRoom <= 0) {
@@ -192,6 +211,7 @@ export class SharedDeliveries {
         lifetimeSeconds: config.message_ttl_seconds,
         perSecond: config.max_deliveries_per_second,
         keyLimits: keyLimitsOf(config),
+        onlyCancelling,
       })
       .finally(() => {
         this.#asked -= wanted

@@ -38,6 +38,7 @@ import { SharedOpenRows } from './postgres-open-rows.ts'
 import { SharedOperations } from './postgres-operations.ts'
 import { RowCounts, type SharedRows, WakeUps } from './postgres-rows.ts'
 import { SharedSettlements } from './postgres-settlements.ts'
+import { SharedSlots } from './postgres-slots.ts'
 import { RecentJobs } from './recent-jobs.ts'
 
 export interface PostgresEngineInit {
@@ -84,6 +85,7 @@ export class PostgresEngine implements QueueEngine {
       counts: new RowCounts(),
       wakeUps: this.wakeUps,
       recentJobs: new RecentJobs(),
+      slots: new SharedSlots(state, store, { number, changed: () => this.wakeUps.wakeAllNodes() }),
     }
     this.#rows = rows
     this.intake = new SharedIntake(rows)
@@ -92,6 +94,7 @@ export class PostgresEngine implements QueueEngine {
     this.settlements = new SharedSettlements(rows, this.#letters)
     this.jobs = this.settlements.jobs
     this.wakeUps.listen((cause) => cause === 'added' || this.jobs.look())
+    this.wakeUps.listen(() => rows.slots.look())
     this.#deliveries = new SharedDeliveries(rows, this.settlements, onDelivered)
     this.operations = new SharedOperations({
       number,
@@ -263,6 +266,7 @@ export class PostgresEngine implements QueueEngine {
     this.#pollFailure = undefined
     counts.polled(found, state.arrivals.size)
     this.intake.polled()
+    this.#rows.slots.polled(found)
     if (found.firstConfig !== this.#firstConfig && found.firstConfig !== null)
       state.setFirstConfig(JSON.parse(found.firstConfig) as QueueConfig)
     this.#firstConfig = found.firstConfig

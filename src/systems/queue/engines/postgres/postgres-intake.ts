@@ -115,6 +115,7 @@ export class SharedIntake implements Intake {
     const { message, noRoom } = admitted
     const { message_id: id } = message
     if (isJob(message)) recentJobs.adding(id)
+    this.#rows.slots.adding(message)
     const added = await store.add(number, this.#rowOf(admitted))
     if (!added.isNew) recentJobs.notAdded(id)
     // The id is already in use, so retry with a new one.
@@ -170,6 +171,7 @@ export class SharedIntake implements Intake {
       options,
     )
     const fingerprint = this.#fingerprintOf(message)
+    this.#rows.slots.adding(message)
     if (options.delay_seconds === 0)
       this.#rows.store.commits.add(this.#rows.number, message.message_id)
     return { row: encodeJson(this.#rowOf({ message, fingerprint, repeatKey: asked })) }

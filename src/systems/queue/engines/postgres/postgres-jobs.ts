@@ -43,6 +43,7 @@ import {
   WAITS_LISTED,
 } from '../../front/jobs/job-store.ts'
 import { JobWatchers } from '../../front/jobs/job-watchers.ts'
+import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 import { SharedSteps, type SharedStepsQueue } from './postgres-steps.ts'
 import type { RecentJobs } from './recent-jobs.ts'
@@ -54,10 +55,12 @@ export interface SharedJobsQueue extends SharedStepsQueue {
   complete(claim: Claim): Promise<boolean>
   readonly wakes: SharedQueueStore['wakes']
   readonly recent: RecentJobs
+  readonly slots: SlotStore
 }
 
 export class SharedJobs implements JobStore {
   readonly steps: SharedSteps
+  readonly slots: SlotStore
   readonly #state: QueueState
   readonly #store: SharedQueueStore['jobs']
   readonly #queue: SharedJobsQueue
@@ -80,6 +83,7 @@ export class SharedJobs implements JobStore {
     this.#state = state
     this.#store = store
     this.#queue = queue
+    this.slots = queue.slots
     this.steps = new SharedSteps(state, store, queue, (id) => this.#setBlocked(id, false))
     this.#watchers = new JobWatchers(state.name)
   }

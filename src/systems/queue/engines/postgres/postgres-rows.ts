@@ -2,6 +2,7 @@
 import type { SharedQueueState, SharedQueueStore, WakeCause } from '../../../../storage/index.ts'
 import type { MessageCounts } from '../../front/queue-engine.ts'
 import type { QueueState } from '../../front/queue-state.ts'
+import type { SharedSlots } from './postgres-slots.ts'
 import type { RecentJobs } from './recent-jobs.ts'
 
 export interface SharedRows {
@@ -12,6 +13,7 @@ export interface SharedRows {
   readonly counts: RowCounts
   readonly wakeUps: WakeUps
   readonly recentJobs: RecentJobs
+  readonly slots: SharedSlots
 }
 
 type RowState = 'waiting' | 'inFlight' | 'dead'

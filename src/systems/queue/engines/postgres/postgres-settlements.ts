@@ -50,6 +50,7 @@ export class SharedSettlements implements Settlements {
       changed: () => wakeUps.wakeAllNodes(),
       wakes: store.wakes,
       recent: recentJobs,
+      slots: rows.slots,
     })
   }
 
@@ -127,6 +128,7 @@ export class SharedSettlements implements Settlements {
       if (removed === undefined) return false
       this.#acknowledged(claim, removed)
       this.jobs.completed(claim, removed)
+      this.#rows.slots.look()
       return true
     })
   }

@@ -24,11 +24,13 @@ import {
   type QueueSendOptions,
   RawJson,
 } from '../../../../wire/index.ts'
+import type { SlotStore } from './slot-store.ts'
 import type { StepStore } from './step-store.ts'
 
 /** The asynchronous methods reject with `StorageError` if the storage fails. */
 export interface JobStore {
   readonly steps: StepStore
+  readonly slots: SlotStore
   /** Returns one report for each id, in the same order. */
   reports(ids: readonly string[]): Promise<JobReport[]>
   /** Notes that a caller gets a job's result. Only a store in memory makes use of that. */

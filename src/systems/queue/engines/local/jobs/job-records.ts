@@ -50,11 +50,28 @@ export interface JobRecordsInit extends Omit<JobArchiveInit, 'nowMs'> {
   reportsCancelled(): boolean
 }
 
+/** What the parts of a local queue ask of local-slots.ts. */
+export interface JobSlots {
+  /**
+   * Suspends the job of a message that has just entered, if it must wait for a slot. The caller
+   * then removes the message.
+   * @param mayBeKnown Whether the job may have been in the queue before.
+   */
+  hold(message: QueueMessage, delaySeconds: number, mayBeKnown: boolean): boolean
+  /** Returns whether a job that is due or signalled is held, and notes the end of its delay. */
+  keepsSuspended(job: JobRow): boolean
+  isCancelling(id: string): boolean
+  /** @param job It is undefined if the job was deleted. */
+  jobChanged(id: string, job: JobRow | undefined, parts: readonly JobPart[]): void
+}
+
 export class JobRecords {
   readonly #init: JobRecordsInit
   readonly archive: JobArchive
   readonly attempts: RunningAttempts
   readonly watchers: JobWatchers
+  /** {@link LocalJobs} sets it before the first message enters. */
+  slots: JobSlots | undefined
   /** The open jobs by id, in the order in which they entered their state. */
   readonly blocked = new Map<string, JobRow>()
   readonly queued = new Map<string, JobRow>()
@@ -219,13 +236,13 @@ export class JobRecords {
 
   /** Ends all blocked jobs as `removed` when the queue is purged, and returns their number. */
   removeBlocked(): number {
-    const jobs = [...this.blocked.values(), ...this.#suspendedJobs()]
+    const jobs = [...this.blocked.values(), ...this.suspendedJobs()]
     for (const job of jobs) this.endJob(job, 'removed')
     return jobs.length
   }
 
   /** Blocks the process. */
-  #suspendedJobs(): readonly JobRow[] {
+  suspendedJobs(): readonly JobRow[] {
     if (this.suspended === 0) return []
     const { journal, name } = this.#init
     journal?.writeNow()
@@ -282,6 +299,7 @@ export class JobRecords {
     this.#index(job)
     this.archive.write(['job', id, '', job])
     this.archive.writeParts(id, parts)
+    this.slots?.jobChanged(id, job, parts)
     this.watchers.notify(id)
     if (wasBlocked !== isBlocked) this.#blockedListener?.(id, isBlocked)
   }
@@ -290,6 +308,7 @@ export class JobRecords {
     this.queued.delete(id)
     this.signalCounts.delete(id)
     this.archive.write(['job', id, '', null])
+    this.slots?.jobChanged(id, undefined, [])
     this.watchers.notify(id)
     if (this.blocked.delete(id)) this.#blockedListener?.(id, false)
   }

@@ -36,14 +36,16 @@ import type { Acknowledgements } from '../acknowledgements.ts'
 import type { LocalContents } from '../contents.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { MessageLifecycle } from '../message-lifecycle.ts'
+import type { PendingMessages } from '../pending-messages.ts'
 import type { Backlog } from '../storage/backlog.ts'
 import type { JobRecords } from './job-records.ts'
-
 import { ARRIVING, isHistory, replaces } from './job-transfer.ts'
+import { LocalSlots } from './local-slots.ts'
 import { LocalSteps } from './local-steps.ts'
 
 export class LocalJobs implements JobStore {
   readonly steps: LocalSteps
+  readonly slots: LocalSlots
   readonly #state: LocalQueueState
   readonly #records: JobRecords
   readonly #lifecycle: MessageLifecycle
@@ -59,6 +61,7 @@ export class LocalJobs implements JobStore {
 
   constructor(
     state: LocalQueueState,
+    pending: PendingMessages,
     lifecycle: MessageLifecycle,
     acknowledgements: Acknowledgements,
     contents: LocalContents,
@@ -71,6 +74,8 @@ export class LocalJobs implements JobStore {
     this.#contents = contents
     this.#backlog = backlog
     this.steps = new LocalSteps(state, acknowledgements)
+    this.slots = new LocalSlots(state, this.steps, pending)
+    this.#records.slots = this.slots
     this.#records.onClose(() => this.steps.close())
     this.#records.onTidy(() => this.#endLost(this.#records.queued.keys()))
     this.#records.onMerged((entries) => this.#takeOver(entries))

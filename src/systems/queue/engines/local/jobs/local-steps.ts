@@ -19,6 +19,7 @@ import type {
   JobHistoryPage,
   JobReference,
   JobState,
+  QueueMessage,
   Suspension,
 } from '../../../../../wire/index.ts'
 import { blockedParts } from '../../../front/jobs/job-entries.ts'
@@ -80,7 +81,9 @@ export class LocalSteps implements StepStore {
       read(JOB_PARTS.signal, signalPlace),
     ])
     const characters = [...steps, ...signals].reduce((sum, text) => sum + text.length, 0)
-    const held = claim && { is_held: this.#delivered(claim) !== undefined }
+    const stored = claim && this.#delivered(claim)
+    const fair_key = stored?.message.options.fair_key
+    const held = claim && { is_held: stored !== undefined, ...(fair_key && { fair_key }) }
     return { steps, signals, is_complete: characters < PART_CHARACTERS_MAX, now, ...held }
   }
 
@@ -151,25 +154,39 @@ export class LocalSteps implements StepStore {
       const stored = this.#delivered(claim)
       if (stored === undefined) return 'lost'
       if (signals > signalsSeen) return 'signalled'
-      const { options: all, payload, topic } = stored.message
-      const { delay_seconds: _, replace_key: __, ...options } = all
-      const repeatKey = this.#state.env.random.ulid()
-      const wakeMs = wakeAt === null ? null : Math.ceil(wakeAt * 1000)
-      const after = JSON.parse(children?.value ?? '[]') as JobReference[]
-      const job = this.#records.queued.get(id) as JobRow
       this.#records.attempts.end(id, null)
-      this.#records.suspended++
-      const sinceMs = this.#records.nowMs()
-      const parts = blockedParts({ topic, payload: payload.text, options, repeatKey, after })
-      if (wait !== undefined) {
-        const part: WaitPart = { ...wait, suspendedMs: sinceMs }
-        parts.push({ name: JOB_PARTS.wait, value: JSON.stringify(part) })
-      }
-      this.#records.set({ ...job, state: 'suspended', sinceMs, row: null, wakeMs }, parts)
-      this.wakeBy(wakeMs)
+      this.setSuspended(stored.message, JSON.parse(children?.value ?? '[]'), wakeAt, wait)
       await this.#acknowledgements.acknowledge(id, consumer, attempt)
       return 'suspended'
     })
+  }
+
+  /** Makes a queued job a suspended one. The caller removes its message in the same turn. */
+  setSuspended(
+    message: QueueMessage,
+    after: readonly JobReference[],
+    wakeAt: number | null,
+    wait: StoredWait | undefined,
+  ): void {
+    const { message_id: id, options: all, payload, topic } = message
+    const { delay_seconds: _, replace_key: __, ...options } = all
+    const repeatKey = this.#state.env.random.ulid()
+    const wakeMs = wakeAt === null ? null : Math.ceil(wakeAt * 1000)
+    const job = this.#records.queued.get(id) as JobRow
+    this.#records.suspended++
+    const sinceMs = this.#records.nowMs()
+    const parts = blockedParts({ topic, payload: payload.text, options, repeatKey, after })
+    if (wait !== undefined) {
+      const part: WaitPart = { ...wait, suspendedMs: sinceMs }
+      parts.push({ name: JOB_PARTS.wait, value: JSON.stringify(part) })
+    }
+    this.#records.set({ ...job, state: 'suspended', sinceMs, row: null, wakeMs }, parts)
+    this.wakeBy(wakeMs)
+  }
+
+  /** Calls `change` with the job's current row, between the job's other changes. */
+  withRow(id: string, change: (job: JobRow | undefined) => void): Promise<void> {
+    return this.#inTurn(id, async () => change(await this.#row(id)))
   }
 
   async signal(id: string, signal: NewSignal): Promise<JobState | 'full'> {
@@ -196,7 +213,7 @@ export class LocalSteps implements StepStore {
         { name: keyName, value: '' },
         { name: JOB_PARTS.signalCount, value: String(count + 1) },
       ])
-      this.#resume(job)
+      this.resume(job)
       this.#records.signalled(id, count + 1)
       await journal?.written()
       runs?.signalled(this.#state.name, name, waitOf(job, waits?.[0]?.value))
@@ -254,8 +271,7 @@ export class LocalSteps implements StepStore {
     try {
       await journal?.flushed()
       const { ids, nextWakeMs } = await archive.table.dueJobs(name, nowMs, room)
-      const resume = async (id: string) => this.#resume(await this.#row(id))
-      await Promise.all(ids.map((id) => this.#inTurn(id, () => resume(id))))
+      await Promise.all(ids.map((id) => this.withRow(id, (job) => this.resume(job))))
       this.wakeBy(nextWakeMs)
     } catch {
       // The journal reports a storage that fails.
@@ -278,8 +294,9 @@ export class LocalSteps implements StepStore {
     return job === undefined || !needsNoInput(job)
   }
 
-  #resume(job: JobRow | undefined): void {
+  resume(job: JobRow | undefined): void {
     if (job?.state !== 'suspended' || this.#state.isClosed) return
+    if (this.#records.slots?.keepsSuspended(job)) return
     this.#records.suspended--
     this.#records.set({ ...job, state: 'blocked', wakeMs: 0 })
   }

@@ -1,0 +1,66 @@
+/** The slots of a queue that nodes share. Migration 90 has the rules. */
+import type { SharedQueueState, SharedQueueStore } from '../../../../storage/index.ts'
+import { type QueueMessage, RUN_REPLACES_HEADER } from '../../../../wire/index.ts'
+import { ADVANCED_AT_ONCE, HOLDERS_LISTED, type SlotStore } from '../../front/jobs/slot-store.ts'
+import type { QueueState } from '../../front/queue-state.ts'
+import type { SharedStepsQueue } from './postgres-steps.ts'
+
+type SlotsQueue = Pick<SharedStepsQueue, 'changed' | 'number'>
+
+export class SharedSlots implements SlotStore {
+  readonly #state: QueueState
+  readonly #store: SharedQueueStore['jobs']['slots']
+  readonly #queue: SlotsQueue
+  /** Whether this node has ever known of a held run. Other queues cost no statement. */
+  #isUsed = false
+  #listener: (() => void) | undefined
+  /** Whether a run that is being cancelled may be ready. A fetch that finds none clears it. */
+  hasCancelling = false
+
+  constructor(state: QueueState, store: SharedQueueStore, queue: SlotsQueue) {
+    this.#state = state
+    this.#store = store.jobs.slots
+    this.#queue = queue
+  }
+
+  follow(listener: () => void): void {
+    this.#listener = listener
+  }
+
+  async advance(): Promise<string[]> {
+    const { begun, superseded } = await this.#store.advance(this.#queue.number, ADVANCED_AT_ONCE)
+    if (begun > 0) this.#queue.changed()
+    return superseded
+  }
+
+  async expedite(id: string): Promise<void> {
+    await this.#store.expedite(this.#queue.number, id)
+    this.hasCancelling = true
+    this.#queue.changed()
+  }
+
+  countHeld(key: string, max: number): Promise<number> {
+    return this.#store.countHeld(this.#queue.number, key, max)
+  }
+
+  holdersFor(id: string): Promise<string[] | undefined> {
+    return this.#store.holdersFor(this.#queue.number, id, HOLDERS_LISTED)
+  }
+
+  // --- events from the queue ---
+
+  adding({ options }: QueueMessage): void {
+    this.#isUsed ||= options.headers[RUN_REPLACES_HEADER] !== undefined
+  }
+
+  /** A run may have started or ended. */
+  look(): void {
+    if (this.#isUsed || (this.#state.config.max_open_per_key ?? null) !== null) this.#listener?.()
+  }
+
+  polled({ hasCancelling, hasHeld }: SharedQueueState): void {
+    this.hasCancelling ||= hasCancelling
+    this.#isUsed ||= hasHeld
+    if (hasHeld) this.look()
+  }
+}

@@ -1,0 +1,39 @@
+/**
+ * Decides when runs may begin, for `max_open_per_key` and for the `replaceKey` of a run.
+ * local-slots.ts and postgres-slots.ts implement these rules, and jobs/slot-keeper.ts drives both:
+ *
+ * 1. A run to which either applies is *held* whenever it enters its queue: at its start, at a retry
+ *    and at a redrive. It is then a suspended job that no signal resumes.
+ * 2. A held run begins when its delay is over, no other open run has its replace key, and fewer
+ *    open runs of its fair key have begun than the limit allows. The earliest start goes first.
+ * 3. An open run is cancelled if an open run with a later start has its replace key and its owner.
+ * 4. A nested run and a run that is being cancelled are not held, but they count.
+ *
+ * No counter is stored. A slot is a mark on an open job, so it is free however that job ends.
+ */
+
+/** Promises reject with StorageError. */
+export interface SlotStore {
+  /** Calls the listener whenever `advance` may have something to do. A store has one listener. */
+  follow(listener: () => void): void
+  /**
+   * Begins the runs whose turn has come. Calls on one node must not overlap.
+   * @returns Some of the runs that rule 3 cancels, and that are not cleaning up yet.
+   */
+  advance(): Promise<readonly string[]>
+  /**
+   * Marks an open run as being cancelled. It is then delivered first, whatever its key's limits.
+   */
+  expedite(id: string): Promise<void>
+  /** Counts the held runs of a fair key. It may stop at `max`. */
+  countHeld(key: string, max: number): Promise<number>
+  /**
+   * Returns the first runs that have the slots for which a run waits, or undefined if it is not
+   * held.
+   */
+  holdersFor(id: string): Promise<readonly string[] | undefined>
+}
+
+export const HOLDERS_LISTED = 20
+/** The most runs that one call of `advance` begins, and the most that it returns. */
+export const ADVANCED_AT_ONCE = 200

@@ -1,0 +1,174 @@
+/** Tests the limits on open runs, for every kind of queue storage. compare.ts has the model. */
+import { describe, expect, it, vi } from 'vitest'
+import { type Job, JobCancelledError, type WorkflowRun } from '../../../src/index.ts'
+import { define, fail, sender, suspended, uniqueName, worker } from '../flows.ts'
+
+const ONE = { queue: { maxOpenPerKey: 1 } }
+const NORTH = { fairKey: 'north' }
+
+const until = (holds: () => unknown) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
+const holdersFor = async ({ id, queue }: Job) =>
+  (await sender.jobs.details(queue, id))?.slot_holders
+const behind = (run: Job, holder: Job) =>
+  until(async () => (await holdersFor(run))?.[0] === holder.id)
+
+export function slotPromises(): void {
+  describe('slots of open runs', limitPromises)
+  describe('slots of children', childPromises)
+  describe('slots and cancellations', cancellationPromises)
+}
+
+function limitPromises(): void {
+  it('let one visitor after another use a fitting room, although each waits in it', async () => {
+    const door: string[] = []
+    const { name } = await define(async (run, visitor: number) => {
+      await run.step('enter', () => door.push(`${visitor} in`))
+      await run.waitFor('dressed')
+      await run.step('leave', () => door.push(`${visitor} out`))
+    }, ONE)
+    const visitors = [0, 1, 2, 3]
+    const runs = await Promise.all(visitors.map((one) => sender.workflows.start(name, one, NORTH)))
+    for (const [at, run] of runs.entries()) {
+      await until(() => door.includes(`${at} in`))
+      await suspended(run)
+      for (const later of runs.slice(at + 1)) expect(await holdersFor(later)).toEqual([run.id])
+      await run.signal('dressed', null)
+      await run.result()
+    }
+    expect(door).toEqual(visitors.flatMap((one) => [`${one} in`, `${one} out`]))
+  })
+
+  it('are taken only after a delay', async () => {
+    const { name } = await define(() => Date.now(), ONE)
+    await sender.workflows.start(name, null, { ...NORTH, delaySeconds: 86_400 })
+    const startedMs = Date.now()
+    const run = await sender.workflows.start(name, null, { ...NORTH, delaySeconds: 0.1 })
+    expect(await run.result()).toBeGreaterThanOrEqual(startedMs + 95)
+  })
+
+  it('are free again when a run expires', async () => {
+    const { name, stop } = await define(() => {}, {
+      queue: { ...ONE.queue, messageTtlSeconds: 0.05 },
+    })
+    await stop()
+    const runs = await Promise.all([0, 1].map(() => sender.workflows.start(name, null, NORTH)))
+    for (const run of runs) await until(async () => (await run.status()).state === 'expired')
+  })
+
+  it('are needed again after a redrive', async () => {
+    let isBroken = true
+    const { name, queue } = await define(
+      (run, waits) => (waits ? run.waitFor('go') : isBroken && fail('broken')),
+      ONE,
+    )
+    const failed = await sender.workflows.start(name, false, NORTH)
+    const next = await sender.workflows.start(name, true, NORTH)
+    await until(async () => (await holdersFor(next)) === undefined)
+    isBroken = false
+    await sender.queues.redrive(queue)
+    await behind(failed, next)
+    await next.signal('go', null)
+    expect(await failed.result()).toBe(false)
+  })
+
+  it('have a line of bounded length for each key', async () => {
+    const { name } = await define((run) => run.waitFor('go'), {
+      queue: { ...ONE.queue, maxSizePerKey: 1 },
+    })
+    const first = await sender.workflows.start(name, null, NORTH)
+    await until(async () => (await sender.jobs.details(first.queue, first.id))?.step_count)
+    await sender.workflows.start(name, null, NORTH)
+    await expect(sender.workflows.start(name, null, NORTH)).rejects.toMatchObject({
+      errorCode: 'key_full',
+    })
+    await sender.workflows.start(name, null, { fairKey: 'south' })
+  })
+
+  it('refuse options that cannot work', async () => {
+    const { name, queue } = await define(() => {})
+    await expect(sender.declareQueue(queue, { maxOpenPerKey: 0 })).rejects.toThrow(/whole number/)
+    await expect(sender.declareQueue('mails', ONE.queue)).rejects.toThrow(/queue of a workflow/)
+    const start = (length: number) =>
+      sender.workflows.start(name, null, { replaceKey: '語'.repeat(length) })
+    await expect(start(256)).rejects.toThrow(/1 to 255 characters/)
+    await (await start(255)).result()
+  })
+}
+
+function childPromises(): void {
+  it('never make a run wait for its own descendants, also through other workflows', async () => {
+    const [a, b] = [uniqueName('a'), uniqueName('b')]
+    const descend = (run: WorkflowRun, [next, ...rest]: [string, string?][]) =>
+      next === undefined ? 'leaf' : run.child('child', next[0], rest, { fairKey: next[1] })
+    for (const name of [a, b]) await define(descend, ONE, name)
+    const path = [[a, 'north'], [b, 'north'], [a, 'north'], [b], [b, 'north'], [a, 'north']]
+    const runs = await Promise.all([0, 1].map(() => sender.workflows.start(a, path, NORTH)))
+    for (const run of runs) expect(await run.result()).toBe('leaf')
+  })
+
+  it('limit the children that have another key than their parent', async () => {
+    const name = uniqueName('fan')
+    const fanOut = (run: WorkflowRun, isChild: boolean) =>
+      isChild ? run.waitFor('go') : run.child('child', name, true, { ...NORTH, id: 'child' })
+    await define(fanOut, ONE, name)
+    const holder = await sender.workflows.start(name, true, NORTH)
+    await sender.workflows.start(name, false, { fairKey: 'south' })
+    await behind(sender.workflows.get(name, 'child'), holder)
+  })
+}
+
+function cancellationPromises(): void {
+  it.each([
+    ['the limit of its key', { queue: { maxInFlightPerKey: 1 } }],
+    ['a full worker', { concurrency: 1, queue: { fairShare: true } }],
+  ])('clean up a run despite %s', async (_, options) => {
+    const events: string[] = []
+    const long = Promise.withResolvers<void>()
+    const { name } = await define(
+      async (run, isLong) => {
+        if (isLong) return run.step('long', () => events.push('long') && long.promise)
+        return run
+          .waitFor('never')
+          .finally(() => run.shield((own) => own.step('clean', () => events.push('clean'))))
+      },
+      { ...options, cancellation: 'unwind' },
+    )
+    const start = (isLong: boolean) => sender.workflows.start(name, isLong, NORTH)
+    const [asleep, woken] = [await start(false), await start(false)]
+    await Promise.all([asleep, woken].map(suspended))
+    const busy = [await start(true), await start(true)]
+    await until(() => events.length > 0)
+    await woken.signal('unused', null)
+    for (const run of [asleep, woken]) await run.cancel()
+    for (const run of [asleep, woken]) await expect(run.result()).rejects.toThrow(JobCancelledError)
+    expect(events).toEqual(['long', 'clean', 'clean'])
+    long.resolve()
+    await Promise.all(busy.map((run) => run.result()))
+  })
+
+  it.each([{}, { cancellation: 'unwind' } as const])(
+    'leave one of many concurrent starts with a replaceKey, with %o',
+    async (options) => {
+      const { name } = await define((run) => run.waitFor('go'), options)
+      const start = (at: number) =>
+        (at % 2 ? sender : worker).workflows.start(name, null, { replaceKey: 'talk' })
+      const runs = await Promise.all(Array.from({ length: 20 }, (_, at) => start(at)))
+      const open = new Set(runs)
+      const errors = new Set<string | undefined>()
+      for (const run of runs)
+        run
+          .result()
+          .catch(
+            (error: Error) =>
+              open.delete(run) && errors.add(/a newer run/.exec(error.message)?.[0]),
+          )
+      await until(() => open.size <= 1)
+      expect([open.size, ...errors]).toEqual([1, 'a newer run'])
+      for (const run of open) {
+        expect(runs.slice(-2)).toContain(run)
+        await run.signal('go', 'newest')
+        expect(await run.result()).toBe('newest')
+      }
+    },
+  )
+}
