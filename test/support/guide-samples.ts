@@ -12,6 +12,7 @@ export const GUIDES = [
   'docs/build/jobs.md',
   'docs/build/workflows.md',
   'docs/build/workflow-cancellation.md',
+  'docs/build/workflow-limits.md',
   'docs/build/workflow-deploys.md',
   'docs/build/cache.md',
   'docs/reference/queues.md',
