@@ -66,12 +66,12 @@ describe('the lite client', () => {
   it('warns of a gap in the backlog if it has no onGap', async () => {
     using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
     const node = await startNode()
-    for (let n = 0; n <= 1_000; n++) node.publish('busy', n)
+    for (let n = 0; n <= 1_000; n++) node.publish('sold', 'fig')
     const client = await open({ url: node.url })
-    await client.subscribe('busy' as never, () => {}, { backlogSeconds: 600 })
+    await client.subscribe('sold', () => {}, { backlogSeconds: 600 })
     await expect
       .poll(() => String(warn.mock.calls))
-      .toMatch(/to busy may have missed messages.*onGap/)
+      .toMatch(/to sold may have missed messages.*onGap/)
   })
 
   it('ends a call at its timeout and when it is closed', async () => {
