@@ -28,6 +28,7 @@ import { benchRpc } from './rpc.ts'
 import { benchStartup } from './startup.ts'
 import { benchTopics } from './topics.ts'
 import { benchTracing } from './tracing.ts'
+import { benchStreams } from './streams.ts'
 import { benchUsers } from './users.ts'
 import { benchVersions } from './versions.ts'
 import { benchWorkflows } from './workflows.ts'
@@ -65,6 +66,10 @@ const benches: Readonly<
   workflows: {
     about: 'steps in PostgreSQL beside DBOS, 100,000 waiting runs, and long runs',
     run: benchWorkflows,
+  },
+  streams: {
+    about: 'output in PostgreSQL beside DBOS, with slow readers, and in long streams',
+    run: benchStreams,
   },
   cache: {
     about:
@@ -139,7 +144,7 @@ ${Object.entries(benches)
   --minutes M   keeps one system under load for so long, for postgres
   --snapshot    holds a snapshot of the database during those minutes
   --beside DIR  the other checkout, for versions, queue, fabric and coordination
-  --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, workflows, cache, fabric, coordination and versions`
+  --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, workflows, streams, cache, fabric, coordination and versions`
 
 async function main(args: string[]): Promise<void> {
   const { positionals, values } = parseArgs({

@@ -2,12 +2,11 @@
  * Measures a queue in PostgreSQL beside graphile-worker, pg-boss and BullMQ on the same server.
  * With `--minutes`, it keeps one system under load instead, and shows whether the rate holds.
  */
-import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Client, Pool } from 'pg'
 import { createPostgresServer, type PostgresServer } from '../test/storage/postgres-server.ts'
 import type { BenchOptions } from './options.ts'
-import { processorUs } from './processor-time.ts'
+import { processorUs, serverUs } from './processor-time.ts'
 import { IN_FLIGHT } from './queue-load.ts'
 import {
   type QueueSystem,
@@ -34,8 +33,6 @@ const IDLE_SENDS = 100
 const IDLE_MS = 25
 /** A sustained run of jobs keeps this many, so that the cost of a large table shows. */
 const KEPT_JOBS = 1_000_000
-/** Linux counts the times in `/proc/PID/stat` in hundredths of a second. */
-const TICK_US = 10_000
 
 interface Contender {
   /** Returns the messages per second, and the processor time of all processes for each message. */
@@ -221,21 +218,4 @@ function startSystem(
     return startEmbeddedNodes({ ...settings, databaseUrl: url }, inFlight)
   if (name === 'remote') return startQueueNode({ mode: 'postgres', postgresUrl: url })
   return startPostgresPeer(name, url, inFlight)
-}
-
-/**
- * Returns the processor time of the server and of its processes, including those that have ended.
- */
-function serverUs({ folder }: PostgresServer): number {
-  const pid = Number.parseInt(readFileSync(`${folder}/data/postmaster.pid`, 'utf8'), 10)
-  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ')
-  const ticks = [pid, ...children].flatMap((one) => {
-    try {
-      return readFileSync(`/proc/${one}/stat`, 'utf8').split(' ').slice(13, 17)
-    } catch {
-      // The process has just ended.
-      return []
-    }
-  })
-  return ticks.reduce((sum, count) => sum + Number(count), 0) * TICK_US
 }

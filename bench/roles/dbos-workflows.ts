@@ -1,10 +1,10 @@
 /**
  * Starts and runs workflows with DBOS in one process. It calls a workflow directly, which is DBOS's
- * fastest way, because no queue is involved. Without a Conductor key and with OTLP off, DBOS
- * connects only to the database.
+ * fastest way, because no queue is involved.
  */
 import { DBOS } from '@dbos-inc/dbos-sdk'
-import { roleInput, serveRole } from '../role.ts'
+import { launchDbos } from '../dbos.ts'
+import { serveRole } from '../role.ts'
 import { STEP_RESULT, workflowLoad } from '../workflow-load.ts'
 
 const steps = DBOS.registerWorkflow(
@@ -15,13 +15,5 @@ const steps = DBOS.registerWorkflow(
   },
   { name: 'steps' },
 )
-DBOS.setConfig({
-  name: 'bench',
-  systemDatabaseUrl: roleInput<{ databaseUrl: string }>().databaseUrl,
-  systemDatabasePoolSize: 10,
-  enableOTLP: false,
-  tracingEnabled: false,
-  logLevel: 'error',
-})
-await DBOS.launch()
+await launchDbos()
 serveRole(workflowLoad(steps))

@@ -167,6 +167,7 @@ export const topCommands: readonly TopCommand[] = [
     examples: {
       list: 'mpreg job list exports --state failed --error timeout --since 2h',
       show: 'mpreg job show exports report-7',
+      tail: 'mpreg job tail exports report-7 --no-follow',
       retry: 'mpreg job retry exports --error timeout --dry-run',
       cancel: "mpreg job cancel exports report-7 --reason 'not needed'",
     },

@@ -1,8 +1,9 @@
 /** `mpreg job` finds, shows, retries and cancels the jobs of a queue through the management API. */
 import { type Command, Option } from 'commander'
-import { asSentence } from '../telemetry/index.ts'
+import { asSentence, commands } from '../telemetry/index.ts'
 import { JOB_STATES, type ManagementAnswer } from '../wire/index.ts'
 import { type ActFlags, findOffered, perform } from './act.ts'
+import { type TailFlags, tailJob } from './job-tail.ts'
 import { jobListText, jobText } from './job-text.ts'
 import { answerFailure, bodyOf, queryOf } from './monitoring/answers.ts'
 import type { MonitorClient } from './monitoring/client.ts'
@@ -46,6 +47,15 @@ export function declareJobCommands(job: Command): void {
   onQueue('show', 'Show a job with its attempts, progress, parents, children and payload.')
     .argument('<id>', 'id of the job')
     .action(show)
+
+  onQueue('tail', 'Print the output of a job, follow it to its end, and fail unless it completed.')
+    .argument('<id>', 'id of the job')
+    .option('--no-follow', 'print only what the job has written so far')
+    .option('--after <offset>', 'begin after this offset, which --json shows')
+    .action(async (queue: string, id: string, flags: JobFlags & TailFlags) => {
+      const client = monitorClient(flags)
+      await tailJob(client, `${await jobsPath(client, queue)}/${encodeURIComponent(id)}/output`, flags)
+    })
 
   const retry = onQueue('retry', 'Run jobs again: those with the given ids, or all that match.')
   changing(filtering(retry, ['failed', 'cancelled', 'expired']))
@@ -105,6 +115,7 @@ async function show(queue: string, id: string, flags: JobFlags): Promise<void> {
   const { job, observed_at: now } =
     answer.body as unknown as ManagementAnswer<'/queues/{cluster}/{name}/jobs/{id}'>
   process.stdout.write(`${jobText(queue, job, now)}\n`)
+  if (job.has_output) notice(`To see its output, use: ${commands.jobTail(queue, id)}`)
 }
 
 async function change(action: string, queue: string, ids: string[], flags: ChangeFlags) {

@@ -83,6 +83,22 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
     expect(complaints).toEqual([])
   })
 
+  it('follows the output of a job as text, and drops that of a failed attempt', async () => {
+    const seen = Promise.withResolvers<void>()
+    await client.declareQueue('chat', { retryBackoffSeconds: 0 })
+    await using _ = client.consume('chat', async ({ attempt, output }) => {
+      await Promise.all([output.write('<b>try '), output.write(`${attempt}`), seen.promise])
+      if (attempt === 1) throw new Error('broken')
+    }, { onError() {} })
+    const { id } = await client.submit('chat', null)
+    const visitor = await visit(browser, `${ada.url}/ui/settings`)
+    await signIn(visitor, OPERATOR)
+    await visitor.page.goto(`${ada.url}/ui/queues/shop/chat/jobs/${id}`)
+    await visitor.page.getByText('<b>try 1', { exact: true }).waitFor().finally(seen.resolve)
+    await visitor.page.getByText('<b>try 2', { exact: true }).waitFor()
+    expect(visitor.complaints).toEqual([])
+  })
+
   it('links a job to its trace', async () => {
     const trace = '0af7651916cd43dd8448eb211c80319c'
     const headers = { traceparent: `00-${trace}-b7ad6b7169203331-01` }

@@ -30,7 +30,8 @@ export async function failJobs(client: Client, queue: string): Promise<void> {
   await client.declareQueue(queue, { maxRetries: 1, retryBackoffSeconds: 0 })
   await using _consumer = client.consume<{ error?: string }>(
     queue,
-    async ({ payload, reportProgress }) => {
+    async ({ output, payload, reportProgress }) => {
+      for (const chunk of ['card ', SECRET, { page: 1 }]) await output.write(chunk)
       await reportProgress({ page: 1 })
       if (payload.error !== undefined) chargeCard(payload.error)
       return SECRET
@@ -114,6 +115,22 @@ export function jobBrowserTests(storageOf: (name: string) => SettingsInput): voi
 }
 
 function summaryTests(): void {
+  it('prints the output of a job, only for an operator', async () => {
+    const { body } = await get('/queues/shop/pages/jobs/done/output')
+    expect([...Value.Errors(managementAnswers['/queues/{cluster}/{name}/jobs/{id}/output'], body)]).toEqual([])
+    const [text, json, failed, refused, unknown] = await Promise.all([
+      run(['tail', 'pages', 'done']),
+      run(['tail', 'pages', 'done', '--json', '--after', `${body.chunks[1].offset}`]),
+      run(['tail', 'pages', 'slow-1']),
+      run(['tail', 'pages', 'done'], READER),
+      run(['tail', 'pages', 'other']),
+    ])
+    expect(text).toMatchObject({ code: 0, stdout: `card ${SECRET}\n{"page":1}\n` })
+    expect(json.stdout.trim().split('\n').map((line) => JSON.parse(line))).toMatchObject([{ value: { page: 1 } }, { type: 'end' }])
+    for (const [one, why] of [[failed, 'Timeout 1'], [refused, 'only to operators'], [unknown, 'has no job']] as const)
+      expect(one).toMatchObject({ code: 1, stdout: '', stderr: expect.stringContaining(why) })
+  })
+
   it('counts jobs by state and by error', async () => {
     const { body } = await get('/queues/shop/pages/job-counts', READER)
     expect([

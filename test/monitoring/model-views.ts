@@ -37,7 +37,7 @@ export function modelViews(size: number, changes: Partial<ManagementViews> = {})
   const none = async () => undefined
   const noQueue = () => Promise.reject(new RequestRefusal(404, 'the model has no jobs'))
   const views: ManagementViews = {
-    jobs: { list: noQueue, counts: noQueue, detail: noQueue },
+    jobs: { list: noQueue, counts: noQueue, detail: noQueue, output: noQueue },
     problems: {
       refresh: () => {},
       health: () => fabric.health,

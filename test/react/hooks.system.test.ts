@@ -197,6 +197,28 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
     await shows({ job: { state: 'completed', result: '7 rows' } })
   })
 
+  it("show a run's output once, after a retry and after being hidden", async () => {
+    const { node, render, shows } = await open({})
+    const seen = Promise.withResolvers<void>()
+    node.workflow('review', async (run) => {
+      await run.step('greet', ({ output }) => output.write('hello'))
+      await run.step('reply', async ({ attempt, output }) => {
+        await Promise.all([output.write(`try ${attempt}`), seen.promise])
+        if (attempt === 1) throw new Error('broken')
+      })
+      return run.waitFor('verdict')
+    })
+    const run = await node.workflows.start('review', null)
+    await render({ run: run.id })
+    await shows({ output: ['hello', 'try 1', null] })
+    seen.resolve()
+    await shows({ output: ['hello', 'try 2', null] })
+    await render({ run: run.id, hidden: 'component' })
+    await run.signal('verdict', 'fine')
+    await render({ run: run.id })
+    await shows({ output: ['hello', 'try 2', 'completed'] })
+  })
+
   it("follow a workflow's run while it waits and until it ends", async () => {
     const { node, render, shows } = await open({})
     node.workflow('review', (run) => run.waitFor('verdict'))

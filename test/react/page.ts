@@ -5,7 +5,7 @@ import { createHooks } from '../../src/react.ts'
 export interface Shop {
   topics: { 'orders.*': number; lobby: null }
   queues: { exports(rows: number): string }
-  workflows: { review: { input: null; result: string; signals: { verdict: string } } }
+  workflows: { review: { input: null; result: string; output: string; signals: { verdict: string } } }
 }
 
 interface Props {
@@ -18,7 +18,7 @@ interface Props {
   readonly hidden?: 'component' | 'provider'
 }
 
-const { MpregProvider, useConnection, useJob, usePresence, useSubscription, useWorkflow } =
+const { MpregProvider, useConnection, useJob, useOutput, usePresence, useSubscription, useWorkflow } =
   createHooks<Shop>()
 
 function Live({ job, name, order, run }: Props) {
@@ -35,7 +35,9 @@ function Live({ job, name, order, run }: Props) {
   const lobby = usePresence<string>('lobby', { join: name })
   const { status } = useJob('exports', job)
   const review = useWorkflow('review', run).status
+  const output = useOutput('workflow.review', run)
   const shown = {
+    output: run ? [...output.chunks.map((chunk) => chunk.trim()), output.state] : undefined,
     state,
     heard,
     gap: gap ?? null,

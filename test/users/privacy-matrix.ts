@@ -7,7 +7,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { inspect } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Call, type Client, connect, type Node, RpcError, topic } from '../../src/index.ts'
+import { type Call, type Client, connect, type Job, type Node, RpcError, topic } from '../../src/index.ts'
 import { jobWaiterHeaders } from '../../src/wire/index.ts'
 import { CAUSE, chargeCard } from '../queue/job-errors.ts'
 import { post } from '../web/web-world.ts'
@@ -69,6 +69,10 @@ async function firstMessage(client: Client, pattern: string, backlogSeconds = 0)
     backlogSeconds,
   })
   return { payload: promise.finally(() => subscription.unsubscribe()) }
+}
+
+async function firstChunk(job: Job): Promise<unknown> {
+  return (await job.output().next()).value.value
 }
 
 const WAYS: Readonly<Record<string, Way>> = {
@@ -145,6 +149,14 @@ const WAYS: Readonly<Record<string, Way>> = {
   },
   "a run's result": ({ runs }, { client }, owner) =>
     client.workflows.get('review', runs.get(owner)?.done ?? '').result(),
+  "a job's output": ({ jobs }, { client }, owner) => firstChunk(client.job('reports', jobs.get(owner)?.done ?? '')),
+  "an open run's output": ({ runs }, { client }, owner) => firstChunk(client.workflows.get('review', runs.get(owner)?.waiting ?? '')),
+  async "a run's output, at the gateway"({ host, runs }, { headers }, owner) {
+    const id = encodeURIComponent(runs.get(owner)?.done ?? '')
+    const response = await fetch(`http://${host}/api/output/${RUNS}/${id}`, { headers })
+    if (response.status !== 200) throw new Error(`forbidden? ${[403, 404].includes(response.status)}`)
+    return JSON.parse(/^data: (.*)/m.exec(await response.text())?.[1] ?? '')
+  },
   async "a run's state"({ runs }, { client }, owner) {
     const { state } = await client.workflows.get('review', runs.get(owner)?.waiting ?? '').status()
     if (state === 'unknown') throw new Error('this user has no job')
@@ -173,7 +185,7 @@ const FORBIDDEN_WITH_RUNS: Readonly<
   listing: (client, id) => client.jobs.list(RUNS, { id }),
   describing: (client, id) => client.jobs.details(RUNS, id),
   ...Object.fromEntries(
-    ['queue_job_history', 'queue_job_dependencies'].map((fun) => [
+    ['queue_job_history', 'queue_job_dependencies', 'queue_job_output_mark', 'queue_job_output_store', 'queue_job_output_publish'].map((fun) => [
       `calling ${fun} for`,
       (client: Client, id: string) =>
         client.callWith({ kwargs: { queue_name: RUNS, job_id: id } }, fun),
@@ -324,6 +336,7 @@ export function describePrivacy(where: string, start: () => Promise<Fabric>): vo
           job.result(),
           job.status(),
           job.cancel(),
+          job.output().next(),
           dependent.result(),
           client.callWith({ kwargs }, 'queue_job_status'),
           client.jobs.details(queue, job.id),
@@ -355,7 +368,7 @@ export function describePrivacy(where: string, start: () => Promise<Fabric>): vo
 }
 
 const ATTACHED: Parameters<Node['attach']>[1] = {
-  gateway: { functions: ['app.secret'] },
+  gateway: { functions: ['app.secret'], outputs: [RUNS] },
   userLimits: { requestsPerSecond: 100_000 },
   authenticate({ token }) {
     if (token === undefined) return { id: 'guest', subscribe: ['news'], call: ['app.payload'] }
@@ -379,6 +392,7 @@ async function startRuns({ worker }: Fabric): Promise<World['runs']> {
   worker.workflow('review', async (run, when) => {
     if (when === 'fail') chargeCard()
     const secret = await run.step('read', () => secretOf(run.user?.id ?? ''))
+    await run.step('write', ({ output }) => output.write(secret))
     if (when !== 'at once') await run.waitFor('approval')
     return secret
   })
@@ -409,7 +423,8 @@ async function prepare({ entry, publisher, worker }: Fabric): Promise<World['job
   worker.register('app.payload', (value: unknown) => value)
   worker.register('admin.secret', () => 'secret')
   for (const name of ['reports', 'mails']) await worker.declareQueue(name, { maxRetries: 0 })
-  worker.consume('reports', ({ payload, results, user }) => {
+  worker.consume('reports', ({ output, payload, results, user }) => {
+    void output.write(secretOf(user?.id ?? ''))
     if (payload === 'fail') chargeCard()
     return payload === 'results' ? results?.[0] : secretOf(user?.id ?? '')
   })

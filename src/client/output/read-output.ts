@@ -6,7 +6,7 @@ import { jobErrorOf } from '../queue/job-errors.ts'
 import { type CallForJobs, isRetryable, POLL_TIMEOUT_MS } from '../queue/job-followers.ts'
 import type { OutputEvent, OutputOptions } from './output-api.ts'
 
-export interface OutputReaderDeps {
+interface OutputReaderDeps {
   readonly env: Env
   readonly call: CallForJobs
   readonly checks?: ContractChecks | undefined
@@ -43,9 +43,9 @@ export async function* readOutput<Chunk>(
 export async function* readOutputPages(
   { call, env }: OutputReaderDeps,
   { id, queue }: ReadJob,
-  { after = 0, signal }: OutputOptions,
+  { after = 0, revision = 0, signal }: OutputOptions & { readonly revision?: number },
 ): AsyncGenerator<OutputPage> {
-  const kwargs = { queue_name: queue, job_id: id, after, revision: 0, wait_seconds: WAIT_SECONDS }
+  const kwargs = { queue_name: queue, job_id: id, after, revision, wait_seconds: WAIT_SECONDS }
   const options = { kwargs, timeoutMs: POLL_TIMEOUT_MS, idempotent: true }
   let page: OutputPage | undefined
   for (let failures = 0; page?.end == null; ) {

@@ -1,5 +1,5 @@
 /** What the routes of the job browser need from a node. */
-import type { JobCounts, JobDetail, JobPage, JobQuery } from '../../wire/index.ts'
+import type { JobCounts, JobDetail, JobOutput, JobPage, JobQuery } from '../../wire/index.ts'
 
 export interface QueueAddress {
   readonly cluster: string
@@ -15,4 +15,5 @@ export interface JobViews {
   counts(queue: QueueAddress): Promise<JobCounts & { readonly missing: string | null }>
   /** @param withheld Why the caller may not see payloads and results, or null if the caller may. */
   detail(queue: QueueAddress, id: string, withheld: string | null): Promise<JobDetail>
+  output(queue: QueueAddress, id: string, from: Pick<JobOutput, 'after' | 'revision'>): Promise<JobOutput>
 }

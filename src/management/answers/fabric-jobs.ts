@@ -40,22 +40,34 @@ export function jobViews(sources: FabricSources): JobViews {
       return { ...mergedCounts(found), missing }
     },
 
-    async detail(queue, jobId, withheld) {
-      if (!isMessageId(jobId))
-        throw new RequestRefusal(400, 'the id of a job has 1 to 128 visible ASCII characters')
+    detail(queue, jobId, withheld) {
       const question = { queue: queue.name, id: jobId, withheld }
-      const { found, missing } = await gather(sources, queue, (id) =>
+      return findJob(sources, queue, jobId, (id) =>
         id === details.nodeId ? self.job(question) : asking.ask(id, 'job', question),
       )
-      const job = found.find((one) => one !== null)
-      if (job !== undefined) return job
-      if (missing !== null) throw new RequestRefusal(503, `job ${jobId} was not found. ${missing}`)
-      throw new RequestRefusal(
-        404,
-        `queue ${queue.name} has no job ${jobId}. It never existed, or it ended so long ago that the queue no longer keeps it`,
+    },
+
+    output(queue, jobId, from) {
+      const question = { queue: queue.name, id: jobId, ...from }
+      return findJob(sources, queue, jobId, (id) =>
+        id === details.nodeId ? self.jobOutput(question) : asking.ask(id, 'jobOutput', question),
       )
     },
   }
+}
+
+/** Returns the answer of the queue that has the job. The others answer null. */
+async function findJob<T>(sources: FabricSources, queue: QueueAddress, jobId: string, ask: Ask<T | null>): Promise<T> {
+  if (!isMessageId(jobId))
+    throw new RequestRefusal(400, 'the id of a job has 1 to 128 visible ASCII characters')
+  const { found, missing } = await gather(sources, queue, ask)
+  const job = found.find((one) => one !== null)
+  if (job !== undefined) return job
+  if (missing !== null) throw new RequestRefusal(503, `job ${jobId} was not found. ${missing}`)
+  throw new RequestRefusal(
+    404,
+    `queue ${queue.name} has no job ${jobId}. It never existed, or it ended so long ago that the queue no longer keeps it`,
+  )
 }
 
 /** @throws {RequestRefusal} If no node answers for the queue. */

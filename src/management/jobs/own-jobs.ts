@@ -1,9 +1,9 @@
 /** What a node answers about the jobs of its own queues, to itself and to other nodes. */
 
 import type { RunningFabric } from '../../host/index.ts'
-import { describeJob, listJobs, type Queue, queueSystem } from '../../systems/queue/index.ts'
+import { describeJob, hasOutput, listJobs, type Queue, queueSystem } from '../../systems/queue/index.ts'
 import { commands, shownJob, shownRow } from '../../telemetry/index.ts'
-import { errorLine, type JobDetail, type JobPage, type JobQuery } from '../../wire/index.ts'
+import { errorLine, type JobDetail, type JobOutput, type JobPage, type JobQuery } from '../../wire/index.ts'
 import { countJobs } from './job-counts.ts'
 import { RunOrigin } from './run-origin.ts'
 
@@ -23,6 +23,10 @@ export interface JobQuestion {
   /** Why the caller may not see payloads, results and stack traces, or null if the caller may. */
   readonly withheld: string | null
 }
+
+export type OutputQuestion = Pick<JobQuestion, 'id' | 'queue'> & Pick<JobOutput, 'after' | 'revision'>
+
+const OUTPUT_PAGE = { waitMs: 0, charactersMax: 100_000 }
 
 export type JobAnswers = ReturnType<typeof ownJobAnswers>
 
@@ -48,7 +52,19 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
     }
   }
 
+  async function readOutput(queue: Queue, { after, id, revision }: OutputQuestion): Promise<JobOutput | null> {
+    const request = { after, revision, ...OUTPUT_PAGE }
+    const page = await systems.of(queueSystem).api?.outputs.read(queue, id, request)
+    if (page === undefined || page.end?.state === 'unknown') return null
+    return { ...page, chunks: page.chunks.map(([offset, json]) => ({ offset, json })) }
+  }
+
   return {
+    async jobOutput(question: OutputQuestion, cluster = settings.clusterId): Promise<JobAnswer<JobOutput | null> | undefined> {
+      if (!settings.mgmtEnabled)
+        return { problem: 'it shows output only with the setting mgmt_enabled', status: 403 }
+      return answer(question.queue, { cluster, fun: 'queue_job_output' }, (queue) => readOutput(queue, question))
+    },
     jobs: ({ query, queue }: ListQuestion, cluster = settings.clusterId) =>
       answer(queue, { cluster, fun: 'queue_job_list' }, async ({ jobs }): Promise<JobPage> => {
         const page = await listJobs(jobs, query)
@@ -80,14 +96,16 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
           if (job === null) return null
           const shown = shownJob(job)
           const payload = withData ? origin.input(shown.payload) : null
-          const command = commands.jobShow(`${settings.clusterId}/${queue}`, id)
+          const address = [`${settings.clusterId}/${queue}`, id] as const
+          const isWritten = await hasOutput(jobs, id)
           return {
             ...shown,
             payload,
             releases: [...origin.releases],
             ...(cancelAskedAt !== undefined && { cancel_asked_at: cancelAskedAt }),
             withheld,
-            commands: [command],
+            ...(isWritten && { has_output: true }),
+            commands: [commands.jobShow(...address), ...(isWritten ? [commands.jobTail(...address)] : [])],
           }
         },
       ),

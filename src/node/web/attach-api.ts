@@ -32,6 +32,11 @@ export interface GatewayOptions {
    * called.
    */
   readonly functions: readonly string[]
+  /**
+   * The queues whose output is served as Server-Sent Events at `GET /api/output/QUEUE/ID`. The queue
+   * of a workflow is `workflow.NAME`. By default there are none.
+   */
+  readonly outputs?: readonly string[] | undefined
   /** The gateway's path prefix. The web server keeps all other paths below it. Default: `/api`. */
   readonly path?: string | undefined
   /** The maximum size of a request body. A larger body is answered with 413. Default: 1 MiB. */

@@ -123,16 +123,19 @@ export class AttachedServer implements Attachment, Interceptor {
     if (this.#isEnded || this.#closing === undefined) return
     this.#closing = undefined
     this.#dashboard = undefined
+    this.#gateway = undefined
     this.#live?.reopen()
   }
 
   async #closeParts(): Promise<void> {
-    const closeDashboard = this.#dashboard?.then(
-      (dashboard) => dashboard.close(),
-      // If the dashboard could not be created, its requests have already logged why.
-      () => {},
+    const closings = [this.#dashboard, this.#gateway].map((created) =>
+      created?.then(
+        (part) => part.close(),
+        // If the part could not be created, its requests have already logged why.
+        () => {},
+      ),
     )
-    await Promise.all([this.#live?.close(), closeDashboard])
+    await Promise.all([this.#live?.close(), ...closings])
   }
 
   /** Passes a request to a component that is created on its first request. */

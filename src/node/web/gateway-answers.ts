@@ -1,6 +1,7 @@
 /** The gateway's responses, and the mapping from call failures to HTTP statuses. */
 import type { ServerResponse } from 'node:http'
 import { isTransientError } from '../../base/index.ts'
+import type { AccessRefused } from '../../transport/index.ts'
 import { encodeJson, RPC_CODES, type RpcError } from '../../wire/index.ts'
 
 /** An error that is sent as `{ "error": { "code", "message", "details" } }`. */
@@ -20,6 +21,28 @@ export class GatewayError extends Error {
 
 const RETRY_AFTER_SECONDS = 1
 
+const REFUSALS: Record<AccessRefused['status'], readonly [code: string, advice: string]> = {
+  401: ['unauthorized', 'send a token as "Authorization: Bearer <token>"'],
+  403: ['forbidden', 'add the origin of the page to allowed_origins'],
+  429: ['rate_limited', 'try again later'],
+  503: ['unavailable', 'try again later'],
+}
+
+export function refusedAccess({ reason, status }: AccessRefused): GatewayError {
+  const [code, advice] = REFUSALS[status]
+  return new GatewayError(status, code, `${reason}: ${advice}`)
+}
+
+/** Begins a response of Server-Sent Events. */
+export function beginEvents(response: ServerResponse): void {
+  response.writeHead(200, {
+    'Content-Type': 'text/event-stream; charset=utf-8',
+    'Cache-Control': 'no-store, no-transform',
+    'X-Accel-Buffering': 'no',
+  })
+  response.write(`retry: ${RETRY_AFTER_SECONDS * 1000}\n\n`)
+}
+
 export function sendJson(response: ServerResponse, status: number, text: string): void {
   response.writeHead(status, {
     'Content-Type': 'application/json; charset=utf-8',
@@ -32,8 +55,15 @@ export function sendJson(response: ServerResponse, status: number, text: string)
 
 export function sendError(response: ServerResponse, error: GatewayError): void {
   const { code, details, message, status } = error
+  const isTemporary = status === 429 || status === 503
+  const { headers, method } = response.req
+  // An `EventSource` gives up after any other status than 200, but comes back after an empty stream.
+  if (isTemporary && method === 'GET' && headers.accept === 'text/event-stream') {
+    beginEvents(response)
+    return void response.end(`: ${code}\n\n`)
+  }
   if (status === 401) response.setHeader('WWW-Authenticate', 'Bearer')
-  if (status === 429 || status === 503) response.setHeader('Retry-After', RETRY_AFTER_SECONDS)
+  if (isTemporary) response.setHeader('Retry-After', RETRY_AFTER_SECONDS)
   sendJson(response, status, encodeJson({ error: { code, message, details } }))
 }
 

@@ -5,7 +5,7 @@ import type { GatewayOptions } from './attach-api.ts'
  * Tracing libraries add their headers to every request, and a browser blocks it if one is missing.
  */
 const ALLOWED_HEADERS = [
-  'Authorization, Content-Type, X-API-Key',
+  'Authorization, Content-Type, X-API-Key, Last-Event-ID',
   'traceparent, tracestate, baggage, sentry-trace, newrelic, uber-trace-id, X-Amzn-Trace-Id',
   'b3, X-B3-TraceId, X-B3-SpanId, X-B3-ParentSpanId, X-B3-Sampled, X-B3-Flags',
   'x-datadog-trace-id, x-datadog-parent-id, x-datadog-origin, x-datadog-sampling-priority, x-datadog-tags',

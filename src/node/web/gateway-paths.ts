@@ -2,10 +2,16 @@
  * The paths of a gateway. They are known before its node is running and before the gateway's code
  * is loaded.
  */
+import { unescape as unescapeUrl } from 'node:querystring'
 import type { GatewayOptions } from './attach-api.ts'
 
 /** Clients and proxies may leave these characters unescaped in a path (RFC 3986, section 3.3). */
 const MAY_BE_BARE = /[$&+,:;=@]/g
+
+export interface OutputAddress {
+  readonly queue: string
+  readonly id: string
+}
 
 export class GatewayPaths {
   readonly options: GatewayOptions
@@ -24,7 +30,16 @@ export class GatewayPaths {
   }
 
   has(path: string): boolean {
-    return path === this.#document || this.functionAt(path) !== undefined
+    return path === this.#document || (this.functionAt(path) ?? this.outputAt(path)) !== undefined
+  }
+
+  /** Returns the job whose output has this path. */
+  outputAt(path: string): OutputAddress | undefined {
+    const { outputs } = this.options
+    const prefix = `${this.root}/output/`
+    if (outputs === undefined || !path.startsWith(prefix)) return undefined
+    const [queue = '', ...id] = path.slice(prefix.length).split('/').map((one) => unescapeUrl(one))
+    return outputs.includes(queue) ? { queue, id: id.join('/') } : undefined
   }
 
   functionAt(path: string): string | undefined {

@@ -9,7 +9,7 @@ import { type Caller, resultIn } from '../../rpc/index.ts'
 import { loginOf, type UserAccess } from '../../systems/users/index.ts'
 import { logOncePer, type OncePer } from '../../telemetry/index.ts'
 import {
-  type AccessRefused,
+  type RemoteIdentity,
   type AccessRequest,
   clientUsesTls,
   proxyPrefix,
@@ -25,12 +25,14 @@ import {
   failureOfCall,
   GatewayError,
   internalFailure,
+  refusedAccess,
   sendError,
   sendJson,
 } from './gateway-answers.ts'
 import { readArguments } from './gateway-body.ts'
 import { type CorsHeaders, corsHeaders } from './gateway-cors.ts'
 import { GatewayDocument } from './gateway-document.ts'
+import { GatewayOutputs, type GatewayVisitor } from './gateway-outputs.ts'
 import type { GatewayPaths } from './gateway-paths.ts'
 import { pathOf, plainHeaders } from './intercept.ts'
 import type { WebAccess } from './web-access.ts'
@@ -46,6 +48,7 @@ export class Gateway {
   readonly #users: UserAccess | undefined
   readonly #paths: GatewayPaths
   readonly #document: GatewayDocument
+  readonly #outputs: GatewayOutputs
   readonly #cors: CorsHeaders
   readonly #bodyBytesMax: number
   readonly #callsMax: number
@@ -69,6 +72,7 @@ export class Gateway {
       options.title,
       access.credentialsRequired,
     )
+    this.#outputs = new GatewayOutputs(host)
     this.#cors = corsHeaders(options)
     this.#bodyBytesMax = options.bodyBytesMax ?? BODY_BYTES_MAX
     this.#callsMax = options.callsMax ?? CALLS_MAX
@@ -84,7 +88,12 @@ export class Gateway {
     }
   }
 
-  /** @param fun The function to call, or undefined if the OpenAPI document is requested. */
+  /** Ends the streams of output, which would keep their server from closing. */
+  close(): void {
+    this.#outputs.close()
+  }
+
+  /** @param fun The function to call, or undefined for output and for the OpenAPI document. */
   async #answer(
     fun: string | undefined,
     request: IncomingMessage,
@@ -110,8 +119,11 @@ export class Gateway {
       response.writeHead(204, this.#cors.preflight).end()
       return
     }
-    const caller = await this.#identify(asked, request.socket.remotePort)
+    const visitor = await this.#identify(asked, request.socket.remotePort)
+    const { caller } = visitor
     if (fun !== undefined) return this.#call(fun, caller, request, response)
+    const job = this.#paths.outputAt(pathOf(request))
+    if (job !== undefined) return this.#outputs.serve(job, visitor, request, response)
     const prefix = proxyPrefix(request.headers, this.#paths.root)
     sendJson(response, 200, await this.#document.textFor(caller, prefix))
   }
@@ -119,15 +131,16 @@ export class Gateway {
   /**
    * @throws {GatewayError} With status 401 for a refused credential, or 403 for a refused origin.
    */
-  async #identify(asked: AccessRequest, port: number | undefined): Promise<Caller> {
-    const { env, settings, users, visibility } = this.#host
+  async #identify(asked: AccessRequest, port: number | undefined): Promise<GatewayVisitor> {
     const found = await (this.#users?.identify(asked) ??
       this.#access.checkSigned(asked) ??
       this.#access.check(asked))
-    if ('status' in found) {
-      const [code, advice] = REFUSALS[found.status]
-      throw new GatewayError(found.status, code, `${found.reason}: ${advice}`)
-    }
+    if ('status' in found) throw refusedAccess(found)
+    return { identity: found, caller: this.#callerOf(found, asked, port) }
+  }
+
+  #callerOf(found: RemoteIdentity, asked: AccessRequest, port: number | undefined): Caller {
+    const { env, settings, users, visibility } = this.#host
     const connectionId = `http-${env.random.ulid()}`
     const remote = `${hostForUrl(asked.remoteAddress)}:${port ?? 0}`
     const login = loginOf(found)
@@ -216,11 +229,4 @@ export class Gateway {
     this.#log.error(`the gateway failed at ${path}`, error)
     return internalFailure()
   }
-}
-
-const REFUSALS: Record<AccessRefused['status'], readonly [code: string, advice: string]> = {
-  401: ['unauthorized', 'send a token as "Authorization: Bearer <token>"'],
-  403: ['forbidden', 'add the origin of the page to allowed_origins'],
-  429: ['rate_limited', 'try again later'],
-  503: ['unavailable', 'try again later'],
 }

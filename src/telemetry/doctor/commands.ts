@@ -49,6 +49,8 @@ export const commands = {
     shellCommand('mpreg job list', queue, ['--state', state]),
   jobShow: (queue: string, id: string): string =>
     shellCommand('mpreg job show', queue, id.startsWith('-') ? ['--', id] : [id]),
+  jobTail: (queue: string, id: string): string =>
+    shellCommand('mpreg job tail', queue, id.startsWith('-') ? ['--', id] : [id]),
   queueList: about('mpreg queue list --url'),
   describeFunction: (name: string): string =>
     shellCommand('mpreg client call rpc_describe --kwarg', `function_name=${name}`),

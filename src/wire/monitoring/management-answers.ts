@@ -27,7 +27,7 @@ import {
 import { actionResult, offeredAction, REFUSAL_REASONS } from './management-actions.ts'
 import { clientRow } from './management-clients.ts'
 import { healthOf } from './management-health.ts'
-import { jobCounts, jobDetail, jobRow } from './management-jobs.ts'
+import { jobCounts, jobDetail, jobOutput, jobRow } from './management-jobs.ts'
 import { deadLetterGroup, deadLetterRow, messageRow } from './management-messages.ts'
 import { profile } from './management-profiles.ts'
 import { nodeSettings, settingDifference } from './management-settings.ts'
@@ -187,6 +187,7 @@ export const managementAnswers = {
     missing: nullable(text),
   }),
   '/queues/{cluster}/{name}/jobs/{id}': answer({ job: jobDetail }),
+  '/queues/{cluster}/{name}/jobs/{id}/output': answer(jobOutput.properties),
   '/calls': answer({ calls: list(callRow), known_since: time, page }),
   '/timelines/{id}': answer({
     id: text,

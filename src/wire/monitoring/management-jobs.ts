@@ -50,6 +50,19 @@ export const jobCounts = record({
 })
 export type JobCounts = ReadOnly<typeof jobCounts>
 
+/** A page of the output of a job. */
+export const jobOutput = record({
+  /** If it is set, the reader first drops the chunks that have a higher offset. */
+  rewind: nullable(count),
+  chunks: list(record({ offset: count, json: text })),
+  /** The next request passes these two. */
+  after: count,
+  revision: count,
+  /** It is set once the job has ended and the reader has all chunks. */
+  end: nullable(record({ state: text, error: nullable(text) })),
+})
+export type JobOutput = ReadOnly<typeof jobOutput>
+
 /** A step of a workflow's run. */
 const runStep = record({
   name: text,
@@ -107,6 +120,8 @@ export const jobDetail = record({
   cancel_asked_at: optional(time),
   /** Set while the run waits for a slot. It has the ids of up to 20 runs that are in its way. */
   slot_holders: optional(list(text)),
+  /** It is absent if the job has never written output. */
+  has_output: optional(flag),
   can_retry: flag,
   can_cancel: flag,
   /**

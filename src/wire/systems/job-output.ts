@@ -41,6 +41,13 @@ export type OutputPosition =
       readonly bytes: number
     }
 
+export interface OutputRequest {
+  readonly after: number
+  readonly revision: number
+  readonly waitMs: number
+  readonly charactersMax: number
+}
+
 export interface OutputPage {
   /** If it is set, the reader first drops the chunks that have a higher offset. */
   readonly rewind: number | null

@@ -15,7 +15,7 @@ import {
   QueueAccess,
   type QueueFunctionsDeps,
 } from '../../../src/systems/queue/serving/queue-access.ts'
-import { JOB_HEADER, RawJson } from '../../../src/wire/index.ts'
+import { JOB_HEADER, type OutputPage, RawJson } from '../../../src/wire/index.ts'
 import type { OpenSubject, Subject } from './compare.ts'
 import {
   type JobOperation,
@@ -83,6 +83,10 @@ class JobComparison {
   #node: NodeJobs
   /** All deliveries so far, the latest first. */
   readonly #deliveries: Claim[] = []
+  /** Where the latest delivery of each job goes on writing, once it has begun. */
+  readonly #writers = new Map<string, { readonly attempt: number; offset: number }>()
+  /** What one reader of each job has. It keeps that through all operations. */
+  readonly #readers = new Map<string, OutputPage['chunks']>()
   /** It numbers the requests, so that each result, error and signal differs from the others. */
   #count = 0
 
@@ -123,6 +127,10 @@ class JobComparison {
         )
         return deepStrictEqual(answer, model.retry(id))
       }
+      case 'write output':
+        return this.#write(this.#deliveries[operation.delivery])
+      case 'read output':
+        return this.#read(this.#idOf(operation.job))
       case 'purge':
         return deepStrictEqual(await queue.purge(), model.purge())
       case 'redrive':
@@ -180,8 +188,37 @@ class JobComparison {
         [claim.attempt, `"${id}"`, JSON.stringify(results)],
       )
       this.#deliveries.unshift(claim)
+      this.#writers.delete(id)
     }
     if (messages.length < max) deepStrictEqual([], model.deliverable())
+  }
+
+  async #write(claim: Claim | undefined): Promise<void> {
+    if (claim === undefined) return
+    const { queue } = this.#subject
+    const { outputs } = this.#node
+    const chunk = ++this.#count
+    if (!this.#writers.has(claim.id)) {
+      const begun = await outputs.change(queue, claim, { key: `${chunk}`, offset: 0, begin: {} })
+      if (begun.is_held) this.#writers.set(claim.id, { ...begun })
+    }
+    const writer = this.#writers.get(claim.id)
+    const isStored = writer !== undefined && (await outputs.store(queue, claim, writer.offset, `${writer.attempt} ${chunk}`))
+    if (isStored) writer.offset++
+    deepStrictEqual(isStored, this.#model.write(claim, chunk))
+  }
+
+  async #read(id: string): Promise<void> {
+    let chunks = this.#readers.get(id) ?? []
+    for (let from = { after: chunks.at(-1)?.[0] ?? 0, revision: 0 }, isMore = true; isMore; ) {
+      const request = { ...from, waitMs: 0, charactersMax: 50 }
+      const page = await this.#node.outputs.read(this.#subject.queue, id, request)
+      chunks = [...chunks.filter(([offset]) => offset <= (page.rewind ?? offset)), ...page.chunks]
+      isMore = page.after !== from.after
+      from = page
+    }
+    this.#readers.set(id, chunks)
+    deepStrictEqual(chunks.map(([, json]) => Number(json)), this.#model.jobs.get(id)?.output ?? [])
   }
 
   async #make({ expected, send }: Prepared): Promise<void> {
@@ -312,6 +349,7 @@ class JobComparison {
   async #inspectJob(job: Job): Promise<void> {
     const { id, outcomes, state } = job
     const { jobs } = this.#subject.queue
+    await this.#read(id)
     const { signals, steps } = await jobs.steps.history(id, 0, 0)
     const waiters = this.#model.in('blocked').filter((other) => waitsFor(other).includes(id))
     deepStrictEqual(

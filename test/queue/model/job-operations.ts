@@ -49,6 +49,8 @@ const operation = fc.oneof(
   weighted(8, 'at once', { delivery, first: request, second: request }),
   weighted(6, 'signal', { job, key }),
   weighted(4, 'cancel', { job }),
+  weighted(10, 'write output', { delivery }),
+  weighted(4, 'read output', { job }),
   weighted(6, 'retry', { job }),
   weighted(1, 'purge', {}),
   weighted(2, 'redrive', {}),

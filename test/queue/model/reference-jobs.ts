@@ -1,5 +1,5 @@
 /**
- * The reference model of jobs: their outcomes, dependencies, steps and signals. It leaves the order
+ * The reference model of jobs: their outcomes, dependencies, steps, signals and output. It leaves the order
  * of deliveries to reference-queue.ts, and accepts any job that may be delivered.
  */
 import {
@@ -53,6 +53,8 @@ export interface Job extends Submission {
   readonly outcomes: Map<number, Outcome>
   /** Why it has failed. Only a job that failed by its own attempts is a dead letter. */
   failure: 'attempts' | 'dependency' | undefined
+  /** The chunks of the attempt that runs, has completed the job, or was cancelled. */
+  output: number[]
   readonly steps: string[]
   readonly signals: { readonly key: string; readonly value: number }[]
 }
@@ -89,7 +91,7 @@ export class ReferenceJobs {
       ...submission,
       ...{ state: 'blocked', attempts: 0, result: null, queuedAt: 0, dueAt: 0 },
       ...{ thrown: undefined, consumer: undefined, failure: undefined },
-      ...{ outcomes: new Map(), steps: [], signals: [] },
+      ...{ outcomes: new Map(), output: [], steps: [], signals: [] },
     })
     return 'new'
   }
@@ -163,12 +165,19 @@ export class ReferenceJobs {
     return job.steps[place] === records
   }
 
+  write(claim: Claim, chunk: number): boolean {
+    const job = this.#claimed(claim)
+    if (job?.state !== 'running') return false
+    job.output.push(chunk)
+    return true
+  }
+
   suspend(claim: Claim, signalsSeen: number, seconds: number | null): Suspension {
     const job = this.#claimed(claim)
     if (job?.state !== 'running') return 'lost'
     if (job.signals.length > signalsSeen) return 'signalled'
     const dueAt = this.#now + (seconds ?? Number.POSITIVE_INFINITY)
-    Object.assign(job, { state: 'suspended', dueAt, attempts: 0, consumer: undefined })
+    Object.assign(job, { state: 'suspended', dueAt, attempts: 0, consumer: undefined, output: [] })
     return 'suspended'
   }
 
@@ -230,14 +239,14 @@ export class ReferenceJobs {
   }
 
   #reopen(job: Job): void {
-    Object.assign(job, { state: 'blocked', attempts: 0, thrown: undefined })
+    Object.assign(job, { state: 'blocked', attempts: 0, thrown: undefined, output: [] })
   }
 
   #fail(job: Job, isFinal: boolean, thrown: string | undefined): void {
     job.consumer = undefined
     if (job.state !== 'running') return
     const state = isFinal || job.attempts > this.#rules.maxRetries ? 'failed' : 'waiting'
-    Object.assign(job, { state, failure: 'attempts', thrown, dueAt: this.#now })
+    Object.assign(job, { state, failure: 'attempts', thrown, dueAt: this.#now, output: [] })
   }
 
   #claimed({ attempt, consumer, id }: Claim): Job | undefined {

@@ -15,6 +15,7 @@ import {
   StateGlyph,
   WorkflowName,
 } from '../parts/job-parts.tsx'
+import { Output } from '../parts/job-output.tsx'
 import { Name } from '../parts/links.tsx'
 import { Facts, Listing } from '../parts/listing.tsx'
 import { RunTimeline } from '../parts/run-timeline.tsx'
@@ -60,6 +61,7 @@ export function OneJob({ id, ...queue }: QueueProps & { readonly id: string }) {
           <JobFacts job={job} queue={queue} />
           <Failure job={job} />
           <RunTimeline cluster={cluster} job={job} />
+          {job.has_output === true && job.withheld === null && (<Output key={`${cluster} ${name} ${id}`} {...queue} id={id} endedAt={job.ended_at} />)}
           <Attempts job={job} />
           <Progress job={job} />
           <Relatives

@@ -25,11 +25,11 @@ export function jobRoutes(
     name: pathParameter(request, 'name'),
   })
 
-  function withheldFrom({ actor }: ManagementRequest): string | null {
+  function withheldFrom({ actor }: ManagementRequest, what: string): string | null {
     if (actor?.permissions.includes('operate') === true) return null
     return changesEnabled
-      ? 'Payloads, results and stack traces are shown only to operators. Use a token with the role operator or admin.'
-      : 'Payloads, results and stack traces are shown only to operators, and only by a node that has the setting mgmt_enabled.'
+      ? `${what} are shown only to operators. Use a token with the role operator or admin.`
+      : `${what} are shown only to operators, and only by a node that has the setting mgmt_enabled.`
   }
 
   return [
@@ -65,7 +65,25 @@ export function jobRoutes(
       answer: managementAnswers['/queues/{cluster}/{name}/jobs/{id}'],
       async reply(request) {
         const id = pathParameter(request, 'id')
-        return { job: await views.jobs.detail(queueOf(request), id, withheldFrom(request)) }
+        const withheld = withheldFrom(request, 'Payloads, results and stack traces')
+        return { job: await views.jobs.detail(queueOf(request), id, withheld) }
+      },
+    },
+    {
+      method: 'GET',
+      path: '/queues/{cluster}/{name}/jobs/{id}/output',
+      description: 'A page of the output of a job. Only operators get it',
+      permission: 'read',
+      query: {
+        after: 'The offset of a chunk, or after of the previous page',
+        revision: 'The revision of the previous page',
+      },
+      answer: managementAnswers['/queues/{cluster}/{name}/jobs/{id}/output'],
+      reply(request) {
+        const withheld = withheldFrom(request, 'The chunks of output')
+        if (withheld !== null) throw new RequestRefusal(403, withheld)
+        const from = { after: wholeNumber(request, 'after'), revision: wholeNumber(request, 'revision') }
+        return views.jobs.output(queueOf(request), pathParameter(request, 'id'), from)
       },
     },
     {
@@ -77,6 +95,12 @@ export function jobRoutes(
       reply: (request) => views.jobs.counts(queueOf(request)),
     },
   ]
+}
+
+function wholeNumber(request: ManagementRequest, name: string): number {
+  const number = queryNumber(request, name) ?? 0
+  if (Number.isSafeInteger(number)) return number
+  throw new RequestRefusal(400, `${name} must be a whole number from an earlier page`)
 }
 
 /** @throws {RequestRefusal} With status 400 if a filter is invalid. */

@@ -222,3 +222,7 @@ function positionIn(cursor: string): JobScan['before'] {
   const [ms, id = ''] = cursor.split(' ')
   return { submittedMs: Number(ms), id }
 }
+
+export async function hasOutput(store: JobStore, id: string): Promise<boolean> {
+  return (await store.parts(id, JOB_PARTS.outputMark, '', 1)).length > 0
+}

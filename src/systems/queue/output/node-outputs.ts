@@ -5,12 +5,13 @@ import {
   type OutputChange,
   type OutputPage,
   type OutputPosition,
+  type OutputRequest,
   readOutputNews,
 } from '../../../wire/index.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
-import { OutputFeed, type OutputRequest } from './output-feed.ts'
+import { OutputFeed } from './output-feed.ts'
 import { OutputLinks, WISH_INTERVAL_MS } from './output-links.ts'
 
 const TICK_MS = 1_000

@@ -3,19 +3,12 @@
  * reader asks for its next page when it is ready, so the node keeps nothing for a slow one.
  */
 import type { Cancel, Clock } from '../../../base/index.ts'
-import { isOpenJob, type JobReport, type OutputPage, unknownOutput } from '../../../wire/index.ts'
+import { isOpenJob, type JobReport, type OutputPage, type OutputRequest, unknownOutput } from '../../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { rangeOf, type Selection } from './output-marks.ts'
 import { RecentChunks } from './recent-chunks.ts'
 import { StoredOutput } from './stored-output.ts'
-
-export interface OutputRequest {
-  readonly after: number
-  readonly revision: number
-  readonly waitMs: number
-  readonly charactersMax: number
-}
 
 /** Replicas may have no link, so a feed that hears nothing for this long asks the database. */
 const POLL_MS = 2_000

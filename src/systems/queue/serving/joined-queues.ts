@@ -40,7 +40,6 @@ interface ServedQueues extends QueueApi {
   readonly offers: QueueOffers
   readonly claims: Claims | undefined
   readonly merging: QueueMerging | undefined
-  readonly outputs: { receive(from: string, payload: unknown): void }
   storage(): NodeStorage | undefined
 }
 

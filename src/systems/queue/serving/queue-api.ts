@@ -1,5 +1,5 @@
 /** What the queue system offers to the other parts of its node. `ServedQueues` implements it. */
-import type { QueueConfig, QueueSendResult } from '../../../wire/index.ts'
+import type { OutputPage, OutputRequest, QueueConfig, QueueSendResult } from '../../../wire/index.ts'
 import type { QueueFault } from '../diagnosis/faults.ts'
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { MaybePromise } from '../front/intake.ts'
@@ -13,6 +13,11 @@ export interface QueueApi extends Pick<QueueRegistry, 'get' | 'list'> {
   /** The catalog of the registry, unless the queues are in PostgreSQL. */
   readonly local: LocalCatalog | undefined
   readonly anywhere: FabricQueues
+  readonly outputs: {
+    read(queue: Queue, id: string, request: OutputRequest): Promise<OutputPage>
+    /** Takes a `fabric-output` frame. */
+    receive(from: string, payload: unknown): void
+  }
   /** Returns the consumers that asked for messages within the last hour, most recent first. */
   asked(queue: string): readonly KnownConsumer[]
   /** Returns the problems of a queue, with the root cause first. */
