@@ -41,13 +41,21 @@ export function streamLoad(streams: Streams) {
     /** The streams are spread evenly over the interval. */
     async start({ ids, ...writing }: Writing & { readonly ids: readonly string[] }): Promise<void> {
       const startOf = (at: number) => writing.startMs + (at * writing.intervalMs) / ids.length
-      await Promise.all(ids.map((id, at) => streams.start(id, { ...writing, startMs: startOf(at) })))
+      await Promise.all(
+        ids.map((id, at) => streams.start(id, { ...writing, startMs: startOf(at) })),
+      )
     },
     async written(ids: readonly string[]): Promise<number> {
       const counts = await Promise.all(ids.map((id) => streams.result(id)))
       return counts.reduce<number>((sum, count) => sum + Number(count), 0)
     },
-    async read({ ids, pauseMs = 0 }: { readonly ids: readonly string[]; readonly pauseMs?: number }) {
+    async read({
+      ids,
+      pauseMs = 0,
+    }: {
+      readonly ids: readonly string[]
+      readonly pauseMs?: number
+    }) {
       const delaysMs: number[] = []
       let lastMs = 0
       const resumed = sleep(pauseMs)

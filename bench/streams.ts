@@ -65,9 +65,19 @@ export async function benchStreams({ only = '', runs }: BenchOptions): Promise<v
     for (let run = 0; run <= Math.min(runs, RUNS_MAX); run++)
       for (const [at, measure] of Object.values(sides).entries()) results[at]?.push(await measure())
     for (const figure of Object.keys(results[0]?.[0] ?? {}) as (keyof Figures)[]) {
-      const [ours = [], theirs = []] = results.map((all) => all.slice(1).map((one) => one[figure] ?? 0))
-      const [first = '', second = ''] = Object.keys(sides).map((side) => `${name}_${figure}_${side}`)
-      report.pair(`${name}_${figure}`, UNITS[figure], [first, second], outcomeOf({ ours, theirs }), 'none')
+      const [ours = [], theirs = []] = results.map((all) =>
+        all.slice(1).map((one) => one[figure] ?? 0),
+      )
+      const [first = '', second = ''] = Object.keys(sides).map(
+        (side) => `${name}_${figure}_${side}`,
+      )
+      report.pair(
+        `${name}_${figure}`,
+        UNITS[figure],
+        [first, second],
+        outcomeOf({ ours, theirs }),
+        'none',
+      )
     }
   }
   await server.start()

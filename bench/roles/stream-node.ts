@@ -4,14 +4,22 @@ import { NODE_SETTINGS } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'
 import { streamLoad, type Writing, writeChunks } from '../stream-load.ts'
 
-const { databaseUrl, url, writes } = roleInput<{ databaseUrl?: string; url?: string; writes?: boolean }>()
-const node = url === undefined ? await createNode({ ...NODE_SETTINGS, databaseUrl, authTokens: { bench: 'bench' } }) : undefined
+const { databaseUrl, url, writes } = roleInput<{
+  databaseUrl?: string
+  url?: string
+  writes?: boolean
+}>()
+const node =
+  url === undefined
+    ? await createNode({ ...NODE_SETTINGS, databaseUrl, authTokens: { bench: 'bench' } })
+    : undefined
 await node?.start()
 const { workflows } = node ?? (await connect({ url: url as string, authToken: 'bench' }))
 if (writes)
   await node?.workflow(
     'stream',
-    (run, writing: Writing) => run.step('write', ({ output }) => writeChunks(writing, output.write)),
+    (run, writing: Writing) =>
+      run.step('write', ({ output }) => writeChunks(writing, output.write)),
     { concurrency: 1_000 },
   ).ready
 

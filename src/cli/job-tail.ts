@@ -19,7 +19,11 @@ const POLL_MS = 250
 const PATIENCE_MS = 60_000
 
 /** @throws {CommandFailure} If the job has ended without a result. */
-export async function tailJob(client: MonitorClient, path: string, flags: TailFlags): Promise<void> {
+export async function tailJob(
+  client: MonitorClient,
+  path: string,
+  flags: TailFlags,
+): Promise<void> {
   let last = ''
   const print = (text: string): void => {
     process.stdout.write(process.stdout.isTTY ? printableJson(text.replaceAll('\r', '')) : text)
@@ -66,7 +70,9 @@ async function* pagesOf(client: MonitorClient, path: string, flags: TailFlags) {
 
 /** Each line is an event as the client yields it. */
 function jsonLines({ after, chunks, end, rewind }: JobOutput): string {
-  const lines = chunks.map(({ json, offset }) => `{"type":"chunk","offset":${offset},"value":${json}}`)
+  const lines = chunks.map(
+    ({ json, offset }) => `{"type":"chunk","offset":${offset},"value":${json}}`,
+  )
   if (rewind !== null) lines.unshift(JSON.stringify({ type: 'rewind', offset: rewind }))
   if (end !== null) lines.push(JSON.stringify({ type: 'end', offset: after, ...end }))
   return lines.map((line) => `${line}\n`).join('')

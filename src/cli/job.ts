@@ -54,7 +54,11 @@ export function declareJobCommands(job: Command): void {
     .option('--after <offset>', 'begin after this offset, which --json shows')
     .action(async (queue: string, id: string, flags: JobFlags & TailFlags) => {
       const client = monitorClient(flags)
-      await tailJob(client, `${await jobsPath(client, queue)}/${encodeURIComponent(id)}/output`, flags)
+      await tailJob(
+        client,
+        `${await jobsPath(client, queue)}/${encodeURIComponent(id)}/output`,
+        flags,
+      )
     })
 
   const retry = onQueue('retry', 'Run jobs again: those with the given ids, or all that match.')

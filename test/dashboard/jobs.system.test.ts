@@ -86,10 +86,14 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
   it('follows the output of a job as text, and drops that of a failed attempt', async () => {
     const seen = Promise.withResolvers<void>()
     await client.declareQueue('chat', { retryBackoffSeconds: 0 })
-    await using _ = client.consume('chat', async ({ attempt, output }) => {
-      await Promise.all([output.write('<b>try '), output.write(`${attempt}`), seen.promise])
-      if (attempt === 1) throw new Error('broken')
-    }, { onError() {} })
+    await using _ = client.consume(
+      'chat',
+      async ({ attempt, output }) => {
+        await Promise.all([output.write('<b>try '), output.write(`${attempt}`), seen.promise])
+        if (attempt === 1) throw new Error('broken')
+      },
+      { onError() {} },
+    )
     const { id } = await client.submit('chat', null)
     const visitor = await visit(browser, `${ada.url}/ui/settings`)
     await signIn(visitor, OPERATOR)

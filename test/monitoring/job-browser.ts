@@ -117,7 +117,9 @@ export function jobBrowserTests(storageOf: (name: string) => SettingsInput): voi
 function summaryTests(): void {
   it('prints the output of a job, only for an operator', async () => {
     const { body } = await get('/queues/shop/pages/jobs/done/output')
-    expect([...Value.Errors(managementAnswers['/queues/{cluster}/{name}/jobs/{id}/output'], body)]).toEqual([])
+    expect([
+      ...Value.Errors(managementAnswers['/queues/{cluster}/{name}/jobs/{id}/output'], body),
+    ]).toEqual([])
     const [text, json, failed, refused, unknown] = await Promise.all([
       run(['tail', 'pages', 'done']),
       run(['tail', 'pages', 'done', '--json', '--after', `${body.chunks[1].offset}`]),
@@ -126,8 +128,17 @@ function summaryTests(): void {
       run(['tail', 'pages', 'other']),
     ])
     expect(text).toMatchObject({ code: 0, stdout: `card ${SECRET}\n{"page":1}\n` })
-    expect(json.stdout.trim().split('\n').map((line) => JSON.parse(line))).toMatchObject([{ value: { page: 1 } }, { type: 'end' }])
-    for (const [one, why] of [[failed, 'Timeout 1'], [refused, 'only to operators'], [unknown, 'has no job']] as const)
+    expect(
+      json.stdout
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line)),
+    ).toMatchObject([{ value: { page: 1 } }, { type: 'end' }])
+    for (const [one, why] of [
+      [failed, 'Timeout 1'],
+      [refused, 'only to operators'],
+      [unknown, 'has no job'],
+    ] as const)
       expect(one).toMatchObject({ code: 1, stdout: '', stderr: expect.stringContaining(why) })
   })
 
@@ -238,7 +249,7 @@ function detailTests(): void {
       parents: [{ queue_name: 'pages', job_id: 'book' }],
       can_retry: true,
       can_cancel: false,
-      commands: ['mpreg job show shop/pages slow-1'],
+      commands: ['mpreg job show shop/pages slow-1', 'mpreg job tail shop/pages slow-1'],
     })
     expect((await run(['show', 'pages', 'book'])).stdout).toMatch(/^Children +pages slow-1$/m)
     const { stdout } = await run(['show', 'pages', 'odd/#?'])

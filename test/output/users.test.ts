@@ -9,10 +9,14 @@ async function startChat(options: AttachOptions = {}) {
   const site = await startSite({ gateway: { functions: [], outputs: ['chat'] }, ...options })
   const attempts: (OutputWriter & PromiseWithResolvers<void>)[] = []
   await site.node.declareQueue('chat')
-  site.node.consume('chat', ({ output }) => {
-    attempts.push({ ...output, ...Promise.withResolvers<void>() })
-    return attempts.at(-1)?.promise
-  }, { retryDelaySeconds: 0, onError() {} })
+  site.node.consume(
+    'chat',
+    ({ output }) => {
+      attempts.push({ ...output, ...Promise.withResolvers<void>() })
+      return attempts.at(-1)?.promise
+    },
+    { retryDelaySeconds: 0, onError() {} },
+  )
   onTestFinished(() => attempts.at(-1)?.resolve())
   const job = await site.node.submit('chat', null, { user: ADA.id })
   const get = (more = {}, query = '', grant = ADA) =>
@@ -45,7 +49,13 @@ describe('Server-Sent Events', () => {
     await (await attempt(2)).write('two\nlines')
     ;(await attempt(2)).resolve()
     const rest = await textUntil(live, 'completed')
-    expect(events(rest)).toEqual(['event: rewind', `data: ${Number(id) - 1}`, 'data: "two\\nlines"', 'event: end', 'data: {"state":"completed","error":null}'])
+    expect(events(rest)).toEqual([
+      'event: rewind',
+      `data: ${Number(id) - 1}`,
+      'data: "two\\nlines"',
+      'event: end',
+      'data: {"state":"completed","error":null}',
+    ])
     for (const again of [get({ 'Last-Event-ID': id }, '?after=0'), get({}, `?after=${id}`)])
       expect(events(await (await again).text())).toEqual(events(rest))
     expect((await get({ 'Last-Event-ID': lastId(rest) })).status).toBe(204)
@@ -57,7 +67,9 @@ describe('Server-Sent Events', () => {
     const expiring = await get({}, '', { ...ADA, expiresAt: Date.now() / 1000 + 600 })
     const lasting = await get()
     expect((await get()).status).toBe(429)
-    expect(await (await get({ Accept: 'text/event-stream' })).text()).toMatch(/^retry: .*rate_limited/s)
+    expect(await (await get({ Accept: 'text/event-stream' })).text()).toMatch(
+      /^retry: .*rate_limited/s,
+    )
     skip(601)
     expect(events(await expiring.text())).toBeNull()
     node.users.disconnect(ADA.id)

@@ -5,7 +5,9 @@ import { createHooks } from '../../src/react.ts'
 export interface Shop {
   topics: { 'orders.*': number; lobby: null }
   queues: { exports(rows: number): string }
-  workflows: { review: { input: null; result: string; output: string; signals: { verdict: string } } }
+  workflows: {
+    review: { input: null; result: string; output: string; signals: { verdict: string } }
+  }
 }
 
 interface Props {
@@ -18,8 +20,15 @@ interface Props {
   readonly hidden?: 'component' | 'provider'
 }
 
-const { MpregProvider, useConnection, useJob, useOutput, usePresence, useSubscription, useWorkflow } =
-  createHooks<Shop>()
+const {
+  MpregProvider,
+  useConnection,
+  useJob,
+  useOutput,
+  usePresence,
+  useSubscription,
+  useWorkflow,
+} = createHooks<Shop>()
 
 function Live({ job, name, order, run }: Props) {
   const { state } = useConnection()

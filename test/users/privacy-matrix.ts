@@ -7,7 +7,15 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { inspect } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Call, type Client, connect, type Job, type Node, RpcError, topic } from '../../src/index.ts'
+import {
+  type Call,
+  type Client,
+  connect,
+  type Job,
+  type Node,
+  RpcError,
+  topic,
+} from '../../src/index.ts'
 import { jobWaiterHeaders } from '../../src/wire/index.ts'
 import { CAUSE, chargeCard } from '../queue/job-errors.ts'
 import { post } from '../web/web-world.ts'
@@ -149,12 +157,15 @@ const WAYS: Readonly<Record<string, Way>> = {
   },
   "a run's result": ({ runs }, { client }, owner) =>
     client.workflows.get('review', runs.get(owner)?.done ?? '').result(),
-  "a job's output": ({ jobs }, { client }, owner) => firstChunk(client.job('reports', jobs.get(owner)?.done ?? '')),
-  "an open run's output": ({ runs }, { client }, owner) => firstChunk(client.workflows.get('review', runs.get(owner)?.waiting ?? '')),
+  "a job's output": ({ jobs }, { client }, owner) =>
+    firstChunk(client.job('reports', jobs.get(owner)?.done ?? '')),
+  "an open run's output": ({ runs }, { client }, owner) =>
+    firstChunk(client.workflows.get('review', runs.get(owner)?.waiting ?? '')),
   async "a run's output, at the gateway"({ host, runs }, { headers }, owner) {
     const id = encodeURIComponent(runs.get(owner)?.done ?? '')
     const response = await fetch(`http://${host}/api/output/${RUNS}/${id}`, { headers })
-    if (response.status !== 200) throw new Error(`forbidden? ${[403, 404].includes(response.status)}`)
+    if (response.status !== 200)
+      throw new Error(`forbidden? ${[403, 404].includes(response.status)}`)
     return JSON.parse(/^data: (.*)/m.exec(await response.text())?.[1] ?? '')
   },
   async "a run's state"({ runs }, { client }, owner) {
@@ -185,7 +196,13 @@ const FORBIDDEN_WITH_RUNS: Readonly<
   listing: (client, id) => client.jobs.list(RUNS, { id }),
   describing: (client, id) => client.jobs.details(RUNS, id),
   ...Object.fromEntries(
-    ['queue_job_history', 'queue_job_dependencies', 'queue_job_output_mark', 'queue_job_output_store', 'queue_job_output_publish'].map((fun) => [
+    [
+      'queue_job_history',
+      'queue_job_dependencies',
+      'queue_job_output_mark',
+      'queue_job_output_store',
+      'queue_job_output_publish',
+    ].map((fun) => [
       `calling ${fun} for`,
       (client: Client, id: string) =>
         client.callWith({ kwargs: { queue_name: RUNS, job_id: id } }, fun),

@@ -15,5 +15,9 @@ export interface JobViews {
   counts(queue: QueueAddress): Promise<JobCounts & { readonly missing: string | null }>
   /** @param withheld Why the caller may not see payloads and results, or null if the caller may. */
   detail(queue: QueueAddress, id: string, withheld: string | null): Promise<JobDetail>
-  output(queue: QueueAddress, id: string, from: Pick<JobOutput, 'after' | 'revision'>): Promise<JobOutput>
+  output(
+    queue: QueueAddress,
+    id: string,
+    from: Pick<JobOutput, 'after' | 'revision'>,
+  ): Promise<JobOutput>
 }

@@ -57,7 +57,12 @@ export function jobViews(sources: FabricSources): JobViews {
 }
 
 /** Returns the answer of the queue that has the job. The others answer null. */
-async function findJob<T>(sources: FabricSources, queue: QueueAddress, jobId: string, ask: Ask<T | null>): Promise<T> {
+async function findJob<T>(
+  sources: FabricSources,
+  queue: QueueAddress,
+  jobId: string,
+  ask: Ask<T | null>,
+): Promise<T> {
   if (!isMessageId(jobId))
     throw new RequestRefusal(400, 'the id of a job has 1 to 128 visible ASCII characters')
   const { found, missing } = await gather(sources, queue, ask)

@@ -1,9 +1,21 @@
 /** What a node answers about the jobs of its own queues, to itself and to other nodes. */
 
 import type { RunningFabric } from '../../host/index.ts'
-import { describeJob, hasOutput, listJobs, type Queue, queueSystem } from '../../systems/queue/index.ts'
+import {
+  describeJob,
+  hasOutput,
+  listJobs,
+  type Queue,
+  queueSystem,
+} from '../../systems/queue/index.ts'
 import { commands, shownJob, shownRow } from '../../telemetry/index.ts'
-import { errorLine, type JobDetail, type JobOutput, type JobPage, type JobQuery } from '../../wire/index.ts'
+import {
+  errorLine,
+  type JobDetail,
+  type JobOutput,
+  type JobPage,
+  type JobQuery,
+} from '../../wire/index.ts'
 import { countJobs } from './job-counts.ts'
 import { RunOrigin } from './run-origin.ts'
 
@@ -24,7 +36,8 @@ export interface JobQuestion {
   readonly withheld: string | null
 }
 
-export type OutputQuestion = Pick<JobQuestion, 'id' | 'queue'> & Pick<JobOutput, 'after' | 'revision'>
+export type OutputQuestion = Pick<JobQuestion, 'id' | 'queue'> &
+  Pick<JobOutput, 'after' | 'revision'>
 
 const OUTPUT_PAGE = { waitMs: 0, charactersMax: 100_000 }
 
@@ -52,7 +65,10 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
     }
   }
 
-  async function readOutput(queue: Queue, { after, id, revision }: OutputQuestion): Promise<JobOutput | null> {
+  async function readOutput(
+    queue: Queue,
+    { after, id, revision }: OutputQuestion,
+  ): Promise<JobOutput | null> {
     const request = { after, revision, ...OUTPUT_PAGE }
     const page = await systems.of(queueSystem).api?.outputs.read(queue, id, request)
     if (page === undefined || page.end?.state === 'unknown') return null
@@ -60,10 +76,15 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
   }
 
   return {
-    async jobOutput(question: OutputQuestion, cluster = settings.clusterId): Promise<JobAnswer<JobOutput | null> | undefined> {
+    async jobOutput(
+      question: OutputQuestion,
+      cluster = settings.clusterId,
+    ): Promise<JobAnswer<JobOutput | null> | undefined> {
       if (!settings.mgmtEnabled)
         return { problem: 'it shows output only with the setting mgmt_enabled', status: 403 }
-      return answer(question.queue, { cluster, fun: 'queue_job_output' }, (queue) => readOutput(queue, question))
+      return answer(question.queue, { cluster, fun: 'queue_job_output' }, (queue) =>
+        readOutput(queue, question),
+      )
     },
     jobs: ({ query, queue }: ListQuestion, cluster = settings.clusterId) =>
       answer(queue, { cluster, fun: 'queue_job_list' }, async ({ jobs }): Promise<JobPage> => {
@@ -105,7 +126,10 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
             ...(cancelAskedAt !== undefined && { cancel_asked_at: cancelAskedAt }),
             withheld,
             ...(isWritten && { has_output: true }),
-            commands: [commands.jobShow(...address), ...(isWritten ? [commands.jobTail(...address)] : [])],
+            commands: [
+              commands.jobShow(...address),
+              ...(isWritten ? [commands.jobTail(...address)] : []),
+            ],
           }
         },
       ),

@@ -33,8 +33,8 @@ export interface GatewayOptions {
    */
   readonly functions: readonly string[]
   /**
-   * The queues whose output is served as Server-Sent Events at `GET /api/output/QUEUE/ID`. The queue
-   * of a workflow is `workflow.NAME`. By default there are none.
+   * The queues whose output is served as Server-Sent Events at `GET /api/output/QUEUE/ID`. The
+   * queue of a workflow is `workflow.NAME`. By default there are none.
    */
   readonly outputs?: readonly string[] | undefined
   /** The gateway's path prefix. The web server keeps all other paths below it. Default: `/api`. */

@@ -68,7 +68,9 @@ function gatewayProblem({ gateway }: AttachOptions): string | undefined {
   if (problem !== undefined) return problem
   if (gateway.functions === undefined)
     return "the gateway needs the names of its functions, such as { functions: ['prices.quote'] }"
-  const pattern = [...gateway.functions, ...(gateway.outputs ?? [])].find((name) => name.includes('*'))
+  const pattern = [...gateway.functions, ...(gateway.outputs ?? [])].find((name) =>
+    name.includes('*'),
+  )
   return (
     pattern &&
     `the gateway does not accept a pattern such as '${pattern}': list each function and queue by its name`

@@ -57,7 +57,8 @@ export function sendError(response: ServerResponse, error: GatewayError): void {
   const { code, details, message, status } = error
   const isTemporary = status === 429 || status === 503
   const { headers, method } = response.req
-  // An `EventSource` gives up after any other status than 200, but comes back after an empty stream.
+  // An `EventSource` gives up after any other status than 200, but comes back after an empty
+  // stream.
   if (isTemporary && method === 'GET' && headers.accept === 'text/event-stream') {
     beginEvents(response)
     return void response.end(`: ${code}\n\n`)

@@ -3,9 +3,14 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { UserRights, userRefusal } from '../../authorization/index.ts'
 import type { NodeHost } from '../../host/index.ts'
 import type { Caller } from '../../rpc/index.ts'
-import { type AdmittedLogin, endsLogin, loginOf, type UserConnection } from '../../systems/users/index.ts'
 import { isMessageId } from '../../systems/queue/index.ts'
 import { tokensSystem } from '../../systems/tokens/system.ts'
+import {
+  type AdmittedLogin,
+  endsLogin,
+  loginOf,
+  type UserConnection,
+} from '../../systems/users/index.ts'
 import type { RemoteIdentity } from '../../transport/index.ts'
 import { ownerOfJob, RPC_CODES, RpcError } from '../../wire/index.ts'
 import { GatewayError, refusedAccess } from './gateway-answers.ts'
@@ -65,7 +70,8 @@ export class GatewayOutputs {
   /** Returns a caller that may read output, if the job is the user's own. */
   #admit(login: AdmittedLogin, { id, queue }: OutputAddress, caller: Caller): Caller {
     const { users } = this.#host
-    if (!login.rights.mayFollowJobs(queue)) throw forbidden(userRefusal(`follow jobs of ${queue}`, 'jobs'))
+    if (!login.rights.mayFollowJobs(queue))
+      throw forbidden(userRefusal(`follow jobs of ${queue}`, 'jobs'))
     if (ownerOfJob(id)?.id !== login.user.id) throw unknownJob()
     const refusal = users.connectionRefusal(login)
     if (refusal !== undefined) throw refusedAccess(refusal)

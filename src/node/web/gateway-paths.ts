@@ -38,7 +38,10 @@ export class GatewayPaths {
     const { outputs } = this.options
     const prefix = `${this.root}/output/`
     if (outputs === undefined || !path.startsWith(prefix)) return undefined
-    const [queue = '', ...id] = path.slice(prefix.length).split('/').map((one) => unescapeUrl(one))
+    const [queue = '', ...id] = path
+      .slice(prefix.length)
+      .split('/')
+      .map((one) => unescapeUrl(one))
     return outputs.includes(queue) ? { queue, id: id.join('/') } : undefined
   }
 

@@ -9,10 +9,10 @@ import { type Caller, resultIn } from '../../rpc/index.ts'
 import { loginOf, type UserAccess } from '../../systems/users/index.ts'
 import { logOncePer, type OncePer } from '../../telemetry/index.ts'
 import {
-  type RemoteIdentity,
   type AccessRequest,
   clientUsesTls,
   proxyPrefix,
+  type RemoteIdentity,
 } from '../../transport/index.ts'
 import {
   decodeRpcRequest,

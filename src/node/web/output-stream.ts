@@ -77,9 +77,15 @@ export class OutputStream {
 
   async #read(kwargs: object): Promise<OutputPage> {
     const { env, executor } = this.#host
-    const frame = { role: 'rpc', u: env.random.ulid(), cmds: [{ name: COMMAND, fun: READ, kwargs }] }
+    const frame = {
+      role: 'rpc',
+      u: env.random.ulid(),
+      cmds: [{ name: COMMAND, fun: READ, kwargs }],
+    }
     const request = decodeRpcRequest(frame, JSON.stringify(frame))
-    const answer = await new Promise<string>((done) => executor.execute(request, this.#source, done))
+    const answer = await new Promise<string>((done) =>
+      executor.execute(request, this.#source, done),
+    )
     return JSON.parse(encodeJson(resultIn(answer, COMMAND)))
   }
 }

@@ -21,7 +21,13 @@ export class ServedPaths implements Interceptor {
   readonly #dashboard: string | undefined
 
   constructor({ dashboard, gateway, path = LIVE_PATH }: AttachOptions) {
-    this.key = JSON.stringify([path, dashboard, gateway?.path, gateway?.functions, gateway?.outputs])
+    this.key = JSON.stringify([
+      path,
+      dashboard,
+      gateway?.path,
+      gateway?.functions,
+      gateway?.outputs,
+    ])
     this.live = path
     this.gateway = gateway && new GatewayPaths(gateway)
     this.#dashboard = dashboard

@@ -16,7 +16,8 @@ export { errorOf } from './front/dead-letters.ts'
 export type { HeldMessage } from './front/message-operations.ts'
 export type { Queue } from './front/queue.ts'
 export {
-  describeJob, hasOutput,
+  describeJob,
+  hasOutput,
   isJobCursor,
   listJobs,
   mergedPages,

@@ -1,6 +1,6 @@
 /**
- * Returns the text that operators see for chunks of output. Strings run on, as the tokens of a model
- * do. Any other value gets a line of its own, and stays JSON so that no number is rounded.
+ * Returns the text that operators see for chunks of output. Strings run on, as the tokens of a
+ * model do. Any other value gets a line of its own, and stays JSON so that no number is rounded.
  * @param before The end of the text that is shown already.
  */
 export function outputText(chunks: readonly { readonly json: string }[], before = ''): string {

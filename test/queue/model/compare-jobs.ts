@@ -203,7 +203,9 @@ class JobComparison {
       if (begun.is_held) this.#writers.set(claim.id, { ...begun })
     }
     const writer = this.#writers.get(claim.id)
-    const isStored = writer !== undefined && (await outputs.store(queue, claim, writer.offset, `${writer.attempt} ${chunk}`))
+    const isStored =
+      writer !== undefined &&
+      (await outputs.store(queue, claim, writer.offset, `${writer.attempt} ${chunk}`))
     if (isStored) writer.offset++
     deepStrictEqual(isStored, this.#model.write(claim, chunk))
   }
@@ -218,7 +220,10 @@ class JobComparison {
       from = page
     }
     this.#readers.set(id, chunks)
-    deepStrictEqual(chunks.map(([, json]) => Number(json)), this.#model.jobs.get(id)?.output ?? [])
+    deepStrictEqual(
+      chunks.map(([, json]) => Number(json)),
+      this.#model.jobs.get(id)?.output ?? [],
+    )
   }
 
   async #make({ expected, send }: Prepared): Promise<void> {

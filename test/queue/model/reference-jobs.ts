@@ -1,6 +1,6 @@
 /**
- * The reference model of jobs: their outcomes, dependencies, steps, signals and output. It leaves the order
- * of deliveries to reference-queue.ts, and accepts any job that may be delivered.
+ * The reference model of jobs: their outcomes, dependencies, steps, signals and output. It leaves
+ * the order of deliveries to reference-queue.ts, and accepts any job that may be delivered.
  */
 import {
   type DependencyFailurePolicy,

@@ -5,6 +5,7 @@ import { now } from '../data/fabric.ts'
 import { asSentence } from '../parts/actions.tsx'
 import { Asked } from '../parts/asked.tsx'
 import { Commands, Copy } from '../parts/command.tsx'
+import { Output } from '../parts/job-output.tsx'
 import {
   hasRuns,
   JobActions,
@@ -15,7 +16,6 @@ import {
   StateGlyph,
   WorkflowName,
 } from '../parts/job-parts.tsx'
-import { Output } from '../parts/job-output.tsx'
 import { Name } from '../parts/links.tsx'
 import { Facts, Listing } from '../parts/listing.tsx'
 import { RunTimeline } from '../parts/run-timeline.tsx'
@@ -61,7 +61,9 @@ export function OneJob({ id, ...queue }: QueueProps & { readonly id: string }) {
           <JobFacts job={job} queue={queue} />
           <Failure job={job} />
           <RunTimeline cluster={cluster} job={job} />
-          {job.has_output === true && job.withheld === null && (<Output key={`${cluster} ${name} ${id}`} {...queue} id={id} endedAt={job.ended_at} />)}
+          {job.has_output === true && job.withheld === null && (
+            <Output key={`${cluster} ${name} ${id}`} {...queue} id={id} endedAt={job.ended_at} />
+          )}
           <Attempts job={job} />
           <Progress job={job} />
           <Relatives

@@ -82,7 +82,10 @@ export function jobRoutes(
       reply(request) {
         const withheld = withheldFrom(request, 'The chunks of output')
         if (withheld !== null) throw new RequestRefusal(403, withheld)
-        const from = { after: wholeNumber(request, 'after'), revision: wholeNumber(request, 'revision') }
+        const from = {
+          after: wholeNumber(request, 'after'),
+          revision: wholeNumber(request, 'revision'),
+        }
         return views.jobs.output(queueOf(request), pathParameter(request, 'id'), from)
       },
     },

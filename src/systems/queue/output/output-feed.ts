@@ -3,7 +3,13 @@
  * reader asks for its next page when it is ready, so the node keeps nothing for a slow one.
  */
 import type { Cancel, Clock } from '../../../base/index.ts'
-import { isOpenJob, type JobReport, type OutputPage, type OutputRequest, unknownOutput } from '../../../wire/index.ts'
+import {
+  isOpenJob,
+  type JobReport,
+  type OutputPage,
+  type OutputRequest,
+  unknownOutput,
+} from '../../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { rangeOf, type Selection } from './output-marks.ts'

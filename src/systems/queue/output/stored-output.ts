@@ -6,13 +6,7 @@
  * output decides from the job itself which attempts have counted, and adds the mark.
  */
 import { JOB_PARTS, numberedPart } from '../../../storage/index.ts'
-import type {
-  JobAttempt,
-  JobReport,
-  OutputChange,
-  OutputPosition,
-  StepRecord,
-} from '../../../wire/index.ts'
+import type { JobReport, OutputChange, OutputPosition, StepRecord } from '../../../wire/index.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
 import { numberedParts } from '../front/jobs/numbered-parts.ts'
 import { isHeld, type StepClaim } from '../front/jobs/step-store.ts'
@@ -29,6 +23,7 @@ type Extent = Pick<Mark, 'bytes' | 'end'>
 
 /** A read that returns fewer characters than this has certainly reached the last mark. */
 const SHORT_READ = 100_000
+const ROUNDING_MS = 0.01
 
 /**
  * The methods that read or add marks must not run concurrently. All may reject with StorageError.
@@ -117,11 +112,13 @@ export class StoredOutput {
   async #settleUnless(running: Delivery | undefined): Promise<boolean> {
     const { delivery, isOpen, undecided } = this.marks
     if (delivery === undefined || isSame(delivery, running)) return false
-    const ended = (await this.#attemptLog()).find((entry) => isSame(delivery, entry))
+    const job = await this.#jobs.stored(this.#id)
+    const ended = job?.attemptLog.find((entry) => isSame(delivery, entry))
     const { error, state } = await this.#report()
     const hasCompleted = state === 'completed' && ended?.ended_at != null && ended.error === null
     // The chunks of a cancelled delivery stay undecided, because a retry discards them after all.
-    const isCancelled = state === 'cancelled' && ended?.error === error
+    const hasEndedWithJob = 1000 * (ended?.ended_at ?? 0) > (job?.sinceMs ?? 0) - ROUNDING_MS
+    const isCancelled = state === 'cancelled' && ended?.error === error && hasEndedWithJob
     const recorded = await this.#recordedAttempts()
     const kept: number[] = []
     const discarded: number[] = []
@@ -145,17 +142,14 @@ export class StoredOutput {
 
   /** A crash of the queue's node leaves an attempt without an end, so the state is needed too. */
   async #running(): Promise<Delivery | undefined> {
-    const [{ state }, log] = await Promise.all([this.#report(), this.#attemptLog()])
-    const entry = state === 'running' ? log.findLast((one) => one.ended_at === null) : undefined
+    const [{ state }, job] = await Promise.all([this.#report(), this.#jobs.stored(this.#id)])
+    const entry =
+      state === 'running' ? job?.attemptLog.findLast((one) => one.ended_at === null) : undefined
     return entry && { attempt: entry.attempt, worker: entry.worker, started_at: entry.started_at }
   }
 
   async #report(): Promise<JobReport> {
     return (await this.#jobs.reports([this.#id]))[0] as JobReport
-  }
-
-  async #attemptLog(): Promise<readonly JobAttempt[]> {
-    return (await this.#jobs.stored(this.#id))?.attemptLog ?? []
   }
 
   async #extent(): Promise<Extent> {

@@ -1,5 +1,10 @@
 /** What the queue system offers to the other parts of its node. `ServedQueues` implements it. */
-import type { OutputPage, OutputRequest, QueueConfig, QueueSendResult } from '../../../wire/index.ts'
+import type {
+  OutputPage,
+  OutputRequest,
+  QueueConfig,
+  QueueSendResult,
+} from '../../../wire/index.ts'
 import type { QueueFault } from '../diagnosis/faults.ts'
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { MaybePromise } from '../front/intake.ts'
