@@ -66,7 +66,7 @@ describe('the lite client', () => {
   it('warns of a gap in the backlog if it has no onGap', async () => {
     using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
     const node = await startNode()
-    for (let n = 0; n <= 1_000; n++) node.publish('sold', 'fig')
+    for (let n = 0; n <= 1_000; n++) node.publish('sold', n)
     const client = await open({ url: node.url })
     await client.subscribe('sold', () => {}, { backlogSeconds: 600 })
     await expect
