@@ -75,8 +75,8 @@ const checks: readonly Check[] = [
   { title: 'types', script: types('types') },
   { title: 'types of the dashboard', script: [...types('types-ui'), '-p', 'ui'] },
   {
-    title: 'types of the React example',
-    script: [...types('types-example'), '-p', 'examples/documents/web'],
+    title: 'types of the React examples',
+    script: [...types('types-example'), '-p', 'examples'],
     late: true,
   },
   {

@@ -1,40 +1,17 @@
 /** Runs examples/documents with its start.sh, on free ports, and uses it in a browser. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import path from 'node:path'
 import type { Browser } from 'playwright-core'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { root } from '../../scripts/bootstrap.mjs'
-import { connect } from '../../src/client-node.ts'
-import { freePorts } from '../../src/testing/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
-import { startCommand } from '../support/run-mpreg.ts'
+import { connectAs, startReplicas } from './start-replicas.ts'
 
 const PATIENCE = { timeout: 120_000 }
 /** The example cuts this text into 18 pages. Its words are numbered, so their order shows. */
 const TEXT = Array.from({ length: 4_000 }, (_, at) => `word${at}`).join(' ')
 
 async function startService(env: Record<string, string>) {
-  const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-documents-'))
-  const [port] = await freePorts(1)
-  const service = startCommand('sh', [path.join(root, 'examples', 'documents', 'start.sh')], {
-    cwd: folder,
-    env: { DATABASE_URL: '', PORT: `${port}`, ...env },
-  })
-  onTestFinished(async ({ task }) => {
-    if (task.result?.state === 'fail') console.error(service.stdout, service.stderr)
-    service.process.kill('SIGTERM')
-    await service.finished
-    rmSync(folder, { recursive: true, force: true })
-  })
-  const ready = await service.printed(/(\d+) is ready.*?(\d+) is ready.*?(\d+) is ready/s)
-  const outbox = path.join(folder, 'documents-state', 'outbox')
-  return {
-    url: `http://127.0.0.1:${port}`,
-    pids: ready.slice(1).map(Number),
-    mails: () => readdirSync(outbox).map((name) => readFileSync(path.join(outbox, name), 'utf8')),
-  }
+  const { files, pids, url } = await startReplicas('documents', env)
+  return { url, pids: pids(), mails: () => files('outbox') }
 }
 
 async function logIn(browser: Browser, url: string, user: string) {
@@ -59,11 +36,6 @@ async function logIn(browser: Browser, url: string, user: string) {
         .getByLabel('Upload')
         .setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.from(text) }),
   }
-}
-
-async function connectAs(url: string, user: string) {
-  const authToken = await (await fetch(`${url}/login/${user}`, { method: 'POST' })).json()
-  return connect({ url: `ws${url.slice(4)}/mpreg`, authToken: String(authToken) })
 }
 
 async function mailsDocumentThroughKill(env: Record<string, string>): Promise<void> {

@@ -15,6 +15,7 @@ export const GUIDES = [
   'docs/build/workflow-limits.md',
   'docs/build/workflow-deploys.md',
   'docs/build/cache.md',
+  'docs/build/agents.md',
   'docs/reference/queues.md',
 ] as const
 

@@ -1,0 +1,36 @@
+/**
+ * What the server and the browser offer each other. It gives both their types, and checks input.
+ */
+import { z } from 'zod'
+import { defineContract } from '../../src/client/index.ts'
+
+const question = z.string().min(1).max(2_000)
+const turn = z.object({ runId: z.string(), question, answer: z.string().optional() })
+
+export const contract = defineContract({
+  functions: {
+    'chat.turns': { params: [], returns: z.array(turn) },
+    'chat.ask': { params: [question] },
+    'chat.stop': { params: [z.string()] },
+    'chat.decide': {
+      params: [z.string(), z.object({ step: z.string(), isApproved: z.boolean() })],
+    },
+  },
+  topics: { 'user.*.asked': z.string() },
+  workflows: {
+    answer: {
+      input: z.object({ user: z.string(), question }),
+      output: z.string(),
+      signals: { approval: z.boolean() },
+    },
+    research: { input: z.string(), result: z.string() },
+  },
+})
+
+export type Turn = z.infer<typeof turn>
+
+/** A run reports this as its progress while it waits for its user. */
+export interface Approval {
+  readonly step: string
+  readonly order: string
+}

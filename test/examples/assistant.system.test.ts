@@ -1,0 +1,148 @@
+/** Runs examples/assistant with its start.sh, and uses it in a browser. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Browser } from 'playwright-core'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
+import { skipBrowser, startChromium } from '../support/chromium.ts'
+import { type ModelCall, startPacedModel } from '../support/paced-model.ts'
+import { TcpProxy } from '../support/tcp-proxy.ts'
+import { connectAs, startReplicas } from './start-replicas.ts'
+
+const PATIENCE = { timeout: 120_000 }
+const OFFLINE_MS = 30_000
+const eventually = <T>(read: () => T) => expect.poll(read, PATIENCE)
+
+async function logIn(browser: Browser, url: string, user: string) {
+  const page = await browser.newPage()
+  page.setDefaultTimeout(PATIENCE.timeout)
+  const press = (name: string) => page.getByRole('button', { name }).click()
+  await page.goto(url)
+  await page.getByLabel('Your address').fill(user)
+  await press('Log in')
+  const turn = page.getByRole('article').last()
+  return {
+    page,
+    press,
+    answer: () => turn.locator('p').textContent(),
+    footer: () => turn.locator('footer').textContent(),
+    async ask(question: string) {
+      await page.getByLabel('Question').fill(question)
+      await press('Send')
+      await turn.getByRole('heading', { name: question }).waitFor()
+      await eventually(() => page.getByLabel('Question').inputValue()).toBe('')
+    },
+  }
+}
+
+describe.skipIf(skipBrowser)('the assistant example', () => {
+  it('uses its tools, limits a tenant, and cleans up after Stop or a new question', async () => {
+    const { files, url } = await startReplicas('assistant', {})
+    await using browser = await startChromium()
+    const ada = await logIn(browser, url, 'ada@acme')
+    await ada.ask('track 7, research shipping and refund 8')
+    await ada.press('Approve')
+    await eventually(ada.answer).toMatch(
+      /that\.\nOrder 7 arrives tomorrow\. Our handbook .* Order 8 is refunded\.$/,
+    )
+
+    for (const order of ['9', '10']) {
+      await ada.ask(`refund ${order}`)
+      await eventually(ada.footer).toContain(`Refund order ${order}?`)
+      expect(files('holds')).toEqual([order])
+    }
+
+    await using bob = await connectAs(url, 'bob@acme')
+    await bob.call('chat.ask', 'refund 11')
+    const third = await logIn(browser, url, 'cy@acme')
+    await third.ask('track 12')
+    await using stranger = await connectAs(url, 'dan@zeta')
+    await stranger.call('chat.ask', 'track 13')
+    await eventually(() => stranger.call('chat.turns')).toMatchObject([
+      { answer: expect.any(String) },
+    ])
+    expect(await third.answer()).toBe('')
+
+    const [{ runId }] = (await bob.call('chat.turns')) as [{ runId: string }]
+    await expect(stranger.call('chat.stop', runId)).rejects.toThrow(/no such answer/)
+    const output = stranger.job('workflow.answer', runId).output()[Symbol.asyncIterator]()
+    await expect(output.next()).rejects.toMatchObject({ name: 'JobNotFoundError' })
+
+    await ada.press('Stop')
+    await eventually(ada.footer).toBe('cancelled')
+    await eventually(third.answer).toContain('Order 12 arrives tomorrow.')
+    await eventually(() => files('holds')).toEqual(['11'])
+    expect(files('refunds')).toEqual(['8'])
+  })
+
+  it.runIf(isPostgresNeeded)(
+    'shows 5,000 tokens exactly after a reload, 30 s offline, a rolling deploy and kill -9',
+    async () => {
+      const database = await createPostgresServer()
+      onTestFinished(() => database.dispose())
+      await database.start()
+      const { calls, url: modelUrl } = await startPacedModel()
+      const { pids, supervisor, url } = await startReplicas('assistant', {
+        DATABASE_URL: database.url,
+        MODEL_URL: modelUrl,
+        NODE_OPTIONS: `--import=${new URL('remote-model.ts', import.meta.url)}`,
+      })
+      await using network = await TcpProxy.start(url)
+      await using browser = await startChromium()
+      const { answer, ask, footer, page, press } = await logIn(browser, network.url, 'ada@acme')
+      const call = () => calls.at(-1) as ModelCall
+      const writer = () => Number(call().path.slice(1))
+      async function showsUpTo(count: number): Promise<void> {
+        call().writeUpTo(count)
+        await eventually(answer).toBe(call().text)
+        expect(await footer()).toContain('Stop')
+      }
+
+      await ask('Tell me everything')
+      await eventually(() => calls.length).toBe(1)
+      await showsUpTo(1_100)
+      call().writeUpTo(1_300)
+      await page.reload()
+      await showsUpTo(1_500)
+
+      const shown = call().text
+      await page.context().setOffline(true)
+      network.cut()
+      await page.getByText('is disconnected').waitFor()
+      call().writeUpTo(2_700)
+      // This is the length of the outage. No verdict depends on it.
+      await sleep(OFFLINE_MS)
+      expect(await answer()).toBe(shown)
+      network.restore()
+      await page.context().setOffline(false)
+      await showsUpTo(3_000)
+      expect(calls).toHaveLength(1)
+
+      const old = pids()
+      supervisor.kill('SIGHUP')
+      await eventually(() => pids().length).toBe(6)
+      for (const pid of old) expect(() => process.kill(pid, 0)).toThrow(/ESRCH/)
+      await eventually(() => old.includes(writer())).toBe(false)
+      await showsUpTo(4_000)
+
+      const killed = writer()
+      expect(pids()).toContain(killed)
+      call().writeUpTo(4_200)
+      process.kill(killed, 'SIGKILL')
+      await eventually(writer).not.toBe(killed)
+      await showsUpTo(5_000)
+      call().response.end()
+      await eventually(footer).toBe('')
+      expect(await answer()).toBe(call().text)
+
+      const count = calls.length
+      await ask('And again')
+      await eventually(() => calls.length).toBe(count + 1)
+      await showsUpTo(10)
+      await press('Stop')
+      await eventually(() => call().response.closed).toBe(true)
+      await eventually(footer).toBe('cancelled')
+      expect(await answer()).toBe(call().text)
+    },
+    600_000,
+  )
+})
