@@ -1,14 +1,23 @@
 /** What one attempt of a job or of a step writes to. */
 import { describeThrown } from '../../base/index.ts'
 import { encodeJson, encodeValidated, OUTPUT_CHUNK_CHARACTERS_MAX } from '../../wire/browser.ts'
-import type { ContractChecks } from '../contract/checks.ts'
 import { DeliveryEndedError } from '../errors.ts'
 import type { DeliveryOutput, WritingAttempt } from './delivery-output.ts'
 import { JobOutputError, type OutputWriter } from './output-api.ts'
 
-export interface OutputSource {
+/** The members of `ContractChecks` that a writer needs. */
+export interface OutputChecks {
+  readonly pending: Promise<unknown> | undefined
+  writing(
+    queue: string,
+    chunk: unknown,
+    write: (chunk: unknown) => Promise<void> | undefined,
+  ): Promise<void> | undefined
+}
+
+interface OutputSource {
   readonly queue: string
-  readonly checks: ContractChecks | undefined
+  readonly checks: OutputChecks | undefined
   /** It is created by its first use, because most jobs have no output. */
   readonly deliveryOutput: DeliveryOutput
 }

@@ -16,9 +16,8 @@ import {
   parseJson,
   RawJson,
 } from '../../wire/browser.ts'
-import type { ContractChecks } from '../contract/checks.ts'
 import { DeliveryEndedError } from '../errors.ts'
-import { AttemptOutput } from '../output/attempt-output.ts'
+import { AttemptOutput, type OutputChecks } from '../output/attempt-output.ts'
 import { DeliveryOutput } from '../output/delivery-output.ts'
 import type { OutputWriter } from '../output/output-api.ts'
 import type { OutputPublisher } from '../output/output-publisher.ts'
@@ -48,7 +47,7 @@ const PREFETCHED_CHARACTERS_MAX = 16_000_000
 export interface JobLink {
   readonly env: Env
   readonly queue: string
-  readonly checks: ContractChecks | undefined
+  readonly checks: OutputChecks | undefined
   readonly publisher: OutputPublisher
   readonly followers: JobFollowers
   readonly consumerId: string
@@ -166,7 +165,7 @@ export class JobMessage<T> extends HandledMessage<T> {
     return this.#link.queue
   }
 
-  get checks(): ContractChecks | undefined {
+  get checks(): OutputChecks | undefined {
     return this.#link.checks
   }
 
