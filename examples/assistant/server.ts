@@ -68,7 +68,7 @@ await node.start()
 const app = express().use(express.static('public'))
 // This login believes any address. Replace it with your own, or with an identity provider.
 app.post('/login/:user', async ({ params }, response) => {
-  const token = new SignJWT({ sub: params.user }).setProtectedHeader({ alg: 'HS256' })
+  const token = new SignJWT({ sub: params.user }).setIssuedAt().setProtectedHeader({ alg: 'HS256' })
   response.json(await token.setExpirationTime('1h').sign(Buffer.from(LOGIN_SECRET)))
 })
 const server = app.listen(Number(PORT), '127.0.0.1', () =>

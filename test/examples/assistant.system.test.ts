@@ -119,7 +119,13 @@ describe.skipIf(skipBrowser)('the assistant example', () => {
 
       const old = pids()
       supervisor.kill('SIGHUP')
-      await eventually(() => pids().length).toBe(6)
+      // The model goes on writing but does not finish, so each stopping writer gives up after 30 s.
+      let written = 3_000
+      const writeAndCountReplicas = () => {
+        call().writeUpTo(Math.min(++written, 3_900))
+        return pids().length
+      }
+      await expect.poll(writeAndCountReplicas, { interval: 200, timeout: 400_000 }).toBe(6)
       for (const pid of old) expect(() => process.kill(pid, 0)).toThrow(/ESRCH/)
       await eventually(() => old.includes(writer())).toBe(false)
       await showsUpTo(4_000)
