@@ -208,7 +208,7 @@ const RULES = {
   } satisfies OptionRules<StepOptions>,
   limit: STEP_LIMIT_RULES,
   waitFor: { timeoutMs: is.milliseconds, step: is.text } satisfies OptionRules<WaitOptions>,
-  signal: { id: is.text },
+  signal: { id: is.text, transaction },
   progress: { signal: is.abortSignal },
   output: {
     after: {

@@ -19,7 +19,7 @@ describe('the testing guide', () => {
   })
   afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-  it('has samples', () => expect(samples).toHaveLength(3))
+  it('has samples', () => expect(samples).toHaveLength(4))
 
   it('has samples that print what it says', async () => {
     // All samples run in one process, because loading the package is most of the cost of a sample.

@@ -231,3 +231,21 @@ describe('the list of problems', () => {
     ])
   })
 })
+
+describe('a scheduled run', () => {
+  it('knows when it was due, also if it begins late and is replayed', async () => {
+    const { fabric, node, start } = await setUp()
+    await fabric.settle(node.declareQueue('workflow.digest'))
+    const { dueAt } = await fabric.settle(
+      node.workflows.schedule('digest', 'nightly', { cron: '0 2 * * *' }),
+    )
+    await fabric.skip(86_400_000)
+    const seen: unknown[] = []
+    node.workflow('digest', (run) =>
+      run.sleep('pause', 500).then(() => seen.push(run.scheduledFor)),
+    )
+    await fabric.advance(2_000)
+    await fabric.settle((await start('digest')).result())
+    expect(seen).toEqual([new Date(dueAt * 1000), undefined])
+  })
+})

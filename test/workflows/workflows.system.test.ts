@@ -81,6 +81,45 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
     expect(await committed.result()).toBe('newest')
   })
 
+  it("get the signals of the application's transaction in order, and only if it commits", async () => {
+    const [ada, bob] = nodes
+    const transaction = await openDatabase()
+    await using _ = bob.workflow('votes', (run) =>
+      Promise.all(['a', 'b'].map((step) => run.waitFor('vote', { step }))),
+    )
+    const run = await bob.workflows.start('votes', null)
+    await suspended(run)
+    const vote = (value: string, id = run.id) =>
+      ada.workflows.get('votes', id).signal('vote', `${value}\0"`, { id: value, transaction })
+    for (const end of ['ROLLBACK', 'COMMIT']) {
+      await transaction.query('BEGIN')
+      await expect(vote('yes', 'missing')).rejects.toMatchObject({ name: 'JobNotFoundError' })
+      for (const value of [end, end, 'last']) expect(await vote(value)).toBe(true)
+      await transaction.query(end)
+    }
+    expect(await run.result()).toEqual(['COMMIT\0"', 'last\0"'])
+    expect(await vote('late')).toBe(false)
+    expect((await transaction.query('SELECT FROM mpreg.pending_signal')).rows).toEqual([])
+  })
+
+  it('go on while a transaction that has signalled them is open', async () => {
+    const [ada] = nodes
+    const transaction = await openDatabase()
+    await using _ = ada.workflow('open', async (run) => {
+      const value = await run.waitFor('go')
+      await run.sleep('again', 200)
+      return value
+    })
+    const run = await ada.workflows.start('open', null)
+    await transaction.query('BEGIN ISOLATION LEVEL REPEATABLE READ')
+    const inner = await ada.workflows.start('open', null, { transaction })
+    for (const one of [run, inner]) await one.signal('go', 'inside', { transaction })
+    await run.signal('go', 'outside')
+    expect(await run.result()).toBe('outside')
+    await transaction.query('COMMIT')
+    expect(await inner.result()).toBe('inside')
+  })
+
   it('do not count a suspension as time in the backlog', async () => {
     const [ada] = nodes
     const worker = ada.workflow('patient', (run) => run.waitFor('go'))

@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { QueueSender } from './queue-sender.ts'
 
 const PREPARED = { queue_id: 'id', row: '{}', error_message: null }
-const ALLOWED = JSON.stringify({ isAllowed: true, transactionId: '7' })
+const ALLOWED = JSON.stringify({ isAllowed: { send_prepared: true }, transactionId: '7' })
 const inserted = (outcome: string) => JSON.stringify({ id: 'm', outcome })
 
 function send(prepared: object, answers: (string | null)[]) {
@@ -27,7 +27,7 @@ describe('a message in a transaction', () => {
     ['does not keep it in PostgreSQL', { queue_id: null }, []],
     ['its node does not keep it', { row: null }, []],
     ['no node of this release uses that database', {}, []],
-    ['may not send to queue q', {}, ['{"isAllowed":false}']],
+    ['may not send to queue q', {}, ['{"isAllowed":{"send_prepared":false}}']],
     ['outside a transaction, so nothing was sent', {}, [ALLOWED, 'outside']],
     ['is in another database', {}, [ALLOWED, null]],
     ['Duplicate message', {}, [ALLOWED, inserted('duplicate')]],

@@ -96,28 +96,51 @@ export async function sendInTransaction(
   queue: string,
   prepared: unknown,
 ): Promise<string> {
-  const { error_code: code, error_message: problem, queue_id: queueId, row } = prepared as Prepared
+  const { error_code: code, error_message: problem } = prepared as Prepared
   if (problem !== null) throw refusedSend(problem, code)
+  const { id, outcome } = (await insertPrepared(
+    given,
+    'send_prepared',
+    queue,
+    prepared,
+  )) as Inserted
+  if (outcome === 'duplicate')
+    throw refusedSend(queueRefusal('duplicate_message').text, 'duplicate_message')
+  if (outcome === 'id_taken') throw refusedSend(queueRefusal(outcome, queue, id).text, outcome)
+  return id
+}
+
+/**
+ * Passes a row that a node has prepared to a function of the database, and returns its answer. It
+ * throws like {@link sendInTransaction}.
+ */
+export async function insertPrepared(
+  given: Transaction,
+  fun: 'send_prepared' | 'signal_prepared',
+  queue: string,
+  prepared: unknown,
+): Promise<unknown> {
+  const { queue_id: queueId, row } = prepared as Prepared
   if (queueId === null || row === null)
     throw new QueueNotInDatabaseError(queue, 'its node does not keep it in PostgreSQL')
   const transaction = pinned(given)
   const found = await transaction.inspected
-  if (found === undefined)
+  if (found?.isAllowed[fun] === undefined)
     throw new QueueNotInDatabaseError(queue, 'no node of this release uses that database')
-  if (!found.isAllowed)
+  if (!found.isAllowed[fun])
     throw new OperationRefusedError(
-      `the database user of the transaction may not send to queue ${queue}: grant it USAGE on schema mpreg, and EXECUTE on function mpreg.send_prepared`,
+      `the database user of the transaction may not send to queue ${queue}: grant it USAGE on schema mpreg, and EXECUTE on function mpreg.${fun}`,
     )
   // A pool runs each statement in a new transaction, whatever library it belongs to. A single
   // connection of `pg` is no pool, so it may also send once the first statement has committed, as
   // it does without `BEGIN`.
   const { transactionId } = found
   const allowedState = transaction.isConnection ? 'committed' : ''
-  const answer = await answerOf(transaction)`
+  const answer = await answerOf(transaction, fun)`
     SELECT CASE
       WHEN ${transactionId}::text = pg_current_xact_id()::text
         OR pg_xact_status(${transactionId}::text::xid8) = ${allowedState}::text
-      THEN mpreg.send_prepared(${queueId}::text::uuid, ${row}::text::json)::text
+      THEN mpreg.FUNCTION(${queueId}::text::uuid, ${row}::text::json)::text
       ELSE 'outside'
     END AS answer`
   if (answer === 'outside')
@@ -129,40 +152,43 @@ export async function sendInTransaction(
       queue,
       'the queue is in another database, or the queue is newer than the snapshot of the transaction',
     )
-  const { id, outcome } = JSON.parse(answer) as Inserted
-  if (outcome === 'duplicate')
-    throw refusedSend(queueRefusal('duplicate_message').text, 'duplicate_message')
-  if (outcome === 'id_taken') throw refusedSend(queueRefusal(outcome, queue, id).text, outcome)
-  return id
+  return JSON.parse(answer)
 }
 
 /**
  * Calling a missing or forbidden function would abort the transaction, so this reads the system
- * catalog first. It returns undefined if the function is missing.
+ * catalog first. It returns undefined if the functions are missing.
  */
 async function inspect(
   transaction: SqlTemplateTransaction,
-): Promise<{ readonly isAllowed: boolean; readonly transactionId: string } | undefined> {
+): Promise<
+  | { readonly isAllowed: Readonly<Record<string, boolean>>; readonly transactionId: string }
+  | undefined
+> {
   const answer = await answerOf(transaction)`
     SELECT json_build_object(
       'isAllowed',
-      has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE'),
+      json_object_agg(p.proname,
+        has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')),
       'transactionId',
       pg_current_xact_id()::text
     )::text AS answer
     FROM pg_catalog.pg_proc p
     JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
-    WHERE n.nspname = 'mpreg' AND p.proname = 'send_prepared'`
+    WHERE n.nspname = 'mpreg' AND p.proname IN ('send_prepared', 'signal_prepared')
+    HAVING count(*) > 0`
   return answer === undefined ? undefined : JSON.parse(answer)
 }
 
 /**
  * Returns a template tag that runs its statement and resolves with the column `answer`, or with
  * undefined if there is no row or the value is null.
+ * @param fun It replaces the word `FUNCTION`, because a name cannot be a parameter.
  */
-function answerOf(transaction: SqlTemplateTransaction) {
+function answerOf(transaction: SqlTemplateTransaction, fun = '') {
   return async (parts: TemplateStringsArray, ...values: string[]): Promise<string | undefined> => {
-    const result = await transaction.sql(parts, ...values)
+    const raw = parts.map((part) => part.replace('FUNCTION', fun))
+    const result = await transaction.sql(Object.assign([...raw], { raw }), ...values)
     const rows = Array.isArray(result) ? result : Object(result).rows
     if (!Array.isArray(rows))
       throw new InvalidOptionError(

@@ -57,6 +57,11 @@ export class Run {
     this.user = ownerOfJob(this.id)
   }
 
+  get scheduledFor(): Date | undefined {
+    const { due_at: dueAt, schedule } = this.#execution.store.message.headers
+    return schedule === undefined || dueAt === undefined ? undefined : new Date(dueAt)
+  }
+
   get isCancelled(): boolean {
     return this.#branch.cancellation !== undefined
   }

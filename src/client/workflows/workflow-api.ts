@@ -123,6 +123,8 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
   readonly id: string
   /** The application's user for whom the run was started. It has no `data`. */
   readonly user: User | undefined
+  /** If a schedule has started the run, the time at which it was due, however late it runs. */
+  readonly scheduledFor: Date | undefined
   /** Whether this branch or the run has been cancelled, so that the code is cleaning up. */
   readonly isCancelled: boolean
   /** Runs a function, and stores its result. The result is the stored one, decoded again. */
@@ -283,12 +285,13 @@ export interface WorkflowHandle<A = unknown, W = string>
    * Sends a signal, which is stored until the run waits for it. It rejects with a
    * `JobNotFoundError` if there is no such run.
    * @param options.id A run takes one signal under each id, so that a sender can repeat it.
+   * @param options.transaction The run gets the signal only if this PostgreSQL transaction commits.
    * @returns False if the run has completed, or was cancelled or removed.
    */
   signal<S extends SignalName<A, W>>(
     name: S,
     value: SignalValue<A, W, S, 'input'>,
-    options?: { readonly id?: string | undefined },
+    options?: { readonly id?: string | undefined } & Pick<StartOptions, 'transaction'>,
   ): Promise<boolean>
 }
 

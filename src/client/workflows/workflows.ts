@@ -1,14 +1,14 @@
 /** Starts the runs of workflows, and creates their handles and workers. */
 
 import type { Env } from '../../base/index.ts'
-import { JOB_HEADER, type JobReport, workflowQueue } from '../../wire/browser.ts'
+import { JOB_HEADER, JOB_STEPS_MAX, type JobState, workflowQueue } from '../../wire/browser.ts'
 import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
 import type { Job } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
 import { MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
 import type { QueueManagement } from '../queue/management-api.ts'
-import { withPinnedTransaction } from '../queue/transactional-send.ts'
+import { insertPrepared, withPinnedTransaction } from '../queue/transactional-send.ts'
 import { Trials } from './trials.ts'
 import { type Definition, Worker, type WorkerClient } from './worker.ts'
 import type {
@@ -93,15 +93,23 @@ export class ClientWorkflows implements Workflows {
     const signal: WorkflowHandle['signal'] = async (name, given, options = {}) => {
       checkName('the name of a signal', name)
       checkOptions('signal', options)
+      const { transaction } = withPinnedTransaction(options)
       // The id lets a cluster client repeat the request on another node.
       const ids = { job_id: job.id, signal_id: options.id ?? this.#env.random.ulid() }
-      const send = (value: unknown) => {
+      const send = async (value: unknown) => {
         const kwargs = { queue_name: job.queue, ...ids, name, value: value ?? null }
         const request = { kwargs, idempotent: true }
-        return onceMoved(this.#env, () => client.callWith(request, 'queue_job_signal'))
+        if (transaction === undefined)
+          return onceMoved(this.#env, () => client.callWith(request, 'queue_job_signal'))
+        const prepared = await client.callWith(request, 'queue_job_prepare_signal')
+        return { state: await insertPrepared(transaction, 'signal_prepared', job.queue, prepared) }
       }
       const answer = await (client.checks?.signalling(workflow, name, given, send) ?? send(given))
-      const { state } = answer as Pick<JobReport, 'state'>
+      const { state } = answer as { state: JobState | 'full' }
+      if (state === 'full')
+        throw new OperationRefusedError(
+          `run ${job.id} already has ${JOB_STEPS_MAX} signals: let it continue as a new run`,
+        )
       const error = `signal '${name}' was not delivered; start the run first`
       if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
       return state !== 'completed' && state !== 'cancelled' && state !== 'removed'

@@ -2,7 +2,7 @@
  * The steps and signals of jobs in PostgreSQL. Calls of different jobs that come at the same time
  * share one statement, and therefore one commit.
  */
-import type { JobHistoryPage, Suspension } from '../../wire/index.ts'
+import { JOB_STEPS_MAX, type JobHistoryPage, type Suspension } from '../../wire/index.ts'
 import { JOB_PARTS, numberedPart, type StoredWait } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
 import { gathered } from './gather.ts'
@@ -135,6 +135,10 @@ const signalJob = statement<Signalling, Signalled>(`
     (SELECT CASE WHEN state = 'suspended' THEN envelope ->> 'wait' END
       FROM mpreg.job WHERE queue = @queue AND name = @id) AS wait`)
 
+/** These signals have been accepted, so they may take a run beyond its usual number. */
+const deliverSignals = statement<object, { queue: number }>(`
+  SELECT DISTINCT queue FROM mpreg.deliver_signals(${WOKEN_AT_ONCE}, ${5 * JOB_STEPS_MAX}) AS queue`)
+
 const resumeDue = statement<{ wakeFloor: number | null }, { queue: number }>(`
   WITH due AS MATERIALIZED (
     SELECT j FROM mpreg.job j WHERE state = 'suspended' AND wake BETWEEN ${WAKE_FLOOR} AND now()
@@ -196,6 +200,11 @@ export class PostgresJobSteps {
       name: JSON.stringify(signal.name),
     })
     return row as Signalled
+  }
+
+  /** Delivers the signals of committed transactions, and resolves with their queues. */
+  async deliverSignals(): Promise<number[]> {
+    return (await deliverSignals(this.#query, {})).map(({ queue }) => queue)
   }
 
   async restart(restarting: Restarting): Promise<boolean> {

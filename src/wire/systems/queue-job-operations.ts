@@ -50,6 +50,14 @@ const atLimits = {
   queue_name: optional<string>('str', 'only nodes pass it', LIMITS_QUEUE),
   local_only,
 }
+const signal = {
+  queue_name,
+  job_id,
+  name: required<string>('str', 'the name that the run waits for'),
+  value,
+  signal_id: nullable<string>('str', 'a run takes one signal under each id'),
+  local_only,
+}
 const skipped = {
   steps: optional<number>('int', 'the number of lists of steps to skip', 0),
   signals: optional<number>('int', 'the number of signals to skip', 0),
@@ -328,15 +336,14 @@ export const JOB_OPERATIONS = {
   },
   queue_job_signal: {
     summary: 'Sends a signal to a run of a workflow, which keeps it until it waits for it.',
-    input: {
-      queue_name,
-      job_id,
-      name: required<string>('str', 'the name that the run waits for'),
-      value,
-      signal_id: nullable<string>('str', 'a run takes one signal under each id'),
-      local_only,
-    },
+    input: signal,
     output: output<{ readonly state: string }>(),
+  },
+  queue_job_prepare_signal: {
+    summary:
+      'Checks a signal, and stores nothing. The caller passes queue_id and row to mpreg.signal_prepared() within its own transaction.',
+    input: signal,
+    output: output<object>(),
   },
   queue_limit: {
     summary: 'Takes, renews or releases a permit of a limit that the steps of workflows share.',

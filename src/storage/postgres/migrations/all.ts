@@ -20,6 +20,7 @@ import { copiedQueues } from './071-copied-queues.ts'
 import { markedFetches } from './072-marked-fetches.ts'
 import { jobWaits } from './080-job-waits.ts'
 import { runSlots } from './090-run-slots.ts'
+import { signalsInTransactions } from './100-signals-in-transactions.ts'
 import type { Migration } from './migration.ts'
 
 /** Every migration, in the order of their numbers. The numbers may have gaps. */
@@ -46,4 +47,5 @@ export const MIGRATIONS: readonly Migration[] = [
   markedFetches,
   jobWaits,
   runSlots,
+  signalsInTransactions,
 ]

@@ -1,5 +1,6 @@
 /** The functions with which workers store the steps of jobs, and with which jobs are signalled. */
 
+import { JOB_PARTS } from '../../../storage/index.ts'
 import {
   CANCEL_SIGNAL,
   encodeJson,
@@ -63,6 +64,25 @@ export function stepFunctions(
       return { cancelled: isOwn && (await queue.jobs.cancel(id, reason)) }
     }),
     signalFunction(access, jobs),
+    operationAtQueue(
+      access,
+      'queue_job_prepare_signal',
+      (queue, input) => {
+        const { job_id: id, name } = input
+        checkPlaces(queue.name, id, {})
+        const row = encodeJson({
+          id,
+          key: JOB_PARTS.signalKey + (input.signal_id ?? jobs.newId()),
+          name: JSON.stringify(name.toWellFormed()),
+          value: checkedSignal(input),
+          max: JOB_STEPS_MAX,
+        })
+        // The node does not learn whether the transaction commits.
+        if (queue.shared !== undefined) meters?.runs.signalled(queue.name, name, undefined)
+        return { queue_id: queue.shared?.id ?? null, row }
+      },
+      { raw: true },
+    ),
   ]
 }
 
@@ -113,28 +133,42 @@ function signalFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
     'queue_job_signal',
     (input, call) => {
       const { job_id: id, name: signalName, queue_name: queueName, signal_id: key } = input
-      const value = encodeJson(input.value)
-      const refuse = (argument: string, wanted: string) =>
-        new JobArgumentError(queueName, argument, wanted)
-      if (signalName === '' || signalName.length > NAME_CHARACTERS_MAX)
-        throw refuse('the name of a signal', `a string of 1 to ${NAME_CHARACTERS_MAX} characters`)
-      if (signalName === CANCEL_SIGNAL)
-        throw refuse('the name of a signal', 'one that is not reserved')
-      if (value.length > JOB_RESULT_CHARACTERS_MAX)
-        throw refuse('a signal', `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`)
-      if (key !== null && !isMessageId(key))
-        throw refuse('signal_id', '1 to 128 visible ASCII characters')
+      const value = checkedSignal(input)
       const kwargs = { name: signalName, value: new RawJson(value), signal_id: key }
       return jobs.at(input, call, kwargs, async (queue) => {
         const signal = { key: key ?? jobs.newId(), name: signalName.toWellFormed(), value }
         const state = await queue.jobs.steps.signal(id, signal)
         if (state === 'unknown' && access.isMerging(queue)) throw new JobMovingError(queueName, id)
-        if (state === 'full') throw refuse('the signals of one job', `at most ${JOB_STEPS_MAX}`)
+        if (state === 'full')
+          throw new JobArgumentError(
+            queueName,
+            'the signals of one job',
+            `at most ${JOB_STEPS_MAX}`,
+          )
         return { state }
       })
     },
     { raw: true },
   )
+}
+
+/**
+ * Returns the value of the signal as JSON.
+ * @throws JobArgumentError
+ */
+function checkedSignal(input: QueueInput<'queue_job_signal'>): string {
+  const { name: signalName, queue_name: queueName, signal_id: key } = input
+  const value = encodeJson(input.value)
+  const refuse = (argument: string, wanted: string) =>
+    new JobArgumentError(queueName, argument, wanted)
+  if (signalName === '' || signalName.length > NAME_CHARACTERS_MAX)
+    throw refuse('the name of a signal', `a string of 1 to ${NAME_CHARACTERS_MAX} characters`)
+  if (signalName === CANCEL_SIGNAL) throw refuse('the name of a signal', 'one that is not reserved')
+  if (value.length > JOB_RESULT_CHARACTERS_MAX)
+    throw refuse('a signal', `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`)
+  if (key !== null && !isMessageId(key))
+    throw refuse('signal_id', '1 to 128 visible ASCII characters')
+  return value
 }
 
 /** @throws JobArgumentError */
