@@ -138,7 +138,7 @@ class Trial {
     client: FaultyClient,
     id: string,
     { awaits, burst, chunks, failures, name }: Writing,
-    { output, signal }: { readonly output: OutputWriter; readonly signal: AbortSignal },
+    given: { readonly output: OutputWriter; readonly signal: AbortSignal },
   ): Promise<string> {
     const step = `${id} ${name}`
     const tries = (this.#tries.get(step) ?? 0) + 1
@@ -148,11 +148,12 @@ class Trial {
     const heedsSignal = this.#pick([true, true, false])
     this.#tries.set(step, tries)
     this.#attempts.set(tag, attempt)
+    if (this.#random.next() < 0.2) await pause(client.env, 1_500)
     for (let index = 0; index < attempt.total; index++) {
-      const written = output.write([tag, index])
+      const written = given.output.write([tag, index])
       if (awaits) await written
       if (index % burst === 0) await pause(client.env, this.#random.int(60))
-      if (heedsSignal) signal.throwIfAborted()
+      if (heedsSignal) given.signal.throwIfAborted()
     }
     if (tries > failures) return tag
     throw new Error('broken')
@@ -227,8 +228,8 @@ class Trial {
   /** Reads to the end. It often leaves, forgets some chunks, and resumes at another node. */
   async #read({ id, queue }: Job, seen: Seen, leaves = 3): Promise<void> {
     let left = leaves > 0 ? this.#random.int(80) : Number.POSITIVE_INFINITY
-    const hasEnded = await this.#patiently(async () => {
-      const after = seen.at(-1)?.offset
+    const after = seen.at(-1)?.offset
+    const follow = async () => {
       for await (const event of this.#client().job(queue, id).output({ after })) {
         if (event.type === 'end') return true
         if (event.type === 'chunk') seen.push(event as Seen[number])
@@ -237,8 +238,12 @@ class Trial {
         if (left-- === 0) break
       }
       return false
-    })
-    if (hasEnded) return
+    }
+    // While the queue's only node is down, a first request cannot tell that there are queues at
+    // all.
+    const isFirst = ({ code }: { code?: string }) =>
+      code === 'command_not_found' && seen.length === 0
+    if (await follow().catch((error) => (isFirst(error) ? false : Promise.reject(error)))) return
     seen.length = this.#pick([seen.length, this.#random.int(seen.length + 1)])
     await this.#pause(this.#pick([10, 3_000]))
     await this.#read({ id, queue } as Job, seen, leaves - 1)

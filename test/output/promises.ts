@@ -64,7 +64,7 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
     expect(events.map(shown)).toEqual(['a', 'b', 'c', '(completed)'])
     for (const [at, { offset }] of events.entries())
       expect(await all(run, offset)).toEqual(events.slice(Math.min(3, at + 1)).map(shown))
-    for (const foreign of [7, 9e15])
+    for (const foreign of [7, 9e15, Number(events[0]?.offset) + 5_000_000])
       expect(await all(run, foreign)).toEqual(['(rewind)', ...events.map(shown)])
   })
 
@@ -100,6 +100,49 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
     expect(await all(job)).toEqual([long, long, '(cancelled)'])
     await job.retry()
     expect(await all(job)).toEqual(['(completed)'])
+  })
+
+  it.each(['returns', 'writes'])(
+    'ignores a cancelled handler that %s during the retry',
+    async (act) => {
+      const gates = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+      let tries = 0
+      const queue = uniqueName('retried')
+      await worker.declareQueue(queue)
+      const handle = async ({ output }: QueuedMessage) => {
+        const own = ++tries
+        if (own === 2) await output.write('new')
+        await gates[own - 1]?.promise
+        if (own === 2 || act === 'writes') await output.write(own)
+        return own
+      }
+      const consumer = worker.consume(queue, handle, { concurrency: 2 })
+      const job = await sender.submit(queue, null)
+      await vi.waitUntil(() => tries === 1, { timeout: 20_000 })
+      await job.cancel()
+      await job.retry()
+      await job.output().next()
+      gates[0]?.resolve()
+      await vi.waitUntil(() => consumer.running === 1, { timeout: 20_000 })
+      gates[1]?.resolve()
+      expect([await job.result(), await all(job)]).toEqual([2, ['new', 2, '(completed)']])
+    },
+  )
+
+  it('fails only the job of a batch whose chunk was refused', async () => {
+    const queue = uniqueName('batched')
+    await worker.declareQueue(queue)
+    const jobs = [await sender.submit(queue, 100_000), await sender.submit(queue, 1)]
+    const handle = (batch: QueuedMessage<number>[]) =>
+      Promise.all(batch.map(({ output, payload }) => output.write('x'.repeat(payload)))).then(
+        () => {},
+      )
+    worker.consumeBatch(queue, handle, { size: 2, retryDelaySeconds: 0, onError() {} })
+    await Promise.allSettled(jobs.map((job) => job.result()))
+    expect(await Promise.all(jobs.map((job) => all(job)))).toEqual([
+      ['(failed)'],
+      ['x', '(completed)'],
+    ])
   })
 
   it('keeps the chunks of a delivery that has been extended', async () => {

@@ -43,6 +43,12 @@ export class AttemptOutput implements WritingAttempt {
     return { write: (chunk) => this.#write(chunk) }
   }
 
+  /** Whether another attempt would be refused too, whatever error this one has ended with. */
+  get isRefusedForGood(): boolean {
+    const error = this.#refusal?.error ?? (this.#hasBegun && this.#source.deliveryOutput.failure)
+    return error instanceof JobOutputError
+  }
+
   /** Takes back the chunks of an earlier attempt that has been kept, if there is one. */
   replace(earlier: number | undefined): void {
     if (earlier === undefined) return
@@ -62,8 +68,6 @@ export class AttemptOutput implements WritingAttempt {
     await checks?.pending
     await deliveryOutput.confirm()
     this.#throwIfFailed()
-    // A delivery learns the size of the earlier ones only after its first chunk.
-    deliveryOutput.checkRoom(0)
   }
 
   /** Takes the chunks back. If that fails, the queue does it when the delivery has ended. */

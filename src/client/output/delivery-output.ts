@@ -72,7 +72,7 @@ export class DeliveryOutput {
    */
   add(attempt: WritingAttempt, json: string): Promise<void> | undefined {
     const bytes = bytesOf(json)
-    this.checkRoom(bytes)
+    this.#checkRoom(bytes)
     if (this.#isMarking || this.#held.length > 0 || attempt.id === undefined) {
       this.#held.push([attempt, json])
       this.#heldBytes += bytes
@@ -82,7 +82,7 @@ export class DeliveryOutput {
   }
 
   /** @throws {JobOutputError} If the output has no room for this many further bytes. */
-  checkRoom(bytes: number): void {
+  #checkRoom(bytes: number): void {
     if (this.#bytes + this.#heldBytes + bytes <= OUTPUT_BYTES_MAX) return
     throw new JobOutputError(
       `the output of job ${this.#delivery.messageId} has reached its limit of ${OUTPUT_BYTES_MAX} bytes, which includes failed attempts: write a reference to the data instead, or continue in another job`,
@@ -165,9 +165,13 @@ export class DeliveryOutput {
       const position = await this.#askForMark(change)
       return position.is_held && position
     })
-    if (begun !== undefined) begun.id = attempt
     this.#storedOffset = offset
     this.#bytes = bytes
+    if (begun !== undefined) {
+      // A delivery learns the size of the earlier ones only now.
+      this.#checkRoom(0)
+      begun.id = attempt
+    }
     this.#isMarking = false
     const waiting = this.#held.findIndex(([{ id }]) => id === undefined)
     for (const [{ id }, json] of this.#held.splice(0, waiting < 0 ? this.#held.length : waiting)) {
@@ -199,7 +203,10 @@ export class DeliveryOutput {
         if (this.failure !== undefined) return
         const isLost = isPassingOrLost(cause)
         const problem = `the output of job ${this.#delivery.messageId} was refused: ${describeThrown(cause).message}`
-        this.failure = isLost ? (cause as Error) : new JobOutputError(problem, { cause })
+        this.failure =
+          isLost || cause instanceof JobOutputError
+            ? (cause as Error)
+            : new JobOutputError(problem, { cause })
         this.#cancelTimer?.()
         if (isLost) this.#delivery.giveUp(this.failure)
       })

@@ -46,7 +46,7 @@ export async function* readOutputPages(
   { after = 0, revision = 0, signal }: OutputOptions & { readonly revision?: number },
 ): AsyncGenerator<OutputPage> {
   const kwargs = { queue_name: queue, job_id: id, after, revision, wait_seconds: WAIT_SECONDS }
-  const options = { kwargs, timeoutMs: POLL_TIMEOUT_MS, idempotent: true }
+  const options = { kwargs, timeoutMs: POLL_TIMEOUT_MS, idempotent: true, signal }
   let page: OutputPage | undefined
   for (let failures = 0; page?.end == null; ) {
     signal?.throwIfAborted()
@@ -55,7 +55,7 @@ export async function* readOutputPages(
       page = (await unlessAborted(call(options, 'queue_job_output'), signal)) as OutputPage
     } catch (error) {
       const isLimited = error instanceof RpcError && error.rpcCode === RPC_CODES.rateLimited
-      const wasSeen = page !== undefined || failures > 0
+      const wasSeen = page !== undefined || failures > 0 || after > 0
       if (signal?.aborted || !(isLimited || isRetryable(error, wasSeen))) throw error
       if (failures === 0 && error instanceof RpcError) {
         const text = `the output of job ${id} of queue ${queue} could not be read, and the client will retry`

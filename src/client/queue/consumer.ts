@@ -7,11 +7,10 @@
  * message's visibility timeout. The client keeps extending that timeout while the handler runs.
  */
 
-import { backoffMs, withTimeLimit } from '../../base/index.ts'
+import { backoffMs, TransientMap, withTimeLimit } from '../../base/index.ts'
 import { type DependencyOutcome, JOB_HEADER } from '../../wire/browser.ts'
 import { checksOwnPayload } from '../contract/own-payload.ts'
 import { ClientClosedError } from '../errors.ts'
-import { JobOutputError } from '../output/output-api.ts'
 import { OutputPublisher } from '../output/output-publisher.ts'
 import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { ConsumerCalls, type ConsumerDeps, isConnectionError } from './consumer-calls.ts'
@@ -67,6 +66,8 @@ export class QueueConsumer<T> implements Consumer {
   readonly #calls: ConsumerCalls
   readonly #settler: Settler<T>
   readonly #reports: WorkReports
+  /** The latest delivery of each job that is being handled. */
+  readonly #jobs = new TransientMap<JobMessage<T>>()
   readonly #publisher: OutputPublisher
   readonly #extender: WorkExtender
   readonly #stopped = Promise.withResolvers<void>()
@@ -264,30 +265,39 @@ export class QueueConsumer<T> implements Consumer {
       this.#running--
     } catch (error) {
       work.handled = undefined
-      if (job !== undefined) await job.end()
-      const isWithdrawn = job?.isWithdrawn === true
-      if (!isWithdrawn) void this.#calls.report(error, message)
-      const settle = () =>
-        isWithdrawn
-          ? this.#settler.letGo(work, hasKey && !job.isSettled)
-          : this.#settler.fail(
-              message,
-              error,
-              job?.isFailureFinal === true || error instanceof JobOutputError,
-            )
-      const { stillRunning } = message
-      if (hasKey && stillRunning !== undefined) {
-        const ended = this.#outwait(stillRunning, timeoutSeconds * 1000)
-        void ended.then(settle).then(() => this.#end(work))
-      } else {
-        // Keep the slot until this message is back in the queue, because it may have to be
-        // delivered before the next one.
-        await settle()
-        this.#end(work)
-      }
+      await this.#settleFailure(message, work, error, hasKey ? timeoutSeconds * 1000 : undefined)
       this.#running--
     }
+    if (job !== undefined && this.#jobs.get(messageId) === job) this.#jobs.delete(messageId)
     this.#wake()
+  }
+
+  /** @param keyHeldMs For a message with a key, how long a handler that hangs may keep that key. */
+  async #settleFailure(
+    message: HandledMessage<T>,
+    work: Work,
+    error: unknown,
+    keyHeldMs: number | undefined,
+  ): Promise<void> {
+    const job = message instanceof JobMessage ? message : undefined
+    const hasKey = keyHeldMs !== undefined
+    if (job !== undefined) await job.end()
+    const isWithdrawn = job?.isWithdrawn === true
+    if (!isWithdrawn) void this.#calls.report(error, message)
+    const settle = () =>
+      isWithdrawn || job?.isSettled
+        ? this.#settler.letGo(work, hasKey && !job.isSettled)
+        : this.#settler.fail(message, error, job?.isFailureFinal === true)
+    const { stillRunning } = message
+    if (hasKey && stillRunning !== undefined) {
+      const ended = this.#outwait(stillRunning, keyHeldMs)
+      void ended.then(settle).then(() => this.#end(work))
+    } else {
+      // Keep the slot until this message is back in the queue, because it may have to be
+      // delivered before the next one.
+      await settle()
+      this.#end(work)
+    }
   }
 
   #callHandler(message: HandledMessage<T>): unknown {
@@ -327,7 +337,7 @@ export class QueueConsumer<T> implements Consumer {
   #jobOf(message: MessageFields<T>): JobMessage<T> {
     const { attempt, messageId } = message
     this.#followers ??= new JobFollowers(this.#deps.env, (...call) => this.#deps.call(...call))
-    return new JobMessage(message, {
+    const job = new JobMessage(message, {
       env: this.#deps.env,
       queue: this.queue,
       checks: this.#deps.checks,
@@ -339,6 +349,9 @@ export class QueueConsumer<T> implements Consumer {
       sendProgress: (progress) => this.#reports.sendProgress(messageId, attempt, progress),
       readDependencies: (offset) => this.#readDependencies(messageId, offset),
     })
+    this.#jobs.get(messageId)?.supersede()
+    this.#jobs.set(messageId, job)
+    return job
   }
 
   async #readDependencies(id: string, offset: number): Promise<DependencyOutcome<unknown>[]> {

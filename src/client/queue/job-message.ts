@@ -156,6 +156,15 @@ export class JobMessage<T> extends HandledMessage<T> {
     return this.#attemptOutput?.end() ? this.#attemptOutput.keep() : undefined
   }
 
+  /**
+   * The job has been delivered to this process again. Attempts count from 1 after a retry or a
+   * suspension, so the queue could mistake the requests of this delivery for those of the new one.
+   */
+  supersede(): void {
+    this.isSettled = true
+    this.abort(new DeliveryEndedError(`job ${this.messageId} was delivered again`))
+  }
+
   giveUp(error: Error): void {
     if (error instanceof DeliveryEndedError) this.isWithdrawn = true
     this.abort(error)
@@ -219,6 +228,7 @@ export class JobMessage<T> extends HandledMessage<T> {
   end(): Promise<void> | undefined {
     this.#hasEnded = true
     this.#attemptOutput?.end()
+    this.isFailureFinal ||= this.#attemptOutput?.isRefusedForGood === true
     this.#deliveryOutput?.close()
     this.#stopFollowing?.()
     return this.#sending

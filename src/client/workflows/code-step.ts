@@ -19,7 +19,6 @@ import {
 } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
 import { AttemptOutput } from '../output/attempt-output.ts'
-import { JobOutputError } from '../output/output-api.ts'
 import { runHandler } from '../queue/run-handler.ts'
 import type { Cancellation } from './branches.ts'
 import { LimitGate } from './limit-gate.ts'
@@ -138,7 +137,7 @@ export class CodeStep extends OpenStep {
       if (store.failure !== undefined) return undefined
       if (this.cancellation !== undefined)
         return { ...this.cancelled({ started_at }), output: output.id }
-      const failure = await this.#failed(attempt, error, permit?.pauseMs ?? 0)
+      const failure = await this.#failed(attempt, error, permit?.pauseMs ?? 0, output)
       // A compensation must not run beside an attempt that has timed out.
       if (failure.state === 'failed') await this.#attempt?.over
       return { ...failure, started_at, attempt, nested_ms }
@@ -197,9 +196,10 @@ export class CodeStep extends OpenStep {
     attempt: number,
     thrown: unknown,
     pauseMs: number,
+    output: AttemptOutput,
   ): Promise<Pick<StepChange, 'error' | 'state' | 'wake_at'>> {
     const { deps, store } = this.host
-    const delayMs = this.#retryDelayMs(attempt, thrown)
+    const delayMs = output.isRefusedForGood ? false : this.#retryDelayMs(attempt, thrown)
     const { cause: _, stack: __, ...brief } = storedError(thrown, 1)
     const isTraced = delayMs === false || attempt <= TRACED_ATTEMPTS
     const error = isTraced ? withoutOwnFrames(storedError(thrown)) : brief
@@ -221,7 +221,7 @@ export class CodeStep extends OpenStep {
   /** @throws {WorkflowDefinitionError} If the option's function throws or returns nonsense. */
   #retryDelayMs(attempt: number, error: unknown): number | false {
     const { retries = RETRIES, retryDelayMs: delay } = this.#options
-    if (attempt > retries || error instanceof JobOutputError) return false
+    if (attempt > retries) return false
     if (typeof delay !== 'function')
       return delay ?? backoffMs(RETRY_DELAYS, attempt, this.host.deps.env.random.next())
     const option = `retryDelayMs of step '${this.name}'`

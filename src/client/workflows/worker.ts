@@ -87,7 +87,7 @@ export class Worker implements WorkflowWorker {
     this.#define = define
     this.#options = options
     if (options.queue?.maxInFlightPerKey && options.queue.maxOpenPerKey === undefined)
-      this.#adviseOnce('limit', ONLY_ON_WORKERS)
+      this.#adviseOnce('open runs', ONLY_ON_WORKERS)
     this.ready = this.#declare().finally(() => this.#consume())
     this.ready.catch((error: unknown) => {
       if (!(error instanceof ClientClosedError || this.#stopping.signal.aborted))
@@ -158,7 +158,8 @@ export class Worker implements WorkflowWorker {
     if (!(message instanceof JobMessage))
       throw new InvalidOptionError('this message is not a run; use workflows.start instead of send')
     const { messageId: id } = message
-    this.#supersede(id)
+    // The earlier delivery may have come through the other consumer.
+    this.#deliveries.get(id)?.supersede()
     this.#deliveries.set(id, message)
     this.#deps.scopes.set(message, currentScope())
     let verdict: Verdict
@@ -211,17 +212,6 @@ export class Worker implements WorkflowWorker {
       return result
     })
     return execution
-  }
-
-  /**
-   * Ends an earlier delivery of a run that has come back to this worker. Attempts count from 1
-   * after each suspension, so the queue could mistake its requests for those of the new delivery.
-   */
-  #supersede(id: string): void {
-    const earlier = this.#deliveries.get(id)
-    if (earlier === undefined) return
-    earlier.isSettled = true
-    earlier.abort(new DeliveryEndedError(`run ${id} was delivered again`))
   }
 
   #keep(id: string, execution: Execution): void {

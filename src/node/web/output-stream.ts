@@ -46,10 +46,11 @@ export class OutputStream {
     const { id, queue } = this.#job
     const { signal } = this.#ended
     const after = offsetOf(request)
-    const first = await this.#read({ queue_name: queue, job_id: id, after: after ?? 0 })
+    const first = await this.#read({ queue_name: queue, job_id: id, after })
     if (first.end?.state === 'unknown') throw unknownJob()
     // This status tells a browser that has had the last event not to connect again.
-    if (first.end !== null && first.after === after) return void this.#response.writeHead(204).end()
+    if (first.end !== null && request.headers['last-event-id'] === `${first.after}`)
+      return void this.#response.writeHead(204).end()
     beginEvents(this.#response)
     try {
       await this.#write(first)
@@ -96,10 +97,10 @@ export function unknownJob(): GatewayError {
 }
 
 /** A browser keeps the URL when it connects again, so its header counts more. */
-function offsetOf({ headers, url = '' }: IncomingMessage): number | undefined {
+function offsetOf({ headers, url = '' }: IncomingMessage): number {
   const given = headers['last-event-id'] || new URLSearchParams(url.split('?')[1]).get('after')
-  if (given === null) return undefined
-  if (/^\d{1,15}$/.test(`${given}`)) return Number(given)
+  if (given === null) return 0
+  if (/^\d+$/.test(`${given}`) && Number.isSafeInteger(Number(given))) return Number(given)
   throw new GatewayError(400, 'invalid_offset', 'Last-Event-ID and after take the id of an event')
 }
 

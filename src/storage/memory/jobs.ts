@@ -22,10 +22,11 @@ import {
   scanned,
   waitOf,
 } from '../job-table.ts'
+import { NamedParts } from './named-parts.ts'
 
 interface Entry {
   row: JobRow
-  readonly parts: Map<string, string>
+  readonly parts: NamedParts
   /** What the job adds to {@link QueueJobs.endedCharacters}. */
   characters: number
   /** Whether a caller has been told the result. */
@@ -138,7 +139,10 @@ export class MemoryJobs implements JobTable {
   }
 
   jobPartSizes(queue: string, id: string, prefix: string): JobPartSize[] {
-    return this.#parts(queue, id, prefix).map(({ name, value }) => ({ name, size: value.length }))
+    return Array.from(this.#parts(queue, id, prefix), ({ name, value }) => ({
+      name,
+      size: value.length,
+    }))
   }
 
   pruneJobs(queue: string, limits: PruningLimits): PrunedJobs {
@@ -204,7 +208,7 @@ export class MemoryJobs implements JobTable {
       if (!keepsPlace && !jobs.ended.delete(known)) jobs.released.delete(known)
     }
     if (row === null) return void jobs.all.delete(id)
-    const entry = known ?? { row, parts: new Map<string, string>(), characters: 0, isRead: false }
+    const entry = known ?? { row, parts: new NamedParts(), characters: 0, isRead: false }
     entry.row = { ...row, submittedMs: Math.min(row.submittedMs, entry.row.submittedMs) }
     jobs.all.set(id, entry)
     if (!hasEnded(row)) return
@@ -225,18 +229,12 @@ export class MemoryJobs implements JobTable {
     if (value === null) parts.delete(name)
     else parts.set(name, value)
     if (parts.size <= JOB_ATTEMPTS_KEPT || !name.startsWith(JOB_PARTS.attempt)) return
-    for (const old of this.#parts(queue, id, JOB_PARTS.attempt).slice(0, -JOB_ATTEMPTS_KEPT))
+    for (const old of [...parts.find(JOB_PARTS.attempt)].slice(0, -JOB_ATTEMPTS_KEPT))
       parts.delete(old.name)
   }
 
-  #parts(queue: string, id: string, prefix: string, afterName = ''): JobPart[] {
-    const found: JobPart[] = []
-    this.#of(queue)
-      .all.get(id)
-      ?.parts.forEach((value, name) => {
-        if (name.startsWith(prefix) && name > afterName) found.push({ name, value })
-      })
-    return found.sort((a, b) => (a.name < b.name ? -1 : 1))
+  #parts(queue: string, id: string, prefix: string, afterName = ''): Iterable<JobPart> {
+    return this.#of(queue).all.get(id)?.parts.find(prefix, afterName) ?? []
   }
 
   #rows(queue: string): JobRow[] {

@@ -33,7 +33,7 @@ export type OutputPosition =
   | { readonly is_held: false }
   | {
       readonly is_held: true
-      /** The id of the attempt, if the change has begun one. */
+      /** The id of the attempt that has begun. It is 0 if the output is too full for one. */
       readonly attempt: number
       /** The writer's next chunk follows this offset. */
       readonly offset: number

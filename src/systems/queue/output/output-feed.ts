@@ -76,7 +76,7 @@ export class OutputFeed {
     const { after, revision, waitMs } = request
     const deadlineMs = this.#clock.monotonic() + waitMs
     // An ended job may have been retried just now, and the reader may come from another replica.
-    const isAhead = Math.max(revision, rangeOf(after)) > this.stored.marks.length
+    const isAhead = revision > this.stored.marks.length || !this.stored.marks.fits(after)
     if (isAhead || waitMs === 0 || !this.isRunning || !this.hasReaders) this.#doubt()
     if (waitMs > 0) this.#unwatch ??= this.queue.jobs.watch([this.id], () => this.#jobChanged())
     this.#users++

@@ -6,14 +6,20 @@
  * reader looks, as with a fenced ledger of Apache BookKeeper. An offset also tells how many marks
  * its reader has known, so a reader needs nothing else to resume.
  *
- *     mark 0: attempt 1 begins             range 1: 100000001 "Hel", 100000002 "lo"
+ *     mark 0: attempt 1 begins             range 1 has "Hel" and "lo"
  *     mark 1: attempt 1 is discarded       range 2 is empty
- *     mark 2: attempt 3 begins             range 3: 300000001 "Hi"
+ *     mark 2: attempt 3 begins             range 3 has "Hi"
+ *
+ * A range uses one of many *lanes* of its offsets, chosen by a hash of all marks so far. An offset
+ * in another lane comes from an earlier job with the same id, or from before a restore.
  */
+import { hash64 } from '../../../base/index.ts'
 import type { JobAttempt } from '../../../wire/index.ts'
 
-/** The number of offsets in a range. No job has room for as many chunks. */
-export const RANGE_SIZE = 100_000_000
+/** No job has room for as many chunks as a lane, or for so many ranges that offsets pass 2^53. */
+const LANE_SIZE = 5_000_000
+const LANES = 2_000
+export const RANGE_SIZE = LANES * LANE_SIZE
 
 /** Identifies an entry in the job's log of attempts. */
 export type Delivery = Pick<JobAttempt, 'attempt' | 'started_at' | 'worker'>
@@ -53,6 +59,11 @@ export function rangeOf(offset: number): number {
 
 export class OutputMarks {
   readonly #marks: Mark[] = []
+  /** The offset before the first chunk of each range. */
+  readonly #starts = [0]
+  #hash = 0
+  /** The text of the last mark. */
+  lastText = ''
   readonly #discarded = new Set<number>()
   /** The attempts that are neither kept nor discarded yet. All belong to one delivery. */
   readonly undecided = new Map<number, Mark>()
@@ -67,7 +78,7 @@ export class OutputMarks {
 
   /** The offset before the first chunk of the last range. */
   get lastStart(): number {
-    return this.length * RANGE_SIZE
+    return this.#startOf(this.length)
   }
 
   /** Whether a writer may still add to the last range. */
@@ -84,9 +95,13 @@ export class OutputMarks {
     return this.#marks.some((mark) => mark.key === key)
   }
 
-  add(mark: Mark): void {
+  add(text: string): void {
+    const mark = JSON.parse(text) as Mark
     const { begin, discarded = [], kept = [] } = mark
     this.#marks.push(mark)
+    this.lastText = text
+    this.#hash = hash64(this.#hash + text)[0] >>> 0
+    this.#starts.push(this.length * RANGE_SIZE + (this.#hash % LANES) * LANE_SIZE)
     if (begin !== undefined) this.undecided.set(this.length, mark)
     for (const attempt of discarded) this.#discarded.add(attempt)
     for (const attempt of [...kept, ...discarded]) this.undecided.delete(attempt)
@@ -98,20 +113,28 @@ export class OutputMarks {
    */
   validUntil(after: number, known: number): number {
     const range = rangeOf(after)
-    // The reader knows more than the storage, which has been restored or has another job now.
-    if (Math.max(range, known) > this.length) return 0
+    if (known > this.length || !this.fits(after)) return 0
     const end = this.#marks[range]?.end ?? (this.isOpen ? after : this.lastStart)
     let valid = Math.min(after, end)
     for (const { discarded = [] } of this.#marks.slice(Math.max(range, known)))
-      for (const attempt of discarded) valid = Math.min(valid, attempt * RANGE_SIZE)
+      for (const attempt of discarded) valid = Math.min(valid, this.#startOf(attempt))
     return valid
+  }
+
+  /** Returns whether an offset is in the lane of a known range. */
+  fits(offset: number): boolean {
+    return offset - (offset % LANE_SIZE) === this.#starts[rangeOf(offset)]
+  }
+
+  #startOf(range: number): number {
+    return this.#starts[range] ?? Number.POSITIVE_INFINITY
   }
 
   /** Moves from the end of a closed range to the start of the next one that may have chunks. */
   skipEnds(after: number): number {
     let next = after
     while (next >= (this.#marks[rangeOf(next)]?.end ?? Number.POSITIVE_INFINITY))
-      next = (rangeOf(next) + 1) * RANGE_SIZE
+      next = this.#startOf(rangeOf(next) + 1)
     return next
   }
 

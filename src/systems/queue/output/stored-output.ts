@@ -7,6 +7,7 @@
  */
 import { JOB_PARTS, numberedPart } from '../../../storage/index.ts'
 import type { JobReport, OutputChange, OutputPosition, StepRecord } from '../../../wire/index.ts'
+import { OUTPUT_BYTES_MAX } from '../../../wire/index.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
 import { numberedParts } from '../front/jobs/numbered-parts.ts'
 import { isHeld, type StepClaim } from '../front/jobs/step-store.ts'
@@ -31,7 +32,6 @@ const ROUNDING_MS = 0.01
 export class StoredOutput {
   readonly #jobs: JobStore
   readonly #id: string
-  #lastText = ''
   marks = new OutputMarks()
 
   constructor(jobs: JobStore, id: string) {
@@ -45,12 +45,11 @@ export class StoredOutput {
       const known = this.marks.length
       const before = known < 2 ? '' : numberedPart(JOB_PARTS.outputMark, known - 2)
       const parts = await this.#jobs.parts(this.#id, JOB_PARTS.outputMark, before)
-      if (known > 0 && parts[0]?.value !== this.#lastText) {
+      if (known > 0 && parts[0]?.value !== this.marks.lastText) {
         this.marks = new OutputMarks()
         continue
       }
-      for (const { value } of parts.slice(Math.min(1, known))) this.marks.add(JSON.parse(value))
-      this.#lastText = parts.at(-1)?.value ?? ''
+      for (const { value } of parts.slice(Math.min(1, known))) this.marks.add(value)
       const characters = parts.reduce((sum, { value }) => sum + value.length, 0)
       isMore = this.marks.length > known && characters > SHORT_READ
     }
@@ -84,7 +83,7 @@ export class StoredOutput {
       if (await this.#settleUnless(isNewWriter ? undefined : delivery)) continue
       const extent = await this.#extent()
       if (offset !== (this.marks.isOpen ? extent.end : 0)) return { is_held: false }
-      if (begin === undefined && discard === undefined)
+      if (discard === undefined && (begin === undefined || extent.bytes > OUTPUT_BYTES_MAX))
         return { is_held: true, attempt: 0, offset, bytes: extent.bytes }
       const discarded = discard === undefined ? undefined : [discard]
       await this.#add({ ...extent, key, delivery, begin, discarded })
@@ -126,7 +125,13 @@ export class StoredOutput {
       if (begin?.steps === undefined ? hasCompleted : recorded.has(attempt)) kept.push(attempt)
       else if (!isCancelled) discarded.push(attempt)
     if (!isOpen && kept.length + discarded.length === 0) return false
-    await this.#add({ ...(await this.#extent()), kept, discarded })
+    const mark = { ...(await this.#extent()), kept, discarded }
+    await this.#add(mark).catch((error: unknown) => {
+      // Every node comes to this mark for a completed job, so a full disk need not stop its
+      // readers.
+      if (state !== 'completed' || this.marks.delivery !== delivery) throw error
+      this.marks.add(JSON.stringify(mark))
+    })
     return true
   }
 
@@ -155,7 +160,7 @@ export class StoredOutput {
   async #extent(): Promise<Extent> {
     const { isOpen, last, lastStart, length } = this.marks
     const batches = isOpen ? await this.#jobs.partSizes(this.#id, rangeName(length)) : []
-    const before = (last?.bytes ?? 0) + this.#lastText.length
+    const before = (last?.bytes ?? 0) + this.marks.lastText.length
     const name = batches.at(-1)?.name
     return {
       end: name === undefined ? lastStart : offsetIn(name),
@@ -183,9 +188,9 @@ function rangeName(range: number): string {
   return numberedPart(JOB_PARTS.outputChunks, range)
 }
 
-/** A batch is named after its last offset, in sixteen digits. */
+/** A batch is named after its last offset, in eighteen digits. */
 function batchName(offset: number): string {
-  return numberedPart(rangeName(rangeOf(offset)), offset % RANGE_SIZE)
+  return rangeName(rangeOf(offset)) + String(offset % RANGE_SIZE).padStart(10, '0')
 }
 
 function offsetIn(name: string): number {
