@@ -40,7 +40,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('operations', operationPromises)
   limitPromises()
   treePromises()
-  slotPromises()
+  slotPromises(nodes)
 }
 
 function stepPromises(nodes: () => readonly [Node, Node]): void {

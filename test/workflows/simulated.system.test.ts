@@ -23,6 +23,17 @@ describe.each([
 })
 
 describe('the list of problems', () => {
+  it('stays empty while ever more runs of one tenant wait for a slot', async () => {
+    const { fabric, node } = await setUp({}, 1, true)
+    node.workflow('call', (run) => run.sleep('talk', 2_000), { queue: { maxOpenPerKey: 1 } })
+    for (let second = 0; second < 480; second++) {
+      for (const fairKey of [`${second}`, second < 240 ? `other ${second}` : 'big'])
+        void node.workflows.start('call', null, { fairKey })
+      await fabric.advance(1_000)
+      expect(fabric.problems(0).map(({ summary }) => summary)).toEqual([])
+    }
+  })
+
   it('names a step that has become slow, and none of the runs that wait', async () => {
     const listed = await problemsAfterFault((isBroken, sleep) => sleep(isBroken ? 400 : 8))
     expect(listed).toEqual([

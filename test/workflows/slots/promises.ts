@@ -1,6 +1,7 @@
 /** Tests the limits on open runs, for every kind of queue storage. compare.ts has the model. */
 import { describe, expect, it, vi } from 'vitest'
-import { type Job, JobCancelledError, type WorkflowRun } from '../../../src/index.ts'
+import { type Job, JobCancelledError, type Node, type WorkflowRun } from '../../../src/index.ts'
+import { WAIT_FOR_SLOT } from '../../../src/wire/index.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from '../flows.ts'
 
 const ONE = { queue: { maxOpenPerKey: 1 } }
@@ -12,13 +13,13 @@ const holdersFor = async ({ id, queue }: Job) =>
 const behind = (run: Job, holder: Job) =>
   until(async () => (await holdersFor(run))?.[0] === holder.id)
 
-export function slotPromises(): void {
-  describe('slots of open runs', limitPromises)
+export function slotPromises(nodes: () => readonly Node[]): void {
+  describe('slots of open runs', () => limitPromises(nodes))
   describe('slots of children', childPromises)
   describe('slots and cancellations', cancellationPromises)
 }
 
-function limitPromises(): void {
+function limitPromises(nodes: () => readonly Node[]): void {
   it('let one visitor after another use a fitting room, although each waits in it', async () => {
     const door: string[] = []
     const { name } = await define(async (run, visitor: number) => {
@@ -36,6 +37,17 @@ function limitPromises(): void {
       await run.result()
     }
     expect(door).toEqual(visitors.flatMap((one) => [`${one} in`, `${one} out`]))
+  })
+
+  it('are what operators see the other runs wait for', async () => {
+    const { name, queue } = await define((run) => run.waitFor('go'), ONE)
+    const start = () => sender.workflows.start(name, null, NORTH)
+    const [first, second] = [await start(), await start()]
+    await behind(second, first)
+    const [own] = nodes().flatMap((node) => node.queues?.get(queue) ?? [])
+    expect(await own?.openGroups()).toContainEqual(
+      expect.objectContaining({ reason: WAIT_FOR_SLOT, count: 1, id: second.id }),
+    )
   })
 
   it('are taken only after a delay', async () => {
