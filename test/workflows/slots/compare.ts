@@ -111,7 +111,7 @@ class Comparison {
         const isHeld = start.replaceKey ?? (limit && start.fairKey)
         const given = isHeld ? start : { ...start, delaySeconds: undefined }
         const { id } = await node.workflows.start('call', null, { ...given, id: `r${runs.length}` })
-        runs.push({ id, start: given, phase: 'held', hasSteps: false })
+        runs.push({ id, start: given, wasHeld: Boolean(isHeld), phase: 'held', hasSteps: false })
         return `${id} ${JSON.stringify(given)}`
       }
       case 'limit':

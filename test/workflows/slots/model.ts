@@ -13,6 +13,8 @@ export interface Start {
 export interface ModelRun {
   readonly id: string
   readonly start: Start
+  /** Whether a limit or a replace key applied at its start. The others go first after a retry. */
+  readonly wasHeld: boolean
   phase: Phase
   hasSteps: boolean
 }
@@ -33,7 +35,7 @@ export class SlotModel {
   advance(): void {
     for (const run of this.runs.filter(isOpen))
       if (this.#rivalsOf(run).at(-1) !== run) this.cancel(run)
-    for (const run of this.runs) {
+    for (const run of this.runs.toSorted((a, b) => Number(a.wasHeld) - Number(b.wasHeld))) {
       const { delaySeconds, fairKey } = run.start
       if (run.phase !== 'held' || delaySeconds || this.#rivalsOf(run).length > 1) continue
       const taken = this.runs.filter((one) => hasSlot(one) && one.start.fairKey === fairKey)

@@ -83,6 +83,25 @@ function limitPromises(nodes: () => readonly Node[]): void {
     expect(await failed.result()).toBe(false)
   })
 
+  it('go to a retried run first, also if it is older than the limit', async () => {
+    let isBroken = true
+    const { name, queue } = await define(
+      (run, waits) => (waits ? run.waitFor('go') : isBroken && fail('broken')),
+      { queue: { fairShare: true } },
+    )
+    const start = (waits: boolean) => sender.workflows.start(name, waits, NORTH)
+    const old = await start(false)
+    await expect(old.result()).rejects.toThrow('broken')
+    await sender.declareQueue(queue, ONE.queue)
+    const holder = await start(true)
+    await behind(await start(true), holder)
+    isBroken = false
+    await old.retry()
+    await behind(old, holder)
+    await holder.signal('go', null)
+    expect(await old.result()).toBe(false)
+  })
+
   it('have a line of bounded length for each key', async () => {
     const { name } = await define((run) => run.waitFor('go'), {
       queue: { ...ONE.queue, maxSizePerKey: 1 },

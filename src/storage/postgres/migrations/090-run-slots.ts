@@ -53,8 +53,11 @@ BEGIN
     END IF;
     j.slot_stage := CASE WHEN strpos(head, '"x-mpreg-run-nested":"') > 0 THEN 'begun'
       WHEN m.due IS NULL THEN 'waiting' ELSE 'delayed' END;
+    -- A run that was started while there was no limit gets a negative order, and so goes first.
     UPDATE mpreg.job
-    SET slot_stage = j.slot_stage, slot_order = coalesce(slot_order, m.id),
+    SET slot_stage = j.slot_stage,
+        slot_order = coalesce(slot_order, CASE WHEN replaces IS NULL AND submitted < now()
+          THEN (1000 * date_part('epoch', submitted - '9999-01-01Z'))::bigint ELSE m.id END),
         slot_key = coalesce(m.fair_key, ''), slot_contests = replaces IS NOT NULL,
         slot_rivals = replaces || ' ' || coalesce(substring(m.name FROM '^mpreg-user/([^/]+)/'), ''),
         slot_due = CASE WHEN j.slot_stage = 'delayed' THEN m.due END,
@@ -142,7 +145,7 @@ CREATE TRIGGER job_redriven AFTER UPDATE OF died ON mpreg.message FOR EACH ROW
 -- deadlock, so that one gets its ticket when it next resumes.
 CREATE OR REPLACE FUNCTION mpreg.queue_limited() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
-  UPDATE mpreg.job SET slot_stage = 'begun', slot_key = key, slot_order = coalesce(slot_order, 0)
+  UPDATE mpreg.job SET slot_stage = 'begun', slot_key = key
   WHERE queue = NEW.number AND name IN (
     SELECT name FROM mpreg.job
     WHERE queue + 0 = NEW.number AND state IN ('queued', 'suspended')

@@ -6,6 +6,7 @@
  *    and at a redrive. It is then a suspended job that no signal resumes.
  * 2. A held run begins when its delay is over, no other open run has its replace key, and fewer
  *    open runs of its fair key have begun than the limit allows. The earliest start goes first.
+ *    A run that was started without a limit or a replace key counts as earlier than all others.
  * 3. An open run is cancelled if an open run with a later start has its replace key and its owner.
  * 4. A nested run and a run that is being cancelled are not held, but they count.
  *

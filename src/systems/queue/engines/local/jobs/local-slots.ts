@@ -118,7 +118,7 @@ export class LocalSlots implements SlotStore, JobSlots {
     const replaces = headers[RUN_REPLACES_HEADER]
     const isLimited = fairKey !== NO_KEY && (config.max_open_per_key ?? null) !== null
     if (!(isLimited || replaces) || (this.#lines.get(id) && !this.#isHeld(id))) return false
-    const order = (mayBeKnown ? this.#storedTicket(id)?.order : undefined) ?? this.#nextOrder()
+    const order = (mayBeKnown ? this.#earlierOrder(id) : undefined) ?? this.#nextOrder()
     const replaceKey = replaces ? `${replaces} ${ownerOfJob(id)?.id ?? ''}` : undefined
     const ticket = { id, order, fairKey, replaceKey }
     if (headers[RUN_NESTED_HEADER] !== undefined) {
@@ -179,8 +179,13 @@ export class LocalSlots implements SlotStore, JobSlots {
     return Math.max(this.#lastOrder + 1, this.#records.nowMs() * 1000)
   }
 
-  #ticketOfBegun({ id, key }: JobRow): Ticket {
-    return { id, order: this.#nextOrder(), fairKey: key ?? NO_KEY, stage: 'begun' }
+  #earlierOrder(id: string): number | undefined {
+    const { sinceMs, submittedMs } = this.#records.queued.get(id) as JobRow
+    return this.#storedTicket(id)?.order ?? (submittedMs < sinceMs ? submittedMs : undefined)
+  }
+
+  #ticketOfBegun({ id, key, submittedMs }: JobRow): Ticket {
+    return { id, order: submittedMs, fairKey: key ?? NO_KEY, stage: 'begun' }
   }
 
   #storedTicket(id: string): Ticket | undefined {

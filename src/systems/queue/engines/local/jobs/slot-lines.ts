@@ -4,7 +4,10 @@ import { NO_KEY } from '../../../front/key-options.ts'
 /** It is stored as JSON in the part `JOB_PARTS.ticket`. */
 export interface Ticket {
   readonly id: string
-  /** The time of the run's first start in Unix microseconds. It increases within one queue. */
+  /**
+   * The time of the run's first start in Unix microseconds, which increases within one queue. For a
+   * run that was started while there was no limit, it is in milliseconds, so that run goes first.
+   */
   readonly order: number
   readonly stage: 'delayed' | 'waiting' | 'begun' | 'cancelling'
   readonly fairKey: string
