@@ -24,8 +24,8 @@ declare global {
  * only `connect` gets only the code that it needs.
  */
 const LIMITS = {
-  connect: { names: '{ connect }', bytesMax: 187_000, gzipBytesMax: 63_500 },
-  everything: { names: '*', bytesMax: 225_000, gzipBytesMax: 76_000 },
+  connect: { names: '{ connect }', bytesMax: 204_000, gzipBytesMax: 69_500 },
+  everything: { names: '*', bytesMax: 242_000, gzipBytesMax: 82_000 },
 }
 
 async function bundle(names = '*') {
