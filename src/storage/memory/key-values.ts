@@ -1,5 +1,7 @@
 import type { KeyValue, KeyValueStore } from '../key-value-store.ts'
 
+const SURROGATE = /[\uD800-\uDFFF]/
+
 interface Entry {
   readonly value: string
   readonly expiresMs: number | null
@@ -38,5 +40,7 @@ export function createKeyValueMap(data: KeyValueData): KeyValueStore {
 
 /** Compares strings by their UTF-8 bytes, which is how the databases sort them. */
 function compareAsBytes(a: string, b: string): number {
+  // UTF-16 has the same order, except for surrogates.
+  if (!SURROGATE.test(a) && !SURROGATE.test(b)) return a < b ? -1 : Number(a > b)
   return Buffer.compare(Buffer.from(a), Buffer.from(b))
 }

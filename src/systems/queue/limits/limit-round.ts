@@ -40,6 +40,8 @@ export interface LimitState {
   readonly version: number
   readonly permits: readonly (readonly [id: string, Permit])[]
   readonly offers: readonly Offer[]
+  /** Up to two of the queues that have asked since the line was last empty. */
+  readonly queues: readonly string[]
   /** The times by which the attempts of the present window had begun. */
   readonly begunMs: readonly number[]
   readonly pausedUntilMs: number
@@ -53,6 +55,7 @@ export class LimitRound {
   readonly #version: number
   readonly #permits: Map<string, Permit>
   readonly #offers: Map<string, Offer>
+  readonly #queues: Set<string>
   readonly #begunMs: number[]
   #pausedUntilMs: number
   /** The known waiters by ticket. Those that are asking now have the id of their permit. */
@@ -76,6 +79,7 @@ export class LimitRound {
     this.#version = state?.version ?? 0
     this.#permits = new Map(state?.permits)
     this.#offers = new Map(state?.offers.map((offer) => [offer.ticket, offer]))
+    this.#queues = new Set(state?.queues)
     this.#begunMs = state?.begunMs.filter((ms) => ms + this.#windowMs > nowMs) ?? []
     this.#pausedUntilMs = state?.pausedUntilMs ?? 0
     this.#line = new Map(waiters.map((waiter) => [waiter.ticket, waiter]))
@@ -88,6 +92,7 @@ export class LimitRound {
     this.#expirePermits()
     this.#expireOffers()
     this.#serve()
+    const dueMs = this.#dueMs()
     return {
       limit: this.#limit,
       version: this.#version + this.joined.size + this.left.size,
@@ -95,7 +100,8 @@ export class LimitRound {
       offers: [...this.#offers.values()],
       begunMs: this.#begunMs,
       pausedUntilMs: this.#pausedUntilMs,
-      dueMs: this.#dueMs(),
+      queues: dueMs === null ? [] : [...this.#queues].slice(0, 2),
+      dueMs,
     }
   }
 
@@ -124,6 +130,7 @@ export class LimitRound {
         if (this.has(permit)) break
         this.#offers.delete(ticket)
         this.left.delete(ticket)
+        this.#queues.add(queue)
         if (!this.#line.has(ticket)) this.joined.set(ticket, { ticket, queue, run })
         this.#line.set(ticket, { ticket, queue, run, permit })
         break
@@ -183,9 +190,8 @@ export class LimitRound {
     for (const { ticket } of expired) this.#offers.delete(ticket)
     // The first signal may have been lost with its node.
     this.called.push(...expired)
-    const waiters = [...this.#line.values()]
-    if (this.#lastRead === undefined && waiters.every(({ queue }) => queues.has(queue))) return
-    for (const waiter of waiters) {
+    if (this.#queues.size < 2) return
+    for (const waiter of this.#line.values()) {
       if (!queues.has(waiter.queue) || waiter.permit !== undefined) continue
       this.#leave(waiter.ticket)
       this.called.push(waiter)

@@ -67,7 +67,8 @@ export class NodeLimits {
     return states.map((text) => {
       const { dueMs, limit, pausedUntilMs, permits } = JSON.parse(text) as LimitState
       const pausedMs = Math.max(0, pausedUntilMs - nowMs)
-      return { ...limit, permits: permits.length, hasWaiters: dueMs !== null, pausedMs }
+      const held = permits.filter(([, { untilMs }]) => untilMs > nowMs)
+      return { ...limit, permits: held.length, hasWaiters: dueMs !== null, pausedMs }
     })
   }
 
