@@ -143,6 +143,7 @@ export const layers: readonly Layer[] = [
       serving: 'What the functions and the node use of the queues, including the older API',
       output: 'Stores the output of jobs, and serves its readers',
       jobs: 'Submitting, cancelling and finding jobs, and their dependencies',
+      limits: 'The rate and concurrency limits that the steps of workflows share',
       functions: 'The implementations of the operations that clients call',
       actions: 'The actions of operators',
     },

@@ -7,6 +7,7 @@ import {
   JOB_RESULT_CHARACTERS_MAX,
   JOB_STEPS_MAX,
   type JobHistoryPage,
+  type QueueInput,
   RawJson,
   RpcError,
   type StepRecord,
