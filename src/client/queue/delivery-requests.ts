@@ -86,7 +86,7 @@ export class DeliveryRequests<Message extends Delivery = Delivery> {
 }
 
 /** The worker gives the job back, and the queue delivers it again. */
-export class QueueUnavailableError extends MpregError {
+class QueueUnavailableError extends MpregError {
   override readonly name = 'QueueUnavailableError'
   readonly code = 'queue_unavailable'
 }
