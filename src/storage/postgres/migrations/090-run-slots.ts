@@ -206,13 +206,14 @@ BEGIN
     END IF;
   END LOOP;
 
-  -- Each key with waiting runs costs two index probes, however many runs it has.
+  -- Each key with waiting runs costs three index probes, however many runs it has. The stages are probed
+  -- one by one, because the planner turns an IN list into a filter over all tickets of the queue.
   this_key := (SELECT slot_key FROM ${TICKETS} AND slot_stage = 'waiting' AND slot_key >= ''
     ORDER BY slot_key LIMIT 1);
   WHILE this_key IS NOT NULL AND begun < most LOOP
     free := least(most - begun, CASE WHEN this_key <> '' AND slots IS NOT NULL THEN slots - (
-      SELECT count(*) FROM ${TICKETS}
-        AND slot_stage IN ('begun', 'cancelling') AND slot_key = this_key) END);
+      SELECT count(*) FROM unnest(ARRAY['begun', 'cancelling']) holding,
+        LATERAL (SELECT FROM ${TICKETS} AND slot_stage = holding AND slot_key = this_key OFFSET 0) holders) END);
     IF free > 0 THEN
       FOR t IN SELECT name, slot_rivals FROM ${TICKETS}
         AND slot_stage = 'waiting' AND slot_key = this_key ORDER BY slot_order
