@@ -178,6 +178,7 @@ export const topCommands: readonly TopCommand[] = [
     declare: async (command) => (await import('./workflow.ts')).declareWorkflowCommands(command),
     examples: {
       start: 'mpreg workflow start document \'{"pages":3}\' --id report-7',
+      limits: 'mpreg workflow limits',
       list: 'mpreg workflow list document --state suspended',
       signal: 'mpreg workflow signal document report-7 approval \'{"by":"ada"}\'',
       show: 'mpreg workflow show document report-7',

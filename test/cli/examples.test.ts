@@ -22,6 +22,7 @@ const MAY_FAIL = new Map([
   ['act', /Nothing can be changed through/],
   ['job retry', /Nothing can be changed through/],
   ['job cancel', /Nothing can be changed through/],
+  ['job tail', /shown only to operators/],
   ['monitor acknowledge', /alert not found/],
   ['client dns-resolve', /does not answer/],
   // The first interval of measurements may not have ended yet.

@@ -249,8 +249,12 @@ function detailTests(): void {
       parents: [{ queue_name: 'pages', job_id: 'book' }],
       can_retry: true,
       can_cancel: false,
-      commands: ['mpreg job show shop/pages slow-1', 'mpreg job tail shop/pages slow-1'],
+      commands: expect.arrayContaining(['mpreg job show shop/pages slow-1']),
     })
+    expect((await get('/queues/shop/pages/jobs/done')).body.job.commands).toEqual([
+      'mpreg job show shop/pages done',
+      'mpreg job tail shop/pages done',
+    ])
     expect((await run(['show', 'pages', 'book'])).stdout).toMatch(/^Children +pages slow-1$/m)
     const { stdout } = await run(['show', 'pages', 'odd/#?'])
     expect(stdout).toMatch(/│ 2 +│ ocr 7 on h1 +│.*<img src=x/)

@@ -9,7 +9,7 @@ describe('the hooks on a server', () => {
     const html = renderToString(app({ url: 'ws://127.0.0.1:1', order: '1', job: 'a', name: 'ann' }))
     await new Promise(setImmediate)
     expect(html.replaceAll('&quot;', '"')).toContain(
-      '<pre>{"state":"connecting","heard":[],"kept":[],"isSubscribed":false,"members":[],"errors":[]}</pre>',
+      '<pre>{"state":"connecting","heard":[],"gap":null,"kept":[],"isSubscribed":false,"members":[],"errors":[]}</pre>',
     )
     expect(sockets).not.toHaveBeenCalled()
   })

@@ -364,6 +364,7 @@ describe('accepting a peer', () => {
         'silences/1',
         'users/1',
         'queue-news/1',
+        'output/1',
       ],
     })
     expect(peer.frames[1]).toEqual({
