@@ -1,7 +1,8 @@
 /** Workflows while nodes and workers of release 0.4.0 are replaced. */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Client } from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type * as Mpreg from '../../src/index.ts'
 import * as present from '../../src/index.ts'
@@ -81,6 +82,40 @@ describe.each(STORAGES)('on %s', (_, storage) => {
     await run.signal('go', 'on')
     expect(await run.result()).toEqual(RESULT)
     expect([ran.length, new Set(ran).size]).toEqual([6, 6])
+  })
+
+  it('the upgrade notes free the runs that wait for a slot after a rollback', async () => {
+    const settings = await storage()
+    const first = await startNode(present, settings)
+    await first.declareQueue('workflow.call', { maxOpenPerKey: 1 })
+    const start = (node: Mpreg.Node, id: string, more = {}) =>
+      node.workflows.start('call', null, { id, fairKey: 'north', ...more })
+    await start(first, 'holder')
+    await start(first, 'held')
+    await start(first, 'superseding', { replaceKey: 'talk' })
+    await start(first, 'delayed', { delaySeconds: 1 })
+    await start(first, 'tomorrow', { delaySeconds: 86_400 })
+    await first.stop()
+    const second = await startNode(old, settings)
+    await second.workflow('call', (run) => run.sleep('rest', 100).then(() => run.id)).ready
+    await start(second, 'before')
+    const get = (id: string) => second.workflows.get('call', id)
+    const ids = ['holder', 'held', 'superseding', 'delayed', 'before']
+    if ('databaseUrl' in settings) {
+      const notes = readFileSync(new URL('../../docs/deploy/upgrading.md', import.meta.url), 'utf8')
+      const client = new Client({ connectionString: settings.databaseUrl as string })
+      await client.connect()
+      await client
+        .query(/```sql\n([^`]*slot_stage[^`]*)/.exec(notes)?.[1] ?? '')
+        .finally(() => client.end())
+    } else
+      for (const id of ids)
+        await get(id)
+          .signal('begin', null)
+          .catch(() => {})
+    await start(second, 'after')
+    for (const id of [...ids, 'after']) expect(await get(id).result()).toBe(id)
+    expect((await get('tomorrow').status()).state).toBe('suspended')
   })
 
   it.each([

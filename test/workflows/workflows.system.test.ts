@@ -81,6 +81,21 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
     expect(await committed.result()).toBe('newest')
   })
 
+  it.each([
+    ['queue_full', { maxSize: 1 }],
+    ['key_full', { maxSizePerKey: 1 }],
+  ])('are refused in a transaction with %s, unless they supersede', async (errorCode, queue) => {
+    const [ada] = nodes
+    const options = { transaction: await openDatabase(), user: 'a/é', delaySeconds: 86_400 }
+    await ada.declareQueue(`workflow.${errorCode}`, queue)
+    const start = (replaceKey: string) =>
+      ada.workflows.start(errorCode, null, { ...options, replaceKey })
+    await start('talk')
+    await ada.queues?.get(`workflow.${errorCode}`)?.shared?.refresh()
+    await expect(start('other')).rejects.toMatchObject({ errorCode })
+    await start('talk')
+  })
+
   it("get the signals of the application's transaction in order, and only if it commits", async () => {
     const [ada, bob] = nodes
     const transaction = await openDatabase()

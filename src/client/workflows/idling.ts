@@ -136,6 +136,11 @@ export class Idling {
       return false
     }
     this.#state = 'suspended'
+    if (until === NEVER && [...agenda.pausedSteps].every((step) => step.mayNeedOwnSlot))
+      this.#deps.adviseOnce(
+        'own slot',
+        `run ${store.message.messageId} awaits a detached child with the workflow and fairKey of itself or an ancestor. With maxOpenPerKey, that child needs another slot, and may never get one. Remove detached, or do not await the child`,
+      )
     this.#wantsWatching = this.#deps.unwinds
     if (this.#activeMs !== activeMs) this.#resume(this.#activeMs - activeMs)
     return true

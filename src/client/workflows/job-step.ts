@@ -14,6 +14,7 @@ import {
   type JobState,
   jobWaiterHeaders,
   RETRY_LATER,
+  RUN_NESTED_HEADER,
   SchemaError,
   type StepRecord,
   storedError,
@@ -77,6 +78,11 @@ export class JobStep extends OpenStep {
 
   override get awaited(): StepWait {
     return { kind: 'job', names: [this.#init.queue] }
+  }
+
+  override get mayNeedOwnSlot(): boolean {
+    const isAwaited = this.#init.isDetached && this.cancellation === undefined
+    return isAwaited && RUN_NESTED_HEADER in this.#ancestorHeaders()
   }
 
   override get isAlwaysTied(): boolean {
@@ -171,14 +177,24 @@ export class JobStep extends OpenStep {
   async #submit(planned: PlannedRecord): Promise<StepChange> {
     const { client, workflow } = this.host.deps
     const { queue_name, job_id: messageId } = planned.job
-    const { options, payload } = this.#init
+    const { isDetached, options, payload } = this.#init
     const waiter = jobWaiterHeaders({ queue_name: workflowQueue(workflow), job_id: planned.relay })
-    const { fairKey, message } = this.host.store
-    const parent = { queue: workflowQueue(workflow), fairKey, headers: message.headers }
-    const ancestors = ancestorHeaders(parent, { queue: queue_name, fairKey: options.fairKey })
+    // A detached child can outlive its ancestors, so it needs a slot of its own.
+    const ancestors = isDetached ? {} : this.#ancestorHeaders()
     const headers = { ...options.headers, ...waiter, ...ancestors }
     const { id } = await client.submit(queue_name, payload, { ...options, headers, messageId })
     return this.#relay(planned, { queue_name, job_id: id })
+  }
+
+  #ancestorHeaders(): Readonly<Record<string, string>> {
+    const { fairKey, message } = this.host.store
+    const { options, queue } = this.#init
+    const parent = {
+      queue: workflowQueue(this.host.deps.workflow),
+      fairKey,
+      headers: message.headers,
+    }
+    return ancestorHeaders(parent, { queue, fairKey: options.fairKey })
   }
 
   async #relay(

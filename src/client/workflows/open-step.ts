@@ -117,6 +117,11 @@ export abstract class OpenStep implements Member {
     return placed !== undefined && placed.place > this.#forgottenPlace ? placed : undefined
   }
 
+  /** Whether the step waits for a run that may need the slot of this run or of an ancestor. */
+  get mayNeedOwnSlot(): boolean {
+    return false
+  }
+
   /** What the step waits for while it pauses. */
   get awaited(): StepWait {
     return { kind: 'timer', names: [] }

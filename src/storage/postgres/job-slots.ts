@@ -3,9 +3,15 @@ import type { Query } from './query.ts'
 import { statement } from './statement.ts'
 import { storableText } from './storable-text.ts'
 
-/** Matches the open jobs of a queue that are in one of these stages, through `job_slot_line`. */
-export const inSlotStages = (queue: string, stages: string): string =>
-  `queue * 1 = ${queue} AND slot_stage IN (${stages}) AND slot_key IS NOT NULL AND ${HAS_TICKET}`
+/**
+ * A subquery for the open jobs of a queue in these stages, through `job_slot_line`. It probes the
+ * stages one by one, because the planner may turn an IN list into a filter over the whole queue.
+ */
+export const inSlotStages = (queue: string, stages: string, key = 'IS NOT NULL'): string => `(
+    SELECT ticket.* FROM unnest(ARRAY[${stages}]) stage, LATERAL (
+      SELECT name, slot_order FROM mpreg.job
+      WHERE queue * 1 = ${queue} AND slot_stage = stage AND slot_key ${key} AND ${HAS_TICKET}
+      OFFSET 0) ticket) tickets`
 
 const HAS_TICKET = "CASE WHEN slot_stage IS NOT NULL THEN state IN ('queued', 'suspended') END"
 export const HELD = "'delayed', 'waiting'"
@@ -16,19 +22,41 @@ const advanceSlots = statement<{ queue: number; max: number }, { begun: number; 
 const expediteJob = statement<{ queue: number; id: string }>(`
   SELECT mpreg.expedite_job(@queue, @id)::text`)
 
-const countHeld = statement<{ queue: number; key: string; max: number }, { held: number }>(`
-  SELECT count(*) AS held FROM (
-    SELECT FROM mpreg.job WHERE ${inSlotStages('@queue', HELD)} AND slot_key = @key LIMIT @max) held`)
+const rivals = (queue: string, key: string) =>
+  `mpreg.job WHERE queue * 1 = ${queue} AND slot_rivals = ${key} AND ${HAS_TICKET}`
 
-const firstNames = (condition: string) => `(
-    SELECT json_agg(name)::text FROM (
-      SELECT name FROM mpreg.job WHERE ${condition} ORDER BY slot_order LIMIT @max) first)`
+interface Line {
+  readonly held: number
+  readonly hasRival: boolean
+}
+
+/** Each key is counted once. The value of `slot_rivals` is built as in `hold_job`. */
+const readLines = statement<
+  { queue: number; keys: string[]; replaces: string[]; ids: string[]; max: number },
+  Line
+>(`
+  WITH line AS MATERIALIZED (
+    SELECT jsonb_object_agg(fair_key, (
+      SELECT count(*) FROM (SELECT FROM ${inSlotStages('@queue', HELD, '= fair_key')} LIMIT @max) first
+    )) AS lengths
+    FROM (SELECT DISTINCT unnest(@keys::text[]) AS fair_key) keys)
+  SELECT (lengths->>fair_key)::integer AS held,
+    fair_key IS NOT DISTINCT FROM (
+      SELECT slot_key
+      FROM ${rivals('@queue', "replaces || ' ' || coalesce(substring(run FROM '^mpreg-user/([^/]+)/'), '')")}
+      ORDER BY slot_order DESC LIMIT 1) AS "hasRival"
+  FROM line, unnest(@keys::text[], @replaces::text[], @ids::text[])
+    WITH ORDINALITY AS claim (fair_key, replaces, run, place)
+  ORDER BY place`)
+
+const firstNames = (jobs: string) => `(
+    SELECT json_agg(name)::text FROM (SELECT name FROM ${jobs} ORDER BY slot_order LIMIT @max) first)`
 
 const readHolders = statement<{ queue: number; id: string; max: number }, { ids: string }>(`
   SELECT coalesce(
-    ${firstNames(`queue * 1 = j.queue AND slot_rivals = j.slot_rivals AND name <> j.name AND ${HAS_TICKET}`)},
-    ${firstNames(`${inSlotStages('j.queue', "'begun', 'cancelling'")}
-        AND slot_key = nullif(j.slot_key, '') AND j.slot_stage = 'waiting'`)},
+    ${firstNames(`${rivals('j.queue', 'j.slot_rivals')} AND name <> j.name`)},
+    ${firstNames(`${inSlotStages('j.queue', "'begun', 'cancelling'", '= j.slot_key')}
+      WHERE j.slot_key <> '' AND j.slot_stage = 'waiting'`)},
     '[]') AS ids
   FROM mpreg.job j
   WHERE queue = @queue AND name = @id AND ended IS NULL AND slot_stage IN (${HELD})`)
@@ -49,8 +77,21 @@ export class PostgresJobSlots {
     await expediteJob(this.#query, { queue, id })
   }
 
-  async countHeld(queue: number, key: string, max: number): Promise<number> {
-    return (await countHeld(this.#query, { queue, key: storableText(key), max }))[0]?.held ?? 0
+  /** Returns the line of each new run. It counts at most `max` held runs for each. */
+  async linesOf(
+    queue: number,
+    runs: readonly { id: string; fairKey: string; replaces: string | undefined }[],
+    max: number,
+  ): Promise<Line[]> {
+    if (runs.length === 0) return []
+    const all = (name: keyof (typeof runs)[0]) => runs.map((run) => storableText(run[name] ?? ''))
+    return readLines(this.#query, {
+      queue,
+      keys: all('fairKey'),
+      replaces: all('replaces'),
+      ids: all('id'),
+      max,
+    })
   }
 
   async holdersFor(queue: number, id: string, max: number): Promise<string[] | undefined> {

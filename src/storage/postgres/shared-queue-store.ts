@@ -13,8 +13,8 @@ export interface SharedQueueState {
   /** The configuration with which the queue was created, or null if it has never changed. */
   readonly firstConfig: string | null
   readonly isPaused: boolean
-  /** Whether any run waits for a slot, and whether any is being cancelled. */
-  readonly hasHeld: boolean
+  /** How many runs wait for a slot, and whether any is being cancelled. */
+  readonly held: number
   readonly hasCancelling: boolean
   /** A JSON object that maps topic patterns to delivery guarantees. */
   readonly routes: string

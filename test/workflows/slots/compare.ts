@@ -12,7 +12,7 @@ const QUEUE = 'workflow.call'
 /** A run may be delivered to a crashed worker, and then waits for its visibility timeout. */
 const PATIENCE_MS = 200_000
 const WEIGHTS = {
-  ...{ start: 16, repeat: 2, finish: 6, fail: 4, retry: 4, continue: 2, signal: 2 },
+  ...{ start: 9, detach: 8, repeat: 2, finish: 6, fail: 4, retry: 4, continue: 2, signal: 2 },
   ...{ cancel: 3, force: 2, clean: 5, limit: 3, purge: 1, restart: 1 },
 }
 type Kind = keyof typeof WEIGHTS
@@ -80,12 +80,15 @@ class Comparison {
     try {
       for (let round = 0; ; round++) {
         const command = await run.waitFor('do', { step: `wait-${round}` })
+        if (typeof command === 'object')
+          run.child(`child-${round}`, 'call', null, { ...command, detached: true }).catch(() => {})
         const obey = () => {
           if (this.#commanded.delete(run.id) && command === 'fail') throw new Error('as told')
         }
         await run.step(`obey-${round}`, obey, { retries: 0 })
         if (command === 'finish') return null
-        if (command === 'continue') return run.continueAsNew(null)
+        // A parent continues too, so that its retry does not retry its failed children.
+        if (command === 'continue' || typeof command === 'object') return run.continueAsNew(null)
       }
     } finally {
       if (run.isCancelled) {
@@ -106,11 +109,18 @@ class Comparison {
     const { limit, runs } = this.#model
     const node = this.#node(index)
     switch (kind) {
-      case 'start': {
+      case 'start':
+      case 'detach': {
         // Without a limit, a delayed run is an ordinary message.
         const isHeld = start.replaceKey ?? (limit && start.fairKey)
         const given = isHeld ? start : { ...start, delaySeconds: undefined }
-        const { id } = await node.workflows.start('call', null, { ...given, id: `r${runs.length}` })
+        const options = { ...given, id: `r${runs.length}` }
+        const begun = runs.filter(({ phase }) => phase === 'begun')
+        const parent =
+          kind === 'detach' && !start.replaceKey ? begun[choice % begun.length] : undefined
+        const id = await (parent
+          ? this.#detach(node, parent, options)
+          : node.workflows.start('call', null, options).then((run) => run.id))
         runs.push({ id, start: given, wasHeld: Boolean(isHeld), phase: 'held', hasSteps: false })
         return `${id} ${JSON.stringify(given)}`
       }
@@ -127,6 +137,13 @@ class Comparison {
       default:
         return this.#applyToRun(operation)
     }
+  }
+
+  /** Returns the id of the child. */
+  async #detach(node: Node, parent: ModelRun, options: Start & { id: string }): Promise<string> {
+    this.#commanded.add(parent.id)
+    await node.workflows.get('call', parent.id).signal('do', options)
+    return options.user ? `mpreg-user/${options.user}/${options.id}` : options.id
   }
 
   async #applyToRun({ choice, kind, node: index }: Operation): Promise<string | undefined> {

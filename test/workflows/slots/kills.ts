@@ -51,18 +51,21 @@ export async function serveTenantsThroughKills({ kills, perSecond, runs, tenants
   const begun = (count: number) =>
     vi.waitUntil(() => new Set(events.map(({ run }) => run)).size >= count, PATIENCE)
 
+  let killsOfOpenRuns = 0
   // The starts stay ahead of the work, so that each kill meets starts, open runs and waiting runs.
   for (let kill = 1; kill <= kills; kill++) {
     const share = (runs - 2 * LIMIT * tenants) / (kills + 1)
     while (starts.length < runs - (kills + 1 - kill) * share) start()
     await Promise.all([begun(kill * share), allReady()])
     while (starts.length < runs - (kills - kill) * share) start()
-    // The victim is in the middle of a model call.
+    // The victim is in the middle of a run's first model call.
     const known = events.length
-    const nextCall = () => events.slice(known).find(({ what }) => what === 'model')
-    const { pid } = await vi.waitUntil(nextCall, { ...PATIENCE, interval: 10 })
+    const nextCall = () => events.slice(known).find(({ what }) => what === 'plan')
+    const { pid, run } = await vi.waitUntil(nextCall, { ...PATIENCE, interval: 10 })
     const at = replicas.findIndex((replica) => replica.pid === pid)
     await replicas[at]?.kill()
+    if (!events.some((one) => one.run === run && one.what === 'close' && one.pid === pid))
+      killsOfOpenRuns++
     replicas[at] = boot(ports[at])
   }
   await Promise.all([...starts, allReady()])
@@ -71,7 +74,7 @@ export async function serveTenantsThroughKills({ kills, perSecond, runs, tenants
   while (starts.length < runs + LIMIT * tenants) start()
   await begun(starts.length)
 
-  const calls = events.filter(({ what }) => what === 'model')
+  const calls = events.filter(({ what }) => what === 'plan' || what === 'reply')
   const figures = {
     mostOpen: Math.max(
       ...Map.groupBy(events, ({ tenant }) => tenant)
@@ -80,8 +83,11 @@ export async function serveTenantsThroughKills({ kills, perSecond, runs, tenants
     ),
     mostCallsInASecond: mostOverlapping(calls.map(({ ms }) => [ms, ms + 1_000])),
     calls: calls.length,
+    killsOfOpenRuns,
   }
-  expect(figures.mostOpen).toBeLessThanOrEqual(LIMIT)
+  expect(figures.mostOpen).toBe(LIMIT)
+  expect(figures.calls).toBeGreaterThanOrEqual(2 * runs)
+  expect(killsOfOpenRuns).toBeGreaterThanOrEqual(kills / 2)
   expect(figures.mostCallsInASecond).toBeLessThanOrEqual(perSecond)
   return figures
 }

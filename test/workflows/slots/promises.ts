@@ -15,6 +15,7 @@ const behind = (run: Job, holder: Job) =>
 
 export function slotPromises(nodes: () => readonly Node[]): void {
   describe('slots of open runs', () => limitPromises(nodes))
+  describe('slots and the size of a queue', () => sizePromises(nodes))
   describe('slots of children', childPromises)
   describe('slots and cancellations', cancellationPromises)
 }
@@ -102,19 +103,6 @@ function limitPromises(nodes: () => readonly Node[]): void {
     expect(await old.result()).toBe(false)
   })
 
-  it('have a line of bounded length for each key', async () => {
-    const { name } = await define((run) => run.waitFor('go'), {
-      queue: { ...ONE.queue, maxSizePerKey: 1 },
-    })
-    const first = await sender.workflows.start(name, null, NORTH)
-    await until(async () => (await sender.jobs.details(first.queue, first.id))?.step_count)
-    await sender.workflows.start(name, null, NORTH)
-    await expect(sender.workflows.start(name, null, NORTH)).rejects.toMatchObject({
-      errorCode: 'key_full',
-    })
-    await sender.workflows.start(name, null, { fairKey: 'south' })
-  })
-
   it('refuse options that cannot work', async () => {
     const { name, queue } = await define(() => {})
     await expect(sender.declareQueue(queue, { maxOpenPerKey: 0 })).rejects.toThrow(/whole number/)
@@ -124,6 +112,74 @@ function limitPromises(nodes: () => readonly Node[]): void {
     await expect(start(256)).rejects.toThrow(/1 to 255 characters/)
     await (await start(255)).result()
   })
+}
+
+function sizePromises(nodes: () => readonly Node[]): void {
+  const LATER = { delaySeconds: 86_400 }
+
+  /** Defines a workflow, and takes the only slot of the key `north`. */
+  async function occupied(queue: object) {
+    const flow = await define((run) => run.waitFor('go'), { queue: { ...ONE.queue, ...queue } })
+    const start = (options: object) => sender.workflows.start(flow.name, null, options)
+    const holder = await start({ ...NORTH, replaceKey: 'holder' })
+    await until(async () => (await sender.jobs.details(flow.queue, holder.id))?.step_count)
+    await suspended(holder)
+    const outcomeOf = (options: object) =>
+      start(options).then(
+        () => 'accepted',
+        (error) => error.errorCode,
+      )
+    /** On PostgreSQL, the total is only as exact as the latest poll. */
+    const poll = () =>
+      Promise.all(nodes().map((node) => node.queues?.get(flow.queue)?.shared?.refresh()))
+    await poll()
+    return { holder, outcomeOf, poll, start }
+  }
+
+  it.each([
+    ['of one key', { maxSizePerKey: 5 }, 'key_full', () => NORTH],
+    ['of one key', { maxSize: 5 }, 'queue_full', () => NORTH],
+    ['of many keys', { maxSize: 5 }, 'queue_full', (key: string) => ({ ...LATER, fairKey: key })],
+    [
+      'that supersede',
+      { maxSize: 5 },
+      'queue_full',
+      (key: string) => ({ ...LATER, replaceKey: key }),
+    ],
+  ])('bound a burst of runs %s with %o', async (_, queue, code, optionsOf) => {
+    const { holder, outcomeOf, poll } = await occupied(queue)
+    const burst = Array.from({ length: 30 }, (_, at) => outcomeOf(optionsOf(`${at}`)))
+    const outcomes = await Promise.all(burst)
+    const accepted = outcomes.filter((outcome) => outcome !== code)
+    // A poll that overlaps the burst can make the node forget what it has just added.
+    const isPolled = code === 'queue_full' && nodes()[0]?.queues?.get(holder.queue)?.shared
+    expect(outcomes.slice(0, 5)).toEqual(Array(5).fill('accepted'))
+    expect(accepted.length).toBeLessThanOrEqual(isPolled ? 15 : 5)
+    await poll()
+    expect(await outcomeOf(optionsOf('late'))).toBe(code)
+    await holder.signal('go', 'resumed')
+    expect(await holder.result()).toBe('resumed')
+  })
+
+  it.each([{ maxSizePerKey: 10 }, { maxSize: 10 }])(
+    'leave room for a successor and for another key with %o',
+    async (queue) => {
+      const { holder, outcomeOf, poll, start } = await occupied(queue)
+      const talk = { ...NORTH, replaceKey: 'talk' }
+      const older = await start(talk)
+      const others = await Promise.all(Array.from({ length: 9 }, () => start(NORTH)))
+      await poll()
+      await start({ ...LATER, fairKey: 'south', replaceKey: 'far' })
+      for (const other of [{ replaceKey: 'new' }, { replaceKey: 'far' }, { user: 'ada' }])
+        expect(await outcomeOf({ ...talk, ...other })).toMatch(/_full$/)
+      await start(talk)
+      await start({ ...NORTH, replaceKey: 'holder' })
+      for (const run of [older, holder]) await expect(run.result()).rejects.toThrow('a newer run')
+      await Promise.all(others.map((run) => run.cancel()))
+      await poll()
+      await start(NORTH)
+    },
+  )
 }
 
 function childPromises(): void {
@@ -150,30 +206,36 @@ function childPromises(): void {
 
 function cancellationPromises(): void {
   it.each([
-    ['the limit of its key', { queue: { maxInFlightPerKey: 1 } }],
-    ['a full worker', { concurrency: 1, queue: { fairShare: true } }],
-  ])('clean up a run despite %s', async (_, options) => {
+    ['the limit of its key', { maxInFlightPerKey: 1 }, 10],
+    ['a full worker', {}, 1],
+    ['maxInFlight', { maxInFlight: 1 }, 10],
+    ['maxDeliveriesPerSecond', { maxDeliveriesPerSecond: 0.001 }, 10],
+    ['a full queue', { maxSizePerKey: 1 }, 1],
+  ])('clean up a run despite %s', async (_, limits, concurrency) => {
     const events: string[] = []
     const long = Promise.withResolvers<void>()
-    const { name } = await define(
+    const { name, queue } = await define(
       async (run, isLong) => {
         if (isLong) return run.step('long', () => events.push('long') && long.promise)
         return run
           .waitFor('never')
           .finally(() => run.shield((own) => own.step('clean', () => events.push('clean'))))
       },
-      { ...options, cancellation: 'unwind' },
+      { concurrency, queue: { fairShare: true }, cancellation: 'unwind' },
     )
     const start = (isLong: boolean) => sender.workflows.start(name, isLong, NORTH)
     const [asleep, woken] = [await start(false), await start(false)]
     await Promise.all([asleep, woken].map(suspended))
-    const busy = [await start(true), await start(true)]
+    for (const client of [worker, sender]) await client.declareQueue(queue, limits)
+    const busy = [await start(true)]
     await until(() => events.length > 0)
+    busy.push(await start(true))
     await woken.signal('unused', null)
     for (const run of [asleep, woken]) await run.cancel()
     for (const run of [asleep, woken]) await expect(run.result()).rejects.toThrow(JobCancelledError)
     expect(events).toEqual(['long', 'clean', 'clean'])
     long.resolve()
+    await worker.declareQueue(queue, { maxDeliveriesPerSecond: null })
     await Promise.all(busy.map((run) => run.result()))
   })
 

@@ -7,7 +7,7 @@ import { createNode } from '../../../src/index.ts'
 import { print } from '../print-line.ts'
 
 export interface TenantEvent {
-  readonly what: 'step' | 'model'
+  readonly what: 'open' | 'plan' | 'reply' | 'close'
   readonly run: string
   readonly pid: number
   readonly tenant: string
@@ -33,19 +33,19 @@ await node.workflow(
           ms: Number(process.hrtime.bigint()) / 1e6,
         }),
       )
-    function mockModel(): Promise<void> {
-      report('model')
+    function mockModel(what: 'plan' | 'reply'): Promise<void> {
+      report(what)
       return sleep(100)
     }
     const options = { limit: { name: 'model', perSecond } }
     try {
-      await run.step('open', () => report('step'))
+      await run.step('open', () => report('open'))
       if (isProbe) await run.waitFor('never')
-      await run.step('plan', mockModel, options)
+      await run.step('plan', () => mockModel('plan'), options)
       await run.sleep('tool', 300)
-      await run.step('reply', mockModel, options)
+      await run.step('reply', () => mockModel('reply'), options)
     } finally {
-      await run.shield((own) => own.step('close', () => report('step')))
+      await run.shield((own) => own.step('close', () => report('close')))
     }
   },
   {

@@ -162,7 +162,7 @@ export const fetchKeyedAtRate = rateLimited(true)
 export const fetchCancelling = statement<Fetch, Fetched>(`
   WITH next AS (
     SELECT locked.id
-    FROM (SELECT name FROM mpreg.job WHERE ${inSlotStages('@queue', "'cancelling'")} OFFSET 0) j,
+    FROM (SELECT name FROM ${inSlotStages('@queue', "'cancelling'")} OFFSET 0) j,
     LATERAL (SELECT ctid AS tid FROM mpreg.message WHERE queue = @queue AND name = j.name LIMIT 1) c,
     ${locked('c.tid', `${READY} AND key IS NULL AND ${WANTED}`)}
     WHERE NOT (SELECT paused FROM mpreg.queue WHERE number = @queue)

@@ -20,11 +20,6 @@ interface Tick {
   readonly dueMs: number
 }
 
-/** The order keeps the planner from hoping for an early match in a scan of the whole table. */
-const hasSlotStages = (stages: string) => `(
-      SELECT slot_stage FROM mpreg.job WHERE ${inSlotStages('q.number', stages)}
-      ORDER BY slot_stage, slot_key LIMIT 1) IS NOT NULL`
-
 export const listQueues = statement<
   Bounds & { cluster: string; queue: number | undefined },
   SharedQueueState
@@ -38,8 +33,8 @@ export const listQueues = statement<
     delayed,
     delayed + (SELECT count(*) FROM ${readyIn('q.number', spansOf('q.number'), 'id')}) AS waiting,
     (SELECT count(*) FROM mpreg.message WHERE queue = q.number AND ${DEAD}) AS dead,
-    ${hasSlotStages(HELD)} AS "hasHeld",
-    ${hasSlotStages("'cancelling'")} AS "hasCancelling",
+    (SELECT count(*) FROM ${inSlotStages('q.number', HELD)}) AS held,
+    EXISTS (SELECT FROM ${inSlotStages('q.number', "'cancelling'")}) AS "hasCancelling",
     (
       SELECT coalesce(
         json_agg(json_build_object('name', s.name, 'dueMs', due, 'body', body) ORDER BY s.name),

@@ -6,7 +6,8 @@
  * 2. The queue is closed.
  * 3. The content is a duplicate.
  * 4. The message has a key that the queue does not support, or is too large.
- * 5. The queue, or the message's key in it, is full.
+ * 5. The queue, or the message's key in it, is full. Runs that wait for a slot count only against
+ *    other such runs, because the runs that have their slots must be able to resume.
  * 6. The message is `fire_and_forget`, and the queue is paused.
  *
  * Most sends are decided immediately. Near a limit, the result can depend on messages that are
@@ -15,7 +16,6 @@
  */
 import { isThenable } from '../../../base/index.ts'
 import {
-  type ConcreteQueueOptions,
   errorLine,
   type QueueRefusal,
   type QueueSendResult,
@@ -27,10 +27,12 @@ import { sendOptions } from './config.ts'
 import { fingerprintOf } from './deduplication.ts'
 import { deliverAtOnce } from './fire-and-forget.ts'
 import type { Admitted, Intake, LookedUp, MaybePromise, OutgoingMessage, Send } from './intake.ts'
+import { isJob } from './jobs/job-store.ts'
 import type { BlockingEngine } from './queue-engine.ts'
 import type { QueueState } from './queue-state.ts'
 import { rawOf } from './raw-payload.ts'
-import { dependsOnKey, fairKeyIn, roomRefusal } from './room.ts'
+import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from './room.ts'
+import { slotClaimOf } from './slot-claim.ts'
 
 type Answer = MaybePromise<QueueSendResult>
 
@@ -72,7 +74,9 @@ export class Admission {
     const fingerprint = config.enable_deduplication
       ? fingerprintOf(topic, payload, options.headers)
       : undefined
-    return { topic, payload, guarantee, options, id, repeatKey, fingerprint }
+    const wanted = slotClaimOf(config, options, id)
+    const claim = wanted && this.#intake.slots?.hasSlot(wanted.id) ? undefined : wanted
+    return { topic, payload, guarantee, options, id, repeatKey, fingerprint, claim }
   }
 
   send(send: Send): Answer {
@@ -127,7 +131,7 @@ export class Admission {
       return this.#refuse(send, queueRefusal('duplicate_message'))
     const refusal = this.#state.contentRefusal(send)
     if (refusal !== undefined) return this.#refuse(send, refusal)
-    const noRoom = this.#roomRefusal(send.options, found)
+    const noRoom = this.#roomRefusal(send, found)
     if (noRoom !== undefined && !this.#mayReplace(send)) return this.#refuse(send, noRoom)
     const isStored = send.guarantee !== 'fire_and_forget'
     if (!isStored && gate.is('paused')) return this.#refuse(send, queueRefusal('queue_paused'))
@@ -183,18 +187,25 @@ export class Admission {
     return id ?? this.#state.env.random.ulid()
   }
 
-  #roomRefusal(options: ConcreteQueueOptions, found: LookedUp): QueueRefusal | undefined {
-    const { arrivals, config } = this.#state
-    const waiting = this.#intake.waiting + arrivals.size
-    if (!dependsOnKey(config, options, waiting)) return roomRefusal(config, options, waiting)
-    const key = fairKeyIn(options)
+  #roomRefusal(send: Send, found: LookedUp): QueueRefusal | undefined {
+    const { config } = this.#state
+    const { claim, id = '', options } = send
+    const waiting = this.#waitingBefore(send)
+    const ofKey = dependsOnKey(config, options, waiting)
+      ? this.#waitingOf(fairKeyIn(options), found)
+      : undefined
+    const line = claim && (found.line ?? this.#intake.slots?.lineOf(claim))
+    const refusal = roomRefusal(config, options, waiting, ofKey, line)
+    return refusal && isJob(send) && this.#intake.slots?.isCancelling(id) ? undefined : refusal
+  }
+
+  #waitingBefore({ claim }: Send): number {
+    return this.#intake.waiting + this.#state.arrivals.size + (claim ? this.#intake.held : 0)
+  }
+
+  #waitingOf(key: string, found: LookedUp): number | undefined {
     const stored = found.waitingOfKey ?? this.#intake.waitingOf(key)
-    return roomRefusal(
-      config,
-      options,
-      waiting,
-      stored === undefined ? undefined : stored + arrivals.sizeOf(key),
-    )
+    return stored === undefined ? undefined : stored + this.#state.arrivals.sizeOf(key)
   }
 
   #mayReplace({ guarantee, options: { replace_key: key } }: Send): boolean {
@@ -205,11 +216,13 @@ export class Admission {
 
   /** Whether the result of a send depends on data that only the storage has. */
   #needsLookUp(send: Send): boolean {
-    const { arrivals, config, isClosed } = this.#state
-    const { options } = send
+    const { config, isClosed } = this.#state
+    const { claim, options } = send
     if (isClosed) return false
+    const waiting = this.#waitingBefore(send)
+    if (claim && this.#intake.slots === undefined && dependsOnLine(config, waiting)) return true
     if (
-      dependsOnKey(config, options, this.#intake.waiting + arrivals.size) &&
+      dependsOnKey(config, options, waiting) &&
       this.#intake.waitingOf(fairKeyIn(options)) === undefined
     )
       return true
@@ -226,7 +239,7 @@ export class Admission {
       send.guarantee === 'fire_and_forget' ||
       found.earlier?.isRepeated === false ||
       (send.fingerprint !== undefined && this.#state.deduplication.isDuplicate(send.fingerprint)) ||
-      this.#roomRefusal(send.options, found) !== undefined ||
+      this.#roomRefusal(send, found) !== undefined ||
       this.#state.contentRefusal(send) !== undefined
     )
   }
@@ -240,7 +253,7 @@ export class Admission {
     const { arrivals, isClosed } = this.#state
     if (arrivals.isIdle || isClosed) return false
     if (arrivals.hasConditional && (send.repeatKey ?? send.fingerprint) !== undefined) return true
-    if (this.#roomRefusal(send.options, found) !== undefined) return true
+    if (this.#roomRefusal(send, found) !== undefined) return true
     return this.#intake.recognisesSends && this.#isNeverOffered(send, found)
   }
 

@@ -8,6 +8,7 @@ import type {
   QueueSendResult,
   RawJson,
 } from '../../../wire/index.ts'
+import type { SlotClaim, SlotLine } from './slot-claim.ts'
 
 export type MaybePromise<T> = T | Promise<T>
 
@@ -23,6 +24,10 @@ export interface Intake {
    * requires a {@link lookUp}.
    */
   waitingOf(fairKey: string): number | undefined
+  /** The number of runs that wait for a slot. They have no message. */
+  readonly held: number
+  /** It is undefined for a storage that resumes runs by itself, and needs a {@link lookUp}. */
+  readonly slots?: KnownSlots | undefined
   /**
    * Whether the storage recognises repeated ids and duplicate contents when it adds a message.
    * Otherwise the node remembers them.
@@ -40,6 +45,12 @@ export interface Intake {
   add(admitted: Admitted): MaybePromise<QueueSendResult>
   /** Adds messages that have no keys and no options. Each gets its own result. */
   addAll(admitted: readonly Admitted[]): MaybePromise<readonly QueueSendResult[]>
+}
+
+export interface KnownSlots {
+  lineOf(claim: SlotClaim): SlotLine
+  hasSlot(id: string): boolean
+  isCancelling(id: string): boolean
 }
 
 /** A message as its sender describes it. */
@@ -74,12 +85,15 @@ export interface Send {
   readonly repeatKey: string | undefined
   /** Set only if the queue deduplicates. */
   readonly fingerprint: string | undefined
+  /** Set only for a run that will be held. */
+  readonly claim: SlotClaim | undefined
 }
 
 export interface LookedUp {
   /** An earlier message with the same repeat key or, if `isRepeated` is false, the same content. */
   readonly earlier?: { readonly id: string; readonly isRepeated: boolean } | undefined
   readonly waitingOfKey?: number | undefined
+  readonly line?: SlotLine | undefined
 }
 
 /** A message that has passed the checks, with what the storage must remember about it. */

@@ -22,6 +22,7 @@ import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { MessageTransfer } from './message-transfer.ts'
 import type { ReceiveRequest } from './receivers.ts'
+import type { SlotLine } from './slot-claim.ts'
 import type { Extension, HeldMessages, MessageAttempt, Rejection } from './stored-message.ts'
 import type { QueueSubscriptionInit } from './subscriptions.ts'
 
@@ -57,7 +58,10 @@ export interface SharedView {
     options: QueueSendOptions,
     id: string | undefined,
     waitingOfKey?: number,
+    line?: SlotLine,
   ): PreparedSend
+  /** Looks up the line in which a run will wait for a slot, if a limit depends on it. */
+  slotLine(options: QueueSendOptions, id: string | undefined): Promise<SlotLine | undefined>
   /** Counts the waiting messages with the same `fair_key`, if a limit depends on their number. */
   waitingOfKey(options: QueueSendOptions): Promise<number | undefined>
 }

@@ -6,6 +6,7 @@ import {
   queueRefusal,
 } from '../../../wire/index.ts'
 import { isFair, NO_KEY } from './key-options.ts'
+import type { SlotLine } from './slot-claim.ts'
 
 /**
  * A fair queue may exceed `max_size` by this fraction, for keys that have no message waiting. One
@@ -17,17 +18,21 @@ const RESERVE_SHARE = 0.1
  * Returns why there is no room for one more message.
  * @param waitingOfKey The number of waiting messages with the same key. If it is not given, only
  *   `max_size` applies.
+ * @param line Given for a run that will be held. `waiting` then includes all held runs.
  */
 export function roomRefusal(
   config: QueueConfig,
   options: ConcreteQueueOptions,
   waiting: number,
   waitingOfKey?: number,
+  line?: SlotLine,
 ): QueueRefusal | undefined {
-  if (waiting >= config.max_size && !(waitingOfKey === 0 && hasReserve(config, options, waiting)))
+  if (line?.hasRival === true) return undefined
+  const ofKey = waitingOfKey === undefined ? undefined : waitingOfKey + (line?.held ?? 0)
+  if (waiting >= config.max_size && !(ofKey === 0 && hasReserve(config, options, waiting)))
     return queueRefusal('queue_full')
   const { max_size_per_key: keyMax = null } = config
-  return keyMax !== null && (waitingOfKey ?? 0) >= keyMax
+  return keyMax !== null && (ofKey ?? 0) >= keyMax
     ? queueRefusal('key_full', fairKeyIn(options), keyMax)
     : undefined
 }
@@ -41,6 +46,11 @@ export function dependsOnKey(
   return waiting >= config.max_size
     ? hasReserve(config, options, waiting)
     : (config.max_size_per_key ?? null) !== null
+}
+
+/** Whether {@link roomRefusal} needs the line of a run that will be held. */
+export function dependsOnLine(config: QueueConfig, waiting: number): boolean {
+  return waiting >= config.max_size || (config.max_size_per_key ?? null) !== null
 }
 
 export function fairKeyIn(options: ConcreteQueueOptions): string {

@@ -8,7 +8,6 @@ import type { SystemFunction } from '../../contract/index.ts'
 import { checkMessageId } from '../front/config.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { rawOf } from '../front/raw-payload.ts'
-import { heldRunsRefusal } from '../jobs/slot-keeper.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { operation, parsed } from './queue-operation.ts'
 
@@ -29,10 +28,8 @@ export function transactionFunction(
         const text = rawOf(payload)
         const checkedId = id === null ? undefined : checkMessageId(queueName, id)
         const ofKey = await shared.waitingOfKey(options)
-        const noRoom = await heldRunsRefusal(queue, options)
-        const prepared = noRoom
-          ? { problem: noRoom.text, code: noRoom.code }
-          : shared.prepare(topic ?? queueName, text, options, checkedId, ofKey)
+        const line = await shared.slotLine(options, checkedId)
+        const prepared = shared.prepare(topic ?? queueName, text, options, checkedId, ofKey, line)
         // The node does not learn whether the transaction commits.
         meters?.sent(queueName, originOf(call), 'row' in prepared ? null : prepared.problem)
         if ('row' in prepared) meters?.runs.started(queueName, id, originOf(call))

@@ -40,7 +40,7 @@ import { JobHolds, type Waiter } from './job-holds.ts'
 import { parentsOf } from './job-inspection.ts'
 import { JobReports } from './job-reports.ts'
 import { JobSearch } from './job-search.ts'
-import { heldRunsRefusal, SlotKeeper } from './slot-keeper.ts'
+import { SlotKeeper } from './slot-keeper.ts'
 import { retryRefusalOf } from './step-history.ts'
 
 export interface Submission {
@@ -176,18 +176,9 @@ export class NodeJobs {
 
   async #submit(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
     const { after, id, options, payload, topic } = job
-    const room = heldRunsRefusal(queue, options)
-    const turn = this.#turnOf(queue, id, room)
+    const turn = this.#turnOf(queue, id)
     if (turn !== undefined && (await turn) && id !== null)
       return { job_id: id, error_message: null, is_new: false }
-    const noRoom = room && (await room)
-    if (noRoom !== undefined)
-      return {
-        job_id: id ?? this.newId(),
-        error_message: noRoom.text,
-        error_code: noRoom.code,
-        is_new: false,
-      }
     if (after.length > 0) return this.#block(queue, call, job)
     const all = jobOptions(options)
     const sent = await queue.enqueue({ topic, payload, options: all, id: id ?? undefined })
@@ -211,18 +202,13 @@ export class NodeJobs {
    * Looks up the id of a new job, and resolves with whether it is known. Lookups run concurrently,
    * but resolve in submission order, so that no job overtakes an earlier one. Returns undefined if
    * the job can be stored immediately.
-   * @param room Another lookup that the job needs.
    */
-  #turnOf(
-    queue: Queue,
-    id: string | null,
-    room: Promise<unknown> | undefined,
-  ): Promise<boolean> | undefined {
+  #turnOf(queue: Queue, id: string | null): Promise<boolean> | undefined {
     const before = this.#lookups.get(queue)
     const isNew = id === null || (before === undefined && queue.jobs.isNew?.(id) === true)
-    if (isNew && (before ?? room) === undefined) return undefined
+    if (isNew && before === undefined) return undefined
     const lookup = id !== null && this.#isTaken(queue, id)
-    const turn = Promise.allSettled([before, lookup, room]).then(() => lookup)
+    const turn = Promise.allSettled([before, lookup]).then(() => lookup)
     const forget = () => this.#lookups.get(queue) === turn && this.#lookups.delete(queue)
     this.#lookups.set(queue, turn)
     turn.then(forget, forget)

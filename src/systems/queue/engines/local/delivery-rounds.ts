@@ -173,7 +173,10 @@ export class DeliveryRounds {
   /** Whether a message is ready and may be delivered now. */
   #canDeliver(): boolean {
     if (!this.#state.gate.isOpen || this.isStoreAhead()) return false
-    return this.#pending.hasReady && this.#state.limits.allowsDelivery()
+    return (
+      this.#pending.hasReady &&
+      (this.#state.limits.allowsDelivery() || this.#pending.isFirstExpedited)
+    )
   }
 
   #push(stored: StoredMessage): void {

@@ -13,7 +13,7 @@ import {
   queueRefusal,
 } from '../../../../wire/index.ts'
 import { EarlyDelivery } from '../../front/early-delivery.ts'
-import type { Admitted, Intake, LookedUp, MaybePromise } from '../../front/intake.ts'
+import type { Admitted, Intake, KnownSlots, LookedUp, MaybePromise } from '../../front/intake.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
 import { orderKeyIn } from '../../front/key-options.ts'
 import type { LocalContents } from './contents.ts'
@@ -57,6 +57,14 @@ export class Enqueuer implements Intake {
 
   get waiting(): number {
     return this.#pending.size + (this.#store?.backlog.size ?? 0)
+  }
+
+  get held(): number {
+    return this.#state.jobs.slots?.held ?? 0
+  }
+
+  get slots(): KnownSlots | undefined {
+    return this.#state.jobs.slots
   }
 
   /** The number of waiting messages, including those that are being stored. */
@@ -331,7 +339,7 @@ export class Enqueuer implements Intake {
    */
   #deadLettersFor(messageId: string | undefined): DeadLetter[] {
     const { config, deadLetters, isClosed } = this.#state
-    const room = isClosed ? 0 : Math.max(0, config.max_size - this.backlogSize)
+    const room = isClosed ? 0 : Math.max(0, config.max_size - this.backlogSize - this.held)
     const isFree = messageId !== undefined && room > 0 && !deadLetters.isReserved(messageId)
     const letters =
       messageId === undefined

@@ -116,6 +116,11 @@ export class PendingMessages {
     return this.#expedited.size + this.#ready.size + this.#unwanted.size > 0
   }
 
+  /** Whether the next message belongs to a run that is being cancelled, and so obeys no limit. */
+  get isFirstExpedited(): boolean {
+    return this.#expedited.size > 0 && this.firstReady()?.isExpedited === true
+  }
+
   /** The number of messages that are ready for subscribers, or are blocked by their order key. */
   get readyOrBlocked(): number {
     return this.#ready.size + this.#keys.blocked + this.#expedited.size

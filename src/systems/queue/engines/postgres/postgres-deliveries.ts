@@ -193,15 +193,16 @@ export class SharedDeliveries {
     { onlyCancelling = false } = {},
   ): Promise<Taken> {
     const { counts, number, state, store, wakeUps } = this.#rows
-    while (this.#flightRoom <= 0 && this.#asked > 0) await this.#taking
-    if (this.#flightRoom <= 0) {
+    while (this.#flightRoom <= 0 && this.#asked > 0 && !onlyCancelling) await this.#taking
+    const room = onlyCancelling ? max : this.#flightRoom
+    if (room <= 0) {
       if (!this.#isAtLimit) state.tally.reachedInFlightLimit()
       this.#isAtLimit = true
       return { mark: '', messages: [] }
     }
     const { config } = state
     const patterns = consumer === undefined ? state.subscriptions.topicPatterns() : ['#']
-    const wanted = Math.min(max, this.#flightRoom)
+    const wanted = Math.min(max, room)
     this.#asked += wanted
     const answer = store
       .fetch(number, {

@@ -85,7 +85,11 @@ export class PostgresEngine implements QueueEngine {
       counts: new RowCounts(),
       wakeUps: this.wakeUps,
       recentJobs: new RecentJobs(),
-      slots: new SharedSlots(state, store, { number, changed: () => this.wakeUps.wakeAllNodes() }),
+      slots: new SharedSlots(state, store, {
+        number,
+        changed: () => this.wakeUps.wakeAllNodes(),
+        begun: (count) => this.#rows.counts.move('held', 'waiting', count),
+      }),
     }
     this.#rows = rows
     this.intake = new SharedIntake(rows)
@@ -111,6 +115,7 @@ export class PostgresEngine implements QueueEngine {
       lookFailure: () => this.#pollFailure,
       refresh: () => this.#refresh(),
       prepare: (...args) => this.intake.prepare(...args),
+      slotLine: (options, id) => this.intake.slotLine(options, id),
       waitingOfKey: (options) => this.intake.waitingOfKey(options),
     }
     this.reconfigure(state.config)
@@ -196,7 +201,7 @@ export class PostgresEngine implements QueueEngine {
 
   get #room(): number {
     const { counts, state } = this.#rows
-    return Math.max(0, state.config.max_size - counts.waiting - state.arrivals.size)
+    return Math.max(0, state.config.max_size - counts.waiting - counts.held - state.arrivals.size)
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Adds the admitted messages of a queue to PostgreSQL, which recognises repeats and duplicates. */
 import type { SharedMessage } from '../../../../storage/index.ts'
 import {
+  type ConcreteQueueOptions,
   encodeJson,
   errorLine,
   type QueueMessage,
@@ -19,7 +20,8 @@ import { isFair, orderKeyIn } from '../../front/key-options.ts'
 import { storedText } from '../../front/message-format.ts'
 import type { SentMessage } from '../../front/message-operations.ts'
 import type { PreparedSend, SharedView } from '../../front/queue.ts'
-import { dependsOnKey, fairKeyIn, roomRefusal } from '../../front/room.ts'
+import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from '../../front/room.ts'
+import { type SlotClaim, type SlotLine, slotClaimOf } from '../../front/slot-claim.ts'
 import type { SharedRows } from './postgres-rows.ts'
 import { PUSH_GRACE_SECONDS } from './pushed-messages.ts'
 import { unstorableRefusal } from './unstorable-text.ts'
@@ -35,6 +37,10 @@ export class SharedIntake implements Intake {
 
   get waiting(): number {
     return this.#rows.counts.waiting
+  }
+
+  get held(): number {
+    return this.#rows.counts.held
   }
 
   /**
@@ -81,12 +87,15 @@ export class SharedIntake implements Intake {
         ? this.#countByKey(sends.map(({ options }) => fairKeyIn(options)))
         : undefined,
     ])
-    return sends.map(({ fingerprint, options, repeatKey }) => {
+    // Held runs are counted last, so that one which begins meanwhile does not count twice.
+    const lines = await this.#linesOf(sends.flatMap(({ claim }) => claim ?? []))
+    return sends.map(({ claim, fingerprint, options, repeatKey }) => {
       const repeated = repeatKey === undefined ? undefined : known.get(repeatText(repeatKey))
       const id = repeated ?? (fingerprint === undefined ? undefined : known.get(fingerprint))
       return {
         earlier: id === undefined ? undefined : { id, isRepeated: repeated !== undefined },
         waitingOfKey: waiting?.get(fairKeyIn(options)),
+        line: claim && lines.shift(),
       }
     })
   }
@@ -127,7 +136,7 @@ export class SharedIntake implements Intake {
     state.arrivals.end(admitted)
     if (added.isTaken === true && noRoom !== undefined) return state.refused(id, noRoom)
     if (added.isNew) {
-      counts.add('waiting', 1)
+      counts.add(slotClaimOf(state.config, message.options) ? 'held' : 'waiting', 1)
       const result = state.accepted(message)
       const { delay_seconds: delay, replace_key: replaceKey } = message.options
       if (delay === 0) wakeUps.wakeAllNodes(replaceKey === undefined ? 'added' : 'any')
@@ -142,23 +151,31 @@ export class SharedIntake implements Intake {
   async waitingOfKey(given: QueueSendOptions): Promise<number | undefined> {
     const { config, defaults, name } = this.#rows.state
     const options = sendOptions(name, given, defaults)
-    if (!dependsOnKey(config, options, this.waiting)) return undefined
+    if (!dependsOnKey(config, options, this.#waitingBefore(options))) return undefined
     const key = fairKeyIn(options)
     // No message can have such a key, and `prepare` refuses it.
     if (key.includes('\0')) return undefined
     return (await this.#countByKey([key])).get(key)
   }
 
+  /** See {@link SharedView.slotLine}. */
+  async slotLine(given: QueueSendOptions, id: string | undefined): Promise<SlotLine | undefined> {
+    const { config, defaults, name } = this.#rows.state
+    const claim = slotClaimOf(config, sendOptions(name, given, defaults), id)
+    if (claim === undefined || !dependsOnLine(config, this.waiting + this.held)) return undefined
+    return (await this.#linesOf([claim]))[0]
+  }
+
   /** See {@link SharedView.prepare}. */
   prepare(
-    ...[topic, payload, given, asked, waitingOfKey]: Parameters<SharedView['prepare']>
+    ...[topic, payload, given, asked, waitingOfKey, line]: Parameters<SharedView['prepare']>
   ): PreparedSend {
     const { state } = this.#rows
     const options = sendOptions(state.name, given, state.defaults)
     const refusal =
       state.contentRefusal({ topic, payload, options }) ??
       unstorableRefusal(topic, options) ??
-      roomRefusal(state.config, options, this.waiting, waitingOfKey)
+      roomRefusal(state.config, options, this.#waitingBefore(options), waitingOfKey, line)
     if (refusal !== undefined) {
       state.tally.refused(refusal)
       return { problem: refusal.text, code: refusal.code }
@@ -197,6 +214,15 @@ export class SharedIntake implements Intake {
   #countByKey(keys: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const { number, state, store } = this.#rows
     return store.waitingByKey(number, [...new Set(keys)], state.config.max_size_per_key ?? 1)
+  }
+
+  #linesOf(claims: readonly SlotClaim[]): Promise<SlotLine[]> {
+    const { number, state, store } = this.#rows
+    return store.jobs.slots.linesOf(number, claims, state.config.max_size_per_key ?? 1)
+  }
+
+  #waitingBefore(options: ConcreteQueueOptions): number {
+    return this.waiting + (slotClaimOf(this.#rows.state.config, options) ? this.held : 0)
   }
 
   #fingerprintOf({ options, payload, topic }: QueueMessage): Admitted['fingerprint'] {

@@ -16,7 +16,7 @@ export interface SharedRows {
   readonly slots: SharedSlots
 }
 
-type RowState = 'waiting' | 'inFlight' | 'dead'
+type RowState = 'waiting' | 'held' | 'inFlight' | 'dead'
 
 /**
  * The message counts of a queue across all nodes: the result of the latest poll, plus the changes
@@ -24,11 +24,16 @@ type RowState = 'waiting' | 'inFlight' | 'dead'
  * order.
  */
 export class RowCounts implements MessageCounts {
-  #counts: Record<RowState, number> = { waiting: 0, inFlight: 0, dead: 0 }
+  #counts: Record<RowState, number> = { waiting: 0, held: 0, inFlight: 0, dead: 0 }
   #delayed = 0
 
   get waiting(): number {
     return Math.max(0, this.#counts.waiting)
+  }
+
+  /** The number of runs that wait for a slot. */
+  get held(): number {
+    return Math.max(0, this.#counts.held)
   }
 
   get delayed(): number {
@@ -48,9 +53,11 @@ export class RowCounts implements MessageCounts {
    *   confirmed. The poll may have seen any number of them already. Within that range the present
    *   count is kept, so that no message counts twice and makes the queue seem full.
    */
-  polled({ dead, delayed, inFlight, waiting }: SharedQueueState, arriving: number): void {
-    const confirmed = Math.min(waiting, Math.max(waiting - arriving, this.#counts.waiting))
-    this.#counts = { waiting: confirmed, inFlight, dead }
+  polled(found: SharedQueueState, arriving: number): void {
+    const { dead, delayed, inFlight } = found
+    const confirmed = (state: 'waiting' | 'held') =>
+      Math.min(found[state], Math.max(found[state] - arriving, this.#counts[state]))
+    this.#counts = { waiting: confirmed('waiting'), held: confirmed('held'), inFlight, dead }
     this.#delayed = delayed
   }
 

@@ -5,7 +5,10 @@ import { ADVANCED_AT_ONCE, HOLDERS_LISTED, type SlotStore } from '../../front/jo
 import type { QueueState } from '../../front/queue-state.ts'
 import type { SharedStepsQueue } from './postgres-steps.ts'
 
-type SlotsQueue = Pick<SharedStepsQueue, 'changed' | 'number'>
+type SlotsQueue = Pick<SharedStepsQueue, 'changed' | 'number'> & {
+  /** Called when held runs have become messages. */
+  begun(count: number): void
+}
 
 export class SharedSlots implements SlotStore {
   readonly #state: QueueState
@@ -27,20 +30,17 @@ export class SharedSlots implements SlotStore {
     this.#listener = listener
   }
 
-  async advance(): Promise<string[]> {
+  async advance(): ReturnType<SlotStore['advance']> {
     const { begun, superseded } = await this.#store.advance(this.#queue.number, ADVANCED_AT_ONCE)
+    this.#queue.begun(begun)
     if (begun > 0) this.#queue.changed()
-    return superseded
+    return { begun, superseded }
   }
 
   async expedite(id: string): Promise<void> {
     await this.#store.expedite(this.#queue.number, id)
     this.hasCancelling = true
     this.#queue.changed()
-  }
-
-  countHeld(key: string, max: number): Promise<number> {
-    return this.#store.countHeld(this.#queue.number, key, max)
   }
 
   holdersFor(id: string): Promise<string[] | undefined> {
@@ -58,9 +58,9 @@ export class SharedSlots implements SlotStore {
     if (this.#isUsed || (this.#state.config.max_open_per_key ?? null) !== null) this.#listener?.()
   }
 
-  polled({ hasCancelling, hasHeld }: SharedQueueState): void {
+  polled({ hasCancelling, held }: SharedQueueState): void {
     this.hasCancelling ||= hasCancelling
-    this.#isUsed ||= hasHeld
-    if (hasHeld) this.look()
+    this.#isUsed ||= held > 0
+    if (held > 0) this.look()
   }
 }

@@ -190,7 +190,7 @@ export function outcomeLimitsOf(config: QueueConfig, ofNode = OUTCOME_LIMITS): O
   }
 }
 
-export function isJob({ options }: QueueMessage): boolean {
+export function isJob({ options }: Pick<QueueMessage, 'options'>): boolean {
   return options.headers[JOB_HEADER] !== undefined
 }
 

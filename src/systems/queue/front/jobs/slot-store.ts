@@ -19,15 +19,13 @@ export interface SlotStore {
   follow(listener: () => void): void
   /**
    * Begins the runs whose turn has come. Calls on one node must not overlap.
-   * @returns Some of the runs that rule 3 cancels, and that are not cleaning up yet.
+   * @returns Their number, and some of the runs that rule 3 cancels and that are not cleaning up.
    */
-  advance(): Promise<readonly string[]>
+  advance(): Promise<{ begun: number; superseded: readonly string[] }>
   /**
-   * Marks an open run as being cancelled. It is then delivered first, whatever its key's limits.
+   * Marks an open run as being cancelled. It is then delivered first, whatever the limits.
    */
   expedite(id: string): Promise<void>
-  /** Counts the held runs of a fair key. It may stop at `max`. */
-  countHeld(key: string, max: number): Promise<number>
   /**
    * Returns the first runs that have the slots for which a run waits, or undefined if it is not
    * held.

@@ -15,6 +15,7 @@ import {
   type StoredError,
 } from '../../../../../wire/index.ts'
 import type { RunMeters } from '../../../front/counts/run-meters.ts'
+import type { KnownSlots } from '../../../front/intake.ts'
 import { type JobEntry, newRow, readEntry } from '../../../front/jobs/job-entries.ts'
 import { announcedHolds, keyOf, traceIdOf } from '../../../front/jobs/job-parts.ts'
 import { type BlockedListener, isJob } from '../../../front/jobs/job-store.ts'
@@ -51,7 +52,9 @@ export interface JobRecordsInit extends Omit<JobArchiveInit, 'nowMs'> {
 }
 
 /** What the parts of a local queue ask of local-slots.ts. */
-export interface JobSlots {
+export interface JobSlots extends KnownSlots {
+  /** The number of runs that wait for a slot. */
+  readonly held: number
   /**
    * Suspends the job of a message that has just entered, if it must wait for a slot. The caller
    * then removes the message.
@@ -60,7 +63,6 @@ export interface JobSlots {
   hold(message: QueueMessage, delaySeconds: number, mayBeKnown: boolean): boolean
   /** Returns whether a job that is due or signalled is held, and notes the end of its delay. */
   keepsSuspended(job: JobRow): boolean
-  isCancelling(id: string): boolean
   /** @param job It is undefined if the job was deleted. */
   jobChanged(id: string, job: JobRow | undefined, parts: readonly JobPart[]): void
 }

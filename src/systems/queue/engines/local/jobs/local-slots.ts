@@ -20,12 +20,13 @@ import {
 import { isJob } from '../../../front/jobs/job-store.ts'
 import { ADVANCED_AT_ONCE, HOLDERS_LISTED, type SlotStore } from '../../../front/jobs/slot-store.ts'
 import { NO_KEY } from '../../../front/key-options.ts'
+import type { SlotClaim, SlotLine } from '../../../front/slot-claim.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { PendingMessages } from '../pending-messages.ts'
 import type { JobRecords, JobSlots } from './job-records.ts'
 import { ARRIVING } from './job-transfer.ts'
 import type { LocalSteps } from './local-steps.ts'
-import { earliestFirst, SlotLines, type Ticket } from './slot-lines.ts'
+import { earliestFirst, isHeld, SlotLines, type Ticket } from './slot-lines.ts'
 
 export class LocalSlots implements SlotStore, JobSlots {
   readonly #state: LocalQueueState
@@ -59,7 +60,7 @@ export class LocalSlots implements SlotStore, JobSlots {
     if (this.#lastOrder > 0) listener()
   }
 
-  async advance(): Promise<string[]> {
+  async advance(): ReturnType<SlotStore['advance']> {
     const limit = this.#state.config.max_open_per_key ?? Number.POSITIVE_INFINITY
     const begin = (ticket: Ticket) =>
       this.#steps.withRow(ticket.id, (job) => {
@@ -67,8 +68,10 @@ export class LocalSlots implements SlotStore, JobSlots {
         this.#write({ ...ticket, stage: 'begun' })
         this.#steps.resume(job)
       })
-    await Promise.all([...this.#lines.admissible(limit).take(ADVANCED_AT_ONCE)].map(begin))
-    return [...this.#lines.superseded().take(ADVANCED_AT_ONCE)]
+    const { length: begun } = await Promise.all(
+      [...this.#lines.admissible(limit).take(ADVANCED_AT_ONCE)].map(begin),
+    )
+    return { begun, superseded: [...this.#lines.superseded().take(ADVANCED_AT_ONCE)] }
   }
 
   async expedite(id: string): Promise<void> {
@@ -83,8 +86,17 @@ export class LocalSlots implements SlotStore, JobSlots {
     await this.#state.journal?.written()
   }
 
-  async countHeld(key: string): Promise<number> {
-    return this.#lines.countHeld(key)
+  get held(): number {
+    return this.#lines.held
+  }
+
+  lineOf({ fairKey, id, replaces }: SlotClaim): SlotLine {
+    const hasRival = this.#lines.hasRival(fairKey, replaceKeyOf(id, replaces))
+    return { held: this.#lines.countHeld(fairKey), hasRival }
+  }
+
+  hasSlot(id: string): boolean {
+    return this.#lines.get(id) !== undefined && !this.#isHeld(id)
   }
 
   async holdersFor(id: string): Promise<string[] | undefined> {
@@ -117,10 +129,9 @@ export class LocalSlots implements SlotStore, JobSlots {
     const { fair_key: fairKey = NO_KEY, headers } = options
     const replaces = headers[RUN_REPLACES_HEADER]
     const isLimited = fairKey !== NO_KEY && (config.max_open_per_key ?? null) !== null
-    if (!(isLimited || replaces) || (this.#lines.get(id) && !this.#isHeld(id))) return false
+    if (!(isLimited || replaces) || this.hasSlot(id)) return false
     const order = (mayBeKnown ? this.#earlierOrder(id) : undefined) ?? this.#nextOrder()
-    const replaceKey = replaces ? `${replaces} ${ownerOfJob(id)?.id ?? ''}` : undefined
-    const ticket = { id, order, fairKey, replaceKey }
+    const ticket = { id, order, fairKey, replaceKey: replaceKeyOf(id, replaces) }
     if (headers[RUN_NESTED_HEADER] !== undefined) {
       this.#write({ ...ticket, stage: 'begun' })
       return false
@@ -160,8 +171,7 @@ export class LocalSlots implements SlotStore, JobSlots {
   // --- tickets ---
 
   #isHeld(id: string): boolean {
-    const stage = this.#lines.get(id)?.stage
-    return stage === 'waiting' || stage === 'delayed'
+    return isHeld(this.#lines.get(id))
   }
 
   #write(ticket: Ticket): void {
@@ -202,6 +212,10 @@ export class LocalSlots implements SlotStore, JobSlots {
     const { log, name } = this.#state
     return readIntact(log, `a slot of queue ${name}`, () => JSON.parse(text) as Ticket)
   }
+}
+
+function replaceKeyOf(id: string, replaces: string | undefined): string | undefined {
+  return replaces ? `${replaces} ${ownerOfJob(id)?.id ?? ''}` : undefined
 }
 
 /** A blocked job that is not resuming has yet to enter its queue, so its stored ticket is stale. */

@@ -31,6 +31,11 @@ export class SlotLines {
   readonly #contests = new Set<Ticket[]>()
   /** The fair keys of which a run may be able to begin. */
   readonly #changed = new Set<string>()
+  #held = 0
+
+  get held(): number {
+    return this.#held
+  }
 
   get(id: string): Ticket | undefined {
     return this.#tickets.get(id)
@@ -45,6 +50,7 @@ export class SlotLines {
     if (stage === 'delayed') line.delayed++
     else if (stage === 'waiting') insert(line.waiting, ticket)
     else line.holders.add(ticket)
+    if (isHeld(ticket)) this.#held++
     this.#changed.add(fairKey)
     if (replaceKey === undefined) return
     const rivals = this.#rivalsOf(ticket)
@@ -62,6 +68,7 @@ export class SlotLines {
     if (stage === 'delayed') line.delayed--
     else if (stage === 'waiting') line.waiting.splice(line.waiting.indexOf(ticket), 1)
     else line.holders.delete(ticket)
+    if (isHeld(ticket)) this.#held--
     if (line.holders.size + this.countHeld(fairKey) === 0) this.#lines.delete(fairKey)
     this.#changed.add(fairKey)
     if (replaceKey === undefined) return true
@@ -103,6 +110,11 @@ export class SlotLines {
     return line === undefined ? 0 : line.waiting.length + line.delayed
   }
 
+  /** Whether the newest run with this replace key has this fair key. */
+  hasRival(fairKey: string, replaceKey: string | undefined): boolean {
+    return this.#rivalsOf({ replaceKey }).at(-1)?.fairKey === fairKey
+  }
+
   holdersFor(ticket: Ticket): Ticket[] {
     const { fairKey, stage } = ticket
     const rivals = this.#rivalsOf(ticket).filter((other) => other !== ticket)
@@ -110,9 +122,13 @@ export class SlotLines {
     return [...(this.#lines.get(fairKey) as Line).holders].sort(earliestFirst)
   }
 
-  #rivalsOf({ replaceKey }: Ticket): Ticket[] {
+  #rivalsOf({ replaceKey }: Pick<Ticket, 'replaceKey'>): Ticket[] {
     return (replaceKey === undefined ? undefined : this.#rivals.get(replaceKey)) ?? []
   }
+}
+
+export function isHeld(ticket: Ticket | undefined): boolean {
+  return ticket?.stage === 'waiting' || ticket?.stage === 'delayed'
 }
 
 export function earliestFirst(a: Ticket, b: Ticket): number {
