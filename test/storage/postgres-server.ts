@@ -5,6 +5,7 @@ import {
   chownSync,
   existsSync,
   globSync,
+  mkdirSync,
   mkdtempSync,
   readFileSync,
   renameSync,
@@ -156,6 +157,7 @@ function copyEmptyData(programs: string, data: string, user: object): void {
     ...user,
     stdio: 'ignore',
   })
+  mkdirSync(dirname(cached), { recursive: true })
   const copy = mkdtempSync(`${cached}-`)
   execFileSync('cp', ['-a', data, join(copy, 'data')])
   try {
