@@ -35,6 +35,7 @@ describe('a thrown value', () => {
     ['an object that holds a bigint', { left: 0n }, 'Error: {"left":"0"}'],
     ['an object that holds itself', cycle, 'Error: an object with reason, self'],
     ['an object with a text of its own', { toString: () => 'out of stock' }, 'Error: out of stock'],
+    ['a response', new Response('', { status: 503 }), 'Error: HTTP 503'],
     ['a list', ['fig', 'pear'], 'Error: ["fig","pear"]'],
     ['a message that is no text', { message: 7 }, 'Error: {"message":7}'],
   ])('is described as text: %s', (_what, thrown, text) => {

@@ -90,7 +90,9 @@ function nameOf(thrown: object): string {
  * properties.
  */
 function textOf(thrown: object): string {
-  const { toString: print } = thrown
+  const { status, toString: print } = thrown as Response
+  // The URL is left out, because it may contain a key.
+  if (Reflect.get(thrown, Symbol.toStringTag) === 'Response') return `HTTP ${status}`
   if (typeof print === 'function' && print !== Object.prototype.toString && !Array.isArray(thrown))
     return String(thrown)
   try {
