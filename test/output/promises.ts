@@ -1,5 +1,4 @@
 /** What the output of jobs and runs promises on every storage. */
-/// <reference lib="esnext.array" />
 import { expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import {
@@ -7,7 +6,6 @@ import {
   defineContract,
   type Job,
   type Node,
-  type OutputEvent,
   type QueuedMessage,
 } from '../../src/index.ts'
 import {
@@ -19,11 +17,8 @@ import {
   uniqueName,
   worker,
 } from '../workflows/flows.ts'
+import { all, collect, next, rest, shown } from './events.ts'
 
-const shown = (event: OutputEvent) =>
-  event.type === 'chunk' ? event.value : `(${event.type === 'end' ? event.state : event.type})`
-const all = (job: Job, after?: number) => Array.fromAsync(job.output({ after }), shown)
-const next = async (events: AsyncIterator<OutputEvent>) => shown((await events.next()).value)
 const aborted = (signal: AbortSignal) =>
   new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
 
@@ -47,7 +42,7 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
     const live = job.output()
     expect(await next(live)).toBe('try 1')
     seen.resolve()
-    expect(await Array.fromAsync(live, shown)).toEqual(['(rewind)', 'try 2', '(completed)'])
+    expect(await rest(live)).toEqual(['(rewind)', 'try 2', '(completed)'])
     expect(await all(job)).toEqual(['try 2', '(completed)'])
   })
 
@@ -60,7 +55,7 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
     const run = await flow.start()
     await suspended(run)
     await run.signal('go', null)
-    const events = await Array.fromAsync(run.output())
+    const events = await collect(run.output())
     expect(events.map(shown)).toEqual(['a', 'b', 'c', '(completed)'])
     for (const [at, { offset }] of events.entries())
       expect(await all(run, offset)).toEqual(events.slice(Math.min(3, at + 1)).map(shown))
@@ -80,7 +75,7 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
     const live = run.output()
     expect(await next(live)).toBe('Hel')
     await run.cancel('enough')
-    expect((await Array.fromAsync(live)).at(-1)).toMatchObject({ type: 'end', error: 'enough' })
+    expect((await collect(live)).at(-1)).toMatchObject({ type: 'end', error: 'enough' })
     expect(await all(run)).toEqual(['Hel', '[stopped]', '(cancelled)'])
   })
 
@@ -109,10 +104,11 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
       let tries = 0
       const queue = uniqueName('retried')
       await worker.declareQueue(queue)
-      const handle = async ({ output }: QueuedMessage) => {
+      const handle = async ({ output, reportProgress }: QueuedMessage) => {
         const own = ++tries
         if (own === 2) await output.write('new')
         await gates[own - 1]?.promise
+        if (own === 1) reportProgress('stale')
         if (own === 2 || act === 'writes') await output.write(own)
         return own
       }
@@ -124,6 +120,7 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
       await job.output().next()
       gates[0]?.resolve()
       await vi.waitUntil(() => consumer.running === 1, { timeout: 20_000 })
+      expect((await job.status()).progress).not.toBe('stale')
       gates[1]?.resolve()
       expect([await job.result(), await all(job)]).toEqual([2, ['new', 2, '(completed)']])
     },

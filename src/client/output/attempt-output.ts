@@ -20,6 +20,7 @@ interface OutputSource {
   readonly checks: OutputChecks | undefined
   /** It is created by its first use, because most jobs have no output. */
   readonly deliveryOutput: DeliveryOutput
+  warn(problem: string): void
 }
 
 const WRITTEN = Promise.resolve()
@@ -29,6 +30,7 @@ export class AttemptOutput implements WritingAttempt {
   readonly #steps: number | undefined
   #hasBegun = false
   #hasEnded = false
+  #warnsOfLateChunk = false
   #refusal: { readonly error: unknown } | undefined
   #isUsed = false
   id: number | undefined
@@ -62,6 +64,12 @@ export class AttemptOutput implements WritingAttempt {
     return this.#isUsed
   }
 
+  /** Ends an attempt that has succeeded, and whose output should therefore be whole. */
+  complete(): boolean {
+    this.#warnsOfLateChunk = true
+    return this.end()
+  }
+
   /** Resolves when all chunks are stored, and rejects if one was refused or cannot be stored. */
   async keep(): Promise<void> {
     const { checks, deliveryOutput } = this.#source
@@ -79,8 +87,7 @@ export class AttemptOutput implements WritingAttempt {
   /** A caller need not await the promise, because `keep` reports the same error. */
   #write(chunk: unknown): Promise<void> {
     const { checks, queue } = this.#source
-    if (this.#hasEnded)
-      return rejected(new DeliveryEndedError('a chunk was written after its attempt had ended'))
+    if (this.#hasEnded) return this.#refuseLate()
     this.#isUsed = true
     const refuse = (error: unknown): void => {
       this.#refusal ??= { error }
@@ -94,6 +101,15 @@ export class AttemptOutput implements WritingAttempt {
       refuse(error)
       return rejected(error)
     }
+  }
+
+  #refuseLate(): Promise<never> {
+    if (this.#warnsOfLateChunk)
+      this.#source.warn(
+        'wrote output after its step or handler had returned, so those chunks are lost: await the end of their source',
+      )
+    this.#warnsOfLateChunk = false
+    return rejected(new DeliveryEndedError('a chunk was written after its attempt had ended'))
   }
 
   #add(chunk: unknown): Promise<void> | undefined {

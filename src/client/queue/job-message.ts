@@ -81,6 +81,8 @@ export class JobMessage<T> extends HandledMessage<T> {
   #sending: Promise<void> | undefined
   #stopFollowing: Cancel | undefined
   #hasEnded = false
+  #hasReturned = false
+  #isSuperseded = false
   #attemptOutput: AttemptOutput | undefined
   #deliveryOutput: DeliveryOutput | undefined
   /**
@@ -141,8 +143,11 @@ export class JobMessage<T> extends HandledMessage<T> {
   }
 
   override get output(): OutputWriter {
-    this.#attemptOutput ??= new AttemptOutput(this)
-    if (this.#hasEnded) this.#attemptOutput.end()
+    if (this.#attemptOutput === undefined) {
+      this.#attemptOutput = new AttemptOutput(this)
+      if (this.#hasReturned) this.#attemptOutput.complete()
+      else if (this.#hasEnded) this.#attemptOutput.end()
+    }
     return this.#attemptOutput.writer
   }
 
@@ -153,7 +158,13 @@ export class JobMessage<T> extends HandledMessage<T> {
 
   /** The handler has returned. If it has written output, this resolves when that is stored. */
   keepOutput(): Promise<void> | undefined {
-    return this.#attemptOutput?.end() ? this.#attemptOutput.keep() : undefined
+    this.#hasReturned = true
+    return this.#attemptOutput?.complete() ? this.#attemptOutput.keep() : undefined
+  }
+
+  warn(problem: string): void {
+    const { env, queue } = this.#link
+    env.log.scope('client.api').warn(`job ${this.messageId} of queue ${queue} ${problem}`)
   }
 
   /**
@@ -162,6 +173,8 @@ export class JobMessage<T> extends HandledMessage<T> {
    */
   supersede(): void {
     this.isSettled = true
+    this.#isSuperseded = true
+    this.#unsent.length = 0
     this.abort(new DeliveryEndedError(`job ${this.messageId} was delivered again`))
   }
 
@@ -253,6 +266,7 @@ export class JobMessage<T> extends HandledMessage<T> {
   }
 
   #report(progress: unknown): void {
+    if (this.#isSuperseded) return
     if (this.#unsent.push(progress) > JOB_PROGRESS_KEPT) this.#unsent.shift()
     this.#sending ??= this.#sendReports()
   }

@@ -128,7 +128,7 @@ export class CodeStep extends OpenStep {
     let value: unknown
     try {
       value = await this.#run(attempt, scope, output, permit)
-      if (output.end()) await output.keep()
+      if (output.complete()) await output.keep()
     } catch (error) {
       const isCancelled = this.cancellation !== undefined
       if (output.end()) await (isCancelled ? output.keep().catch(() => {}) : output.discard())
