@@ -1,17 +1,18 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Client } from 'pg'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Node } from '../../src/index.ts'
 import { startPair, stopAll } from '../queue/job-nodes.ts'
 import { startQueueNode } from '../queue/start-queue-node.ts'
+import { sql } from '../restores/servers.ts'
 import {
   createPostgresServer,
   isPostgresNeeded,
   type PostgresServer,
 } from '../storage/postgres-server.ts'
 import { inPostgres, inSqlite } from '../workflows/generated/worlds.ts'
+import { all } from './events.ts'
 import { checkStreams } from './generated-streams.ts'
 import { outputPromises } from './promises.ts'
 
@@ -64,18 +65,46 @@ describe.runIf(isPostgresNeeded)('output in PostgreSQL', () => {
       }
     })
     const { id } = await ada.submit(queue, null)
-    const events = await Array.fromAsync(reader.job(queue, id).output(), () => seen.resolve())
-    expect(events).toHaveLength(count + 1)
+    let events = 0
+    for await (const _event of reader.job(queue, id).output()) {
+      events++
+      seen.resolve()
+    }
+    expect(events).toBe(count + 1)
     return id
   }
 
   it('reaches a reader on another node before it is stored', async () => {
     const id = await converse(nodes[1], 'linked', 100)
-    const database = new Client({ connectionString: server.url })
-    await database.connect()
-    onTestFinished(() => database.end())
-    const parts = await database.query('SELECT FROM mpreg.job_part WHERE job = $1', [id])
-    expect(parts.rows.length).toBeLessThan(100)
+    const parts = await sql(server.url, `SELECT FROM mpreg.job_part WHERE job = '${id}'`)
+    expect(parts.length).toBeLessThan(100)
+  })
+
+  it('repeats an attempt of which a failover has lost a batch', async () => {
+    const [ada] = nodes
+    await ada.declareQueue('failover', { defaultVisibilityTimeoutSeconds: 3 })
+    ada.consume('failover', async ({ attempt, messageId, output }) => {
+      await output.write('a')
+      const lose = `DELETE FROM mpreg.job_part WHERE job = '${messageId}' AND name ~ 'chunks' RETURNING 1`
+      if (attempt === 1) await vi.waitUntil(async () => (await sql(server.url, lose))[0], 20_000)
+      await output.write('b')
+    })
+    const job = await ada.submit('failover', null)
+    await job.result()
+    expect(await all(job)).toEqual(['a', 'b', '(completed)'])
+  })
+
+  it.each([
+    ['mark', 'marks/00000001', '{"end":5000001,"bytes":9,"discarded":[1]}'],
+    ['batch', 'chunks/000000019995000009+1', '1 "lost"'],
+  ])('ignores a %s that was on its way during a restore', async (queue, name, value) => {
+    const [ada] = nodes
+    await ada.declareQueue(queue)
+    const job = await ada.submit(queue, null)
+    await ada.queues?.get(queue)?.jobs.addParts([{ id: job.id, name: `stream/${name}`, value }])
+    ada.consume(queue, ({ output }) => output.write('a'))
+    await job.result()
+    expect(await all(job)).toEqual(['a', '(completed)'])
   })
 
   it('reaches a reader on a node that has no link', async () => {

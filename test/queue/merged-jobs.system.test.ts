@@ -3,6 +3,7 @@
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createTestFabric } from '../../src/testing.ts'
+import { all, rest } from '../output/events.ts'
 
 /** Node 0 stores job `x` and stops. Node 1 then continues with a forced queue. */
 async function setUp() {
@@ -70,6 +71,39 @@ describe('a job of a forced queue', () => {
     expect(await merged()).toBe(true)
     expect([await fabric.settle(job.result()), ran]).toEqual(['first', []])
   })
+
+  it.each(['before', 'during', 'after'])(
+    'keeps its output and its reader if it completes %s the merge',
+    async (when) => {
+      const { fabric, forced, merged } = await setUp()
+      const job = await fabric.settle(forced.submit('pages', 'y'))
+      const failing = Promise.withResolvers<void>()
+      const work = Promise.withResolvers<void>()
+      let tries = 0
+      forced.consume(
+        'pages',
+        async ({ output, payload }) => {
+          if (payload !== 'y') return
+          await output.write(++tries)
+          if (tries === 1) return failing.promise
+          if (when === 'during') await work.promise
+          await output.write('end')
+        },
+        { retryDelaySeconds: when === 'after' ? 200 : 0, onError() {} },
+      )
+      const live = rest(job.output())
+      await fabric.advance(1_000)
+      failing.reject(new Error('broken'))
+      await fabric.advance(5_000)
+      await fabric.start(0)
+      await fabric.advance(60_000)
+      work.resolve()
+      expect(await merged()).toBe(true)
+      await fabric.advance(200_000)
+      expect(await fabric.settle(live)).toEqual([1, '(rewind)', 2, 'end', '(completed)'])
+      expect(await fabric.settle(all(job))).toEqual([2, 'end', '(completed)'])
+    },
+  )
 
   it('keeps the outcome of its dependency while it moves, and releases it afterwards', async () => {
     const { fabric, forced, merged } = await setUp()

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import * as current from '../../src/index.ts'
 import { jobWaiterHeaders } from '../../src/wire/index.ts'
+import { all } from '../output/events.ts'
 import { completeAll, pruneAll, statesOf, WAIT } from '../queue/held-jobs.ts'
 import { CAUSE, chargeCard } from '../queue/job-errors.ts'
 import { failureOf } from '../queue/jobs.ts'
@@ -59,6 +60,19 @@ describe('beside release 0.4.0', { timeout: 200_000 }, () => {
     older.consume('old', () => 'page')
     newer.consume('new', ({ results }) => results)
     expect(await book.result()).toEqual(['page'])
+  })
+
+  it('output passes through the older node, and a queue there refuses it with advice', async () => {
+    const { newer, older } = await startBoth()
+    for (const { url } of [older, newer]) {
+      await using client = await current.connect({ url })
+      for (const queue of ['old', 'new'])
+        client.consume(queue, ({ output }) => output.write('a'), QUIET)
+      expect(await all(await client.submit('new', 1))).toEqual(['a', '(completed)'])
+      const refused = await client.submit('old', 1)
+      await expect(refused.result()).rejects.toThrow('upgrade the node of its queue')
+      await expect(all(refused)).rejects.toThrow('upgrade any other node')
+    }
   })
 
   it('a held job and a stored error survive a rollback and another upgrade', async () => {

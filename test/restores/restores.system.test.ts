@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import { beforeAll, describe, it, type TestContext } from 'vitest'
 import type * as Mpreg from '../../src/index.ts'
+import { all, next, rest } from '../output/events.ts'
 import { buildRelease } from '../releases/releases.ts'
 import { isPostgresNeeded, type PostgresServer } from '../storage/postgres-server.ts'
 import { mpreg } from '../support/run-mpreg.ts'
@@ -181,6 +182,30 @@ describe.runIf(isPostgresNeeded)('a restored database', () => {
     expect(await nextToken(ada)).toBeGreaterThan(highest)
     await expect.poll(() => heard, PATIENCE).toEqual(['HistoryGoneError'])
     await expect.poll(() => ada.queues?.get('orders'), PATIENCE).toBeUndefined()
+  })
+
+  it('takes back the chunks that it has lost from their live reader', async (test) => {
+    const { server, url } = await startShop(test)
+    const [ada, bob] = await Promise.all([startReplica(test, url), startReplica(test, url)])
+    await ada.declareQueue('chat', { defaultVisibilityTimeoutSeconds: 5 })
+    const job = bob.job('chat', (await ada.submit('chat', null)).id)
+    const restore = await dump(server, url)
+    const restored = Promise.withResolvers<void>()
+    let tries = 0
+    ada.consume('chat', async ({ output }) => {
+      const own = ++tries
+      await output.write(`start ${own}`)
+      await restored.promise
+      await output.write(`end ${own}`)
+    })
+    const live = job.output()
+    test.expect(await next(live)).toBe('start 1')
+    await restore()
+    restored.resolve()
+    const events = await rest(live)
+    const counted = [`start ${tries}`, `end ${tries}`, '(completed)']
+    test.expect(events.slice(-4)).toEqual(['(rewind)', ...counted])
+    test.expect(await all(job)).toEqual(counted)
   })
 
   it('gives no new queue the number of a lost one', async (test) => {

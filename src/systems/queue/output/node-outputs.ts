@@ -51,10 +51,9 @@ export class NodeOutputs {
   }
 
   async store(queue: Queue, claim: StepClaim, after: number, lines: string): Promise<boolean> {
-    const end = after + lines.split('\n').length
-    const isStored = await this.#feedOf(queue, claim.id).stored.write(claim, end, lines)
-    if (isStored) this.publish(queue, [[claim.id, end, '']])
-    return isStored
+    const end = await this.#feedOf(queue, claim.id).stored.write(claim, after, lines)
+    if (end !== undefined) this.publish(queue, [[claim.id, end, '']])
+    return end !== undefined
   }
 
   async change(queue: Queue, claim: StepClaim, change: OutputChange): Promise<OutputPosition> {

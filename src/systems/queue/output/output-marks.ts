@@ -62,7 +62,8 @@ export class OutputMarks {
   /** The offset before the first chunk of each range. */
   readonly #starts = [0]
   #hash = 0
-  /** The text of the last mark. */
+  /** The number of stored marks, including ignored ones, and the text of the last. */
+  places = 0
   lastText = ''
   readonly #discarded = new Set<number>()
   /** The attempts that are neither kept nor discarded yet. All belong to one delivery. */
@@ -95,11 +96,14 @@ export class OutputMarks {
     return this.#marks.some((mark) => mark.key === key)
   }
 
+  /** Ignores a mark that follows other marks than these, because a restore has overtaken it. */
   add(text: string): void {
     const mark = JSON.parse(text) as Mark
     const { begin, discarded = [], kept = [] } = mark
-    this.#marks.push(mark)
+    this.places++
     this.lastText = text
+    if (rangeOf(mark.end) !== this.length || !this.fits(mark.end)) return
+    this.#marks.push(mark)
     this.#hash = hash64(this.#hash + text)[0] >>> 0
     this.#starts.push(this.length * RANGE_SIZE + (this.#hash % LANES) * LANE_SIZE)
     if (begin !== undefined) this.undecided.set(this.length, mark)

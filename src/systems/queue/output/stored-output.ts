@@ -25,6 +25,8 @@ type Extent = Pick<Mark, 'bytes' | 'end'>
 /** A read that returns fewer characters than this has certainly reached the last mark. */
 const SHORT_READ = 100_000
 const ROUNDING_MS = 0.01
+/** It sorts after every number. */
+const ANY_COUNT = 'z'
 
 /**
  * The methods that read or add marks must not run concurrently. All may reject with StorageError.
@@ -42,34 +44,37 @@ export class StoredOutput {
   /** Reads the new marks. The last known one is read again, in case the job is another one now. */
   async load(): Promise<void> {
     for (let isMore = true; isMore; ) {
-      const known = this.marks.length
-      const before = known < 2 ? '' : numberedPart(JOB_PARTS.outputMark, known - 2)
+      const known = this.marks.places
+      const before = known < 2 ? '' : markName(known - 2)
       const parts = await this.#jobs.parts(this.#id, JOB_PARTS.outputMark, before)
       if (known > 0 && parts[0]?.value !== this.marks.lastText) {
         this.marks = new OutputMarks()
         continue
       }
-      for (const { value } of parts.slice(Math.min(1, known))) this.marks.add(value)
+      for (const { name, value } of parts)
+        if (name === markName(this.marks.places)) this.marks.add(value)
       const characters = parts.reduce((sum, { value }) => sum + value.length, 0)
-      isMore = this.marks.length > known && characters > SHORT_READ
+      isMore = this.marks.places > known && characters > SHORT_READ
     }
   }
 
   /** Returns about a page of batches, from the one that has the chunk after this offset. */
   async read(after: number, charactersMax: number): Promise<Batch[]> {
-    const prefix = JOB_PARTS.outputChunks
-    const parts = await this.#jobs.parts(this.#id, prefix, batchName(after), charactersMax)
+    const before = batchName(after, ANY_COUNT)
+    const parts = await this.#jobs.parts(this.#id, JOB_PARTS.outputChunks, before, charactersMax)
     return parts.map(({ name, value }) => {
       const lines = value.split('\n')
-      return { after: offsetIn(name) - lines.length, lines }
+      return { after: numbersIn(name)[0] - lines.length, lines }
     })
   }
 
-  /** Stores the batch that ends at this offset. Returns false if the delivery is over. */
-  async write(claim: StepClaim, end: number, lines: string): Promise<boolean> {
-    if (!(await isHeld(this.#jobs.steps, claim))) return false
-    await this.#jobs.addParts([{ id: this.#id, name: batchName(end), value: lines }])
-    return true
+  /** Stores a batch and returns its last offset, or undefined if the delivery is over. */
+  async write(claim: StepClaim, after: number, lines: string): Promise<number | undefined> {
+    if (!(await isHeld(this.#jobs.steps, claim))) return undefined
+    const count = lines.split('\n').length
+    const name = batchName(after + count, count)
+    await this.#jobs.addParts([{ id: this.#id, name, value: lines }])
+    return after + count
   }
 
   /** Also confirms that all chunks which the writer has stored are there, and can still count. */
@@ -157,20 +162,23 @@ export class StoredOutput {
     return (await this.#jobs.reports([this.#id]))[0] as JobReport
   }
 
+  /** A range ends before the first batch that a failover or a restore has lost. */
   async #extent(): Promise<Extent> {
     const { isOpen, last, lastStart, length } = this.marks
     const batches = isOpen ? await this.#jobs.partSizes(this.#id, rangeName(length)) : []
-    const before = (last?.bytes ?? 0) + this.marks.lastText.length
-    const name = batches.at(-1)?.name
-    return {
-      end: name === undefined ? lastStart : offsetIn(name),
-      bytes: batches.reduce((sum, { size }) => sum + size, before),
+    let end = lastStart
+    let bytes = (last?.bytes ?? 0) + this.marks.lastText.length
+    for (const { name, size } of batches) {
+      const [offset, count = offset - end] = numbersIn(name)
+      if (offset - count === end) end = offset
+      bytes += size
     }
+    return { end, bytes }
   }
 
   /** If nodes add a mark at the same time, the first one stays, and all of them then read it. */
   async #add(mark: Mark): Promise<void> {
-    const name = numberedPart(JOB_PARTS.outputMark, this.marks.length)
+    const name = markName(this.marks.places)
     await this.#jobs.addParts([{ id: this.#id, name, value: JSON.stringify(mark) }])
     await this.load()
   }
@@ -188,11 +196,16 @@ function rangeName(range: number): string {
   return numberedPart(JOB_PARTS.outputChunks, range)
 }
 
-/** A batch is named after its last offset, in eighteen digits. */
-function batchName(offset: number): string {
-  return rangeName(rangeOf(offset)) + String(offset % RANGE_SIZE).padStart(10, '0')
+function markName(place: number): string {
+  return numberedPart(JOB_PARTS.outputMark, place)
 }
 
-function offsetIn(name: string): number {
-  return Number(name.slice(JOB_PARTS.outputChunks.length))
+/** A batch is named after its last offset, in eighteen digits, and the number of its chunks. */
+function batchName(offset: number, count: number | typeof ANY_COUNT): string {
+  return `${rangeName(rangeOf(offset))}${String(offset % RANGE_SIZE).padStart(10, '0')}+${count}`
+}
+
+/** A name without a count belongs to a batch that follows the previous one. */
+function numbersIn(name: string): [offset: number, count?: number] {
+  return name.slice(JOB_PARTS.outputChunks.length).split('+').map(Number) as [number, number?]
 }
