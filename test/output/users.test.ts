@@ -1,6 +1,8 @@
 /** The application's users read output over their connection, and as Server-Sent Events. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { AttachOptions, OutputWriter, UserGrant } from '../../src/index.ts'
+import { SHUTDOWN_REASON } from '../../src/transport/index.ts'
+import { SocketConnection } from '../../src/transport/socket-connection.ts'
 import { startSite, tokenOf } from '../users/users-world.ts'
 
 const ADA: UserGrant = { id: 'ada@example.org', jobs: ['chat'], call: ['ping'] }
@@ -90,4 +92,20 @@ it("does not use up a user's requests with a fast stream", async () => {
     expect((await chunks.next()).value).toMatchObject({ value: n })
   }
   expect(await Promise.all(Array.from({ length: 30 }, () => client.call('ping')))).toHaveLength(30)
+})
+
+it('does not keep a closing server waiting for a user who only follows a job', async () => {
+  const { attempt, job, logIn, node, server } = await startChat()
+  node.register('ping', () => 'pong')
+  const client = await logIn(ADA)
+  const followed = client.job('chat', job.id)
+  await attempt(1)
+  await followed.status()
+  void Promise.allSettled([followed.output().next(), followed.result()])
+  for (let n = 0; n < 5; n++) await client.call('ping')
+  const closing = vi.spyOn(SocketConnection.prototype, 'close')
+  server.close()
+  const [, reason] = await vi.waitUntil(() => closing.mock.calls[0], { timeout: 20_000 })
+  // A connection that is closed only after the server's deadline gets another reason.
+  expect(reason).toBe(SHUTDOWN_REASON)
 })

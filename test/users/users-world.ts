@@ -1,5 +1,6 @@
 /** Nodes that admit users, for the tests in this folder. A token is the JSON of a user's grant. */
 import { once } from 'node:events'
+import type { Server } from 'node:http'
 import { onTestFinished, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
@@ -22,6 +23,7 @@ export const authenticate: NonNullable<AttachOptions['authenticate']> = ({ cooki
 
 export interface Site {
   readonly node: Node
+  readonly server: Server
   /** The host and port of the web server. */
   readonly host: string
   readonly url: string
@@ -49,7 +51,7 @@ export async function startSite(
   const skip = (seconds: number): void => {
     skippedSeconds += seconds
   }
-  return { node, host, url, logIn, skip }
+  return { node, server, host, url, logIn, skip }
 }
 
 export async function linked(...nodes: readonly Pick<Node, 'listPeers'>[]): Promise<void> {

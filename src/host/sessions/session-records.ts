@@ -2,7 +2,7 @@
  * Counts the incoming frames of all sessions of a node, and logs problems with them at most once
  * per peer and interval.
  */
-import type { Env, LogScope } from '../../base/index.ts'
+import type { Env, LinkedList, LogScope } from '../../base/index.ts'
 import type { Subscriber } from '../../pubsub/index.ts'
 import {
   logOncePer,
@@ -29,7 +29,7 @@ export interface OpenSession extends Subscriber {
   /** When the connection was opened, in Unix seconds. */
   readonly connectedAt: number
   /** The connection's unanswered requests. */
-  readonly inFlight: { readonly size: number }
+  readonly inFlight: LinkedList<object>
   /**
    * On a machine with several processes, further requests may be queued here or running in another
    * process.

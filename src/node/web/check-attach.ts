@@ -67,7 +67,7 @@ function gatewayProblem({ gateway }: AttachOptions): string | undefined {
   const problem = optionProblem('the gateway', gateway, GATEWAY_OPTIONS)
   if (problem !== undefined) return problem
   if (gateway.functions === undefined)
-    return "the gateway needs the names of its functions, such as { functions: ['prices.quote'] }"
+    return "the gateway needs the names of its functions, such as { functions: ['prices.quote'] }, or an empty list if it serves only outputs"
   const pattern = [...gateway.functions, ...(gateway.outputs ?? [])].find((name) =>
     name.includes('*'),
   )

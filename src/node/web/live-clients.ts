@@ -14,6 +14,8 @@ import {
 /** How long a closing server waits for the calls of a client. */
 const CALLS_END_MS = 5_000
 const POLL_INTERVAL_MS = 20
+/** These long polls change nothing, and a client repeats them at its next node. */
+const FOLLOWING: readonly string[] = ['queue_job_output', 'queue_job_status']
 
 export class LiveClients {
   readonly #host: NodeHost
@@ -78,7 +80,9 @@ export class LiveClients {
   #closeIdle(isOverdue: boolean): void {
     for (const { connection, inFlight, machineCalls } of this.#host.sessions) {
       if (!this.has(connection.id)) continue
-      const isIdle = inFlight.size === 0 && machineCalls?.hasDeferred !== true
+      const calls = this.#host.executor.requests(inFlight).flatMap(({ cmds }) => cmds)
+      const isIdle =
+        calls.every(({ fun }) => FOLLOWING.includes(fun)) && machineCalls?.hasDeferred !== true
       // This close reason tells a client that its unanswered calls have not run, so it may send
       // them elsewhere.
       if (isIdle) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)

@@ -194,9 +194,10 @@ export class Executor {
 
   /**
    * Returns the requests that have not been answered yet, including commands run for other nodes.
+   * @param inFlight Those of one source. By default, all are returned.
    */
-  requests(): readonly RpcRequest[] {
-    return [...this.#host.running.values()].map(({ request }) => request)
+  requests(inFlight: LinkedList<object> = this.#host.running): readonly RpcRequest[] {
+    return inFlight.values().map((run) => (run as Run).request)
   }
 
   /**
