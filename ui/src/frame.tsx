@@ -21,6 +21,7 @@ import {
 } from './data/fabric.ts'
 import { connection, isPaused, togglePause } from './data/live.ts'
 import { Glyph, type Mark } from './parts/glyph.tsx'
+import { hasRuns } from './parts/job-parts.tsx'
 import { News } from './parts/news.tsx'
 import { Outcome } from './parts/outcome.tsx'
 import { pointing } from './parts/still.ts'
@@ -186,8 +187,13 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
   )
 }
 
+/** The runs of a workflow have the addresses of its queue's jobs. */
+function entryPathOf([kind = '', , name = '', part]: readonly string[]): string {
+  return kind === 'queues' && part === 'jobs' && hasRuns({ name }) ? '/workflows' : `/${kind}`
+}
+
 function EntryLink({ entry: { path, title } }: { readonly entry: Entry }) {
-  const isHere = `/${place.value.path[0] ?? ''}` === path
+  const isHere = entryPathOf(place.value.path) === path
   const [count, mark] = troublesOf(path)
   return (
     <a href={link(path)} class="entry" aria-current={isHere ? 'page' : undefined}>

@@ -204,9 +204,10 @@ interface RelativesProps {
 
 function Relatives({ cluster, jobs, title }: RelativesProps) {
   if (jobs.length === 0) return null
+  const noun = jobs.every(({ queue_name: name }) => hasRuns({ name })) ? 'run' : 'job'
   return (
     <section>
-      <h2>{`${title} ${counted(jobs.length, 'job')}`}</h2>
+      <h2>{`${title} ${counted(jobs.length, noun)}`}</h2>
       <ul class="relatives">
         {jobs.map((job, at) => (
           <li key={at}>
