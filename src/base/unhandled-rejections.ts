@@ -40,6 +40,10 @@ export function runOwningRejections<T>(owner: RejectionOwner, work: () => T): T 
   return owners.run(owner, work)
 }
 
+export function currentOwner(): RejectionOwner | undefined {
+  return owners?.getStore()
+}
+
 export function currentContext(): InContext {
   return hooks?.AsyncLocalStorage.snapshot() ?? ((work) => work())
 }

@@ -73,10 +73,20 @@ export function declareWorkflowCommands(workflow: Command): void {
 
   connecting(workflow.command('limits'))
     .description('List the limits that steps are using. In a pipe, it prints JSON.')
-    .action((flags: ConnectionFlags) =>
-      withClient(flags, async (client) =>
-        printLimits((await client.call('queue_limit_list')) as LimitStatus[]),
-      ),
+    .option('--resume <limit>', 'first end the pause that a 429 has caused in this limit')
+    .action((flags: Flags<{ resume?: string }>) =>
+      withClient(flags, async (client) => {
+        if (flags.resume !== undefined) await resumeLimit(client, flags.resume)
+        printLimits((await client.call('queue_limit_list')) as LimitStatus[])
+      }),
+    )
+}
+
+async function resumeLimit(client: Client, name: string): Promise<void> {
+  const { unchanged } = (await client.call('queue_limit_resume', name)) as { unchanged?: true }
+  if (unchanged)
+    throw new CommandFailure(
+      `No limit '${name}' is paused. To list them, use: mpreg workflow limits`,
     )
 }
 

@@ -3,8 +3,8 @@ import type { KeyValue, KeyValueStore } from './key-value-store.ts'
 import type { Promised } from './promised.ts'
 
 export interface LimitTable {
-  /** Reads a limit, and the first `max` of its waiters in the order of their tickets. */
-  read(name: string, max: number): Promise<StoredLimit>
+  /** Reads a limit, and the first `max` of its waiters whose tickets are greater than `after`. */
+  read(name: string, after: string, max: number): Promise<StoredLimit>
   /** Returns false, and changes nothing, if another node has changed the limit meanwhile. */
   write(name: string, change: LimitChange): Promise<boolean>
   /** Deletes the limits that have expired, and returns the states of the others. */
@@ -42,10 +42,10 @@ export class LocalLimitTable implements LimitTable {
     this.#nowMs = nowMs
   }
 
-  async read(name: string, max: number): Promise<StoredLimit> {
+  async read(name: string, after: string, max: number): Promise<StoredLimit> {
     const [state = null, page] = await Promise.all([
       this.#keys.get(STATES, name, 0),
-      this.#keys.page(WAITERS, `${name} `, max, 0),
+      this.#keys.page(WAITERS, `${name} ${after}`, max, 0),
     ])
     const waiters = page.filter(({ key }) => key.startsWith(`${name} `)).map(({ value }) => value)
     return { nowMs: this.#nowMs(), state, waiters }

@@ -165,6 +165,7 @@ export {
 } from './systems/queue-refusals.ts'
 export { RUN_ANCESTORS_HEADER, RUN_NESTED_HEADER } from './systems/run-slots.ts'
 export {
+  LANE_CHARACTERS,
   LIMIT_PAUSE_MS_MAX,
   type LimitAnswer,
   type LimitRequest,

@@ -84,3 +84,9 @@ describe('with only MPREG_URL set', () => {
     ).toEqual([node.url])
   })
 })
+
+describe('the --url of the doctor', () => {
+  it('may be a list with commas', async () => {
+    expect(await examined(['--url', `${node.monitoringUrl},${node.url}`])).toEqual([node.url])
+  })
+})

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Client } from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import type * as Mpreg from '../../src/index.ts'
 import * as present from '../../src/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
@@ -175,4 +176,33 @@ it('continueAsNew on a node of 0.4.0 fails the run, and says why', async () => {
   await client.workflow('loop', (run) => run.continueAsNew(null), { onError() {} }).ready
   const run = await client.workflows.start('loop', null)
   await expect(run.result()).rejects.toThrow('continueAsNew needs nodes of release 0.5.0')
+})
+
+describe('a step with a limit', () => {
+  const limited = (run: Mpreg.WorkflowRun) =>
+    run.step('ask', () => 'answer', { limit: { name: 'model', concurrency: 1 } })
+
+  it('waits while all nodes are of 0.4.0, says why, and goes on after the upgrade', async () => {
+    const first = await startNode(old)
+    const lines: string[] = []
+    const scope = { ...silentLog.scope('client.api'), warn: (line: string) => lines.push(line) }
+    const log = { ...silentLog, scope: () => scope }
+    await using client = await present.connect({ url: first.url, env: createRealEnv({ log }) })
+    await client.workflow('ask', limited).ready
+    const run = await client.workflows.start('ask', null)
+    await expect
+      .poll(() => lines.join(), { timeout: 30_000 })
+      .toContain('limits need nodes of release 0.5.0')
+    await startNode(present, { peers: [first.url], enableDefaultQueue: true })
+    expect(await run.result()).toBe('answer')
+  })
+
+  it('waits for its turn although a node of 0.4.0 has its run', async () => {
+    const first = await startNode(old)
+    await first.declareQueue('workflow.ask')
+    const second = await startNode(present, { peers: [first.url], enableDefaultQueue: true })
+    await second.workflow('ask', limited).ready
+    const runs = await Promise.all([1, 2, 3, 4].map((at) => first.workflows.start('ask', at)))
+    for (const run of runs) expect(await run.result()).toBe('answer')
+  })
 })

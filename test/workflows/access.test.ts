@@ -25,6 +25,9 @@ describe('a token', () => {
     expect(await (await sender.workflows.start('a', null)).result()).toEqual([1, 2])
     await expect(sender.call('queue_limit', limit, {})).rejects.toMatchObject({ code: 'forbidden' })
     await expect(worker.call('queue_limit', limit, {})).rejects.toThrow('request must be')
+    await expect(worker.call('queue_limit_resume', 'a')).rejects.toMatchObject({
+      code: 'forbidden',
+    })
     await expect(worker.call('queue_limit', {}, {})).rejects.toThrow("'name' of limit must be")
   })
 })

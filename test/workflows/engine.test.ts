@@ -8,6 +8,20 @@ import { STORED, setUp } from './sim-world.ts'
 const ONCE = { retries: 0 }
 const QUIET = { onError() {} }
 
+it.each([function* () {}, async function* () {}])(
+  'a step that is a generator gets one warning (%#)',
+  async (work) => {
+    const { fabric, node, start, warnings } = await setUp()
+    node.workflow('a', (run) =>
+      Promise.all(['b', 'c'].map((name) => run.step(name, work as () => unknown))),
+    )
+    await fabric.settle((await start('a')).result())
+    expect(
+      warnings().filter((text) => /'b' returned a generator.*output\.write|'c'/.test(text)),
+    ).toHaveLength(1)
+  },
+)
+
 describe('a job that its queue refuses', () => {
   it('waits for room without a worker, while the step beside it runs once', async () => {
     const { fabric, node, pause, start } = await setUp()

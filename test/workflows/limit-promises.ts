@@ -27,17 +27,19 @@ export function limitPromises(): void {
         expect(ms - (begunMs[at] as number)).toBeGreaterThan(1_000)
     })
 
-    it('pauses for everyone after a 429, and shows that to operators', async () => {
+    it('pauses for everyone after a 429, until an operator resumes it', async () => {
       const limit = { name: uniqueName('model'), concurrency: 1 }
       const refusal = new Response(null, { status: 429, headers: { 'Retry-After': '600' } })
-      const flow = await define((run) => run.step('ask', () => Promise.reject(refusal), { limit }))
-      await suspended(await flow.start())
+      let calls = 0
+      const ask = () => (calls++ === 0 ? Promise.reject(refusal) : 'answer')
+      const flow = await define((run) => run.step('ask', ask, { limit, retryDelayMs: 0 }))
+      const refused = await flow.start()
       await expect
         .poll(() => sender.call('queue_limit_list'), { timeout: 30_000 })
         .toContainEqual({
           ...limit,
           permits: 0,
-          hasWaiters: false,
+          hasWaiters: true,
           pausedMs: expect.closeTo(600_000, -5),
         })
       const run = await flow.start()
@@ -45,6 +47,9 @@ export function limitPromises(): void {
       expect((await sender.jobs.details(flow.queue, run.id))?.steps).toMatchObject([
         { state: 'waiting', limit: limit.name, attempts: [] },
       ])
+      expect(await sender.call('queue_limit_resume', limit.name)).toEqual({})
+      expect([await refused.result(), await run.result()]).toEqual(['answer', 'answer'])
+      expect(await sender.call('queue_limit_resume', limit.name)).toEqual({ unchanged: true })
     })
   })
 }

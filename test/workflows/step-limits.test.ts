@@ -128,6 +128,94 @@ describe('a step with a limit', () => {
   })
 
   it.each([
+    ['crashes without storage', {}, 'crash'],
+    ['crashes with storage', STORED, 'crash'],
+    ['stops with storage', STORED, 'stop'],
+  ])('goes on under one limit if the node that has it %s', async (_, settings, end) => {
+    const { fabric, node, pause, start } = await setUp(settings, 3)
+    await fabric.settle(node.declareQueue('mpreg.limits'))
+    let running = 0
+    const ask = () => pause(++running * 1_000, 1).then(() => running--)
+    for (const at of [1, 2])
+      await fabric.settle(
+        fabric.node(at).workflow(`w${at}`, (run) => run.step('ask', ask, { limit: ONE })).ready,
+      )
+    async function expectService(withinMs: number) {
+      const runs = [await start('w1', null, 1), await start('w2', null, 2)]
+      expect(await fabric.settle(Promise.all(runs.map((run) => run.result())), withinMs)).toEqual([
+        1, 1,
+      ])
+    }
+    await expectService(3_000)
+    if (end === 'crash') fabric.crash(0, { silent: true })
+    else await fabric.stop(0)
+    await expectService(90_000)
+    await fabric.start(0)
+    await fabric.advance(60_000)
+    await expectService(3_000)
+  })
+
+  it.each([false, true])(
+    "takes turns with another tenant's descendants (detached: %s)",
+    async (detached) => {
+      const { fabric, node, pause } = await setUp()
+      const begun: string[] = []
+      node.workflow(
+        'agent',
+        async (run, [tenant, width, ...rest]: [string, ...number[]]) => {
+          if (width === undefined)
+            await run.step('ask', () => begun.push(tenant) && pause(1_000), { limit: ONE })
+          const child = (_: unknown, at: number) =>
+            run.child(`${at}`, 'agent', [tenant, ...rest], { detached })
+          await Promise.all(Array.from({ length: width ?? 0 }, child))
+        },
+        { queue: { fairShare: true } },
+      )
+      for (const [fairKey, width] of [
+        ['a', 60],
+        ['b', 60],
+        ['c', 1],
+      ] as const) {
+        await fabric.advance(100)
+        await fabric.settle(node.workflows.start('agent', [fairKey, 2, width], { fairKey }))
+      }
+      await fabric.advance(9_500)
+      expect(begun.slice(0, 6).sort().join('')).toBe('aabbcc')
+      expect(begun.slice(6).join('')).toBe('abab')
+    },
+  )
+
+  it('is refused inside a step of the same limit', async () => {
+    const { fabric, node, start } = await setUp()
+    const steps = { limit: ONE, retries: 0 }
+    node.workflow(
+      'a',
+      async (run) => {
+        const nested = run.step('outer', () =>
+          Promise.resolve().then(() => run.step('inner', () => 1)),
+        )
+        return nested.catch(({ message }) => run.step('next', () => message))
+      },
+      { steps },
+    )
+    expect(await fabric.settle((await start('a')).result(), 1_000)).toContain(
+      "step 'inner' begins inside another step with limit 'model'",
+    )
+  })
+
+  it('is reported once if it waits for a run that needs its permit', async () => {
+    const { fabric, node, start, warnings } = await setUp()
+    const inner = () => node.workflows.start('a', null).then((run) => run.result())
+    node.workflow('a', (run) => run.step('ask', inner, { limit: ONE }))
+    await start('a')
+    const reports = () => warnings().filter((text) => text.includes("all permits of limit 'model'"))
+    await fabric.advance(55_000)
+    expect(reports()).toEqual([])
+    await fabric.advance(200_000)
+    expect(reports()).toHaveLength(1)
+  })
+
+  it.each([
     ['model', "'limit' of step must be"],
     [{ perSecond: 1 }, 'limit needs a name'],
     [{ name: 'a b' }, 'visible ASCII'],

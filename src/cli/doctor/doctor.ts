@@ -23,7 +23,7 @@ import { otherNodes } from '../options/other-nodes.ts'
 import { type FormatFlags, formatOption } from '../output/body-output.ts'
 import { listAt, textAt } from '../output/json-value.ts'
 import { type NextCommand, nextCommands, type WithCommand } from '../output/next-commands.ts'
-import { EXIT_FAILURE, UsageError } from '../output/outcome.ts'
+import { CommandFailure, EXIT_FAILURE, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { type FabricWalk, type UnansweredNode, walkFabric } from './fabric-walk.ts'
 import { knownProblems } from './known-problems.ts'
@@ -66,6 +66,8 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       // the queried node yet.
       const isWhole = isExamined(walk)
       const known = await knownProblems(named.client, found.length === 0 && !isWhole)
+      if (known === undefined && walk.nodes.length === 0 && walk.unreachable.some(isDashboard))
+        throw new CommandFailure(`${named.client.url} did not list its problems. Try again.`)
       const compared = comparedFindings(found, known?.problems ?? [], {
         onlyShown: flags.since !== undefined,
         hasHeardOf: (nodeId) => known?.pending === 0 && named.knows(nodeId),
@@ -80,7 +82,7 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
         format: flags.format ?? 'table',
         named: findings.length > 0 ? await nodeNames(named.client) : (text) => text,
         completed:
-          walk.nodes.length === 0
+          walk.nodes.length === 0 && !walk.unreachable.some(isDashboard)
             ? askAnother(flags)
             : await nextCommands(
                 withCommand,
@@ -137,8 +139,9 @@ async function examineOnce(flags: DoctorFlags): Promise<Examined> {
       : await functionsKnownTo(namedNode(walk, flags).client)
   const exam = examine(
     walk.nodes.map(({ facts }) => facts),
-    // A node that requires a token is running, so it does not count as a fault.
-    walk.unreachable.filter(({ needs_token }) => needs_token !== true),
+    // A node that requires a token or shows its dashboard is running, so it does not count as a
+    // fault.
+    walk.unreachable.filter((one) => !needsToken(one) && !isDashboard(one)),
     {
       observedAt: Date.now() / 1000,
       ...(flags.since !== undefined && { recentSeconds: flags.since }),
@@ -156,9 +159,9 @@ interface NamedNode {
 
 /**
  * Returns the node to query for known problems. It prefers a node from the command line that
- * answered, then any node that answered, and finally the first URL given.
+ * answered, then any node that answered, then a dashboard, and finally the first URL given.
  */
-function namedNode({ nodes }: FabricWalk, flags: DoctorFlags): NamedNode {
+function namedNode({ nodes, unreachable }: FabricWalk, flags: DoctorFlags): NamedNode {
   const urls = monitoringUrls(flags)
   const found = nodes.find(({ client }) => urls.includes(client.url)) ?? nodes[0]
   if (found !== undefined) {
@@ -166,7 +169,7 @@ function namedNode({ nodes }: FabricWalk, flags: DoctorFlags): NamedNode {
     const known = new Set([nodeId, ...peers.map((peer) => peer.node_id)])
     return { client: found.client, nodeId, knows: (id) => known.has(id) }
   }
-  const [url = ''] = urls
+  const url = unreachable.find(isDashboard)?.monitoring_url ?? urls[0] ?? ''
   return {
     client: new MonitorClient({ url, token: tokenOf(flags), timeoutMs: flags.timeout * 1000 }),
     knows: () => false,
@@ -197,6 +200,10 @@ function isExamined({ nodes, unmonitored, unreachable }: FabricWalk): boolean {
     unmonitored.length + unreachable.length === 0 &&
     nodes.every(({ facts }) => facts.uptime_seconds >= WARM_UP_SECONDS)
   )
+}
+
+function isDashboard({ is_dashboard }: UnansweredNode): boolean {
+  return is_dashboard === true
 }
 
 function needsToken({ needs_token }: UnansweredNode): boolean {

@@ -43,7 +43,11 @@ export interface VisitedNode {
 export interface UnansweredNode extends UnreachableNode {
   /** Set if the node is running but requires a valid token. */
   readonly needs_token?: true
+  /** Set for a dashboard on an application's web server, which has problems but no facts. */
+  readonly is_dashboard?: true
 }
+
+type NoFacts = Omit<UnansweredNode, 'monitoring_url' | 'node_id'>
 
 export interface FabricWalk {
   /** The nodes that answered, sorted by id. */
@@ -115,7 +119,9 @@ class Walk {
     const client = new MonitorClient({ url, token, timeoutMs })
     const answer = await factsOf(client, signal)
     if ('error' in answer) {
-      this.#unanswered.push({ node_id: nodeId, monitoring_url: url, ...answer })
+      const mayBeAttached = answer.reason === 'bad_answer' && new URL(url).pathname !== '/'
+      const dashboard = mayBeAttached ? await dashboardAt(client, signal) : undefined
+      this.#unanswered.push({ node_id: nodeId, monitoring_url: url, ...(dashboard ?? answer) })
       return
     }
     const { facts } = answer
@@ -169,7 +175,7 @@ function isPresent({ departed, linked, listed, liveness }: PeerFacts): boolean {
 async function factsOf(
   client: MonitorClient,
   signal: AbortSignal | undefined,
-): Promise<{ facts: NodeFacts } | Pick<UnansweredNode, 'reason' | 'error' | 'needs_token'>> {
+): Promise<{ facts: NodeFacts } | NoFacts> {
   try {
     const { body, status } = await client.getJson('/diagnosis', { signal })
     const other = status === 404 ? await pythonNode(client, signal) : undefined
@@ -199,6 +205,20 @@ async function factsOf(
     if (!(error instanceof CommandFailure)) throw error
     return { reason: reasonOf(error), error: error.message.replace(/^Error: /, '') }
   }
+}
+
+/** Recognizes an attached dashboard, beside which the application answers `/diagnosis` itself. */
+async function dashboardAt(
+  client: MonitorClient,
+  signal: AbortSignal | undefined,
+): Promise<NoFacts | undefined> {
+  const answer = await client.getJson('/mgmt/v1/problems?limit=1', { signal }).catch(() => {})
+  if (answer === undefined) return undefined
+  const reason = 'bad_answer'
+  if (answer.status === 401 || answer.status === 403)
+    return { reason, error: `answered ${answer.status}: it needs a token`, needs_token: true }
+  if (textAt(answer.body, 'health', 'status') === undefined) return undefined
+  return { reason, error: 'a dashboard, and not the monitoring port of a node', is_dashboard: true }
 }
 
 /**

@@ -96,6 +96,8 @@ function withoutToken({ unreachable }: FabricWalk): readonly string[] {
 
 function examinedLine(walk: FabricWalk, pending: number | undefined): string {
   const { nodes, unmonitored } = walk
+  if (nodes.length === 0 && walk.unreachable.some(({ is_dashboard }) => is_dashboard))
+    return 'This is what the dashboard knows. To examine each node too, name a monitoring port.'
   const reporting = withoutToken(walk).length
   const sentences = [
     `Nodes examined: ${nodes.length}.`,

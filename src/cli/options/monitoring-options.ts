@@ -117,7 +117,7 @@ function monitoringUrl(given: string | undefined): string {
     throw new UsageError(
       'Provide --url, or set MPREG_URL or MPREG_MONITORING_URL: a node prints both when it starts.',
     )
-  if (!isHttpUrl(url))
+  if (!isHttpUrl(url) || splitServices(url).length > 1)
     throw new UsageError(
       `'${url}' is not the URL of a monitoring service; those look like http://127.0.0.1:50000.`,
     )
@@ -140,7 +140,9 @@ export async function askNode(_command: Command, acting: Command): Promise<void>
       isNodeUrl(one) ? firstNode(one, (node) => serviceOf(node)) : one
     acting.setOptionValueWithSource(
       'url',
-      typeof url === 'string' ? await named(url) : await thoseThatAnswer(url, named),
+      typeof url === 'string'
+        ? await named(url)
+        : await thoseThatAnswer(url.flatMap(splitServices), named),
       'cli',
     )
     return
@@ -153,6 +155,12 @@ export async function askNode(_command: Command, acting: Command): Promise<void>
     'url',
     acting.options.find(({ long }) => long === '--url')?.parseArg === undefined ? found : [found],
   )
+}
+
+/** Splits a list at its commas. A list of only nodes stays whole, because one of them is enough. */
+function splitServices(list: string): string[] {
+  const urls = list.split(/,\s*(?=\w+:\/\/)/)
+  return urls.every(isNodeUrl) ? [list] : urls
 }
 
 /** Returns whether a URL points to a node rather than to a monitoring service. */

@@ -2,6 +2,7 @@
 import {
   backoffMs,
   currentContext,
+  currentOwner,
   describeThrown,
   type InContext,
   runOwningRejections,
@@ -11,6 +12,7 @@ import {
   encodeValidated,
   JOB_RESULT_CHARACTERS_MAX,
   RawJson,
+  type StepLimit,
   type StepRecord,
   type StoredError,
   storedError,
@@ -48,6 +50,7 @@ export class CodeStep extends OpenStep {
     super(init)
     this.#work = work
     this.#options = options
+    if (options.limit?.concurrency !== undefined) refuseNesting(this.name, options.limit)
     this.#gate = options.limit && new LimitGate(init.host, options.limit)
   }
 
@@ -137,7 +140,8 @@ export class CodeStep extends OpenStep {
       if (store.failure !== undefined) return undefined
       if (this.cancellation !== undefined)
         return { ...this.cancelled({ started_at }), output: output.id }
-      const failure = await this.#failed(attempt, error, permit?.pauseMs ?? 0, output)
+      const pauseMs = permit === undefined ? 0 : await permit.reportPause()
+      const failure = await this.#failed(attempt, error, pauseMs, output)
       // A compensation must not run beside an attempt that has timed out.
       if (failure.state === 'failed') await this.#attempt?.over
       return { ...failure, started_at, attempt, nested_ms }
@@ -172,6 +176,7 @@ export class CodeStep extends OpenStep {
     }
     // The work may leave promises behind, and its result must count although one of them fails.
     const owner = {
+      limitName: this.#options.limit?.name,
       unhandled: (_: unknown, error: unknown) => deps.report(error, store.message.messageId),
     }
     const owned = async () => runOwningRejections(owner, callStepWork.bind(null, this.#work, step))
@@ -242,7 +247,13 @@ export class CodeStep extends OpenStep {
   #encoded(value: unknown): RawJson | undefined {
     if (value === undefined) return undefined
     const { client, hasExactTypes, workflow } = this.host.deps
-    if (!hasExactTypes) client.valueWarnings.sample('a step result of workflow', workflow, value)
+    if (Object.prototype.toString.call(value).endsWith('Generator]'))
+      this.host.deps.adviseOnce(
+        'generator',
+        `step '${this.name}' returned a generator, whose code never runs. To stream, use an async function that calls output.write(chunk)`,
+      )
+    else if (!hasExactTypes)
+      client.valueWarnings.sample('a step result of workflow', workflow, value)
     let text: string
     try {
       text = encodeValidated(
@@ -258,6 +269,17 @@ export class CodeStep extends OpenStep {
       `the result of step '${this.name}' has ${text.length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}: return a reference to the data instead`,
     )
   }
+}
+
+/**
+ * @throws {WorkflowDefinitionError} If the caller is an attempt that has a permit of this limit.
+ */
+function refuseNesting(step: string, { name }: StepLimit): void {
+  const owner = currentOwner()
+  if (owner !== undefined && 'limitName' in owner && owner.limitName === name)
+    throw new WorkflowDefinitionError(
+      `step '${step}' begins inside another step with limit '${name}', and could wait forever for that step's permit: begin it outside that step`,
+    )
 }
 
 function callStepWork(work: (step: Step) => unknown, step: Step): unknown {

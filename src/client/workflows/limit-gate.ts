@@ -11,7 +11,8 @@ import {
   workflowQueue,
 } from '../../wire/browser.ts'
 import { ClientClosedError } from '../errors.ts'
-import { mayPass } from '../queue/delivery-requests.ts'
+import { isUnknownToNode, mayPass } from '../queue/delivery-requests.ts'
+import { laneOf } from './lanes.ts'
 import type { Move, StepChange, StepHost } from './open-step.ts'
 import { askLimit, Permit } from './permit.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
@@ -68,7 +69,7 @@ export class LimitGate {
     const started_at = waiting?.limit === undefined ? store.now() : waiting.started_at
     const ticket =
       waiting?.limit?.ticket ??
-      `${started_at.toFixed(3).padStart(16, '0')}-${deps.env.random.ulid()}`
+      `${laneOf(store)}-${started_at.toFixed(3).padStart(16, '0')}-${deps.env.random.ulid()}`
     const permit = new Permit(deps, this.#limit)
     this.#ticket = ticket
     this.#asking = new AbortController()
@@ -108,9 +109,9 @@ export class LimitGate {
     } catch (cause) {
       if (cause instanceof ClientClosedError) throw cause
       const problem = `limit '${this.#limit.name}' cannot be used (${describeThrown(cause).message})`
-      const remedy = 'limits need nodes of release 0.5.0 or later'
-      if (!mayPass(cause)) throw new WorkflowDefinitionError(`${problem}: ${remedy}`, { cause })
-      deps.adviseOnce('limit', `${problem}, so its steps wait until it can`)
+      const remedy = isUnknownToNode(cause) ? ': limits need nodes of release 0.5.0 or later' : ''
+      if (!mayPass(cause)) throw new WorkflowDefinitionError(problem + remedy, { cause })
+      deps.adviseOnce('limit', `${problem}, so its steps wait until it can${remedy}`)
       return undefined
     }
   }

@@ -46,8 +46,21 @@ export class Permit {
   }
 
   /** What is left of the pause that the attempt's error has asked for. */
-  get pauseMs(): number {
+  get #pauseMs(): number {
     return Math.max(0, this.#pausedUntilMs - this.#env.clock.monotonic())
+  }
+
+  /**
+   * Makes sure that the limit is paused before the step asks again. Resolves with the time for
+   * which the step must pause by itself, which is 0 unless the limit is unreachable.
+   */
+  async reportPause(): Promise<number> {
+    const pauseMs = this.#pauseMs
+    if (pauseMs === 0) return 0
+    return this.#ask({ to: 'release', permit: this.#id, pauseMs }).then(
+      () => 0,
+      () => this.#pauseMs,
+    )
   }
 
   /** Keeps the permit for an attempt that has begun, until it is over. */
@@ -68,7 +81,7 @@ export class Permit {
     const endMs = Math.max(clock.monotonic() + PERMIT_LEASE_MS, this.#pausedUntilMs)
     for (let failures = 1; clock.monotonic() < endMs; failures++) {
       try {
-        await this.#ask({ to: 'release', permit: this.#id, pauseMs: this.pauseMs })
+        await this.#ask({ to: 'release', permit: this.#id, pauseMs: this.#pauseMs })
         return
       } catch (error) {
         if (!mayPass(error)) return

@@ -9,6 +9,7 @@ import { CodeStep } from './code-step.ts'
 import type { Execution } from './execution.ts'
 import { noteName } from './history.ts'
 import { JobStep } from './job-step.ts'
+import { laneHeaders } from './lanes.ts'
 import { NEVER, type OpenStep, type StepInit } from './open-step.ts'
 import { NowStep, SleepStep, UuidStep } from './time-steps.ts'
 import { WaitStep } from './wait-step.ts'
@@ -133,7 +134,8 @@ export class Run {
         'child',
         `cancelling a run does not reach its child '${name}'. Pass cancellation: 'unwind' to workflow()`,
       )
-    const options = { ...others, messageId, [MUST_EXIST]: true }
+    const headers = { ...others.headers, ...laneHeaders(this.#execution.store) }
+    const options = { ...others, headers, messageId, [MUST_EXIST]: true }
     const job = { queue: workflowQueue(workflow), payload, options, isDetached, isChild: true }
     return this.#begin(name, 'job', (init) => new JobStep(init, job))
   }

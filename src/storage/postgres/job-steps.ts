@@ -135,15 +135,17 @@ const signalJob = statement<Signalling, Signalled>(`
     (SELECT CASE WHEN state = 'suspended' THEN envelope ->> 'wait' END
       FROM mpreg.job WHERE queue = @queue AND name = @id) AS wait`)
 
-/** These signals have been accepted, so they may take a run beyond its usual number. */
-const deliverSignals = statement<object, { queue: number }>(`
-  SELECT DISTINCT queue FROM mpreg.deliver_signals(${WOKEN_AT_ONCE}, ${5 * JOB_STEPS_MAX}) AS queue`)
-
+/**
+ * It also delivers the signals of committed transactions. Those have been accepted, so they may
+ * take a run beyond its usual number.
+ */
 const resumeDue = statement<{ wakeFloor: number | null }, { queue: number }>(`
   WITH due AS MATERIALIZED (
     SELECT j FROM mpreg.job j WHERE state = 'suspended' AND wake BETWEEN ${WAKE_FLOOR} AND now()
     ORDER BY wake LIMIT ${WOKEN_AT_ONCE} FOR NO KEY UPDATE SKIP LOCKED)
-  SELECT (j).queue, mpreg.resume_job(j)::text FROM due`)
+  SELECT (j).queue, mpreg.resume_job(j)::text FROM due
+  UNION ALL
+  SELECT queue, NULL FROM mpreg.deliver_signals(${WOKEN_AT_ONCE}, ${5 * JOB_STEPS_MAX}) AS queue`)
 
 const deleteBlocked = statement<OneJob>(`
   DELETE FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
@@ -177,7 +179,7 @@ export class PostgresJobSteps {
       }),
   })
 
-  /** Resumes the due jobs of all queues, and resolves with the numbers of their queues. */
+  /** Resumes the jobs that are due or have a committed signal, and resolves with their queues. */
   readonly wakeDue = gathered<void, number[]>({
     weightMax: Number.POSITIVE_INFINITY,
     weightOf: () => 1,
@@ -200,11 +202,6 @@ export class PostgresJobSteps {
       name: JSON.stringify(signal.name),
     })
     return row as Signalled
-  }
-
-  /** Delivers the signals of committed transactions, and resolves with their queues. */
-  async deliverSignals(): Promise<number[]> {
-    return (await deliverSignals(this.#query, {})).map(({ queue }) => queue)
   }
 
   async restart(restarting: Restarting): Promise<boolean> {

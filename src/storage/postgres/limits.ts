@@ -17,11 +17,13 @@ interface Read extends Pick<StoredLimit, 'nowMs' | 'state'> {
   readonly texts: string
 }
 
-const readLimit = statement<Place & { max: number }, Read>(`
+const readLimit = statement<Place & { after: string; max: number }, Read>(`
   SELECT ${NOW_MS} AS "nowMs",
     (SELECT value FROM mpreg.pair WHERE namespace = @limits AND key = @name) AS state,
     to_json(ARRAY(
-      SELECT value FROM mpreg.pair WHERE namespace = @line ORDER BY key LIMIT @max))::text AS texts`)
+      SELECT value FROM mpreg.pair
+      WHERE namespace = @line AND key > @after
+      ORDER BY key LIMIT @max))::text AS texts`)
 
 const swapLimit = statement<Place & LimitChange & { tickets: string[]; waiters: string[] }>(`
   WITH swapped AS (
@@ -57,8 +59,8 @@ export class PostgresLimitTable implements LimitTable {
     this.#limits = `limits of ${encodeURIComponent(cluster)}`
   }
 
-  async read(name: string, max: number): Promise<StoredLimit> {
-    const [row] = await readLimit(this.#query, { ...this.#placeOf(name), max })
+  async read(name: string, after: string, max: number): Promise<StoredLimit> {
+    const [row] = await readLimit(this.#query, { ...this.#placeOf(name), after, max })
     const { nowMs, state, texts } = row as Read
     return { nowMs, state, waiters: JSON.parse(texts) }
   }

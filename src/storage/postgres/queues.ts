@@ -320,11 +320,10 @@ export class PostgresQueueTables {
     )
     const failed = await deliveries.reclaimOverdue(this.#query, this.#scope)
     const promoted = await deliveries.promoteDelayed(this.#query, this.#scope)
-    const signalled = await this.jobs.steps.deliverSignals()
     const resumed = await this.jobs.steps.wakeDue()
     await this.#removeReplaced([...returned, ...failed])
     const ready = [...returned, ...promoted].map(({ queue }) => queue)
-    return { failed, ready: [...new Set([...ready, ...signalled, ...resumed])] }
+    return { failed, ready: [...new Set([...ready, ...resumed])] }
   }
 
   /**

@@ -43,6 +43,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
   includedRights: {
     queue_declare: ['queue_update'],
     queue_list: ['queue_counts', 'queue_limit_list'],
+    queue_resume: ['queue_limit_resume'],
     queue_send: ['queue_prepare_send', 'queue_send_many'],
     queue_receive: [
       'queue_ack',

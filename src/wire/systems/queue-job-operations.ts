@@ -354,6 +354,11 @@ export const JOB_OPERATIONS = {
     },
     output: output<LimitAnswer>(),
   },
+  queue_limit_resume: {
+    summary: 'Ends the pause that a 429 has caused in a limit of steps.',
+    input: { name: required<string>('str', 'the name of the limit'), ...atLimits },
+    output: output<{ readonly unchanged?: true }>(),
+  },
   queue_limit_list: {
     summary: 'Lists the limits that steps are using, with their permits and pauses.',
     input: atLimits,

@@ -11,6 +11,8 @@ export const PERMIT_LEASE_MS = 10_000
 /** The highest rate and concurrency. Each change of a limit rewrites all of its permits. */
 export const LIMIT_MAX = 1_000
 export const LIMIT_PAUSE_MS_MAX = 900_000
+/** A ticket begins with its lane, which is a hash of the run's tenant of this length. */
+export const LANE_CHARACTERS = 8
 
 export interface StepLimit {
   /** All steps that give this name share the limit, in all workflows of the cluster. */
@@ -39,7 +41,7 @@ export const STEP_LIMIT_RULES = {
 
 /** A step that waits. When its turn comes, its run gets a signal with the name of its ticket. */
 export interface LimitWaiter {
-  /** Waiters are served in the order of their tickets. */
+  /** Lanes take turns, and each serves its waiters in the order of their tickets. */
   readonly ticket: string
   readonly queue: string
   readonly run: string

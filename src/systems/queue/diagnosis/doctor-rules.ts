@@ -14,7 +14,7 @@ import {
   shellCommand,
   subjects,
 } from '../../../telemetry/index.ts'
-import { programIn } from '../../../wire/index.ts'
+import { programIn, workflowOfQueue } from '../../../wire/index.ts'
 import type { Failing, QueueFacts } from '../front/counts/fact-types.ts'
 import { consumerName, faultsOf, isUnattended, type QueueFault } from './faults.ts'
 
@@ -177,7 +177,7 @@ export const queueRules = [
       ),
     ],
     remedy: ({ queue: { dead_letters: dead, name } }) =>
-      `Start the consumer of '${name}'${dead > 0 ? `, and then redrive the dead letters with ${commands.queueRedrive(name)}` : ''}. Delete the queue if it is no longer needed.`,
+      `Start the consumer of '${name}'${dead > 0 ? `, and then ${repairText(name, ' with')}` : ''}. Delete the queue if it is no longer needed.`,
     command: whyMessagesDied,
     effects: (one) => [
       // The consumers may be taking messages from another queue with the same name.
@@ -242,7 +242,7 @@ export const queueRules = [
       ),
     ],
     remedy: ({ cluster, queue }) =>
-      `Fix the cause of this error.${failedJobsText(cluster, queue)}${queue.dead_letters > 0 ? ` Then redrive the dead letters: ${commands.queueRedrive(queue.name)}` : ''}`,
+      `Fix the cause of this error.${failedJobsText(cluster, queue)}${queue.dead_letters > 0 ? ` Then ${repairText(queue.name, ':')}` : ''}`,
     command: whyMessagesDied,
   }),
   rule({
@@ -278,7 +278,7 @@ export const queueRules = [
     causes: causesOfDeaths,
     summary: ({ queue }) => {
       const [first] = deathsByError(queue)
-      return `Messages of queue '${queue.name}' are failing, and it has ${counted(Math.max(queue.dead_letters, first?.[1] ?? 0), 'dead letter')}. A frequent error is: ${asSentence(first?.[0] ?? 'unknown')}`
+      return `Messages of queue '${queue.name}' are failing, and it has ${counted(queue.dead_letters || (first?.[1] ?? 0), 'dead letter')}. A frequent error is: ${asSentence(first?.[0] ?? 'unknown')}`
     },
     evidence: ({ nodes, queue }) => [
       countsLine(nodes, queue),
@@ -288,10 +288,18 @@ export const queueRules = [
     ],
     remedy: ({ cluster, queue }) =>
       DEATH_REMEDIES[deathsByError(queue)[0]?.[0] ?? ''] ??
-      `Fix the cause of this error.${failedJobsText(cluster, queue)} Then redrive the dead letters: ${commands.queueRedrive(queue.name)}`,
+      `Fix the cause of this error.${failedJobsText(cluster, queue)} Then ${repairText(queue.name, ':')}`,
     command: ({ node, queue }) => commands.queueDeadLetters(queue.name, node),
   }),
 ]
+
+/** A retry of a run is refused, with the reason, if the run has undone its steps. */
+function repairText(queue: string, beforeCommand: string): string {
+  const workflow = workflowOfQueue(queue)
+  return workflow === undefined
+    ? `redrive the dead letters${beforeCommand} ${commands.queueRedrive(queue)}`
+    : `start a new run for each failed one that has cleaned up, and retry the others${beforeCommand} ${shellCommand('mpreg workflow retry', workflow, ['ID'])}`
+}
 
 function failedJobsText(cluster: string, { has_jobs: hasJobs, name }: QueueFacts): string {
   const command = commands.jobList(`${cluster}/${name}`, 'failed')

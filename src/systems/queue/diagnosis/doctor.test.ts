@@ -195,6 +195,21 @@ describe('the doctor on queues', () => {
     ])
   })
 
+  const dying = { consumers: 1, dead_letters: 3, deaths: [{ reason: 'no', count: 4, last_at: 1 }] }
+
+  it.each([{}, failing, dying])(
+    'advises no redrive for runs, which may have cleaned up (%#)',
+    (queue) => {
+      expect(findingsOf({ ...queue, name: 'workflow.order' })[0]?.remedy).toMatch(
+        /start a new run.* mpreg workflow retry order ID/,
+      )
+    },
+  )
+
+  it('counts a message that has died twice as one dead letter', () => {
+    expect(findingsOf(dying)[0]?.summary).toContain('3 dead letters')
+  })
+
   it('explains a queue that is full, or fills, by what keeps its consumers from working', () => {
     const full = findingsOf({ ...hanging, waiting: 10 })
     expect(full.map(({ causes, code, effects }) => [code, causes, effects])).toEqual([

@@ -1,14 +1,16 @@
 /**
  * The doctor's rules for queues: problems within a queue (doctor-rules.ts), names that several
- * queues share (division-doctor.ts), and queues whose nodes are down (absence-doctor.ts).
+ * queues share (division-doctor.ts), queues whose nodes are down (absence-doctor.ts), and paused
+ * limits of steps (limit-doctor.ts).
  */
 import { doctorOf, factsOf } from '../../../telemetry/index.ts'
 import { queueFactsCheck } from '../front/counts/fact-types.ts'
 import { type AbsenceFacts, absenceFacts, absenceRules } from './absence-doctor.ts'
 import { type DivisionFacts, divisionFacts, divisionRules } from './division-doctor.ts'
 import { type QueueListFacts, queueRules } from './doctor-rules.ts'
+import { type LimitFacts, limitFacts, limitPaused } from './limit-doctor.ts'
 
-export interface QueueNodeFacts extends AbsenceFacts, DivisionFacts, QueueListFacts {}
+export interface QueueNodeFacts extends AbsenceFacts, DivisionFacts, LimitFacts, QueueListFacts {}
 
 const { listOf, optional, record } = factsOf
 
@@ -16,7 +18,8 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
   record<QueueNodeFacts>({
     ...absenceFacts,
     ...divisionFacts,
+    ...limitFacts,
     queues: optional(listOf(queueFactsCheck)),
   }),
-  [...queueRules, ...divisionRules, ...absenceRules],
+  [...queueRules, ...divisionRules, ...absenceRules, limitPaused],
 )

@@ -60,6 +60,14 @@ export const queueChanges: Readonly<Record<string, ChangesOf>> = {
       done === undefined ? [] : [[fun, changeOf(fun as QueueOperationName, done)]],
     ),
   ),
+  queue_limit_resume: ([name, , isLocal]) =>
+    isLocal
+      ? undefined
+      : {
+          what: `limit ${name}`,
+          done: 'resumed',
+          isUnchanged: (answer) => read(answer).unchanged === true,
+        },
   queue_trust_cluster: ([cluster]) => ({
     what: `cluster ${cluster}`,
     done: 'trusted again with votes on messages',

@@ -1,11 +1,15 @@
-/** The functions with which workers use the limits of steps, and operators list them. */
+/** The functions with which workers use the limits of steps, and operators manage them. */
 import { optionProblem } from '../../../base/index.ts'
 import { LIMITS_QUEUE, type LimitRequest, STEP_LIMIT_RULES } from '../../../wire/index.ts'
 import type { SystemFunction, SystemHost } from '../../contract/index.ts'
 import { isMessageId } from '../front/config.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import type { NodeLimits } from '../limits/node-limits.ts'
-import { type QueueAccess, QueueNotFoundError } from '../serving/queue-access.ts'
+import {
+  type QueueAccess,
+  QueueNotFoundError,
+  QueueUnreachableError,
+} from '../serving/queue-access.ts'
 import { operation } from './queue-operation.ts'
 
 export function limitFunctions(
@@ -28,6 +32,7 @@ export function limitFunctions(
       try {
         return await ask()
       } catch (error) {
+        if (error instanceof QueueUnreachableError) limits.takeOverSoon()
         if (isLocal || !(error instanceof QueueNotFoundError)) throw error
       }
       // The node declares the queue, because a worker may lack the right to.
@@ -36,16 +41,35 @@ export function limitFunctions(
       })
       return declaring.then(ask)
     }),
-    operation('queue_limit_list', async ({ local_only: isLocal }, call) => {
-      const list = () => limits.list()
-      try {
-        return await access.at(LIMITS_QUEUE, isLocal, call, () => ({}), list, cluster)
-      } catch (error) {
-        if (error instanceof QueueNotFoundError) return []
-        throw error
-      }
+    operation('queue_limit_list', ({ local_only: isLocal }, call) =>
+      unlessUnused([], () =>
+        access.at(
+          LIMITS_QUEUE,
+          isLocal,
+          call,
+          () => ({}),
+          () => limits.list(),
+          cluster,
+        ),
+      ),
+    ),
+    operation('queue_limit_resume', ({ local_only: isLocal, name }, call) => {
+      const resume = async () => ((await limits.resume(name)) ? {} : { unchanged: true })
+      return unlessUnused({ unchanged: true }, () =>
+        access.at(LIMITS_QUEUE, isLocal, call, () => ({ name }), resume, cluster),
+      )
     }),
   ]
+}
+
+/** Resolves with `otherwise` if no step of the cluster has used a limit yet. */
+async function unlessUnused(otherwise: unknown, ask: () => unknown): Promise<unknown> {
+  try {
+    return await ask()
+  } catch (error) {
+    if (error instanceof QueueNotFoundError) return otherwise
+    throw error
+  }
 }
 
 function isRequest(request: LimitRequest): boolean {

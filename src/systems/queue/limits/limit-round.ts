@@ -13,14 +13,17 @@ import {
   PERMIT_LEASE_MS,
   type StepLimit,
 } from '../../../wire/index.ts'
+import { endOfLane, inTurns, type LinePage, WAITERS_READ } from './turns.ts'
 
-/** A round sees this many of the stored waiters. */
-export const WAITERS_READ = 100
 /** How long a place is reserved for a waiter whose run has been woken. */
 const OFFER_MS = 3_000
 /** It begins when a lease is found expired, so that workers can renew after an outage. */
 const GRACE_MS = 5_000
 const IDLE_KEPT_MS = 60_000
+const QUEUES_MAX = 20
+
+/** Only operators may resume a limit. */
+export type RoundRequest = LimitRequest | { readonly to: 'resume' }
 
 interface Permit {
   readonly untilMs: number
@@ -40,11 +43,16 @@ export interface LimitState {
   readonly version: number
   readonly permits: readonly (readonly [id: string, Permit])[]
   readonly offers: readonly Offer[]
-  /** Up to two of the queues that have asked since the line was last empty. */
+  /** The first of the queues that have asked since the line was last empty. */
   readonly queues: readonly string[]
   /** The times by which the attempts of the present window had begun. */
   readonly begunMs: readonly number[]
+  readonly pausedSinceMs: number
   readonly pausedUntilMs: number
+  /** The end of the lane that had the last turn. */
+  readonly cursor: string
+  /** When a permit was last granted. */
+  readonly grantedMs: number
   /** When the next round is due even without a request. It is null if no step waits. */
   readonly dueMs: number | null
 }
@@ -57,11 +65,18 @@ export class LimitRound {
   readonly #offers: Map<string, Offer>
   readonly #queues: Set<string>
   readonly #begunMs: number[]
+  #pausedSinceMs: number
   #pausedUntilMs: number
+  #cursor: string
+  #grantedMs: number
   /** The known waiters by ticket. Those that are asking now have the id of their permit. */
   readonly #line: Map<string, LimitWaiter & { readonly permit?: string }>
-  /** Set if the storage may have waiters after this ticket, whom no later one may overtake. */
-  readonly #lastRead: string | undefined
+  /**
+   * The first page begins at the head of the line. If it is full, a second begins at the cursor.
+   */
+  readonly #pages: readonly LinePage[]
+  /** The tickets of those that come for their offer, and so have had their turn. */
+  readonly #accepted: string[] = []
   /** The changes of the stored waiters, by ticket. */
   readonly joined = new Map<string, LimitWaiter>()
   readonly left = new Set<string>()
@@ -71,7 +86,7 @@ export class LimitRound {
   constructor(
     limit: StepLimit,
     state: LimitState | null,
-    waiters: readonly LimitWaiter[],
+    pages: readonly LinePage[],
     nowMs: number,
   ) {
     this.#nowMs = nowMs
@@ -82,12 +97,15 @@ export class LimitRound {
     this.#queues = new Set(state?.queues)
     this.#begunMs = state?.begunMs.filter((ms) => ms + this.#windowMs > nowMs) ?? []
     this.#pausedUntilMs = state?.pausedUntilMs ?? 0
-    this.#line = new Map(waiters.map((waiter) => [waiter.ticket, waiter]))
-    this.#lastRead = waiters[WAITERS_READ - 1]?.ticket
+    this.#pausedSinceMs = state?.pausedSinceMs ?? nowMs
+    this.#cursor = state?.cursor ?? ''
+    this.#grantedMs = state?.grantedMs ?? nowMs
+    this.#line = new Map(pages.flatMap(({ waiters }) => waiters.map((one) => [one.ticket, one])))
+    this.#pages = pages
   }
 
   /** Call it once. Returns the new state. */
-  decide(requests: readonly LimitRequest[]): LimitState {
+  decide(requests: readonly RoundRequest[]): LimitState {
     for (const request of requests) this.#apply(request)
     this.#expirePermits()
     this.#expireOffers()
@@ -99,8 +117,11 @@ export class LimitRound {
       permits: [...this.#permits],
       offers: [...this.#offers.values()],
       begunMs: this.#begunMs,
+      pausedSinceMs: this.#pausedSinceMs,
       pausedUntilMs: this.#pausedUntilMs,
-      queues: dueMs === null ? [] : [...this.#queues].slice(0, 2),
+      cursor: this.#cursor,
+      grantedMs: this.#grantedMs,
+      queues: dueMs === null ? [] : [...this.#queues].slice(0, QUEUES_MAX),
       dueMs,
     }
   }
@@ -123,12 +144,12 @@ export class LimitRound {
     return Math.ceil(1000 / Math.min(1, this.#limit.perSecond ?? 1)) + 1
   }
 
-  #apply(request: LimitRequest): void {
+  #apply(request: RoundRequest): void {
     switch (request.to) {
       case 'take': {
         const { permit, queue, run, ticket } = request
         if (this.has(permit)) break
-        this.#offers.delete(ticket)
+        if (this.#offers.delete(ticket)) this.#accepted.push(ticket)
         this.left.delete(ticket)
         this.#queues.add(queue)
         if (!this.#line.has(ticket)) this.joined.set(ticket, { ticket, queue, run })
@@ -143,6 +164,7 @@ export class LimitRound {
         break
       case 'release': {
         const untilMs = this.#nowMs + Math.min(Math.ceil(request.pauseMs) + 1, LIMIT_PAUSE_MS_MAX)
+        if (request.pauseMs > 0 && !this.isPaused) this.#pausedSinceMs = this.#nowMs
         if (request.pauseMs > 0) this.#pausedUntilMs = Math.max(this.#pausedUntilMs, untilMs)
         this.#end(request.permit)
         break
@@ -150,6 +172,9 @@ export class LimitRound {
       case 'leave':
         this.#offers.delete(request.ticket)
         this.#leave(request.ticket)
+        break
+      case 'resume':
+        this.#pausedUntilMs = 0
         break
       default:
         request satisfies never
@@ -199,16 +224,22 @@ export class LimitRound {
   }
 
   #serve(): void {
-    const first = [...this.#line.values()]
-      .filter(({ ticket }) => ticket <= (this.#lastRead ?? ticket))
-      .sort((a, b) => (a.ticket < b.ticket ? -1 : 1))
-    for (const { permit, ...waiter } of first.slice(0, this.#free())) {
-      this.#leave(waiter.ticket)
-      if (permit !== undefined) this.#lease(permit, { hasBegun: false })
-      else {
-        this.#offers.set(waiter.ticket, { ...waiter, untilMs: this.#nowMs + OFFER_MS })
-        this.called.push(waiter)
-      }
+    for (const ticket of this.#accepted.slice(0, this.#free())) this.#admit(ticket)
+    for (const ticket of inTurns(this.#line.keys(), this.#pages, this.#cursor).take(this.#free())) {
+      this.#admit(ticket)
+      this.#cursor = endOfLane(ticket)
+    }
+  }
+
+  #admit(ticket: string): void {
+    const waiter = this.#line.get(ticket)
+    this.#leave(ticket)
+    if (waiter?.permit !== undefined) {
+      this.#lease(waiter.permit, { hasBegun: false })
+      this.#grantedMs = this.#nowMs
+    } else if (waiter !== undefined) {
+      this.#offers.set(ticket, { ...waiter, untilMs: this.#nowMs + OFFER_MS })
+      this.called.push(waiter)
     }
   }
 
@@ -222,8 +253,9 @@ export class LimitRound {
   }
 
   #dueMs(): number | null {
-    if (this.#lastRead !== undefined && this.#free() > 0) return this.#nowMs
-    if (this.#lastRead === undefined && this.#line.size + this.#offers.size === 0) return null
+    const hasUnread = this.#pages[0]?.waiters.length === WAITERS_READ
+    if (hasUnread && this.#free() > 0) return this.#nowMs
+    if (!hasUnread && this.#line.size + this.#offers.size === 0) return null
     return Math.min(
       ...[...this.#permits.values(), ...this.#offers.values()].map(({ untilMs }) => untilMs),
       ...(this.isPaused ? [this.#pausedUntilMs] : this.#begunMs.map((ms) => ms + this.#windowMs)),

@@ -7,22 +7,29 @@ import {
   type JobState,
   LIMITS_QUEUE,
   type LimitAnswer,
-  type LimitRequest,
   type LimitStatus,
   type LimitWaiter,
   type StepLimit,
 } from '../../../wire/index.ts'
 import type { SystemHost } from '../../contract/index.ts'
+import type { PausedLimit } from '../diagnosis/limit-doctor.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
-import { LimitRound, type LimitState, WAITERS_READ } from './limit-round.ts'
+import { LimitRound, type LimitState, type RoundRequest } from './limit-round.ts'
+import { type LinePage, WAITERS_READ } from './turns.ts'
 
 /** A sweep finds the rounds that have failed, or whose timer was lost with its node. */
 const SWEEP_MS = 5_000
+/**
+ * The limits' node has this long to restart. The jitter lets one node take over before the others.
+ */
+const TAKE_OVER = { afterMs: 25_000, jitterMs: 5_000 }
+const STALLED_MS = 60_000
+const PAUSES_REPORTED_MAX = 25
 
 interface Asked extends PromiseWithResolvers<LimitAnswer> {
   readonly limit: StepLimit
   /** It is undefined if only the time has come. */
-  readonly request: LimitRequest | undefined
+  readonly request: RoundRequest | undefined
 }
 
 export class NodeLimits {
@@ -32,7 +39,12 @@ export class NodeLimits {
   readonly #asked = new Map<string, Asked[]>()
   readonly #timers = new Map<string, Cancel>()
   #stopSweeping: Cancel | undefined
+  #cancelTakeOver: Cancel | undefined
   #isClosed = false
+  /** The limits that were reported as stalled, until their lines are empty. */
+  #stalled = new Set<string>()
+  /** The pauses that the last sweep has found, for the doctor. */
+  paused: readonly PausedLimit[] = []
 
   constructor(host: SystemHost) {
     this.#host = host
@@ -50,11 +62,12 @@ export class NodeLimits {
   close(): void {
     this.#isClosed = true
     this.#stopSweeping?.()
+    this.#cancelTakeOver?.()
     for (const cancel of this.#timers.values()) cancel()
   }
 
   /** Resolves when the change is stored. Requests that come during a round share the next one. */
-  ask(limit: StepLimit, request?: LimitRequest): Promise<LimitAnswer> {
+  ask(limit: StepLimit, request?: RoundRequest): Promise<LimitAnswer> {
     const asked = { limit, request, ...Promise.withResolvers<LimitAnswer>() }
     const next = this.#asked.get(limit.name)
     if (next === undefined) void this.#runRounds(limit.name, [asked])
@@ -69,6 +82,28 @@ export class NodeLimits {
       const pausedMs = Math.max(0, pausedUntilMs - nowMs)
       const held = permits.filter(([, { untilMs }]) => untilMs > nowMs)
       return { ...limit, permits: held.length, hasWaiters: dueMs !== null, pausedMs }
+    })
+  }
+
+  /** Resolves with false if no limit of this name is paused. */
+  async resume(name: string): Promise<boolean> {
+    if (!(await this.list()).some((one) => one.name === name && one.pausedMs > 0)) return false
+    await this.ask({ name }, { to: 'resume' })
+    this.paused = this.paused.filter((one) => one.name !== name)
+    return true
+  }
+
+  /**
+   * Called when the node with the limits is unreachable. If no reachable node has them a while
+   * later, this node starts them empty. The two queues are merged if the other node returns.
+   */
+  takeOverSoon(): void {
+    if (this.#isClosed) return
+    const { random, timers } = this.#host.env
+    const afterMs = TAKE_OVER.afterMs + random.next() * TAKE_OVER.jitterMs
+    this.#cancelTakeOver ??= timers.after(afterMs, () => {
+      this.#cancelTakeOver = undefined
+      this.#host.call('queue_create', { queue_name: LIMITS_QUEUE, force: true }).catch(this.#report)
     })
   }
 
@@ -92,12 +127,16 @@ export class NodeLimits {
   }
 
   async #round(name: string, batch: readonly Asked[]): Promise<boolean> {
-    const { nowMs, state: before, waiters } = await this.#table.read(name, WAITERS_READ)
+    const { nowMs, state: before, waiters } = await this.#table.read(name, '', WAITERS_READ)
     const old = JSON.parse(before ?? 'null') as LimitState | null
     const taker = batch.findLast(({ request }) => request?.to === 'take')
     const { limit } = taker ?? old ?? (batch[0] as Asked)
-    const line = waiters.map((text) => JSON.parse(text) as LimitWaiter)
-    const round = new LimitRound(limit, old, line, nowMs)
+    const pages = [pageOf('', waiters)]
+    if (waiters.length === WAITERS_READ && old?.cursor) {
+      const further = await this.#table.read(name, old.cursor, WAITERS_READ)
+      pages.push(pageOf(old.cursor, further.waiters))
+    }
+    const round = new LimitRound(limit, old, pages, nowMs)
     const wasPaused = round.isPaused
     const state = round.decide(batch.flatMap(({ request }) => request ?? []))
     const change = {
@@ -142,10 +181,38 @@ export class NodeLimits {
 
   async #sweep(): Promise<void> {
     const { nowMs, states } = await this.#table.list()
-    for (const state of states.map((text) => JSON.parse(text) as LimitState)) {
-      if (state.dueMs === null) continue
-      if (state.dueMs <= nowMs || !this.#timers.has(state.limit.name)) this.#schedule(state, nowMs)
+    const all = states.map((text) => JSON.parse(text) as LimitState)
+    const reported = this.#stalled
+    this.#stalled = new Set()
+    for (const state of all) {
+      const { dueMs, limit } = state
+      if (dueMs === null) continue
+      if (dueMs <= nowMs || !this.#timers.has(limit.name)) this.#schedule(state, nowMs)
+      if (reported.has(limit.name)) this.#stalled.add(limit.name)
+      else this.#warnIfStalled(state, nowMs)
     }
+    const wallOf = (ms: number) => this.#host.env.clock.wall() + (ms - nowMs) / 1000
+    this.paused = all
+      .filter(({ pausedUntilMs }) => pausedUntilMs > nowMs)
+      .slice(0, PAUSES_REPORTED_MAX)
+      .map(({ limit: { name }, pausedSinceMs = nowMs, pausedUntilMs, queues }) => ({
+        name,
+        queues,
+        since: wallOf(pausedSinceMs),
+        until: wallOf(pausedUntilMs),
+      }))
+  }
+
+  /** A node cannot tell a deadlock from long steps, so this is no problem for the doctor. */
+  #warnIfStalled({ grantedMs, limit, permits }: LimitState, nowMs: number): void {
+    const { concurrency = Number.POSITIVE_INFINITY, name } = limit
+    if (permits.length < concurrency || nowMs - grantedMs < STALLED_MS) return
+    this.#stalled.add(name)
+    this.#host.env.log
+      .scope('queue')
+      .warn(
+        `the same attempts have held all permits of limit '${name}' for over a minute, while other steps wait. If they wait for a run that needs this limit too, they never end: wait for it outside the step, with run.child`,
+      )
   }
 
   /** An outage is reported elsewhere. A sweep, or the waiting step itself, tries again. */
@@ -153,6 +220,10 @@ export class NodeLimits {
     const log = this.#host.env.log.scope('queue')
     if (log.debugOn) log.debug(`a limit could not serve its line: ${describeThrown(error).message}`)
   }
+}
+
+function pageOf(after: string, texts: readonly string[]): LinePage {
+  return { after, waiters: texts.map((text) => JSON.parse(text) as LimitWaiter) }
 }
 
 function tableOf(host: SystemHost): LimitTable {

@@ -62,6 +62,11 @@ export class MessageMeters {
   readonly #consumers = new Map<string, ConsumerLabels>()
   /** The handler notes by message id, kept until the message is acknowledged or rejected. */
   readonly #notes = new Map<string, HandlerNote>()
+  /**
+   * The runs whose present delivery a limit has cut short. Its time is not recorded, because the
+   * deliveries that do the work would look slow beside it.
+   */
+  readonly #cutShort = new Set<string>()
   /** The latest due time of each schedule of a workflow, in ISO 8601. */
   readonly #latestTicks = new Map<string, string>()
   #wall = 0
@@ -152,7 +157,8 @@ export class MessageMeters {
   handled(queue: string, message: HandledMessage, ms: number, nowMs: number): void {
     const note = this.#takeNote(message.id)
     const meter = this.#meterOf(queue, message.consumer, message.key)
-    meter.done(ms, Math.min(ms, note?.nestedMs ?? 0))
+    if (this.#cutShort.size > 0 && this.#cutShort.delete(message.id)) meter.count()
+    else meter.done(ms, Math.min(ms, note?.nestedMs ?? 0))
     // Any message may be part of the trace of a request.
     if (note !== undefined || ms >= SLOW_MS || this.#work.examples.takesOrdinary(nowMs))
       this.#addSpan(meter, message.id, ms, '', note)
@@ -173,6 +179,8 @@ export class MessageMeters {
   /** Records an attempt of a step as `WORKFLOW/STEP`. Sleeping and waiting are not work. */
   stepEnded(queue: string, id: string, consumer: string, record: StepRecord): void {
     const { at, attempt, error, name, started_at: startedAt } = record
+    if (this.#cutShort.size >= NOTES_MAX) this.#cutShort.clear()
+    if (record.limit !== undefined) this.#cutShort.add(copiedText(id))
     if (attempt === undefined) return
     const workflow = workflowOfQueue(queue) ?? queue
     const meter = this.#steps.meter(`${workflow}/${foldIds(name)}`, this.#labelsOf(consumer))

@@ -1,0 +1,53 @@
+/** What the doctor says about workflows whose steps have a limit. */
+import { expect, it } from 'vitest'
+import { setUp } from './sim-world.ts'
+
+const limit = { name: 'model', perSecond: 2, concurrency: 3 }
+
+/** A review has the given number of children. Each run asks the model, which takes 5 s. */
+async function withReviews() {
+  const { fabric, node, pause, start } = await setUp({}, 1, true)
+  const refusals: unknown[] = []
+  const ask = () => (refusals.length > 0 ? Promise.reject(refusals.pop()) : pause(5_000))
+  node.workflow('file', (run) => run.step('ask', ask, { limit }))
+  node.workflow('review', async (run, length: number) => {
+    await Promise.all(Array.from({ length }, (_, at) => run.child(`file-${at}`, 'file', null)))
+    await run.step('ask', ask, { limit })
+  })
+  const warnings = () =>
+    fabric
+      .problems(0)
+      .filter(({ severity }) => severity !== 'info')
+      .map(({ summary }) => summary)
+  return { fabric, refusals, start, warnings }
+}
+
+it('a limit that is only busy is no problem', async () => {
+  const { fabric, start, warnings } = await withReviews()
+  await start('review', 2)
+  await fabric.advance(70_000)
+  for (const files of [20, 20, 3, 3]) await start('review', files)
+  for (let seconds = 0; seconds < 90; seconds += 5) {
+    await fabric.advance(5_000)
+    expect(warnings()).toEqual([])
+  }
+})
+
+it('a paused limit is the one cause of the work that stops, until it is resumed', async () => {
+  const { fabric, refusals, start, warnings } = await withReviews()
+  async function load(seconds: number) {
+    for (let at = 0; at < seconds; at += 6) {
+      await start('review', 2)
+      await fabric.advance(6_000)
+    }
+  }
+  await load(240)
+  refusals.push({ status: 429, headers: { 'retry-after': '86400' } })
+  await load(150)
+  expect(warnings()).toEqual([
+    expect.stringMatching(/^Limit 'model' is paused for another 1\d min/),
+  ])
+  await fabric.call(0, 'queue_limit_resume', 'model')
+  await load(60)
+  expect(warnings().join()).not.toContain('paused')
+})
