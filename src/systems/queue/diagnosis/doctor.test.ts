@@ -170,6 +170,19 @@ describe('the doctor on queues', () => {
     ).toEqual(finds)
   })
 
+  it.each([
+    { until: 5, finds: ['info limit_paused model'] },
+    { until: 30, finds: ['warning limit_paused model'] },
+  ])('judges a limit that is paused for $until s', ({ finds, until }) => {
+    const paused_limits = [{ name: 'model', since: 0, until, queues: [] }]
+    const findings = queueDoctor.examine(
+      examination([{ node_id: 'a', wall_clock: 1, paused_limits }]),
+    )
+    expect(findings.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
+      finds,
+    )
+  })
+
   const findingsOf = (queue: Partial<QueueFacts>) =>
     queueDoctor.examine(
       examination([{ node_id: 'a', cluster_id: 'oak', queues: [{ ...orders, ...queue }] }]),

@@ -21,5 +21,5 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     ...limitFacts,
     queues: optional(listOf(queueFactsCheck)),
   }),
-  [...queueRules, ...divisionRules, ...absenceRules, limitPaused],
+  [...queueRules, limitPaused, ...divisionRules, ...absenceRules],
 )
