@@ -53,6 +53,8 @@ interface OpenCall {
 }
 
 const RECEIVE = 'queue_receive'
+/** The calls with which consumers ask for work. They wait until the node has started. */
+const isPoll = (fun: string) => fun === RECEIVE || fun === 'queue_job_take_failure'
 const CANCEL_RECEIVE = 'queue_cancel_receive'
 const OPEN_CALLS_MAX = 10_000
 /**
@@ -106,7 +108,7 @@ export class InProcessClient extends QueueClient {
   /** Lets the consumers begin receiving. Called when the node has started. */
   start(): void {
     this.#hasStarted = true
-    for (const call of [...this.#open]) if (call.fun === RECEIVE) this.#submit(call)
+    for (const call of [...this.#open]) if (isPoll(call.fun)) this.#submit(call)
   }
 
   /**
@@ -190,7 +192,7 @@ export class InProcessClient extends QueueClient {
   }
 
   #submit(call: OpenCall): void {
-    if (!this.#open.has(call) || (call.fun === RECEIVE && !this.#hasStarted)) return
+    if (!this.#open.has(call) || (!this.#hasStarted && isPoll(call.fun))) return
     const { clock, timers } = this.#env
     const nowMs = clock.monotonic()
     if (this.#turn === undefined) {

@@ -92,6 +92,19 @@ describe('a node as sender and consumer', () => {
     )
   })
 
+  it('makes no failing calls for onFailed before it has started', async () => {
+    const node = await createNode(QUIET)
+    const failed = Promise.withResolvers<unknown>()
+    const fail = () => Promise.reject(new Error('no paper'))
+    await node.workflow('print', fail, { onFailed: failed.resolve, onError() {} }).ready
+    await new Promise((resolve) => setTimeout(resolve))
+    await node.start()
+    await node.workflows.start('print', null)
+    await failed.promise
+    expect(node.snapshot().rpc.requests_failed).toBe(0)
+    await node.stop()
+  })
+
   it('consumes only once it has started, and lets timers run while it is busy', async () => {
     const node = await createNode({ ...QUIET, enableDefaultQueue: true })
     node.queues.create('loop')
