@@ -4,12 +4,13 @@ import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import path from 'node:path'
-import { tool, type UIMessage } from 'ai'
+import { inspect } from 'node:util'
+import { APICallError, tool, type UIMessage } from 'ai'
 import { MockLanguageModelV4 } from 'ai/test'
 import { rolldown } from 'rolldown'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
-import { createNode } from '../../src/index.ts'
+import { connect, createNode } from '../../src/index.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 import { PageProject } from './page-project.ts'
@@ -72,7 +73,11 @@ function createChats() {
   }
 }
 
-async function serve(model: MockLanguageModelV4, tools: object): Promise<string> {
+async function serve(
+  model: MockLanguageModelV4,
+  tools: object,
+  chats = createChats(),
+): Promise<string> {
   const project = await PageProject.open('docs/build/ai-sdk.md', [])
   onTestFinished(() => project.close())
   const input = path.join(project.folder, 'entry.jsx')
@@ -86,7 +91,7 @@ async function serve(model: MockLanguageModelV4, tools: object): Promise<string>
   )
   const node = await createNode({ port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' })
   const { serveChat } = await import(path.join(project.folder, 'chat-server.mts'))
-  serveChat(node, model, tools, createChats())
+  serveChat(node, model, tools, chats)
   node.attach(server, {
     authenticate: () => ({ id: 'ada', call: ['chat.*'], jobs: ['workflow.chat'] }),
   })
@@ -95,6 +100,106 @@ async function serve(model: MockLanguageModelV4, tools: object): Promise<string>
   onTestFinished(() => node.stop().finally(() => server.close()))
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
+
+async function chatWith(tools: object, chats = createChats()) {
+  const { call, model } = createModel()
+  const url = `${(await serve(model, tools, chats)).replace('http', 'ws')}/mpreg`
+  const client = await connect({ url, authToken: 'ada' })
+  onTestFinished(() => client.close())
+  async function ask(text: string) {
+    const messages = [{ id: text, role: 'user', parts: [{ type: 'text', text }] }]
+    return client.job(
+      'workflow.chat',
+      (await client.call('chat.send', 'first', messages)) as string,
+    )
+  }
+  return { ask, call, client, model }
+}
+
+describe('the server of the recipe for the AI SDK', () => {
+  const inputSchema = z.object({})
+  const search = { type: 'tool-call', toolCallId: '1', toolName: 'search', input: '{}' }
+
+  it('saves the last of two questions with its answer, even if the first save is slow', async () => {
+    const chats = createChats()
+    const [saving, slow] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const { ask, call, model } = await chatWith(
+      {},
+      {
+        ...chats,
+        async saveQuestion(user, id, messages, runId) {
+          saving.resolve()
+          if (messages[0]?.id === 'one') await slow.promise
+          await chats.saveQuestion(user, id, messages, runId)
+        },
+      },
+    )
+    const first = ask('one')
+    await saving.promise
+    const second = await ask('two')
+    slow.resolve()
+    await expect((await first).result()).rejects.toThrow(/replaceKey/)
+    await expect.poll(chats.load).toMatchObject({ runId: second.id })
+    await expect.poll(() => JSON.stringify(model.doStreamCalls.at(-1)?.prompt)).toContain('two')
+    const answer = await call(model.doStreamCalls.length - 1)
+    answer.end('stop')
+    await second.result()
+    expect(await chats.load()).toMatchObject({ messages: [{ id: 'two' }, { id: second.id }] })
+  })
+
+  it.each([
+    ['has no execute', [search]],
+    [
+      'the provider has run',
+      [
+        { ...search, providerExecuted: true },
+        { ...search, type: 'tool-result', result: 'r' },
+      ],
+    ],
+  ])('does not call the model again after a tool that %s', async (_what, parts) => {
+    const { ask, call } = await chatWith({ search: tool({ inputSchema }) })
+    const run = await ask('Where?')
+    const only = await call(0)
+    only.end('tool-calls', ...parts)
+    await expect.poll(() => run.status()).toMatchObject({ state: 'completed' })
+  })
+
+  it('fails at once if the result of a tool does not fit into a chunk', async () => {
+    const execute = () => 'x'.repeat(100_000)
+    const { ask, call } = await chatWith({ search: tool({ inputSchema, execute }) })
+    const run = await ask('Where?')
+    const only = await call(0)
+    only.end('tool-calls', search)
+    await expect.poll(() => run.status()).toMatchObject({ state: 'failed' })
+  })
+
+  it.each(['reported', 'thrown'])('neither retries nor shows a %s refusal', async (how) => {
+    const { ask, call, client } = await chatWith({})
+    const run = await ask('Where?')
+    const only = await call(0)
+    const error = new APICallError({
+      message: 'wrong key sk-mock',
+      statusCode: 401,
+      url: '',
+      requestBodyValues: {},
+    })
+    if (how === 'thrown') only.stream.error(error)
+    else only.end('error', { type: 'error', error })
+    await expect
+      .poll(() => run.status())
+      .toMatchObject({ error: "step 'model-0' failed: the model failed" })
+    const kwargs = { queue_name: 'workflow.chat', job_id: run.id }
+    const seen: unknown[] = await Promise.allSettled([
+      run.status(),
+      run.result(),
+      client.jobs.details('workflow.chat', run.id),
+      client.jobs.list('workflow.chat'),
+      client.callWith({ kwargs }, 'queue_job_history'),
+    ])
+    for await (const event of run.output()) seen.push(event)
+    expect(inspect(seen, { depth: null })).not.toContain('sk-mock')
+  })
+})
 
 describe.skipIf(skipBrowser)('the recipe for the AI SDK', () => {
   it('resumes an answer, shows no failed attempt, and aborts the model on Stop', async () => {
