@@ -50,7 +50,7 @@ export function runAgent(node: TypedNode<typeof contract>): void {
         try {
           await run.step(`${step}-hold`, () => holdRefund(key, order))
           run.reportProgress({ step, order } satisfies Approval)
-          const isApproved = await run.waitFor('approval', { step, timeoutMs: APPROVAL_MS })
+          const isApproved = await approval(step)
           run.reportProgress(null)
           if (!isApproved) return `Order ${order} was not refunded.`
           await run.step(`${step}-pay`, () => payRefund(key, order))
@@ -60,8 +60,27 @@ export function runAgent(node: TypedNode<typeof contract>): void {
           await run.shield((run) => run.step(`${step}-release`, () => releaseHold(key)))
         }
       }
+
+      /** Skips decisions on earlier refunds, which came too late or from a second click. */
+      async function approval(step: string): Promise<boolean> {
+        for (let wait = 0; ; wait++) {
+          const options = { step: `${step}-approval-${wait}`, timeoutMs: APPROVAL_MS }
+          const decision = await run.waitFor('approval', options)
+          if (decision === undefined) return false
+          if (decision.step === step) return decision.isApproved
+        }
+      }
     },
-    { ...OPTIONS, queue: { maxOpenPerKey: 2 } },
+    {
+      ...OPTIONS,
+      queue: { maxOpenPerKey: 2 },
+      async onCancelled({ id: runId, input: { question, user } }) {
+        let answer = ''
+        for await (const event of node.workflows.get('answer', runId).output())
+          if (event.type === 'chunk') answer += event.value
+        await saveTurn(user, { runId, question, answer, isStopped: true })
+      },
+    },
   )
 
   node.workflow(
@@ -94,7 +113,7 @@ async function historyOf(user: string): Promise<Message[]> {
   return (await listTurns(user))
     .slice(-REMEMBERED_TURNS)
     .flatMap(({ answer, question }): Message[] =>
-      answer === undefined
+      !answer
         ? []
         : [
             { role: 'user', text: question },

@@ -5,23 +5,27 @@ import { z } from 'zod'
 import { defineContract } from '../../src/client/index.ts'
 
 const question = z.string().min(1).max(2_000)
-const turn = z.object({ runId: z.string(), question, answer: z.string().optional() })
+const turn = z.object({
+  runId: z.string(),
+  question,
+  answer: z.string().optional(),
+  isStopped: z.boolean().optional(),
+})
+const decision = z.object({ step: z.string(), isApproved: z.boolean() })
 
 export const contract = defineContract({
   functions: {
     'chat.turns': { params: [], returns: z.array(turn) },
     'chat.ask': { params: [question] },
     'chat.stop': { params: [z.string()] },
-    'chat.decide': {
-      params: [z.string(), z.object({ step: z.string(), isApproved: z.boolean() })],
-    },
+    'chat.decide': { params: [z.string(), decision] },
   },
   topics: { 'user.*.asked': z.string() },
   workflows: {
     answer: {
       input: z.object({ user: z.string(), question }),
       output: z.string(),
-      signals: { approval: z.boolean() },
+      signals: { approval: decision },
     },
     research: { input: z.string(), result: z.string() },
   },

@@ -56,9 +56,8 @@ node.register(
 )
 node.register(
   'chat.decide',
-  async (call, runId, { isApproved, step }) => {
-    // With the id, a second click does not approve the next refund.
-    await (await ownRun(call, runId)).signal('approval', isApproved, { id: step })
+  async (call, runId, decision) => {
+    await (await ownRun(call, runId)).signal('approval', decision)
   },
   { withCall: true },
 )

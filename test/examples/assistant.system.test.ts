@@ -71,7 +71,18 @@ describe.skipIf(skipBrowser)('the assistant example', () => {
     await eventually(ada.footer).toBe('cancelled')
     await eventually(third.answer).toContain('Order 12 arrives tomorrow.')
     await eventually(() => files('holds')).toEqual(['11'])
-    expect(files('refunds')).toEqual(['8'])
+
+    await bob.call('chat.decide', runId, { step: 'an-expired-refund', isApproved: true })
+    await bob.call('chat.decide', runId, { step: 'refund-0-0', isApproved: false })
+    await eventually(() => files('holds')).toEqual([])
+    expect.soft(files('refunds')).toEqual(['8'])
+
+    await using again = await connectAs(url, 'ada@acme')
+    await eventually(() => again.call('chat.turns')).toMatchObject([
+      {},
+      { answer: expect.stringContaining('Let me see'), isStopped: true },
+      { answer: await ada.answer(), isStopped: true },
+    ])
   })
 
   it.runIf(isPostgresNeeded)(

@@ -45,10 +45,11 @@ function Chat({ user }: { user: string }) {
       <p>
         {user} is {state}
       </p>
-      {turns.map(({ answer, question, runId }) => (
+      {turns.map(({ answer, isStopped, question, runId }) => (
         <article key={runId}>
           <h2>{question}</h2>
           {answer === undefined ? <LiveAnswer runId={runId} /> : <p>{answer}</p>}
+          {isStopped && <footer>cancelled</footer>}
         </article>
       ))}
       <form action={ask}>
