@@ -129,6 +129,7 @@ export function declareClientCommands(client: Command): void {
           let count = 0
           for await (const message of connected.messages(patterns, {
             backlogSeconds: flags.backlog,
+            onGap: ({ message }) => notice(`Messages may be missing: ${message}.`),
             queueMax: BUFFERED_MESSAGES_MAX,
           })) {
             process.stdout.write(`${jsonLine(wireForm(message))}\n`)

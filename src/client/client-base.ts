@@ -32,6 +32,7 @@ import type { CallingClient } from './contract/rich-calls.ts'
 import { createClientCoordination } from './coordination.ts'
 import type { PartReceiver } from './followed-requests.ts'
 import type { MessageHeaders } from './headers.ts'
+import { OwnerCallbacks } from './owner-callbacks.ts'
 import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
 import {
   type MessagesOptions,
@@ -157,7 +158,7 @@ export abstract class ClientBase extends QueueClient {
     return streamOf(
       (...args) => this.subscribe(...args),
       patterns,
-      { ...options, onGap },
+      { ...options, onGap: (gap) => new OwnerCallbacks(log).run('onGap', () => onGap(gap)) },
       ({ topic }) => this.losses.add('dropped', topic),
     )
   }

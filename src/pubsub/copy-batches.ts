@@ -56,12 +56,14 @@ export class CopyBatches {
   /** The number of copies that links accepted, and the number that they refused. */
   readonly counts = { copies_sent: 0, copies_failed: 0 }
   readonly #links: ForwardingLinks
+  readonly #onRefused: ((peer: string) => void) | undefined
   /** The batch that is being collected for each node. */
   readonly #open = new Map<string, Batch>()
   #isCollecting = false
 
-  constructor(links: ForwardingLinks) {
+  constructor(links: ForwardingLinks, onRefused?: (peer: string) => void) {
     this.#links = links
+    this.#onRefused = onRefused
   }
 
   /**
@@ -113,7 +115,10 @@ export class CopyBatches {
   #transmit(peer: string, frame: OutboundFrame, copies: number): boolean {
     const isSent = this.#links.send(peer, frame)
     if (isSent) this.counts.copies_sent += copies
-    else this.counts.copies_failed += copies
+    else {
+      this.counts.copies_failed += copies
+      this.#onRefused?.(peer)
+    }
     return isSent
   }
 }

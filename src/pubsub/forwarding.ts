@@ -99,6 +99,8 @@ export interface PubsubForwardingDeps {
    * of deliveries. It must not throw.
    */
   readonly deliver: (message: Message) => number
+  /** Called when the link to a node has refused a copy. */
+  readonly onRefused?: (nodeId: string) => void
   readonly hubs?: {
     /**
      * Returns the hubs that relay a topic published here to subscribers that the catalog does not
@@ -234,7 +236,7 @@ export class PubsubForwarding {
     this.#ownToken = nodeToken(nodeId)
     this.#catalog = catalog
     this.#links = deps.links
-    this.#batches = new CopyBatches(deps.links)
+    this.#batches = new CopyBatches(deps.links, deps.onRefused)
     this.#routes = routes
     this.#hubs = deps.hubs
     this.#deliver = deps.deliver

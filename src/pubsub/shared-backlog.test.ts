@@ -30,7 +30,8 @@ function createNode(kept: readonly Message[] = []) {
     foundCharactersMax: 1_000,
     exchange: { keptFor: () => [...kept], lacks: () => ({ dropped: [], hasRestarted: false }) },
     members: () => ['near', 'close'],
-    readsLosses: (id) => id === 'close',
+    checkedNodes: () => ['close'],
+    retentionSeconds: 3_600,
     nodes: () => ['near', 'close'],
     isOfCluster: (id) => id !== 'far',
     send(to, frame) {

@@ -5,13 +5,13 @@
  */
 import type { Cancel, Env, LogScope } from '../base/index.ts'
 import {
+  BACKLOG_SECONDS_MAX,
   type BacklogAnswer,
   type BacklogRequest,
   backlogFrame,
   errorLine,
   FrameError,
   type Message,
-  type OutboundFrame,
   RawJson,
   readBacklogFrame,
   type Subscription,
@@ -19,23 +19,21 @@ import {
 import { reportedId } from './dropped-topics.ts'
 import type { TopicExchange } from './exchange.ts'
 import { readMessage } from './forwarding.ts'
+import { LinkChecks, type LinkChecksDeps } from './link-checks.ts'
 
-export interface SharedBacklogDeps {
+export interface SharedBacklogDeps extends LinkChecksDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'random' | 'timers'>
   readonly exchange: Pick<TopicExchange, 'keptFor' | 'lacks'>
+  readonly retentionSeconds: number
   /** Returns the linked nodes of this cluster that can be asked for their backlog. */
   nodes(): readonly string[]
   /** Returns all other nodes of this cluster, whether they can be asked or not. */
   members(): readonly string[]
-  /** Returns whether a linked node reads the losses in an answer. */
-  readsLosses(nodeId: string): boolean
   /**
    * Returns whether a linked node belongs to this cluster. Nodes of other clusters get no backlog,
    * only the messages that they subscribe to.
    */
   isOfCluster(nodeId: string): boolean
-  /** Returns false if the frame was not sent. */
-  send(nodeId: string, frame: OutboundFrame): boolean
   /**
    * The size limit of all messages being collected at the same time. Defaults to
    * {@link FOUND_CHARACTERS_MAX}.
@@ -80,16 +78,19 @@ const FOUND_CHARACTERS_MAX = 64 * 1024 * 1024
 export class SharedBacklog {
   /** Identifies this run of the node. */
   readonly instance: string
+  readonly links: LinkChecks
   readonly #deps: SharedBacklogDeps
   readonly #log: LogScope
   readonly #pending = new Map<string, PendingRequest>()
-  readonly #watchers = new Set<() => void>()
   #foundCharacters = 0
-  /** When a link within the cluster was last lost, in monotonic milliseconds. */
+  /** When a link within the cluster was last missing, in monotonic milliseconds. */
   #lostLinkMs = Number.NEGATIVE_INFINITY
+  /** Once a link has broken, any new link may be the end of a partition. */
+  #hasLinkBroken = false
 
   constructor(deps: SharedBacklogDeps) {
     this.#deps = deps
+    this.links = new LinkChecks(deps)
     this.#log = deps.env.log.scope('pubsub')
     this.instance = deps.env.random.ulid()
   }
@@ -100,19 +101,17 @@ export class SharedBacklog {
    * lost.
    */
   linkChanged(change: 'made' | 'broken' | 'goodbye'): void {
-    if (change !== 'made') this.#lostLinkMs = this.#deps.env.clock.monotonic()
-    if (change !== 'goodbye') for (const watcher of this.#watchers) watcher()
-  }
-
-  /** Calls the watcher whenever a connected subscriber may have missed messages of another node. */
-  watchLinks(watcher: () => void): Cancel {
-    this.#watchers.add(watcher)
-    return () => void this.#watchers.delete(watcher)
+    this.#hasLinkBroken ||= change === 'broken'
+    if (change !== 'made' || this.#hasLinkBroken)
+      this.#lostLinkMs = this.#deps.env.clock.monotonic()
+    if (change !== 'goodbye') this.links.report('node_changed')
   }
 
   /** Returns what this node's own backlog may lack. */
-  losses(patterns: Subscription['patterns'], seconds: number): Losses {
-    const { env, exchange } = this.#deps
+  losses(patterns: Subscription['patterns'], askedSeconds: number): Losses {
+    const { env, exchange, retentionSeconds } = this.#deps
+    // A subscriber that asks for the whole backlog does not miss what would have expired anyway.
+    const seconds = askedSeconds === BACKLOG_SECONDS_MAX ? retentionSeconds : askedSeconds
     const { dropped, hasRestarted } = exchange.lacks(patterns, seconds)
     const hasLostLink = env.clock.monotonic() - this.#lostLinkMs <= seconds * 1000
     return { instance: this.instance, dropped, lost_node: hasRestarted || hasLostLink }
@@ -162,9 +161,10 @@ export class SharedBacklog {
     try {
       const frame = readBacklogFrame(payload)
       if ('messages' in frame) this.#answered(from, frame)
-      else if (this.#deps.isOfCluster(from))
-        this.#deps.send(from, backlogFrame(this.#answerTo(from, frame)))
-      else throw new FrameError('', 'is from another cluster, which gets no backlog')
+      else if (!this.#deps.isOfCluster(from))
+        throw new FrameError('', 'is from another cluster, which gets no backlog')
+      else if ('check' in frame) this.links.receive(from, frame)
+      else this.#deps.send(from, backlogFrame(this.#answerTo(from, frame)))
     } catch (error) {
       this.#log.warn(`backlog frame skipped from=${from} reason=${errorLine(error)}`)
     }
@@ -180,7 +180,7 @@ export class SharedBacklog {
       texts.push(text)
     }
     const messages = texts.reverse()
-    if (!this.#deps.readsLosses(from)) return { id, messages }
+    if (!this.#deps.checkedNodes().includes(from)) return { id, messages }
     const losses = this.losses(patterns, seconds)
     const omitted = kept[messages.length]
     if (omitted !== undefined) losses.dropped.push(reportedId(omitted.messageId))

@@ -408,6 +408,12 @@ describe('mpreg client', () => {
     )
   })
 
+  it('says that messages of the backlog may be missing', async () => {
+    for (let n = 0; n <= 1_000; n++) node.publish('capped', n)
+    const { stderr } = await client('subscribe', 'capped', '--backlog', '60', '--count', '1')
+    expect(stderr).toMatch(/^Messages may be missing: a node has dropped .* or age\.\n$/)
+  })
+
   it('ends a subscription on an interrupt', async () => {
     node.publish('interrupted', 1)
     const running = startMpreg([

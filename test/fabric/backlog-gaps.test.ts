@@ -165,6 +165,93 @@ describe('a subscriber with a backlog', () => {
   it('is told whenever a fault has cost it a message', () =>
     check(fc.oneof(publication, pause, fault), [{}], isToldOfLoss))
 
+  it('is told whenever a cut that spans its move has cost it a message', () => {
+    const cuts = fc.record({
+      seed: fc.nat(),
+      afterSeconds: fc.nat(10),
+      seconds: fc.constantFrom(3, 8, 12, 15, 18, 40),
+      isMutual: fc.boolean(),
+      heals: fc.constantFrom(false, false, true),
+      node: fc.constantFrom(2, 2, 2, 1, 0),
+    })
+    const property = fc.asyncProperty(cuts, async (cut) => {
+      const { fabric, gaps, published, received, ...world } = await setUp(3, {}, cut.seed)
+      await world.subscribe()
+      await fabric.advance(cut.afterSeconds * 1000)
+      fabric.cut(1, 0)
+      if (cut.isMutual) fabric.cut(0, 1)
+      await world.publish(1, 3)
+      await fabric.advance(cut.seconds * 1000)
+      await world.leave()
+      if (cut.heals) fabric.heal()
+      await world.comeBack(cut.node)
+      isToldOfLoss(
+        published.filter((n) => !received.includes(n)),
+        gaps,
+      )
+      fabric.close()
+    })
+    return fc.assert(property, { numRuns: 40 })
+  })
+
+  it('gets once what a silent link has withheld from its former node', async () => {
+    const world = await setUp(3)
+    await world.subscribe()
+    await world.fabric.advance(3_500)
+    world.fabric.cut(1, 0)
+    await world.publish(1, 3)
+    for (const topic of ['a', 'b', 'c']) await world.publish(0, 600, `news.${topic}`)
+    await world.fabric.advance(17_000)
+    await world.leave()
+    await world.comeBack(2)
+    expect(world.received.toSorted((a, b) => a - b)).toEqual(world.published)
+  })
+
+  it('is told again of a partition that has ended while it was away', async () => {
+    const world = await setUp(2)
+    await world.subscribe()
+    world.fabric.partition([0], [1])
+    await world.fabric.advance(200_000)
+    await world.publish(1, 1)
+    await world.fabric.advance(60_000)
+    await world.leave()
+    world.gaps.length = 0
+    world.fabric.heal()
+    await world.fabric.advance(120_000)
+    await world.comeBack()
+    expect(world.gaps).toEqual(['node_changed'])
+  })
+
+  it.each([false, true])(
+    'is told once of refused forwards (their node stops: %s)',
+    async (stops) => {
+      const { fabric, gaps, received, subscribe } = await setUp(2, { peerMessageBytesMax: 2 ** 20 })
+      await subscribe()
+      await fabric.advance(1_000)
+      for (let n = 0; n < 3; n++) {
+        fabric.node(1).publish('news.a', 'x'.repeat(2 ** 20))
+        await fabric.advance(100)
+      }
+      if (stops) await fabric.stop(1)
+      await fabric.advance(120_000)
+      expect([received.length, gaps]).toEqual([0, ['dropped']])
+    },
+  )
+
+  it.each([
+    [10_000, ['node_changed']],
+    [40_000, []],
+  ])('that asks for everything %i ms after a loss is told %j', async (ms, gaps) => {
+    const world = await setUp(2, { pubsubBacklogRetentionSeconds: 30 })
+    await world.publish(0, 1)
+    await world.fabric.stop(1)
+    await world.fabric.advance(ms)
+    world.options.backlogSeconds = Number.POSITIVE_INFINITY
+    await world.subscribe()
+    await world.fabric.advance(1_500)
+    expect(world.gaps).toEqual(gaps)
+  })
+
   it.each([
     [['a', 'b', 'c'], 2_000],
     [['a', 'b', 'c'], 11_000],
@@ -209,10 +296,13 @@ describe('a subscriber with a backlog', () => {
     expect(world.gaps).toEqual(gaps)
   })
 
-  it('is told that its only node has restarted', async () => {
-    const world = await setUp(1)
+  it.each([1, 3])('is told that all of its %i nodes have restarted', async (nodes) => {
+    const world = await setUp(nodes)
     await world.subscribe()
-    await world.fabric.restart(0)
+    await world.leave()
+    for (let node = 0; node < nodes; node++) await world.fabric.stop(node)
+    for (let node = 0; node < nodes; node++) await world.fabric.start(node)
+    await world.fabric.advance(60_000)
     await world.comeBack()
     expect(world.gaps).toEqual(['node_changed'])
   })
@@ -229,9 +319,13 @@ describe('a subscriber with a backlog', () => {
     expect(gaps).toEqual(['node_changed'])
   })
 
-  it('is told when its loop has fallen too far behind', async () => {
+  it('is told when its loop has fallen too far behind, and goes on if onGap throws', async () => {
     const { client, fabric, gaps, options, publish } = await setUp(1)
-    const messages = client.messages('news.a', { ...options, queueMax: 2 })
+    function onGap(gap: Gap) {
+      options.onGap(gap)
+      throw new Error('the reload failed')
+    }
+    const messages = client.messages('news.a', { ...options, onGap, queueMax: 2 })
     await publish(0, 1)
     await fabric.settle(messages.next())
     await publish(0, 3)

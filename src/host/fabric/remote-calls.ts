@@ -42,7 +42,7 @@ export class RemoteCalls {
   readonly #avoidedClusters = new Set<string>()
   readonly #stopObserving: readonly (() => void)[]
 
-  constructor(host: NodeHost, fabric: Fabric) {
+  constructor(host: NodeHost, fabric: Fabric, onCopyRefused: (nodeId: string) => void) {
     const { env, refusals, settings } = host
     const { membership, peers } = fabric
     this.#host = host
@@ -69,7 +69,7 @@ export class RemoteCalls {
       functionAt: (entry) => this.forwarder.functionAt(entry),
       beyond: (selector, explain) => this.hubs?.find(selector, explain),
     })
-    this.pubsub = this.#createPubsub()
+    this.pubsub = this.#createPubsub(onCopyRefused)
     this.router = this.#createRouter()
     this.#stopObserving = [
       peers.events.observe((event) => {
@@ -204,7 +204,7 @@ export class RemoteCalls {
     })
   }
 
-  #createPubsub(): PubsubForwarding {
+  #createPubsub(onRefused: (nodeId: string) => void): PubsubForwarding {
     const { env, exchange, settings, tracer } = this.#host
     const { catalog, hubs, nodeId } = this.#fabric
     const place = this.#place
@@ -214,6 +214,7 @@ export class RemoteCalls {
       catalog,
       links: this.links,
       tracer,
+      onRefused,
       deliver: (message) => exchange.publish(message),
       routes: {
         nextHeaders(inbound, correlationId) {

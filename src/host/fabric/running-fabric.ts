@@ -93,7 +93,7 @@ export class RunningFabric {
     this.removed = new RemovedFunctions(env.clock, catalog)
     this.lost = new LostNodes(host, fabric)
     this.silentLinks = new SilentLinks(env, fabric)
-    this.remote = new RemoteCalls(host, fabric)
+    this.remote = new RemoteCalls(host, fabric, (id) => this.#sharedBacklog.links.refused(id))
     const { remote, removed } = this
     const usesHubs = fabric.hubs?.role === 'leaf'
     host.join(
@@ -125,6 +125,7 @@ export class RunningFabric {
         this.#sharedBacklog.linkChanged(event.why === 'goodbye' ? 'goodbye' : 'broken')
     })
     const { links } = remote
+    const isOfCluster = (id: string) => links.clusterOf(id) === clusterId
     this.#sharedBacklog = new SharedBacklog({
       env,
       exchange,
@@ -134,8 +135,9 @@ export class RunningFabric {
           .nodes({ clusterId })
           .map(({ node_id: id }) => id)
           .filter((id) => id !== nodeId),
-      readsLosses: (id) => links.has(id, 'backlog/2'),
-      isOfCluster: (id) => links.clusterOf(id) === clusterId,
+      checkedNodes: () => links.connectedWith('backlog/2').filter(isOfCluster),
+      isOfCluster,
+      retentionSeconds: settings.pubsubBacklogRetentionSeconds,
       send: (id, frame) => links.send(id, frame),
     })
     this.#sessionDeps = this.#createSessionDeps()

@@ -10,9 +10,8 @@ import type { Cancel, Env } from '../../base/index.ts'
 import type { Losses, SharedBacklog } from '../../pubsub/index.ts'
 import type { BacklogNotice, Gap, Subscription } from '../../wire/index.ts'
 
-/** A cursor lies this far in the past, to allow for clock skew and for messages in flight. */
-const MARGIN_SECONDS = 5
-/** This must exceed the margin, because a client forgets the ids before the last but one. */
+/** A cursor lies this much further back, to allow for clock skew and for messages in flight. */
+const MARGIN_MS = 5_000
 const CHECKPOINT_MS = 10_000
 
 const MESSAGES: Readonly<Record<Gap['reason'], string>> = {
@@ -21,7 +20,7 @@ const MESSAGES: Readonly<Record<Gap['reason'], string>> = {
   unanswered: 'the backlog of a node could not be checked',
 }
 
-type Cluster = Pick<SharedBacklog, 'instance' | 'watchLinks'>
+type Cluster = Pick<SharedBacklog, 'instance' | 'links'>
 
 export class GapReporter {
   /** The subscription, with a backlog that reaches back at least to the client's cursor. */
@@ -34,6 +33,7 @@ export class GapReporter {
   /** Where the replay begins, in monotonic milliseconds. */
   readonly #fromMs: number
   readonly #stopWatching: Cancel
+  #checkpointMs: number
   #cancelCheckpoint: Cancel | undefined
 
   constructor(
@@ -51,8 +51,9 @@ export class GapReporter {
     this.subscription = { ...subscription, backlogSeconds }
     this.#previous = previous
     this.#fromMs = env.clock.monotonic() - backlogSeconds * 1000
-    this.#stopWatching = cluster.watchLinks(() => this.report('node_changed'))
-    if (previous === undefined) send({ cursor: this.#cursor(backlogSeconds) })
+    this.#checkpointMs = env.clock.monotonic()
+    this.#stopWatching = cluster.links.watch((reason) => this.report(reason))
+    if (previous === undefined) send({ cursor: this.#cursor(this.#fromMs) })
   }
 
   /** @param losses The losses of each node of the cluster, or undefined where they are unknown. */
@@ -67,7 +68,7 @@ export class GapReporter {
   }
 
   afterReplay(): void {
-    this.#send({ cursor: this.#cursor(MARGIN_SECONDS) })
+    this.#send({ cursor: this.#cursor(this.#resumeMs()) })
     this.#scheduleCheckpoint()
   }
 
@@ -83,14 +84,23 @@ export class GapReporter {
   #scheduleCheckpoint(): void {
     this.#cancelCheckpoint = this.#env.timers.after(CHECKPOINT_MS, () => {
       this.#scheduleCheckpoint()
-      this.#send({ cursor: this.#cursor(MARGIN_SECONDS), checkpoint: true })
+      const resumeMs = this.#resumeMs()
+      // The client would forget the ids before the last checkpoint, which a replay can still
+      // repeat.
+      if (resumeMs < this.#checkpointMs) return
+      this.#checkpointMs = this.#env.clock.monotonic()
+      this.#send({ cursor: this.#cursor(resumeMs), checkpoint: true })
     })
   }
 
-  /** Returns a cursor that lies some seconds in the past, but not before the replay. */
-  #cursor(seconds: number): string {
+  /** Returns where the next replay has to begin, which is not before this one. */
+  #resumeMs(): number {
+    return Math.max(this.#fromMs, this.#cluster.links.completeUntilMs - MARGIN_MS)
+  }
+
+  #cursor(atMs: number): string {
     const { clock } = this.#env
-    const from = clock.wall() - Math.min(seconds, (clock.monotonic() - this.#fromMs) / 1000)
+    const from = clock.wall() - (clock.monotonic() - atMs) / 1000
     return `${Math.max(0, from).toFixed(3)} ${this.#cluster.instance}`
   }
 }

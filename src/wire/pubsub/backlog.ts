@@ -10,6 +10,12 @@
  *
  * Messages are sent as JSON strings, so that the numbers in them keep their exact form. An answer
  * to a node that has announced `backlog/2` also has `losses`.
+ *
+ * Such a node also answers a check. It repeats the number, and says whether it has failed to
+ * forward a message since its last answer. It may report that unasked, with the number 0.
+ *
+ *     {"role":"fabric-backlog","payload":{"check":81250}}
+ *     {"role":"fabric-backlog","payload":{"check":81250,"refused":false}}
  */
 import { Type } from 'typebox'
 import { encodeJson } from '../codec/json.ts'
@@ -42,16 +48,23 @@ const backlogAnswer = frameSchema(
     ),
   }),
 )
+const linkCheck = frameSchema(
+  Type.Object({ check: Type.Number(), refused: Type.Optional(Type.Boolean()) }),
+)
 
+export type LinkCheck = ReturnType<typeof linkCheck.parse>
 export type BacklogRequest = ReturnType<typeof backlogRequest.parse>
 export type BacklogAnswer = ReturnType<typeof backlogAnswer.parse>
 
-export function backlogFrame(payload: BacklogRequest | BacklogAnswer): OutboundFrame<object> {
+export function backlogFrame(
+  payload: BacklogRequest | BacklogAnswer | LinkCheck,
+): OutboundFrame<object> {
   return new OutboundFrame<object>({ role: 'fabric-backlog', payload }, encodeJson)
 }
 
 /** @throws {FrameError} If the payload is invalid. */
-export function readBacklogFrame(payload: unknown): BacklogRequest | BacklogAnswer {
-  const isAnswer = typeof payload === 'object' && payload !== null && 'messages' in payload
-  return isAnswer ? backlogAnswer.parse(payload) : backlogRequest.parse(payload)
+export function readBacklogFrame(payload: unknown): BacklogRequest | BacklogAnswer | LinkCheck {
+  const has = (field: string) => typeof payload === 'object' && payload !== null && field in payload
+  if (has('check')) return linkCheck.parse(payload)
+  return has('messages') ? backlogAnswer.parse(payload) : backlogRequest.parse(payload)
 }

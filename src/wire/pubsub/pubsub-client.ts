@@ -91,7 +91,7 @@ export interface SubscribeInit {
  * The longest backlog that a client requests, which is ten years. JSON cannot represent Infinity,
  * and nodes of all implementations keep less than this.
  */
-const BACKLOG_SECONDS_MAX = 315_360_000
+export const BACKLOG_SECONDS_MAX = 315_360_000
 
 export function backlogSeconds(given: number): number {
   return Math.min(BACKLOG_SECONDS_MAX, given)
