@@ -40,6 +40,11 @@ node.register(
   },
   { withCall: true },
 )
+node.register('stopAndOutlastConsumer', () => {
+  const consumer = node.consume('jobs', () => {})
+  process.kill(process.pid, 'SIGTERM')
+  return (consumer as typeof consumer & { stopped: Promise<void> }).stopped
+})
 if (read('early-queue') !== '') node.queues?.create(read('early-queue'))
 await node.start().catch((error) => {
   if (read('broken') !== 'stubborn') throw error

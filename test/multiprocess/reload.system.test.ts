@@ -82,6 +82,16 @@ describe('a reload', () => {
   })
 })
 
+describe('a process that stops', () => {
+  it('stops its consumers while it drains, so that their handlers end before its deadline', async () => {
+    const machine = await new RunningMachine({ enableDefaultQueue: true }).served(2)
+    await using client = await connect(machine.firstUrl)
+    await client.call('stopAndOutlastConsumer')
+    await machine.command.printed(/cleaned up/)
+    expect(machine.command.stderr).not.toContain('the process stops with')
+  })
+})
+
 describe('a process that is killed', () => {
   it('leaves the connection that was on its way to it to another process', async () => {
     const machine = await new RunningMachine().served(2)

@@ -167,6 +167,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   #scopes: NodeScopes<RunningNode> | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
+  #finishingHandlers: Promise<void> | undefined
   /** Undefined if the application handles signals itself. */
   #programStop: ProgramStop | undefined
 
@@ -662,12 +663,18 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#programStop.add(options)
   }
 
+  /** Stops the consumers. The time that their handlers get begins with the first call. */
+  finishHandlers(): Promise<void> {
+    this.#finishingHandlers ??= finishHandlers(this.#env, this.#client, this.settings.drainSeconds)
+    return this.#finishingHandlers
+  }
+
   /** See `HostedLifecycle` in hosted-node.ts. */
   async finishWork(): Promise<void> {
     if (this.#state !== 'running') return
     const { declarations, drain, executor } = this.#host
     const { drainSeconds } = this.settings
-    await Promise.all([finishHandlers(this.#env, this.#client, drainSeconds), this.#leaveService()])
+    await Promise.all([this.finishHandlers(), this.#leaveService()])
     // Other nodes must stop choosing this one even without `drain_seconds`, since it now refuses.
     if (this.#hasSiblings()) drain.set(true)
     drain.hasLeftService = true
@@ -696,11 +703,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     await this.#starting?.catch(() => {})
     const { executor, systems } = this.#host
     const wasRunning = this.#state === 'running'
-    const { drainSeconds } = this.settings
     const { supervised } = this.#init
     if (wasRunning && supervised !== undefined) await supervised.leave()
     const hasConsumers = this.#client.consumers.length > 0
-    const handlers = hasConsumers && finishHandlers(this.#env, this.#client, drainSeconds)
+    const handlers = hasConsumers && this.finishHandlers()
     if (this.#programStop?.ended !== undefined) await this.#programStop.finishWork(handlers)
     const leaving = wasRunning && this.#leaveService()
     if (leaving) await leaving

@@ -32,6 +32,7 @@ import { SharedServers } from './shared-servers.ts'
 interface StoppableNode {
   readonly url: string
   readonly monitoringUrl: string | null
+  finishHandlers(): Promise<void>
   stop(): Promise<void>
 }
 
@@ -299,6 +300,10 @@ export class SupervisedProcess implements MachineView {
     const leftMs = (): number => Math.max(0, deadlineMs - performance.now())
     await sleep(SIGNAL_MS)
     this.#isReplaced = this.#others().length > 0
+    const isOutside = (id: string): boolean => this.report.processes.every(({ url }) => url !== id)
+    const canHandOver = () => this.#isReplaced || remote.hops.siblings().some(isOutside)
+    // If the handlers' time began after the drain, it could end after the deadline of the process.
+    if (canHandOver()) void this.#node?.finishHandlers()
     this.#servers.endKeepAlive()
     if (this.#isReplaced) {
       this.#servers.refuseNew()
@@ -310,9 +315,7 @@ export class SupervisedProcess implements MachineView {
       async () => (await this.#servers.closeIdle()) === 0,
       Math.min(REQUESTS_MS, leftMs()),
     )
-    const isOutside = (id: string): boolean => this.report.processes.every(({ url }) => url !== id)
-    if (this.#isReplaced || remote.hops.siblings().some(isOutside))
-      await leaveService(host.env, host.drain, leftMs())
+    if (canHandOver()) await leaveService(host.env, host.drain, leftMs())
     else await until(() => calls.isIdle(), leftMs())
     host.drain.hasLeftService = true
     if (this.#isReplaced) {
