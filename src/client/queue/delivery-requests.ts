@@ -59,7 +59,16 @@ export class DeliveryRequests<Message extends Delivery = Delivery> {
   }
 
   /** @param request Resolves with false if the storage says that the delivery is over. */
-  async confirming<T>(request: () => Promise<T | false>): Promise<T> {
+  confirming<T>(request: () => Promise<T | false>): Promise<T> {
+    return this.repeating(request, (sentMs) => {
+      this.confirmedMs = Math.max(this.confirmedMs, sentMs)
+    })
+  }
+
+  protected async repeating<T>(
+    request: () => Promise<T | false>,
+    onAnswer?: (sentMs: number) => void,
+  ): Promise<T> {
     const { message } = this
     const { clock } = this.#env
     const firstMs = clock.monotonic()
@@ -68,7 +77,7 @@ export class DeliveryRequests<Message extends Delivery = Delivery> {
       try {
         const answer = await request()
         if (answer === false) break
-        this.confirmedMs = Math.max(this.confirmedMs, sentMs)
+        onAnswer?.(sentMs)
         return answer
       } catch (error) {
         if (!mayPass(error)) throw error

@@ -127,6 +127,10 @@ export class Idling {
     const store = this.#store
     const activeMs = this.#activeMs
     await Promise.all([store.flush(), this.nextTurn()])
+    // Only a detached job could wake this run, so none of them may wait for the run's slot.
+    const paused = [...agenda.pausedSteps]
+    if (!this.#isWoken && paused.every((step) => step.isDetached))
+      for (const step of paused) await step.shareSlot()
     // The writes have woken the execution, so it looks again before it comes back here.
     if (this.#isWoken || store.isReading) return false
     this.#state = 'suspending'
@@ -136,11 +140,6 @@ export class Idling {
       return false
     }
     this.#state = 'suspended'
-    if (until === NEVER && [...agenda.pausedSteps].every((step) => step.mayNeedOwnSlot))
-      this.#deps.adviseOnce(
-        'own slot',
-        `run ${store.message.messageId} awaits a detached child with the workflow and fairKey of itself or an ancestor. With maxOpenPerKey, that child needs another slot, and may never get one. Remove detached, or do not await the child`,
-      )
     this.#wantsWatching = this.#deps.unwinds
     if (this.#activeMs !== activeMs) this.#resume(this.#activeMs - activeMs)
     return true

@@ -36,7 +36,7 @@ import {
   type StepInit,
   type StepWait,
 } from './open-step.ts'
-import { ancestorHeaders } from './run-ancestors.ts'
+import { type Ancestry, ancestryOf } from './run-ancestors.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 export interface JobInit {
@@ -70,6 +70,7 @@ const UNCERTAIN_REFUSALS: readonly unknown[] = ['id_taken', 'queue_not_found', '
 export class JobStep extends OpenStep {
   readonly #init: JobInit
   #hasAskedToCancel = false
+  #hasSharedSlot = false
 
   constructor(init: StepInit, job: JobInit) {
     super(init)
@@ -80,9 +81,15 @@ export class JobStep extends OpenStep {
     return { kind: 'job', names: [this.#init.queue] }
   }
 
-  override get mayNeedOwnSlot(): boolean {
-    const isAwaited = this.#init.isDetached && this.cancellation === undefined
-    return isAwaited && RUN_NESTED_HEADER in this.#ancestorHeaders()
+  override get isDetached(): boolean {
+    return this.#init.isDetached
+  }
+
+  override async shareSlot(): Promise<void> {
+    const { is_submitted: isSubmitted, job } = (this.latest?.record ?? {}) as PlannedRecord
+    if (this.#hasSharedSlot || !isSubmitted || !this.#ancestry().isNested) return
+    await this.host.store.admit(job)
+    this.#hasSharedSlot = true
   }
 
   override get isAlwaysTied(): boolean {
@@ -179,14 +186,15 @@ export class JobStep extends OpenStep {
     const { queue_name, job_id: messageId } = planned.job
     const { isDetached, options, payload } = this.#init
     const waiter = jobWaiterHeaders({ queue_name: workflowQueue(workflow), job_id: planned.relay })
-    // A detached child can outlive its ancestors, so it needs a slot of its own.
-    const ancestors = isDetached ? {} : this.#ancestorHeaders()
-    const headers = { ...options.headers, ...waiter, ...ancestors }
+    const ancestry = this.#ancestry()
+    // A detached child can outlive its ancestors, so it waits for a slot until `shareSlot`.
+    const nested = ancestry.isNested && !isDetached && { [RUN_NESTED_HEADER]: '1' }
+    const headers = { ...options.headers, ...waiter, ...ancestry.headers, ...nested }
     const { id } = await client.submit(queue_name, payload, { ...options, headers, messageId })
     return this.#relay(planned, { queue_name, job_id: id })
   }
 
-  #ancestorHeaders(): Readonly<Record<string, string>> {
+  #ancestry(): Ancestry {
     const { fairKey, message } = this.host.store
     const { options, queue } = this.#init
     const parent = {
@@ -194,7 +202,7 @@ export class JobStep extends OpenStep {
       fairKey,
       headers: message.headers,
     }
-    return ancestorHeaders(parent, { queue, fairKey: options.fairKey })
+    return ancestryOf(parent, { queue, fairKey: options.fairKey })
   }
 
   async #relay(

@@ -1,6 +1,12 @@
 /** The requests with which one delivery of a run reads and stores its steps. */
 import { describeThrown } from '../../base/index.ts'
-import type { JobHistoryPage, RunWait, Suspension } from '../../wire/browser.ts'
+import {
+  type JobHistoryPage,
+  type JobReference,
+  type RunWait,
+  type Suspension,
+  thrownClassOf,
+} from '../../wire/browser.ts'
 import { DeliveryRequests, isUnknownToNode } from '../queue/delivery-requests.ts'
 import type { JobMessage } from '../queue/job-message.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
@@ -52,6 +58,15 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
         throw new WorkflowDefinitionError(problem, { cause })
       }
     })
+  }
+
+  /** Lets another run begin without a free slot. A node of release 0.4.0 has no slots. */
+  async admit(job: JobReference): Promise<void> {
+    await this.repeating(() =>
+      this.message.ask('queue_job_admit', { ...job }).catch((error: unknown) => {
+        if (!isUnknownToNode(error) && thrownClassOf(error) !== 'QueueNotFoundError') throw error
+      }),
+    )
   }
 
   /** Ends the run as cancelled. */

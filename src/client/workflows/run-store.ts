@@ -8,6 +8,7 @@ import {
   JOB_PLACE_MAX,
   JOB_RESULT_CHARACTERS_MAX,
   type JobHistoryPage,
+  type JobReference,
   RUN_INPUT_KEPT,
   type RunNote,
   type RunStart,
@@ -187,6 +188,10 @@ export class RunStore {
     const records = `[${this.#textOf({ ...this.#noteOf('start'), result: start })}]`
     await this.#requests.restart(records, this.history.spentSignals())
     await this.#requests.suspend(JOB_PLACE_MAX, 0)
+  }
+
+  admit(job: JobReference): Promise<void> {
+    return this.#requests.admit(job)
   }
 
   async endAsCancelled(reason: string): Promise<void> {

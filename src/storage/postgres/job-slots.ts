@@ -19,6 +19,12 @@ export const HELD = "'delayed', 'waiting'"
 const advanceSlots = statement<{ queue: number; max: number }, { begun: number; ids: string }>(`
   SELECT begun, to_json(superseded)::text AS ids FROM mpreg.advance_slots(@queue, @max)`)
 
+/** The job then resumes like one whose sleep is over. */
+const admitJob = statement<{ queue: number; id: string }>(`
+  UPDATE mpreg.job SET slot_stage = 'begun', wake = greatest(slot_due, now()), slot_due = NULL
+  WHERE queue = @queue AND name = @id AND slot_rivals IS NULL
+    AND CASE WHEN slot_stage IN (${HELD}) THEN state = 'suspended' END`)
+
 const expediteJob = statement<{ queue: number; id: string }>(`
   SELECT mpreg.expedite_job(@queue, @id)::text`)
 
@@ -71,6 +77,10 @@ export class PostgresJobSlots {
   async advance(queue: number, max: number): Promise<{ begun: number; superseded: string[] }> {
     const [row] = await advanceSlots(this.#query, { queue, max })
     return { begun: row?.begun ?? 0, superseded: JSON.parse(row?.ids ?? '[]') }
+  }
+
+  async admit(queue: number, id: string): Promise<void> {
+    await admitJob(this.#query, { queue, id })
   }
 
   async expedite(queue: number, id: string): Promise<void> {

@@ -50,6 +50,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
       'queue_ack_many',
       'queue_cancel_receive',
       'queue_extend',
+      'queue_job_admit',
       'queue_job_complete',
       'queue_job_complete_many',
       'queue_job_dependencies',

@@ -334,6 +334,11 @@ export const JOB_OPERATIONS = {
     input: { ...claim, reason: required<string>('str'), local_only },
     output: output<{ readonly cancelled: boolean }>(),
   },
+  queue_job_admit: {
+    summary: 'Lets a run begin above the limit of its key, because its parent waits for it.',
+    input: { queue_name, job_id, local_only },
+    output: output<object>(),
+  },
   queue_job_signal: {
     summary: 'Sends a signal to a run of a workflow, which keeps it until it waits for it.',
     input: signal,

@@ -183,10 +183,16 @@ function sizePromises(nodes: () => readonly Node[]): void {
 }
 
 function childPromises(): void {
-  it('never make a run wait for its own descendants, also through other workflows', async () => {
+  it.each([
+    ['tied', {}],
+    ['detached', { detached: true }],
+    ['detached and delayed', { detached: true, delaySeconds: 0.3 }],
+  ])('never make a run wait for its %s descendants, in any workflow', async (_, options) => {
     const [a, b] = [uniqueName('a'), uniqueName('b')]
     const descend = (run: WorkflowRun, [next, ...rest]: [string, string?][]) =>
-      next === undefined ? 'leaf' : run.child('child', next[0], rest, { fairKey: next[1] })
+      next === undefined
+        ? 'leaf'
+        : run.child('child', next[0], rest, { ...options, fairKey: next[1] })
     for (const name of [a, b]) await define(descend, ONE, name)
     const path = [[a, 'north'], [b, 'north'], [a, 'north'], [b], [b, 'north'], [a, 'north']]
     const runs = await Promise.all([0, 1].map(() => sender.workflows.start(a, path, NORTH)))

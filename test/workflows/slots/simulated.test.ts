@@ -21,21 +21,6 @@ describe('slots of open runs', () => {
     ])
   })
 
-  it.each([true, false])(
-    'warn of a detached child only if it is awaited: %s',
-    async (isAwaited) => {
-      const { fabric, node, warnings } = await setUp()
-      const fork = (run: WorkflowRun) => {
-        const child = run.child('child', 'fork', null, { ...NORTH, detached: true })
-        return isAwaited ? child : run.waitFor('go')
-      }
-      await fabric.settle(node.workflow('fork', fork, { queue: { maxOpenPerKey: 1 } }).ready)
-      await fabric.settle(node.workflows.start('fork', null, NORTH))
-      await fabric.advance(5_000)
-      expect(warnings().some((text) => text.includes('awaits a detached child'))).toBe(isAwaited)
-    },
-  )
-
   it('stay taken through a merge, and the waiting runs keep their order', async () => {
     const { fabric } = await setUp(STORED, 2)
     fabric.partition([0], [1])

@@ -64,6 +64,13 @@ export function stepFunctions(
       const isOwn = await isHeld(queue.jobs.steps, claimOf(input))
       return { cancelled: isOwn && (await queue.jobs.cancel(id, reason)) }
     }),
+    operation('queue_job_admit', (input, call) => {
+      checkPlaces(input.queue_name, input.job_id, {})
+      return jobs.at(input, call, {}, async (queue) => {
+        await queue.jobs.slots.admit(input.job_id)
+        return {}
+      })
+    }),
     signalFunction(access, jobs),
     operationAtQueue(
       access,

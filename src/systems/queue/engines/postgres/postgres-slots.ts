@@ -37,6 +37,10 @@ export class SharedSlots implements SlotStore {
     return { begun, superseded }
   }
 
+  admit(id: string): Promise<void> {
+    return this.#store.admit(this.#queue.number, id)
+  }
+
   async expedite(id: string): Promise<void> {
     await this.#store.expedite(this.#queue.number, id)
     this.hasCancelling = true

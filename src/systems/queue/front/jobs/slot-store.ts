@@ -8,7 +8,7 @@
  *    open runs of its fair key have begun than the limit allows. The earliest start goes first.
  *    A run that was started without a limit or a replace key counts as earlier than all others.
  * 3. An open run is cancelled if an open run with a later start has its replace key and its owner.
- * 4. A nested run and a run that is being cancelled are not held, but they count.
+ * 4. A run that is nested, admitted or being cancelled is not held, but it counts.
  *
  * No counter is stored. A slot is a mark on an open job, so it is free however that job ends.
  */
@@ -22,6 +22,8 @@ export interface SlotStore {
    * @returns Their number, and some of the runs that rule 3 cancels and that are not cleaning up.
    */
   advance(): Promise<{ begun: number; superseded: readonly string[] }>
+  /** Lets a held run without a replace key begin as soon as its delay is over. */
+  admit(id: string): Promise<void>
   /**
    * Marks an open run as being cancelled. It is then delivered first, whatever the limits.
    */

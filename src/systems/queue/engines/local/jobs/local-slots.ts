@@ -74,6 +74,16 @@ export class LocalSlots implements SlotStore, JobSlots {
     return { begun, superseded: [...this.#lines.superseded().take(ADVANCED_AT_ONCE)] }
   }
 
+  async admit(id: string): Promise<void> {
+    await this.#steps.withRow(id, (job) => {
+      const ticket = this.#lines.get(id)
+      if (ticket === undefined || !isHeld(ticket) || ticket.replaceKey !== undefined) return
+      this.#write({ ...ticket, stage: 'begun' })
+      if (ticket.stage === 'waiting') this.#steps.resume(job)
+    })
+    await this.#state.journal?.written()
+  }
+
   async expedite(id: string): Promise<void> {
     await this.#steps.withRow(id, (job) => {
       if (job === undefined || hasEnded(job)) return
