@@ -59,7 +59,7 @@ export class LinkChecks {
     for (const watcher of this.#watchers) watcher(reason)
   }
 
-  /** Tells a node that its link has refused a message: now if possible, or with the next answer. */
+  /** Tells a node that its link has refused or lost a message: now, or with the next answer. */
   refused(nodeId: string): void {
     if (this.#untold.has(nodeId)) return
     const nodes = this.#deps.checkedNodes()

@@ -1,17 +1,22 @@
 /** Tests, in virtual time, that a subscriber with a backlog gets each message once or is told. */
 import fc from 'fast-check'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connectWith } from '../../src/client/client.ts'
 import type { Gap } from '../../src/client/index.ts'
 import type { SettingsInput } from '../../src/settings/index.ts'
 import { createFabric } from '../../src/sim/index.ts'
+import { SimConnection } from '../../src/sim/sim-connection.ts'
 import type { Connection } from '../../src/transport/index.ts'
 
 /** Longer than the longest pause between a client's attempts to reconnect. */
 const RECONNECT_MS = 35_000
 
 /** Starts a fabric, and a client whose connection the test can cut and lead to any node. */
-async function setUp(nodes: number, settings: SettingsInput = {}, seed = 1) {
+async function setUp(
+  nodes: number,
+  settings: SettingsInput | ((index: number) => SettingsInput) = {},
+  seed = 1,
+) {
   let target: number | undefined = 0
   let connection: Connection | undefined
   const urls: string[] = []
@@ -205,6 +210,24 @@ describe('a subscriber with a backlog', () => {
     await world.leave()
     await world.comeBack(2)
     expect(world.received.toSorted((a, b) => a - b)).toEqual(world.published)
+  })
+
+  it('is told when one of two links between two nodes breaks', async () => {
+    const { fabric, gaps, publish, received, subscribe } = await setUp(2, (index) => ({
+      peers: [`ws://n${1 - index}:7000`],
+    }))
+    await subscribe()
+    await fabric.advance(1_000)
+    const sent = vi.spyOn(SimConnection.prototype, 'sendObject')
+    fabric.cut(1, 0)
+    await publish(1, 1)
+    const at = sent.mock.calls.findIndex(([{ text }]) => text.includes('news.a'))
+    const link = sent.mock.contexts[at] as SimConnection
+    sent.mockRestore()
+    for (const end of [link, link.peer]) end?.reset('connection reset by the network')
+    fabric.heal()
+    await fabric.advance(60_000)
+    expect([received, gaps]).toEqual([[], ['dropped']])
   })
 
   it('is told again of a partition that has ended while it was away', async () => {

@@ -242,6 +242,8 @@ export class LinkTable implements PeerSender {
   #sorted: readonly string[] | undefined
   readonly #sortedWith = new Map<PeerExtension, readonly string[]>()
   #acceptedCount = 0
+  /** See `Peers.onInterrupted`. */
+  onInterrupted: ((nodeId: string) => void) | undefined
   readonly #counters = {
     frames_sent: 0,
     sends_without_link: 0,
@@ -414,6 +416,7 @@ export class LinkTable implements PeerSender {
     peer[kind] = link
     peer.breaker.reset()
     this.#logBreaker(peer, 'new_link')
+    if (old !== undefined) this.onInterrupted?.(nodeId)
     return known === undefined
   }
 

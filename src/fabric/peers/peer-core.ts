@@ -253,9 +253,10 @@ export class PeerCore {
 
   /** Handles the end of a link's connection that this node did not close itself. */
   closed(link: OwnedLink, { code, error, reason }: CloseInfo): void {
-    if (link.gone || !this.links.remove(link)) return
+    if (link.gone) return
     const why = link.complaint || reason || (error === undefined ? '' : errorLine(error))
-    this.#lost(link, 'closed', code, why)
+    if (this.links.remove(link)) this.#lost(link, 'closed', code, why)
+    else this.links.onInterrupted?.(link.nodeId)
   }
 
   /** Closes every link to a node. */

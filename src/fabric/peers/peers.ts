@@ -163,6 +163,14 @@ export class Peers {
     return this.#goodbyes.send(reason)
   }
 
+  /**
+   * Sets the listener for a link that breaks or is replaced while its node stays linked. That
+   * causes no event, but the frames on that link may be lost.
+   */
+  onInterrupted(listener: (nodeId: string) => void): void {
+    this.#core.links.onInterrupted = listener
+  }
+
   /** Closes the links to a node. */
   disconnect(nodeId: string, reason: string): void {
     this.#core.drop(nodeId, 'dropped', reason)

@@ -140,6 +140,7 @@ export class RunningFabric {
       retentionSeconds: settings.pubsubBacklogRetentionSeconds,
       send: (id, frame) => links.send(id, frame),
     })
+    peers.onInterrupted((id) => this.#sharedBacklog.links.refused(id))
     this.#sessionDeps = this.#createSessionDeps()
     this.messages = new FabricMessages(host, remote, joinedSystems)
     this.#serveNodes(dialedSessions, joinedSystems)
