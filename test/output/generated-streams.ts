@@ -77,6 +77,8 @@ class Trial {
   async run(): Promise<void> {
     await this.#startWorker()
     await this.#startWorker()
+    // Only a node whose queues are on remembers the queues of the other one across a restart.
+    for (const index of [0, 1]) await this.#world.node(index)?.declareQueue('unused')
     const jobs: Job[] = []
     for (let n = 0; n < JOBS; n++) {
       const queue = this.#pick(QUEUES)

@@ -214,3 +214,22 @@ describe('a restarted node with stored jobs', () => {
     expect(ran).toEqual(['x', 'next'])
   })
 })
+
+it('a restarted node remembers the queues that it knew before its first declaration', async () => {
+  const settings = { persistenceConfig: { mode: 'memory' } } as const
+  const fabric = await createTestFabric({ nodes: 2, seed: 1, monitored: true, settings })
+  onTestFinished(() => fabric.close())
+  for (const index of [1, 0]) await fabric.settle(fabric.node(index).declareQueue('pages'))
+  fabric.node(1).consume('pages', ({ output }) => output.write('a').then(() => 'done'))
+  const { id } = await fabric.settle(fabric.node(1).submit('pages', null))
+  await fabric.advance(10_000)
+  fabric.crash(0)
+  await fabric.advance(500)
+  await fabric.start(0)
+  await fabric.settle(fabric.node(0).declareQueue('pages'))
+  const job = fabric.node(0).job('pages', id)
+  expect(await fabric.settle(Promise.all([job.result(), all(job)]))).toEqual([
+    'done',
+    ['a', '(completed)'],
+  ])
+})

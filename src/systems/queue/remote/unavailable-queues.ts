@@ -102,11 +102,16 @@ export class UnavailableQueues {
     this.#stopObserving = deps.fabric.catalog.observe((change) => this.#changed(change))
   }
 
-  /** Loads what earlier runs of this node have stored. */
+  /**
+   * Loads what earlier runs of this node have stored. A node may turn its queues on late, so this
+   * also stores what it has learned until then.
+   */
   async restore(): Promise<void> {
     const { env } = this.#deps
     const keys = this.#keys
     if (keys === undefined) return
+    for (const nodes of this.#queues.values())
+      for (const { entry } of nodes.values()) this.#store(entry)
     const nowMs = env.clock.wall() * 1000
     const log = env.log.scope('queue.manager')
     for (const { value: entry } of await intactEntries<QueueEntry>(keys, ELSEWHERE, nowMs, log))
@@ -366,8 +371,13 @@ export class UnavailableQueues {
     this.#queues.set(name, nodes.set(node, remembered))
     if (before !== undefined && !isSameQueue(before.entry, entry))
       this.#replaced.vanished(before.entry)
-    if (isKept || !isStored(entry)) return
-    if (before !== undefined && claimOf(before.entry) === claimOf(entry)) return
+    const isNew = before === undefined || claimOf(before.entry) !== claimOf(entry)
+    if (isNew && !isKept) this.#store(entry)
+  }
+
+  #store(entry: QueueEntry): void {
+    if (!isStored(entry)) return
+    const { node_id: node, queue_name: name } = entry
     // A failed write is ignored, because it only makes this node forget the queue. The counts are
     // left out, because they would be outdated by the time they are read.
     const stored = { ...entry, metadata: { ...entry.metadata, counts: undefined } }
