@@ -1,5 +1,5 @@
 /** Tests races, children, cancellation, hooks and continuations, for every kind of storage. */
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import {
   CancelledError,
   type EndedRun,
@@ -350,6 +350,27 @@ function continuationPromises(): void {
       step_count: 2,
       signals: [{ name: 'other' }, { name: 'end' }],
     })
+  })
+
+  it.each([1, 2])('ignore a late write of the previous generation at place %i', async (late) => {
+    const ask = worker.callWith.bind(worker)
+    const writes: Parameters<typeof ask>[] = []
+    let hasContinued = false
+    vi.spyOn(worker, 'callWith').mockImplementation(async (...call) => {
+      const [{ kwargs }, fun] = call
+      if (fun === 'queue_job_step' && kwargs?.place === late && !hasContinued) writes.push(call)
+      // The next delivery has the same worker and attempt, so the queue cannot tell them apart.
+      if (fun === 'queue_job_read' && hasContinued)
+        for (const write of writes.splice(0)) await ask(...write)
+      hasContinued ||= fun === 'queue_job_restart'
+      return ask(...call)
+    })
+    const { start } = await define(async (run, generation: number) => {
+      const results: number[] = []
+      for (const name of 'abc') results.push(await run.step(name, () => generation))
+      return generation === 0 ? run.continueAsNew(1) : results
+    })
+    expect(await (await start(0)).result()).toEqual([1, 1, 1])
   })
 
   it('fail a run whose function does not return them', async () => {

@@ -68,6 +68,8 @@ export class History {
   trials = 0
   /** Set if the run has been asked to unwind since its latest retry. */
   cancelRequest: (CancelRequest & { readonly place: number }) | undefined
+  /** The `generation` of all records. */
+  generation: number | undefined
   /** See {@link BUSY_SIGNAL}. */
   lingerMs = 0
 
@@ -154,6 +156,9 @@ export class History {
   addStored(text: string): void {
     this.characters += text.length
     for (const record of parseJson(text) as StepRecord[]) {
+      if (this.length === 0) this.generation = record.generation
+      // A worker that had lost the run may have stored this when it got the run again.
+      if (record.generation !== this.generation) continue
       this.#add(record)
       this.reached = Math.max(this.reached, record.after)
     }

@@ -185,7 +185,8 @@ export class RunStore {
     await this.flush()
     // A later record would get a place of the old history.
     this.#canWrite = false
-    const records = `[${this.#textOf({ ...this.#noteOf('start'), result: start })}]`
+    const first = { ...this.#noteOf('start'), result: start, generation: start.generation }
+    const records = `[${this.#textOf(first)}]`
     await this.#requests.restart(records, this.history.spentSignals())
     await this.#requests.suspend(JOB_PLACE_MAX, 0)
   }
@@ -290,7 +291,8 @@ export class RunStore {
   }
 
   #textOf(record: Omit<StepRecord, 'at'>): string {
-    return encodeJson(defined({ ...record, at: this.now(), retry: this.history.retryKey }))
+    const { generation, retryKey } = this.history
+    return encodeJson(defined({ generation, ...record, at: this.now(), retry: retryKey }))
   }
 }
 

@@ -106,8 +106,11 @@ const appendSteps = statement<Columns, OneJob & Appended & { name: string }>(`
   INSERT INTO mpreg.job_part AS p (queue, job, name, value)
   SELECT s.queue, s.job, s.name, s.value
   FROM unnest(@queues::integer[], @ids::text[], @consumers::text[], @attempts::integer[],
-    @names::text[], @values::text[]) AS s (queue, job, consumer, attempt, name, value), LATERAL (
+    @names::text[], @values::text[], @previous::text[])
+    AS s (queue, job, consumer, attempt, name, value, previous), LATERAL (
     SELECT FROM mpreg.message m WHERE ${IS_CLAIMED} LIMIT 1 FOR KEY SHARE) claimed
+  WHERE s.previous = '' OR (
+    SELECT true FROM mpreg.job_part WHERE queue = s.queue AND job = s.job AND name = s.previous)
   ON CONFLICT (queue, job, name) DO UPDATE SET value = p.value WHERE p.value = excluded.value
   RETURNING queue, job AS id, name,
     (SELECT signals FROM mpreg.job j WHERE j.queue = p.queue AND j.name = p.job) AS signals`)
@@ -241,7 +244,10 @@ export class PostgresJobSteps {
       for (const call of calls) answers.push(...(await this.#appendAll([call])))
       return answers
     }
-    const rows = await appendSteps(this.#query, { ...columnsOf(calls), names, values })
+    const previous = calls.map(({ place }) =>
+      place > 0 ? numberedPart(JOB_PARTS.step, place - 1) : '',
+    )
+    const rows = await appendSteps(this.#query, { ...columnsOf(calls), names, values, previous })
     const stored = new Map(
       rows.map(({ id, name, queue, signals }) => [`${queue} ${id} ${name}`, { signals }]),
     )

@@ -113,6 +113,8 @@ export interface StepRecord {
   readonly relay?: string | undefined
   /** Whether `job` is known to have been submitted. */
   readonly is_submitted?: boolean | undefined
+  /** It is set after a continuation. A record counts only if it equals that of the first one. */
+  readonly generation?: number | undefined
   /** The value of the job's retry header, if it has been retried. */
   readonly retry?: string | undefined
   /** Set when the run has failed with this step's error. It names a step that ran in between. */

@@ -61,8 +61,9 @@ export interface StepStore {
     claim?: StepClaim,
   ): Promise<JobHistoryPage>
   /**
-   * Stores a list of records at a place. Returns undefined if the attempt is over, or if another
-   * list has that place. Storing the same list again succeeds.
+   * Stores a list of records at a place. Returns undefined if the attempt is over, if another list
+   * has that place, or if the previous place is empty, as it may be after a failover. Storing the
+   * same list again succeeds.
    */
   append(claim: StepClaim, place: number, records: string): Promise<Appended | undefined>
   /**

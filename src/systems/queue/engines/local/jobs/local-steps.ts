@@ -92,11 +92,15 @@ export class LocalSteps implements StepStore {
     if (stored === undefined) return undefined
     const next = this.#places.get(stored)
     if (next !== place) {
-      const [known] = await this.#parts(claim.id, JOB_PARTS.step, place)
+      const [[known], previous] = await Promise.all([
+        this.#parts(claim.id, JOB_PARTS.step, place),
+        place === 0 ? undefined : this.#parts(claim.id, JOB_PARTS.step, place - 1),
+      ])
       if (this.#delivered(claim) !== stored) return undefined
       if (known !== undefined) return known.value === records ? this.#appended(claim.id) : undefined
       // Another list was stored during the read, perhaps at this place.
       if (this.#places.get(stored) !== next) return this.append(claim, place, records)
+      if (previous?.length === 0) return undefined
     }
     this.#places.set(stored, place + 1)
     const name = numberedPart(JOB_PARTS.step, place)
