@@ -127,10 +127,9 @@ export class Idling {
     const store = this.#store
     const activeMs = this.#activeMs
     await Promise.all([store.flush(), this.nextTurn()])
-    // Only a detached job could wake this run, so none of them may wait for the run's slot.
-    const paused = [...agenda.pausedSteps]
-    if (!this.#isWoken && paused.every((step) => step.isDetached))
-      for (const step of paused) await step.shareSlot()
+    // The function may be awaiting any of these steps, so none of them may wait for the run's slot.
+    if (!this.#isWoken && agenda.planned.size === 0)
+      await Promise.all([...agenda.pausedSteps].map((step) => step.shareSlot()))
     // The writes have woken the execution, so it looks again before it comes back here.
     if (this.#isWoken || store.isReading) return false
     this.#state = 'suspending'

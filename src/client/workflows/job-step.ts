@@ -81,13 +81,10 @@ export class JobStep extends OpenStep {
     return { kind: 'job', names: [this.#init.queue] }
   }
 
-  override get isDetached(): boolean {
-    return this.#init.isDetached
-  }
-
   override async shareSlot(): Promise<void> {
     const { is_submitted: isSubmitted, job } = (this.latest?.record ?? {}) as PlannedRecord
-    if (this.#hasSharedSlot || !isSubmitted || !this.#ancestry().isNested) return
+    if (!this.#init.isDetached || this.#hasSharedSlot || !isSubmitted) return
+    if (!this.#ancestry().isNested) return
     await this.host.store.admit(job)
     this.#hasSharedSlot = true
   }

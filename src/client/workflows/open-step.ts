@@ -117,11 +117,6 @@ export abstract class OpenStep implements Member {
     return placed !== undefined && placed.place > this.#forgottenPlace ? placed : undefined
   }
 
-  /** Whether the step waits for a job that may outlive the run. */
-  get isDetached(): boolean {
-    return false
-  }
-
   /** Lets the step's job begin, if it waits for a slot that this run or an ancestor may have. */
   async shareSlot(): Promise<void> {}
 

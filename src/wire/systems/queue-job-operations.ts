@@ -335,7 +335,7 @@ export const JOB_OPERATIONS = {
     output: output<{ readonly cancelled: boolean }>(),
   },
   queue_job_admit: {
-    summary: 'Lets a run begin above the limit of its key, because its parent waits for it.',
+    summary: 'Lets a run begin above the limit of its key, because its parent may wait for it.',
     input: { queue_name, job_id, local_only },
     output: output<object>(),
   },

@@ -199,6 +199,26 @@ function childPromises(): void {
     for (const run of runs) expect(await run.result()).toBe('leaf')
   })
 
+  it.each([{ maxSizePerKey: 2 }, { maxSize: 2 }])(
+    'let a run race its detached child, although its line has reached %o',
+    async (size) => {
+      const name = uniqueName('racer')
+      const race = async (run: WorkflowRun, isParent: boolean) => {
+        if (!isParent) return 'leaf'
+        await run.waitFor('go')
+        const child = run.child('child', name, false, { ...NORTH, detached: true })
+        return Promise.race([child, run.waitFor('stop')])
+      }
+      const { queue } = await define(race, ONE, name)
+      const parent = await sender.workflows.start(name, true, NORTH)
+      for (let n = 0; n < 2; n++)
+        await behind(await sender.workflows.start(name, false, NORTH), parent)
+      for (const client of [worker, sender]) await client.declareQueue(queue, size)
+      await parent.signal('go', null)
+      expect(await parent.result()).toBe('leaf')
+    },
+  )
+
   it('limit the children that have another key than their parent', async () => {
     const name = uniqueName('fan')
     const fanOut = (run: WorkflowRun, isChild: boolean) =>

@@ -21,6 +21,19 @@ describe('slots of open runs', () => {
     ])
   })
 
+  it('do not make later runs pay for the rate of cancellations', async () => {
+    const { fabric, node } = await setUp()
+    const options = { cancellation: 'unwind', queue: { maxDeliveriesPerSecond: 1 } } as const
+    await fabric.settle(node.workflow('call', (run) => run.waitFor('go'), options).ready)
+    const start = () => node.workflows.start('call', null)
+    const runs = await fabric.settle(Promise.all(Array.from({ length: 20 }, start)))
+    await fabric.advance(30_000)
+    await fabric.settle(Promise.all(runs.map((run) => run.cancel())))
+    const later = await fabric.settle(start())
+    await fabric.advance(3_000)
+    expect((await fabric.settle(later.status())).state).toBe('suspended')
+  })
+
   it('stay taken through a merge, and the waiting runs keep their order', async () => {
     const { fabric } = await setUp(STORED, 2)
     fabric.partition([0], [1])

@@ -2,6 +2,7 @@
 import {
   type ConcreteQueueOptions,
   JOB_HEADER,
+  JOB_WAITER_HEADER,
   type QueueConfig,
   RUN_NESTED_HEADER,
   RUN_REPLACES_HEADER,
@@ -24,15 +25,27 @@ export interface SlotLine {
   readonly hasRival: boolean
 }
 
-/** Returns undefined unless a new job with these options is held (see jobs/slot-store.ts). */
-export function slotClaimOf(
+/** Returns whether a new job needs a slot, and how it gets one (see jobs/slot-store.ts). */
+export function slotNeedOf(
   config: QueueConfig,
   { fair_key: fairKey = NO_KEY, headers }: ConcreteQueueOptions,
+): 'none' | 'held' | 'nested' {
+  if (headers[JOB_HEADER] === undefined) return 'none'
+  const isLimited = fairKey !== NO_KEY && (config.max_open_per_key ?? null) !== null
+  if (!(isLimited || headers[RUN_REPLACES_HEADER])) return 'none'
+  return headers[RUN_NESTED_HEADER] === undefined ? 'held' : 'nested'
+}
+
+/**
+ * Returns undefined unless the held runs count against a new job. They do not count against a
+ * child, because they may be waiting for its parent. The limit on blocked jobs bounds children.
+ */
+export function slotClaimOf(
+  config: QueueConfig,
+  options: ConcreteQueueOptions,
   id = '',
 ): SlotClaim | undefined {
-  if (headers[JOB_HEADER] === undefined) return undefined
-  const replaces = headers[RUN_REPLACES_HEADER]
-  const isLimited = fairKey !== NO_KEY && (config.max_open_per_key ?? null) !== null
-  const isHeld = (isLimited || replaces) && headers[RUN_NESTED_HEADER] === undefined
-  return isHeld ? { id, fairKey, replaces } : undefined
+  const { fair_key: fairKey = NO_KEY, headers } = options
+  if (slotNeedOf(config, options) !== 'held' || JOB_WAITER_HEADER in headers) return undefined
+  return { id, fairKey, replaces: headers[RUN_REPLACES_HEADER] }
 }

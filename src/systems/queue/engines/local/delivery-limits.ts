@@ -73,11 +73,11 @@ export class DeliveryLimits {
     return perSecond === null && this.#inFlight < max
   }
 
-  /** Records that a delivery has started. */
-  begin(): void {
+  /** Records that a delivery has started. That of a cancellation does not use up the rate. */
+  begin({ isExpedited }: { readonly isExpedited?: boolean }): void {
     this.#inFlight++
     const { max_deliveries_per_second: perSecond } = this.#queue.config
-    if (perSecond !== null)
+    if (perSecond !== null && isExpedited !== true)
       this.#nextMs =
         Math.max(this.#nextMs, this.#env.clock.monotonic() - LATENESS_MS) + 1000 / perSecond
   }

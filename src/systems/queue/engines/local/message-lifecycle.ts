@@ -175,7 +175,7 @@ export class MessageLifecycle {
     stored.deliveredMs = env.clock.monotonic()
     stored.rejection = undefined
     stored.failure = undefined
-    limits.begin()
+    limits.begin(stored)
     this.#pending.begin(stored)
     this.#state.jobs.delivered(stored)
     if (stored.early === undefined) journal?.recordDelivery(stored)

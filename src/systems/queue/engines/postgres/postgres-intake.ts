@@ -21,7 +21,7 @@ import { storedText } from '../../front/message-format.ts'
 import type { SentMessage } from '../../front/message-operations.ts'
 import type { PreparedSend, SharedView } from '../../front/queue.ts'
 import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from '../../front/room.ts'
-import { type SlotClaim, type SlotLine, slotClaimOf } from '../../front/slot-claim.ts'
+import { type SlotClaim, type SlotLine, slotClaimOf, slotNeedOf } from '../../front/slot-claim.ts'
 import type { SharedRows } from './postgres-rows.ts'
 import { PUSH_GRACE_SECONDS } from './pushed-messages.ts'
 import { unstorableRefusal } from './unstorable-text.ts'
@@ -136,7 +136,7 @@ export class SharedIntake implements Intake {
     state.arrivals.end(admitted)
     if (added.isTaken === true && noRoom !== undefined) return state.refused(id, noRoom)
     if (added.isNew) {
-      counts.add(slotClaimOf(state.config, message.options) ? 'held' : 'waiting', 1)
+      counts.add(slotNeedOf(state.config, message.options) === 'held' ? 'held' : 'waiting', 1)
       const result = state.accepted(message)
       const { delay_seconds: delay, replace_key: replaceKey } = message.options
       if (delay === 0) wakeUps.wakeAllNodes(replaceKey === undefined ? 'added' : 'any')

@@ -13,14 +13,12 @@ import {
   ownerOfJob,
   type QueueConfig,
   type QueueMessage,
-  RUN_NESTED_HEADER,
   RUN_REPLACES_HEADER,
   WAIT_FOR_SLOT,
 } from '../../../../../wire/index.ts'
-import { isJob } from '../../../front/jobs/job-store.ts'
 import { ADVANCED_AT_ONCE, HOLDERS_LISTED, type SlotStore } from '../../../front/jobs/slot-store.ts'
 import { NO_KEY } from '../../../front/key-options.ts'
-import type { SlotClaim, SlotLine } from '../../../front/slot-claim.ts'
+import { type SlotClaim, type SlotLine, slotNeedOf } from '../../../front/slot-claim.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { PendingMessages } from '../pending-messages.ts'
 import type { JobRecords, JobSlots } from './job-records.ts'
@@ -133,16 +131,15 @@ export class LocalSlots implements SlotStore, JobSlots {
   // --- events from the queue ---
 
   hold(message: QueueMessage, delaySeconds: number, mayBeKnown: boolean): boolean {
-    if (!isJob(message)) return false
     const { config, env } = this.#state
     const { message_id: id, options } = message
+    const need = slotNeedOf(config, options)
+    if (need === 'none' || this.hasSlot(id)) return false
     const { fair_key: fairKey = NO_KEY, headers } = options
     const replaces = headers[RUN_REPLACES_HEADER]
-    const isLimited = fairKey !== NO_KEY && (config.max_open_per_key ?? null) !== null
-    if (!(isLimited || replaces) || this.hasSlot(id)) return false
     const order = (mayBeKnown ? this.#earlierOrder(id) : undefined) ?? this.#nextOrder()
     const ticket = { id, order, fairKey, replaceKey: replaceKeyOf(id, replaces) }
-    if (headers[RUN_NESTED_HEADER] !== undefined) {
+    if (need === 'nested') {
       this.#write({ ...ticket, stage: 'begun' })
       return false
     }
