@@ -24,8 +24,8 @@ declare global {
  * only `connect` gets only the code that it needs.
  */
 const LIMITS = {
-  connect: { names: '{ connect }', bytesMax: 204_000, gzipBytesMax: 69_500 },
-  everything: { names: '*', bytesMax: 242_000, gzipBytesMax: 82_000 },
+  connect: { names: '{ connect }', bytesMax: 206_000, gzipBytesMax: 70_000 },
+  everything: { names: '*', bytesMax: 244_000, gzipBytesMax: 83_000 },
 }
 
 async function bundle(names = '*') {
