@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import { type Client, JobError, type JobQuery, type WorkflowHandle } from '../client-node.ts'
-import { shellCommand, shownJob, shownRow } from '../telemetry/index.ts'
+import { duration, shellCommand, shownJob, shownRow } from '../telemetry/index.ts'
 import {
   encodeJson,
   type JobDetails,
@@ -122,6 +122,11 @@ function printLimits(limits: readonly LimitStatus[]): void {
       pausedMs > 0 ? `for another ${Math.ceil(pausedMs / 1000)} s` : 'no',
     ]),
   })
+  const rows = limits.flatMap(({ holders, name }) =>
+    holders.map(({ heldMs, run, workflow }) => [name, workflow, run, duration(heldMs / 1000)]),
+  )
+  if (rows.length > 0)
+    printTable({ title: 'Oldest permits', head: ['Limit', 'Workflow', 'Run', 'Held for'], rows })
 }
 
 function printRuns(name: string, page: JobPage): void {

@@ -51,3 +51,46 @@ it('a paused limit is the one cause of the work that stops, until it is resumed'
   await load(60)
   expect(warnings().join()).not.toContain('paused')
 })
+
+it('a node that hands the limits back forgets its pause, and its waiters go on', async () => {
+  const { fabric, node, start } = await setUp({ persistenceConfig: { mode: 'memory' } }, 3)
+  await fabric.settle(node.declareQueue('mpreg.limits'))
+  const refusals = [{ status: 429, headers: { 'retry-after': '900' } }]
+  const ask = () => refusals.length > 0 && Promise.reject(refusals.pop())
+  const steps = { limit: { name: 'model' } }
+  await fabric.settle(fabric.node(1).workflow('a', (run) => run.step('ask', ask), { steps }).ready)
+  const codes = () => fabric.problems(1).map(({ code }) => code)
+  await fabric.stop(0)
+  const runs = [await start('a', null, 1)]
+  await fabric.until(() => refusals.length === 0, 120_000)
+  while (runs.length < 120) runs.push(await start('a', null, 1))
+  await fabric.advance(130_000)
+  expect(codes()).toContain('limit_paused')
+  await fabric.start(0)
+  await fabric.settle(Promise.all(runs.map((run) => run.result())), 60_000)
+  await fabric.advance(90_000)
+  expect(codes()).not.toContain('limit_paused')
+})
+
+it('the oldest holders of a stalled limit are named, with a warning only after 15 minutes', async () => {
+  const { fabric, node, pause, start } = await setUp({}, 1, true)
+  const steps = { limit: { name: 'model', concurrency: 4 } }
+  node.workflow('a', (run) => run.step('ask', () => pause(1_000_000)), { steps })
+  const stalls = () => fabric.problems(0).filter(({ code }) => code === 'limit_stalled')
+  const ids: string[] = []
+  while (ids.length < 5) {
+    ids.push((await start('a')).id)
+    await fabric.advance(10_700)
+  }
+  const holders = ids
+    .slice(0, 3)
+    .map((run, at) => ({ workflow: 'a', run, heldMs: expect.closeTo((5 - at) * 10_700, -3) }))
+  expect(await fabric.call(0, 'queue_limit_list')).toMatchObject([{ permits: 4, holders }])
+  expect(stalls()).toEqual([])
+  await fabric.advance(70_000)
+  expect(stalls()).toMatchObject([{ severity: 'info', command: `mpreg workflow show a ${ids[0]}` }])
+  await fabric.advance(850_000)
+  expect(stalls()).toMatchObject([{ severity: 'warning' }])
+  await fabric.advance(120_000)
+  expect(stalls()).toEqual([])
+})

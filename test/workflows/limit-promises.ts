@@ -39,6 +39,7 @@ export function limitPromises(): void {
         .toContainEqual({
           ...limit,
           permits: 0,
+          holders: [],
           hasWaiters: true,
           pausedMs: expect.closeTo(600_000, -5),
         })

@@ -185,34 +185,39 @@ describe('a step with a limit', () => {
     },
   )
 
-  it('is refused inside a step of the same limit', async () => {
-    const { fabric, node, start } = await setUp()
-    const steps = { limit: ONE, retries: 0 }
-    node.workflow(
-      'a',
-      async (run) => {
-        const nested = run.step('outer', () =>
-          Promise.resolve().then(() => run.step('inner', () => 1)),
-        )
-        return nested.catch(({ message }) => run.step('next', () => message))
-      },
-      { steps },
-    )
-    expect(await fabric.settle((await start('a')).result(), 1_000)).toContain(
-      "step 'inner' begins inside another step with limit 'model'",
-    )
-  })
+  it.each([0, 1, 2])(
+    'is refused for good inside its own limit, %i steps further in',
+    async (between) => {
+      const { fabric, node, start } = await setUp()
+      let attempts = 0
+      node.workflow('a', (run) => {
+        const nest = async (left: number): Promise<unknown> =>
+          left > 0
+            ? run.step(`middle-${left}`, () => nest(left - 1))
+            : run.step('inner', () => 1, { limit: ONE })
+        return run
+          .step('outer', () => Promise.resolve(attempts++).then(() => nest(between)), {
+            limit: ONE,
+          })
+          .catch(({ message }) => run.step('next', () => message, { limit: ONE }))
+      })
+      expect(await fabric.settle((await start('a')).result(), 60_000)).toContain(
+        "step 'inner' begins inside another step with limit 'model'",
+      )
+      expect(attempts).toBe(1)
+    },
+  )
 
   it('is reported once if it waits for a run that needs its permit', async () => {
     const { fabric, node, start, warnings } = await setUp()
     const inner = () => node.workflows.start('a', null).then((run) => run.result())
     node.workflow('a', (run) => run.step('ask', inner, { limit: ONE }))
-    await start('a')
+    const { id } = await start('a')
     const reports = () => warnings().filter((text) => text.includes("all permits of limit 'model'"))
     await fabric.advance(55_000)
     expect(reports()).toEqual([])
     await fabric.advance(200_000)
-    expect(reports()).toHaveLength(1)
+    expect(reports()).toEqual([expect.stringContaining(`run ${id} of workflow a`)])
   })
 
   it.each([

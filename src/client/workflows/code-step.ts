@@ -41,6 +41,8 @@ export class CodeStep extends OpenStep {
   readonly #work: (step: Step) => unknown
   readonly #options: StepOptions
   readonly #gate: LimitGate | undefined
+  /** The names of the limits of this step, and of the steps inside which it has begun. */
+  readonly #heldLimits: readonly string[]
   /** The work runs in the async context in which the function asked for it. */
   #inContext: InContext | undefined
   /** This step's own attempt, or the one of an earlier delivery for which it waits. */
@@ -50,7 +52,7 @@ export class CodeStep extends OpenStep {
     super(init)
     this.#work = work
     this.#options = options
-    if (options.limit?.concurrency !== undefined) refuseNesting(this.name, options.limit)
+    this.#heldLimits = limitsHeldIn(this.name, options.limit)
     this.#gate = options.limit && new LimitGate(init.host, options.limit)
   }
 
@@ -176,7 +178,7 @@ export class CodeStep extends OpenStep {
     }
     // The work may leave promises behind, and its result must count although one of them fails.
     const owner = {
-      limitName: this.#options.limit?.name,
+      heldLimits: this.#heldLimits,
       unhandled: (_: unknown, error: unknown) => deps.report(error, store.message.messageId),
     }
     const owned = async () => runOwningRejections(owner, callStepWork.bind(null, this.#work, step))
@@ -226,7 +228,7 @@ export class CodeStep extends OpenStep {
   /** @throws {WorkflowDefinitionError} If the option's function throws or returns nonsense. */
   #retryDelayMs(attempt: number, error: unknown): number | false {
     const { retries = RETRIES, retryDelayMs: delay } = this.#options
-    if (attempt > retries) return false
+    if (attempt > retries || breaksRule(storedError(error))) return false
     if (typeof delay !== 'function')
       return delay ?? backoffMs(RETRY_DELAYS, attempt, this.host.deps.env.random.next())
     const option = `retryDelayMs of step '${this.name}'`
@@ -274,12 +276,22 @@ export class CodeStep extends OpenStep {
 /**
  * @throws {WorkflowDefinitionError} If the caller is an attempt that has a permit of this limit.
  */
-function refuseNesting(step: string, { name }: StepLimit): void {
-  const owner = currentOwner()
-  if (owner !== undefined && 'limitName' in owner && owner.limitName === name)
+function limitsHeldIn(step: string, limit: StepLimit | undefined): readonly string[] {
+  const { heldLimits = [] } = (currentOwner() ?? {}) as { heldLimits?: readonly string[] }
+  if (limit === undefined) return heldLimits
+  const { concurrency, name } = limit
+  if (concurrency !== undefined && heldLimits.includes(name))
     throw new WorkflowDefinitionError(
       `step '${step}' begins inside another step with limit '${name}', and could wait forever for that step's permit: begin it outside that step`,
     )
+  return [...heldLimits, name]
+}
+
+/** Whether the attempt, or a step inside it, has made a mistake that each retry would repeat. */
+function breaksRule({ cause, name }: StoredError): boolean {
+  return name === 'StepFailedError' && cause
+    ? breaksRule(cause)
+    : name === 'WorkflowDefinitionError'
 }
 
 function callStepWork(work: (step: Step) => unknown, step: Step): unknown {

@@ -210,7 +210,7 @@ export class ServedQueues implements QueueApi {
       divided_queues: this.merging?.divided() ?? [],
       held_queues: this.merging?.held() ?? [],
       returned_queues: returnedQueues(queues, this.claims),
-      ...(this.#limits.paused.length > 0 && { paused_limits: this.#limits.paused }),
+      ...this.#limits.facts,
     }
   }
 

@@ -42,7 +42,9 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
   subjects: { queue: queueSubject },
   includedRights: {
     queue_declare: ['queue_update'],
-    queue_list: ['queue_counts', 'queue_limit_list'],
+    queue_list: ['queue_counts'],
+    // The list of limits has the ids of runs.
+    queue_job_list: ['queue_limit_list'],
     queue_resume: ['queue_limit_resume'],
     queue_send: ['queue_prepare_send', 'queue_send_many'],
     queue_receive: [

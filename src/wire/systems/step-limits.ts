@@ -65,6 +65,12 @@ export interface LimitAnswer {
 export interface LimitStatus extends StepLimit {
   /** The permits that are out. Without `concurrency`, a permit ends once its attempt has begun. */
   readonly permits: number
+  /** The runs that have held their permits longest, oldest first. It needs `concurrency`. */
+  readonly holders: readonly {
+    readonly workflow: string
+    readonly run: string
+    readonly heldMs: number
+  }[]
   readonly hasWaiters: boolean
   /** For how much longer a 429 pauses the limit, or 0. */
   readonly pausedMs: number

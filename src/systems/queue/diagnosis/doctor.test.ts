@@ -183,6 +183,23 @@ describe('the doctor on queues', () => {
     )
   })
 
+  it.each([
+    { seconds: 899, finds: ['info limit_stalled model'] },
+    { seconds: 900, finds: ['warning limit_stalled model'] },
+  ])('names the holder of a limit that is stalled for $seconds s', ({ finds, seconds }) => {
+    const holders = [{ workflow: 'answer', run: 'r1', heldMs: 960_000 }]
+    const stalled_limits = [{ name: 'model', since: 0, holders, queues: [] }]
+    const findings = queueDoctor.examine(
+      examination([{ node_id: 'a', wall_clock: seconds, stalled_limits }]),
+    )
+    expect(findings.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
+      finds,
+    )
+    expect(findings[0]?.evidence).toEqual([
+      'run r1 of workflow answer has held a permit for 16 min',
+    ])
+  })
+
   const findingsOf = (queue: Partial<QueueFacts>) =>
     queueDoctor.examine(
       examination([{ node_id: 'a', cluster_id: 'oak', queues: [{ ...orders, ...queue }] }]),

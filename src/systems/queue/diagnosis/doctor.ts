@@ -8,7 +8,7 @@ import { queueFactsCheck } from '../front/counts/fact-types.ts'
 import { type AbsenceFacts, absenceFacts, absenceRules } from './absence-doctor.ts'
 import { type DivisionFacts, divisionFacts, divisionRules } from './division-doctor.ts'
 import { type QueueListFacts, queueRules } from './doctor-rules.ts'
-import { type LimitFacts, limitFacts, limitPaused } from './limit-doctor.ts'
+import { type LimitFacts, limitFacts, limitPaused, limitStalled } from './limit-doctor.ts'
 
 export interface QueueNodeFacts extends AbsenceFacts, DivisionFacts, LimitFacts, QueueListFacts {}
 
@@ -21,5 +21,5 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     ...limitFacts,
     queues: optional(listOf(queueFactsCheck)),
   }),
-  [...queueRules, limitPaused, ...divisionRules, ...absenceRules],
+  [...queueRules, limitPaused, limitStalled, ...divisionRules, ...absenceRules],
 )

@@ -1,4 +1,4 @@
-/** The doctor's rule for a limit of steps that a 429 has paused. */
+/** The doctor's rules for a limit of steps that gives out no permits. */
 import {
   duration,
   type Examination,
@@ -11,7 +11,7 @@ import {
 } from '../../../telemetry/index.ts'
 import { jobWaitReason } from '../../../wire/index.ts'
 
-const { listOf, optional, record, text, time } = factsOf
+const { listOf, number, optional, record, text, time } = factsOf
 
 const pausedLimit = record({
   name: text,
@@ -21,15 +21,28 @@ const pausedLimit = record({
   queues: listOf(text),
 })
 
-export const limitFacts = { paused_limits: optional(listOf(pausedLimit)) }
-export type PausedLimit = FactsOf<typeof pausedLimit>
+const holder = record({ workflow: text, run: text, heldMs: number })
+const stalledLimit = record({
+  name: text,
+  since: time,
+  queues: listOf(text),
+  holders: listOf(holder),
+})
+
+export const limitFacts = {
+  paused_limits: optional(listOf(pausedLimit)),
+  stalled_limits: optional(listOf(stalledLimit)),
+}
 
 export interface LimitFacts {
-  readonly paused_limits?: readonly PausedLimit[]
+  readonly paused_limits?: readonly FactsOf<typeof pausedLimit>[]
+  readonly stalled_limits?: readonly FactsOf<typeof stalledLimit>[]
 }
 
 /** Shorter pauses are routine, and are a warning only if they explain another problem. */
 const LONG_SECONDS = 30
+/** A node cannot tell a hung step from a long one, and the call of a model can take minutes. */
+const HUNG_SECONDS = 900
 
 export const limitPaused = rule({
   code: 'limit_paused',
@@ -47,9 +60,44 @@ export const limitPaused = rule({
   remedy: ({ name }) =>
     `Check your quota at the provider, or lower the limit. To end the pause now, run ${shellCommand('mpreg workflow limits --resume', name)}`,
   command: () => 'mpreg workflow limits',
-  causes: ({ by, queues }) =>
-    queues.flatMap((queue) => [
-      faults.consumersFailing(by.cluster_id, queue),
-      faults.awaited(jobWaitReason(queue)),
-    ]),
+  causes: ({ by, queues }) => delaysIn(by.cluster_id, queues),
 })
+
+export const limitStalled = rule({
+  code: 'limit_stalled',
+  find: (exam: Examination<LimitFacts>) =>
+    exam.nodes.flatMap((by) =>
+      (by.stalled_limits ?? []).map((limit) => ({
+        ...limit,
+        by,
+        seconds: by.wall_clock - limit.since,
+      })),
+    ),
+  severity: ({ seconds }) => (seconds >= HUNG_SECONDS ? 'warning' : 'info'),
+  node: ({ by }) => by.node_id,
+  place: ({ by }) => by.cluster_id,
+  subject: ({ name }) => name,
+  subjects: ({ by, queues }) => queues.map((queue) => subjects.queue(by.cluster_id, queue)),
+  since: ({ since }) => since,
+  summary: ({ name, seconds }) =>
+    `The same attempts have held all permits of limit '${name}' for ${duration(seconds)}, while other steps wait.`,
+  evidence: ({ holders }) => holders.map(holderText),
+  remedy:
+    'If these attempts hang, cancel their runs and give the step a timeoutMs. If they are only slow, raise the concurrency of the limit.',
+  command: ({ holders: [oldest] }) =>
+    oldest
+      ? shellCommand(shellCommand('mpreg workflow show', oldest.workflow), oldest.run)
+      : 'mpreg workflow limits',
+  causes: ({ by, queues }) => delaysIn(by.cluster_id, queues),
+})
+
+export function holderText({ heldMs, run, workflow }: FactsOf<typeof holder>): string {
+  return `run ${run} of workflow ${workflow} has held a permit for ${duration(heldMs / 1000)}`
+}
+
+function delaysIn(cluster: string, queues: readonly string[]) {
+  return queues.flatMap((queue) => [
+    faults.consumersFailing(cluster, queue),
+    faults.awaited(jobWaitReason(queue)),
+  ])
+}

@@ -29,6 +29,10 @@ interface Permit {
   readonly untilMs: number
   readonly hasBegun: boolean
   readonly isOverdue?: true
+  /** It is unknown if the permit was lost and then renewed. */
+  readonly holder?:
+    | { readonly queue: string; readonly run: string; readonly sinceMs: number }
+    | undefined
 }
 
 interface Offer extends LimitWaiter {
@@ -156,12 +160,14 @@ export class LimitRound {
         this.#line.set(ticket, { ticket, queue, run, permit })
         break
       }
-      case 'renew':
+      case 'renew': {
+        const holder = this.#permits.get(request.permit)?.holder
         // An attempt whose permit has expired is still running, so it counts again.
         this.#end(request.permit)
         if (this.#limit.concurrency !== undefined && this.#permits.size < 2 * LIMIT_MAX)
-          this.#lease(request.permit, { hasBegun: true })
+          this.#lease(request.permit, { hasBegun: true, holder })
         break
+      }
       case 'release': {
         const untilMs = this.#nowMs + Math.min(Math.ceil(request.pauseMs) + 1, LIMIT_PAUSE_MS_MAX)
         if (request.pauseMs > 0 && !this.isPaused) this.#pausedSinceMs = this.#nowMs
@@ -181,8 +187,8 @@ export class LimitRound {
     }
   }
 
-  #lease(id: string, { hasBegun }: Pick<Permit, 'hasBegun'>): void {
-    this.#permits.set(id, { untilMs: this.#nowMs + PERMIT_LEASE_MS, hasBegun })
+  #lease(id: string, permit: Pick<Permit, 'hasBegun' | 'holder'>): void {
+    this.#permits.set(id, { untilMs: this.#nowMs + PERMIT_LEASE_MS, ...permit })
   }
 
   #end(id: string): void {
@@ -235,7 +241,10 @@ export class LimitRound {
     const waiter = this.#line.get(ticket)
     this.#leave(ticket)
     if (waiter?.permit !== undefined) {
-      this.#lease(waiter.permit, { hasBegun: false })
+      const { permit, queue, run } = waiter
+      const holder =
+        this.#limit.concurrency === undefined ? undefined : { queue, run, sinceMs: this.#nowMs }
+      this.#lease(permit, { hasBegun: false, holder })
       this.#grantedMs = this.#nowMs
     } else if (waiter !== undefined) {
       this.#offers.set(ticket, { ...waiter, untilMs: this.#nowMs + OFFER_MS })

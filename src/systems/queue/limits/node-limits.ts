@@ -12,8 +12,9 @@ import {
   type StepLimit,
 } from '../../../wire/index.ts'
 import type { SystemHost } from '../../contract/index.ts'
-import type { PausedLimit } from '../diagnosis/limit-doctor.ts'
+import { holderText, type LimitFacts } from '../diagnosis/limit-doctor.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
+import { factsAbout, isStalled, statusOf } from './limit-reports.ts'
 import { LimitRound, type LimitState, type RoundRequest } from './limit-round.ts'
 import { type LinePage, WAITERS_READ } from './turns.ts'
 
@@ -23,8 +24,6 @@ const SWEEP_MS = 5_000
  * The limits' node has this long to restart. The jitter lets one node take over before the others.
  */
 const TAKE_OVER = { afterMs: 25_000, jitterMs: 5_000 }
-const STALLED_MS = 60_000
-const PAUSES_REPORTED_MAX = 25
 
 interface Asked extends PromiseWithResolvers<LimitAnswer> {
   readonly limit: StepLimit
@@ -38,13 +37,14 @@ export class NodeLimits {
   /** The requests for the next round of each limit that is in a round now. */
   readonly #asked = new Map<string, Asked[]>()
   readonly #timers = new Map<string, Cancel>()
+  /** It is set while this node keeps the limits. */
   #stopSweeping: Cancel | undefined
   #cancelTakeOver: Cancel | undefined
   #isClosed = false
   /** The limits that were reported as stalled, until their lines are empty. */
   #stalled = new Set<string>()
-  /** The pauses that the last sweep has found, for the doctor. */
-  paused: readonly PausedLimit[] = []
+  /** What the last sweep has found, for the doctor. */
+  facts: LimitFacts = {}
 
   constructor(host: SystemHost) {
     this.#host = host
@@ -53,17 +53,22 @@ export class NodeLimits {
   start(queues: QueueRegistry): void {
     const sweep = () => void this.#sweep().catch(this.#report)
     const follow = ({ name }: { name: string }) => {
-      if (name === LIMITS_QUEUE) this.#stopSweeping ??= this.#host.env.timers.every(SWEEP_MS, sweep)
+      if (name === LIMITS_QUEUE && !this.#isClosed)
+        this.#stopSweeping ??= this.#host.env.timers.every(SWEEP_MS, sweep)
+    }
+    const removed = ({ name }: { name: string }) => {
+      if (name !== LIMITS_QUEUE) return
+      this.#stopKeeping()
+      this.#dismissWaiters().catch(this.#report)
     }
     for (const queue of queues.list()) follow(queue)
-    queues.observe({ created: follow, removed() {} })
+    queues.observe({ created: follow, removed })
   }
 
   close(): void {
     this.#isClosed = true
-    this.#stopSweeping?.()
     this.#cancelTakeOver?.()
-    for (const cancel of this.#timers.values()) cancel()
+    this.#stopKeeping()
   }
 
   /** Resolves when the change is stored. Requests that come during a round share the next one. */
@@ -77,19 +82,14 @@ export class NodeLimits {
 
   async list(): Promise<LimitStatus[]> {
     const { nowMs, states } = await this.#table.list()
-    return states.map((text) => {
-      const { dueMs, limit, pausedUntilMs, permits } = JSON.parse(text) as LimitState
-      const pausedMs = Math.max(0, pausedUntilMs - nowMs)
-      const held = permits.filter(([, { untilMs }]) => untilMs > nowMs)
-      return { ...limit, permits: held.length, hasWaiters: dueMs !== null, pausedMs }
-    })
+    return states.map((text) => statusOf(JSON.parse(text) as LimitState, nowMs))
   }
 
   /** Resolves with false if no limit of this name is paused. */
   async resume(name: string): Promise<boolean> {
     if (!(await this.list()).some((one) => one.name === name && one.pausedMs > 0)) return false
     await this.ask({ name }, { to: 'resume' })
-    this.paused = this.paused.filter((one) => one.name !== name)
+    await this.#sweep().catch(this.#report)
     return true
   }
 
@@ -110,6 +110,37 @@ export class NodeLimits {
   get #table(): LimitTable {
     this.#opened ??= tableOf(this.#host)
     return this.#opened
+  }
+
+  get #isKeeping(): boolean {
+    return this.#stopSweeping !== undefined
+  }
+
+  #stopKeeping(): void {
+    this.#stopSweeping?.()
+    this.#stopSweeping = undefined
+    for (const cancel of this.#timers.values()) cancel()
+    this.#timers.clear()
+    this.facts = {}
+  }
+
+  /**
+   * Wakes all waiters, so that they ask the node that has the limits now. No line or pause is left
+   * for the next take-over.
+   */
+  async #dismissWaiters(): Promise<void> {
+    for (const { name } of await this.list()) {
+      let waiters: LimitWaiter[]
+      do {
+        const stored = await this.#table.read(name, '', WAITERS_READ)
+        if (this.#isKeeping || this.#isClosed) return
+        const state = JSON.parse(stored.state ?? 'null') as LimitState | null
+        waiters = [...(state?.offers ?? []), ...pageOf('', stored.waiters).waiters]
+        await Promise.all(waiters.map(({ ticket }) => this.ask({ name }, { to: 'leave', ticket })))
+        await Promise.all(waiters.map((one) => this.#wake({ name }, one).catch(this.#report)))
+      } while (waiters.length > 0)
+      await this.ask({ name }, { to: 'resume' })
+    }
   }
 
   /** Never rejects. A swap fails only if that of another node has succeeded. */
@@ -171,7 +202,7 @@ export class NodeLimits {
   #schedule({ dueMs, limit }: LimitState, nowMs: number): void {
     this.#timers.get(limit.name)?.()
     this.#timers.delete(limit.name)
-    if (dueMs === null || this.#isClosed) return
+    if (dueMs === null || !this.#isKeeping) return
     const run = () => {
       this.#timers.delete(limit.name)
       this.ask(limit).catch(this.#report)
@@ -181,6 +212,7 @@ export class NodeLimits {
 
   async #sweep(): Promise<void> {
     const { nowMs, states } = await this.#table.list()
+    if (!this.#isKeeping) return
     const all = states.map((text) => JSON.parse(text) as LimitState)
     const reported = this.#stalled
     this.#stalled = new Set()
@@ -189,29 +221,18 @@ export class NodeLimits {
       if (dueMs === null) continue
       if (dueMs <= nowMs || !this.#timers.has(limit.name)) this.#schedule(state, nowMs)
       if (reported.has(limit.name)) this.#stalled.add(limit.name)
-      else this.#warnIfStalled(state, nowMs)
+      else if (isStalled(state, nowMs)) this.#warnOfStall(statusOf(state, nowMs))
     }
-    const wallOf = (ms: number) => this.#host.env.clock.wall() + (ms - nowMs) / 1000
-    this.paused = all
-      .filter(({ pausedUntilMs }) => pausedUntilMs > nowMs)
-      .slice(0, PAUSES_REPORTED_MAX)
-      .map(({ limit: { name }, pausedSinceMs = nowMs, pausedUntilMs, queues }) => ({
-        name,
-        queues,
-        since: wallOf(pausedSinceMs),
-        until: wallOf(pausedUntilMs),
-      }))
+    this.facts = factsAbout(all, nowMs, this.#host.env.clock.wall())
   }
 
-  /** A node cannot tell a deadlock from long steps, so this is no problem for the doctor. */
-  #warnIfStalled({ grantedMs, limit, permits }: LimitState, nowMs: number): void {
-    const { concurrency = Number.POSITIVE_INFINITY, name } = limit
-    if (permits.length < concurrency || nowMs - grantedMs < STALLED_MS) return
+  #warnOfStall({ holders, name }: LimitStatus): void {
+    const oldest = holders.map((holder) => `; ${holderText(holder)}`).join('')
     this.#stalled.add(name)
     this.#host.env.log
       .scope('queue')
       .warn(
-        `the same attempts have held all permits of limit '${name}' for over a minute, while other steps wait. If they wait for a run that needs this limit too, they never end: wait for it outside the step, with run.child`,
+        `the same attempts have held all permits of limit '${name}' for over a minute, while other steps wait${oldest}. If they wait for a run that needs this limit too, they never end: wait for it outside the step, with run.child`,
       )
   }
 
