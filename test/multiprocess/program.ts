@@ -11,6 +11,7 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { createNode } from '../../src/node/index.ts'
 import type { Call } from '../../src/rpc/index.ts'
 
@@ -44,6 +45,18 @@ node.register('stopAndOutlastConsumer', () => {
   const consumer = node.consume('jobs', () => {})
   process.kill(process.pid, 'SIGTERM')
   return (consumer as typeof consumer & { stopped: Promise<void> }).stopped
+})
+node.register('stopMachineAndAwaitJob', async () => {
+  node.consume('jobs', ({ payload }) => payload)
+  process.kill(process.ppid, 'SIGTERM')
+  // The web server ends keep-alive when the drain begins.
+  const url = `http://127.0.0.1:${(web.address() as { port: number }).port}`
+  while ((await fetch(url)).headers.get('connection') !== 'close') await sleep(10)
+  return (await node.submit('jobs', 'done')).result()
+})
+node.register('stopMachineFromStuckHandler', async () => {
+  await node.submit('jobs', null)
+  node.consume('jobs', () => new Promise(() => process.kill(process.ppid, 'SIGTERM')))
 })
 if (read('early-queue') !== '') node.queues?.create(read('early-queue'))
 await node.start().catch((error) => {

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/client-node.ts'
+import { createNode } from '../../src/index.ts'
 import { machineFolder, RunningMachine } from './running-machine.ts'
 
 const LIBRARY = new URL('../../src/index.ts', import.meta.url).href
@@ -89,6 +90,27 @@ describe('a process that stops', () => {
     await client.call('stopAndOutlastConsumer')
     await machine.command.printed(/cleaned up/)
     expect(machine.command.stderr).not.toContain('the process stops with')
+  })
+
+  it('keeps its consumers for open calls if only a node outside the machine remains', async () => {
+    const peer = await createNode({ port: 0, monitoringEnabled: false, logLevel: 'ERROR' })
+    onTestFinished(() => peer.stop())
+    await peer.start()
+    peer.register('outside', () => true)
+    const settings = { enableDefaultQueue: true, peers: [peer.url] }
+    const machine = await new RunningMachine(settings, 1).served(1)
+    await using client = await connect(machine.firstUrl)
+    await expect.poll(() => client.call('outside')).toBe(true)
+    expect(await client.call('stopMachineAndAwaitJob')).toBe('done')
+  })
+
+  it('gives up on a handler in time to run its cleanup', async () => {
+    const settings = { enableDefaultQueue: true, drainSeconds: 1 }
+    const machine = await new RunningMachine(settings, 1).served(1)
+    await using client = await connect(machine.firstUrl)
+    await client.call('stopMachineFromStuckHandler')
+    await machine.command.finished
+    expect(machine.command.stdout).toContain('cleaned up')
   })
 })
 

@@ -167,7 +167,6 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   #scopes: NodeScopes<RunningNode> | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
-  #finishingHandlers: Promise<void> | undefined
   /** Undefined if the application handles signals itself. */
   #programStop: ProgramStop | undefined
 
@@ -663,10 +662,14 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#programStop.add(options)
   }
 
-  /** Stops the consumers. The time that their handlers get begins with the first call. */
-  finishHandlers(): Promise<void> {
-    this.#finishingHandlers ??= finishHandlers(this.#env, this.#client, this.settings.drainSeconds)
-    return this.#finishingHandlers
+  /** Lets the consumers take no more messages. `stop` waits for their handlers. */
+  stopConsumers(): void {
+    this.#client.stopConsumers().catch(() => {})
+  }
+
+  #finishHandlers(): Promise<void> {
+    const secondsMax = this.#init.supervised?.handlerSecondsLeft()
+    return finishHandlers(this.#env, this.#client, this.settings.drainSeconds, secondsMax)
   }
 
   /** See `HostedLifecycle` in hosted-node.ts. */
@@ -674,7 +677,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     if (this.#state !== 'running') return
     const { declarations, drain, executor } = this.#host
     const { drainSeconds } = this.settings
-    await Promise.all([this.finishHandlers(), this.#leaveService()])
+    await Promise.all([this.#finishHandlers(), this.#leaveService()])
     // Other nodes must stop choosing this one even without `drain_seconds`, since it now refuses.
     if (this.#hasSiblings()) drain.set(true)
     drain.hasLeftService = true
@@ -706,7 +709,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const { supervised } = this.#init
     if (wasRunning && supervised !== undefined) await supervised.leave()
     const hasConsumers = this.#client.consumers.length > 0
-    const handlers = hasConsumers && this.finishHandlers()
+    const handlers = hasConsumers && this.#finishHandlers()
     if (this.#programStop?.ended !== undefined) await this.#programStop.finishWork(handlers)
     const leaving = wasRunning && this.#leaveService()
     if (leaving) await leaving

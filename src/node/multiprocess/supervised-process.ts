@@ -32,7 +32,7 @@ import { SharedServers } from './shared-servers.ts'
 interface StoppableNode {
   readonly url: string
   readonly monitoringUrl: string | null
-  finishHandlers(): Promise<void>
+  stopConsumers(): void
   stop(): Promise<void>
 }
 
@@ -59,6 +59,10 @@ const REQUESTS_MS = 3_000
 const CLOSING_MS = 300
 /** How long the application may take to exit after its node has stopped. */
 const PROGRAM_ENDS_MS = 10_000
+/**
+ * Handlers must leave this much time before the forced exit, for the node's stop and the cleanup.
+ */
+const CLEANUP_MS = 5_000
 /**
  * The head start that a member of a coordination group gets when a schedule is due. It is preferred
  * because it also coordinates with other machines.
@@ -107,6 +111,8 @@ export class SupervisedProcess implements MachineView {
   #ownerOfStorage: (() => string | undefined) | undefined
   #heartbeat: NodeJS.Timeout | undefined
   #isEnding = false
+  /** The time of the forced exit, on the `performance.now()` clock. */
+  #exitAtMs = Number.POSITIVE_INFINITY
   /**
    * Whether the application has received its stop signal, and whether it has a handler for it. A
    * second signal would end it immediately.
@@ -257,6 +263,11 @@ export class SupervisedProcess implements MachineView {
     return this.#leaving
   }
 
+  /** How much longer the node may wait for the handlers of its consumers. */
+  handlerSecondsLeft(): number {
+    return Math.max(1, Math.round((this.#exitAtMs - CLEANUP_MS - performance.now()) / 1000))
+  }
+
   /**
    * Answers the calls that are still pending at other processes. Must be called while the client
    * connections are still open.
@@ -300,10 +311,8 @@ export class SupervisedProcess implements MachineView {
     const leftMs = (): number => Math.max(0, deadlineMs - performance.now())
     await sleep(SIGNAL_MS)
     this.#isReplaced = this.#others().length > 0
-    const isOutside = (id: string): boolean => this.report.processes.every(({ url }) => url !== id)
-    const canHandOver = () => this.#isReplaced || remote.hops.siblings().some(isOutside)
-    // If the handlers' time began after the drain, it could end after the deadline of the process.
-    if (canHandOver()) void this.#node?.finishHandlers()
+    // Open calls may wait for jobs, and only a process of this machine is sure to consume those.
+    if (this.#isReplaced) this.#node?.stopConsumers()
     this.#servers.endKeepAlive()
     if (this.#isReplaced) {
       this.#servers.refuseNew()
@@ -315,7 +324,9 @@ export class SupervisedProcess implements MachineView {
       async () => (await this.#servers.closeIdle()) === 0,
       Math.min(REQUESTS_MS, leftMs()),
     )
-    if (canHandOver()) await leaveService(host.env, host.drain, leftMs())
+    const isOutside = (id: string): boolean => this.report.processes.every(({ url }) => url !== id)
+    if (this.#isReplaced || remote.hops.siblings().some(isOutside))
+      await leaveService(host.env, host.drain, leftMs())
     else await until(() => calls.isIdle(), leftMs())
     host.drain.hasLeftService = true
     if (this.#isReplaced) {
@@ -332,6 +343,7 @@ export class SupervisedProcess implements MachineView {
     this.#isEnding = true
     const node = this.#node
     if (node === undefined) process.exit()
+    this.#exitAtMs = performance.now() + this.#drainMs + PROGRAM_ENDS_MS
     // If the supervisor is gone, nothing else would kill a process that fails to exit.
     setTimeout(() => process.exit(1), this.#drainMs + PROGRAM_ENDS_MS).unref()
     process.once('exit', () => {

@@ -101,14 +101,15 @@ function requestOf(request: string | PlainSend): RpcRequest {
 
 /**
  * Stops the consumers and waits for their running handlers for up to `drainSeconds` or 30 s,
- * whichever is longer. Never rejects.
+ * whichever is longer, but for at most `secondsMax`. Never rejects.
  */
 export async function finishHandlers(
   { log, timers }: Env,
   client: InProcessClient,
   drainSeconds: number,
+  secondsMax = Number.POSITIVE_INFINITY,
 ): Promise<void> {
-  const seconds = Math.max(drainSeconds, HANDLER_SECONDS_MIN)
+  const seconds = Math.min(Math.max(drainSeconds, HANDLER_SECONDS_MIN), secondsMax)
   const stop = (): Promise<void> => client.stopConsumers()
   await withTimeLimit(timers, seconds * 1000, stop, () => new Error('too late')).catch(() => {
     for (const { queue, running } of client.consumers)
