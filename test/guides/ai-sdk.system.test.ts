@@ -73,11 +73,7 @@ function createChats() {
   }
 }
 
-async function serve(
-  model: MockLanguageModelV4,
-  tools: object,
-  chats = createChats(),
-): Promise<string> {
+async function serve(model: MockLanguageModelV4, tools: object, chats = createChats()) {
   const project = await PageProject.open('docs/build/ai-sdk.md', [])
   onTestFinished(() => project.close())
   const input = path.join(project.folder, 'entry.jsx')
@@ -98,13 +94,13 @@ async function serve(
   await node.start()
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => node.stop().finally(() => server.close()))
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  return { node, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` }
 }
 
 async function chatWith(tools: object, chats = createChats()) {
   const { call, model } = createModel()
-  const url = `${(await serve(model, tools, chats)).replace('http', 'ws')}/mpreg`
-  const client = await connect({ url, authToken: 'ada' })
+  const { node, url } = await serve(model, tools, chats)
+  const client = await connect({ url: `${url.replace('http', 'ws')}/mpreg`, authToken: 'ada' })
   onTestFinished(() => client.close())
   async function ask(text: string) {
     const messages = [{ id: text, role: 'user', parts: [{ type: 'text', text }] }]
@@ -113,7 +109,7 @@ async function chatWith(tools: object, chats = createChats()) {
       (await client.call('chat.send', 'first', messages)) as string,
     )
   }
-  return { ask, call, client, model }
+  return { ask, call, client, model, node }
 }
 
 describe('the server of the recipe for the AI SDK', () => {
@@ -171,6 +167,53 @@ describe('the server of the recipe for the AI SDK', () => {
     const only = await call(0)
     only.end('tool-calls', search)
     await expect.poll(() => run.status()).toMatchObject({ state: 'failed' })
+    expect((await run.status()).error).not.toContain('the model failed')
+  })
+
+  it("refuses the SDK's approvals before a tool runs", async () => {
+    const { client } = await chatWith({})
+    const parts = [{ type: 'tool-pay', state: 'approval-responded', approval: { approved: true } }]
+    await expect(client.call('chat.send', 'first', [{ role: 'assistant', parts }])).rejects.toThrow(
+      /needsApproval/,
+    )
+  })
+
+  it('does not blame the model for an invalid prompt', async () => {
+    const { client, node } = await chatWith({})
+    const messages = [{ role: 'system', parts: [{ type: 'text', text: 'Be brief' }] }]
+    const id = (await client.call('chat.send', 'first', messages)) as string
+    const run = node.workflows.get('chat', id)
+    await expect(run.result()).rejects.toThrow(/Invalid prompt/)
+  })
+
+  it("hides the text of a tool's error", async () => {
+    const execute = (): Promise<string> => Promise.reject(new Error('sk-mock'))
+    const { ask, call, client } = await chatWith({ search: tool({ inputSchema, execute }) })
+    const run = await ask('Where?')
+    const first = await call(0)
+    first.end('tool-calls', search)
+    const second = await call(1)
+    second.end('stop')
+    const seen: unknown[] = []
+    for await (const event of run.output()) seen.push(event)
+    seen.push(await client.call('chat.load', 'first'))
+    expect(JSON.stringify(seen)).not.toContain('sk-mock')
+  })
+
+  it('retries a stream that is cut off, and pauses for the Retry-After of a 429', async () => {
+    const { ask, call, node } = await chatWith({})
+    await ask('Where?')
+    const cut = await call(0)
+    cut.say('In')
+    cut.stream.close()
+    const refused = await call(1)
+    const response = { statusCode: 429, responseHeaders: { 'retry-after': '600' } }
+    refused.stream.error(
+      new APICallError({ ...response, message: '', url: '', requestBodyValues: {} }),
+    )
+    await expect
+      .poll(() => node.call('queue_limit_list'))
+      .toMatchObject([{ pausedMs: expect.closeTo(600_000, -6) }])
   })
 
   it.each(['reported', 'thrown'])('neither retries nor shows a %s refusal', async (how) => {
@@ -206,7 +249,7 @@ describe.skipIf(skipBrowser)('the recipe for the AI SDK', () => {
     const { call, model } = createModel()
     let lookups = 0
     const track = tool({ inputSchema: z.object({}), execute: () => `lookup ${++lookups}` })
-    await using network = await TcpProxy.start(await serve(model, { track }))
+    await using network = await TcpProxy.start((await serve(model, { track })).url)
     await using browser = await startChromium()
     const page = await browser.newPage()
     const errors: Error[] = []
