@@ -53,7 +53,15 @@ export function runAgent(node: TypedNode<typeof contract>): void {
           const isApproved = await approval(step)
           run.reportProgress(null)
           if (!isApproved) return `Order ${order} was not refunded.`
-          await run.step(`${step}-pay`, () => payRefund(key, order))
+          // The answer mentions the payment even if it is stopped before the model does so.
+          const receipt = `[Refund for order ${order} paid]\n`
+          await run.shield((run) =>
+            run.step(`${step}-pay`, async ({ output }) => {
+              await payRefund(key, order)
+              await output.write(receipt)
+            }),
+          )
+          answer += receipt
           return `Order ${order} is refunded.`
         } finally {
           // This also runs after Stop, and when a new question supersedes the run.
@@ -100,13 +108,22 @@ async function reply(
 ) {
   let text = ''
   const calls: ToolCall[] = []
-  for await (const part of generate(messages, signal)) {
+  for await (const part of askModel(messages, signal)) {
     if (typeof part === 'string') {
       text += part
       await output?.write(part)
     } else calls.push(part)
   }
   return { text, calls }
+}
+
+/** The user can read a step's error message, so the provider's text goes into the cause. */
+async function* askModel(messages: readonly Message[], signal: AbortSignal) {
+  try {
+    yield* generate(messages, signal)
+  } catch (cause) {
+    throw new Error('the model failed', { cause })
+  }
 }
 
 async function historyOf(user: string): Promise<Message[]> {

@@ -26,6 +26,7 @@ function userOf({ caller }: Call): string {
   return caller.user.id
 }
 
+/** The grant `submit` would let users cancel their runs, but also start them with any input. */
 async function ownRun(call: Call, runId: string) {
   if (!(await listTurns(userOf(call))).some((turn) => turn.runId === runId))
     throw new RpcError({ code: 404, message: 'you have no such answer' })

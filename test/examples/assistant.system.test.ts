@@ -42,7 +42,7 @@ describe.skipIf(skipBrowser)('the assistant example', () => {
     await ada.ask('track 7, research shipping and refund 8')
     await ada.press('Approve')
     await eventually(ada.answer).toMatch(
-      /that\.\nOrder 7 arrives tomorrow\. Our handbook .* Order 8 is refunded\.$/,
+      /that\.\n\[Refund for order 8 paid\]\nOrder 7 arrives tomorrow\. Our handbook .* Order 8 is refunded\.$/,
     )
 
     for (const order of ['9', '10']) {
@@ -83,6 +83,36 @@ describe.skipIf(skipBrowser)('the assistant example', () => {
       { answer: expect.stringContaining('Let me see'), isStopped: true },
       { answer: await ada.answer(), isStopped: true },
     ])
+  })
+
+  it('ignores a double click, mentions a payment after Stop, and hides internal errors', async () => {
+    const { files, url } = await startReplicas('assistant', {})
+    await using browser = await startChromium()
+    const { answer, ask, footer, page, press } = await logIn(browser, url, 'ada@acme')
+    // The second click lands at the moment at which the next refund appears.
+    await page.evaluate(`new MutationObserver((_, observer) => {
+      if (!document.body.textContent.includes('Refund order 2?')) return
+      observer.disconnect()
+      document.querySelector('footer button').click()
+    }).observe(document.body, { subtree: true, childList: true, characterData: true })`)
+    await ask('refund 1, refund 2, refund 3, refund 4')
+    await press('Approve')
+    await eventually(footer).toMatch(/order [23]/)
+    await press('Reject')
+    await eventually(footer).not.toContain('order 2')
+    await press('Stop')
+    await eventually(footer).toBe('cancelled')
+    expect.soft(files('refunds')).toEqual(['1'])
+    await page.reload()
+    await eventually(footer).toBe('cancelled')
+    expect.soft(await answer()).toContain('[Refund for order 1 paid]')
+
+    const alerts: string[] = []
+    page.on('dialog', (dialog) => dialog.dismiss().then(() => alerts.push(dialog.message())))
+    await page.getByLabel('Question').fill('x'.repeat(2_001))
+    await press('Send')
+    await eventually(() => alerts.length).toBe(1)
+    expect(alerts).toEqual(['That did not work. Please try again.'])
   })
 
   it.runIf(isPostgresNeeded)(

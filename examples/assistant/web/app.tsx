@@ -8,6 +8,13 @@ const { MpregProvider, useConnection, useOutput, useSubscription, useWorkflow } 
   contract,
 })
 
+const DOUBLE_CLICK_MS = 1_000
+
+function showFailure(error: unknown): void {
+  console.error(error)
+  alert('That did not work. Please try again.')
+}
+
 async function logIn(user: string): Promise<string> {
   return (await fetch(`/login/${encodeURIComponent(user)}`, { method: 'POST' })).json()
 }
@@ -38,7 +45,7 @@ function Chat({ user }: { user: string }) {
   }, [client, state, latest])
 
   async function ask(form: FormData) {
-    await client?.call('chat.ask', String(form.get('question'))).catch(alert)
+    await client?.call('chat.ask', String(form.get('question'))).catch(showFailure)
   }
   return (
     <>
@@ -77,25 +84,38 @@ function Controls({ runId }: { runId: string }) {
   const { client } = useConnection()
   const { status } = useWorkflow('answer', runId)
   const approval = status?.progress as Approval | null | undefined
-  const decide = ({ step }: Approval, isApproved: boolean) =>
-    client?.call('chat.decide', runId, { step, isApproved }).catch(alert)
   return (
     <>
       {approval ? (
-        <>
-          Refund order {approval.order}?
-          <button type="button" onClick={() => decide(approval, true)}>
-            Approve
-          </button>
-          <button type="button" onClick={() => decide(approval, false)}>
-            Reject
-          </button>
-        </>
+        <Decision key={approval.step} runId={runId} {...approval} />
       ) : (
         status && <span>{status.state === 'running' ? 'writing' : 'waiting'}</span>
       )}
-      <button type="button" onClick={() => client?.call('chat.stop', runId).catch(alert)}>
+      <button type="button" onClick={() => client?.call('chat.stop', runId).catch(showFailure)}>
         Stop
+      </button>
+    </>
+  )
+}
+
+/** The buttons begin disabled, so that a double click does not decide on the next refund too. */
+function Decision({ order, runId, step }: Approval & { runId: string }) {
+  const { client } = useConnection()
+  const [isNew, setIsNew] = useState(true)
+  useEffect(() => {
+    const timer = setTimeout(() => setIsNew(false), DOUBLE_CLICK_MS)
+    return () => clearTimeout(timer)
+  }, [])
+  const decide = (isApproved: boolean) =>
+    client?.call('chat.decide', runId, { step, isApproved }).catch(showFailure)
+  return (
+    <>
+      Refund order {order}?
+      <button type="button" disabled={isNew} onClick={() => decide(true)}>
+        Approve
+      </button>
+      <button type="button" disabled={isNew} onClick={() => decide(false)}>
+        Reject
       </button>
     </>
   )
