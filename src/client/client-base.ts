@@ -13,7 +13,7 @@ import type {
   Tracer,
   WatchPresenceOptions,
 } from '../base/index.ts'
-import type { ClientLoss } from '../wire/browser.ts'
+import type { ClientLoss, Gap } from '../wire/browser.ts'
 import type { Anywhere } from './anywhere.ts'
 import type { CallOptions, StreamOptions } from './api.ts'
 import { type AskCache, createClientCache } from './cache/cache.ts'
@@ -32,7 +32,6 @@ import type { CallingClient } from './contract/rich-calls.ts'
 import { createClientCoordination } from './coordination.ts'
 import type { PartReceiver } from './followed-requests.ts'
 import type { MessageHeaders } from './headers.ts'
-import { OwnerCallbacks } from './owner-callbacks.ts'
 import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
 import {
   type MessagesOptions,
@@ -155,10 +154,17 @@ export abstract class ClientBase extends QueueClient {
   ): AsyncIterableIterator<Message> {
     const log = this.#env.log.scope('client.pubsub')
     const { onGap = (gap) => warnOfGap(log, patterns, gap) } = options
+    async function reportGap(gap: Gap): Promise<void> {
+      try {
+        await onGap(gap)
+      } catch (error) {
+        log.error('onGap failed', error)
+      }
+    }
     return streamOf(
       (...args) => this.subscribe(...args),
       patterns,
-      { ...options, onGap: (gap) => new OwnerCallbacks(log).run('onGap', () => onGap(gap)) },
+      { ...options, onGap: reportGap },
       ({ topic }) => this.losses.add('dropped', topic),
     )
   }

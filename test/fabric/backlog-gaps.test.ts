@@ -342,9 +342,10 @@ describe('a subscriber with a backlog', () => {
     expect(gaps).toEqual(['node_changed'])
   })
 
-  it('is told when its loop has fallen too far behind, and goes on if onGap throws', async () => {
+  it('waits for onGap when its loop has fallen too far behind, and goes on if that fails', async () => {
     const { client, fabric, gaps, options, publish } = await setUp(1)
-    function onGap(gap: Gap) {
+    async function onGap(gap: Gap) {
+      await client.publish('reload', null)
       options.onGap(gap)
       throw new Error('the reload failed')
     }
@@ -352,7 +353,7 @@ describe('a subscriber with a backlog', () => {
     await publish(0, 1)
     await fabric.settle(messages.next())
     await publish(0, 3)
-    expect((await fabric.settle(messages.next())).value.payload).toBe(3)
-    expect(gaps).toEqual(['dropped'])
+    const seen = messages.next().then(({ value }) => [...gaps, value.payload])
+    expect(await fabric.settle(seen)).toEqual(['dropped', 3])
   })
 })

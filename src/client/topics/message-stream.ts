@@ -75,7 +75,7 @@ async function* iterate(
   const subscription = await subscribe(patterns, inbox.put, { ...options, onLost })
   try {
     for (let message = await inbox.take(); message !== undefined; message = await inbox.take()) {
-      if (inbox.takeOverflow() && options.backlogSeconds) options.onGap?.(OVERFLOW)
+      if (inbox.takeOverflow() && options.backlogSeconds) await options.onGap?.(OVERFLOW)
       yield message
     }
   } finally {
