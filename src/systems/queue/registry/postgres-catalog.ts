@@ -25,6 +25,7 @@ import { SharedSchedules } from './postgres-schedules.ts'
 import { publicationId } from './publication-key.ts'
 import type { OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
 import type { ScheduleInit } from './schedules.ts'
+import { SoughtQueues } from './sought-queues.ts'
 
 export interface PostgresCatalogDeps extends QueuesDeps {
   storage(): SharedStorage
@@ -68,8 +69,7 @@ export class PostgresCatalog implements QueueCatalog {
   #reloading = Promise.resolve()
   /** The look that has not begun yet. It serves every caller that asks until then. */
   #nextLook: Promise<void> | undefined
-  /** The latest wait for each queue that a caller has asked for, and that was unknown here. */
-  readonly #sought = new Map<string, Promise<void>>()
+  readonly #sought = new SoughtQueues((name) => this.#queues.has(name))
   /** Counting a million messages or jobs takes a while. */
   readonly #messageCounts: DutyCycle
   readonly #jobCounts: DutyCycle
@@ -287,12 +287,9 @@ export class PostgresCatalog implements QueueCatalog {
   }
 
   lookFor(name: string, isElsewhere?: () => boolean): Promise<void> | undefined {
-    const before = this.#sought.get(name)
-    if (this.#queues.has(name) || this.open.isClosed || isElsewhere?.() === true) return before
-    const forget = () => void (this.#sought.get(name) === wait && this.#sought.delete(name))
-    const wait: Promise<void> = this.#reload().then(forget, forget)
-    this.#sought.set(name, wait)
-    return wait
+    return this.#queues.has(name) || this.open.isClosed || isElsewhere?.() === true
+      ? this.#sought.behindOthers(name)
+      : this.#sought.waitFor(name, this.#reload())
   }
 
   #apply(found: readonly SharedQueueState[]): void {
