@@ -83,7 +83,13 @@ it.runIf(isPostgresNeeded).concurrent(
     expect(rows('transactions')).toContainEqual(
       has({ program: 'report', reason: 'idle in transaction' }),
     )
-    expect(rows('connections')).toContainEqual(has({ program: 'hog', level: hogs, limit: 17 }))
+    const connections = rows('connections')
+    const full = connections.findLast(({ program }) => program === 'hog')
+    expect(full).toMatchObject({ level: hogs })
+    // The largest holder carries the limit. On a busy machine, that may be the nodes' pools.
+    const together = connections.filter(({ start }) => start === full?.start)
+    const level = Math.max(...together.map((row) => row.level ?? 0))
+    expect(together).toContainEqual(has({ level, limit: 17 }))
     const locks = () => intervals.flatMap(({ rows }) => rows.map(({ labels }) => labels))
     await expect
       .poll(locks, PATIENCE)

@@ -49,9 +49,10 @@ node.register('stopAndOutlastConsumer', () => {
 node.register('stopMachineAndAwaitJob', async () => {
   node.consume('jobs', ({ payload }) => payload)
   process.kill(process.ppid, 'SIGTERM')
-  // The web server ends keep-alive when the drain begins.
+  // The web server ends keep-alive when the drain begins, and closes idle connections.
   const url = `http://127.0.0.1:${(web.address() as { port: number }).port}`
-  while ((await fetch(url)).headers.get('connection') !== 'close') await sleep(10)
+  const isKept = ({ headers }: Response) => headers.get('connection') !== 'close'
+  while (await fetch(url).then(isKept, () => false)) await sleep(10)
   return (await node.submit('jobs', 'done')).result()
 })
 node.register('stopMachineFromStuckHandler', async () => {
