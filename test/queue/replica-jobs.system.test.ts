@@ -47,6 +47,15 @@ describe.runIf(isPostgresNeeded)('replicas that share a database', () => {
     await expect(bob.submit('never', 1)).rejects.toThrow('does not exist')
   })
 
+  it('keep that order if the last job needs a second lookup of the new queue', async () => {
+    await ada.declareQueue('staggered')
+    const first = [bob.submit('staggered', 1), bob.send('staggered', 2), bob.call('queue_list')]
+    await new Promise((resolve) => process.nextTick(resolve))
+    await Promise.all([...first, bob.submit('staggered', 3)])
+    const waiting = await ada.anywhere.queues.peek('staggered')
+    expect(waiting.map(({ payload }) => payload)).toEqual([1, 2, 3])
+  })
+
   it.each([
     ['job', false],
     ['blocked job', true],
