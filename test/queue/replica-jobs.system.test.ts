@@ -49,9 +49,10 @@ describe.runIf(isPostgresNeeded)('replicas that share a database', () => {
 
   it('keep that order if the last job needs a second lookup of the new queue', async () => {
     await ada.declareQueue('staggered')
-    const first = [bob.submit('staggered', 1), bob.send('staggered', 2), bob.call('queue_list')]
-    await new Promise((resolve) => process.nextTick(resolve))
-    await Promise.all([...first, bob.submit('staggered', 3)])
+    const sent = [bob.submit('staggered', 1), bob.send('staggered', 2), bob.submit('staggered', 3)]
+    // After a stall, the client puts the last call off until the next turn of the event loop.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 25)
+    await Promise.all(sent)
     const waiting = await ada.anywhere.queues.peek('staggered')
     expect(waiting.map(({ payload }) => payload)).toEqual([1, 2, 3])
   })
