@@ -21,9 +21,9 @@ import type { JobCancelOptions, JobWaitOptions, SubmitOptions } from './queue/jo
 import type { RouteOptions, ScheduleOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { SubscribeOptions } from './topics/subscription.ts'
+import type { StartOptions } from './workflows/start-api.ts'
 import type {
   ChildOptions,
-  StartOptions,
   StepOptions,
   WaitOptions,
   WorkflowOptions,

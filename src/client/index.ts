@@ -166,19 +166,21 @@ export {
 } from './topics/topic-helpers.ts'
 export type { TracedCall } from './traced-call.ts'
 export type {
+  StartOptions,
+  WorkflowHandle,
+  WorkflowScheduleOptions,
+  Workflows,
+} from './workflows/start-api.ts'
+export type {
   ChildOptions,
   Continuation,
   EndedRun,
-  StartOptions,
   Step,
   StepJobOptions,
   StepOptions,
   WaitOptions,
-  WorkflowHandle,
   WorkflowOptions,
   WorkflowRun,
-  WorkflowScheduleOptions,
-  Workflows,
   WorkflowWorker,
 } from './workflows/workflow-api.ts'
 export {

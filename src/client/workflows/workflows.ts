@@ -9,16 +9,15 @@ import { jobErrorOf } from '../queue/job-errors.ts'
 import { MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
 import type { QueueManagement } from '../queue/management-api.ts'
 import { insertPrepared, withPinnedTransaction } from '../queue/transactional-send.ts'
-import { Trials } from './trials.ts'
-import { type Definition, Worker, type WorkerClient } from './worker.ts'
 import type {
   StartOptions,
   WorkflowHandle,
-  WorkflowOptions,
   WorkflowScheduleOptions,
   Workflows,
-  WorkflowWorker,
-} from './workflow-api.ts'
+} from './start-api.ts'
+import { Trials } from './trials.ts'
+import { type Definition, Worker, type WorkerClient } from './worker.ts'
+import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
 import { WorkflowNotFoundError } from './workflow-errors.ts'
 
 export interface WorkflowsClient extends WorkerClient {

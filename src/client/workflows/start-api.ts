@@ -1,0 +1,73 @@
+/** The types with which an application starts, signals and schedules the runs of workflows. */
+import type {
+  SignalName,
+  SignalValue,
+  WorkflowChunk,
+  WorkflowInput,
+  WorkflowName,
+  WorkflowResult,
+} from '../contract/api-types.ts'
+import type { Job, SubmitOptions } from '../queue/job-api.ts'
+
+export interface StartOptions
+  extends Omit<
+    SubmitOptions,
+    'after' | 'messageId' | 'onDependencyFailure' | 'topic' | 'orderKey' | 'replaceKey'
+  > {
+  /**
+   * The id of the run. As long as a run with this id is kept, `start` returns that run, and its
+   * `isNew` is false.
+   */
+  readonly id?: string | undefined
+  /**
+   * Cancels the open runs of this workflow that were started earlier with the same key and the same
+   * `user`. The new run begins when they have ended.
+   */
+  readonly replaceKey?: string | undefined
+}
+
+/**
+ * The handle of a run. Its `retry` continues from the failed step, and is refused if a later step
+ * has run since.
+ */
+export interface WorkflowHandle<A = unknown, W = string>
+  extends Job<WorkflowResult<A, W>, WorkflowChunk<A, W>> {
+  /**
+   * Sends a signal, which is stored until the run waits for it. It rejects with a
+   * `JobNotFoundError` if there is no such run.
+   * @param options.id A run takes one signal under each id, so that a sender can repeat it.
+   * @param options.transaction The run gets the signal only if this PostgreSQL transaction commits.
+   * @returns False if the run has completed, or was cancelled or removed.
+   */
+  signal<S extends SignalName<A, W>>(
+    name: S,
+    value: SignalValue<A, W, S, 'input'>,
+    options?: { readonly id?: string | undefined } & Pick<StartOptions, 'transaction'>,
+  ): Promise<boolean>
+}
+
+export interface WorkflowScheduleOptions<Input = unknown> {
+  readonly cron: string
+  /** An IANA name, such as `Europe/Berlin`. Default UTC. */
+  readonly timeZone?: string | undefined
+  readonly input?: Input | undefined
+}
+
+export interface Workflows<A = unknown> {
+  /** Starts a run. It rejects with a `WorkflowNotFoundError` if no worker has ever defined it. */
+  start<W extends WorkflowName<A>>(
+    name: W,
+    input: WorkflowInput<A, W, 'input'>,
+    options?: StartOptions,
+  ): Promise<WorkflowHandle<A, W>>
+  /** Returns the handle of a run, without asking whether it exists. */
+  get<W extends WorkflowName<A>>(name: W, id: string): WorkflowHandle<A, W>
+  /** Starts a run at each time of a cron expression. It replaces a schedule of the same name. */
+  schedule<W extends WorkflowName<A>>(
+    name: W,
+    schedule: string,
+    options: WorkflowScheduleOptions<WorkflowInput<A, W, 'input'>>,
+  ): Promise<{ readonly dueAt: number }>
+  /** Resolves with false if there was no such schedule. */
+  unschedule(name: WorkflowName<A>, schedule: string): Promise<boolean>
+}
