@@ -22,6 +22,7 @@ const COMMITS: Readonly<Record<string, string>> = {
   '0.2.0': 'f74a0643d4d24466c5aa3ce83a7865d624600f4b',
   '0.3.0': '963e9f59fe6ef3c6f39ec2c62a96a19fc33ae405',
   '0.4.0': 'af2f30ba35d7586786b82e389861e6cff9f908c9',
+  '0.5.0': 'e407c6bde9e8c72c5c3842f0c9852ac99d793866',
 }
 
 /** The versions, oldest first. */

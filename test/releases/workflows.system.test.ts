@@ -1,4 +1,4 @@
-/** Workflows while nodes and workers of release 0.4.0 are replaced. */
+/** Workflows while nodes and workers of earlier releases are replaced. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,6 +12,7 @@ import { suspended } from '../workflows/flows.ts'
 import { buildRelease } from './releases.ts'
 
 const old: typeof Mpreg = await import(buildRelease('0.4.0').module('index.js'))
+const last: typeof Mpreg = await import(buildRelease('0.5.0').module('index.js'))
 const QUIET = {
   host: '127.0.0.1',
   port: 0,
@@ -67,7 +68,9 @@ const STORAGES = [
 describe.each(STORAGES)('on %s', (_, storage) => {
   it.each([
     ['0.4.0 has suspended finishes on this release', old, present],
-    ['this release has suspended finishes after a rollback', present, old],
+    ['0.5.0 has suspended finishes on this release', last, present],
+    ['this release has suspended finishes after a rollback to 0.4.0', present, old],
+    ['this release has suspended finishes after a rollback to 0.5.0', present, last],
   ])('a run that %s', async (_, before, after) => {
     const settings = await storage()
     const ran: string[] = []
@@ -120,27 +123,32 @@ describe.each(STORAGES)('on %s', (_, storage) => {
   })
 
   it.each([
-    ['0.4.0', old],
-    ['this release', present],
-  ])('workers of both releases share the runs of a node of %s', async (_, release) => {
-    const node = await startNode(release, await storage())
-    await node.declareQueue('pages')
-    node.consume('pages', ({ payload }) => payload)
-    const ran: [string[], string[]] = [[], []]
-    await using oldWorker = await old.connect(node.url)
-    await using newWorker = await present.connect(node.url)
-    await oldWorker.workflow('order', order(ran[0]), { concurrency: 2 }).ready
-    await newWorker.workflow('order', order(ran[1]), { concurrency: 2, cancellation: 'unwind' })
-      .ready
-    const results = Array.from({ length: 20 }, async () => {
-      const run = await node.workflows.start('order', null)
-      await run.signal('go', 'on')
-      return run.result()
-    })
-    expect(await Promise.all(results)).toEqual(Array(20).fill(RESULT))
-    expect([ran.flat().length, new Set(ran.flat()).size]).toEqual([120, 120])
-    expect(ran.map(({ length }) => length > 0)).toEqual([true, true])
-  })
+    ['0.4.0', '0.4.0', old, old],
+    ['0.4.0', 'this release', old, present],
+    ['0.5.0', '0.5.0', last, last],
+    ['0.5.0', 'this release', last, present],
+  ])(
+    'new workers and those of %s share the runs of a node of %s',
+    async (_, __, earlier, release) => {
+      const node = await startNode(release, await storage())
+      await node.declareQueue('pages')
+      node.consume('pages', ({ payload }) => payload)
+      const ran: [string[], string[]] = [[], []]
+      await using oldWorker = await earlier.connect(node.url)
+      await using newWorker = await present.connect(node.url)
+      await oldWorker.workflow('order', order(ran[0]), { concurrency: 2 }).ready
+      await newWorker.workflow('order', order(ran[1]), { concurrency: 2, cancellation: 'unwind' })
+        .ready
+      const results = Array.from({ length: 20 }, async () => {
+        const run = await node.workflows.start('order', null)
+        await run.signal('go', 'on')
+        return run.result()
+      })
+      expect(await Promise.all(results)).toEqual(Array(20).fill(RESULT))
+      expect([ran.flat().length, new Set(ran.flat()).size]).toEqual([120, 120])
+      expect(ran.map(({ length }) => length > 0)).toEqual([true, true])
+    },
+  )
 })
 
 it('a worker of 0.4.0 leaves a cancelled run to one that can clean up', async () => {
