@@ -8,8 +8,8 @@ import {
   type StepLimit,
 } from '../../wire/browser.ts'
 import { mayPass } from '../queue/delivery-requests.ts'
+import { retryAfterMs } from '../retry-after.ts'
 import type { RunClient, RunDeps } from './open-step.ts'
-import { retryAfterMs } from './retry-after.ts'
 
 /** An attempt reports its beginning this late, so that its request has reached the provider. */
 const TRAVEL_MS = 200

@@ -1,6 +1,8 @@
-/** Finds the pause that a provider has asked for with a 429 (RFC 6585, section 4). */
-import { LIMIT_PAUSE_MS_MAX } from '../../wire/browser.ts'
+/** Finds the pause that a provider has asked for with the header `Retry-After`. */
+import { LIMIT_PAUSE_MS_MAX } from '../wire/browser.ts'
 
+/** Too Many Requests (RFC 6585), Service Unavailable (RFC 9110), and Anthropic's Overloaded. */
+const STATUSES: readonly unknown[] = [429, 503, 529]
 const DEPTH_MAX = 5
 
 /**
@@ -13,7 +15,7 @@ export function retryAfterMs(thrown: unknown, nowMs: number, depth = 0): number 
   if (typeof thrown !== 'object' || thrown === null || depth > DEPTH_MAX) return 0
   try {
     const error = thrown as Readonly<Record<string, unknown>>
-    const isRefused = error.status === 429 || error.statusCode === 429
+    const isRefused = STATUSES.includes(error.status) || STATUSES.includes(error.statusCode)
     const ms = isRefused ? askedMs(Object(error.headers ?? error.responseHeaders), nowMs) : 0
     if (ms > 0) return Math.min(ms, LIMIT_PAUSE_MS_MAX)
     const inner = [error.lastError, error.cause, error.response]

@@ -27,11 +27,17 @@ describe('the pause of an error', () => {
       expect([cause, new Error('outer', { cause })].map(pauseOf)).toEqual([ms, ms])
   })
 
+  it.each([429, 503, 529])('is read for the status %i', (status) => {
+    const headers = { 'retry-after': '3' }
+    expect(pauseOf({ status, headers })).toBe(3_000)
+    expect(pauseOf({ statusCode: status, responseHeaders: headers })).toBe(3_000)
+  })
+
   it('is 0 for any other error', () => {
     const loop = new Error('loop')
     loop.cause = loop
     const others = [null, '429', loop, { status: 429 }, { status: 429, headers: { get: 1 } }]
-    for (const error of [...others, { status: 503, headers: { 'retry-after': '1' } }])
+    for (const error of [...others, { status: 500, headers: { 'retry-after': '1' } }])
       expect(pauseOf(error)).toBe(0)
   })
 })
