@@ -175,6 +175,7 @@ export {
   type StepLimit,
 } from './systems/step-limits.ts'
 export {
+  type RestoredError,
   restoredError,
   type StoredError,
   storedError,

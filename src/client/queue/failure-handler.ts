@@ -8,7 +8,6 @@ import {
   type JobFailure,
   RPC_CODES,
   RpcError,
-  restoredError,
   thrownClassOf,
 } from '../../wire/browser.ts'
 import type { FailedJob } from './job-api.ts'
@@ -71,11 +70,10 @@ export class FailureHandler {
   /** If the handler throws, the lease runs out, and the queue hands the failure out again. */
   async #handle(failure: JobFailure<unknown>): Promise<void> {
     const { ask, onError, onFailed, queue, timers } = this.#deps
-    const { attempts, job_id: id, payload, receipt, state } = failure
+    const { attempts, job_id: id, payload, receipt } = failure
     const settle = (isHandled: boolean) =>
       ask('queue_job_settle_failure', { job_id: id, receipt, is_handled: isHandled })
-    const options = failure.error_details && { cause: restoredError(failure.error_details) }
-    const error = jobErrorOf(queue, { job_id: id, state, error: failure.error }, options)
+    const error = jobErrorOf(queue, failure)
     const stopRenewing = timers.every(RENEWAL_MS, () => void settle(false).catch(() => {}))
     this.isBusy = true
     try {

@@ -1,5 +1,5 @@
 /** The base class of the errors for a job that ended without a result. */
-import { type JobReport, type JobState, MpregError } from '../../wire/browser.ts'
+import { type JobReport, type JobState, MpregError, restoredError } from '../../wire/browser.ts'
 
 export abstract class JobError extends MpregError {
   readonly queue: string
@@ -67,12 +67,12 @@ const ENDINGS: Partial<Record<JobState, Ending>> = {
   unknown: [JobNotFoundError, 'is unknown'],
 }
 
-/** Creates the error for a job that ended without a result. */
+/** Creates the error for a job that ended without a result. Its cause is what the handler threw. */
 export function jobErrorOf(
   queue: string,
-  report: Pick<JobReport, 'error' | 'job_id' | 'state'>,
-  options?: ErrorOptions,
+  report: Pick<JobReport, 'error' | 'error_details' | 'job_id' | 'state'>,
 ): JobError {
   const [Class, ending] = ENDINGS[report.state] ?? [JobFailedError, 'failed']
+  const options = report.error_details && { cause: restoredError(report.error_details) }
   return new Class(queue, report.job_id, ending, report.error ?? report.state, options)
 }

@@ -116,6 +116,11 @@ export interface JobReport<Result = RawJson | null> {
   readonly result: Result
   /** Why the job ended without a result. */
   readonly error: string | null
+  /**
+   * What the handler of a failed job threw in its last attempt, without stack traces. The
+   * application's users do not get it, and older nodes leave it out.
+   */
+  readonly error_details?: StoredError
   /** For a blocked job, the dependencies that have not completed yet. */
   readonly waits_for: readonly JobReference[]
 }
@@ -233,6 +238,8 @@ export interface DependencyOutcome<Result = RawJson | null> extends JobReference
   readonly state: JobState
   readonly result: Result
   readonly error: string | null
+  /** See {@link JobReport.error_details}. */
+  readonly error_details?: StoredError
 }
 
 /** A job that has failed for good, as `queue_job_take_failure` hands it to one consumer. */

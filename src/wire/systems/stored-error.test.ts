@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { restoredError, storedError, storedErrorText } from './stored-error.ts'
+import { RpcError } from '../errors.ts'
+import { checkedStoredError, restoredError, storedError, storedErrorText } from './stored-error.ts'
 
 function lookUpOrder(): never {
   throw Object.assign(new RangeError('no such order\n    at the counter'), { code: 'E_ORDER' })
@@ -25,9 +26,51 @@ describe('a stored error', () => {
     expect(storedErrorText(stored)).toMatch(/^Error: the tool failed\n.*Caused by: RangeError/s)
   })
 
+  it('keeps what a program decides by, on its way through a node and a second throw', () => {
+    const text = fc.string({ maxLength: 100 })
+    const members = fc.record(
+      {
+        code: fc.oneof(text, fc.integer()),
+        status: fc.oneof(text, fc.integer()),
+        statusCode: fc.integer(),
+        details: fc.record({ fields: fc.array(fc.string(), { maxLength: 9 }), left: fc.nat() }),
+      },
+      { requiredKeys: [] },
+    )
+    const passed = (error: unknown) => {
+      const received = checkedStoredError(JSON.parse(JSON.stringify(storedError(error))))
+      return received && restoredError(received)
+    }
+    fc.assert(
+      fc.property(members, members, (outer, inner) => {
+        const cause = Object.assign(new RangeError('inner'), inner)
+        const error = passed(passed(Object.assign(new TypeError('outer', { cause }), outer)))
+        expect({ ...error }).toEqual({ name: 'TypeError', ...outer })
+        expect({ ...(error?.cause as Error) }).toEqual({ name: 'RangeError', ...inner })
+      }),
+    )
+    const refusal = new RpcError({ code: 4001, message: 'declined', details: { card: 7 } })
+    expect(passed(refusal)).toMatchObject({ code: 'rpc_4001', rpcCode: 4001, details: { card: 7 } })
+  })
+
+  it('has a string as its code, because released programs read one', () => {
+    const stored = storedError(Object.assign(new Error('duplicate key'), { code: 11000 }))
+    expect([stored.code, stored.numericCode]).toEqual([undefined, 11000])
+  })
+
+  it('replaces details that are too large, are not JSON, or have half a character', () => {
+    const circle: Record<string, unknown> = {}
+    circle.self = circle
+    const kept = (details: unknown) => storedError({ message: 'no', details }).details
+    expect(kept('x'.repeat(1_998))).toHaveLength(1_998)
+    expect(kept('x'.repeat(1_999))).toBe('details left out: more than 2000 characters')
+    expect(kept(circle)).toBe('details left out: they are not JSON')
+    expect(kept({ '\ud83d': '\\ud83d 😀 \ude00' })).toEqual({ '\ufffd': '\\ud83d 😀 \ufffd' })
+  })
+
   it('stays within its limit, however large or circular the error is', () => {
     const huge = 'x'.repeat(1_000_000)
-    const error = Object.assign(new Error(huge), { name: huge, code: huge })
+    const error = Object.assign(new Error(huge), { name: huge, code: huge, details: huge })
     Object.assign(error, {
       cause: error,
       stack: `${huge}${'\n    at f (file.js:1:1)'.repeat(999)}`,

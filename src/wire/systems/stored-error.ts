@@ -1,35 +1,55 @@
-/** The form in which the error of a job or a step is stored, so that it can be debugged later. */
-import { describeThrown } from '../../base/index.ts'
+/**
+ * The form in which the error of a job or a step is stored, so that a program can decide by it and
+ * an operator can debug it.
+ */
+import { defined, describeThrown } from '../../base/index.ts'
+import { encodeJson } from '../codec/json.ts'
 
 /** The application's users see at most the `message` of the outermost error. */
 export interface StoredError {
   readonly name: string
   readonly message: string
   readonly code?: string
+  /** The error's `code` if it is a number. Programs read the member `code` as a string. */
+  readonly numericCode?: number
+  /** The number of an `RpcError`. */
+  readonly rpcCode?: number
+  readonly status?: number | string
+  readonly statusCode?: number
+  /** The error's `details` as JSON. If they are too large or are not JSON, a text says so. */
+  readonly details?: unknown
   /** The lines of the stack trace that name a call, without the name and the message. */
   readonly stack?: string
   readonly cause?: StoredError
 }
 
+/** A copy of an error, with its members but not its class. */
+export interface RestoredError
+  extends Error,
+    Pick<StoredError, 'details' | 'rpcCode' | 'status' | 'statusCode'> {
+  /** A numeric code stays a number, despite this type. Compare it as `Number(error.code)`. */
+  readonly code?: string
+}
+
 const NAME_CHARACTERS_MAX = 100
 const MESSAGE_CHARACTERS_MAX = 1_000
 const STACK_CHARACTERS_MAX = 2_000
+const DETAILS_CHARACTERS_MAX = 2_000
 /** The number of errors that are kept of a chain of causes, which may even be a circle. */
 const CHAIN_MAX = 5
 
 /**
- * Describes a thrown value and its causes in at most 16,000 characters. Never throws. The first
+ * Describes a thrown value and its causes in at most 28,000 characters. Never throws. The first
  * error of an `AggregateError` counts as its cause.
  */
 export function storedError(thrown: unknown, chainMax: number = CHAIN_MAX): StoredError {
   const { message, name } = describeThrown(thrown)
-  const code = memberOf(thrown, 'code')
   const stack = framesOf(memberOf(thrown, 'stack'), message)
   const cause = memberOf(thrown, 'cause') ?? memberOf(memberOf(thrown, 'errors'), '0')
   return {
     name: shortened(name, NAME_CHARACTERS_MAX),
     message: shortened(message, MESSAGE_CHARACTERS_MAX),
-    ...(typeof code === 'string' && { code: shortened(code, NAME_CHARACTERS_MAX) }),
+    ...factsOf(thrown, 'code'),
     ...(stack !== '' && { stack }),
     ...(cause !== undefined && chainMax > 1 && { cause: storedError(cause, chainMax - 1) }),
   }
@@ -43,29 +63,71 @@ export function checkedStoredError(
   given: unknown,
   chainMax: number = CHAIN_MAX,
 ): StoredError | undefined {
-  const { cause: next, code, message, name, stack } = (given ?? {}) as Record<string, unknown>
+  const { cause: next, message, name, stack } = (given ?? {}) as Record<string, unknown>
   if (typeof name !== 'string' || typeof message !== 'string') return undefined
   const cause = chainMax > 1 ? checkedStoredError(next, chainMax - 1) : undefined
   return {
     name: shortened(name, NAME_CHARACTERS_MAX),
     message: shortened(message, MESSAGE_CHARACTERS_MAX),
-    ...(typeof code === 'string' && { code: shortened(code, NAME_CHARACTERS_MAX) }),
+    ...factsOf(given, 'numericCode'),
     ...(typeof stack === 'string' && { stack: shortened(stack, STACK_CHARACTERS_MAX) }),
     ...(cause !== undefined && { cause }),
   }
 }
 
-/** Makes an `Error` with the stored name, code, stack trace and causes, but not the class. */
-export function restoredError(stored: StoredError): Error & { readonly code?: string } {
-  const { cause, code, message, name } = stored
+/** Returns the error for a caller, to whom the stack traces of another process are of no use. */
+export function withoutStacks({ cause, stack: _, ...rest }: StoredError): StoredError {
+  return cause === undefined ? rest : { ...rest, cause: withoutStacks(cause) }
+}
+
+export function restoredError(stored: StoredError): RestoredError {
+  const { cause, message, name } = stored
+  const { numericCode: code, ...facts } = factsOf(stored, 'numericCode')
   const error = new Error(message, cause && { cause: restoredError(cause) })
-  return Object.assign(error, { name, stack: stackOf(stored) }, code !== undefined && { code })
+  return Object.assign(error, { name, stack: stackOf(stored), ...facts }, code !== undefined && { code })
 }
 
 /** Formats an error with its stack trace, followed by its causes. */
 export function storedErrorText(stored: StoredError): string {
   const { cause } = stored
   return stackOf(stored) + (cause === undefined ? '' : `\nCaused by: ${storedErrorText(cause)}`)
+}
+
+/**
+ * Returns the members by which programs tell errors apart.
+ * @param numericCode The member that may have the code as a number.
+ */
+function factsOf(error: unknown, numericCode: 'code' | 'numericCode'): Partial<StoredError> {
+  const text = (name: string): string | undefined => {
+    const value = memberOf(error, name)
+    return typeof value === 'string' ? shortened(value, NAME_CHARACTERS_MAX) : undefined
+  }
+  const number = (name: string): number | undefined => {
+    const value = memberOf(error, name)
+    return Number.isFinite(value) ? (value as number) : undefined
+  }
+  return defined({
+    code: text('code'),
+    numericCode: number(numericCode),
+    rpcCode: number('rpcCode'),
+    status: number('status') ?? text('status'),
+    statusCode: number('statusCode'),
+    details: boundedDetails(memberOf(error, 'details')),
+  })
+}
+
+function boundedDetails(details: unknown): unknown {
+  if (details === undefined) return undefined
+  try {
+    const json = encodeJson(details)
+    if (json.length > DETAILS_CHARACTERS_MAX)
+      return `details left out: more than ${DETAILS_CHARACTERS_MAX} characters`
+    // PostgreSQL cannot read JSON with half of a surrogate pair.
+    const whole = json.replace(/\\(?:(ud[89a-f]..)|.)/g, (all, half) => (half ? '\ufffd' : all))
+    return JSON.parse(whole) ?? undefined
+  } catch {
+    return 'details left out: they are not JSON'
+  }
 }
 
 function stackOf({ message, name, stack }: StoredError): string {

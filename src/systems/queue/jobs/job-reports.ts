@@ -3,11 +3,12 @@
  * changes.
  */
 import type { Env } from '../../../base/index.ts'
-import { encodeJson, isOpenJob, type JobReport } from '../../../wire/index.ts'
-import { jobReport } from '../front/jobs/job-store.ts'
+import { encodeJson, isOpenJob, type JobReport, withoutStacks } from '../../../wire/index.ts'
+import { type JobStore, jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
+import { errorDetailsOf } from './job-inspection.ts'
 
 export interface StatusRequest {
   readonly ids: readonly string[]
@@ -28,10 +29,14 @@ export interface StatusRequest {
    * place.
    */
   readonly skipsReplaced?: boolean
+  /** Whether the report of a failed job includes what its handler threw. */
+  readonly withErrors?: boolean
 }
 
 /** The fixed size of a report, besides its variable-length fields. */
 const REPORT_BYTES = 512
+/** The number of errors that one request reads at a time, so that it leaves room for other work. */
+const ERROR_READS_MAX = 8
 
 export class JobReports {
   readonly #timers: Env['timers']
@@ -58,7 +63,9 @@ export class JobReports {
       request.waitMs === 0
         ? await this.now(queue, request.ids)
         : await this.#awaitChange(queue, request, signal)
-    const sent = fitting(reports, request.bytesMax)
+    let sent = fitting(reports, request.bytesMax)
+    if (request.withErrors === true && sent.some(({ state }) => state === 'failed'))
+      sent = fitting(await withErrorDetails(queue.jobs, sent), request.bytesMax)
     for (const { job_id: id, state } of sent) if (state === 'completed') queue.jobs.noteRead?.(id)
     return sent
   }
@@ -130,12 +137,27 @@ export function endsWait(
 /** Returns as many of the first reports as fit in `bytesMax` bytes, but at least one. */
 export function fitting(reports: JobReport[], bytesMax: number): JobReport[] {
   let bytes = 0
-  const end = reports.findIndex(({ error, progress, result, waits_for }) => {
+  const end = reports.findIndex(({ error, error_details, progress, result, waits_for }) => {
     bytes += REPORT_BYTES + Buffer.byteLength(encodeJson([error, progress, waits_for]))
+    if (error_details !== undefined) bytes += Buffer.byteLength(encodeJson(error_details))
     bytes += Buffer.byteLength(result?.text ?? '')
     return bytes > bytesMax
   })
   return end === -1 ? reports : reports.slice(0, Math.max(1, end))
+}
+
+async function withErrorDetails(store: JobStore, given: readonly JobReport[]): Promise<JobReport[]> {
+  const reports = [...given]
+  const failed = given.entries().filter(([, { state }]) => state === 'failed')
+  const read = async (): Promise<void> => {
+    for (const [at, report] of failed) {
+      const job = await store.stored(report.job_id)
+      const { error_details: thrown } = job === undefined ? {} : await errorDetailsOf(store, job)
+      if (thrown !== undefined) reports[at] = { ...report, error_details: withoutStacks(thrown) }
+    }
+  }
+  await Promise.all(Array.from({ length: ERROR_READS_MAX }, read))
+  return reports
 }
 
 /** The report of a job whose queue was deleted while a caller waited for it. */
