@@ -16,8 +16,6 @@ import { createWorld } from './virtual-world.ts'
 describe('an error of a hook', () => {
   const named = (name: string) => Object.assign(new Error('secret'), { name })
   it.each<[string, unknown, number, string]>([
-    ['any error', new Error('secret'), 503, 'the login cannot be checked right now'],
-    ['undefined', undefined, 503, 'the login cannot be checked right now'],
     [
       'a timeout of jose',
       new errors.JWKSTimeout('secret'),
@@ -50,6 +48,26 @@ describe('an error of a hook', () => {
     expect(refusal).toMatchObject({ name: 'OperationRefusedError', isTemporary: status === 503 })
     expect(refusal.message).not.toContain('secret')
   })
+})
+
+describe('an error that is neither a known refusal nor a known outage', () => {
+  it.each([new Error('secret'), undefined])(
+    'refuses a login, and leaves a topic open: %s',
+    async (error) => {
+      const fail = () => Promise.reject(error)
+      const { host, logIn, url } = await startSite({
+        authenticate: (login) => (login.token === 'fails' ? fail() : authenticate(login)),
+        canSubscribe: fail,
+        gateway: { functions: ['echo'] },
+      })
+      const refusal = { status: 401, reason: 'the login was not accepted' }
+      await expect(connect({ url, authToken: 'fails' })).rejects.toMatchObject(refusal)
+      const response = await post(`http://${host}/api/echo`, [1], { authorization: 'Bearer fails' })
+      expect(response.status).toBe(401)
+      const subscribing = (await logIn(ADA)).subscribe('room', () => {})
+      await expect(subscribing).rejects.toMatchObject({ isTemporary: true })
+    },
+  )
 })
 
 describe('a first request for topics', () => {

@@ -154,8 +154,8 @@ describe.each([
       reason: 'Grüße: suspended',
     })
     await expect(open({ url, authToken: 'other' })).rejects.toMatchObject({
-      status: 503,
-      reason: 'the login cannot be checked right now',
+      ...refusal,
+      reason: 'the login was not accepted',
     })
   })
 

@@ -1,7 +1,7 @@
 /** The `authenticate` hook behind the option `jwt`. It follows RFC 7519 and RFC 8725. */
 import type { JWTPayload, JWTVerifyGetKey, JWTVerifyResult } from 'jose'
-import type { Env } from '../../base/index.ts'
-import { ExpiredTokenError, MissingTokenError } from './hook-failures.ts'
+import { describeThrown, type Env } from '../../base/index.ts'
+import { ExpiredTokenError, MissingTokenError, NoAnswerError } from './hook-failures.ts'
 import { ProviderKeys } from './provider-keys.ts'
 import { type JwtOptions, type Login, LoginRefusedError, type UserGrant } from './users-api.ts'
 
@@ -99,7 +99,8 @@ export class JwtLogins {
     } catch (error) {
       if (error instanceof jose.errors.JWTExpired)
         throw new ExpiredTokenError('the login has expired', { cause: error })
-      if (!(error instanceof jose.errors.JOSEError)) throw error
+      if (!(error instanceof jose.errors.JOSEError))
+        throw new NoAnswerError(describeThrown(error).message, { cause: error })
       throw new LoginRefusedError(`the token is not valid: ${error.message}`, { cause: error })
     }
   }

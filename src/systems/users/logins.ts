@@ -141,12 +141,16 @@ export class Logins {
 
   /** Classifies the error of a hook, and logs it unless it is a refusal that the client is told. */
   #failed(hook: Hook, error: unknown): HookFailure {
-    const failure = hookFailureOf(error)
+    // Applications refuse a bad token by throwing. A denied topic would end a subscription for good.
+    const failure = hookFailureOf(error, hook === 'authenticate' ? 'refusal' : 'outage')
     const { isRefusal, message, reason } = failure
     const subject = hook === 'authenticate' ? 'a login' : 'a subscription'
     if (isRefusal) {
       if (reason === undefined)
-        this.#warn(`${hook} refused`, `${subject} is refused: ${hook} threw: ${message}`)
+        this.#warn(
+          `${hook} refused`,
+          `${subject} is refused: ${hook} threw: ${message}. If that means an outage, throw a LoginUnavailableError instead`,
+        )
       return failure
     }
     const isExpected = reason !== undefined || error instanceof NoAnswerError

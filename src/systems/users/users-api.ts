@@ -9,8 +9,9 @@ export interface UserOptions {
   /**
    * Turns a login into a user with rights. It is called for each connection, token renewal and
    * gateway request that presents none of the tokens in the node's settings. To refuse the login,
-   * return nothing or throw a {@link LoginRefusedError}. If the hook fails or takes more than eight
-   * seconds, the login is refused with 503, and the client tries again.
+   * return nothing or throw. If the error is an outage, such as a network error, a driver's error
+   * or a {@link LoginUnavailableError}, or if the hook takes more than eight seconds, the login is
+   * refused with 503, and the client tries again.
    */
   readonly authenticate?: ((login: Login) => Promised<UserGrant | null | undefined>) | undefined
   /** Accepts JSON Web Tokens as logins. Use either this option or `authenticate`. */
@@ -150,8 +151,8 @@ export class LoginRefusedError extends MpregError {
 }
 
 /**
- * Throw this error in `authenticate` or `grant` to tell the client why its login cannot be checked
- * right now. Other errors have the same effect, but the client does not see their message.
+ * Throw this error in `authenticate` or `grant` if the login cannot be checked right now. The
+ * client sees its message, gets the status 503, and tries again.
  */
 export class LoginUnavailableError extends MpregError {
   override readonly name = 'LoginUnavailableError'
