@@ -324,6 +324,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
       send: (text) => this.#send(text),
       refuse: (frame, error) => this.#refuseOperation(frame, error),
       reasonOf: (error) => this.#reasonOf(error),
+      userErrors: this.user && this.#deps.forUsers.users.errors,
     })
     return this.#topics
   }
@@ -366,7 +367,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     if (log.debugOn) log.debug(`request answered u=${u} to=${this.label} characters=${text.length}`)
     this.#deps.topics.batches.flush()
     try {
-      this.connection.send(text, true)
+      this.connection.send(this.#shown(text), true)
     } catch (error) {
       this.#deps.records.counters.oversizedAnswers++
       const advice =
@@ -389,11 +390,15 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   #send(text: string): void {
     this.#deps.topics.batches.flush()
     try {
-      this.connection.send(text)
+      this.connection.send(this.#shown(text))
     } catch (error) {
       this.#deps.records.counters.oversizedAnswers++
       this.#warnOnce('answer', `answer to ${this.label} left out: ${errorLine(error)}`)
     }
+  }
+
+  #shown(text: string): string {
+    return this.user === undefined ? text : this.#deps.forUsers.users.errors.frame(text)
   }
 
   #unknownRole(frame: Frame): void {

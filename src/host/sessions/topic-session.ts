@@ -4,6 +4,7 @@
  */
 import type { OthersBacklog, Subscriber } from '../../pubsub/index.ts'
 import { type Caller, knownIdentity, knownUser } from '../../rpc/index.ts'
+import type { UserErrors } from '../../systems/users/index.ts'
 import type { WorkOrigin } from '../../telemetry/index.ts'
 import {
   CLOSE_POLICY_VIOLATION,
@@ -52,6 +53,8 @@ interface Answers {
   /** Answers a frame that could not be processed. */
   refuse(frame: Frame, error: unknown): void
   reasonOf(error: unknown): string
+  /** Set only if the client is one of the application's users. */
+  readonly userErrors: UserErrors | undefined
 }
 
 /**
@@ -274,7 +277,8 @@ export class TopicSession {
     return known
   }
 
-  deliver(message: Message, subscription: Subscription): void {
+  deliver(given: Message, subscription: Subscription): void {
+    const message = this.#answers.userErrors?.message(given) ?? given
     const replay = this.#replays?.get(subscription.subscriptionId)
     if (replay === undefined) {
       this.#deps.topics.batches.add(this.#notifier, message, subscription)
@@ -312,7 +316,8 @@ export class TopicSession {
         return
       }
       const { message, origin } = replay.next()
-      this.#notifier.send(message, subscription, origin)
+      const shown = this.#answers.userErrors?.message(message) ?? message
+      this.#notifier.send(shown, subscription, origin)
     }
     this.#endReplay(subscription.subscriptionId)
     this.#reporters?.get(subscription.subscriptionId)?.afterReplay()

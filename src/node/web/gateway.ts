@@ -15,6 +15,7 @@ import {
   type RemoteIdentity,
 } from '../../transport/index.ts'
 import {
+  answeredError,
   decodeRpcRequest,
   encodeJson,
   FrameError,
@@ -176,7 +177,8 @@ export class Gateway {
       if (answer !== undefined)
         sendJson(response, 200, encodeJson(resultIn(answer, COMMAND) ?? null))
     } catch (error) {
-      throw error instanceof RpcError ? failureOfCall(fun, error) : error
+      if (!(error instanceof RpcError)) throw error
+      throw failureOfCall(fun, answeredError(this.#host.users.errors.failure(error.toObject())))
     } finally {
       this.#calls--
     }

@@ -77,7 +77,7 @@ export class OutputStream {
   }
 
   async #read(kwargs: object): Promise<OutputPage> {
-    const { env, executor } = this.#host
+    const { env, executor, users } = this.#host
     const frame = {
       role: 'rpc',
       u: env.random.ulid(),
@@ -87,7 +87,7 @@ export class OutputStream {
     const answer = await new Promise<string>((done) =>
       executor.execute(request, this.#source, done),
     )
-    return JSON.parse(encodeJson(resultIn(answer, COMMAND)))
+    return JSON.parse(encodeJson(resultIn(users.errors.frame(answer), COMMAND)))
   }
 }
 

@@ -8,6 +8,7 @@ export { type AdmittedLogin, Logins, type TopicAnswers } from './logins.ts'
 export type { NodeUsers, UserConnection } from './node-users.ts'
 export { isOwnPage } from './presented-login.ts'
 export { loginOf, UserAccess } from './user-access.ts'
+export type { UserErrors } from './user-errors.ts'
 export { endsLogin, type KeptOrder } from './user-orders.ts'
 export {
   type JwtOptions,

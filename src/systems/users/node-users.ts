@@ -2,6 +2,7 @@
  * Tracks the application's users on one node: their connections, their limits, the expiry of their
  * logins, and the orders about them, which it shares with the other nodes of the cluster.
  */
+
 import type { Rights, UserRights } from '../../authorization/index.ts'
 import {
   type Cancel,
@@ -32,6 +33,7 @@ import type { LoginRefusal } from './hook-failures.ts'
 import { CLOCK_SKEW_SECONDS } from './jwt-logins.ts'
 import type { AdmittedLogin, Limits, Logins } from './logins.ts'
 import { StoredRevocations } from './stored-revocations.ts'
+import { UserErrors } from './user-errors.ts'
 import { type KeptOrder, ORDERS_MAX, UserOrders } from './user-orders.ts'
 import type { Login, RevokeOptions, UserOrderOptions, Users } from './users-api.ts'
 
@@ -82,6 +84,7 @@ const skewRule: OptionRule = {
 }
 
 export class NodeUsers implements Users {
+  readonly errors: UserErrors
   readonly #env: Env
   readonly #clusterId: string
   readonly #isReplica: boolean
@@ -105,6 +108,7 @@ export class NodeUsers implements Users {
   constructor({ admissions, env, settings, storage, visibility }: SystemHost) {
     this.#admissions = admissions
     this.#storage = storage
+    this.errors = new UserErrors(env)
     this.#env = env
     this.#clusterId = settings.clusterId
     this.#isReplica = settings.databaseUrl !== null
