@@ -32,6 +32,11 @@ export class AttemptOutput implements WritingAttempt {
   #hasEnded = false
   #warnsOfLateChunk = false
   #refusal: { readonly error: unknown } | undefined
+  #rejection: Promise<never> | undefined
+  #lateRejection: Promise<never> | undefined
+  /** The latest flush that a chunk has had to wait for, and the promise that its writer got. */
+  #flush: Promise<void> | undefined
+  #stored: Promise<void> | undefined
   #isUsed = false
   id: number | undefined
 
@@ -84,23 +89,29 @@ export class AttemptOutput implements WritingAttempt {
     await this.#source.deliveryOutput.discard(this)
   }
 
-  /** A caller need not await the promise, because `keep` reports the same error. */
+  /**
+   * A caller need not await the promise, because `keep` reports the same error. Chunks with the
+   * same outcome share their promise, which would be far larger than a token.
+   */
   #write(chunk: unknown): Promise<void> {
-    const { checks, queue } = this.#source
     if (this.#hasEnded) return this.#refuseLate()
+    if (this.#rejection !== undefined) return this.#rejection
     this.#isUsed = true
-    const refuse = (error: unknown): void => {
-      this.#refusal ??= { error }
-    }
     try {
+      const { checks, queue } = this.#source
       const add = (kept: unknown) => this.#add(kept)
       const waiting = checks === undefined ? add(chunk) : checks.writing(queue, chunk, add)
-      waiting?.catch(refuse)
+      if (waiting !== this.#stored) waiting?.catch(this.#refuse)
       return waiting ?? WRITTEN
     } catch (error) {
-      refuse(error)
-      return rejected(error)
+      this.#refuse(error)
+      this.#rejection = rejected(error)
+      return this.#rejection
     }
+  }
+
+  readonly #refuse = (error: unknown): void => {
+    this.#refusal ??= { error }
   }
 
   #refuseLate(): Promise<never> {
@@ -109,7 +120,10 @@ export class AttemptOutput implements WritingAttempt {
         'wrote output after its step or handler had returned, so those chunks are lost: await the end of their source',
       )
     this.#warnsOfLateChunk = false
-    return rejected(new DeliveryEndedError('a chunk was written after its attempt had ended'))
+    this.#lateRejection ??= rejected(
+      new DeliveryEndedError('a chunk was written after its attempt had ended'),
+    )
+    return this.#lateRejection
   }
 
   #add(chunk: unknown): Promise<void> | undefined {
@@ -118,7 +132,14 @@ export class AttemptOutput implements WritingAttempt {
     const json = encoded(chunk)
     if (!this.#hasBegun) deliveryOutput.begin(this, this.#steps)
     this.#hasBegun = true
-    return deliveryOutput.add(this, json)?.then(() => this.#throwIfFailed())
+    const flush = deliveryOutput.add(this, json)
+    if (flush === undefined) return undefined
+    if (flush !== this.#flush) {
+      this.#flush = flush
+      this.#stored = flush.then(() => this.#throwIfFailed())
+      this.#stored.catch(this.#refuse)
+    }
+    return this.#stored
   }
 
   #throwIfFailed(): void {

@@ -18,6 +18,7 @@ import {
 } from '../queue/delivery-requests.ts'
 import { JobOutputError } from './output-api.ts'
 import type { OutputPublisher } from './output-publisher.ts'
+import { PackedLines } from './packed-lines.ts'
 
 /** The id of an attempt is known once the queue has marked its beginning. */
 export interface WritingAttempt {
@@ -41,13 +42,16 @@ export class DeliveryOutput {
   readonly #delivery: WritingDelivery
   readonly #requests: DeliveryRequests
   readonly #publisher: OutputPublisher
-  /** These chunks have no offsets yet, because a mark is about to open a new range. */
-  readonly #held: (readonly [attempt: WritingAttempt, json: string])[] = []
+  /**
+   * These chunks have no offsets yet, because a mark is about to open a new range. Each line begins
+   * with an index into `#heldAttempts`.
+   */
+  readonly #held = new PackedLines()
+  readonly #heldAttempts: WritingAttempt[] = []
   #heldBytes = 0
   #isMarking = false
   /** The lines that follow `#storedOffset`. */
-  readonly #unstored: string[] = []
-  #unstoredCharacters = 0
+  readonly #unstored = new PackedLines()
   #storedOffset = 0
   /** The size of the job's output, without the held chunks. */
   #bytes = 0
@@ -74,10 +78,11 @@ export class DeliveryOutput {
     const bytes = bytesOf(json)
     this.#checkRoom(bytes)
     if (this.#isMarking || this.#held.length > 0 || attempt.id === undefined) {
-      this.#held.push([attempt, json])
+      const known = this.#heldAttempts.lastIndexOf(attempt)
+      this.#held.push(`${known < 0 ? this.#heldAttempts.push(attempt) - 1 : known} ${json}`)
       this.#heldBytes += bytes
     } else this.#place(attempt.id, json, bytes)
-    const isBehind = this.#heldBytes + this.#unstoredCharacters > UNSTORED_CHARACTERS_MAX
+    const isBehind = this.#heldBytes + this.#unstored.characters > UNSTORED_CHARACTERS_MAX
     return isBehind ? this.#flush() : undefined
   }
 
@@ -115,10 +120,9 @@ export class DeliveryOutput {
     const line = `${attempt} ${json}`
     const after = this.#storedOffset + this.#unstored.length
     this.#unstored.push(line)
-    this.#unstoredCharacters += line.length + 1
     this.#bytes += bytes
     const isPublished = this.#publisher.add(this.#delivery.messageId, after, line)
-    if (!isPublished || this.#unstoredCharacters >= OUTPUT_BATCH_CHARACTERS) void this.#flush()
+    if (!isPublished || this.#unstored.characters >= OUTPUT_BATCH_CHARACTERS) void this.#flush()
     else this.#cancelTimer ??= this.#env.timers.after(STORED_AFTER_MS, () => void this.#flush())
   }
 
@@ -135,24 +139,14 @@ export class DeliveryOutput {
     this.#cancelTimer?.()
     this.#cancelTimer = undefined
     for (let left = this.#unstored.length; left > 0; ) {
-      const count = this.#batchLength()
-      const batch = { after: this.#storedOffset, lines: this.#unstored.slice(0, count).join('\n') }
+      const { count, text: lines } = this.#unstored.first()
+      const batch = { after: this.#storedOffset, lines }
       const store = () => this.#requests.ask<{ stored: boolean }>('queue_job_output_store', batch)
       await this.#requests.confirming(async () => (await store()).stored)
-      this.#unstored.splice(0, count)
-      this.#unstoredCharacters -= batch.lines.length + 1
+      this.#unstored.drop(count)
       this.#storedOffset += count
       left -= count
     }
-  }
-
-  #batchLength(): number {
-    let characters = 0
-    const end = this.#unstored.findIndex((line, at) => {
-      characters += line.length + 1
-      return at > 0 && characters > OUTPUT_BATCH_CHARACTERS
-    })
-    return end === -1 ? this.#unstored.length : end
   }
 
   async #mark(what: Partial<OutputChange>, begun?: WritingAttempt): Promise<void> {
@@ -173,12 +167,25 @@ export class DeliveryOutput {
       begun.id = attempt
     }
     this.#isMarking = false
-    const waiting = this.#held.findIndex(([{ id }]) => id === undefined)
-    for (const [{ id }, json] of this.#held.splice(0, waiting < 0 ? this.#held.length : waiting)) {
-      const size = bytesOf(json)
-      this.#heldBytes -= size
-      this.#place(id as number, json, size)
+    this.#placeHeld()
+  }
+
+  /** Places the held chunks, up to the first whose attempt has no id yet. */
+  #placeHeld(): void {
+    while (this.#held.length > 0) {
+      const lines = this.#held.first().text.split('\n')
+      for (const [at, line] of lines.entries()) {
+        const space = line.indexOf(' ')
+        const { id } = this.#heldAttempts[Number(line.slice(0, space))] as WritingAttempt
+        if (id === undefined) return this.#held.drop(at)
+        const json = line.slice(space + 1)
+        const bytes = bytesOf(json)
+        this.#heldBytes -= bytes
+        this.#place(id, json, bytes)
+      }
+      this.#held.drop(lines.length)
     }
+    this.#heldAttempts.length = 0
   }
 
   async #askForMark(change: OutputChange): Promise<OutputPosition> {
