@@ -31,7 +31,7 @@ async function startShop() {
   site.node.register('busy', (message: string) => {
     throw new RpcError({ code: 503, message })
   })
-  site.node.usePublish({ before: ({ payload }) => fail(String(payload)) })
+  site.node.usePublish({ before: ({ text }) => fail(JSON.parse(text).payload) })
   other.register('far', fail)
   await linked(site.node, other)
   await other.declareQueue('orders', { maxRetries: 0 })
