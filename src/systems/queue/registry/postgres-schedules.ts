@@ -4,7 +4,12 @@
  */
 import type { Clock, Env } from '../../../base/index.ts'
 import type { SharedQueueState, SharedQueueStore, SharedSchedule } from '../../../storage/index.ts'
-import { errorLine, type QueueSchedule, RawJson } from '../../../wire/index.ts'
+import {
+  type QueueSchedule,
+  type QueueSendResult,
+  queueRefusal,
+  RawJson,
+} from '../../../wire/index.ts'
 import { checkSharedGuarantee } from '../engines/postgres/postgres-intake.ts'
 import type { SharedQueue } from '../engines/postgres/postgres-queue.ts'
 import { checkGuarantee, defaultOptions, sendOptions } from '../front/config.ts'
@@ -12,12 +17,12 @@ import { checkFairKey } from '../front/key-options.ts'
 import { sendResult } from '../front/send-result.ts'
 import { digestOf } from './publication-key.ts'
 import {
+  endsTick,
   hasSameTimes,
   type ScheduleInit,
   Schedules,
   type SchedulesDeps,
   type StoredSchedule,
-  type TickResult,
 } from './schedules.ts'
 
 export interface SharedSchedulesDeps {
@@ -109,33 +114,24 @@ export class SharedSchedules {
    */
   async #send(
     ...[name, schedule, options, nextMs]: Parameters<SchedulesDeps['send']>
-  ): Promise<TickResult> {
+  ): Promise<QueueSendResult> {
     const { clock } = this.#deps.env
     const { delivery_guarantee: guarantee, dueMs, payload, topic } = schedule
     const id = digestOf([name, schedule.name, dueMs])
-    try {
-      const store = this.#deps.store()
-      const queue = this.#deps.queues.get(name)
-      if (queue === undefined || !(await store.isDue(queue.number, schedule.name, dueMs)))
-        return sendResult(clock, id, null)
-      const result = await queue.enqueue({
-        topic,
-        payload: new RawJson(payload),
-        guarantee,
-        options,
-        id,
-      })
-      // The tick stays due. If it was stored after all, its id makes the next attempt a repeat.
-      const isStillDue = result.error_code === 'storage_failed'
-      if (isStillDue) this.#applied.delete(name)
-      else await store.advance(queue.number, schedule.name, dueMs, nextMs)
-      return { ...result, isStillDue }
-    } catch (error) {
-      // The database still has the overdue tick, so one message is sent when the database is
-      // available again.
-      this.#applied.delete(name)
-      return { ...sendResult(clock, id, errorLine(error)), isStillDue: true }
-    }
+    const store = this.#deps.store()
+    const queue = this.#deps.queues.get(name)
+    if (queue === undefined) return sendResult(clock, id, queueRefusal('queue_not_found', name))
+    if (!(await store.isDue(queue.number, schedule.name, dueMs))) return sendResult(clock, id, null)
+    const result = await queue.enqueue({
+      topic,
+      payload: new RawJson(payload),
+      guarantee,
+      options,
+      id,
+    })
+    // Otherwise the tick stays due. If it was stored after all, its id makes the next try a repeat.
+    if (endsTick(result)) await store.advance(queue.number, schedule.name, dueMs, nextMs)
+    return result
   }
 
   #setBack(name: string, { dueMs, name: schedule }: StoredSchedule, nextMs: number): void {

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../base/index.ts'
+import { queueRefusal } from '../../../wire/index.ts'
 import { sendResult } from '../front/send-result.ts'
 import { type ScheduleInit, Schedules, type StoredSchedule } from './schedules.ts'
 
@@ -318,7 +319,7 @@ describe('a message of a schedule that cannot be enqueued', () => {
     const scope = { ...env.log, warn: (line: string) => void lines.push(line) }
     const schedules = new Schedules({
       env: { ...env, log: { ...env.log, scope: () => scope } },
-      send: () => sendResult(env.clock, 'id', 'no majority'),
+      send: () => sendResult(env.clock, 'id', queueRefusal('queue_full')),
       store() {},
     })
     schedules.add('jobs', nightly)
@@ -327,8 +328,64 @@ describe('a message of a schedule that cannot be enqueued', () => {
 
     expect(lines).toEqual([
       expect.stringMatching(
-        /nightly due_at=\S+: it is skipped, and the next one is due at \S+; reason=no majority$/,
+        /nightly due_at=\S+: it is skipped, and the next one is due at \S+; reason=Queue at maximum capacity$/,
       ),
     ])
+  })
+})
+
+describe('a tick', () => {
+  const PASSING = [
+    'queue_closed',
+    'node_stopping',
+    'storage_failed',
+    'id_being_stored',
+    'send_failed',
+    'throws',
+    'rejects',
+  ] as const
+  const answers = fc.array(
+    fc.record({
+      answer: fc.constantFrom('stored', 'stored', 'queue_full', 'key_full', ...PASSING),
+      takesMs: fc.constantFrom(0, 300),
+      stops: fc.boolean(),
+    }),
+    { maxLength: 8 },
+  )
+
+  it('stays due until it is stored or declined, also if its node stops meanwhile', async () => {
+    await fc.assert(
+      fc.asyncProperty(answers, async (script) => {
+        const env = createVirtualEnv({ seed: 1 })
+        const ended = new Set<number>()
+        const left = [...script]
+        let kept: readonly StoredSchedule[] = []
+        const send = (_queue: string, { dueMs, name }: StoredSchedule) => {
+          if (name === 'other') return sendResult(env.clock, 'id')
+          const { answer = 'stored', stops = false, takesMs = 0 } = left.shift() ?? {}
+          if (stops) env.timers.after(100, restart)
+          if (answer === 'throws') throw new Error('no')
+          if (answer === 'rejects') return Promise.reject(new Error('no'))
+          if (!(PASSING as readonly string[]).includes(answer)) ended.add(dueMs)
+          const refusal = answer === 'stored' ? null : { code: answer, text: answer }
+          const result = sendResult(env.clock, 'id', refusal)
+          if (takesMs === 0) return result
+          return new Promise<typeof result>((done) => env.timers.after(takesMs, () => done(result)))
+        }
+        const store = (_queue: string, all: readonly StoredSchedule[]) => {
+          kept = all
+        }
+        let schedules = new Schedules({ env, send, store })
+        function restart(): void {
+          schedules.close()
+          schedules = new Schedules({ env, send, store })
+          schedules.restore('jobs', kept)
+        }
+        const { due_at: first } = schedules.add('jobs', { ...nightly, cron: '*/2 * * * * *' })
+        schedules.add('jobs', { ...nightly, name: 'other', cron: '* * * * * *' })
+        await env.advance(first * 1000 - env.clock.wall() * 1000 + 29_000)
+        expect([...ended]).toEqual(Array.from({ length: 15 }, (_, at) => (first + 2 * at) * 1000))
+      }),
+    )
   })
 })

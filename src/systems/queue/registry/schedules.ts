@@ -1,8 +1,9 @@
 /**
  * Recurring messages: a queue gets one at each time that a cron expression matches. The ticks of a
  * schedule are sent one at a time. After a short delay each is still sent, but the ticks of a
- * longer outage become one message. If a node fails after storing a message but before storing the
- * next due time, the message is sent twice, with the same `due_at` header.
+ * longer outage become one message. A schedule moves on only when its message is stored, or when
+ * the queue has declined it. If a node fails after storing a message but before storing the next
+ * due time, the message is sent twice, with the same `due_at` header.
  *
  * Due times follow the wall clock, even when the clock is changed. See {@link dueAfterSetBack}.
  */
@@ -10,10 +11,12 @@ import { type Cancel, type Env, isThenable, type LogScope } from '../../../base/
 import {
   errorLine,
   type QueueMessageGuarantee,
+  type QueueRefusalCode,
   type QueueSchedule,
   type QueueSendOptions,
   type QueueSendResult,
 } from '../../../wire/index.ts'
+import { sendResult } from '../front/send-result.ts'
 import {
   type CronTimes,
   nextDue,
@@ -45,11 +48,6 @@ export interface StoredSchedule extends ScheduleInit {
   readonly dueMs: number
 }
 
-export interface TickResult extends QueueSendResult {
-  /** Set if the message was not stored, but the database still has the tick as due. */
-  readonly isStillDue?: boolean
-}
-
 export interface SchedulesDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
   /**
@@ -63,7 +61,7 @@ export interface SchedulesDeps {
     schedule: StoredSchedule,
     options: QueueSendOptions,
     nextMs: number | undefined,
-  ): TickResult | Promise<TickResult>
+  ): QueueSendResult | Promise<QueueSendResult>
   /** Stores the schedules of a queue. */
   store(queue: string, schedules: readonly StoredSchedule[]): void
   /** Called when the clock was set back, so that a schedule is due earlier than its stored time. */
@@ -75,6 +73,17 @@ export interface SchedulesDeps {
  * nodes need to take over from one that has died.
  */
 export const CATCH_UP_MS = 15_000
+const RETRY_MS = 1_000
+/** With these refusals, the queue has declined a message because of its own options. */
+const SKIPS: readonly (QueueRefusalCode | undefined)[] = [
+  'duplicate_message',
+  'id_taken',
+  'key_full',
+  'message_too_large',
+  'queue_full',
+  'queue_not_fair',
+  'queue_paused',
+]
 const SCHEDULES_MAX = 1_000
 const NAME_CHARACTERS_MAX = 255
 /** The longest that a timer waits, so that changes of the wall clock are noticed. */
@@ -98,10 +107,12 @@ export class Schedules {
   /** When the latest message was sent, in monotonic ms. */
   readonly #sentMs = new WeakMap<StoredSchedule, number>()
   /**
-   * The schedules whose message is being sent, by {@link keyOf}. Their next tick waits, because a
-   * database refuses it until it has recorded this one.
+   * The schedules whose message is being sent, by {@link keyOf}. One that waits for its next attempt
+   * has the function that ends that wait.
    */
-  readonly #sending = new Set<string>()
+  readonly #busy = new Map<string, Cancel | undefined>()
+  /** The ticks whose failure has been logged. */
+  readonly #failed = new WeakSet<StoredSchedule>()
   /** The abbreviated time zones that have been logged. */
   readonly #zonesLogged = new Set<string>()
   #cancel: Cancel | undefined
@@ -196,6 +207,7 @@ export class Schedules {
 
   close(): void {
     this.#cancel?.()
+    for (const cancel of this.#busy.values()) cancel?.()
     this.#queues.clear()
   }
 
@@ -220,7 +232,7 @@ export class Schedules {
     let firstMs = Number.POSITIVE_INFINITY
     for (const [queue, schedules] of this.#queues)
       for (const { dueMs, name } of schedules.values())
-        if (dueMs < firstMs && !this.#sending.has(keyOf(queue, name))) firstMs = dueMs
+        if (dueMs < firstMs && !this.#busy.has(keyOf(queue, name))) firstMs = dueMs
     if (firstMs === Number.POSITIVE_INFINITY) return
     const leftMs = Math.max(0, firstMs - this.#nowMs())
     this.#cancel = this.#deps.env.timers.after(Math.min(leftMs, SLEEP_MS_MAX), () =>
@@ -235,8 +247,8 @@ export class Schedules {
     for (const [queue, schedules] of this.#queues) {
       if (isSetBack) this.#correctDueTimes(queue, schedules)
       for (const schedule of [...schedules.values()])
-        if (schedule.dueMs <= this.#nowMs() && !this.#sending.has(keyOf(queue, schedule.name)))
-          this.#send(queue, schedules, schedule)
+        if (schedule.dueMs <= this.#nowMs() && !this.#busy.has(keyOf(queue, schedule.name)))
+          this.#send(queue, schedule)
     }
     this.#setTimer()
   }
@@ -261,38 +273,75 @@ export class Schedules {
     if (isChanged) this.#store(queue, schedules)
   }
 
-  #send(queue: string, schedules: Map<string, StoredSchedule>, schedule: StoredSchedule): void {
+  #send(queue: string, schedule: StoredSchedule): void {
+    const { clock } = this.#deps.env
     const { dueMs, name, options } = schedule
     const nowMs = this.#nowMs()
     const nextMs = nextDue(schedule, nowMs - dueMs <= CATCH_UP_MS ? dueMs : nowMs)
+    // These headers keep deduplication from treating one tick's message as a duplicate of another.
+    const headers = { ...options.headers, schedule: name, due_at: new Date(dueMs).toISOString() }
+    const done = (result: QueueSendResult): void => this.#sent(queue, schedule, nextMs, result)
+    const failed = (error: unknown): void => done(sendResult(clock, '', errorLine(error)))
+    this.#busy.set(keyOf(queue, name), undefined)
+    try {
+      const result = this.#deps.send(queue, schedule, { ...options, headers }, nextMs)
+      if (!isThenable(result)) return done(result)
+      void (result as Promise<QueueSendResult>).then(done, failed).then(() => this.#setTimer())
+    } catch (error) {
+      failed(error)
+    }
+  }
+
+  /** Moves a schedule on to its next tick, or lets it try the same tick again after a pause. */
+  #sent(
+    queue: string,
+    tick: StoredSchedule,
+    nextMs: number | undefined,
+    result: QueueSendResult,
+  ): void {
+    const { clock, timers } = this.#deps.env
+    const { dueMs, name } = tick
+    const key = keyOf(queue, name)
+    const schedules = this.#queues.get(queue)
+    this.#busy.delete(key)
+    if (!result.success) this.#logFailure(queue, tick, nextMs, result)
+    // The schedule may have been replaced meanwhile, or have been moved on by another node.
+    const schedule = schedules?.get(name)
+    if (schedules === undefined || schedule?.dueMs !== dueMs || !hasSameTimes(tick, schedule))
+      return
+    if (!endsTick(result)) {
+      const retry = (): void => {
+        this.#busy.delete(key)
+        this.#setTimer()
+      }
+      return void this.#busy.set(key, timers.after(RETRY_MS, retry))
+    }
     if (nextMs === undefined) schedules.delete(name)
     else {
       const next = { ...schedule, dueMs: nextMs }
       schedules.set(name, next)
-      this.#sentMs.set(next, this.#deps.env.clock.monotonic())
+      this.#sentMs.set(next, clock.monotonic())
     }
-    // These headers keep deduplication from treating one tick's message as a duplicate of another.
-    const headers = { ...options.headers, schedule: name, due_at: new Date(dueMs).toISOString() }
-    const done = (result: TickResult): void => {
-      if (!result.success) {
-        const isOpen = this.#queues.get(queue) === schedules
-        const line = `message not enqueued queue=${queue} schedule=${name} due_at=${headers.due_at}`
-        const reason = `reason=${result.error_message}`
-        const next = result.isStillDue
-          ? 'it is sent when the database is back'
-          : afterSkip(nextMs, this.#nowMs())
-        if (isOpen) this.#log.warn(`${line}: ${next}; ${reason}`)
-        else this.#log.info(`${line}: the queue has closed on this node; ${reason}`)
-      }
-      this.#store(queue, schedules)
-    }
-    const result = this.#deps.send(queue, schedule, { ...options, headers }, nextMs)
-    if (!isThenable(result)) return done(result)
-    this.#sending.add(keyOf(queue, name))
-    void (result as Promise<TickResult>).then(done).finally(() => {
-      this.#sending.delete(keyOf(queue, name))
-      this.#setTimer()
-    })
+    this.#store(queue, schedules)
+  }
+
+  #logFailure(
+    queue: string,
+    tick: StoredSchedule,
+    nextMs: number | undefined,
+    result: QueueSendResult,
+  ): void {
+    if (this.#failed.has(tick)) return
+    this.#failed.add(tick)
+    const dueAt = new Date(tick.dueMs).toISOString()
+    const line = `message not enqueued queue=${queue} schedule=${tick.name} due_at=${dueAt}`
+    const reason = `reason=${result.error_message}`
+    const next = endsTick(result)
+      ? afterSkip(nextMs, this.#nowMs())
+      : 'it stays due, and is sent as soon as that is possible'
+    // A limit for each key is how an application keeps the runs of a schedule from piling up.
+    const isExpected = result.error_code === 'key_full' || !this.#queues.has(queue)
+    this.#log[isExpected ? 'info' : 'warn'](`${line}: ${next}; ${reason}`)
   }
 
   /**
@@ -321,13 +370,17 @@ export class Schedules {
 
   /** Stores the schedules. If that fails, they are stored with the next change. */
   #store(queue: string, schedules: ReadonlyMap<string, StoredSchedule>): void {
-    if (this.#queues.get(queue) !== schedules) return
     try {
       this.#deps.store(queue, [...schedules.values()])
     } catch (error) {
       this.#log.warn(`schedules not stored queue=${queue} reason=${errorLine(error)}`)
     }
   }
+}
+
+/** Returns whether a schedule may move on after this result. Otherwise its tick stays due. */
+export function endsTick({ error_code: code, success }: QueueSendResult): boolean {
+  return success || SKIPS.includes(code)
 }
 
 /** Returns whether two schedules have the same ticks. */
