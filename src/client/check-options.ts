@@ -21,7 +21,7 @@ import type { JobCancelOptions, JobWaitOptions, SubmitOptions } from './queue/jo
 import type { RouteOptions, ScheduleOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { SubscribeOptions } from './topics/subscription.ts'
-import type { StartOptions } from './workflows/start-api.ts'
+import type { StartOptions, WorkflowScheduleOptions } from './workflows/start-api.ts'
 import type {
   ChildOptions,
   StepOptions,
@@ -106,14 +106,13 @@ const SUBMIT = {
   onDependencyFailure: is.wordOf('fail', 'run', 'wait'),
 } satisfies OptionRules<SubmitOptions>
 
-const START = {
-  id: is.text,
-  user: is.text,
+const EACH_RUN = {
   priority: is.anything,
   delaySeconds: is.finiteSeconds,
   fairKey: is.text,
   headers: is.object,
 }
+const START = { id: is.text, user: is.text, ...EACH_RUN }
 
 const RULES = {
   connect: {
@@ -192,6 +191,13 @@ const RULES = {
     onCancelled: is.callback,
   } satisfies OptionRules<WorkflowOptions>,
   start: { ...START, replaceKey: is.text, transaction } satisfies OptionRules<StartOptions>,
+  'workflows.schedule': {
+    cron: is.text,
+    timeZone: is.text,
+    input: is.anything,
+    ...EACH_RUN,
+    replaceKey: is.text,
+  } satisfies OptionRules<WorkflowScheduleOptions>,
   child: { ...START, detached: is.flag } satisfies OptionRules<ChildOptions>,
   step: {
     retries: {
@@ -249,6 +255,8 @@ const RULES = {
   } satisfies OptionRules<CachePutOptions>,
 } as const satisfies Record<string, Readonly<Record<string, OptionRule>>>
 
+const NEEDS_CRON = ['cron', "a cron expression, such as { cron: '0 2 * * *' }"] as const
+
 /**
  * The required option of each method that has one: its name, and a description for the error
  * message.
@@ -258,7 +266,8 @@ const REQUIRED_OPTIONS: Partial<
 > = {
   connect: ['url', 'the URL of a node, such as ws://127.0.0.1:10000'],
   limit: ['name', "a name, as in { name: 'model', perSecond: 5 }"],
-  schedule: ['cron', "a cron expression, such as { cron: '0 2 * * *' }"],
+  schedule: NEEDS_CRON,
+  'workflows.schedule': NEEDS_CRON,
   connectCluster: ['seeds', "URLs of nodes, such as { seeds: ['ws://127.0.0.1:10000'] }"],
 }
 

@@ -46,7 +46,9 @@ export interface WorkflowHandle<A = unknown, W = string>
   ): Promise<boolean>
 }
 
-export interface WorkflowScheduleOptions<Input = unknown> {
+/** The options that a schedule shares with `start` apply to each of its runs. */
+export interface WorkflowScheduleOptions<Input = unknown>
+  extends Omit<StartOptions, 'id' | 'transaction' | 'user'> {
   readonly cron: string
   /** An IANA name, such as `Europe/Berlin`. Default UTC. */
   readonly timeZone?: string | undefined
