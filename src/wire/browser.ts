@@ -175,7 +175,6 @@ export {
   type StepLimit,
 } from './systems/step-limits.ts'
 export {
-  type RestoredError,
   restoredError,
   type StoredError,
   storedError,
