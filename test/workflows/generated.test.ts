@@ -15,7 +15,7 @@ describe('generated programs', () => {
   it('shrink to a small program that is printed as TypeScript', () => {
     const hasChild = (given: Parameters<typeof printCase>[0]) =>
       printCase(given).includes('run.child')
-    let smallest = generateCase(2, CASE_SIZE, { isReleased: false })
+    let smallest = generateCase(2, CASE_SIZE, { isReleased: false, features: [] })
     for (
       let next = smallerCases(smallest).find(hasChild);
       next;
@@ -23,7 +23,7 @@ describe('generated programs', () => {
     )
       smallest = next
     expect(printCase(smallest)).toMatch(
-      /^\/\/ run-0\nnode.workflow\('generated', async \(run\) => run.child\("s\d+", .*\n.* faults: \[\]$/,
+      /^\/\/ run-\d+ .*\nnode.workflow\('generated', async \(run\) => run.child\("s\d+", .*\n.* faults: \[\]$/,
     )
   })
 })

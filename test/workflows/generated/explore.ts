@@ -2,13 +2,19 @@
  * Runs generated workflow programs, and shrinks a case that fails. As a command, it runs them in
  * the simulator and goes on after a failure:
  *
- *   node test/workflows/generated/explore.ts --seeds 1-200 [--released] [--no-shrink]
+ *   node test/workflows/generated/explore.ts --seeds 1-200 [--features A,B | --mix A,B] [--no-shrink]
+ *
+ * `--features` gives each case exactly these features of features.ts. `--mix` lets them take turns,
+ * as the tests do. Both also take `none`, and `--mix` takes `all`. `--released` keeps to the steps of release 0.4.0,
+ * and `--storage sqlite` or `--storage postgres` runs in real time. The first violation of each
+ * rule is shrunk, or with `--rule` only that of one rule.
  */
 import { parseArgs } from 'node:util'
 import { type Case, generateCase, printCase, smallerCases } from './cases.ts'
-import type { Violation } from './judge.ts'
+import { FEATURES, type Feature, featuresOf, TESTED_FEATURES } from './features.ts'
 import { runCase } from './trial.ts'
-import { type OpenWorld, simulated } from './worlds.ts'
+import type { Violation } from './violation.ts'
+import { inPostgres, inSqlite, type OpenWorld, simulated } from './worlds.ts'
 
 /** The number of programs that share one fabric and its faults. */
 export const CASE_SIZE = 20
@@ -20,19 +26,14 @@ export async function checkSeed(
   seed: number,
   programs = CASE_SIZE,
 ): Promise<void> {
-  const given = generateCase(seed, programs, { isReleased: false })
+  const given = generateCase(seed, programs, { isReleased: false, features: featuresOf(seed) })
   const [violation] = await runCase(open, given)
-  // A try on a real storage may take minutes, and need not go the same way twice.
-  if (violation)
-    throw new Error(await shrink(open, given, violation, open === simulated ? SHRINK_TRIES : 10))
+  if (violation) throw new Error(await shrink(open, given, violation))
 }
 
-async function shrink(
-  open: OpenWorld,
-  given: Case,
-  first: Violation,
-  tries: number,
-): Promise<string> {
+async function shrink(open: OpenWorld, given: Case, first: Violation): Promise<string> {
+  // A try on a real storage may take minutes, and need not go the same way twice.
+  const tries = open === simulated ? SHRINK_TRIES : 10
   let [smallest, violation] = [given, first]
   for (let [left, isSmaller] = [tries, true]; isSmaller; ) {
     isSmaller = false
@@ -47,28 +48,55 @@ async function shrink(
   return `${violation.message}\n${printCase(smallest)}`
 }
 
+function parseFeatures(text: string): readonly Feature[] {
+  const names = text === 'none' ? [] : (text.split(',') as Feature[])
+  const unknown = names.find((name) => !FEATURES.includes(name))
+  if (unknown === undefined) return names
+  throw new Error(`there is no feature '${unknown}': choose among ${FEATURES.join(', ')}`)
+}
+
+async function openStorage(storage: string): Promise<{ open: OpenWorld } & AsyncDisposable> {
+  const open = new Map(Object.entries({ simulated, sqlite: inSqlite })).get(storage)
+  if (open !== undefined) return { open, async [Symbol.asyncDispose]() {} }
+  if (storage !== 'postgres')
+    throw new Error(`there is no storage '${storage}': choose simulated, sqlite or postgres`)
+  const { createPostgresServer } = await import('../../storage/postgres-server.ts')
+  const server = await createPostgresServer()
+  await server.start()
+  return { open: inPostgres(server.url), [Symbol.asyncDispose]: () => server.dispose() }
+}
+
 if (import.meta.main) {
   const { values } = parseArgs({
     allowNegative: true,
     options: {
       seeds: { type: 'string', default: '1-50' },
+      features: { type: 'string' },
+      mix: { type: 'string' },
+      storage: { type: 'string', default: 'simulated' },
       released: { type: 'boolean', default: false },
       shrink: { type: 'boolean', default: true },
+      rule: { type: 'string' },
     },
   })
   const [from = 1, to = from] = values.seeds.split('-').map(Number)
+  const tested = values.released ? [] : TESTED_FEATURES
+  const mix =
+    values.mix === undefined ? tested : parseFeatures(values.mix.replace(/^all$/, FEATURES.join()))
+  const exact = values.features === undefined ? undefined : parseFeatures(values.features)
+  await using storage = await openStorage(values.storage)
   const counts = new Map<string, number>()
   for (let seed = from; seed <= to; seed++) {
-    const given = generateCase(seed, CASE_SIZE, { isReleased: values.released })
-    for (const violation of await runCase(simulated, given)) {
-      const count = (counts.get(violation.rule) ?? 0) + 1
-      counts.set(violation.rule, count)
-      if (count === 1 && values.shrink)
-        console.log(`\n${await shrink(simulated, given, violation, SHRINK_TRIES)}\n`)
-      else
-        console.log(
-          `seed ${seed} (${given.faults.map(({ kind }) => kind)}): ${violation.message.split('\n')[0]}`,
-        )
+    const features = exact ?? featuresOf(seed, mix)
+    const given = generateCase(seed, CASE_SIZE, { isReleased: values.released, features })
+    for (const violation of await runCase(storage.open, given)) {
+      const { message, rule } = violation
+      const count = (counts.get(rule) ?? 0) + 1
+      counts.set(rule, count)
+      const kinds = new Set(given.faults.map(({ kind }) => kind))
+      if (count === 1 && values.shrink && rule === (values.rule ?? rule))
+        console.log(`\n${await shrink(storage.open, given, violation)}\n`)
+      else console.log(`seed ${seed} (${features}; ${[...kinds]}): ${message}`)
     }
   }
   console.log(`${(to - from + 1) * CASE_SIZE} programs`, Object.fromEntries(counts))

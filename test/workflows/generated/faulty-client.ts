@@ -1,11 +1,12 @@
 /**
- * A client whose link to its node can be slow, refuse requests, freeze, or die with its process.
+ * A client whose link to its node can be slow, refuse requests, deliver them after their repetition,
+ * freeze, or die with its process.
  */
 import { type Env, silentLog } from '../../../src/base/index.ts'
 import type { CallOptions } from '../../../src/client/api.ts'
 import { NotConnectedError } from '../../../src/client/errors.ts'
 import { QueueClient } from '../../../src/client/queue/queue-client.ts'
-import { pause, type World } from './worlds.ts'
+import { pause, stragglingMs, type World } from './worlds.ts'
 
 export type AnswerListener = (fun: string, kwargs: Record<string, unknown>, answer: unknown) => void
 
@@ -20,9 +21,13 @@ export class FaultyClient extends QueueClient {
   readonly #world: World
   readonly #index: number
   readonly #life: { isAlive: boolean }
+  /** The functions and runs whose latest request was held back. The next one passes. */
+  readonly #repeating = new Set<string>()
   onAnswer: AnswerListener | undefined
   /** The next answer of a function with this text in its name arrives late. */
   late: { readonly fun: string; readonly ms: number } | undefined
+  /** Some requests to the functions that match fail at once, and reach the node later. */
+  stragglers: RegExp | undefined
   refusesUntilMs = 0
   frozenUntilMs = 0
 
@@ -61,6 +66,10 @@ export class FaultyClient extends QueueClient {
     this.flushSends()
     if (Number(options.kwargs?.place) > WRITES_MAX) await NEVER
     await this.#pass()
+    if (this.#straggles(fun, options.kwargs ?? {})) {
+      void this.#deliverLater(options, fun, args)
+      throw lost()
+    }
     const [outcome] = await Promise.allSettled([this.#ask(options, fun, args)])
     if (outcome.status === 'fulfilled') this.onAnswer?.(fun, options.kwargs ?? {}, outcome.value)
     const { late } = this
@@ -72,6 +81,24 @@ export class FaultyClient extends QueueClient {
     await this.#pass()
     if (outcome.status === 'rejected') throw outcome.reason
     return outcome.value
+  }
+
+  #straggles(fun: string, kwargs: Readonly<Record<string, unknown>>): boolean {
+    if (!this.stragglers?.test(fun)) return false
+    const key = `${fun} ${kwargs.job_id ?? kwargs.message_id}`
+    // A second extension that fails could end the delivery.
+    if (fun === 'queue_extend' ? this.#repeating.has(key) : this.#repeating.delete(key))
+      return false
+    if (this.env.random.next() < 0.5) return false
+    this.#repeating.add(key)
+    return true
+  }
+
+  /** The request is on its way, so it arrives even if this client has crashed. */
+  async #deliverLater({ kwargs }: CallOptions, fun: string, args: unknown[]): Promise<void> {
+    const { env } = this.#world
+    await pause(env, stragglingMs(env))
+    await Promise.allSettled([this.#world.node(this.#index)?.callWith({ kwargs }, fun, ...args)])
   }
 
   /** A request or an answer passes the link. */

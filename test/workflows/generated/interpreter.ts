@@ -2,14 +2,16 @@
  * What a workflow means: its function runs once, in one process, without storage or replays. Where
  * timing makes several results right, the caller says in which order the steps have ended.
  */
-import { compile, type Part, type Work } from './programs.ts'
+import type { Part, Work } from './programs.ts'
+import { compile, type Inside } from './source.ts'
 
 export type Outcome = { readonly value: unknown } | { readonly error: string }
 
 export interface OpenStep {
   readonly kind: 'step' | 'job' | 'child' | 'sleep' | 'wait' | 'value'
   /** The outcome, if it does not depend on timing. */
-  readonly outcome?: Outcome
+  outcome?: Outcome
+  readonly isDetached?: boolean | undefined
   readonly signals?: string | readonly string[]
   readonly ms?: number | undefined
   readonly branch: Branch
@@ -28,6 +30,18 @@ interface Branch {
 
 type Define = (run: unknown) => unknown
 
+/** What the interpreter gets in place of the function of a step. */
+interface Task extends Work {
+  readonly inside?: Inside | undefined
+}
+
+export interface Setting {
+  readonly unwinds: boolean
+  readonly generation: number
+  /** Whether the run takes the new path of a change. */
+  isPatched(change: string): boolean
+}
+
 const CANCELLED = Object.assign(new Error('cancelled'), { code: 'cancelled' })
 
 export class Interpreter {
@@ -37,17 +51,24 @@ export class Interpreter {
   ending: Outcome | undefined
   isCancelled = false
   readonly #unwinds: boolean
-  readonly #patches: ReadonlySet<string>
+  readonly #isPatched: Setting['isPatched']
   readonly #branches: Branch[] = []
   readonly #root = this.#branch(undefined)
   /** The races and shields that have not settled. Each returns true when it settles. */
   readonly #groups = new Map<Branch, () => boolean>()
   readonly #unhandled = new Map<unknown, Error>()
 
-  constructor(program: Part, unwinds: boolean, patches: ReadonlySet<string>) {
+  constructor(program: Part, { generation, isPatched, unwinds }: Setting) {
     this.#unwinds = unwinds
-    this.#patches = patches
-    const library = { self: '', release: 2, work: (work: Work) => work, started: this.#started }
+    this.#isPatched = isPatched
+    const library = {
+      self: '',
+      release: 2,
+      generation,
+      next: '',
+      work: taskOf,
+      started: this.#started,
+    }
     compile(program)(this.#run(this.#root), library).then(
       (value) => this.#end({ value }),
       (error: Error) => this.#end({ error: error.message }),
@@ -137,12 +158,14 @@ export class Interpreter {
         this.begun.add(name)
         this.open.set(name, { ...step, branch, settled, isCancelled: false })
       })
-    const outcomeOf = ({ failures }: Work, attempts: number): Outcome =>
-      failures < attempts ? { value: 'done' } : { error: 'broken' }
     return {
       id: '',
-      step: (name: string, work: Work) =>
-        begin(name, { kind: 'step', outcome: outcomeOf(work, 2) }),
+      step: (name: string, task: Task) => {
+        const promise = begin(name, { kind: 'step' })
+        const step = this.open.get(name.toWellFormed()) ?? {}
+        void outcomeOfStep(task).then((outcome) => Object.assign(step, { outcome }))
+        return promise
+      },
       callWith: (_: object, name: string) =>
         begin(name, { kind: 'step', outcome: { value: 'called' } }),
       job: (name: string, queue: string, { work }: { work: Work }) =>
@@ -150,14 +173,16 @@ export class Interpreter {
           kind: 'job',
           outcome: queue === 'missing' ? { error: 'missing' } : outcomeOf(work, 1),
         }),
-      child: (name: string) => begin(name, { kind: 'child' }),
+      child: (name: string, _: string, __: string, { detached }: { detached?: boolean }) =>
+        begin(name, { kind: 'child', isDetached: detached }),
       sleep: (name: string, ms: number) =>
         begin(name, { kind: 'sleep', ms, outcome: { value: undefined } }),
       waitFor: (signals: string | string[], options: { step: string; timeoutMs?: number }) =>
         begin(options.step, { kind: 'wait', signals, ms: options.timeoutMs }),
       now: (name: string) => begin(name, { kind: 'value' }),
       uuid: (name: string) => begin(name, { kind: 'value' }),
-      patched: (name: string) => this.#patches.has(name.toWellFormed()),
+      patched: (name: string) => this.#isPatched(name.toWellFormed()),
+      continueAsNew: () => 'the next generation',
       race: (defines: Record<string, Define>) => this.#group(branch, defines, false),
       shield: (define: Define) => this.#group(branch, { define }, true),
     }
@@ -223,5 +248,35 @@ export class Interpreter {
         return promise.then(...callbacks)
       },
     }
+  }
+}
+
+function taskOf(work: Work, _?: unknown, inside?: Inside): Task {
+  return { ...work, inside }
+}
+
+function outcomeOf({ failures }: Work, attempts: number): Outcome {
+  return failures < attempts ? { value: 'done' } : { error: 'broken' }
+}
+
+/**
+ * The steps inside a step are not open steps of the function, which sees only the outer one. Each
+ * attempt gets the same outcomes from them, so they are evaluated once and take no time.
+ */
+async function outcomeOfStep(task: Task): Promise<Outcome> {
+  const run = {
+    sleep: async () => {},
+    async step(name: string, inner: Task) {
+      const outcome = await outcomeOfStep(inner)
+      if ('value' in outcome) return outcome.value
+      throw new Error(`step '${name.toWellFormed()}' failed: ${outcome.error}`)
+    },
+  }
+  try {
+    const value = await task.inside?.(run)
+    const own = outcomeOf(task, 2)
+    return task.inside !== undefined && 'value' in own ? { value: [value] } : own
+  } catch (error) {
+    return { error: (error as Error).message }
   }
 }

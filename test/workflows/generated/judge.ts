@@ -4,23 +4,20 @@ import type { JobStatus } from '../../../src/index.ts'
 import { JOB_RELAY_PREFIX, type SignalRecord, type StepRecord } from '../../../src/wire/index.ts'
 import { WRITES_MAX } from './faulty-client.ts'
 import { Interpreter, type OpenStep, type Outcome } from './interpreter.ts'
-import type { Attempt, RunObservations } from './observations.ts'
+import type { Attempt, GenerationObservations, RunObservations } from './observations.ts'
+import { pathsTaken } from './paths.ts'
+import { placeOf } from './places.ts'
 import type { Part } from './programs.ts'
-
-/** `rule` is the same for all violations of one kind, so that shrinking keeps the kind. */
-export class Violation extends Error {
-  readonly rule: string
-
-  constructor(rule: string, detail: string) {
-    super(`${rule}: ${detail}`)
-    this.rule = rule
-  }
-}
+import { Violation } from './violation.ts'
 
 export interface Evidence {
   readonly part: Part
   readonly unwinds: boolean
   readonly status: JobStatus
+  /** The generation to which the records belong. */
+  readonly generation: number
+  /** Whether a release without the calls of `patched` has been deployed. */
+  readonly isRemoved: boolean
   readonly records: readonly StepRecord[]
   readonly signals: readonly SignalRecord[]
   readonly seen: RunObservations
@@ -35,15 +32,24 @@ const ROUNDING_MS = 3
 
 export class Judge {
   readonly #evidence: Evidence
+  readonly #seen: GenerationObservations
   readonly #model: Interpreter
   readonly #used = new Set<number>()
 
+  /** @throws {Violation} If the run has had effects on both paths of a change. */
   constructor(evidence: Evidence) {
-    const patches = evidence.records.flatMap(({ name, note }) =>
+    const { generation, isRemoved, part, records, seen, unwinds } = evidence
+    this.#evidence = evidence
+    this.#seen = seen.generation(generation)
+    for (const earlier of seen.generations.values()) pathsTaken(part, earlier, [])
+    const taken = pathsTaken(part, this.#seen, records)
+    const noted = records.flatMap(({ name, note }) =>
       note === 'patch' ? name.slice(name.indexOf(':') + 2) : [],
     )
-    this.#evidence = evidence
-    this.#model = new Interpreter(evidence.part, evidence.unwinds, new Set(patches))
+    // A path without steps leaves no trace except for the answer of `patched`.
+    const isPatched = (change: string) =>
+      taken.get(change) ?? (noted.includes(change) || (isRemoved && !this.#seen.denied.has(change)))
+    this.#model = new Interpreter(part, { generation, isPatched, unwinds })
   }
 
   /** @throws {Violation} If the function in one process could not have seen these outcomes. */
@@ -54,14 +60,15 @@ export class Judge {
     await model.idle()
     for (const record of records) {
       if (record.note === 'cancellation') model.cancel()
-      else if (record.note === undefined && record.followed_by === undefined) this.#apply(record)
+      else if (this.#reachesFunction(record)) this.#apply(record)
       await model.idle()
     }
   }
 
   /** Returns a signal to send if the run cannot go on without one. */
   neededSignal(): string | undefined {
-    const open = [...this.#model.open.values()]
+    // A detached child may be waiting for the slot of this run.
+    const open = [...this.#model.open.values()].filter(({ isDetached }) => !isDetached)
     const isStuck = ({ isCancelled, kind, ms, signals }: OpenStep) =>
       kind === 'wait' && ms === undefined && !isCancelled && this.#unused(signals).length === 0
     return open.every(isStuck) ? [open.at(-1)?.signals ?? []].flat()[0] : undefined
@@ -76,8 +83,9 @@ export class Judge {
     const { seen, status, unwinds } = this.#evidence
     const { ending, isCancelled, unhandled } = this.#model
     const isCutShort = status.state === 'cancelled' && !isCancelled
-    if (isCutShort && !seen.isCancelAsked) throw new Violation('wrong ending', 'it was cancelled')
-    if (isCutShort && unwinds && seen.attempts.length > 0)
+    const isAsked = seen.isCancelAsked && seen.retriedMs === undefined
+    if (isCutShort && !isAsked) throw new Violation('wrong ending', 'it was cancelled')
+    if (isCutShort && unwinds && this.#seen.attempts.length > 0)
       throw new Violation('no cleanup', 'it was cancelled at once although a step had begun')
     if (isCutShort) return
     if (ending === undefined || this.#model.open.size > 0)
@@ -100,22 +108,43 @@ export class Judge {
 
   /** @throws {Violation} If a step has run when it should not have. */
   checkAttempts(): void {
-    const { mayHaveLost, seen, unwinds } = this.#evidence
-    for (const [step, ids] of seen.jobs)
+    for (const generation of this.#evidence.seen.generations.values()) this.#checkSteps(generation)
+  }
+
+  #checkSteps({ attempts, jobs, storedMs }: GenerationObservations): void {
+    const { mayHaveLost, records, seen, unwinds } = this.#evidence
+    const { cancelledMs = Number.NaN, retriedMs = Number.POSITIVE_INFINITY } = seen
+    const reset = records.filter((record) => this.#isReset(record)).map(({ name }) => name)
+    for (const [step, ids] of jobs)
       if (ids.size > 1) throw new Violation('job submitted twice', step)
-    for (const [at, one] of seen.attempts.entries()) {
+    for (const [at, one] of attempts.entries()) {
       const { attempt, startedMs, step, worker } = one
-      if (!unwinds && startedMs > (seen.cancelledMs ?? Number.NaN) + TRUSTED_MS)
+      if (!unwinds && startedMs > cancelledMs + TRUSTED_MS && startedMs < retriedMs)
         throw new Violation('step after cancel', step)
-      if (startedMs > (seen.storedMs.get(`${step} ${attempt}`) ?? Number.NaN) + TRUSTED_MS)
+      if (reset.includes(step)) continue
+      if (startedMs > (storedMs.get(`${step} ${attempt}`) ?? Number.NaN) + TRUSTED_MS)
         throw new Violation('stored step ran again', step)
-      for (const earlier of seen.attempts.slice(0, at).filter((other) => other.step === step)) {
+      for (const earlier of attempts.slice(0, at).filter((other) => other.step === step)) {
         if (earlier.worker === worker && (earlier.endedMs ?? Number.POSITIVE_INFINITY) > startedMs)
           throw new Violation('step ran twice at once', step)
         if (earlier.attempt === attempt && !mayHaveLost(earlier) && !mayHaveLost(one))
           throw new Violation('step ran again', step)
       }
     }
+  }
+
+  #reachesFunction(record: StepRecord): boolean {
+    const { followed_by: followedBy, name, note } = record
+    if (note !== undefined || followedBy !== undefined || this.#isReset(record)) return false
+    return placeOf(this.#evidence.part, name)?.isInner !== true
+  }
+
+  /** Whether this is a failure that a retry of the run has taken back. */
+  #isReset(record: StepRecord): boolean {
+    const { records, seen } = this.#evidence
+    if (seen.retriedMs === undefined || record.state !== 'failed') return false
+    // A request to retry that is repeated may find the run failed again.
+    return record.retry === undefined || records.at(-1)?.retry !== record.retry
   }
 
   #apply(record: StepRecord): void {
@@ -135,8 +164,8 @@ export class Judge {
 
   #outcomeOf(step: OpenStep, record: StepRecord): Outcome {
     const { error, name, result, signal, state } = record
-    const { seen, signals } = this.#evidence
-    const tookMs = Number(seen.endedMs.get(name)) - Number(seen.begunMs.get(name))
+    const { signals } = this.#evidence
+    const tookMs = Number(this.#seen.endedMs.get(name)) - Number(this.#seen.begunMs.get(name))
     if (signal === undefined && tookMs < Number(step.ms) - ROUNDING_MS)
       throw new Violation('wait ended early', `${name} took ${tookMs} of ${step.ms} ms`)
     if (step.kind === 'wait') return { value: this.#waited(step, record) }
@@ -145,8 +174,8 @@ export class Judge {
     const { outcome = stored } = step
     const isRight =
       'value' in outcome
-        ? isDeepStrictEqual(outcome, stored)
-        : error?.message.includes(outcome.error)
+        ? isDeepStrictEqual(comparable(outcome), comparable(stored))
+        : `${comparable(error?.message ?? '')}`.includes(`${comparable(outcome.error)}`)
     if (!isRight)
       throw new Violation('wrong outcome', `${name} is ${state}: ${JSON.stringify(stored)}`)
     return stored
@@ -158,7 +187,7 @@ export class Judge {
     const [oldest] = this.#unused(names)
     const { name: sent, value } = signals[oldest ?? -1] ?? {}
     if (signal === undefined) {
-      const deadlineMs = Number(seen.begunMs.get(name)) + Number(ms) - ROUNDING_MS
+      const deadlineMs = Number(this.#seen.begunMs.get(name)) + Number(ms) - ROUNDING_MS
       // Another open wait for the same signal may have been given it.
       const isWanted = [...this.#model.open].some(
         ([other, { signals }]) =>

@@ -1,39 +1,74 @@
 /** What the test sees of the runs from outside the engine. Times are monotonic milliseconds. */
 import type { FaultyClient } from './faulty-client.ts'
+import type { Work } from './programs.ts'
+import type { Input } from './source.ts'
 
 export interface Attempt {
   readonly step: string
   readonly attempt: number
+  readonly work: Work
   readonly worker: FaultyClient
   readonly startedMs: number
   endedMs?: number
 }
 
-export class RunObservations {
+/** Each generation of a run has steps of its own. */
+export class GenerationObservations {
   readonly attempts: Attempt[] = []
   /** When the function first began each step, and when it first got the step's outcome. */
   readonly begunMs = new Map<string, number>()
   readonly endedMs = new Map<string, number>()
   /** When the storage confirmed each attempt, by `STEP ATTEMPT`. */
   readonly storedMs = new Map<string, number>()
-  /** When each signal was confirmed, by its value. */
-  readonly signalledMs = new Map<string, number>()
   /** The ids of the jobs that ran for each step. */
   readonly jobs = new Map<string, Set<string>>()
+  /** The changes for which `patched` has returned false. */
+  readonly denied = new Set<string>()
+}
+
+export class RunObservations {
+  readonly generations = new Map<number, GenerationObservations>()
+  /** When each signal was accepted, by its value. */
+  readonly signalledMs = new Map<string, number>()
+  /** The values of the signals that were refused, and of those that the function has received. */
+  readonly refused = new Set<string>()
+  readonly received = new Set<string>()
   /** The workers that the storage has told that they had lost the run. */
   readonly losers = new Set<FaultyClient>()
+  /** It is set when the function is first called. */
+  beginning: { readonly workflow: string; readonly input: Input; readonly atMs: number } | undefined
+  /** When the start of a program's own run was confirmed. */
+  startedMs: number | undefined
   isCancelAsked = false
   cancelledMs: number | undefined
+  /** When the application first asked to retry the run. */
+  retriedMs: number | undefined
+  /** Called when a wait has found no signal. */
+  onTimeout: (() => void) | undefined
+
+  generation(number: number): GenerationObservations {
+    noteFirst(this.generations, number, new GenerationObservations())
+    return this.generations.get(number) as GenerationObservations
+  }
 }
 
 export class Observations {
-  readonly #runs = new Map<string, RunObservations>()
+  readonly runs = new Map<string, RunObservations>()
+  /** When a run was first asked for, by the path of its input. */
+  readonly askedMs = new Map<string | undefined, number>()
+  /** The number of lists of records that were stored for all runs together. */
+  writes = 0
 
   of(id: string): RunObservations {
-    const run = this.#runs.get(id) ?? new RunObservations()
-    this.#runs.set(id, run)
+    const run = this.runs.get(id) ?? new RunObservations()
+    this.runs.set(id, run)
     return run
   }
+}
+
+/** Returns what an attempt adds to the output of its run. */
+export function chunkOf(generation: number, { attempt, step }: Attempt): string {
+  return `${encodeURIComponent(step)} in attempt ${attempt} of generation ${generation}`
 }
 
 export function noteFirst<K, V>(map: Map<K, V>, key: K, value: V): void {

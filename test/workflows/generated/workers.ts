@@ -2,8 +2,9 @@
 import type { Step, WorkflowRun, WorkflowWorker } from '../../../src/index.ts'
 import type { StepRecord } from '../../../src/wire/index.ts'
 import { FaultyClient } from './faulty-client.ts'
-import { type Attempt, noteFirst, type Observations, type RunObservations } from './observations.ts'
-import { compile, type Work } from './programs.ts'
+import { type Attempt, chunkOf, noteFirst, type Observations } from './observations.ts'
+import type { Work } from './programs.ts'
+import { compile, type Input, type Inside } from './source.ts'
 import { pause, type World } from './worlds.ts'
 
 export const VISIBILITY_SECONDS = 6
@@ -12,6 +13,7 @@ export const workflowOf = (unwinds: boolean) => (unwinds ? 'unwinding' : 'plain'
 
 export interface GeneratedWorker {
   readonly client: FaultyClient
+  readonly release: number
   readonly ready: Promise<unknown>
   stop(): Promise<unknown>
 }
@@ -20,12 +22,13 @@ export interface WorkerOptions {
   readonly index: number
   readonly release: number
   readonly modes: readonly boolean[]
+  readonly limit: number | undefined
 }
 
 export function startWorker(
   world: World,
   observations: Observations,
-  { index, modes, release }: WorkerOptions,
+  { index, limit, modes, release }: WorkerOptions,
 ): GeneratedWorker {
   const client = new FaultyClient(world, index)
   const now = world.env.clock.monotonic
@@ -34,39 +37,61 @@ export function startWorker(
     const { extended, is_held: isHeld, stored } = (answer ?? {}) as Record<string, unknown>
     if ([extended, isHeld, stored].includes(false)) seen.losers.add(client)
     if (fun !== 'queue_job_step' || stored !== true) return
-    for (const { attempt, name } of JSON.parse(`${kwargs.records}`) as StepRecord[])
-      noteFirst(seen.storedMs, `${name} ${attempt}`, now())
+    observations.writes++
+    for (const record of JSON.parse(`${kwargs.records}`) as StepRecord[]) {
+      const { attempt, error, generation = 0, name, state } = record
+      // A record that only says that an attempt has begun does not keep it from running again.
+      if (state !== 'waiting' || attempt === undefined || error !== undefined)
+        noteFirst(seen.generation(generation).storedMs, `${name} ${attempt}`, now())
+    }
   }
 
   const workers = modes.map((unwinds): WorkflowWorker => {
     const self = workflowOf(unwinds)
     const define = (run: WorkflowRun, text: string) => {
+      const input = JSON.parse(text) as Input
+      const { generation = 0, part } = input
       const seen = observations.of(run.id)
-      const work = (given: Work) => async (step: Step, name: string) => {
-        if (!client.isAlive) return new Promise(() => {})
-        const attempt: Attempt = {
-          step: name,
-          attempt: step.attempt,
-          worker: client,
-          startedMs: now(),
+      seen.beginning ??= { workflow: self, input, atMs: now() }
+      const work =
+        (given: Work, branch?: unknown, inside?: Inside) => async (step: Step, name: string) => {
+          if (!client.isAlive) return new Promise(() => {})
+          const attempt: Attempt = {
+            step: name,
+            attempt: step.attempt,
+            work: given,
+            worker: client,
+            startedMs: now(),
+          }
+          seen.generation(generation).attempts.push(attempt)
+          try {
+            if (given.writes) await step.output.write(chunkOf(generation, attempt))
+            if (inside === undefined) return await perform(client, given, step)
+            const value = await inside(branch)
+            await perform(client, given, step)
+            return [value]
+          } finally {
+            attempt.endedMs = now()
+          }
         }
-        seen.attempts.push(attempt)
-        return perform(client, given, step).finally(() =>
-          Object.assign(attempt, { endedMs: now() }),
-        )
-      }
-      const library = { self, release, work, started: (promise: unknown) => promise }
-      return compile(JSON.parse(text))(observed(run, seen, now), library)
+      const next = JSON.stringify({ ...input, generation: generation + 1 })
+      const started = (promise: unknown) => promise
+      const library = { self, release, generation, next, work, started }
+      return compile(part)(observed(run, { observations, generation, now }), library)
     }
     return client.workflow(self, define, {
       concurrency: 100,
-      queue: { defaultVisibilityTimeoutSeconds: VISIBILITY_SECONDS },
+      queue: {
+        defaultVisibilityTimeoutSeconds: VISIBILITY_SECONDS,
+        ...(limit && { maxOpenPerKey: limit }),
+      },
       onError() {},
       ...(unwinds && { cancellation: 'unwind' }),
     })
   })
   return {
     client,
+    release,
     ready: Promise.all(workers.map(({ ready }) => ready)),
     stop: () => Promise.all(workers.map((worker) => worker.stop())),
   }
@@ -84,24 +109,49 @@ export async function perform(
   return 'done'
 }
 
-/** Notes when waits begin and end, and tells each step its name. */
-function observed(run: WorkflowRun, seen: RunObservations, now: () => number): unknown {
+interface Observer {
+  readonly observations: Observations
+  readonly generation: number
+  now(): number
+}
+
+/** Notes what the function asks for and what it gets, and tells each step its name. */
+function observed(run: WorkflowRun, observer: Observer): unknown {
+  const { generation, now, observations } = observer
+  const seen = observations.of(run.id)
+  const { begunMs, denied, endedMs } = seen.generation(generation)
   function timed(given: string, promise: Promise<unknown>): Promise<unknown> {
     const name = given.toWellFormed()
-    noteFirst(seen.begunMs, name, now())
-    const ended = promise.finally(() => noteFirst(seen.endedMs, name, now()))
+    noteFirst(begunMs, name, now())
+    const ended = promise.finally(() => noteFirst(endedMs, name, now()))
     ended.catch(() => {})
     return ended
   }
+  function received(got: unknown): void {
+    if (got === undefined) seen.onTimeout?.()
+    else seen.received.add(typeof got === 'string' ? got : (got as { value: string }).value)
+  }
   const within = (define: (run: unknown) => unknown) => (branch: WorkflowRun) =>
-    define(observed(branch, seen, now))
+    define(observed(branch, observer))
   return {
     ...run,
     step: (name: string, work: (step: Step, name: string) => unknown, options: object) =>
       run.step(name, (step) => work(step, name.toWellFormed()), options),
     sleep: (name: string, ms: number) => timed(name, run.sleep(name, ms)),
-    waitFor: (signal: string, options: { step: string }) =>
-      timed(options.step, run.waitFor(signal, options)),
+    waitFor(signal: string, options: { step: string }) {
+      const wait = timed(options.step, run.waitFor(signal, options))
+      wait.then(received, () => {})
+      return wait
+    },
+    child(name: string, workflow: string, text: string, options: object) {
+      noteFirst(observations.askedMs, (JSON.parse(text) as Input).path, now())
+      return run.child(name, workflow, text, options)
+    },
+    patched(change: string) {
+      const isPatched = run.patched(change)
+      if (!isPatched) denied.add(change.toWellFormed())
+      return isPatched
+    },
     race: (defines: Record<string, (run: unknown) => unknown>) =>
       run.race(
         Object.fromEntries(Object.entries(defines).map(([name, one]) => [name, within(one)])),

@@ -6,6 +6,7 @@ import { createRealEnv, type Env, silentLog } from '../../../src/base/index.ts'
 import { createNode, type Node, type SettingsInput } from '../../../src/index.ts'
 import { freePorts } from '../../../src/testing/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
+import { StallingProxy } from './stalling-proxy.ts'
 
 export interface World {
   /** The clock and timers of the test and its workers. */
@@ -18,15 +19,26 @@ export interface World {
   node(index: number): Node | undefined
   restart(index: number): Promise<void>
   meet(): Promise<void>
+  /** Makes some statements that match reach the database after their repetition. */
+  stall?(statements: RegExp): void
   /** Lets time pass until the promise settles. */
   settle<T>(promise: Promise<T>): Promise<T>
   close(): Promise<void>
 }
 
-export type OpenWorld = (seed: number, beginsApart: boolean) => Promise<World>
+export type OpenWorld = (
+  seed: number,
+  beginsApart: boolean,
+  options?: { readonly canStall: boolean },
+) => Promise<World>
 
 export const pause = ({ timers }: Env, ms: number) =>
   new Promise<void>((resolve) => timers.after(ms, resolve))
+
+/** Returns for how long a request is held back. Its run is then some steps or generations on. */
+export function stragglingMs({ random }: Env): number {
+  return 100 + random.int(random.pick([500, 1_500, 1_500, 5_000]) as number)
+}
 
 export const simulated: OpenWorld = async (seed, isApart) => {
   const fabric = await createTestFabric({
@@ -85,23 +97,29 @@ export const inSqlite: OpenWorld = (_, isApart) => {
 let clusters = 0
 
 export function inPostgres(postgresUrl: string): OpenWorld {
-  return () => {
+  return async (_, __, options) => {
     const clusterId = `programs-${++clusters}`
-    return realWorld(
-      () => ({
-        clusterId,
-        enableDefaultQueue: true,
-        persistenceConfig: { mode: 'postgres', postgresUrl },
-      }),
+    const proxy = options?.canStall ? await StallingProxy.start(postgresUrl) : undefined
+    const storage: SettingsInput = {
+      clusterId,
+      enableDefaultQueue: true,
+      persistenceConfig: { mode: 'postgres', postgresUrl: proxy?.url ?? postgresUrl },
+    }
+    const world = await realWorld(
+      () => storage,
       false,
+      () => proxy?.close(),
     )
+    const { env } = world
+    const delayMs = () => (env.random.next() < 0.3 ? stragglingMs(env) : undefined)
+    return { ...world, stall: (statements) => proxy?.stall(statements, delayMs) }
   }
 }
 
 async function realWorld(
   storageOf: (index: number) => SettingsInput,
   isApart: boolean,
-  cleanUp = () => {},
+  cleanUp: () => void = () => {},
 ): Promise<World> {
   const ports = await freePorts(2)
   const urls = ports.map((port) => `ws://127.0.0.1:${port}`)
@@ -132,7 +150,7 @@ async function realWorld(
     },
     settle: (promise) => promise,
     async close() {
-      await Promise.all(nodes.map((node) => node?.stop()))
+      await Promise.all(nodes.splice(0).map((node) => node?.stop()))
       cleanUp()
     },
   }
