@@ -34,7 +34,7 @@ export class AttemptOutput implements WritingAttempt {
   #refusal: { readonly error: unknown } | undefined
   #rejection: Promise<never> | undefined
   #lateRejection: Promise<never> | undefined
-  /** The latest flush that a chunk has had to wait for, and the promise that its writer got. */
+  /** The flush that the latest chunk has had to wait for, if any, and the promise that its writer got. */
   #flush: Promise<void> | undefined
   #stored: Promise<void> | undefined
   #isUsed = false
@@ -133,11 +133,10 @@ export class AttemptOutput implements WritingAttempt {
     if (!this.#hasBegun) deliveryOutput.begin(this, this.#steps)
     this.#hasBegun = true
     const flush = deliveryOutput.add(this, json)
-    if (flush === undefined) return undefined
     if (flush !== this.#flush) {
       this.#flush = flush
-      this.#stored = flush.then(() => this.#throwIfFailed())
-      this.#stored.catch(this.#refuse)
+      this.#stored = flush?.then(() => this.#throwIfFailed())
+      this.#stored?.catch(this.#refuse)
     }
     return this.#stored
   }

@@ -139,8 +139,9 @@ export class DeliveryOutput {
     this.#cancelTimer?.()
     this.#cancelTimer = undefined
     for (let left = this.#unstored.length; left > 0; ) {
-      const { count, text: lines } = this.#unstored.first()
-      const batch = { after: this.#storedOffset, lines }
+      const lines = this.#unstored.first()
+      const count = lines.length
+      const batch = { after: this.#storedOffset, lines: lines.join('\n') }
       const store = () => this.#requests.ask<{ stored: boolean }>('queue_job_output_store', batch)
       await this.#requests.confirming(async () => (await store()).stored)
       this.#unstored.drop(count)
@@ -173,12 +174,11 @@ export class DeliveryOutput {
   /** Places the held chunks, up to the first whose attempt has no id yet. */
   #placeHeld(): void {
     while (this.#held.length > 0) {
-      const lines = this.#held.first().text.split('\n')
+      const lines = this.#held.first()
       for (const [at, line] of lines.entries()) {
-        const space = line.indexOf(' ')
-        const { id } = this.#heldAttempts[Number(line.slice(0, space))] as WritingAttempt
+        const { id } = this.#heldAttempts[Number.parseInt(line, 10)] as WritingAttempt
         if (id === undefined) return this.#held.drop(at)
-        const json = line.slice(space + 1)
+        const json = line.slice(line.indexOf(' ') + 1)
         const bytes = bytesOf(json)
         this.#heldBytes -= bytes
         this.#place(id, json, bytes)

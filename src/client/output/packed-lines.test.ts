@@ -17,8 +17,9 @@ it('behaves as a list of lines, and hands them out in batches', () => {
           packed.push(move)
           model.push(move)
         } else if (model.length > 0) {
-          const { count, text } = packed.first()
-          expect(text.split('\n')).toEqual(model.slice(0, count))
+          const lines = packed.first()
+          const [count, text] = [lines.length, lines.join('\n')]
+          expect(lines).toEqual(model.slice(0, count))
           expect(count === 1 || text.length < OUTPUT_BATCH_CHARACTERS).toBe(true)
           packed.drop(model.splice(0, Math.min(move, count)).length)
         }

@@ -4,14 +4,9 @@
  */
 import { OUTPUT_BATCH_CHARACTERS } from '../../wire/browser.ts'
 
-/** Some lines, joined by line breaks. It fits into one batch, unless it is a single long line. */
-interface Block {
-  readonly text: string
-  readonly count: number
-}
-
 export class PackedLines {
-  readonly #blocks: Block[] = []
+  /** Each block fits into one batch, unless it is a single long line. */
+  readonly #blocks: string[] = []
   /** The lines that follow the last block. */
   #open: string[] = []
   #openCharacters = 0
@@ -28,24 +23,23 @@ export class PackedLines {
     this.length++
   }
 
-  /** Returns the oldest lines, which later ones do not join. The queue must not be empty. */
-  first(): Block {
+  /** Returns the lines of the oldest block. The queue must not be empty. */
+  first(): string[] {
     if (this.#blocks.length === 0) this.#seal()
-    return this.#blocks[0] as Block
+    return (this.#blocks[0] as string).split('\n')
   }
 
-  /** Removes this many lines of the block that `first` has returned. */
+  /** Removes this many of the lines that `first` returns. */
   drop(count: number): void {
-    const { count: all, text } = this.#blocks.shift() as Block
-    const rest = count < all ? text.split('\n').slice(count).join('\n') : undefined
-    if (rest !== undefined) this.#blocks.unshift({ text: rest, count: all - count })
-    this.characters -= text.length - (rest?.length ?? -1)
+    const lines = this.first()
+    for (const line of lines.splice(0, count)) this.characters -= line.length + 1
+    if (lines.length > 0) this.#blocks[0] = lines.join('\n')
+    else this.#blocks.shift()
     this.length -= count
   }
 
   #seal(): void {
-    const open = this.#open
-    if (open.length > 0) this.#blocks.push({ text: open.join('\n'), count: open.length })
+    if (this.#open.length > 0) this.#blocks.push(this.#open.join('\n'))
     this.#open = []
     this.#openCharacters = 0
   }

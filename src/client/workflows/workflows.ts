@@ -1,13 +1,7 @@
 /** Starts the runs of workflows, and creates their handles and workers. */
 
-import { defined, type Env } from '../../base/index.ts'
-import {
-  JOB_HEADER,
-  JOB_STEPS_MAX,
-  type JobState,
-  type QueueInfo,
-  workflowQueue,
-} from '../../wire/browser.ts'
+import type { Env } from '../../base/index.ts'
+import { JOB_HEADER, JOB_STEPS_MAX, type JobState, workflowQueue } from '../../wire/browser.ts'
 import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
 import type { Job } from '../queue/job-api.ts'
@@ -38,8 +32,6 @@ export class ClientWorkflows implements Workflows {
   readonly #trials: Trials
   /** The declarations that are under way, so that `start` can follow `workflow` at once. */
   readonly #declaring = new Map<string, Promise<unknown>>()
-  /** The queues that {@link checkPriority} has looked at. */
-  readonly #withPriority = new Set<string>()
 
   constructor(env: Env, client: WorkflowsClient) {
     this.#env = env
@@ -65,7 +57,6 @@ export class ClientWorkflows implements Workflows {
     const submission = { ...others, messageId, [MUST_EXIST]: true }
     try {
       const job = await this.#client.submit(await this.#queue(name), input, submission)
-      this.checkPriority(job.queue, options)
       return this.#handle(name, job)
     } catch (error) {
       const isMissing =
@@ -82,37 +73,20 @@ export class ClientWorkflows implements Workflows {
   async schedule(name: string, schedule: string, options: WorkflowScheduleOptions) {
     checkName('the name of a schedule', schedule)
     checkOptions('workflows.schedule', options)
-    const { cron, input = null, timeZone, ...others } = options
+    const { cron, input = null, timeZone = 'UTC', ...others } = options
     const { checks } = this.#client
     const queue = await this.#queue(name)
     const ofRun = { ...others, headers: { ...others.headers, [JOB_HEADER]: '[]' }, [IS_RUN]: true }
-    const kwargs = defined({
+    const kwargs = {
       queue_name: queue,
       schedule_name: schedule,
       cron,
       time_zone: timeZone,
       payload: checks ? await checks.stripMessage(queue, input) : input,
       options: messageOptionsOf(ofRun),
-    })
-    const answer = await this.#client.callWith({ kwargs }, 'queue_schedule')
-    this.checkPriority(queue, options)
-    return { dueAt: (answer as { readonly due_at: number }).due_at }
-  }
-
-  /** Warns once if the queue of a workflow ignores the priority that a run is given. */
-  checkPriority(queue: string, { priority }: Pick<StartOptions, 'priority'>): void {
-    if (!priority || this.#withPriority.has(queue)) return
-    this.#withPriority.add(queue)
-    const warn = ({ config }: QueueInfo): void => {
-      if (config.queue_type !== 'priority')
-        this.#env.log
-          .scope('client.api')
-          .warn(
-            `queue ${queue} ignores the priority of its runs: define the workflow with { queue: { queueType: 'priority' } }`,
-          )
     }
-    // A token that may start runs need not have the right to read their queue.
-    this.#client.queues.info(queue).then(warn, () => {})
+    const answer = await this.#client.callWith({ kwargs }, 'queue_schedule')
+    return { dueAt: (answer as { readonly due_at: number }).due_at }
   }
 
   async unschedule(name: string, schedule: string): Promise<boolean> {

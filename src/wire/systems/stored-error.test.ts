@@ -61,10 +61,11 @@ describe('a stored error', () => {
   it('replaces details that are too large, are not JSON, or have half a character', () => {
     const circle: Record<string, unknown> = {}
     circle.self = circle
-    const kept = (details: unknown) => storedError({ message: 'no', details }).details
+    const kept = (details: unknown) =>
+      checkedStoredError(storedError({ message: 'no', details }))?.details
     expect(kept('x'.repeat(1_998))).toHaveLength(1_998)
-    expect(kept('x'.repeat(1_999))).toBe('details left out: more than 2000 characters')
-    expect(kept(circle)).toBe('details left out: they are not JSON')
+    expect(kept('x'.repeat(1_999))).toBe('too large, or not JSON')
+    expect(kept(circle)).toBe('too large, or not JSON')
     expect(kept({ '\ud83d': '\\ud83d 😀 \ude00' })).toEqual({ '\ufffd': '\\ud83d 😀 \ufffd' })
   })
 

@@ -2,7 +2,7 @@
  * The form in which the error of a job or a step is stored, so that a program can decide by it and
  * an operator can debug it.
  */
-import { defined, describeThrown } from '../../base/index.ts'
+import { describeThrown } from '../../base/index.ts'
 import { encodeJson } from '../codec/json.ts'
 
 /** The application's users see at most the `message` of the outermost error. */
@@ -31,10 +31,13 @@ export interface RestoredError
   readonly code?: string
 }
 
+type Facts = Omit<StoredError, 'cause' | 'message' | 'name' | 'stack'>
+
 const NAME_CHARACTERS_MAX = 100
 const MESSAGE_CHARACTERS_MAX = 1_000
 const STACK_CHARACTERS_MAX = 2_000
 const DETAILS_CHARACTERS_MAX = 2_000
+const NO_DETAILS = 'too large, or not JSON'
 /** The number of errors that are kept of a chain of causes, which may even be a circle. */
 const CHAIN_MAX = 5
 
@@ -49,7 +52,7 @@ export function storedError(thrown: unknown, chainMax: number = CHAIN_MAX): Stor
   return {
     name: shortened(name, NAME_CHARACTERS_MAX),
     message: shortened(message, MESSAGE_CHARACTERS_MAX),
-    ...factsOf(thrown, 'code'),
+    ...factsOf(thrown),
     ...(stack !== '' && { stack }),
     ...(cause !== undefined && chainMax > 1 && { cause: storedError(cause, chainMax - 1) }),
   }
@@ -63,13 +66,20 @@ export function checkedStoredError(
   given: unknown,
   chainMax: number = CHAIN_MAX,
 ): StoredError | undefined {
-  const { cause: next, message, name, stack } = (given ?? {}) as Record<string, unknown>
+  const {
+    cause: next,
+    code,
+    message,
+    name,
+    numericCode,
+    stack,
+  } = (given ?? {}) as Record<string, unknown>
   if (typeof name !== 'string' || typeof message !== 'string') return undefined
   const cause = chainMax > 1 ? checkedStoredError(next, chainMax - 1) : undefined
   return {
     name: shortened(name, NAME_CHARACTERS_MAX),
     message: shortened(message, MESSAGE_CHARACTERS_MAX),
-    ...factsOf(given, 'numericCode'),
+    ...wellFormed(factsOf({ ...(given as object), code: numericCode ?? code })),
     ...(typeof stack === 'string' && { stack: shortened(stack, STACK_CHARACTERS_MAX) }),
     ...(cause !== undefined && { cause }),
   }
@@ -81,10 +91,9 @@ export function withoutStacks({ cause, stack: _, ...rest }: StoredError): Stored
 }
 
 export function restoredError(stored: StoredError): RestoredError {
-  const { cause, message, name } = stored
-  const { numericCode: code, ...facts } = factsOf(stored, 'numericCode')
+  const { cause, message, numericCode: code, ...others } = stored
   const error = new Error(message, cause && { cause: restoredError(cause) })
-  return Object.assign(error, { name, stack: stackOf(stored), ...facts }, code !== undefined && { code })
+  return Object.assign(error, others, { stack: stackOf(stored) }, code !== undefined && { code })
 }
 
 /** Formats an error with its stack trace, followed by its causes. */
@@ -93,41 +102,30 @@ export function storedErrorText(stored: StoredError): string {
   return stackOf(stored) + (cause === undefined ? '' : `\nCaused by: ${storedErrorText(cause)}`)
 }
 
-/**
- * Returns the members by which programs tell errors apart.
- * @param numericCode The member that may have the code as a number.
- */
-function factsOf(error: unknown, numericCode: 'code' | 'numericCode'): Partial<StoredError> {
-  const text = (name: string): string | undefined => {
+/** Returns the members by which programs tell errors apart. */
+function factsOf(error: unknown): Facts {
+  const facts: Record<string, unknown> = {}
+  for (const name of ['code', 'rpcCode', 'status', 'statusCode']) {
     const value = memberOf(error, name)
-    return typeof value === 'string' ? shortened(value, NAME_CHARACTERS_MAX) : undefined
+    if (Number.isFinite(value)) facts[name === 'code' ? 'numericCode' : name] = value
+    else if (typeof value === 'string' && !name.endsWith('Code'))
+      facts[name] = shortened(value, NAME_CHARACTERS_MAX)
   }
-  const number = (name: string): number | undefined => {
-    const value = memberOf(error, name)
-    return Number.isFinite(value) ? (value as number) : undefined
-  }
-  return defined({
-    code: text('code'),
-    numericCode: number(numericCode),
-    rpcCode: number('rpcCode'),
-    status: number('status') ?? text('status'),
-    statusCode: number('statusCode'),
-    details: boundedDetails(memberOf(error, 'details')),
-  })
-}
-
-function boundedDetails(details: unknown): unknown {
-  if (details === undefined) return undefined
+  const details = memberOf(error, 'details')
+  if (details === undefined) return facts
   try {
     const json = encodeJson(details)
-    if (json.length > DETAILS_CHARACTERS_MAX)
-      return `details left out: more than ${DETAILS_CHARACTERS_MAX} characters`
-    // PostgreSQL cannot read JSON with half of a surrogate pair.
-    const whole = json.replace(/\\(?:(ud[89a-f]..)|.)/g, (all, half) => (half ? '\ufffd' : all))
-    return JSON.parse(whole) ?? undefined
+    facts.details = json.length > DETAILS_CHARACTERS_MAX ? NO_DETAILS : JSON.parse(json)
   } catch {
-    return 'details left out: they are not JSON'
+    facts.details = NO_DETAILS
   }
+  return facts
+}
+
+/** PostgreSQL cannot read JSON with half of a surrogate pair. */
+function wellFormed(facts: Facts): Facts {
+  const escapes = /\\(?:(ud[89a-f]..)|.)/g
+  return JSON.parse(JSON.stringify(facts).replace(escapes, (all, half) => (half ? '\ufffd' : all)))
 }
 
 function stackOf({ message, name, stack }: StoredError): string {
