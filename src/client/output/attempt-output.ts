@@ -34,7 +34,7 @@ export class AttemptOutput implements WritingAttempt {
   #refusal: { readonly error: unknown } | undefined
   #rejection: Promise<never> | undefined
   #lateRejection: Promise<never> | undefined
-  /** The flush that the latest chunk has had to wait for, if any, and the promise that its writer got. */
+  /** The flush that the latest chunk waits for, if any, and the promise that its writer got. */
   #flush: Promise<void> | undefined
   #stored: Promise<void> | undefined
   #isUsed = false

@@ -141,7 +141,8 @@ export class Logins {
 
   /** Classifies the error of a hook, and logs it unless it is a refusal that the client is told. */
   #failed(hook: Hook, error: unknown): HookFailure {
-    // Applications refuse a bad token by throwing. A denied topic would end a subscription for good.
+    // Applications refuse a bad token by throwing. For a topic, a mistaken no would end a
+    // subscription for good.
     const failure = hookFailureOf(error, hook === 'authenticate' ? 'refusal' : 'outage')
     const { isRefusal, message, reason } = failure
     const subject = hook === 'authenticate' ? 'a login' : 'a subscription'

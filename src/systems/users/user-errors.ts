@@ -105,7 +105,7 @@ export class UserErrors {
     return { messageId, publisher, timestamp, topic, trace, text: encodeJson(whole) }
   }
 
-  /** An `RpcError` with a code of the application's own is meant for its caller, and stays whole. */
+  /** An `RpcError` with the application's own code is meant for its caller, and stays whole. */
   failure({ code, details, explanation, message }: RpcErrorObject): RpcErrorObject {
     const whole = { code, message, details, ...(explanation !== undefined && { explanation }) }
     if (!BUILTIN_CODES.includes(code)) return whole

@@ -107,8 +107,8 @@ export class Schedules {
   /** When the latest message was sent, in monotonic ms. */
   readonly #sentMs = new WeakMap<StoredSchedule, number>()
   /**
-   * The schedules whose message is being sent, by {@link keyOf}. One that waits for its next attempt
-   * has the function that ends that wait.
+   * The schedules whose message is being sent, by {@link keyOf}. One that waits for its next
+   * attempt has the function that ends that wait.
    */
   readonly #busy = new Map<string, Cancel | undefined>()
   /** The ticks whose failure has been logged. */
