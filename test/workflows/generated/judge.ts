@@ -125,8 +125,9 @@ export class Judge {
       if (startedMs > (storedMs.get(`${step} ${attempt}`) ?? Number.NaN) + TRUSTED_MS)
         throw new Violation('stored step ran again', step)
       for (const earlier of attempts.slice(0, at).filter((other) => other.step === step)) {
-        if (earlier.worker === worker && (earlier.endedMs ?? Number.POSITIVE_INFINITY) > startedMs)
-          throw new Violation('step ran twice at once', step)
+        const isBusy =
+          !earlier.isWaiting && (earlier.endedMs ?? Number.POSITIVE_INFINITY) > startedMs
+        if (earlier.worker === worker && isBusy) throw new Violation('step ran twice at once', step)
         if (earlier.attempt === attempt && !mayHaveLost(earlier) && !mayHaveLost(one))
           throw new Violation('step ran again', step)
       }

@@ -10,6 +10,8 @@ export interface Attempt {
   readonly worker: FaultyClient
   readonly startedMs: number
   endedMs?: number
+  /** Whether it awaits the steps inside it, and so does no work of its own. */
+  isWaiting?: boolean
 }
 
 /** Each generation of a run has steps of its own. */

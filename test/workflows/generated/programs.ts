@@ -89,7 +89,8 @@ export class PartWriter {
   /** Returns a program that may use the whole grammar. */
   any(family: Family): Part {
     if (this.#has('stragglers') && this.#chance(0.6)) {
-      const parts = [this.#part(this.#pick([0, 1, 1, 2]), family)] as const
+      const depth = this.#pick([0, 1, 1, 2])
+      const parts = [this.#chance(0.3) ? this.#round() : this.#part(depth, family)] as const
       return { kind: 'generations', name: this.#name(), last: this.#pick([1, 2, 4]), parts }
     }
     return this.#part(this.#pick([1, 2, 2, 3, 3]), family)
@@ -140,6 +141,14 @@ export class PartWriter {
     // No signals are sent to children.
     const hasTimeout = path.includes('.') || this.#chance(0.5)
     return { kind, name, signals, ...(hasTimeout && { timeoutMs: this.#duration() }) }
+  }
+
+  /** Returns the usual generation of a long-lived run, which works and then waits for a signal. */
+  #round(): Part {
+    const step = this.#step()
+    const work = { ...step.work, ms: this.#pick([400, 1_200]) }
+    const wait: Part = { kind: 'wait', name: this.#name(), signals: [this.#pick(SIGNALS)] }
+    return { kind: 'sequence', name: this.#name(), parts: [{ ...step, work }, wait] }
   }
 
   /** Returns a change that replaces, inserts or removes some work, and the work that follows it. */

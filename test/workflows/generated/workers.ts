@@ -67,7 +67,9 @@ export function startWorker(
           try {
             if (given.writes) await step.output.write(chunkOf(generation, attempt))
             if (inside === undefined) return await perform(client, given, step)
+            attempt.isWaiting = true
             const value = await inside(branch)
+            attempt.isWaiting = false
             await perform(client, given, step)
             return [value]
           } finally {
