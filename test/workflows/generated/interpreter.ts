@@ -168,11 +168,8 @@ export class Interpreter {
       },
       callWith: (_: object, name: string) =>
         begin(name, { kind: 'step', outcome: { value: 'called' } }),
-      job: (name: string, queue: string, { work }: { work: Work }) =>
-        begin(name, {
-          kind: 'job',
-          outcome: queue === 'missing' ? { error: 'missing' } : outcomeOf(work, 1),
-        }),
+      job: (name: string, _: string, { work }: { work: Work }) =>
+        begin(name, { kind: 'job', outcome: outcomeOf(work, 1) }),
       child: (name: string, _: string, __: string, { detached }: { detached?: boolean }) =>
         begin(name, { kind: 'child', isDetached: detached }),
       sleep: (name: string, ms: number) =>

@@ -137,7 +137,11 @@ export class Judge {
   #reachesFunction(record: StepRecord): boolean {
     const { followed_by: followedBy, name, note } = record
     if (note !== undefined || followedBy !== undefined || this.#isReset(record)) return false
-    return placeOf(this.#evidence.part, name)?.isInner !== true
+    const { part, records } = this.#evidence
+    // A wait goes on after its timeout if a signal came before the run could complete.
+    const isReopened =
+      record.state === 'timed_out' && records.findLast((other) => other.name === name) !== record
+    return !isReopened && placeOf(part, name)?.isInner !== true
   }
 
   /** Whether this is a failure that a retry of the run has taken back. */

@@ -58,8 +58,8 @@ export class Observations {
   readonly runs = new Map<string, RunObservations>()
   /** When a run was first asked for, by the path of its input. */
   readonly askedMs = new Map<string | undefined, number>()
-  /** The number of lists of records that were stored for all runs together. */
-  writes = 0
+  /** The number of steps that have ended, in all runs together. */
+  outcomes = 0
 
   of(id: string): RunObservations {
     const run = this.runs.get(id) ?? new RunObservations()

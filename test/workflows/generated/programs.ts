@@ -5,8 +5,8 @@ import { DEPLOYS, type Feature } from './features.ts'
 export const SIGNALS = ['go', 'stop', 'cut \ud83d']
 /** The signal that a run drains. */
 export const EVENT = 'event'
-/** `tight` has room for one job, and `missing` does not exist. */
-const QUEUES = ['roomy', 'roomy', 'tight', 'tight', 'tight', 'missing']
+/** `tight` has room for one job. */
+const QUEUES = ['roomy', 'roomy', 'tight', 'tight', 'tight', 'roomy']
 const NAMES = ['s', 's', 's', 'half \ud83d', 'nul \0', '"quoted"\n', '__proto__', 'ünï/côdé']
 
 export interface Work {

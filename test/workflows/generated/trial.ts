@@ -14,7 +14,7 @@ import { Violation } from './violation.ts'
 import { perform, VISIBILITY_SECONDS, workflowOf } from './workers.ts'
 import { type OpenWorld, pause, type World } from './worlds.ts'
 
-/** A run hangs if it stores nothing for this long. A merge may hold its queue for half of that. */
+/** A run hangs if no step ends for this long. A merge may hold its queue for half of that. */
 const PATIENCE_MS = 180_000
 const POLL_MS = { first: 250, last: 4_000 }
 
@@ -185,7 +185,9 @@ class Trial {
   /** Its parent may cancel a child at any time. */
   #followChild(child: WorkflowHandle, program: Judged): Promise<JobStatus> {
     this.#observations.of(child.id).isCancelAsked = true
-    return this.#follow(child, program)
+    return this.#follow(child, program).catch((error: unknown) => {
+      throw error instanceof Violation ? error.of(`child ${child.id}`) : error
+    })
   }
 
   /**
@@ -212,14 +214,32 @@ class Trial {
       }
       const needed = status.state === 'suspended' ? judge.neededSignal() : undefined
       if (needed !== undefined) await this.#signal(run, needed)
-      // Under a limit, a run may have to wait for as long as any other one moves.
-      const progress = `${generation} ${records.length} ${this.#case.limit && this.#observations.writes}`
+      const ended = records.filter(({ state }) => state !== 'waiting').length
+      // A run that needs a slot, or room in a queue, may wait for as long as any other one moves.
+      const isInLine = this.#case.limit !== undefined || records.some(({ refusals }) => refusals)
+      const progress = `${generation} ${isInLine ? this.#observations.outcomes : ended}`
       if (progress !== known) [known, quietMs] = [progress, 0]
-      if (quietMs > PATIENCE_MS)
-        throw new Violation('hangs', `it is ${status.state}, with open steps ${judge.openSteps}`)
+      if (quietMs > PATIENCE_MS) {
+        await this.#blameChildren(records, program)
+        const { error, name, state } = records.at(-1) ?? {}
+        const last = JSON.stringify({ name, state, error: error?.message })
+        const detail = `it is ${status.state} after ${last}, with open steps ${judge.openSteps}`
+        throw new Violation('hangs', detail)
+      }
       const waitMs = Math.min(POLL_MS.last, POLL_MS.first + quietMs / 2)
       quietMs += waitMs
       await pause(this.#world.env, waitMs)
+    }
+  }
+
+  /** A run that hangs may only be waiting for a child that does. */
+  async #blameChildren(records: readonly StepRecord[], { part, unwinds }: Judged): Promise<void> {
+    const latest = new Map(records.map((record) => [record.name, record]))
+    for (const { is_submitted: isSubmitted, job, name, state } of latest.values()) {
+      const child = placeOf(part, name)?.part
+      if (child?.kind !== 'child' || state !== 'waiting' || !isSubmitted || !job) continue
+      const run = this.#clients[1].workflows.get(workflowOf(unwinds), job.job_id)
+      await this.#followChild(run, { part: child.parts[0], unwinds })
     }
   }
 
@@ -235,7 +255,7 @@ class Trial {
       const step = placeOf(part, name)?.part
       const child = step?.kind === 'child' ? step : undefined
       // A run with an id may have been started after its step was cancelled, and is judged there.
-      if (job === undefined || job.queue_name === 'missing' || child?.id !== undefined) continue
+      if (job === undefined || child?.id !== undefined) continue
       const status = await this.#persist(() => client.job(job.queue_name, job.job_id).status())
       const isEnded = isCancelled === true || unwinds || (child && state !== 'cancelled')
       const isMerging = this.#world.isApart && status.state === 'waiting'

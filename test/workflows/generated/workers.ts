@@ -37,9 +37,9 @@ export function startWorker(
     const { extended, is_held: isHeld, stored } = (answer ?? {}) as Record<string, unknown>
     if ([extended, isHeld, stored].includes(false)) seen.losers.add(client)
     if (fun !== 'queue_job_step' || stored !== true) return
-    observations.writes++
     for (const record of JSON.parse(`${kwargs.records}`) as StepRecord[]) {
       const { attempt, error, generation = 0, name, state } = record
+      if (state !== 'waiting') observations.outcomes++
       // A record that only says that an attempt has begun does not keep it from running again.
       if (state !== 'waiting' || attempt === undefined || error !== undefined)
         noteFirst(seen.generation(generation).storedMs, `${name} ${attempt}`, now())
