@@ -2,12 +2,14 @@
  * Runs generated workflow programs, and shrinks a case that fails. As a command, it runs them in
  * the simulator and goes on after a failure:
  *
- *   node test/workflows/generated/explore.ts --seeds 1-200 [--features A,B | --mix A,B] [--no-shrink]
+ *   node test/workflows/generated/explore.ts --seeds 1-200 [OPTIONS]
  *
- * `--features` gives each case exactly these features of features.ts. `--mix` lets them take turns,
- * as the tests do. Both also take `none`, and `--mix` takes `all`. `--released` keeps to the steps of release 0.4.0,
- * and `--storage sqlite` or `--storage postgres` runs in real time. The first violation of each
- * rule is shrunk, or with `--rule` only that of one rule.
+ *   --features A,B   Each case has exactly these features of features.ts, or `none`.
+ *   --mix A,B        These features, or `all`, take turns as they do in the tests.
+ *   --storage NAME   The cases run in real time, on `sqlite` or `postgres`.
+ *   --released       The programs keep to the steps of release 0.4.0.
+ *   --rule TEXT      Only the first violation of this rule is shrunk, and not that of each rule.
+ *   --no-shrink      Nothing is shrunk.
  */
 import { parseArgs } from 'node:util'
 import { type Case, generateCase, printCase, smallerCases } from './cases.ts'

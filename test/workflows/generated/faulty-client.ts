@@ -1,6 +1,6 @@
 /**
- * A client whose link to its node can be slow, refuse requests, deliver them after their repetition,
- * freeze, or die with its process.
+ * A client whose link to its node can be slow, refuse requests, deliver them after their
+ * repetition, freeze, or die with its process.
  */
 import { type Env, silentLog } from '../../../src/base/index.ts'
 import type { CallOptions } from '../../../src/client/api.ts'

@@ -41,7 +41,7 @@ export class Fleet {
     await this.#start(index, isOld ? 1 : 2).ready
   }
 
-  /** Injects the faults, and leaves only workers of the latest release, so that each run can end. */
+  /** Injects the faults. It leaves only workers of the latest release, so that all runs end. */
   async play(): Promise<void> {
     const { env } = this.#world
     let passedMs = 0

@@ -1,6 +1,6 @@
 /**
- * A TCP proxy that makes statements reach PostgreSQL after their repetition. It keeps the bytes of a
- * statement and resets the node's side of the connection, so the node need not wait for a timeout.
+ * A TCP proxy that makes statements reach PostgreSQL after their repetition. It keeps the bytes of
+ * a statement and resets the node's side of the connection, so that the node repeats it at once.
  */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
