@@ -73,7 +73,7 @@ export function declareWorkflowCommands(workflow: Command): void {
 
   connecting(workflow.command('limits'))
     .description('List the limits that steps are using. In a pipe, it prints JSON.')
-    .option('--resume <limit>', 'first end the pause that a 429 has caused in this limit')
+    .option('--resume <limit>', 'first end the pause that Retry-After has caused in this limit')
     .action((flags: Flags<{ resume?: string }>) =>
       withClient(flags, async (client) => {
         if (flags.resume !== undefined) await resumeLimit(client, flags.resume)
@@ -113,7 +113,7 @@ function printLimits(limits: readonly LimitStatus[]): void {
   if (!process.stdout.isTTY) return print(encodeJson(limits))
   printTable({
     title: 'Limits in use',
-    head: ['Limit', 'Per second', 'Running', 'Steps wait', 'Paused by a 429'],
+    head: ['Limit', 'Per second', 'Running', 'Steps wait', 'Paused'],
     rows: limits.map(({ concurrency, hasWaiters, name, pausedMs, permits, perSecond }) => [
       name,
       `${perSecond ?? '-'}`,

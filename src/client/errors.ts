@@ -136,6 +136,15 @@ export class DeliveryEndedError extends MpregError {
   readonly code = 'delivery_ended'
 }
 
+/**
+ * Throw it, or an error of a subclass, from the work of a step if another attempt cannot succeed.
+ * The step then fails at once, whatever its retry options say.
+ */
+export class NonRetryableError extends MpregError {
+  override readonly name: string = 'NonRetryableError'
+  readonly code = 'non_retryable'
+}
+
 /** The node does not support the `waitFor` option. The function has not run. */
 export class WaitUnsupportedError extends MpregError {
   override readonly name = 'WaitUnsupportedError'

@@ -69,6 +69,7 @@ export {
   RpcError,
   SchemaError,
   type SchemaIssue,
+  type StepLimit,
   type TraceHop,
   type WaitFor,
   type WaitTarget,

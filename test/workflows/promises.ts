@@ -22,6 +22,7 @@ import {
 import { limitPromises } from './limit-promises.ts'
 import { slotPromises } from './slots/promises.ts'
 import { treePromises } from './tree-promises.ts'
+import { versionPromises } from './version-promises.ts'
 
 const DAY = 86_400_000
 const ONCE = { retries: 0 }
@@ -33,6 +34,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('jobs as steps', jobStepPromises)
   describe('the jobs of steps', prunedJobPromises)
   describe('waiting', waitPromises)
+  versionPromises()
   describe('signals', signalPromises)
   describe('handles', handlePromises)
   describe('retries', retryPromises)

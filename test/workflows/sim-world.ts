@@ -8,9 +8,14 @@ export const STORED: SettingsInput = {
   monitoringEnabled: false,
 }
 
-export async function setUp(settings: SettingsInput = {}, nodes = 1, monitored = false) {
+export async function setUp(
+  settings: SettingsInput | ((index: number) => SettingsInput) = {},
+  nodes = 1,
+  monitored = false,
+) {
   // Only a monitored fabric has simulated disks.
-  const hasDisks = monitored || settings.persistenceConfig !== undefined
+  const hasDisks =
+    monitored || ('persistenceConfig' in settings && settings.persistenceConfig !== undefined)
   const fabric = await createTestFabric({ nodes, seed: 1, settings, monitored: hasDisks })
   onTestFinished(() => fabric.close())
   await fabric.until(() => fabric.converged(), 60_000)

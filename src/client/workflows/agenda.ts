@@ -46,6 +46,14 @@ export class Agenda {
     return this.#orders.size
   }
 
+  get steps(): Iterable<OpenStep> {
+    return this.#orders.keys()
+  }
+
+  has(step: OpenStep): boolean {
+    return this.#orders.has(step)
+  }
+
   get nextOutcome(): Outcome | undefined {
     return this.#outcomes[0]
   }

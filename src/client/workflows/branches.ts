@@ -53,6 +53,11 @@ export class Branch {
     return this.#cancellations.some(hasOpenSteps)
   }
 
+  /** Whether a step that begins in it now is a part of a cleanup. */
+  get isCleaningUp(): boolean {
+    return this.cancellation !== undefined || this.#inherited.length > 0
+  }
+
   /** Whether something is open in it, and only signals would end that. */
   get isEndless(): boolean {
     for (const member of this.members) if (member.isEndless !== true) return false

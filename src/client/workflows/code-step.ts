@@ -1,8 +1,6 @@
 /** A step that runs code: the function of `run.step`, or the call of `run.call`. */
 import {
-  backoffMs,
   currentContext,
-  currentOwner,
   describeThrown,
   type InContext,
   runOwningRejections,
@@ -20,20 +18,20 @@ import {
   workflowQueue,
 } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
+import { isNonRetryable } from '../non-retryable.ts'
 import { AttemptOutput } from '../output/attempt-output.ts'
 import { runHandler } from '../queue/run-handler.ts'
 import type { Cancellation } from './branches.ts'
 import { LimitGate } from './limit-gate.ts'
 import { type Move, OpenStep, type StepChange, type StepInit, type StepWait } from './open-step.ts'
+import { OuterAttempt } from './outer-attempt.ts'
 import type { Permit } from './permit.ts'
 import type { RunningAttempt } from './running-attempts.ts'
+import { type FailedAttempt, retryAfterFailure } from './step-retries.ts'
 import { StepScope } from './step-scope.ts'
 import type { Step, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
-const RETRIES = 3
-const RETRY_DELAYS = { initialMs: 1_000, maxMs: 300_000 }
-const ABORT_GRACE_MS = 3_000
 /** Later attempts, apart from the last one, are stored without a stack trace and not logged. */
 const TRACED_ATTEMPTS = 3
 
@@ -52,7 +50,7 @@ export class CodeStep extends OpenStep {
     super(init)
     this.#work = work
     this.#options = options
-    this.#heldLimits = limitsHeldIn(this.name, options.limit)
+    this.#heldLimits = limitsHeldIn(this, options.limit)
     this.#gate = options.limit && new LimitGate(init.host, options.limit)
   }
 
@@ -60,6 +58,10 @@ export class CodeStep extends OpenStep {
     const limit = this.latest?.record.limit
     if (limit === undefined) return { kind: 'retry', names: [this.name] }
     return { kind: 'limit', names: [limit.name, limit.trouble ?? ''] }
+  }
+
+  override get graceMs(): number {
+    return this.#options.abortGraceMs ?? super.graceMs
   }
 
   override open(): Promise<unknown> {
@@ -71,27 +73,33 @@ export class CodeStep extends OpenStep {
     const earlier = this.host.deps.attempts.get(this.#key)
     if (earlier !== undefined && !this.isLeft)
       return { to: 'act', act: () => this.#outwait(earlier) }
-    const isFirst = waiting === undefined && earlier === undefined && this.#gate === undefined
+    const isUntried = waiting === undefined || waiting.is_begun === true
+    const isFirst = isUntried && earlier === undefined && this.#gate === undefined
     const withdrawal = this.withdrawal(waiting)
     if (withdrawal !== undefined && !(isFirst && this.cancellation?.isEnd !== false)) {
       this.#gate?.leave(waiting)
       return withdrawal
     }
+    if (waiting === undefined && this.storesBeginning)
+      return {
+        to: 'record',
+        change: { state: 'waiting', started_at: this.host.store.now(), is_begun: true },
+      }
     const { attempt: failures = waiting?.limit?.failures ?? 0, wake_at: until = 0 } = waiting ?? {}
     if (this.host.store.readAt < until) return { to: 'pause', until }
-    const act = (permit?: Permit) => this.#try(failures + 1, permit)
+    const act = (permit?: Permit) => this.#try(failures + 1, waiting?.postponed, permit)
     return this.#gate?.nextMove(waiting, act) ?? { to: 'act', act }
   }
 
   override cancel(cancellation: Cancellation): void {
     super.cancel(cancellation)
     this.#gate?.abort()
-    this.#attempt?.abort(cancellation.error, this.#graceMs)
+    this.#attempt?.abort(cancellation.error, this.graceMs)
   }
 
   override abort(reason: unknown, isForced: boolean): void {
     this.#gate?.abort()
-    this.#attempt?.abort(reason, isForced ? this.#graceMs : undefined)
+    this.#attempt?.abort(reason, isForced ? this.graceMs : undefined)
   }
 
   protected resultOf({ result }: StepRecord): unknown {
@@ -109,20 +117,20 @@ export class CodeStep extends OpenStep {
     return `${this.host.deps.workflow}/${run}/${this.name}`
   }
 
-  get #graceMs(): number {
-    return this.#options.abortGraceMs ?? ABORT_GRACE_MS
-  }
-
   /** After a retry of the run, an attempt that ignores its signal is not waited for any longer. */
   async #outwait(earlier: RunningAttempt): Promise<undefined> {
     const isUnwanted = this.cancellation || earlier.retryKey !== this.host.store.history.retryKey
-    if (isUnwanted) earlier.abort(new DeliveryEndedError('the run has gone on'), this.#graceMs)
+    if (isUnwanted) earlier.abort(new DeliveryEndedError('the run has gone on'), this.graceMs)
     this.#attempt = earlier
     await earlier.over
     return undefined
   }
 
-  async #try(attempt: number, permit: Permit | undefined): Promise<StepChange | undefined> {
+  async #try(
+    attempt: number,
+    postponed: StepRecord['postponed'],
+    permit: Permit | undefined,
+  ): Promise<StepChange | undefined> {
     const { deps, store } = this.host
     const delivery = deps.scopes.get(store.message)
     const scope = delivery && new StepScope(delivery)
@@ -139,11 +147,14 @@ export class CodeStep extends OpenStep {
       if (output.end()) await (isCancelled ? output.keep().catch(() => {}) : output.discard())
       const nested_ms = scope?.close()
       // The error of an aborted attempt says nothing about the step.
-      if (store.failure !== undefined) return undefined
+      if (this.host.hasHalted) return undefined
       if (this.cancellation !== undefined)
         return { ...this.cancelled({ started_at }), output: output.id }
-      const pauseMs = permit === undefined ? 0 : await permit.reportPause()
-      const failure = await this.#failed(attempt, error, pauseMs, output)
+      const failure = await this.#failed(
+        { step: this.name, attempt, error, postponed },
+        permit,
+        output,
+      )
       // A compensation must not run beside an attempt that has timed out.
       if (failure.state === 'failed') await this.#attempt?.over
       return { ...failure, started_at, attempt, nested_ms }
@@ -176,11 +187,11 @@ export class CodeStep extends OpenStep {
         return attempt.signal
       },
     }
-    // The work may leave promises behind, and its result must count although one of them fails.
-    const owner = {
+    const owner = new OuterAttempt(host, {
+      step: this,
+      running: attempt,
       heldLimits: this.#heldLimits,
-      unhandled: (_: unknown, error: unknown) => deps.report(error, store.message.messageId),
-    }
+    })
     const owned = async () => runOwningRejections(owner, callStepWork.bind(null, this.#work, step))
     const work = () => scope?.run(deps.workflow, this.name, owned) ?? owned()
     const { promise, reject, resolve } = Promise.withResolvers()
@@ -191,27 +202,31 @@ export class CodeStep extends OpenStep {
       return promise
     }
     void attempt.over.then(() => reject(this.cancellation?.error))
-    const onGiveUp = (error: Error) => attempt.abort(error, this.#graceMs)
+    const onGiveUp = (error: Error) => attempt.abort(error, this.graceMs)
     const start = () =>
       runHandler(deps.env, { timeoutMs: this.#options.timeoutMs, handle, onGiveUp })
     const outcome = this.#inContext?.(start) ?? start()
-    if (this.cancellation !== undefined) attempt.abort(this.cancellation.error, this.#graceMs)
+    if (this.cancellation !== undefined) attempt.abort(this.cancellation.error, this.graceMs)
     return outcome as Promise<unknown>
   }
 
   async #failed(
-    attempt: number,
-    thrown: unknown,
-    pauseMs: number,
+    failed: FailedAttempt,
+    permit: Permit | undefined,
     output: AttemptOutput,
-  ): Promise<Pick<StepChange, 'error' | 'state' | 'wake_at'>> {
+  ): Promise<Pick<StepChange, 'error' | 'postponed' | 'state' | 'wake_at'>> {
     const { deps, store } = this.host
-    const delayMs = output.isRefusedForGood ? false : this.#retryDelayMs(attempt, thrown)
+    const { attempt, error: thrown } = failed
+    // A limit does the waiting for all its steps, so that an operator can end the pause.
+    const limitPauseMs = await permit?.reportPause()
+    const retry = output.isRefusedForGood
+      ? undefined
+      : retryAfterFailure(deps.env, this.#options, failed)
     const { cause: _, stack: __, ...brief } = storedError(thrown, 1)
-    const isTraced = delayMs === false || attempt <= TRACED_ATTEMPTS
+    const isTraced = retry === undefined || attempt <= TRACED_ATTEMPTS
     const error = isTraced ? withoutOwnFrames(storedError(thrown)) : brief
     if (isTraced) {
-      const next = delayMs === false ? 'for good' : 'and is tried again'
+      const next = retry === undefined ? 'for good' : 'and is tried again'
       const run = `run ${store.message.messageId} of workflow ${deps.workflow}`
       deps.env.log
         .scope('client.api')
@@ -219,30 +234,13 @@ export class CodeStep extends OpenStep {
           `step '${this.name}' of ${run} failed in attempt ${attempt} ${next}: ${storedErrorText(error)}`,
         )
     }
-    if (delayMs === false) return { state: 'failed', error }
-    const waitMs = Math.max(delayMs, pauseMs)
+    // The code tells an outer step not to retry either. The error of a call does not have it yet.
+    if (isNonRetryable(thrown))
+      return { state: 'failed', error: { ...error, code: 'non_retryable' } }
+    if (retry === undefined) return { state: 'failed', error }
+    const waitMs = Math.max(retry.delayMs, limitPauseMs ?? retry.pauseMs)
     const wake_at = waitMs > 0 ? (await store.readTime()) + waitMs / 1000 : store.readAt
-    return { state: 'waiting', error, wake_at }
-  }
-
-  /** @throws {WorkflowDefinitionError} If the option's function throws or returns nonsense. */
-  #retryDelayMs(attempt: number, error: unknown): number | false {
-    const { retries = RETRIES, retryDelayMs: delay } = this.#options
-    if (attempt > retries || breaksRule(storedError(error))) return false
-    if (typeof delay !== 'function')
-      return delay ?? backoffMs(RETRY_DELAYS, attempt, this.host.deps.env.random.next())
-    const option = `retryDelayMs of step '${this.name}'`
-    let ms: number | false
-    try {
-      ms = delay(attempt, error)
-    } catch (cause) {
-      const problem = `${option} has thrown (${describeThrown(cause).message}): correct it`
-      throw new WorkflowDefinitionError(problem, { cause })
-    }
-    if (ms === false || Number.isFinite(ms)) return ms
-    throw new WorkflowDefinitionError(
-      `${option} returned ${String(ms)}: return milliseconds or false`,
-    )
+    return { state: 'waiting', error, wake_at, postponed: retry.postponed }
   }
 
   /** @throws {WorkflowDefinitionError} If the value cannot be stored. */
@@ -276,8 +274,11 @@ export class CodeStep extends OpenStep {
 /**
  * @throws {WorkflowDefinitionError} If the caller is an attempt that has a permit of this limit.
  */
-function limitsHeldIn(step: string, limit: StepLimit | undefined): readonly string[] {
-  const { heldLimits = [] } = (currentOwner() ?? {}) as { heldLimits?: readonly string[] }
+function limitsHeldIn(
+  { name: step, outer }: OpenStep,
+  limit: StepLimit | undefined,
+): readonly string[] {
+  const heldLimits = outer?.heldLimits ?? []
   if (limit === undefined) return heldLimits
   const { concurrency, name } = limit
   if (concurrency !== undefined && heldLimits.includes(name))
@@ -285,13 +286,6 @@ function limitsHeldIn(step: string, limit: StepLimit | undefined): readonly stri
       `step '${step}' begins inside another step with limit '${name}', and could wait forever for that step's permit: begin it outside that step`,
     )
   return [...heldLimits, name]
-}
-
-/** Whether the attempt, or a step inside it, has made a mistake that each retry would repeat. */
-function breaksRule({ cause, name }: StoredError): boolean {
-  return name === 'StepFailedError' && cause
-    ? breaksRule(cause)
-    : name === 'WorkflowDefinitionError'
 }
 
 function callStepWork(work: (step: Step) => unknown, step: Step): unknown {

@@ -9,7 +9,6 @@
  */
 
 import { runOwningRejections } from '../../base/index.ts'
-import { JobCancelledError } from '../queue/job-errors.ts'
 import { Agenda } from './agenda.ts'
 import {
   Branch,
@@ -21,7 +20,9 @@ import {
   runBranch,
 } from './branches.ts'
 import { CodeStep } from './code-step.ts'
+import type { ExecutionState, Halt, HandBack, LiveState, RunEnd } from './execution-state.ts'
 import type { PlacedRecord } from './history.ts'
+import { HistoryFit } from './history-fit.ts'
 import { Idling, microtasksDone } from './idling.ts'
 import {
   type Move,
@@ -31,21 +32,29 @@ import {
   type StepChange,
   type StepHost,
 } from './open-step.ts'
+import { OuterAttempt } from './outer-attempt.ts'
+import type { Reading } from './patch-answers.ts'
 import { RunRejections } from './run-rejections.ts'
 import type { RunStore } from './run-store.ts'
 import { StepNames } from './step-names.ts'
-import { UnreachedSteps } from './unreached-steps.ts'
 import { WaitStep } from './wait-step.ts'
-import { CancelledError, isCancellation, WorkflowDefinitionError } from './workflow-errors.ts'
+import { windDown } from './wind-down.ts'
+import { isCancellation, WorkflowDefinitionError } from './workflow-errors.ts'
 
 /**
  * With up to this many open steps, the function sees an outcome only once it is stored, so that its
  * next step can begin at once. With more, a write for each outcome would take too long.
  */
 const FEW_STEPS = 32
+/** A cancelled run ends after this time if its function awaits something that is not a step. */
+const STUCK_MS = 30_000
+/** A worker that stops does not wait longer than this for a pause inside a step. */
+const INNER_PAUSE_SECONDS_MAX = 5
+/** Nothing announces that the worker stops, so a pause inside a step looks for that this often. */
+const STOP_CHECK_MS = 1_000
 
 /** How a delivery of a run ends. */
-export type Verdict = Ending | { readonly cancelled: string } | 'suspended'
+export type Verdict = RunEnd | 'suspended'
 
 export class Execution implements StepHost {
   readonly deps: RunDeps
@@ -57,7 +66,7 @@ export class Execution implements StepHost {
   readonly #idling: Idling
   readonly #names: StepNames
   readonly #rejections: RunRejections
-  readonly #unreached: UnreachedSteps
+  readonly #fit: HistoryFit
   /** The races and shields that have not settled, oldest first, and whether each is closing. */
   readonly #groups = new Map<Group, boolean>()
   /** The waits that began in the function's present reaction. */
@@ -68,20 +77,21 @@ export class Execution implements StepHost {
   #readsKnown = 0
   /** Whether the function has ended and left a step, which a shield may await for ever. */
   #hasLeftSteps = false
-  #ending: Ending | undefined
-  /** Set once the function has been told that the run is cancelled. */
-  #cancelReason: string | undefined
-  /** Ends the run without a word to the function, as soon as no step is acting. */
-  #halt: Exclude<Verdict, 'suspended'> | undefined
+  #state: ExecutionState = { is: 'running' }
 
-  constructor(deps: RunDeps, store: RunStore) {
+  constructor(deps: RunDeps, store: RunStore, reading: Reading) {
     this.deps = deps
     this.store = store
     this.#idling = new Idling(deps, store)
     this.#names = new StepNames(store.history)
     this.#rejections = new RunRejections(deps, store.message.messageId)
-    this.#unreached = new UnreachedSteps(store.history.steps())
-    store.onChange = this.#idling.wake
+    this.#fit = new HistoryFit(deps, store, reading)
+    this.#fit.catchUp(this.#names)
+    store.onChange = this.#storeChanged
+  }
+
+  get hasHalted(): boolean {
+    return this.#live === undefined
   }
 
   /** Whether an earlier execution had already come further than the function is now. */
@@ -89,9 +99,15 @@ export class Execution implements StepHost {
     return this.#seen <= this.store.history.reached
   }
 
-  /** Like `isReplaying`, but it stays true across the steps that a deploy has inserted. */
-  get isBehind(): boolean {
-    return this.isReplaying || this.#unreached.next !== undefined
+  patched(change: string): boolean {
+    const inside = OuterAttempt.current(this)?.step.name
+    const mayNote = !this.hasHalted && !this.root.isClosed
+    return this.#fit.patched(change, this.#seen, { mayNote, inside })
+  }
+
+  /** The other readings of `patched` under which the history might fit this code. */
+  trials(): Reading[] {
+    return this.#fit.answers.trials()
   }
 
   start(work: () => unknown): void {
@@ -100,14 +116,19 @@ export class Execution implements StepHost {
 
   /** Returns the step's promise. It stays pending if the step cannot begin. */
   begin(step: OpenStep): Promise<unknown> {
-    const problem = step.branch.isClosed ? undefined : this.#names.take(step)
-    if (problem !== undefined) this.halt(problem)
-    if (problem !== undefined || step.branch.isClosed) return this.#refused(step.branch)
+    if (step.branch.isClosed) return this.#refused(step.branch)
+    const earlier = this.#names.earlier(step)
+    if (earlier !== undefined && this.#agenda.has(earlier)) {
+      earlier.outer = step.outer
+      return earlier.outcome
+    }
+    const problem = this.#names.take(step, earlier)
+    if (problem !== undefined) {
+      this.halt(problem)
+      return this.#refused(step.branch)
+    }
     step.after = step.latest?.record.after ?? this.#seen
-    const stored = this.store.history.lastRecord(step.name)
-    if (stored !== undefined) this.#unreached.reach(stored)
-    step.isInserted =
-      stored === undefined ? this.#unreached.next !== undefined : !!stored.is_inserted
+    this.#fit.reach(step)
     step.branch.members.add(step)
     this.#agenda.add(step)
     if (step instanceof WaitStep) this.#newWaits.push(step)
@@ -126,7 +147,7 @@ export class Execution implements StepHost {
 
   /** Fails the run with a `WorkflowDefinitionError`, which the function cannot catch. */
   halt(problem: string): void {
-    this.#halt ??= { error: new WorkflowDefinitionError(problem) }
+    this.#haltWith({ error: new WorkflowDefinitionError(problem) })
     this.#idling.noteActivity()
   }
 
@@ -143,24 +164,35 @@ export class Execution implements StepHost {
    * the store has been continued.
    * @throws The error that keeps this worker from going on.
    */
-  async proceed(): Promise<Verdict> {
+  async proceed(): Promise<Verdict | HandBack> {
     const agenda = this.#agenda
     this.#idling.begin()
+    this.#fit.catchUp(this.#names)
+    this.#storeChanged()
     agenda.reviewAll()
     try {
       for (;;) {
         await this.#react()
-        if (this.store.failure !== undefined || this.#halt !== undefined) break
-        if (await this.#advance()) continue
+        if (this.hasHalted) break
+        if ((await this.#advance()) || this.hasHalted) continue
+        const state = this.#state
         const hasGroups = this.#groups.size > 0 && !this.#hasLeftSteps
-        if (this.#ending !== undefined && agenda.size === 0 && !hasGroups)
-          return await this.#verdictAfter(this.#ending)
-        if (await this.#idling.wait(agenda)) return 'suspended'
+        if (state.is === 'ending' && agenda.size === 0 && !hasGroups)
+          return await this.#verdictAfter(state)
+        const limitMs = Math.min(this.#haltIfStuck(), this.#haltIfStopping())
+        if (this.hasHalted || !(await this.#idling.wait(agenda, limitMs))) continue
+        this.#fit.warnOfReplacedStep(false)
+        return 'suspended'
       }
     } catch (error) {
       this.#stopFor(error)
     }
     return this.#windDown()
+  }
+
+  get #live(): LiveState | undefined {
+    const state = this.#state
+    return state.is === 'running' || state.is === 'ending' ? state : undefined
   }
 
   /** Resolves when the function has nothing left to do. */
@@ -184,6 +216,11 @@ export class Execution implements StepHost {
     this.#readsKnown = store.readsEnded
     // No step moves between the request for a cancellation and its record.
     if (outcome !== undefined && this.#isCancelRequested) return false
+    if (this.#fit.needsCheck) {
+      // Only a function that has received all outcomes has come to all the steps that it has.
+      if (outcome !== undefined) return false
+      if (!this.#admitSteps()) return true
+    }
     this.#planMoves()
     if (agenda.nextOutcome !== outcome) return true
     if (outcome === undefined && (await this.#decide())) return true
@@ -205,29 +242,34 @@ export class Execution implements StepHost {
   }
 
   get #isCancelRequested(): boolean {
-    const { cancelRequest } = this.store.history
-    return cancelRequest !== undefined && this.#cancelReason === undefined && !this.#ending
+    const state = this.#state
+    const isUntold = state.is === 'running' && state.cancelReason === undefined
+    return isUntold && this.store.history.cancelRequest !== undefined
   }
 
   /** Tells the function of its cancellation, at the place in the history where that is noted. */
   #cancelIfDue(): boolean {
     const { history } = this.store
-    const noted = this.#cancelReason === undefined ? history.note('cancellation') : undefined
+    const state = this.#live
+    if (state === undefined || state.cancelReason !== undefined) return false
+    const noted = history.note('cancellation')
     if (noted === undefined && !this.#isCancelRequested) return false
     const reason = String(noted?.record.result ?? history.cancelRequest?.reason)
-    if (!this.deps.unwinds) {
-      this.#halt = { cancelled: reason }
-      return true
-    }
+    const { unwinds } = this.deps
+    // The code for which the run is meant may have a cleanup, even if this code has none.
+    const { needsCheck } = this.#fit
+    if (!unwinds && !needsCheck) return this.#haltWith({ cancelled: reason })
     const isNext =
       (this.#agenda.nextOutcome?.place ?? history.length) >= (noted?.place ?? history.length)
     // A function with nothing open awaits something else, and learns of it at its next step.
-    if (!isNext || (this.root.members.size === 0 && this.#ending === undefined)) return false
+    if (!isNext || (this.root.members.size === 0 && state.is === 'running')) return false
+    if (needsCheck && (noted === undefined || !unwinds) && this.#haltIfUnfit()) return true
+    if (!unwinds) return this.#haltWith({ cancelled: reason })
     const signal = history.cancelRequest?.place
     this.#see(noted ?? this.store.note('cancellation', { result: reason, signal }))
-    this.#cancelReason = reason
+    this.#state = { ...state, cancelReason: reason }
     this.root.cancel(cancellationOf(`the run was cancelled: ${reason}`))
-    const missed = noted === undefined ? this.#unreached.next : undefined
+    const missed = noted === undefined ? this.#fit.nextStored : undefined
     if (missed !== undefined)
       this.deps.env.log
         .scope('client.api')
@@ -242,12 +284,12 @@ export class Execution implements StepHost {
     const outcome = agenda.takeOutcome()
     const { step } = outcome
     const { begun } = agenda
-    if (step.isLeft) this.#close(step)
+    if (step.isLeft && !step.isInsideAttempt) this.#close(step)
     else if (await this.#settle(step, outcome)) this.#close(step)
     else agenda.review(step)
     if (!(step instanceof WaitStep && step.mayHaveWastedSignal)) return true
     await this.#react()
-    if (agenda.begun === begun && this.#ending === undefined)
+    if (agenda.begun === begun && this.#state.is === 'running')
       this.deps.adviseOnce(
         'lost wait',
         `the wait '${step.name}' of run ${this.store.message.messageId} has used a signal, although the function did not seem to await it. A wait that loses a Promise.race stays open, and uses up the next signal. Use run.race, a list of signals or timeoutMs instead`,
@@ -305,6 +347,7 @@ export class Execution implements StepHost {
           agenda.pause(step, move)
           break
         case 'leave':
+          step.outer?.running.abort(ENDED.error)
           this.#close(step)
           break
         default:
@@ -326,20 +369,31 @@ export class Execution implements StepHost {
     return true
   }
 
-  get #mayAct(): boolean {
-    return !this.store.message.isConsumerStopping && !this.#isCancelRequested
+  /** A worker that stops lets its running steps finish, and they may need their inner steps. */
+  #mayAct(step: OpenStep): boolean {
+    const isStopping = this.store.message.isConsumerStopping && !step.isInsideAttempt
+    return !isStopping && !this.#isCancelRequested && !this.hasHalted
   }
 
   /**
    * As in one process, the work of a step begins before the function goes on and changes the
-   * variables that it reads. It begins later only if the step may not be wanted after all.
+   * variables that it reads. This skips the loop, which would first have given the function all
+   * stored outcomes. So the step is left to the loop wherever it may not be wanted after all.
    */
   #startAtOnce(step: CodeStep): void {
     const { store } = this
     const { history } = store
-    if (!this.#idling.isRunning || this.#halt !== undefined || store.failure !== undefined) return
-    if (!this.#mayAct || !store.isCurrent || step.branch.isInRace) return
+    // Between deliveries, and once its delivery may be over, the worker has no right to the run.
+    if (!this.#idling.isRunning || !this.#mayAct(step) || !store.isCurrent) return
+    // Another branch may win in this very reaction, or by an outcome that is already stored.
+    if (step.branch.isInRace) return
+    // It is not known yet whether this code may continue the run.
+    if (this.#fit.needsCheck) return
+    // After a crash, a replay must come to this step again. It does so only if the outcomes and the
+    // notes that have led here are stored.
     if (store.storedLength < Math.max(this.#seen, history.notedLength)) return
+    // A stored outcome that the function has yet to receive may end the step's branch, or may be
+    // followed by the stored cancellation.
     const mayBeCancelled = step.branch !== this.root || history.note('cancellation') !== undefined
     if (mayBeCancelled && (this.isReplaying || this.#agenda.nextOutcome !== undefined)) return
     const move = this.#nextMoveOf(step)
@@ -352,7 +406,8 @@ export class Execution implements StepHost {
     const { planned } = this.#agenda
     const { store } = this
     for (const [step, { move, storedLength }] of planned) {
-      if (storedLength > store.storedLength || !this.#mayAct) return
+      if (storedLength > store.storedLength) return
+      if (!this.#mayAct(step)) continue
       if (!store.isCurrent) return void store.read()
       planned.delete(step)
       void this.#act(step, move.act)
@@ -372,41 +427,102 @@ export class Execution implements StepHost {
   }
 
   #record(step: OpenStep, change: StepChange | undefined, isOfAct = false): void {
-    const { after, kind, name } = step
+    if (this.#state.is === 'over') return
+    const { after, kind, name, unasked } = step
     const is_inserted = step.isInserted || undefined
-    const placed = change && this.store.append({ ...change, name, kind, after, is_inserted })
+    const inside = step.outer?.step.name
+    const placed =
+      change && this.store.append({ ...change, name, kind, after, is_inserted, unasked, inside })
     if (placed !== undefined && step.latest !== placed)
       this.halt(`the record of step '${name}' was not found again: rename the step`)
     this.#agenda.review(step, isOfAct || this.#agenda.size <= FEW_STEPS)
   }
 
   #stopFor(error: unknown): void {
-    if (error instanceof WorkflowDefinitionError) this.#halt ??= { error }
+    if (error instanceof WorkflowDefinitionError) this.#haltWith({ error })
     else this.store.fail(error)
   }
 
-  /** Lets the acting steps end. If the worker still has the run, their results are stored. */
-  async #windDown(): Promise<Verdict> {
-    const { acting } = this.#agenda
-    const { store } = this
+  readonly #storeChanged = (): void => {
+    if (this.store.failure !== undefined) this.#haltWith(this.store.failure)
+    this.#idling.wake()
+  }
+
+  /** Only the first halt counts. */
+  #haltWith(halt: Halt): true {
+    if (!this.hasHalted) this.#state = { is: 'halting', halt }
+    return true
+  }
+
+  /** Returns false, and halts, if this code must not continue the run. */
+  #admitSteps(): boolean {
+    const agenda = this.#agenda
+    // A function with nothing open awaits something else, and may still come to its steps.
+    if ((agenda.size > 0 || this.#state.is === 'ending') && this.#haltIfUnfit()) return false
+    for (const step of agenda.unreviewed) if (step.latest === undefined) this.#fit.mark(step)
+    return true
+  }
+
+  #haltIfUnfit(): boolean {
+    const misfit = this.#fit.misfit(this.#agenda.steps)
+    if (misfit !== undefined) return this.#haltWith({ handBack: misfit })
+    this.#fit.confirm()
+    return false
+  }
+
+  /**
+   * Ends a cancelled run whose function has no step that could tell it so, or that it could clean
+   * up with. Returns after how many milliseconds to ask again.
+   */
+  #haltIfStuck(): number {
+    const cancelled = this.#live?.cancelReason ?? this.store.history.cancelRequest?.reason
+    if (cancelled === undefined || this.#agenda.size > 0) return NEVER
+    const leftMs = STUCK_MS - this.#idling.idleMs
+    if (leftMs > 0 || (this.#fit.needsCheck && this.#haltIfUnfit())) return leftMs
+    this.deps.env.log
+      .scope('client.api')
+      .warn(
+        `run ${this.store.message.messageId} is cancelled without the rest of its cleanup, because its function has awaited something that is not a step for ${STUCK_MS / 1000} s. Move that work into run.step`,
+      )
+    this.#haltWith({ cancelled })
+    return 0
+  }
+
+  /**
+   * A run cannot be suspended inside a step. So if the worker stops while the running steps only
+   * wait for inner steps that pause, they are aborted, and another worker repeats them. Returns
+   * after how many milliseconds to ask again.
+   */
+  #haltIfStopping(): number {
+    const agenda = this.#agenda
+    if (agenda.acting.size === 0 || !this.#names.hasInnerSteps) return NEVER
+    const waiting = new Set<OpenStep>()
+    for (const paused of agenda.pausedSteps)
+      for (let { outer } = paused; outer !== undefined; outer = outer.step.outer)
+        waiting.add(outer.step)
+    if (![...agenda.acting].every((step) => waiting.has(step))) return NEVER
+    const isLong = agenda.pauses().until - this.store.now() > INNER_PAUSE_SECONDS_MAX
+    if (isLong && this.store.message.isConsumerStopping) this.#haltWith({ handBack: 'stopping' })
+    return STOP_CHECK_MS
+  }
+
+  async #windDown(): Promise<Halt> {
+    const { halt } = this.#state as Extract<ExecutionState, { readonly is: 'halting' }>
     this.root.isClosed = true
-    while (acting.size > 0) {
-      const reason =
-        store.failure?.error ??
-        (this.#halt && 'cancelled' in this.#halt && new CancelledError(this.#halt.cancelled))
-      const isForced = this.deps.unwinds && reason instanceof JobCancelledError
-      if (reason) for (const step of acting) step.abort(reason, isForced)
-      await this.#idling.changed()
-    }
+    await windDown(this, halt, this.#agenda.acting, this.#idling)
+    this.#state = { is: 'over' }
     this.#idling.finish()
     this.#rejections.end()
-    await store.flush()
-    return this.#halt as Verdict
+    await this.store.flush()
+    // What is a mistake in this code may be none in the code for which the run is meant.
+    const misfit = 'error' in halt && this.#fit.needsCheck ? this.#fit.misfit([]) : undefined
+    return misfit === undefined ? halt : { handBack: misfit }
   }
 
   #end(ending: Ending): void {
     const { root } = this
-    this.#ending = ending
+    if (this.#state.is !== 'running') return
+    this.#state = { ...this.#state, is: 'ending', ending }
     root.hasEnded = true
     this.#idling.noteActivity()
     if (!this.deps.unwinds) {
@@ -431,16 +547,20 @@ export class Execution implements StepHost {
   }
 
   get #isFailing(): boolean {
-    return this.#ending !== undefined && 'error' in this.#ending
+    return this.#state.is === 'ending' && 'error' in this.#state.ending
   }
 
   /** An error outranks a cancellation, because it may mean that the cleanup is not complete. */
-  async #verdictAfter(ending: Ending): Promise<Verdict> {
+  async #verdictAfter({
+    cancelReason: cancelled,
+    ending,
+  }: LiveState & { readonly is: 'ending' }): Promise<RunEnd> {
     this.#idling.finish()
     await this.#idling.nextTurn()
     this.root.isClosed = true
+    this.#state = { is: 'over' }
+    this.#fit.warnOfReplacedStep(cancelled === undefined && 'result' in ending)
     const unhandled = this.#rejections.end()
-    const cancelled = this.#cancelReason
     if ('error' in ending && !(cancelled !== undefined && isCancellation(ending.error)))
       return ending
     for (const error of unhandled) return { error }
@@ -452,10 +572,12 @@ export class Execution implements StepHost {
     this.#idling.noteActivity()
   }
 
-  /** Nothing begins after the run has ended. Code in another closed branch gets an error. */
+  /** Nothing begins after the run has ended. The work of a step, and code in another closed branch, get an error. */
   #refused({ cancellation, isClosed }: Branch): Promise<never> {
     const { promise, reject } = Promise.withResolvers<never>()
     promise.catch(() => {})
+    if (this.root.isClosed && !this.hasHalted)
+      OuterAttempt.current(this)?.running.abort(ENDED.error)
     if (!isClosed || this.root.isClosed) return promise
     reject(cancellation?.error)
     this.deps.adviseOnce(

@@ -56,8 +56,19 @@ export class History {
   /** The signals that no step has used, by name, oldest first. */
   readonly #unused = new Map<string, Set<PlacedSignal>>()
   readonly #used = new Set<number>()
-  /** The number of records. */
-  length = 0
+  readonly records: PlacedRecord[] = []
+  /** The latest noted answer of `patched` for each change. */
+  readonly answers = new Map<string, boolean>()
+  /** The first note of each change that the function itself has asked for. */
+  readonly changes = new Map<string, PlacedRecord>()
+  /** The changes among those under which a worker has begun a step without asking for them. */
+  readonly unasked = new Set<string>()
+  /** When the first of the workers handed the run back that have done so since its last step. */
+  handedBackAt: number | undefined
+  /** The number of records at the latest loss of a delivery, or -1. */
+  #lostAt = -1
+  /** The number of records at the latest retry, or -1 if no step can have been running then. */
+  #retriedAt: number
   /** The number of records up to the latest note. */
   notedLength = 0
   /** The size of all records and signals. */
@@ -75,6 +86,20 @@ export class History {
 
   constructor(retryKey: string | undefined) {
     this.retryKey = retryKey
+    this.#retriedAt = retryKey === undefined ? -1 : 0
+  }
+
+  /** The number of records. */
+  get length(): number {
+    return this.records.length
+  }
+
+  /**
+   * The number of records that the run had when a delivery last ended in a way that may have left a
+   * step without a record, or -1.
+   */
+  get interruptedAt(): number {
+    return Math.max(this.#lostAt, this.#retriedAt)
   }
 
   /** The number of steps that have a record. */
@@ -171,7 +196,9 @@ export class History {
   }
 
   #add(record: StepRecord): PlacedRecord {
-    const placed = { record, place: this.length++ }
+    const placed = { record, place: this.length }
+    this.records.push(placed)
+    this.#noteVersions(placed)
     if (record.note !== undefined) this.#notes.set(record.name, placed)
     else if (record.followed_by === undefined) this.#latest.set(record.name, placed)
     if (record.note !== undefined) this.notedLength = this.length
@@ -181,5 +208,21 @@ export class History {
     if (record.retry !== this.retryKey)
       this.#seenBeforeRetry = Math.max(this.#seenBeforeRetry, record.after)
     return placed
+  }
+
+  /** Keeps what history-fit.ts needs to know. */
+  #noteVersions(placed: PlacedRecord): void {
+    const { at, generation, inside, name, note, retry, unasked } = placed.record
+    if (note === 'patch' || note === 'unpatched') {
+      const change = name.slice(noteName(note, '').length)
+      this.answers.set(change, note === 'patch')
+      if (inside === undefined && !this.changes.has(change)) this.changes.set(change, placed)
+    }
+    if (unasked !== undefined) for (const change of unasked) this.unasked.add(change)
+    if (note === 'unfit') this.handedBackAt = at
+    else if (note === undefined) this.handedBackAt = undefined
+    if (note === 'trial' || note === 'interrupted') this.#lostAt = placed.place
+    if (retry !== this.retryKey) this.#retriedAt = note === 'thrown' ? -1 : this.length
+    else if (note === 'start' && generation !== undefined) this.#retriedAt = -1
   }
 }

@@ -51,6 +51,11 @@ export class Idling {
     return this.#state === 'running'
   }
 
+  /** For how long the function has done nothing in this delivery. */
+  get idleMs(): number {
+    return this.#deps.env.clock.monotonic() - this.#activeMs
+  }
+
   begin(): void {
     this.#state = 'running'
     this.#begunMs = this.#deps.env.clock.monotonic()
@@ -80,8 +85,11 @@ export class Idling {
     this.wake()
   }
 
-  /** Waits for the next reason to act. Resolves with true if the run has been suspended instead. */
-  async wait(agenda: Agenda): Promise<boolean> {
+  /**
+   * Waits for the next reason to act, but at most `limitMs`. Resolves with true if the run has been
+   * suspended instead.
+   */
+  async wait(agenda: Agenda, limitMs: number): Promise<boolean> {
     const store = this.#store
     // Whatever woke the execution may have come after it had looked.
     if (this.#isWoken) return this.changed()
@@ -101,7 +109,7 @@ export class Idling {
     const watchMs =
       this.#wantsWatching || pauses.wantsSignal ? this.#begunMs + WATCHED_AFTER_MS - nowMs : NEVER
     if (watchMs <= 0) store.message.watch()
-    return this.changed(Math.min(NEVER, ...[readMs, watchMs, lingerMs].filter((ms) => ms > 0)))
+    return this.changed(Math.min(limitMs, ...[readMs, watchMs, lingerMs].filter((ms) => ms > 0)))
   }
 
   async changed(limitMs: number = NEVER): Promise<false> {

@@ -2,7 +2,7 @@
  * Lets the attempts of a step begin only with a permit of its limit. A step that gets none stores
  * its ticket, and waits for the limit's signal as it would for any other, without a worker.
  */
-import { defined, describeThrown, unlessAborted } from '../../base/index.ts'
+import { defined, describeThrown, hash64, unlessAborted } from '../../base/index.ts'
 import {
   JOB_RELAY_PREFIX,
   type LimitAnswer,
@@ -23,6 +23,11 @@ import { WorkflowDefinitionError } from './workflow-errors.ts'
  */
 const IN_LINE = { min: 60, max: 900 }
 const UNANSWERED = { min: 0.5, max: 30 }
+/**
+ * When a limit without numbers ends its pause, it calls all waiting steps at once. They come over
+ * this many seconds, which is less than the time for which the limit keeps their places.
+ */
+const RESUME_SECONDS = 2.5
 
 type Attempt = (permit: Permit) => Promise<StepChange | undefined>
 
@@ -42,9 +47,15 @@ export class LimitGate {
   nextMove(waiting: StepRecord | undefined, attempt: Attempt): Move {
     const { history, readAt } = this.#host.store
     const wait = waiting?.limit
-    const signal = wait && history.unusedSignal(JOB_RELAY_PREFIX + wait.ticket)?.place
+    const call = wait && history.unusedSignal(JOB_RELAY_PREFIX + wait.ticket)
+    const signal = call?.place
     if (wait?.name === this.#limit.name && signal === undefined && readAt < wait.ask_at)
       return { to: 'pause', until: wait.ask_at, wantsSignal: true }
+    const isUnmetered = (this.#limit.perSecond ?? this.#limit.concurrency) === undefined
+    if (call !== undefined && wait?.trouble === 'paused' && isUnmetered) {
+      const until = call.at + (RESUME_SECONDS * hash64(wait.ticket)[0]) / 2 ** 32
+      if (readAt < until) return { to: 'pause', until }
+    }
     const act = async () => {
       const change = await this.#pass(waiting, attempt)
       return change && { ...change, signal }
@@ -97,7 +108,7 @@ export class LimitGate {
       ...(answer?.isPaused && { trouble: 'paused' as const }),
       ...(!isInLine && { trouble: 'unreachable' as const }),
     }
-    return { state: 'waiting', started_at, limit }
+    return { state: 'waiting', started_at, limit, postponed: waiting?.postponed }
   }
 
   /** Resolves with undefined if the limit cannot be reached. */

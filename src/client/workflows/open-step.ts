@@ -8,7 +8,7 @@ import type { ValueWarnings } from '../value-warnings.ts'
 import type { Branch, Cancellation, Member } from './branches.ts'
 import type { PlacedRecord } from './history.ts'
 import type { RunStore } from './run-store.ts'
-import type { RunningAttempts } from './running-attempts.ts'
+import type { RunningAttempt, RunningAttempts } from './running-attempts.ts'
 import type { StepOptions } from './workflow-api.ts'
 import { StepFailedError } from './workflow-errors.ts'
 
@@ -33,6 +33,8 @@ export interface RunDeps {
   readonly attempts: RunningAttempts
   /** The scope of each delivery, by its message. It is empty if the call graph is off. */
   readonly scopes: WeakMap<object, WorkScope | undefined>
+  /** The changes for which the code of this worker has asked in any run. */
+  readonly knownChanges: Set<string>
   report(error: unknown, runId: string): void
   /** Logs a piece of advice, unless this worker has already given advice on that topic. */
   adviseOnce(topic: string, text: string): void
@@ -42,6 +44,8 @@ export interface RunDeps {
 export interface StepHost {
   readonly deps: RunDeps
   readonly store: RunStore
+  /** Whether the execution has halted, so that the error of an attempt says nothing. */
+  readonly hasHalted: boolean
   /** The step must be asked for its next move again. */
   review(step: OpenStep): void
   /** A running step needs to know at once if the run is cancelled. */
@@ -73,7 +77,18 @@ export type StepWait = Pick<RunWait, 'kind' | 'names'>
 
 export const NEVER = Number.POSITIVE_INFINITY
 
+export const ABORT_GRACE_MS = 3_000
+
+/** The attempt whose work has begun a step. See outer-attempt.ts. */
+interface Outer {
+  readonly step: OpenStep
+  readonly running: RunningAttempt
+  readonly heldLimits: readonly string[]
+  take(name: string): boolean
+}
+
 export interface StepInit {
+  readonly outer: Outer | undefined
   readonly host: StepHost
   readonly branch: Branch
   readonly name: string
@@ -86,10 +101,15 @@ export abstract class OpenStep implements Member {
   /** It is the stored form of the name, in which half of a surrogate pair is replaced. */
   readonly name: string
   readonly kind: StepKind
+  /** It changes if a later attempt of the outer step asks for this step while it is open. */
+  outer: Outer | undefined
   /** The `after` of its records. The execution sets it. */
   after = 0
-  /** The `is_inserted` of its records. The execution sets it. */
+  /** The `is_inserted` and `unasked` of its records. history-fit.ts sets them. */
   isInserted = false
+  unasked: readonly string[] | undefined
+  /** Whether other versions of the code must be able to see that its first attempt has begun. */
+  storesBeginning = false
   /** Once it is set, the step ends as soon as it can, and rejects whatever its outcome is. */
   cancellation: Cancellation | undefined
   /** Set if the function has ended without cancelling the step. */
@@ -102,7 +122,8 @@ export abstract class OpenStep implements Member {
   protected time: () => number | undefined
   readonly #settled = Promise.withResolvers<unknown>()
 
-  constructor({ branch, host, kind, name }: StepInit) {
+  constructor({ branch, host, kind, name, outer }: StepInit) {
+    this.outer = outer
     this.host = host
     this.branch = branch
     this.name = name.toWellFormed()
@@ -119,6 +140,20 @@ export abstract class OpenStep implements Member {
 
   /** Lets the step's job begin, if it waits for a slot that this run or an ancestor may have. */
   async shareSlot(): Promise<void> {}
+
+  /** Whether the work of another step has begun it, and is still running. */
+  get isInsideAttempt(): boolean {
+    return this.outer?.running.isOver === false
+  }
+
+  /** How long the run waits for the step's act once that has been aborted. */
+  get graceMs(): number {
+    return ABORT_GRACE_MS
+  }
+
+  get outcome(): Promise<unknown> {
+    return this.#settled.promise
+  }
 
   /** What the step waits for while it pauses. */
   get awaited(): StepWait {
@@ -148,7 +183,7 @@ export abstract class OpenStep implements Member {
   }
 
   /**
-   * This worker has lost the run.
+   * The execution has halted.
    * @param _isForced Whether work that outlasts its grace is given up.
    */
   abort(_reason: unknown, _isForced: boolean): void {}

@@ -15,7 +15,8 @@ export async function inputOf(deps: InputDeps, store: RunStore): Promise<unknown
   const { client, unwinds, workflow } = deps
   const { history, message } = store
   const hasBegun = history.size > 0 || history.start !== undefined
-  if (hasBegun) return storedInputOf(deps, history, message.payload)
+  // The function may change its input, and may be called again with other answers of `patched`.
+  if (hasBegun) return storedInputOf(deps, history, copyOf(message.payload))
   store.keepInput()
   const { validated, value } = (await client.checks?.startInput(workflow, message.payload)) ?? {
     value: message.payload,
@@ -56,6 +57,10 @@ export async function nextStart(
   throw new WorkflowDefinitionError(
     `the input of continueAsNew has ${length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}: pass a reference to the data instead`,
   )
+}
+
+function copyOf(json: unknown): unknown {
+  return typeof json === 'object' ? structuredClone(json) : json
 }
 
 /** A run can do without the validated form of a large input. */

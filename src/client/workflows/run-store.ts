@@ -180,6 +180,12 @@ export class RunStore {
     return this.#requests.suspend(this.history.signalCount, wakeAt, wait)
   }
 
+  /** Suspends the run until this time, whichever signals it has. */
+  async handBack(wakeAt: number, wait?: RunWait): Promise<void> {
+    await this.flush()
+    await this.#requests.suspend(JOB_PLACE_MAX, wakeAt, wait)
+  }
+
   /** Replaces the history with the start of the next generation, and hands the run back. */
   async restart(start: RunStart): Promise<void> {
     await this.flush()

@@ -7,10 +7,10 @@ import { MUST_EXIST } from '../queue/job-handle.ts'
 import type { Branch } from './branches.ts'
 import { CodeStep } from './code-step.ts'
 import type { Execution } from './execution.ts'
-import { noteName } from './history.ts'
 import { JobStep } from './job-step.ts'
 import { laneHeaders } from './lanes.ts'
 import { NEVER, type OpenStep, type StepInit } from './open-step.ts'
+import { OuterAttempt } from './outer-attempt.ts'
 import { NowStep, SleepStep, UuidStep } from './time-steps.ts'
 import { WaitStep } from './wait-step.ts'
 import type {
@@ -28,8 +28,6 @@ type Define = (branch: Run) => unknown
 
 /** What the objects of all branches of one execution share. */
 export interface RunState {
-  /** The answers of `patched`, which must stay the same at each place that asks. */
-  readonly patches: Map<string, boolean>
   continuation?: NextGeneration
 }
 
@@ -166,14 +164,7 @@ export class Run {
 
   readonly patched = (change: string): boolean => {
     checkName('the name of a change', change)
-    const { isBehind, root, store } = this.#execution
-    const name = change.toWellFormed()
-    const isNoted = store.history.note('patch', name) !== undefined
-    const isPatched = this.#state.patches.get(name) ?? (isNoted || !isBehind)
-    this.#state.patches.set(name, isPatched)
-    if (isPatched && !isNoted && !root.isClosed)
-      store.note('patch', { name: noteName('patch', name) })
-    return isPatched
+    return this.#execution.patched(change.toWellFormed())
   }
 
   readonly continueAsNew = (input: unknown): Continuation => {
@@ -189,12 +180,16 @@ export class Run {
 
   #begin(name: string, kind: StepKind, create: (init: StepInit) => OpenStep): Promise<unknown> {
     const host = this.#execution
-    if (typeof name === 'string' && name !== '' && name.length <= NAME_CHARACTERS_MAX)
-      return host.begin(create({ host, branch: this.#branch, name, kind }))
-    host.halt(
-      `a step needs a name of 1 to ${NAME_CHARACTERS_MAX} characters before its other arguments: correct the call`,
-    )
-    return new Promise(() => {})
+    const outer = OuterAttempt.current(host)
+    const begin = () => {
+      if (typeof name === 'string' && name !== '' && name.length <= NAME_CHARACTERS_MAX)
+        return host.begin(create({ host, branch: this.#branch, name, kind, outer }))
+      host.halt(
+        `a step needs a name of 1 to ${NAME_CHARACTERS_MAX} characters before its other arguments: correct the call`,
+      )
+      return new Promise(() => {})
+    }
+    return outer?.guard(begin) ?? begin()
   }
 
   #beginGroup(given: readonly (readonly [string, Define])[], isShield: boolean): Promise<unknown> {
@@ -202,11 +197,18 @@ export class Run {
       ([name, define]) =>
         [name, (branch: Branch) => define(new Run(this.#execution, branch, this.#state))] as const,
     )
-    return this.#execution.beginGroup({ parent: this.#branch, defines, isShield })
+    const begin = () => this.#execution.beginGroup({ parent: this.#branch, defines, isShield })
+    return OuterAttempt.current(this.#execution)?.guard(begin) ?? begin()
   }
 
   #withDefaults(given: StepOptions): StepOptions {
-    return { ...this.#execution.deps.defaults, ...defined(given) }
+    const options = { ...this.#execution.deps.defaults, ...defined(given) }
+    const { concurrency, perSecond } = options.limit ?? {}
+    // A default limit without numbers can only pause, and a cleanup must not wait for a provider that
+    // it may not even call. If it does call it, it is told to wait by itself.
+    const skipsLimit =
+      this.#branch.isCleaningUp && (given.limit ?? concurrency ?? perSecond) === undefined
+    return skipsLimit ? { ...options, limit: undefined } : options
   }
 }
 

@@ -47,6 +47,10 @@ export class RunningAttempt {
     return this.#controller.signal
   }
 
+  get isOver(): boolean {
+    return this.#isOver
+  }
+
   /** Resolves when the code has ended, or has been given up. */
   get over(): Promise<void> {
     return this.#over.promise

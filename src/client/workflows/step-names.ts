@@ -6,14 +6,32 @@ import type { OpenStep } from './open-step.ts'
 export class StepNames {
   readonly #history: History
   readonly #names = new Set<string>()
+  /** The latest of each of the steps that have begun inside another one. */
+  readonly #inner = new Map<string, OpenStep>()
 
   constructor(history: History) {
     this.#history = history
   }
 
+  get hasInnerSteps(): boolean {
+    return this.#inner.size > 0
+  }
+
+  has(name: string): boolean {
+    return this.#names.has(name)
+  }
+
+  /** Returns the same step as it was begun by an earlier attempt of its outer step. */
+  earlier({ name, outer }: OpenStep): OpenStep | undefined {
+    if (outer === undefined || !outer.take(name)) return undefined
+    const earlier = this.#inner.get(name)
+    return earlier?.outer?.step.name === outer.step.name ? earlier : undefined
+  }
+
   /** Takes the step's name, or returns why the step cannot begin. */
-  take({ kind, latest, name }: OpenStep): string | undefined {
-    if (this.#names.has(name))
+  take(step: OpenStep, earlier: OpenStep | undefined): string | undefined {
+    const { kind, latest, name } = step
+    if (earlier === undefined && this.#names.has(name))
       return `the run has two steps named '${name}': give each its own name, such as '${name}-2'${kind === 'wait' ? " in the option 'step'" : ''}`
     const stored = latest?.record.kind
     if (stored !== undefined && !isSameKind(stored, kind))
@@ -23,6 +41,7 @@ export class StepNames {
     if (stored === undefined && isFull)
       return `step '${name}' exceeds the limit of ${JOB_STEPS_MAX} steps or ${HISTORY_CHARACTERS_MAX} stored characters for one run: continue with run.continueAsNew before that`
     this.#names.add(name)
+    if (step.outer !== undefined) this.#inner.set(name, step)
     return undefined
   }
 }

@@ -48,7 +48,7 @@ export class Trials {
       if (isTried) {
         store.note('trial')
         await store.flush()
-      }
+      } else if (message.attempt > 1) store.note('interrupted')
       return await work()
     } catch (error) {
       // The delivery has failed, but its process lives.

@@ -3,28 +3,46 @@
  * a step that was inserted before the place where the run had stopped from one that comes after it.
  */
 import type { StepRecord } from '../../wire/browser.ts'
+import type { PlacedRecord } from './history.ts'
 
 export class UnreachedSteps {
-  /** The `after` of each step, by its name. */
-  readonly #afters: Map<string, number>
-  /** Steps that had begun before this place have been passed, so a deploy has removed them. */
-  #passed = 0
-
-  constructor(stored: readonly StepRecord[]) {
-    this.#afters = new Map(stored.map(({ after, name }) => [name, after]))
-  }
+  /** The latest records of the steps that the function may still come to, by name. */
+  readonly #ahead = new Map<string, PlacedRecord>()
+  readonly #passed = new Map<string, PlacedRecord>()
+  /** Steps that had begun before this place have been passed, so this code lacks them. */
+  #passedPlace = 0
 
   /** The name of a stored step that the function may still come to. */
   get next(): string | undefined {
-    for (const [name, after] of this.#afters) {
-      if (after >= this.#passed) return name
-      this.#afters.delete(name)
+    for (const [name, placed] of this.#ahead) {
+      if (this.isAhead(placed)) return name
+      this.#ahead.delete(name)
+      this.#passed.set(name, placed)
     }
     return undefined
   }
 
-  reach({ after, is_inserted: isInserted, name }: StepRecord): void {
-    this.#afters.delete(name)
-    if (isInserted !== true) this.#passed = Math.max(this.#passed, after)
+  get size(): number {
+    return this.#ahead.size + this.#passed.size
+  }
+
+  all(): PlacedRecord[] {
+    return [...this.#passed.values(), ...this.#ahead.values()]
+  }
+
+  isAhead({ record }: PlacedRecord): boolean {
+    return record.after >= this.#passedPlace
+  }
+
+  add(placed: PlacedRecord): void {
+    this.#passed.delete(placed.record.name)
+    this.#ahead.set(placed.record.name, placed)
+  }
+
+  reach({ after, inside, is_inserted: isInserted, name }: StepRecord): void {
+    this.#ahead.delete(name)
+    this.#passed.delete(name)
+    if (isInserted !== true && inside === undefined)
+      this.#passedPlace = Math.max(this.#passedPlace, after)
   }
 }

@@ -18,8 +18,12 @@ import { SPARE_RECEIVES, SpareReceives } from '../queue/spare-receives.ts'
 import { conclude } from './conclusion.ts'
 import { handleEndedRun } from './ended-runs.ts'
 import { Execution, type Verdict } from './execution.ts'
+import type { HandBack } from './execution-state.ts'
+import { handBack } from './hand-back.ts'
 import { HISTORY_CHARACTERS_MAX } from './history.ts'
+import type { Misfit } from './history-fit.ts'
 import type { RunClient, RunDeps } from './open-step.ts'
+import type { Reading } from './patch-answers.ts'
 import { Run, type RunState, UNRETURNED } from './run.ts'
 import { inputOf } from './run-input.ts'
 import { RunStore } from './run-store.ts'
@@ -81,6 +85,7 @@ export class Worker implements WorkflowWorker {
       hasExactTypes: Boolean(options.exactTypes),
       attempts: new RunningAttempts(deps.env.timers),
       scopes: new WeakMap(),
+      knownChanges: new Set(),
       report: (error, runId) => this.#report(error, runId),
       adviseOnce: (topic, text) => this.#adviseOnce(topic, text),
     }
@@ -190,21 +195,46 @@ export class Worker implements WorkflowWorker {
     const candidate = this.#kept.get(id)
     this.#kept.delete(id)
     const kept = (await candidate?.store.continueWith(message)) ? candidate : undefined
-    const store = kept?.store ?? new RunStore(this.#deps.env, message, this.#deps.client.release)
-    if (kept === undefined) await store.load()
+    const store = kept?.store ?? (await this.#load(message))
     return this.#deps.trials.run(store, async () => {
-      const execution = kept ?? (await this.#start(store))
-      const verdict = await execution.proceed()
-      if (verdict !== 'suspended') return conclude(this.#deps, store, verdict)
-      if (this.#deliveries.get(id) === message) this.#keep(id, execution)
-      return verdict
+      const execution = kept ?? (await this.#start(store, { is: 'first' }))
+      const end = await execution.proceed()
+      if (end === 'suspended' && this.#deliveries.get(id) === message) this.#keep(id, execution)
+      const misfit = misfitIn(end)
+      return misfit === undefined ? this.#finish(store, end) : this.#reread(execution, misfit)
     })
   }
 
-  async #start(store: RunStore): Promise<Execution> {
+  /** Replays the run with other answers of `patched`, and hands it back if none of them fits. */
+  async #reread(first: Execution, misfit: Misfit): Promise<Verdict> {
+    let { store } = first
+    const last: Reading[] = misfit.kind === 'reading' ? [{ is: 'final' }] : []
+    for (const reading of [...first.trials(), ...last]) {
+      // The function may have changed the stored results in the previous copy of the history.
+      store = await this.#load(store.message)
+      const end = await (await this.#start(store, reading)).proceed()
+      if (reading.is === 'final' || misfitIn(end) === undefined) return this.#finish(store, end)
+    }
+    return this.#finish(store, { handBack: misfit })
+  }
+
+  async #finish(store: RunStore, end: Verdict | HandBack): Promise<Verdict> {
+    if (end === 'suspended') return end
+    if (!('handBack' in end)) return conclude(this.#deps, store, end)
+    await handBack(this.#deps, store, end)
+    return 'suspended'
+  }
+
+  async #load(message: JobMessage<unknown>): Promise<RunStore> {
+    const store = new RunStore(this.#deps.env, message, this.#deps.client.release)
+    await store.load()
+    return store
+  }
+
+  async #start(store: RunStore, reading: Reading): Promise<Execution> {
     const input = await inputOf(this.#deps, store)
-    const execution = new Execution(this.#deps, store)
-    const state: RunState = { patches: new Map() }
+    const execution = new Execution(this.#deps, store, reading)
+    const state: RunState = {}
     execution.start(async () => {
       const result = await this.#define(new Run(execution, execution.root, state), input)
       if (state.continuation !== undefined && result !== state.continuation)
@@ -247,6 +277,11 @@ export class Worker implements WorkflowWorker {
     else if (runId !== undefined) log.error(`workflow ${workflow} failed on run ${runId}`, error)
     else log.error(`workflow ${workflow}: ${describeThrown(error).message}`)
   }
+}
+
+function misfitIn(end: Verdict | HandBack): Misfit | undefined {
+  const why = end !== 'suspended' && 'handBack' in end ? end.handBack : undefined
+  return why === 'stopping' ? undefined : why
 }
 
 const OLD_NODE =

@@ -32,7 +32,10 @@ import type { QueueOptions } from '../queue/management-api.ts'
 import type { StartOptions, Workflows } from './start-api.ts'
 
 export interface StepOptions {
-  /** How often the step is tried again after it has thrown. Default 3. */
+  /**
+   * How often the step is tried again after it has thrown. Default 3. An error with `Retry-After`
+   * and the status 429, 503 or 529 uses no retry, unless this is 0.
+   */
   readonly retries?: number | undefined
   /**
    * Returns the delay in milliseconds after a failed attempt, or false to give up at once. By
@@ -50,7 +53,7 @@ export interface StepOptions {
   readonly abortGraceMs?: number | undefined
   /**
    * Each attempt first waits for its turn under this limit, which the whole cluster shares. If an
-   * attempt throws an error with the status 429 and `Retry-After`, the limit pauses for that time.
+   * attempt throws an error with `Retry-After`, the limit pauses for that time.
    */
   readonly limit?: StepLimit | undefined
 }
@@ -202,8 +205,8 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
   /** A step that stores a random UUID. */
   uuid(name: string): Promise<string>
   /**
-   * Returns false if the run had already passed this place on code without this call, and
-   * otherwise true. The answer for a change stays the same for the rest of the run.
+   * Returns false if the run may already have passed this place on code without this call, and
+   * otherwise true. All the steps of a run belong to the same side of a change.
    */
   patched(change: string): boolean
   /**

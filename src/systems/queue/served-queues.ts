@@ -8,6 +8,7 @@ import type { NodeStorage, SharedStorage, Storage } from '../../storage/index.ts
 import { PolledLevels } from '../../telemetry/index.ts'
 import type { QueueConfig, QueueSendResult, ResourceReading } from '../../wire/index.ts'
 import type { SystemFunction, SystemHost, SystemMeter } from '../contract/index.ts'
+import { BlockedRuns } from './diagnosis/blocked-runs.ts'
 import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
 import { queueLevels } from './diagnosis/open-levels.ts'
@@ -55,6 +56,7 @@ export class ServedQueues implements QueueApi {
   readonly claims: Claims | undefined
   readonly #jobs: NodeJobs
   readonly #limits: NodeLimits
+  readonly #blockedRuns: BlockedRuns
   readonly #warnings: CreationWarnings
   /** Set by `join`. */
   #joined: JoinedQueues | undefined
@@ -70,6 +72,7 @@ export class ServedQueues implements QueueApi {
     const claims = isShared ? undefined : new Claims(env, () => this.storage())
     this.#host = host
     this.claims = claims
+    this.#blockedRuns = new BlockedRuns(env.clock)
     this.#warnings = new CreationWarnings(env.log.scope('queue.manager'))
     this.meter =
       events &&
@@ -179,7 +182,8 @@ export class ServedQueues implements QueueApi {
     this.#limits.start(this.registry)
     if (events === undefined) return
     const claims = this.local ? undefined : (storage() as SharedStorage).shared.openWork.claims
-    this.#levels = work && new PolledLevels(env, work, queueLevels(this.registry, claims))
+    this.#levels =
+      work && new PolledLevels(env, work, queueLevels(this.registry, claims, this.#blockedRuns))
     this.#watch = new ConsumerWatch({
       clock: env.clock,
       timers: env.timers,
@@ -211,6 +215,7 @@ export class ServedQueues implements QueueApi {
       held_queues: this.merging?.held() ?? [],
       returned_queues: returnedQueues(queues, this.claims),
       ...this.#limits.facts,
+      ...this.#blockedRuns.facts(),
     }
   }
 

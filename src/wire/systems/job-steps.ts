@@ -60,7 +60,8 @@ export type StepKind = 'step' | 'call' | 'job' | 'sleep' | 'wait'
 
 /**
  * A step is `waiting` for a time, a signal, a job or its next attempt. Only a `wait` can be
- * `timed_out`. An attempt is recorded when it ends, so a running step has no record yet.
+ * `timed_out`. An attempt is recorded when it ends, so a running step has no record yet, unless
+ * it has one with `is_begun`.
  */
 export type StepState = 'waiting' | 'completed' | 'failed' | 'timed_out'
 
@@ -70,12 +71,26 @@ export type StepState = 'waiting' | 'completed' | 'failed' | 'timed_out'
  *
  * - `start`: the run has begun. Its result is a {@link RunStart}.
  * - `patch`: the run takes the new side of a change.
+ * - `unpatched`: it takes the old side. Of these two notes, the later one counts.
  * - `cancellation`: the function has been told of its cancellation at this place.
  * - `unwound`: its cleanup is over.
  * - `trial`: the run was delivered again without a reason that it knows, perhaps after a crash.
  * - `survived`: the worker has outlived such a trial.
+ * - `interrupted`: a delivery may have ended inside a step, and there is no `trial` that says so.
+ * - `thrown`: the function has thrown an error of its own, so it was inside no step.
+ * - `unfit`: a worker has handed the run back, because its code does not fit these records.
  */
-export type RunNote = 'start' | 'patch' | 'cancellation' | 'unwound' | 'trial' | 'survived'
+export type RunNote =
+  | 'start'
+  | 'patch'
+  | 'unpatched'
+  | 'cancellation'
+  | 'unwound'
+  | 'trial'
+  | 'survived'
+  | 'interrupted'
+  | 'thrown'
+  | 'unfit'
 
 export interface RunStart {
   /** How often the run has continued as a new one. */
@@ -127,6 +142,16 @@ export interface StepRecord {
   readonly is_resumed?: true | undefined
   /** Set if the step began before the function had come to all the steps that were stored. */
   readonly is_inserted?: true | undefined
+  /** Set with the state `waiting` if the record only says that the first attempt may have begun. */
+  readonly is_begun?: true | undefined
+  /** The changes that the run had taken, and for which the code that began this step did not ask. */
+  readonly unasked?: readonly string[] | undefined
+  /** The name of the step whose work has begun this step, or has asked for this change. */
+  readonly inside?: string | undefined
+  /** The attempts so far that were told to wait and have used no retry, and their total wait. */
+  readonly postponed?: { readonly count: number; readonly ms: number } | undefined
+  /** Set if the latest refusal says that the queue of `job` does not exist. */
+  readonly lacks_queue?: true | undefined
   /** How often in a row the queue of `job` has refused it. */
   readonly refusals?: number | undefined
   /** Set while the step waits for a permit. */
@@ -175,10 +200,11 @@ export interface JobHistoryPage {
 
 /** What a run waits for when it is suspended. It is shown to operators, and decides nothing. */
 export interface RunWait {
-  readonly kind: 'signal' | 'job' | 'retry' | 'timer' | 'limit'
+  /** `queue` is a queue that does not exist, and `code` is a worker whose code fits the run. */
+  readonly kind: 'signal' | 'job' | 'retry' | 'timer' | 'limit' | 'queue' | 'code'
   /**
-   * The names of the signals, of the job's queue, or of the step that is retried. For a limit, they
-   * are its name and its trouble.
+   * The names of the signals, of the job's queue, of the step that is retried, or of the change
+   * that the code must have. For a limit, they are its name and its trouble.
    */
   readonly names: readonly string[]
   /** When the wait began, in Unix seconds. */

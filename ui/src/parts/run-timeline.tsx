@@ -134,7 +134,7 @@ function Step({ axis, cluster, isOpen, step }: StepProps) {
 
 function waitText({ attempts, kind, limit, wake_at: wake }: RunStep): string {
   if (limit !== undefined) return `Waiting for limit '${limit}'`
-  if (wake === null) return 'Waiting'
+  if (wake === null) return kind === 'step' || kind === 'call' ? 'Begun' : 'Waiting'
   const when = clock(wake, now.peek(), true)
   if (attempts.length > 0) return `Next attempt at ${when}`
   return kind === 'sleep' ? `Sleeping until ${when}` : `Waiting until ${when} at the latest`

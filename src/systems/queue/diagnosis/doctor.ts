@@ -1,25 +1,32 @@
 /**
  * The doctor's rules for queues: problems within a queue (doctor-rules.ts), names that several
- * queues share (division-doctor.ts), queues whose nodes are down (absence-doctor.ts), and paused
- * limits of steps (limit-doctor.ts).
+ * queues share (division-doctor.ts), queues whose nodes are down (absence-doctor.ts), paused
+ * limits of steps (limit-doctor.ts), and runs that wait for a deploy (blocked-runs.ts).
  */
 import { doctorOf, factsOf } from '../../../telemetry/index.ts'
 import { queueFactsCheck } from '../front/counts/fact-types.ts'
 import { type AbsenceFacts, absenceFacts, absenceRules } from './absence-doctor.ts'
+import { type BlockedRunFacts, blockedRunFacts, blockedRunRules } from './blocked-runs.ts'
 import { type DivisionFacts, divisionFacts, divisionRules } from './division-doctor.ts'
 import { type QueueListFacts, queueRules } from './doctor-rules.ts'
 import { type LimitFacts, limitFacts, limitPaused, limitStalled } from './limit-doctor.ts'
 
-export interface QueueNodeFacts extends AbsenceFacts, DivisionFacts, LimitFacts, QueueListFacts {}
+export interface QueueNodeFacts
+  extends AbsenceFacts,
+    BlockedRunFacts,
+    DivisionFacts,
+    LimitFacts,
+    QueueListFacts {}
 
 const { listOf, optional, record } = factsOf
 
 export const queueDoctor = doctorOf<QueueNodeFacts>(
   record<QueueNodeFacts>({
     ...absenceFacts,
+    ...blockedRunFacts,
     ...divisionFacts,
     ...limitFacts,
     queues: optional(listOf(queueFactsCheck)),
   }),
-  [...queueRules, limitPaused, limitStalled, ...divisionRules, ...absenceRules],
+  [...queueRules, limitPaused, limitStalled, ...blockedRunRules, ...divisionRules, ...absenceRules],
 )

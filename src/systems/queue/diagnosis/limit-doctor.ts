@@ -55,7 +55,7 @@ export const limitPaused = rule({
   subjects: ({ by, queues }) => queues.map((queue) => subjects.queue(by.cluster_id, queue)),
   since: ({ since }) => since,
   summary: ({ by, name, until }) =>
-    `Limit '${name}' is paused for another ${duration(Math.max(0, until - by.wall_clock))}, because a step got a 429 with Retry-After.`,
+    `Limit '${name}' is paused for another ${duration(Math.max(0, until - by.wall_clock))}, because a step was told to wait with Retry-After.`,
   evidence: ({ queues }) => queues.map((queue) => `runs of ${queue} use this limit`),
   remedy: ({ name }) =>
     `Check your quota at the provider, or lower the limit. To end the pause now, run ${shellCommand('mpreg workflow limits --resume', name)}`,

@@ -10,6 +10,12 @@ import {
 import { JobArgumentError } from './job-errors.ts'
 
 const REASON_CHARACTERS_MAX = 200
+const LACKING_NAME_CHARACTERS_MAX = 150
+/** The words before and after the name in the reason of a wait that only a deploy can end. */
+const LACKS = {
+  code: ["a worker whose code has the change '", "'"],
+  queue: ["queue '", "', which does not exist"],
+} as const
 /** The end of the year 9999. */
 export const LATEST_SECONDS = 253_402_300_799
 
@@ -31,7 +37,23 @@ export function storedWaitOf(queue: string, given: object): StoredWait | undefin
 
 /** Folds the ids in a name, and replaces the characters that PostgreSQL cannot store in JSON. */
 export function waitName(name: string): string {
-  return foldIds(name).replaceAll('\0', '\uFFFD').toWellFormed()
+  return storable(foldIds(name))
+}
+
+/** Returns the change or the queue that a reason names as lacking, if it does. */
+export function lackIn(
+  reason: string,
+): { readonly kind: keyof typeof LACKS; readonly name: string } | undefined {
+  for (const kind of ['code', 'queue'] as const) {
+    const [before, after] = LACKS[kind]
+    if (reason.startsWith(before) && reason.endsWith(after))
+      return { kind, name: reason.slice(before.length, -after.length) }
+  }
+  return undefined
+}
+
+function storable(name: string): string {
+  return name.replaceAll('\0', '\uFFFD').toWellFormed()
 }
 
 function reasonOf(kind: RunWait['kind'], names: readonly string[]): string | undefined {
@@ -46,6 +68,10 @@ function reasonOf(kind: RunWait['kind'], names: readonly string[]): string | und
       return `a retry of step ${quoted(first)}`
     case 'limit':
       return `limit ${quoted(first)}${trouble ? `, which was ${waitName(trouble)}` : ''}`
+    case 'code':
+    case 'queue':
+      // The operator needs the exact name, so its ids are not folded.
+      return LACKS[kind].join(storable(first.slice(0, LACKING_NAME_CHARACTERS_MAX)))
     case 'timer':
       return WAIT_FOR_TIMER
     default:

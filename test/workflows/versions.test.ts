@@ -1,0 +1,415 @@
+/** Tests in virtual time what happens when two versions of a workflow meet. */
+import { describe, expect, it } from 'vitest'
+import type { WorkflowOptions, WorkflowRun, WorkflowWorker } from '../../src/index.ts'
+import { createTestFabric } from '../../src/testing.ts'
+import { setUp } from './sim-world.ts'
+
+type Effect = (name: string) => Promise<unknown>
+type Version = (run: WorkflowRun, effect: Effect, input: unknown) => unknown
+
+/** Node 0 has the queue, and the workers run on node 1. A step in `hanging` hangs once. */
+async function deployment(options: WorkflowOptions = { cancellation: 'unwind' }) {
+  const world = await setUp((index) => ({ enableDefaultQueue: index === 0 }), 2, true)
+  const { fabric } = world
+  await fabric.settle(world.node.declareQueue('workflow.order'))
+  const effects: string[] = []
+  const hanging = new Set<string>()
+  let workers: WorkflowWorker[] = []
+  async function add(version: Version) {
+    const define = (run: WorkflowRun, input: unknown) => {
+      const work = (name: string) =>
+        effects.push(name) && hanging.delete(name) && new Promise(() => {})
+      return version(run, (name) => run.step(name, () => work(name)), input)
+    }
+    const queue = { defaultVisibilityTimeoutSeconds: 5 }
+    const worker = fabric.node(1).workflow('order', define, { queue, onError() {}, ...options })
+    workers.push(worker)
+    await fabric.settle(worker.ready)
+  }
+  async function deploy(version: Version) {
+    await fabric.settle(Promise.all(workers.splice(0).map((worker) => worker.stop())))
+    await add(version)
+  }
+  async function crashTo(version: Version) {
+    workers = []
+    await fabric.restart(1)
+    await fabric.until(() => fabric.converged(), 60_000)
+    await add(version)
+  }
+  async function begin(version: Version, ...hung: string[]) {
+    for (const name of hung) hanging.add(name)
+    await deploy(version)
+    const run = await world.start('order')
+    await fabric.advance(1_000)
+    const go = async (ms = 1_000) => {
+      await fabric.settle(run.signal('go', null))
+      await fabric.advance(ms)
+    }
+    const state = async () => (await fabric.settle(run.status())).state
+    return { go, run, state, result: (ms = 120_000) => fabric.settle(run.result(), ms) }
+  }
+  const logged = (text: string) => world.warnings(1).filter((line) => line.includes(text))
+  return { ...world, add, begin, crashTo, deploy, effects, hanging, logged }
+}
+
+/** Without `isNew`, the code asks `patched`. */
+const paying =
+  (isNew?: boolean): Version =>
+  async (run, effect) => {
+    await effect('reserve')
+    await effect((isNew ?? run.patched('provider')) ? 'charge-new' : 'charge-old')
+    await run.waitFor('go')
+    await effect('ship')
+  }
+const [OLD, PATCHED, CLEANED] = [paying(false), paying(), paying(true)]
+const late =
+  (isNew?: boolean): Version =>
+  async (run, effect) => {
+    const side = (isNew ?? run.patched('provider')) ? 'new' : 'old'
+    await run.waitFor('go')
+    await effect(`charge-${side}`)
+    await run.waitFor('go', { step: 'again' })
+    await effect(`close-${side}`)
+  }
+const NEW_PATH = ['reserve', 'charge-new', 'ship']
+
+describe('a run that has taken the new side of a change', () => {
+  it('waits out a rollback without using deliveries, and the doctor names the remedy', async () => {
+    const { begin, deploy, effects, fabric, logged } = await deployment()
+    const { go, result } = await begin(PATCHED)
+    let replays = 0
+    await deploy((...args) => ++replays && OLD(...args))
+    const problems = () => fabric.problems(0).filter(({ severity }) => severity !== 'info')
+    await go(1_000)
+    expect(replays).toBeGreaterThan(5)
+    expect(problems()).toEqual([])
+    await fabric.advance(900_000)
+    expect(replays).toBeLessThan(100)
+    expect(logged('hands')).toEqual([expect.stringContaining("'provider'")])
+    expect(problems()).toMatchObject([
+      { code: 'runs_need_other_code', remedy: expect.stringContaining("run.patched('provider')") },
+    ])
+    await deploy(PATCHED)
+    await result(31_000)
+    expect(effects).toEqual(NEW_PATH)
+    await fabric.advance(120_000)
+    expect(problems()).toEqual([])
+  })
+
+  it('can be ended by force while no worker fits', async () => {
+    const { begin, deploy, fabric } = await deployment()
+    const { run, state } = await begin(PATCHED)
+    await deploy(OLD)
+    await fabric.settle(run.cancel())
+    await fabric.advance(60_000)
+    expect(await state()).toBe('suspended')
+    await fabric.settle(run.cancel('no worker fits', { force: true }))
+    expect(await state()).toBe('cancelled')
+  })
+
+  it('goes on at once when the call of patched has been removed', async () => {
+    const { begin, deploy, effects, logged } = await deployment()
+    const { go, state } = await begin(PATCHED)
+    await deploy(CLEANED)
+    await go(100)
+    expect([await state(), effects, logged('provider')]).toEqual(['completed', NEW_PATH, []])
+  })
+
+  it('executes a step that a later deploy inserts before the change', async () => {
+    const { begin, deploy, effects } = await deployment()
+    const { go, result } = await begin(PATCHED)
+    await deploy((run, effect, input) => effect('check').then(() => PATCHED(run, effect, input)))
+    await go()
+    await result(5_000)
+    expect(effects).toEqual(['reserve', 'charge-new', 'check', 'ship'])
+  })
+
+  it('executes a step directly before the change, once its worker has seen the change', async () => {
+    const { begin, deploy, effects, start } = await deployment()
+    const { go, result } = await begin(PATCHED)
+    await deploy((run, effect, input) =>
+      PATCHED(run, (name) => effect(name).then(() => name === 'reserve' && effect('check')), input),
+    )
+    await go()
+    await start('order')
+    await result(5_000)
+    expect(effects.filter((name) => name === 'check' || name === 'ship')).toHaveLength(3)
+  })
+
+  const shapes: Record<
+    string,
+    (run: WorkflowRun, effect: Effect, isNew: () => boolean) => unknown
+  > = {
+    'removes a step': async (run, effect, isNew) => {
+      if (!isNew()) await effect('old')
+      await run.waitFor('go')
+    },
+    'adds a step with a cleanup': async (run, effect, isNew) => {
+      if (isNew()) await effect('hold')
+      await run.waitFor('go')
+      if (isNew()) await effect('release')
+    },
+    'adds steps at the end': (run, effect, isNew) =>
+      isNew() && run.waitFor('go').then(() => effect('new')),
+    'replaces an error': (run, _, isNew) =>
+      isNew() ? run.waitFor('go') : Promise.reject(new Error('unsupported')),
+    'replaces a continuation': (run, _, isNew) =>
+      isNew() ? run.waitFor('go') : run.continueAsNew(null),
+    'changes the kind of a step': (run, effect, isNew) =>
+      isNew() ? run.waitFor('go') : effect('go'),
+    'is in a parallel branch': (run, effect, isNew) =>
+      Promise.all([
+        effect('first').then(() => effect(isNew() ? 'new' : 'old')),
+        effect('second').then(() => run.waitFor('go')),
+      ]),
+    'adds a timer beside a wait': (run, effect, isNew) =>
+      Promise.all([
+        run.waitFor('go'),
+        isNew() && run.sleep('nap', 20_000).then(() => effect('new')),
+      ]),
+  }
+  describe.each(Object.entries(shapes))('that %s', (_, shape) => {
+    const patched: Version = (run, effect) => shape(run, effect, () => run.patched('change'))
+    async function effectsAfter(...versions: Version[]) {
+      const { begin, deploy, effects } = await deployment()
+      const { go, result } = await begin(patched)
+      for (const version of versions) {
+        await deploy(version)
+        await go(10_000)
+      }
+      await result()
+      return effects
+    }
+
+    it('ends as on the new code, after a rollback and after the removal of patched', async () => {
+      const expected = await effectsAfter(patched)
+      const old: Version = (run, effect) => shape(run, effect, () => false)
+      expect(await effectsAfter(old, patched)).toEqual(expected)
+      expect(await effectsAfter((run, effect) => shape(run, effect, () => true))).toEqual(expected)
+    })
+  })
+
+  it('is not continued by an old worker that has kept it in memory', async () => {
+    using fabric = await createTestFabric({ nodes: 1, seed: 1 })
+    const node = fabric.node(0)
+    const sides: string[] = []
+    const loop = (isNew: boolean) => async (run: WorkflowRun) => {
+      for (let at = 0; at < 60; at++) {
+        await run.sleep(`nap-${at}`, 500)
+        const side = at >= 40 && isNew && run.patched(`change ${at}`) ? 'new' : 'old'
+        await run.step(`${side}-${at}`, () => sides.push(side))
+      }
+    }
+    for (const isNew of [false, true]) node.workflow('loop', loop(isNew))
+    await fabric.settle((await fabric.settle(node.workflows.start('loop', null))).result(), 600_000)
+    expect(sides).toHaveLength(60)
+    expect(sides).toContain('new')
+  })
+
+  it('is not retried on the old path', async () => {
+    const { begin, deploy, effects, fabric } = await deployment()
+    const { result, run } = await begin(async (run, effect) => {
+      await effect('reserve')
+      await effect(run.patched('provider') ? 'charge-new' : 'charge-old')
+      throw new Error('a mistake')
+    })
+    await deploy(OLD)
+    await fabric.settle(run.retry())
+    await fabric.settle(run.signal('go', null))
+    await fabric.advance(60_000)
+    await deploy(PATCHED)
+    await result()
+    expect(effects).toEqual(NEW_PATH)
+  })
+
+  it('is not charged by an old worker after a crash inside the new step', async () => {
+    const { begin, crashTo, deploy, effects } = await deployment()
+    const { go, result } = await begin(PATCHED, 'charge-new')
+    await crashTo(OLD)
+    await go(120_000)
+    await deploy(PATCHED)
+    await result()
+    expect(effects).toEqual(['reserve', 'charge-new', 'charge-new', 'ship'])
+  })
+
+  it('stores the beginning of the step after patched, and of no other', async () => {
+    const { begin, fabric, node } = await deployment()
+    const { go, run } = await begin(PATCHED)
+    await go()
+    const page = await fabric.settle(node.call('queue_job_history', run.queue, run.id))
+    const records = (page as { steps: string[] }).steps.flatMap((list) => JSON.parse(list))
+    expect(records.filter(({ note }) => !note).map(({ name }) => name)).toEqual([
+      ...['reserve', 'charge-new', 'charge-new'],
+      ...['go', 'go', 'ship'],
+    ])
+  })
+})
+
+describe('a change that is asked for at the top of the function', () => {
+  it.each([
+    ['old', false],
+    ['new', true],
+  ])('stays on the %s path once a worker without the call has taken that', async (side, isNew) => {
+    const { begin, deploy, effects } = await deployment()
+    const { go, result } = await begin(late())
+    await deploy(late(isNew))
+    await go()
+    await deploy(late())
+    await go()
+    await result(100)
+    expect(effects).toEqual([`charge-${side}`, `close-${side}`])
+  })
+
+  it('stays on the old path if the old worker has died inside its step', async () => {
+    const { begin, crashTo, deploy, effects } = await deployment()
+    const { go, result } = await begin(late(), 'charge-old')
+    await deploy(late(false))
+    await go()
+    await crashTo(late())
+    await go()
+    await result()
+    expect(effects).toEqual(['charge-old', 'charge-old', 'close-old'])
+  })
+
+  it('is left to a new worker if one has died inside a later step', async () => {
+    const { add, begin, crashTo, effects, fabric, logged } = await deployment()
+    const { go, result } = await begin(late(), 'charge-new')
+    await go()
+    let replays = 0
+    await crashTo((...args) => ++replays && late(false)(...args))
+    await fabric.until(() => replays > 2, 120_000)
+    await add(late())
+    await go()
+    await result()
+    expect([effects, logged('may')]).toEqual([['charge-new', 'charge-new', 'close-new'], []])
+  })
+})
+
+describe('a rolling deploy that removes patched', () => {
+  it('keeps a run on the new path that has begun without the call', async () => {
+    const { begin, deploy, effects } = await deployment()
+    const { go, result } = await begin(CLEANED)
+    await deploy(PATCHED)
+    await go()
+    await result(100)
+    expect(effects).toEqual(NEW_PATH)
+  })
+
+  it('keeps a run on the old path that a worker with the call has taken there', async () => {
+    const { begin, deploy, effects } = await deployment()
+    const { go, result } = await begin(late(true))
+    for (const version of [late(), late(true), late()]) {
+      await deploy(version)
+      await go(10_000)
+    }
+    await result()
+    expect(effects).toEqual(['charge-old', 'close-old'])
+  })
+
+  it('is not mistaken for a step that is inserted on the path of an old run', async () => {
+    const { begin, deploy, effects } = await deployment()
+    const { go, result } = await begin(OLD)
+    await deploy((run, effect, input) =>
+      PATCHED(
+        run,
+        (name) => effect(name).then(() => name.startsWith('charge') && effect('log')),
+        input,
+      ),
+    )
+    await go()
+    await result(100)
+    expect(effects).toEqual(['reserve', 'charge-old', 'log', 'ship'])
+  })
+})
+
+describe('a run that was interrupted inside the old step', () => {
+  const OLD_PATH = ['reserve', 'charge-old', 'charge-old', 'ship']
+
+  it('stays on the old path after a crash, in each replay', async () => {
+    const { begin, crashTo, effects, fabric } = await deployment()
+    const { go, result } = await begin(OLD, 'charge-old')
+    await crashTo(PATCHED)
+    await fabric.advance(60_000)
+    await go()
+    await result()
+    expect(effects).toEqual(OLD_PATH)
+  })
+
+  it('stays on the old path after a cancellation and a retry', async () => {
+    const { begin, deploy, effects, fabric } = await deployment({})
+    const { go, result, run } = await begin(OLD, 'charge-old')
+    await fabric.settle(run.cancel())
+    await fabric.advance(10_000)
+    await deploy(PATCHED)
+    await fabric.settle(run.retry())
+    await go()
+    await result()
+    expect(effects).toEqual(OLD_PATH)
+  })
+
+  it('runs the old cleanup if it is cancelled before a new worker takes it', async () => {
+    const { begin, crashTo, effects, fabric } = await deployment()
+    const refunding =
+      (isNew?: boolean): Version =>
+      (run, effect) => {
+        const side = (isNew ?? run.patched('provider')) ? 'new' : 'old'
+        return effect(`charge-${side}`).catch(() => effect(`refund-${side}`))
+      }
+    const { result, run } = await begin(refunding(false), 'charge-old')
+    await crashTo(refunding())
+    await fabric.settle(run.cancel())
+    await expect(result()).rejects.toMatchObject({ code: 'job_cancelled' })
+    expect(effects).toEqual(['charge-old', 'refund-old'])
+  })
+})
+
+describe('patched is true', () => {
+  it('in the retry of a run whose function had thrown at that place', async () => {
+    const { begin, deploy, fabric } = await deployment()
+    const { result, run } = await begin((_, effect) => effect('a').then(() => JSON.parse('{')))
+    await deploy((run, effect) => effect('a').then(() => run.patched('fix')))
+    await fabric.settle(run.retry())
+    expect(await result()).toBe(true)
+  })
+
+  it('in the next generation of a run that was retried', async () => {
+    const { begin, deploy, fabric } = await deployment({})
+    const { result, run } = await begin((run) => run.waitFor('go'))
+    await fabric.settle(run.cancel())
+    await deploy((run, _, input) => (input ? run.patched('fix') : run.continueAsNew(1)))
+    await fabric.settle(run.retry())
+    expect(await result()).toBe(true)
+  })
+
+  it('after a step that has had steps inside it', async () => {
+    const { begin, deploy } = await deployment()
+    const nested: Version = (run, effect) =>
+      Promise.all([run.step('outer', () => effect('a').then(() => effect('b'))), run.waitFor('go')])
+    const { go, result } = await begin(nested)
+    await deploy(async (...args) => (await nested(...args)) && args[0].patched('later'))
+    await go()
+    expect(await result()).toBe(true)
+  })
+})
+
+describe('a deploy without patched', () => {
+  it('runs a renamed step again, and warns of that', async () => {
+    const { begin, deploy, effects, logged } = await deployment()
+    const { go } = await begin(OLD)
+    await deploy(CLEANED)
+    await go()
+    expect(effects).toEqual(['reserve', 'charge-old', 'charge-new', 'ship'])
+    expect(logged("'charge-new' in place of the stored step 'charge-old'")).toHaveLength(1)
+  })
+
+  it('inserts and removes steps without a warning', async () => {
+    const { begin, deploy, effects, logged } = await deployment()
+    const { go } = await begin(OLD)
+    await deploy(async (run, effect) => {
+      for (const name of ['check', 'reserve']) await effect(name)
+      await run.waitFor('go')
+    })
+    await go()
+    expect([effects, logged('order')]).toEqual([['reserve', 'charge-old', 'check'], []])
+  })
+})
