@@ -26,6 +26,7 @@ interface NodeProcess {
     AsyncLocalStorage: { new (): OwnerStorage; snapshot(): InContext }
   }
   emit(event: string, ...args: unknown[]): boolean
+  listenerCount?(event: string): number
 }
 
 const { process } = globalThis as unknown as { process?: NodeProcess }
@@ -38,6 +39,11 @@ export function runOwningRejections<T>(owner: RejectionOwner, work: () => T): T 
   if (process === undefined || hooks === undefined) return work()
   owners ??= intercept(process, new hooks.AsyncLocalStorage())
   return owners.run(owner, work)
+}
+
+/** Whether the application has decided for itself what an unhandled rejection means. */
+export function hasRejectionListener(): boolean {
+  return (process?.listenerCount?.('unhandledRejection') ?? 0) > 0
 }
 
 export function currentOwner(): RejectionOwner | undefined {

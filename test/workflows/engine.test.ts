@@ -1,6 +1,6 @@
 /** Tests in virtual time what the engine does about refusals, mistakes, lost races and crashes. */
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import type { StepFailedError, WorkflowRun } from '../../src/index.ts'
 import { createTestFabric } from '../../src/testing.ts'
 import { STORED, setUp } from './sim-world.ts'
@@ -45,7 +45,6 @@ describe('a job that its queue refuses', () => {
   })
 
   it.each([
-    ['a missing queue', 30_000, (run: WorkflowRun) => run.job('j', 'nowhere', 1), 'does not exist'],
     [
       'a missing workflow',
       30_000,
@@ -66,14 +65,44 @@ describe('a job that its queue refuses', () => {
     expect(await fabric.settle((await start('order')).result(), limitMs)).toContain(text)
   })
 
-  it('is submitted if its queue is declared a moment later', async () => {
-    const { fabric, node, start } = await setUp({ queuePreset: 'reliable' })
-    node.workflow('order', (run) => run.job('print', 'pages', 7))
+  it('waits for a queue that is declared late, and the doctor says so', async () => {
+    const { fabric, node, start } = await setUp({ queuePreset: 'reliable' }, 1, true)
+    node.workflow('order', (run) =>
+      Promise.all([run.job('print', 'pages', 7), run.now('a').then(() => run.sleep('b', 600_000))]),
+    )
     const run = await start('order')
-    await fabric.advance(5_000)
+    await fabric.advance(600_000)
+    expect(fabric.problems(0)).toMatchObject([
+      {
+        code: 'runs_need_queue',
+        summary: "1 run of workflow 'order' waits for queue 'pages', which does not exist.",
+      },
+    ])
     await fabric.settle(node.declareQueue('pages'))
     node.consume('pages', ({ payload }) => payload)
-    expect(await fabric.settle(run.result())).toBe(7)
+    expect(await fabric.settle(run.result(), 40_000)).toEqual([7, null])
+    await fabric.advance(60_000)
+    expect(fabric.problems(0)).toEqual([])
+  })
+
+  it('fails its step if its queue is still missing after a day', async () => {
+    const { fabric, node, start } = await setUp({ queuePreset: 'reliable' })
+    node.workflow('order', (run) => run.job('print', 'pages', 7).catch(({ message }) => message))
+    const run = await start('order')
+    await fabric.advance(60_000)
+    fabric.skew(0, 86_400)
+    expect(await fabric.settle(run.result(), 60_000)).toContain('does not exist')
+  })
+
+  it('can be cancelled while its queue is missing', async () => {
+    const { fabric, node, start } = await setUp({ queuePreset: 'reliable' })
+    node.workflow('order', (run) => run.job('print', 'pages', 7), { cancellation: 'unwind' })
+    const run = await start('order')
+    await fabric.advance(60_000)
+    await fabric.settle(run.cancel())
+    await expect(fabric.settle(run.result(), 40_000)).rejects.toMatchObject({
+      code: 'job_cancelled',
+    })
   })
 })
 
@@ -188,7 +217,30 @@ describe('a rejection that nobody handles', () => {
     expect(await fabric.settle((await start('upload')).result())).toBe('caught')
   })
 
-  it('is logged at once, and fails the run when the function ends', async () => {
+  it('is only reported if the process has a listener of its own', async () => {
+    const heard: unknown[] = []
+    const listener = (error: unknown) => heard.push(error)
+    process.on('unhandledRejection', listener)
+    onTestFinished(() => void process.off('unhandledRejection', listener))
+    const { fabric, node, start } = await setUp()
+    const errors: unknown[] = []
+    node.workflow(
+      'upload',
+      (run) => [broken(run), run.sleep('scan', 1_000).then(() => 'done')][1],
+      {
+        onError: (error) => errors.push(error),
+      },
+    )
+    expect(await fabric.settle((await start('upload')).result())).toBe('done')
+    expect([errors, heard]).toMatchObject([[{ message: 'not a picture' }], []])
+  })
+
+  it('is otherwise logged at once, and fails the run when the function ends', async () => {
+    const ofTestRunner = process.listeners('unhandledRejection')
+    process.removeAllListeners('unhandledRejection')
+    onTestFinished(() => {
+      for (const listener of ofTestRunner) process.on('unhandledRejection', listener)
+    })
     const { fabric, node, start, warnings } = await setUp()
     node.workflow('upload', (run) => [broken(run), run.waitFor('go')][1], QUIET)
     const run = await start('upload')

@@ -560,7 +560,7 @@ export class Execution implements StepHost {
     this.root.isClosed = true
     this.#state = { is: 'over' }
     this.#fit.warnOfReplacedStep(cancelled === undefined && 'result' in ending)
-    const unhandled = this.#rejections.end()
+    const unhandled = this.#rejections.conclude()
     if ('error' in ending && !(cancelled !== undefined && isCancellation(ending.error)))
       return ending
     for (const error of unhandled) return { error }

@@ -57,7 +57,9 @@ interface PlannedRecord extends StepRecord {
 const NO_LONGER_NEEDED = 'the run that was waiting for it no longer needs it'
 
 const REFUSAL_DELAYS = { initialMs: 1_000, maxMs: 30_000 }
-/** A queue that another process is just declaring gets this many tries, in about ten seconds. */
+/** `run.job` waits this long for its queue, whose service may be deployed later. */
+const MISSING_QUEUE_SECONDS = 86_400
+/** A workflow that another process is just declaring gets this many tries, in about ten seconds. */
 const UNCERTAIN_TRIES = 5
 const LASTING_REFUSALS: readonly unknown[] = [
   'duplicate_message',
@@ -78,7 +80,7 @@ export class JobStep extends OpenStep {
   }
 
   override get awaited(): StepWait {
-    return { kind: 'job', names: [this.#init.queue] }
+    return { kind: this.latest?.record.lacks_queue ? 'queue' : 'job', names: [this.#init.queue] }
   }
 
   override async shareSlot(): Promise<void> {
@@ -248,7 +250,12 @@ export class JobStep extends OpenStep {
       const { name, message, code } = storedError(cause)
       const error = { name, message, ...(code !== undefined && { code }) }
       const refusals = before?.message === message ? (planned.refusals ?? 0) + 1 : 1
-      if (refusals < triesAfter(cause)) {
+      const waitsForQueue =
+        isMissingQueue(cause) &&
+        !this.#init.isChild &&
+        !this.#hasAskedToCancel &&
+        store.now() - started_at < MISSING_QUEUE_SECONDS
+      if (waitsForQueue || refusals < triesAfter(cause)) {
         const delayMs = backoffMs(REFUSAL_DELAYS, refusals, deps.env.random.next())
         const wake_at = (await store.readTime()) + delayMs / 1000
         return {
@@ -261,6 +268,7 @@ export class JobStep extends OpenStep {
           is_tied,
           error,
           refusals,
+          lacks_queue: waitsForQueue || undefined,
           wake_at,
         }
       }

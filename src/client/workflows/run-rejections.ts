@@ -1,5 +1,5 @@
 /** Keeps the rejections that a workflow's function has not handled, so that no process ends. */
-import type { RejectionOwner } from '../../base/index.ts'
+import { hasRejectionListener, type RejectionOwner } from '../../base/index.ts'
 import { storedError, storedErrorText } from '../../wire/browser.ts'
 import type { RunDeps } from './open-step.ts'
 import { isCancellation, StepFailedError } from './workflow-errors.ts'
@@ -23,18 +23,28 @@ export class RunRejections implements RejectionOwner {
     // The failure of a step has been logged already. The run may wait for weeks before it ends.
     if (reason instanceof StepFailedError) return
     const text = storedErrorText(storedError(reason))
-    env.log
-      .scope('client.api')
-      .warn(`run ${this.#runId} will fail unless it awaits this rejection: ${text}`)
+    const outlook = hasRejectionListener() ? 'has not awaited' : 'will fail unless it awaits'
+    env.log.scope('client.api').warn(`run ${this.#runId} ${outlook} this rejection: ${text}`)
   }
 
   handled(promise: Promise<unknown>): void {
     this.#unhandled.delete(promise)
   }
 
-  /** Returns the errors that are still unhandled. Later ones are only reported. */
-  end(): Iterable<unknown> {
+  /** Later rejections are only reported. */
+  end(): void {
     this.#isOver = true
-    return this.#unhandled.values()
+  }
+
+  /**
+   * Returns the errors with which the run fails, now that its function has ended. In a process with
+   * a listener of its own, the function would have outlived them, so they are only reported. That
+   * listener is not called, because it may end the process.
+   */
+  conclude(): Iterable<unknown> {
+    this.end()
+    if (!hasRejectionListener()) return this.#unhandled.values()
+    for (const error of this.#unhandled.values()) this.#deps.report(error, this.#runId)
+    return []
   }
 }
