@@ -21,7 +21,7 @@ import type { JobCancelOptions, JobWaitOptions, SubmitOptions } from './queue/jo
 import type { RouteOptions, ScheduleOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { SubscribeOptions } from './topics/subscription.ts'
-import type { StartOptions, WorkflowScheduleOptions } from './workflows/start-api.ts'
+import type { StartOptions, StartOrSignalOptions, WorkflowScheduleOptions } from './workflows/start-api.ts'
 import type {
   ChildOptions,
   StepOptions,
@@ -191,6 +191,13 @@ const RULES = {
     onCancelled: is.callback,
   } satisfies OptionRules<WorkflowOptions>,
   start: { ...START, replaceKey: is.text, transaction } satisfies OptionRules<StartOptions>,
+  startOrSignal: {
+    ...START,
+    replaceKey: is.text,
+    signal: is.text,
+    value: is.anything,
+    signalId: is.text,
+  } satisfies OptionRules<StartOrSignalOptions>,
   'workflows.schedule': {
     cron: is.text,
     timeZone: is.text,
@@ -268,6 +275,7 @@ const REQUIRED_OPTIONS: Partial<
   limit: ['name', "a name, as in { name: 'model', perSecond: 5 }"],
   schedule: NEEDS_CRON,
   'workflows.schedule': NEEDS_CRON,
+  startOrSignal: ['id', "the id of the run, such as { id: 'ada', signal: 'event', value }"],
   connectCluster: ['seeds', "URLs of nodes, such as { seeds: ['ws://127.0.0.1:10000'] }"],
 }
 

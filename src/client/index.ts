@@ -168,6 +168,8 @@ export {
 export type { TracedCall } from './traced-call.ts'
 export type {
   StartOptions,
+  StartOrSignalOptions,
+  WorkflowClient,
   WorkflowHandle,
   WorkflowScheduleOptions,
   Workflows,

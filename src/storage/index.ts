@@ -19,6 +19,7 @@ export {
 export { isNothingToReplace, StorageError, type StorageErrorCode } from './errors.ts'
 export { intactEntries, readIntact } from './intact.ts'
 export {
+  GENERATED_KEYS_KEPT,
   hasEnded,
   JOB_HOLD_SECONDS,
   JOB_PARTS,
@@ -44,6 +45,7 @@ export { type LimitTable, LocalLimitTable } from './limit-table.ts'
 export type { LogBounds, LogStore } from './log-store.ts'
 export { MemoryJobs } from './memory/jobs.ts'
 export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
+export type { NewJobSignal } from './postgres/job-signals.ts'
 export type { SharedJob, SharedJobCounts } from './postgres/job-statements.ts'
 export { JOB_BODY_START } from './postgres/jobs.ts'
 export type { LeasePlace, LeaseRequest } from './postgres/leases.ts'
@@ -53,6 +55,7 @@ export type { Replica, ReplicaTable } from './postgres/replicas.ts'
 export type { CopyContents, RestoredDatabase } from './postgres/restored-database.ts'
 export type {
   Claim,
+  SharedJobFacts,
   SharedKeyLimits,
   SharedLetter,
   SharedMessage,
@@ -63,6 +66,7 @@ export type {
   SharedSchedule,
   SharedService,
 } from './postgres/shared-queue-store.ts'
+export { storableText } from './postgres/storable-text.ts'
 export { openPostgresStorage } from './postgres/storage.ts'
 export type { Completion, WakeCause, WakeLinks } from './postgres/wakes.ts'
 export type {

@@ -184,6 +184,12 @@ export const JOB_PARTS = {
   wait: 'input/wait',
   /** The run's claim to a slot. PostgreSQL has columns for it. */
   ticket: 'input/ticket',
+  /** The loans of a run that is about to join its line. PostgreSQL has a table for them. */
+  loans: 'input/loans',
+  /** The running delivery, if its consumer can outlive the node. PostgreSQL has the message. */
+  delivery: 'input/delivery',
+  /** How many further deliveries the job has got by being told to wait. */
+  postponements: 'input/postponements',
   /** The parts with these two prefixes are numbered from 0, without gaps. */
   step: 'step/',
   signal: 'signal/',
@@ -199,6 +205,9 @@ export const JOB_PARTS = {
 export function numberedPart(prefix: string, place: number): string {
   return prefix + String(place).padStart(8, '0')
 }
+
+/** How many of the signal keys that clients have generated a run keeps when it starts over. */
+export const GENERATED_KEYS_KEPT = 1_000
 
 export const PART_CHARACTERS_MAX = 4_000_000
 /** How long after the end of a job its holds count. It bounds the cost of waiters that vanish. */

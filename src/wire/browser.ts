@@ -85,6 +85,7 @@ export {
 } from './systems/cache-key.ts'
 export {
   CONSUMER_STOPPED,
+  CONSUMER_TOLD_TO_WAIT,
   consumerId,
   isConsumerTraffic,
   type ProgramName,
@@ -108,6 +109,8 @@ export {
 export {
   CANCEL_SIGNAL,
   type CancelRequest,
+  type Closing,
+  GENERATED_SIGNAL_ID,
   JOB_PLACE_MAX,
   JOB_RELAY_HEADER,
   JOB_RELAY_PREFIX,
@@ -117,6 +120,7 @@ export {
   type JobStep,
   RETRY_LATER,
   RUN_INPUT_KEPT,
+  RUN_INSTANCE_HEADER,
   RUN_WAIT_NAMES_MAX,
   type RunNote,
   type RunStart,
@@ -163,7 +167,15 @@ export {
   queueRefusal,
   readQueueRefusal,
 } from './systems/queue-refusals.ts'
-export { RUN_ANCESTORS_HEADER, RUN_NESTED_HEADER } from './systems/run-slots.ts'
+export {
+  LENDERS_MAX,
+  LENDERS_SIGNAL,
+  type Lender,
+  type LendersSignal,
+  RUN_ANCESTORS_HEADER,
+  RUN_LENT_HEADER,
+  RUN_NESTED_HEADER,
+} from './systems/run-slots.ts'
 export {
   LANE_CHARACTERS,
   LIMIT_PAUSE_MS_MAX,

@@ -26,6 +26,9 @@ export interface ConsumerDeps {
  */
 const TIMEOUT_MS = 35_000
 
+/** Released nodes send no code for this refusal. */
+const UNKNOWN_TOKEN = "unexpected keyword argument 'token'"
+
 export class ConsumerCalls {
   readonly env: Env
   readonly log: LogScope
@@ -50,15 +53,28 @@ export class ConsumerCalls {
     timeoutMs = TIMEOUT_MS,
   ): Promise<unknown> {
     const ids = { queue_name: this.queue, subscriber_id: this.subscriberId }
-    return this.#deps.call({ kwargs: { ...ids, ...kwargs }, timeoutMs }, fun)
+    return this.#call(fun, { ...ids, ...kwargs }, timeoutMs)
   }
 
   /** Calls a function that takes no subscriber id. */
   askQueue(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown> {
-    return this.#deps.call(
-      { kwargs: { queue_name: this.queue, ...kwargs }, timeoutMs: TIMEOUT_MS },
-      fun,
-    )
+    return this.#call(fun, { queue_name: this.queue, ...kwargs }, TIMEOUT_MS)
+  }
+
+  /** Any request may reach a node of an earlier release, which refuses the argument `token`. */
+  #call(
+    fun: string,
+    kwargs: Readonly<Record<string, unknown>>,
+    timeoutMs: number,
+  ): Promise<unknown> {
+    if (!('token' in kwargs)) return this.#deps.call({ kwargs, timeoutMs }, fun)
+    const { token, ...others } = kwargs
+    const withoutToken = () => this.#deps.call({ kwargs: others, timeoutMs }, fun)
+    if (token === undefined) return withoutToken()
+    return this.#deps.call({ kwargs, timeoutMs }, fun).catch((error: unknown) => {
+      if (describeThrown(error).message.includes(UNKNOWN_TOKEN)) return withoutToken()
+      throw error
+    })
   }
 
   /** Passes an error to `onError`, or else logs it. Never rejects. */

@@ -7,7 +7,7 @@
  * message's visibility timeout. The client keeps extending that timeout while the handler runs.
  */
 
-import { backoffMs, TransientMap, withTimeLimit } from '../../base/index.ts'
+import { backoffMs, withTimeLimit } from '../../base/index.ts'
 import { type DependencyOutcome, JOB_HEADER } from '../../wire/browser.ts'
 import { checksOwnPayload } from '../contract/own-payload.ts'
 import { ClientClosedError } from '../errors.ts'
@@ -22,7 +22,7 @@ import { HandledMessage, type MessageFields, type QueuedMessage } from './queued
 import { needsWatching, runHandler } from './run-handler.ts'
 import { Settler } from './settler.ts'
 import { countedFailures, isStorageFailure } from './storage-failures.ts'
-import { createWorkExtender, type Work, type WorkExtender } from './work-extender.ts'
+import { type Claim, createWorkExtender, type Work, type WorkExtender } from './work-extender.ts'
 import { WorkReports } from './work-reports.ts'
 
 interface TakenMessage {
@@ -36,6 +36,7 @@ interface TakenMessage {
     readonly fair_key?: string
   }
   readonly attempt: number
+  readonly token?: string
   readonly created_at: number
 }
 
@@ -66,8 +67,6 @@ export class QueueConsumer<T> implements Consumer {
   readonly #calls: ConsumerCalls
   readonly #settler: Settler<T>
   readonly #reports: WorkReports
-  /** The latest delivery of each job that is being handled. */
-  readonly #jobs = new TransientMap<JobMessage<T>>()
   readonly #publisher: OutputPublisher
   readonly #extender: WorkExtender
   readonly #stopped = Promise.withResolvers<void>()
@@ -230,12 +229,13 @@ export class QueueConsumer<T> implements Consumer {
 
   /** Handles one message and settles it. Never rejects. */
   async #processMessage(taken: TakenMessage, askedMs: number): Promise<void> {
-    if (this.#isStopping) return this.#giveBack(taken)
-    const { attempt, message_id: messageId, options = {} } = taken
+    const { attempt, message_id: messageId, options = {}, token } = taken
+    if (this.#isStopping) return this.#giveBack({ messageId, attempt, token })
     const { headers = {}, visibility_timeout_seconds: timeoutSeconds = VISIBILITY_SECONDS } =
       options
     this.#running++
     this.#open++
+    const work = this.#extender.begin({ messageId, attempt, token }, timeoutSeconds, askedMs)
     const given = {
       messageId,
       topic: taken.topic,
@@ -243,13 +243,11 @@ export class QueueConsumer<T> implements Consumer {
       headers,
       attempt,
       createdAt: taken.created_at,
-      reportProgress: (progress: unknown) =>
-        void this.#reports.sendProgress(messageId, attempt, progress),
+      reportProgress: (progress: unknown) => void this.#reports.sendProgress(work, progress),
     }
     const hasKey = options.order_key !== undefined || options.fair_key !== undefined
-    const job = headers[JOB_HEADER] === undefined ? undefined : this.#jobOf(given)
+    const job = headers[JOB_HEADER] === undefined ? undefined : this.#jobOf(given, work)
     const message = job ?? new HandledMessage(given)
-    const work = this.#extender.begin(messageId, attempt, timeoutSeconds, askedMs)
     work.handled = message
     try {
       if (job?.lacksResults === true) await job.prefetchResults()
@@ -268,7 +266,6 @@ export class QueueConsumer<T> implements Consumer {
       await this.#settleFailure(message, work, error, hasKey ? timeoutSeconds * 1000 : undefined)
       this.#running--
     }
-    if (job !== undefined && this.#jobs.get(messageId) === job) this.#jobs.delete(messageId)
     this.#wake()
   }
 
@@ -287,7 +284,7 @@ export class QueueConsumer<T> implements Consumer {
     const settle = () =>
       isWithdrawn || job?.isSettled
         ? this.#settler.letGo(work, hasKey && !job.isSettled)
-        : this.#settler.fail(message, error, job?.isFailureFinal === true)
+        : this.#settler.fail(message, work, error, job?.isFailureFinal === true)
     const { stillRunning } = message
     if (hasKey && stillRunning !== undefined) {
       const ended = this.#outwait(stillRunning, keyHeldMs)
@@ -312,9 +309,9 @@ export class QueueConsumer<T> implements Consumer {
   }
 
   /** Returns a message that came after the stop. */
-  async #giveBack({ attempt, message_id }: TakenMessage): Promise<void> {
+  async #giveBack(claim: Claim): Promise<void> {
     this.#open++
-    await this.#settler.giveBack(message_id, attempt)
+    await this.#settler.giveBack(claim)
     this.#open--
     this.#endIfDone()
   }
@@ -334,24 +331,21 @@ export class QueueConsumer<T> implements Consumer {
     cancel()
   }
 
-  #jobOf(message: MessageFields<T>): JobMessage<T> {
-    const { attempt, messageId } = message
+  #jobOf(message: MessageFields<T>, claim: Claim): JobMessage<T> {
     this.#followers ??= new JobFollowers(this.#deps.env, (...call) => this.#deps.call(...call))
-    const job = new JobMessage(message, {
+    return new JobMessage(message, {
       env: this.#deps.env,
       queue: this.queue,
       checks: this.#deps.checks,
       publisher: this.#publisher,
       followers: this.#followers,
       consumerId: this.#calls.subscriberId,
+      token: claim.token,
       isConsumerStopping: () => this.#isStopping,
       ask: (fun, kwargs) => this.#calls.askQueue(fun, kwargs),
-      sendProgress: (progress) => this.#reports.sendProgress(messageId, attempt, progress),
-      readDependencies: (offset) => this.#readDependencies(messageId, offset),
+      sendProgress: (progress) => this.#reports.sendProgress(claim, progress),
+      readDependencies: (offset) => this.#readDependencies(claim.messageId, offset),
     })
-    this.#jobs.get(messageId)?.supersede()
-    this.#jobs.set(messageId, job)
-    return job
   }
 
   async #readDependencies(id: string, offset: number): Promise<DependencyOutcome<unknown>[]> {

@@ -31,6 +31,7 @@ export interface Delivery {
   readonly messageId: string
   readonly attempt: number
   readonly consumerId: string
+  readonly token: string | undefined
   readonly isSettled: boolean
   readonly isConsumerStopping: boolean
   ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
@@ -53,8 +54,8 @@ export class DeliveryRequests<Message extends Delivery = Delivery> {
   }
 
   ask<Answer>(fun: string, kwargs: object): Promise<Answer> {
-    const { attempt, consumerId, messageId } = this.message
-    const claim = { job_id: messageId, subscriber_id: consumerId, attempt }
+    const { attempt, consumerId, messageId, token } = this.message
+    const claim = { job_id: messageId, subscriber_id: consumerId, attempt, token }
     return this.message.ask(fun, { ...claim, ...kwargs }) as Promise<Answer>
   }
 

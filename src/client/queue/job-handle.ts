@@ -1,5 +1,5 @@
 /** Submits jobs and creates their handles. */
-import { backOff, type Cancel, type Env, inCurrentScope, unlessAborted } from '../../base/index.ts'
+import { backOff, backoffMs, type Cancel, type Env, inCurrentScope, unlessAborted } from '../../base/index.ts'
 import {
   InvalidOptionError,
   isOpenJob,
@@ -22,7 +22,7 @@ import type {
 } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
 import { type CallForJobs, JobFollowers } from './job-followers.ts'
-import { JobSubmitter } from './job-submitter.ts'
+import { JobSubmitter, type SubmitAnswer } from './job-submitter.ts'
 import { progressIn } from './progress-text.ts'
 import { messageOptionsOf, type SendToQueue } from './queue-sender.ts'
 import { refusedSend } from './refused-send.ts'
@@ -35,6 +35,13 @@ const JOB_ID = /^[!-~]{1,128}$/
 
 /** An option of `submit`: a queue that does not exist is not created for the job. */
 export const MUST_EXIST = Symbol('must exist')
+
+/** An option of `submit`. It has the arguments of a signal, and makes the call `startOrSignal`. */
+export const FIRST_SIGNAL = Symbol('first signal')
+
+/** How long `startOrSignal` waits for a run that takes no more signals to end. */
+const ENDING_MS_MAX = 60_000
+const ENDING_POLLS = { initialMs: 10, maxMs: 1_000 }
 
 /** With the back-off, these take about 20 seconds. */
 const MOVING_TRIES = 10
@@ -106,10 +113,30 @@ export class Jobs {
     const isPlain =
       (messageId ?? topic ?? policy) === undefined &&
       after.length + Object.keys(kwargs.options).length === 0
-    const answer = await this.#submitter.submit(kwargs, isPlain)
+    const answer = await (FIRST_SIGNAL in options
+      ? this.#startOrSignal(kwargs, options[FIRST_SIGNAL] as object)
+      : this.#submitter.submit(kwargs, isPlain))
     if (answer.error_message !== null) throw refusedSend(answer.error_message, answer.error_code)
     onAnswer?.(answer.is_new)
     return answer.job_id
+  }
+
+  async #startOrSignal(
+    { job_id, options, payload, queue_name }: Readonly<Record<string, unknown>>,
+    signal: object,
+  ): Promise<SubmitAnswer> {
+    const { clock, random, timers } = this.env
+    const request = { kwargs: { queue_name, job_id, payload, options, ...signal }, idempotent: true }
+    const endMs = clock.monotonic() + ENDING_MS_MAX
+    for (let tries = 1; clock.monotonic() < endMs; tries++) {
+      const answer = await onceMoved(this.env, () => this.call(request, 'queue_job_start_or_signal'))
+      if (!(answer as { is_ending?: true }).is_ending) return answer as SubmitAnswer
+      const delayMs = backoffMs(ENDING_POLLS, tries, random.next())
+      await new Promise<void>((resolve) => timers.after(delayMs, resolve))
+    }
+    throw new RequestTimeoutError(
+      `the signal was not sent, because run ${job_id} has been ending for ${ENDING_MS_MAX} ms: check its cleanup and its hooks`,
+    )
   }
 
   submitted<R>(queue: string, id: string, isNew?: boolean): Job<R> {

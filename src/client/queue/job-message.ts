@@ -51,6 +51,7 @@ export interface JobLink {
   readonly publisher: OutputPublisher
   readonly followers: JobFollowers
   readonly consumerId: string
+  readonly token: string | undefined
   isConsumerStopping(): boolean
   /** Calls a function with the name of the queue. */
   ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
@@ -82,7 +83,6 @@ export class JobMessage<T> extends HandledMessage<T> {
   #stopFollowing: Cancel | undefined
   #hasEnded = false
   #hasReturned = false
-  #isSuperseded = false
   #attemptOutput: AttemptOutput | undefined
   #deliveryOutput: DeliveryOutput | undefined
   /**
@@ -167,17 +167,6 @@ export class JobMessage<T> extends HandledMessage<T> {
     env.log.scope('client.api').warn(`job ${this.messageId} of queue ${queue} ${problem}`)
   }
 
-  /**
-   * The job has been delivered to this process again. Attempts count from 1 after a retry or a
-   * suspension, so the queue could mistake the requests of this delivery for those of the new one.
-   */
-  supersede(): void {
-    this.isSettled = true
-    this.#isSuperseded = true
-    this.#unsent.length = 0
-    this.abort(new DeliveryEndedError(`job ${this.messageId} was delivered again`))
-  }
-
   giveUp(error: Error): void {
     if (error instanceof DeliveryEndedError) this.isWithdrawn = true
     this.abort(error)
@@ -193,6 +182,10 @@ export class JobMessage<T> extends HandledMessage<T> {
 
   get consumerId(): string {
     return this.#link.consumerId
+  }
+
+  get token(): string | undefined {
+    return this.#link.token
   }
 
   get isConsumerStopping(): boolean {
@@ -266,7 +259,6 @@ export class JobMessage<T> extends HandledMessage<T> {
   }
 
   #report(progress: unknown): void {
-    if (this.#isSuperseded) return
     if (this.#unsent.push(progress) > JOB_PROGRESS_KEPT) this.#unsent.shift()
     this.#sending ??= this.#sendReports()
   }

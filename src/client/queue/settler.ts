@@ -6,19 +6,21 @@ import { backOff, describeThrown } from '../../base/index.ts'
 import { SendBufferFullError } from '../../transport/browser.ts'
 import {
   CONSUMER_STOPPED,
+  CONSUMER_TOLD_TO_WAIT,
   type RawJson,
   RPC_CODES,
   RpcError,
   storedError,
 } from '../../wire/browser.ts'
 import { ClientClosedError } from '../errors.ts'
+import { retryAfterMs } from '../retry-after.ts'
 import { retryOf } from './backoff.ts'
 import type { ConsumeOptions } from './consumer-api.ts'
 import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'
 import { lacksJobs } from './job-followers.ts'
 import { JobMessage } from './job-message.ts'
 import type { HandledMessage } from './queued-message.ts'
-import type { Work } from './work-extender.ts'
+import type { Claim, Work } from './work-extender.ts'
 
 /** A job whose handler has returned, and whose result has not been sent. */
 interface Completion {
@@ -26,10 +28,17 @@ interface Completion {
   readonly result: RawJson
 }
 
+interface Rejection {
+  readonly delay_seconds: number | null
+  readonly detail: string
+}
+
+/** After this time since its submission, a job that is told to wait uses up its attempts. */
+const POSTPONED_SECONDS_MAX = 3_600
 /** Limits the results of jobs that are completed in one request. */
 const COMPLETION_CHARACTERS_MAX = 16_000
 /** What a completion counts for besides its id and its result. */
-const COMPLETION_CHARACTERS = 16
+const COMPLETION_CHARACTERS = 36
 /**
  * The maximum number of attempts to send an acknowledgement when the connection keeps being lost.
  */
@@ -71,21 +80,32 @@ export class Settler<T> {
   }
 
   /** Returns a message that no handler has seen. The queue does not count this attempt. */
-  giveBack(messageId: string, attempt: number): Promise<void> {
-    const unseen = { message_id: messageId, attempt, delay_seconds: 0, detail: CONSUMER_STOPPED }
+  giveBack({ attempt, messageId, token }: Claim): Promise<void> {
+    const unseen = {
+      message_id: messageId,
+      attempt,
+      token,
+      delay_seconds: 0,
+      detail: CONSUMER_STOPPED,
+    }
     return this.#settle('queue_nack', unseen)
   }
 
   /** Tells the queue that the handler of a cancelled job has ended, which frees the job's key. */
-  async letGo({ attempt, messageId }: Work, hasKey: boolean): Promise<void> {
-    if (hasKey) await this.#settle('queue_nack', { message_id: messageId, attempt })
+  async letGo({ attempt, messageId, token }: Claim, hasKey: boolean): Promise<void> {
+    if (hasKey) await this.#settle('queue_nack', { message_id: messageId, attempt, token })
   }
 
   /**
    * Returns a message to the queue after its handler threw. Never rejects.
    * @param isFinal Whether a retry would fail in the same way, so that the message is not requeued.
    */
-  async fail(message: HandledMessage<T>, error: unknown, isFinal: boolean): Promise<void> {
+  async fail(
+    message: HandledMessage<T>,
+    { token }: Claim,
+    error: unknown,
+    isFinal: boolean,
+  ): Promise<void> {
     const { backoff, retryDelaySeconds = null } = this.#options
     const retry = isFinal
       ? { requeue: false }
@@ -94,12 +114,26 @@ export class Settler<T> {
     const rejection = {
       message_id: message.messageId,
       attempt: message.attempt,
+      token,
       delay_seconds: retryDelaySeconds,
       detail: describeThrown(error).message,
       ...retry,
     }
-    if (message instanceof JobMessage && (await this.#failJob(rejection, error))) return
-    await this.#settle('queue_nack', rejection)
+    if (!(message instanceof JobMessage)) return this.#settle('queue_nack', rejection)
+    const ofJob = { ...rejection, ...this.#postponement(message, error, rejection) }
+    if (!(await this.#failJob(ofJob, error))) await this.#settle('queue_nack', ofJob)
+  }
+
+  /** Makes a job wait as long as a provider has asked for. That uses no attempt while it is young. */
+  #postponement(job: JobMessage<T>, error: unknown, usual: Rejection): Rejection | undefined {
+    const now = this.#calls.env.clock.wall()
+    const seconds = retryAfterMs(error, now * 1000) / 1000
+    if (seconds === 0) return undefined
+    const prefix = now < job.createdAt + POSTPONED_SECONDS_MAX ? CONSUMER_TOLD_TO_WAIT : ''
+    return {
+      delay_seconds: Math.max(seconds, usual.delay_seconds ?? 0),
+      detail: prefix + usual.detail,
+    }
   }
 
   /** Rejects a job together with its error. Resolves with false if `queue_nack` must do it. */
@@ -142,8 +176,12 @@ export class Settler<T> {
     const isBatch = done.length > 1 && this.#canCompleteMany
     if (!isBatch || !(await this.#completeTogether(done))) {
       const isRepeated = isBatch && this.#canCompleteMany
-      const completeOne = ({ result, work: { attempt, messageId } }: Completion) =>
-        this.#settle('queue_job_complete', { job_id: messageId, attempt, result }, isRepeated)
+      const completeOne = ({ result, work: { attempt, messageId, token } }: Completion) =>
+        this.#settle(
+          'queue_job_complete',
+          { job_id: messageId, attempt, token, result },
+          isRepeated,
+        )
       await Promise.all(done.map(completeOne))
     }
     for (const { work } of done) this.#end(work)
@@ -152,7 +190,9 @@ export class Settler<T> {
   /** Resolves with false if the jobs must be completed individually instead. */
   async #completeTogether(done: readonly Completion[]): Promise<boolean> {
     try {
-      const messages = done.map(({ result, work }) => [work.messageId, work.attempt, result.text])
+      const messages = done.map(({ result, work }) =>
+        withToken([work.messageId, work.attempt, result.text], work),
+      )
       const answer = await this.#calls.ask('queue_job_complete_many', { messages })
       for (const id of (answer as { readonly not_acknowledged: string[] }).not_acknowledged)
         this.#logDroppedResult(id)
@@ -187,8 +227,8 @@ export class Settler<T> {
     const isRepeated = this.#canAcknowledgeMany
     if (!areSettled)
       await Promise.all(
-        done.map(({ attempt, messageId }) =>
-          this.#settle('queue_ack', { message_id: messageId, attempt }, isRepeated),
+        done.map(({ attempt, messageId, token }) =>
+          this.#settle('queue_ack', { message_id: messageId, attempt, token }, isRepeated),
         ),
       )
     for (const work of done) this.#end(work)
@@ -200,7 +240,7 @@ export class Settler<T> {
    */
   async #acknowledgeTogether(done: readonly Work[]): Promise<boolean> {
     try {
-      const messages = done.map(({ attempt, messageId }) => [messageId, attempt])
+      const messages = done.map((work) => withToken([work.messageId, work.attempt], work))
       const { not_acknowledged: late } = (await this.#calls.ask('queue_ack_many', {
         messages,
       })) as {
@@ -276,6 +316,11 @@ export class Settler<T> {
       `it is unknown whether queue ${this.#calls.queue} received the acknowledgement of message ${messageId}, which may be delivered again`,
     )
   }
+}
+
+function withToken(entry: unknown[], { token }: Claim): unknown[] {
+  if (token !== undefined) entry.push(token)
+  return entry
 }
 
 function hasQueueFailed(error: unknown): boolean {

@@ -11,19 +11,19 @@ describe('while a consumer is handling messages', () => {
       return messageId !== 'lost'
     })
     const startedS = env.clock.monotonic() / 1000
-    const long = extender.begin('long', 1, 30)
-    extender.begin('lost', 1, 63)
-    extender.end(extender.begin('brief', 1, 30))
+    const long = extender.begin({ messageId: 'long', attempt: 1 }, 3_600)
+    extender.begin({ messageId: 'lost', attempt: 1 }, 21)
+    extender.end(extender.begin({ messageId: 'brief', attempt: 1 }, 30))
     await env.advance(39_000)
     extender.end(long)
     await env.advance(100_000)
     expect(asked).toEqual([
+      `lost ${startedS + 7}`,
       `long ${startedS + 10}`,
       `long ${startedS + 20}`,
-      `lost ${startedS + 21}`,
       `long ${startedS + 30}`,
     ])
-    extender.begin('late', 1, 30)
+    extender.begin({ messageId: 'late', attempt: 1 }, 30)
     extender.close()
     await env.advance(100_000)
     expect(asked).toHaveLength(4)

@@ -5,9 +5,14 @@
  */
 import { type DeadlineHandle, DeadlineQueue, type Env } from '../../base/index.ts'
 
-export interface Work {
+/** Names one delivery of a message. Older nodes give it no token. */
+export interface Claim {
   readonly messageId: string
   readonly attempt: number
+  readonly token?: string | undefined
+}
+
+export interface Work extends Claim {
   /** The time between two extensions. */
   readonly intervalMs: number
   deadline: DeadlineHandle<Work> | undefined
@@ -22,6 +27,9 @@ export type WorkExtender = ReturnType<typeof createWorkExtender>
 
 /** The number of extensions per visibility timeout. There are several because one may get lost. */
 const EXTENSIONS = 3
+
+/** A node that has restarted waits twice as long to hear from the consumers of its jobs. */
+const INTERVAL_MS_MAX = 10_000
 
 const RETRY_MS = 1_000
 
@@ -56,15 +64,15 @@ export function createWorkExtender(
      *   may have been late, so the timeout may have been running since then.
      */
     begin(
-      messageId: string,
-      attempt: number,
+      { attempt, messageId, token }: Claim,
       timeoutSeconds: number,
       askedMs: number = clock.monotonic(),
     ): Work {
       const work: Work = {
         messageId,
         attempt,
-        intervalMs: (timeoutSeconds * 1000) / EXTENSIONS,
+        token,
+        intervalMs: Math.min(INTERVAL_MS_MAX, (timeoutSeconds * 1000) / EXTENSIONS),
         deadline: undefined,
         isDone: false,
         isRetrying: false,

@@ -4,7 +4,7 @@ import { ClientClosedError, CommandNotFoundError, DeliveryEndedError } from '../
 import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'
 import { progressText } from './progress-text.ts'
 import { isStorageFailure } from './storage-failures.ts'
-import type { Work } from './work-extender.ts'
+import type { Claim, Work } from './work-extender.ts'
 
 export class WorkReports {
   readonly #calls: ConsumerCalls
@@ -21,7 +21,7 @@ export class WorkReports {
    */
   async extend(work: Work): Promise<boolean | 'retry'> {
     if (!this.#canExtend) return false
-    const { attempt, messageId } = work
+    const { attempt, messageId, token } = work
     const lose = (why: string): false => {
       work.handled?.abort(
         new DeliveryEndedError(`message ${messageId} of queue ${this.#calls.queue} ${why}`),
@@ -29,7 +29,11 @@ export class WorkReports {
       return false
     }
     try {
-      const answer = await this.#calls.ask('queue_extend', { message_id: messageId, attempt })
+      const answer = await this.#calls.ask('queue_extend', {
+        message_id: messageId,
+        attempt,
+        token,
+      })
       const { extended } = answer as { readonly extended: boolean }
       return extended || lose('was taken back, and another consumer may have it')
     } catch (error) {
@@ -53,10 +57,10 @@ export class WorkReports {
   }
 
   /** Never rejects. */
-  async sendProgress(messageId: string, attempt: number, value: unknown): Promise<void> {
+  async sendProgress({ attempt, messageId, token }: Claim, value: unknown): Promise<void> {
     try {
       const progress = progressText(value)
-      await this.#calls.ask('queue_progress', { message_id: messageId, attempt, progress })
+      await this.#calls.ask('queue_progress', { message_id: messageId, attempt, token, progress })
     } catch (error) {
       if (isConnectionError(error) || error instanceof ClientClosedError) return
       this.#calls.log.warn(

@@ -11,6 +11,8 @@ import { DeliveryRequests, isUnknownToNode } from '../queue/delivery-requests.ts
 import type { JobMessage } from '../queue/job-message.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
+type Restarted = { readonly stored: boolean; readonly is_over?: boolean }
+
 /** Released nodes send no code for this refusal. */
 const UNKNOWN_WAIT = "unexpected keyword argument 'wait'"
 
@@ -47,17 +49,19 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
     return outcome === 'suspended'
   }
 
-  async restart(records: string, dropped: readonly number[]): Promise<void> {
-    await this.confirming(async () => {
+  /** Resolves with whether the same write has ended the delivery, which an older node leaves open. */
+  async restart(records: string, dropped: readonly number[]): Promise<boolean> {
+    const { is_over: isOver = false } = await this.confirming(async () => {
       try {
-        return (await this.ask<{ stored: boolean }>('queue_job_restart', { records, dropped }))
-          .stored
+        const answer = await this.ask<Restarted>('queue_job_restart', { records, dropped })
+        return answer.stored && answer
       } catch (cause) {
         if (!isUnknownToNode(cause)) throw cause
         const problem = `continueAsNew needs nodes of release 0.5.0 or later (${describeThrown(cause).message}): upgrade them`
         throw new WorkflowDefinitionError(problem, { cause })
       }
     })
+    return isOver
   }
 
   /** Lets another run begin without a free slot. A node of release 0.4.0 has no slots. */

@@ -193,8 +193,8 @@ export class RunStore {
     this.#canWrite = false
     const first = { ...this.#noteOf('start'), result: start, generation: start.generation }
     const records = `[${this.#textOf(first)}]`
-    await this.#requests.restart(records, this.history.spentSignals())
-    await this.#requests.suspend(JOB_PLACE_MAX, 0)
+    const isOver = await this.#requests.restart(records, this.history.spentSignals())
+    if (!isOver) await this.#requests.suspend(JOB_PLACE_MAX, 0)
   }
 
   admit(job: JobReference): Promise<void> {

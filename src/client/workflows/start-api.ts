@@ -37,7 +37,7 @@ export interface WorkflowHandle<A = unknown, W = string>
    * `JobNotFoundError` if there is no such run.
    * @param options.id A run takes one signal under each id, so that a sender can repeat it.
    * @param options.transaction The run gets the signal only if this PostgreSQL transaction commits.
-   * @returns False if the run has completed, or was cancelled or removed.
+   * @returns False if the run has ended or is completing. The signal is then not stored.
    */
   signal<S extends SignalName<A, W>>(
     name: S,
@@ -53,6 +53,30 @@ export interface WorkflowScheduleOptions<Input = unknown>
   /** An IANA name, such as `Europe/Berlin`. Default UTC. */
   readonly timeZone?: string | undefined
   readonly input?: Input | undefined
+}
+
+/** The options that `startOrSignal` shares with `start` apply only to a run that it begins. */
+export interface StartOrSignalOptions<Name = string, Value = unknown>
+  extends Omit<StartOptions, 'id' | 'transaction'> {
+  readonly id: string
+  readonly signal: Name
+  readonly value: Value
+  /** The signal is taken only once under this id, so that a sender can repeat it. */
+  readonly signalId?: string | undefined
+}
+
+/** What nodes and clients have as `workflows`. */
+export interface WorkflowClient<A = unknown> extends Workflows<A> {
+  /**
+   * Signals the open run with this id. If there is none, it starts one with that signal, in place of
+   * any that has ended. A run that would complete without having used the signal begins again.
+   * @returns The handle of the run. Its `isNew` says whether this call has started it.
+   */
+  startOrSignal<W extends WorkflowName<A>, S extends SignalName<A, W>>(
+    name: W,
+    input: WorkflowInput<A, W, 'input'>,
+    options: StartOrSignalOptions<S, SignalValue<A, W, S, 'input'>>,
+  ): Promise<WorkflowHandle<A, W>>
 }
 
 export interface Workflows<A = unknown> {

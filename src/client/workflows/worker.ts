@@ -163,8 +163,6 @@ export class Worker implements WorkflowWorker {
     if (!(message instanceof JobMessage))
       throw new InvalidOptionError('this message is not a run; use workflows.start instead of send')
     const { messageId: id } = message
-    // The earlier delivery may have come through the other consumer.
-    this.#deliveries.get(id)?.supersede()
     this.#deliveries.set(id, message)
     this.#deps.scopes.set(message, currentScope())
     let verdict: Verdict

@@ -29,7 +29,7 @@ import type { OutputWriter } from '../output/output-api.ts'
 import type { SubmitOptions } from '../queue/job-api.ts'
 import type { JobError } from '../queue/job-errors.ts'
 import type { QueueOptions } from '../queue/management-api.ts'
-import type { StartOptions, Workflows } from './start-api.ts'
+import type { StartOptions, WorkflowClient } from './start-api.ts'
 
 export interface StepOptions {
   /**
@@ -274,7 +274,7 @@ export interface WorkflowMethods<A = unknown> {
     options?: WorkflowOptions<WorkflowInput<A, W, 'output'>, Exact>,
   ): WorkflowWorker
   /** Starts, finds and schedules runs. */
-  readonly workflows: Workflows<A>
+  readonly workflows: WorkflowClient<A>
 }
 
 /** The same without an API, where the function declares the type of its input. */

@@ -1,12 +1,12 @@
 /** Starts the runs of workflows, and creates their handles and workers. */
 
 import type { Env } from '../../base/index.ts'
-import { JOB_HEADER, JOB_STEPS_MAX, type JobState, workflowQueue } from '../../wire/browser.ts'
+import { GENERATED_SIGNAL_ID, JOB_HEADER, JOB_STEPS_MAX, type JobState, workflowQueue } from '../../wire/browser.ts'
 import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
-import type { Job } from '../queue/job-api.ts'
+import type { Job, SubmitOptions } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
-import { MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
+import { FIRST_SIGNAL, MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
 import type { QueueManagement } from '../queue/management-api.ts'
 import { IS_RUN, messageOptionsOf } from '../queue/queue-sender.ts'
 import { insertPrepared, withPinnedTransaction } from '../queue/transactional-send.ts'
@@ -14,7 +14,8 @@ import type {
   StartOptions,
   WorkflowHandle,
   WorkflowScheduleOptions,
-  Workflows,
+  WorkflowClient,
+  StartOrSignalOptions,
 } from './start-api.ts'
 import { Trials } from './trials.ts'
 import { type Definition, Worker, type WorkerClient } from './worker.ts'
@@ -26,7 +27,7 @@ export interface WorkflowsClient extends WorkerClient {
   job(queue: string, id: string): Job
 }
 
-export class ClientWorkflows implements Workflows {
+export class ClientWorkflows implements WorkflowClient {
   readonly #env: Env
   readonly #client: WorkflowsClient
   readonly #trials: Trials
@@ -54,7 +55,25 @@ export class ClientWorkflows implements Workflows {
   async start(name: string, input: unknown, options: StartOptions = {}): Promise<WorkflowHandle> {
     checkOptions('start', options)
     const { id: messageId, ...others } = withPinnedTransaction(options)
-    const submission = { ...others, messageId, [MUST_EXIST]: true }
+    return this.#submit(name, input, { ...others, messageId })
+  }
+
+  async startOrSignal(
+    name: string,
+    input: unknown,
+    options: StartOrSignalOptions,
+  ): Promise<WorkflowHandle> {
+    checkOptions('startOrSignal', options)
+    const { id: messageId, signal, signalId = this.#newSignalId(), value: given, ...others } = options
+    const { checks } = this.#client
+    checkName('the option signal of startOrSignal', signal)
+    const value = await (checks ? checks.signalling(name, signal, given, (kept) => kept) : given)
+    const first = { name: signal, value: value ?? null, signal_id: signalId }
+    return this.#submit(name, input, { ...others, messageId, [FIRST_SIGNAL]: first } as SubmitOptions)
+  }
+
+  async #submit(name: string, input: unknown, options: SubmitOptions): Promise<WorkflowHandle> {
+    const submission = { ...options, [MUST_EXIST]: true }
     try {
       const job = await this.#client.submit(await this.#queue(name), input, submission)
       return this.#handle(name, job)
@@ -93,6 +112,11 @@ export class ClientWorkflows implements Workflows {
     return this.#client.queues.unschedule(await this.#queue(name), schedule)
   }
 
+  /** The id lets a client repeat its request, and makes one harmless that arrives late. */
+  #newSignalId(): string {
+    return GENERATED_SIGNAL_ID + this.#env.random.ulid()
+  }
+
   async #queue(name: string): Promise<string> {
     checkName('the name of a workflow', name)
     await this.#declaring.get(name)
@@ -105,8 +129,7 @@ export class ClientWorkflows implements Workflows {
       checkName('the name of a signal', name)
       checkOptions('signal', options)
       const { transaction } = withPinnedTransaction(options)
-      // The id lets a cluster client repeat the request on another node.
-      const ids = { job_id: job.id, signal_id: options.id ?? this.#env.random.ulid() }
+      const ids = { job_id: job.id, signal_id: options.id ?? this.#newSignalId() }
       const send = async (value: unknown) => {
         const kwargs = { queue_name: job.queue, ...ids, name, value: value ?? null }
         const request = { kwargs, idempotent: true }

@@ -58,6 +58,7 @@ export class Acknowledgements {
       queues: calls.map(([queue]) => queue),
       ids: calls.map(([, { id }]) => id),
       attempts: calls.map(([, { attempt }]) => attempt ?? null),
+      tokens: calls.map(([, { token }]) => token ?? null),
       claimants: calls.map(([, { consumer }]) => consumer ?? null),
       results: calls.map(([, { result }]) => result ?? null),
       owner: this.#owner,

@@ -153,6 +153,10 @@ function insert(query: Query, sent: readonly Sent[], lockTimeout: string): Promi
     deliveriesMax: column(({ deliveriesMax }) => deliveriesMax),
     pulledSeconds: column(({ pulledSeconds }) => pulledSeconds),
     pushedSeconds: column(({ pushedSeconds }) => pushedSeconds),
+    // `unnest` fills up a missing array with nulls, which saves a batch without jobs the work.
+    jobFacts: sent.some(([, { jobFacts }]) => jobFacts !== undefined)
+      ? column(({ jobFacts }) => jobFacts && JSON.stringify(jobFacts))
+      : undefined,
     delaySeconds: column(({ delaySeconds }) => delaySeconds),
   }
   const isPlain = sent.every(

@@ -1,4 +1,6 @@
-/** The statements about the slots of runs. Migration 90 defines their columns and functions. */
+/** The statements about the slots of runs. Their functions are in `functions/slots.ts`. */
+import type { Lender } from '../../wire/index.ts'
+import { HAS_TICKET } from './functions/fragments.ts'
 import type { Query } from './query.ts'
 import { statement } from './statement.ts'
 import { storableText } from './storable-text.ts'
@@ -13,7 +15,6 @@ export const inSlotStages = (queue: string, stages: string, key = 'IS NOT NULL')
       WHERE queue * 1 = ${queue} AND slot_stage = stage AND slot_key ${key} AND ${HAS_TICKET}
       OFFSET 0) ticket) tickets`
 
-const HAS_TICKET = "CASE WHEN slot_stage IS NOT NULL THEN state IN ('queued', 'suspended') END"
 export const HELD = "'delayed', 'waiting'"
 
 const advanceSlots = statement<{ queue: number; max: number }, { begun: number; ids: string }>(`
@@ -24,6 +25,9 @@ const admitJob = statement<{ queue: number; id: string }>(`
   UPDATE mpreg.job SET slot_stage = 'begun', wake = greatest(slot_due, now()), slot_due = NULL
   WHERE queue = @queue AND name = @id AND slot_rivals IS NULL
     AND CASE WHEN slot_stage IN (${HELD}) THEN state = 'suspended' END`)
+
+const lendSlots = statement<{ queue: number; id: string; relay: string; lenders: string }>(`
+  SELECT mpreg.lend_slots(@queue, @id, @relay, @lenders::jsonb)::text`)
 
 const expediteJob = statement<{ queue: number; id: string }>(`
   SELECT mpreg.expedite_job(@queue, @id)::text`)
@@ -36,9 +40,9 @@ interface Line {
   readonly hasRival: boolean
 }
 
-/** Each key is counted once. The value of `slot_rivals` is built as in `hold_job`. */
+/** Each key is counted once. */
 const readLines = statement<
-  { queue: number; keys: string[]; replaces: string[]; ids: string[]; max: number },
+  { queue: number; keys: string[]; rivals: string[]; max: number },
   Line
 >(`
   WITH line AS MATERIALIZED (
@@ -49,10 +53,9 @@ const readLines = statement<
   SELECT (lengths->>fair_key)::integer AS held,
     fair_key IS NOT DISTINCT FROM (
       SELECT slot_key
-      FROM ${rivals('@queue', "replaces || ' ' || coalesce(substring(run FROM '^mpreg-user/([^/]+)/'), '')")}
+      FROM ${rivals('@queue', 'rivals')}
       ORDER BY slot_order DESC LIMIT 1) AS "hasRival"
-  FROM line, unnest(@keys::text[], @replaces::text[], @ids::text[])
-    WITH ORDINALITY AS claim (fair_key, replaces, run, place)
+  FROM line, unnest(@keys::text[], @rivals::text[]) WITH ORDINALITY AS claim (fair_key, rivals, place)
   ORDER BY place`)
 
 const firstNames = (jobs: string) => `(
@@ -83,6 +86,13 @@ export class PostgresJobSlots {
     await admitJob(this.#query, { queue, id })
   }
 
+  async lend(queue: number, id: string, relay: string, all: readonly Lender[]): Promise<void> {
+    const lenders = JSON.stringify(
+      all.map((one) => ({ ...one, fair_key: storableText(one.fair_key) })),
+    )
+    await lendSlots(this.#query, { queue, id, relay, lenders })
+  }
+
   async expedite(queue: number, id: string): Promise<void> {
     await expediteJob(this.#query, { queue, id })
   }
@@ -90,7 +100,7 @@ export class PostgresJobSlots {
   /** Returns the line of each new run. It counts at most `max` held runs for each. */
   async linesOf(
     queue: number,
-    runs: readonly { id: string; fairKey: string; replaces: string | undefined }[],
+    runs: readonly { fairKey: string; rivals: string | undefined }[],
     max: number,
   ): Promise<Line[]> {
     if (runs.length === 0) return []
@@ -98,8 +108,7 @@ export class PostgresJobSlots {
     return readLines(this.#query, {
       queue,
       keys: all('fairKey'),
-      replaces: all('replaces'),
-      ids: all('id'),
+      rivals: all('rivals'),
       max,
     })
   }

@@ -1,5 +1,7 @@
-/** The statements that read and change jobs. Migrations 5 and 20 define the tables and triggers. */
+/** The statements that read and change jobs. Their triggers are in `functions/jobs.ts`. */
 import { JOB_HOLD_SECONDS, type JobPart, type JobPartSize, type ScannedJob } from '../job-table.ts'
+import { isClaimed } from './functions/fragments.ts'
+import type { Claim } from './shared-queue-store.ts'
 import { statement } from './statement.ts'
 
 export interface SharedJob {
@@ -36,6 +38,10 @@ export interface SharedStoredJob extends SharedScannedJob {
   readonly children: string | null
   /** The body of the job's message, or the JSON from which a blocked job's message is made. */
   readonly message: string | null
+  /** The token of the running delivery. */
+  readonly token: string | null
+  /** Null unless a failure handler has yet to finish with the job. */
+  readonly isFailureLeased: boolean | null
 }
 
 export interface SharedJobCounts {
@@ -78,7 +84,7 @@ const STARTED = `coalesce(j.started,
  */
 const milliseconds = (time: string) =>
   `(round(extract(epoch FROM ${time}) * 1000000)::bigint * 0.001)`
-const timeAt = (ms: string) =>
+export const timeAt = (ms: string) =>
   `'epoch'::timestamptz + round(${ms}::numeric * 1000)::bigint * interval '1 us'`
 const SCANNED = `j.name AS id, ${STATE} AS state, j.key, j.trace AS "traceId", j.cause, j.error,
   j.reason, ${ATTEMPTS} AS attempts, ${milliseconds('j.submitted')} AS "submittedMs",
@@ -117,7 +123,8 @@ export const readJobs = statement<
   WHERE wanted.version IS DISTINCT FROM ${VERSION}`)
 
 export const readStoredJob = statement<OneJob, SharedStoredJob>(`
-  SELECT ${SCANNED}, coalesce(j.after, j.children) AS children,
+  SELECT ${SCANNED}, coalesce(j.after, j.children) AS children, m.token,
+         j.failure_due > now() AS "isFailureLeased",
          coalesce(j.message, (
            SELECT body FROM mpreg.message
            WHERE queue = j.queue AND name = j.name AND j.state IN ('queued', 'failed'))) AS message,
@@ -189,20 +196,28 @@ export const readPartSizes = statement<OneJob & { prefix: string }, JobPartSize>
 
 /**
  * Writes parts of jobs. Input parts are skipped for jobs that have completed or were removed, since
- * those no longer need input.
+ * those no longer need input. A part with a consumer is skipped unless that delivery is in flight.
  */
 export const writeParts = statement<{
   queues: readonly number[]
   ids: readonly string[]
   names: readonly string[]
   values: readonly string[]
+  consumers: readonly (string | null)[]
+  attempts: readonly (number | null)[]
+  tokens: readonly (string | null)[]
 }>(`
   INSERT INTO mpreg.job_part (queue, job, name, value)
   SELECT p.queue, p.job, p.name, p.value
-  FROM unnest(@queues::integer[], @ids::text[], @names::text[], @values::text[])
-    AS p (queue, job, name, value), LATERAL (
+  FROM unnest(@queues::integer[], @ids::text[], @names::text[], @values::text[],
+    @consumers::text[], @attempts::integer[], @tokens::text[])
+    AS p (queue, job, name, value, consumer, attempt, token), LATERAL (
     SELECT state FROM mpreg.job WHERE queue = p.queue AND name = p.job LIMIT 1 FOR KEY SHARE) j
   WHERE NOT (starts_with(p.name, 'input/') AND j.state IN ('completed', 'removed'))
+    AND (p.consumer IS NULL OR EXISTS (
+      SELECT FROM mpreg.message m
+      WHERE m.queue = p.queue AND m.name = p.job AND ${isClaimed('p.consumer', 'p.attempt', 'p.token')}
+      OFFSET 0))
   ORDER BY p.queue, p.job, p.name
   ON CONFLICT DO NOTHING`)
 
@@ -232,24 +247,20 @@ export const offerResult = statement<OneJob & { attempt: number | undefined; res
     AND (@attempt::integer IS NULL OR m.attempt = @attempt)
   RETURNING j.name`)
 
-export const addProgress = statement<OneJob & { text: string; kept: number }>(`
-  UPDATE mpreg.job
-  SET progress = progress[greatest(1, cardinality(progress) + 2 - @kept::integer):] || @text::text,
-      progress_count = progress_count + 1
-  WHERE queue = @queue AND name = @id AND state = 'queued'
-  RETURNING name`)
-
 /**
  * Cancels a queued job. The statement locks the message before the job, as the triggers do. A
  * running message with a key is kept but not delivered again, so that it holds the key until its
- * handler has finished.
+ * handler has finished. With a consumer, it cancels the job only while that delivery is in flight.
  */
-export const cancelQueued = statement<OneJob & { reason: string; isReported: boolean }>(`
+export const cancelQueued = statement<
+  OneJob & Partial<Claim> & { reason: string; isReported: boolean }
+>(`
   WITH m AS MATERIALIZED (
     SELECT *, mpreg.is_delivered(consumers)
       AND (key IS NOT NULL OR coalesce(fair_key, '') <> '') AS holds_key
-    FROM mpreg.message
+    FROM mpreg.message m
     WHERE queue = @queue AND name = @id AND died IS NULL AND deliveries_max > 0
+      AND (@consumer::text IS NULL OR ${isClaimed('@consumer', '@attempt::integer', '@token::text')})
       AND EXISTS (SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'queued')
     FOR UPDATE),
   deleted AS (DELETE FROM mpreg.message WHERE id = (SELECT id FROM m WHERE NOT holds_key)),
@@ -287,12 +298,14 @@ export const readBlocked = statement<OneJob, SharedBlockedJob>(`
 export const blockedIds = statement<{ queue: number }, Name>(`
   SELECT name FROM mpreg.job WHERE queue = @queue AND state = 'blocked' ORDER BY submitted`)
 
+/** A suspended job can be cancelled, but it no longer depends on other jobs. */
 export const endBlocked = statement<OneJob & JobEnding>(`
   UPDATE mpreg.job
   SET state = @state, error = @error, cause = @cause, ended = now(),
       children = coalesce(after, children), after = NULL,
       failure_due = CASE WHEN @isReported::boolean THEN now() END
-  WHERE queue = @queue AND name = @id AND state IN ('blocked', 'suspended')
+  WHERE queue = @queue AND name = @id
+    AND (state = 'blocked' OR state = 'suspended' AND @state = 'cancelled')
   RETURNING name`)
 
 export const removeBlocked = statement<{ queue: number }>(`
@@ -314,6 +327,7 @@ export const reopenJob = statement<OneJob & SharedBlockedJob & { endedMs: number
       error = NULL, reason = NULL, cause = NULL, failure_due = NULL, progress = '{}',
       progress_count = 0, slot_stage = NULL
   WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')}
+    AND state IN ('failed', 'cancelled', 'expired')
     AND NOT EXISTS (
       SELECT FROM mpreg.message
       WHERE queue = @queue AND name = @id AND id IS DISTINCT FROM (SELECT id FROM letter))

@@ -1,11 +1,13 @@
 /**
- * The steps and signals of jobs in PostgreSQL. Calls of different jobs that come at the same time
+ * The steps of jobs in PostgreSQL. Calls of different jobs that come at the same time
  * share one statement, and therefore one commit.
  */
-import { JOB_STEPS_MAX, type JobHistoryPage, type Suspension } from '../../wire/index.ts'
+import type { Closing, JobHistoryPage, Suspension } from '../../wire/index.ts'
 import { JOB_PARTS, numberedPart, type StoredWait } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
+import { isClaimed } from './functions/fragments.ts'
 import { gathered } from './gather.ts'
+import type { PostgresJobSignals } from './job-signals.ts'
 import type { Query } from './query.ts'
 import { statement } from './statement.ts'
 import { WAKE_FLOOR } from './statements/spans.ts'
@@ -18,6 +20,7 @@ interface OneJob {
 interface Claimed extends OneJob {
   readonly consumer: string
   readonly attempt: number
+  readonly token?: string | undefined
 }
 
 type Reading = OneJob &
@@ -29,22 +32,6 @@ type Suspending = Claimed & {
   readonly wait: StoredWait | undefined
 }
 type Restarting = Claimed & { readonly records: string; readonly dropped: readonly number[] }
-
-interface Signalling extends OneJob {
-  readonly key: string
-  readonly name: string
-  readonly value: string
-  /** The job takes no signal once it has this many. */
-  readonly max: number
-}
-
-interface Signalled {
-  /** The stored state that the job had, or `unknown` or `full`. */
-  readonly state: string
-  readonly isRepeated: boolean
-  /** The {@link StoredWait} of a suspended job, as JSON text. */
-  readonly wait: string | null
-}
 
 interface Appended {
   readonly signals: number
@@ -69,8 +56,11 @@ const CHARACTERS_AT_ONCE = 4_000_000
 const CALL_CHARACTERS = 4_000
 
 /** Whether the message `m` is in flight for the claim `s`. */
-const IS_CLAIMED = `m.queue = s.queue AND m.name = s.job AND coalesce(m.due > now(), false)
-      AND s.consumer = ANY (m.consumers) AND m.attempt = s.attempt AND m.deliveries_max > 0`
+const IS_CLAIMED = `m.queue = s.queue AND m.name = s.job
+      AND ${isClaimed('s.consumer', 's.attempt', 's.token')}`
+/** The parameters that {@link columnsOf} gives. */
+const CLAIMS =
+  '@queues::integer[], @ids::text[], @consumers::text[], @attempts::integer[], @tokens::text[]'
 
 /** Signals sort before steps, so a step never arrives before the signal with which it ended. */
 const readHistories = statement<
@@ -87,9 +77,9 @@ const readHistories = statement<
 >(`
   SELECT place, date_part('epoch', now()) AS now, claimed.id IS NOT NULL AS "isHeld",
          claimed.fair_key, p.name, p.value, p.total
-  FROM unnest(@queues::integer[], @ids::text[], @consumers::text[], @attempts::integer[],
+  FROM unnest(${CLAIMS},
       @signals::text[], @steps::text[])
-    WITH ORDINALITY AS s (queue, job, consumer, attempt, first_signal, first_step, place)
+    WITH ORDINALITY AS s (queue, job, consumer, attempt, token, first_signal, first_step, place)
   LEFT JOIN LATERAL (
     SELECT id, fair_key FROM mpreg.message m WHERE ${IS_CLAIMED} LIMIT 1) claimed ON true
   LEFT JOIN LATERAL (
@@ -105,9 +95,9 @@ const readHistories = statement<
 const appendSteps = statement<Columns, OneJob & Appended & { name: string }>(`
   INSERT INTO mpreg.job_part AS p (queue, job, name, value)
   SELECT s.queue, s.job, s.name, s.value
-  FROM unnest(@queues::integer[], @ids::text[], @consumers::text[], @attempts::integer[],
+  FROM unnest(${CLAIMS},
     @names::text[], @values::text[], @previous::text[])
-    AS s (queue, job, consumer, attempt, name, value, previous), LATERAL (
+    AS s (queue, job, consumer, attempt, token, name, value, previous), LATERAL (
     SELECT FROM mpreg.message m WHERE ${IS_CLAIMED} LIMIT 1 FOR KEY SHARE) claimed
   WHERE s.previous = '' OR (
     SELECT true FROM mpreg.job_part WHERE queue = s.queue AND job = s.job AND name = s.previous)
@@ -115,40 +105,38 @@ const appendSteps = statement<Columns, OneJob & Appended & { name: string }>(`
   RETURNING queue, job AS id, name,
     (SELECT signals FROM mpreg.job j WHERE j.queue = p.queue AND j.name = p.job) AS signals`)
 
-const restartJob = statement<Restarting, { isRestarted: boolean }>(`
-  SELECT mpreg.restart_job(@queue, @id, @consumer, @attempt, @records, @dropped::integer[])
-    AS "isRestarted"`)
+const restartJob = statement<Restarting, { ms: number | null }>(`
+  SELECT mpreg.restart_job(@queue, @id, @consumer, @attempt, @token, @records, @dropped::integer[])
+    AS ms`)
+
+const closeJobs = statement<Columns, { outcome: Closing }>(`
+  SELECT mpreg.close_job(queue, job, consumer, attempt, token, seen) AS outcome
+  FROM unnest(${CLAIMS}, @seen::integer[])
+    WITH ORDINALITY AS s (queue, job, consumer, attempt, token, seen, place)
+  ORDER BY place`)
 
 /** A time that has passed is stored as the present, because searches start near the present. */
 const suspendJobs = statement<Columns, Suspended>(`
   SELECT outcome, ms, 1000 * (wake_at - date_part('epoch', clock_timestamp())) AS "waitMs"
-  FROM unnest(@queues::integer[], @ids::text[], @consumers::text[], @attempts::integer[],
+  FROM unnest(${CLAIMS},
       @seen::integer[], @wakes::float8[], @waits::text[])
-    WITH ORDINALITY AS s (queue, job, consumer, attempt, seen, wake_at, wait, place),
-    mpreg.suspend_job_for(queue, job, consumer, attempt, seen,
+    WITH ORDINALITY AS s (queue, job, consumer, attempt, token, seen, wake_at, wait, place),
+    mpreg.suspend_job(queue, job, consumer, attempt, token, seen,
       CASE WHEN wake_at < date_part('epoch', now()) THEN date_part('epoch', now()) ELSE wake_at END,
       wait::jsonb)
   ORDER BY place`)
 
-/** The subqueries see the job as it was before the function changed it. */
-const signalJob = statement<Signalling, Signalled>(`
-  SELECT mpreg.signal_job(@queue, @id, @key, @name, @value, @max) AS state,
-    EXISTS (SELECT FROM mpreg.job_part WHERE queue = @queue AND job = @id AND name = @key)
-      AS "isRepeated",
-    (SELECT CASE WHEN state = 'suspended' THEN envelope ->> 'wait' END
-      FROM mpreg.job WHERE queue = @queue AND name = @id) AS wait`)
-
-/**
- * It also delivers the signals of committed transactions. Those have been accepted, so they may
- * take a run beyond its usual number.
- */
-const resumeDue = statement<{ wakeFloor: number | null }, { queue: number }>(`
+/** It also delivers the signals of committed transactions. */
+const resumeDue = statement<
+  { wakeFloor: number | null },
+  { queue: number; endedJob: string | null }
+>(`
   WITH due AS MATERIALIZED (
     SELECT j FROM mpreg.job j WHERE state = 'suspended' AND wake BETWEEN ${WAKE_FLOOR} AND now()
     ORDER BY wake LIMIT ${WOKEN_AT_ONCE} FOR NO KEY UPDATE SKIP LOCKED)
-  SELECT (j).queue, mpreg.resume_job(j)::text FROM due
+  SELECT (j).queue, nullif(mpreg.resume_job(j)::text, '') AS "endedJob" FROM due
   UNION ALL
-  SELECT queue, NULL FROM mpreg.deliver_signals(${WOKEN_AT_ONCE}, ${5 * JOB_STEPS_MAX}) AS queue`)
+  SELECT to_queue, ended_job FROM mpreg.deliver_signals(${WOKEN_AT_ONCE})`)
 
 const deleteBlocked = statement<OneJob>(`
   DELETE FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
@@ -156,6 +144,7 @@ const deleteBlocked = statement<OneJob>(`
 export class PostgresJobSteps {
   readonly #query: Query
   readonly #cursors: Cursors
+  readonly #signals: PostgresJobSignals
 
   readonly history = gathered<Reading, JobHistoryPage>({
     weightMax: READ_AT_ONCE,
@@ -182,33 +171,38 @@ export class PostgresJobSteps {
       }),
   })
 
+  readonly close = gathered<Claimed & { readonly signalsSeen: number }, Closing>({
+    weightMax: WOKEN_AT_ONCE,
+    weightOf: () => 1,
+    run: async (calls) => {
+      const seen = calls.map(({ signalsSeen }) => signalsSeen)
+      const rows = await closeJobs(this.#query, { ...columnsOf(calls), seen })
+      return rows.map(({ outcome }) => outcome)
+    },
+  })
+
   /** Resumes the jobs that are due or have a committed signal, and resolves with their queues. */
   readonly wakeDue = gathered<void, number[]>({
     weightMax: Number.POSITIVE_INFINITY,
     weightOf: () => 1,
     run: async (calls) => {
-      const queues = (await resumeDue(this.#query, this.#cursors.bounds)).map(({ queue }) => queue)
+      const rows = await resumeDue(this.#query, this.#cursors.bounds)
+      for (const { endedJob, queue } of rows)
+        if (endedJob !== null) this.#signals.cameLate(queue, endedJob)
+      const queues = rows.map(({ queue }) => queue)
       return calls.map(() => queues)
     },
   })
 
-  constructor(query: Query, cursors: Cursors) {
+  constructor(query: Query, cursors: Cursors, signals: PostgresJobSignals) {
     this.#query = query
     this.#cursors = cursors
+    this.#signals = signals
   }
 
-  async signal(signal: Signalling): Promise<Signalled> {
-    const key = `${JOB_PARTS.signalKey}${signal.key}`
-    const [row] = await signalJob(this.#query, {
-      ...signal,
-      key,
-      name: JSON.stringify(signal.name),
-    })
-    return row as Signalled
-  }
-
-  async restart(restarting: Restarting): Promise<boolean> {
-    return (await restartJob(this.#query, restarting))[0]?.isRestarted === true
+  /** Resolves with the duration of the attempt in milliseconds, or with null if it was over. */
+  async restart(restarting: Restarting): Promise<number | null> {
+    return (await restartJob(this.#query, restarting))[0]?.ms ?? null
   }
 
   async dropRelay(queue: number, id: string): Promise<void> {
@@ -261,5 +255,6 @@ function columnsOf(calls: readonly (OneJob & Partial<Claimed>)[]): Columns {
     ids: calls.map(({ id }) => id),
     consumers: calls.map(({ consumer }) => consumer ?? null),
     attempts: calls.map(({ attempt }) => attempt ?? null),
+    tokens: calls.map(({ token }) => token ?? null),
   }
 }

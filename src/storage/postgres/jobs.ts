@@ -12,6 +12,7 @@ import {
 } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
 import { gathered } from './gather.ts'
+import { PostgresJobSignals } from './job-signals.ts'
 import { PostgresJobSlots } from './job-slots.ts'
 import * as sql from './job-statements.ts'
 import { PostgresJobSteps } from './job-steps.ts'
@@ -28,7 +29,7 @@ export const JOB_BODY_START = '[ '
 /** `unchanged` means that the job still has the version that the caller named. */
 export type SharedJobReading = sql.SharedJob | 'unchanged' | undefined
 
-type NewPart = JobPart & { readonly queue: number; readonly id: string }
+type NewPart = JobPart & Partial<Claim> & { readonly queue: number; readonly id: string }
 
 interface Reading {
   readonly queue: number
@@ -44,6 +45,7 @@ export class PostgresJobTables {
   readonly #query: Query
   readonly #cluster: string
   readonly steps: PostgresJobSteps
+  readonly signals: PostgresJobSignals
   readonly slots: PostgresJobSlots
   /** Callers that ask at the same time share one statement. */
   readonly #read = gathered<Reading, SharedJobReading[]>({
@@ -61,6 +63,9 @@ export class PostgresJobTables {
         ids: parts.map(({ id }) => id),
         names: parts.map(({ name }) => name),
         values: parts.map(({ value }) => value),
+        consumers: parts.map(({ consumer }) => consumer ?? null),
+        attempts: parts.map(({ attempt }) => attempt ?? null),
+        tokens: parts.map(({ token }) => token ?? null),
       })
       return calls.map(() => undefined)
     },
@@ -70,7 +75,8 @@ export class PostgresJobTables {
     this.#query = query
     this.#cluster = cluster
     this.slots = new PostgresJobSlots(query)
-    this.steps = new PostgresJobSteps(query, cursors)
+    this.signals = new PostgresJobSignals(query)
+    this.steps = new PostgresJobSteps(query, cursors, this.signals)
   }
 
   /** Returns one reading for each id, which is undefined if there is no such job. */
@@ -120,8 +126,12 @@ export class PostgresJobTables {
   }
 
   /** A part that exists keeps its value. Parts of unknown jobs are ignored. */
-  async addParts(queue: number, parts: readonly (JobPart & { id: string })[]): Promise<void> {
-    await this.#addParts(parts.map((part) => ({ ...part, queue })))
+  async addParts(
+    queue: number,
+    parts: readonly (JobPart & { id: string })[],
+    claim?: Claim,
+  ): Promise<void> {
+    await this.#addParts(parts.map((part) => ({ ...claim, ...part, queue })))
   }
 
   async removeParts(queue: number, parts: readonly { id: string; name: string }[]): Promise<void> {
@@ -139,19 +149,15 @@ export class PostgresJobTables {
     return isOne(await sql.offerResult(this.#query, { queue, id, attempt, result }))
   }
 
-  /** Keeps the latest `kept` reports. Returns false if the message is not a job. */
-  async addProgress(queue: number, id: string, text: string, kept: number): Promise<boolean> {
-    return isOne(await sql.addProgress(this.#query, { queue, id, text: storableText(text), kept }))
-  }
-
   /** Returns false if the job has no message. */
   async cancelQueued(
     queue: number,
     id: string,
     { error, isReported }: sql.JobEnding,
+    claim?: Claim,
   ): Promise<boolean> {
     const reason = storableText(error)
-    return isOne(await sql.cancelQueued(this.#query, { queue, id, reason, isReported }))
+    return isOne(await sql.cancelQueued(this.#query, { ...claim, queue, id, reason, isReported }))
   }
 
   // --- blocked jobs ---

@@ -5,6 +5,7 @@
  * those that have the mark of a failed one. If their timeout passes first, another node may count
  * the attempt.
  */
+import { randomBytes } from 'node:crypto'
 import { wasRolledBack } from './postgres-error.ts'
 
 /** A server that has just returned may still run a statement that was sent during its stall. */
@@ -13,13 +14,15 @@ const STRAGGLER_MS = 5_000
 const LOST_MAX = 10_000
 
 export class LostFetches {
+  /** A mark is also the token of its deliveries, so those of all nodes differ. */
+  readonly #prefix = randomBytes(6).toString('base64url')
   #count = 0
   /** Maps each mark to the time until which it is sought, once the database has answered. */
   readonly #lost = new Map<string, number | undefined>()
 
   /** Runs a fetch with a mark that no other fetch of this run has. */
   async marking<T>(fetch: (mark: string) => Promise<T>): Promise<T> {
-    const mark = `#${++this.#count}`
+    const mark = `${this.#prefix}#${++this.#count}`
     try {
       return await fetch(mark)
     } catch (error) {

@@ -274,17 +274,16 @@ export class PostgresQueueTables {
     return deliveries.listHeld(this.#query, { queue, consumer, max })
   }
 
-  /** Records the progress of a delivery. Resolves with false if that delivery has ended. */
-  recordProgress(
+  /** Records the progress of a delivery. Resolves with undefined if that delivery has ended. */
+  async recordProgress(
     queue: number,
     claim: Claim,
     consumer: string,
     progress: string,
-  ): Promise<boolean> {
+  ): Promise<{ readonly isJob: boolean } | undefined> {
     const report = { reporter: consumer, progress: storableText(progress) }
-    return isOne(
-      deliveries.recordProgress(this.#query, { ...this.#claimed(queue, claim), ...report }),
-    )
+    const claimed = this.#claimed(queue, claim)
+    return (await deliveries.recordProgress(this.#query, { ...claimed, ...report }))[0]
   }
 
   /** Returns the latest progress reports, newest last. */

@@ -54,6 +54,8 @@ export interface SharedMessage {
   /** Set when the queue is full. The message is then added only if it replaces another one. */
   readonly mustReplace?: boolean | undefined
   readonly body: string
+  /** Set if the message is a job. */
+  readonly jobFacts?: SharedJobFacts | undefined
   readonly delaySeconds: number
   readonly deliveriesMax: number
   /**
@@ -66,6 +68,17 @@ export interface SharedMessage {
   readonly fingerprint: { readonly text: string; readonly seconds: number } | undefined
   /** The idempotency key under which the sender may repeat the send for this many seconds. */
   readonly repeatKey?: { readonly text: string; readonly seconds: number } | undefined
+}
+
+/** The values that the triggers copy from a message to the columns of its job. */
+export interface SharedJobFacts {
+  readonly trace?: string | undefined
+  /** The reference to the job that will wait for this one. */
+  readonly parent?: string | undefined
+  /** Runs with the same value supersede each other. */
+  readonly rivals?: string | undefined
+  /** The run begins above the limit of its key, because a worker of release 0.5.0 asks for that. */
+  readonly isNested?: true | undefined
 }
 
 export interface SharedAdded {
@@ -135,7 +148,7 @@ export interface SharedTakes {
   readonly messages: readonly SharedTaken[]
   /** How long until the rate limit may allow more messages. */
   readonly waitSeconds: number
-  /** Identifies the fetch, so that its messages can be given back. */
+  /** Identifies the fetch, so that its messages can be given back. It is also their token. */
   readonly mark: string
 }
 
@@ -152,6 +165,8 @@ export interface Claim {
   readonly consumer: string | undefined
   /** The attempt number. Undefined matches whichever attempt is running. */
   readonly attempt: number | undefined
+  /** The token of the delivery. Undefined matches any. */
+  readonly token?: string | undefined
   /** Set when a consumer completes a job. It is the job's result as JSON text. */
   readonly result?: string
 }
@@ -172,9 +187,10 @@ export interface SharedRemoved {
   readonly hasKey: boolean
   /** If a job was completed with a result, its progress as a JSON list of strings. */
   readonly progress?: string | null
-  /** These three count only if `progress` is a string. `jobMs` is the time since submission. */
+  /** These four count only if `progress` is a string. `jobMs` is the time since submission. */
   readonly jobMs?: number
   readonly progressCount?: number
+  readonly signals?: number
   readonly attempts?: number
 }
 
@@ -185,6 +201,8 @@ export interface SharedFailure {
   readonly requeue: boolean
   /** The delay before the retry. If undefined, the queue's configured back-off applies. */
   readonly delaySeconds: number | undefined
+  /** Whether a job gets one more delivery, because it was told to wait. */
+  readonly isPostponed?: boolean
   /** The consumers that held the message. The default is the consumer of the claim. */
   readonly consumers: readonly string[] | undefined
   /** What the handler threw. It is stored if the message is a job. */

@@ -17,6 +17,11 @@ export interface ProgramName {
  * count that delivery as an attempt.
  */
 export const CONSUMER_STOPPED = 'its consumer stopped'
+/**
+ * The start of the `detail` with which a consumer returns a job that a provider has told to wait.
+ * The job gets one more delivery for it, unless it may have only one.
+ */
+export const CONSUMER_TOLD_TO_WAIT = 'it was told to wait: '
 /** The `detail` with which a node returns the messages of a client that an operator disconnects. */
 export const CONSUMER_DISCONNECTED = 'its consumer was disconnected'
 /**
@@ -38,7 +43,7 @@ export function consumerId(unique: string, name: ProgramName | undefined): strin
 
 /**
  * Returns whether the consumer is a client that extends the visibility timeout of its messages
- * while it works on them. Such a client does so three times per timeout.
+ * while it works on them. Such a client does so at least three times per timeout.
  */
 export function extendsMessages(consumer: string): boolean {
   return OF_CLIENT.test(consumer)

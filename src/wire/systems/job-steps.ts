@@ -181,7 +181,18 @@ export interface SignalRecord {
   readonly name: string
   readonly at: number
   readonly value?: unknown
+  /** Set by `startOrSignal`. A run that would complete over this signal begins again instead. */
+  readonly start?: { readonly input: unknown }
 }
+
+/** The start of the ids that clients generate for signals. They sort by their time. */
+export const GENERATED_SIGNAL_ID = '~'
+
+/**
+ * Identifies a run that `startOrSignal` has begun, because an earlier run may have had its id. It is
+ * a part of the idempotency keys of its steps.
+ */
+export const RUN_INSTANCE_HEADER = 'x-mpreg-run-instance'
 
 /** A part of the history of a job. Its members are JSON texts, as they were stored. */
 export interface JobHistoryPage {
@@ -218,6 +229,9 @@ export const RUN_WAIT_NAMES_MAX = 20
 
 /** `signalled`: the job has a signal that its worker has not seen. `lost`: the attempt is over. */
 export type Suspension = 'suspended' | 'signalled' | 'lost'
+
+/** Like {@link Suspension}. `pending`: an open transaction may have signalled the run. */
+export type Closing = 'closed' | 'signalled' | 'pending' | 'lost'
 
 /** A step in the details of a job. */
 export interface JobStep<Value = unknown> {

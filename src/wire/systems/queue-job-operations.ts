@@ -1,6 +1,6 @@
 /** The entries of `QUEUE_OPERATIONS` for jobs, and for the steps of workflows. */
 import type { OutputBatch, OutputChange, OutputPage, OutputPosition } from './job-output.ts'
-import type { JobHistoryPage } from './job-steps.ts'
+import type { Closing, JobHistoryPage } from './job-steps.ts'
 import {
   type DependencyFailurePolicy,
   JOB_FAILURE_LEASE_SECONDS,
@@ -24,8 +24,10 @@ import {
   rejection,
   required,
   subscriber_id,
+  token,
   topic,
 } from './queue-parameters.ts'
+import type { Lender } from './run-slots.ts'
 import {
   LIMITS_QUEUE,
   type LimitAnswer,
@@ -135,6 +137,7 @@ export const JOB_OPERATIONS = {
       subscriber_id,
       attempt,
       local_only,
+      token,
     },
     output: output<{ readonly acknowledged: boolean }>(),
   },
@@ -142,9 +145,11 @@ export const JOB_OPERATIONS = {
     summary: 'Acknowledges jobs, and keeps their results.',
     input: {
       queue_name,
-      messages: required<readonly (readonly [id: string, attempt: number, result: string])[]>(
+      messages: required<
+        readonly (readonly [id: string, attempt: number, result: string, token?: string])[]
+      >(
         'list[list]',
-        'of each its id, its attempt, and its result as JSON text',
+        'of each its id, its attempt, its result as JSON text, and optionally its token',
       ),
       subscriber_id,
       local_only,
@@ -158,6 +163,7 @@ export const JOB_OPERATIONS = {
       ...rejection,
       error: nullable<object>('dict', '{name, message, code, stack, cause}'),
       local_only,
+      token,
     },
     output: output<{ readonly rejected: boolean }>(),
   },
@@ -265,6 +271,7 @@ export const JOB_OPERATIONS = {
       ...claim,
       change: required<OutputChange>('dict', '{key, offset, begin, discard}'),
       local_only,
+      token,
     },
     output: output<OutputPosition>(),
   },
@@ -284,6 +291,7 @@ export const JOB_OPERATIONS = {
       after: required<number>('int', 'the offset before the first chunk'),
       lines: required<string>('str', 'for each chunk, the id of its attempt, a space and its JSON'),
       local_only,
+      token,
     },
     output: output<{ readonly stored: boolean }>(),
   },
@@ -295,7 +303,7 @@ export const JOB_OPERATIONS = {
   queue_job_read: {
     summary:
       'Reads the steps and signals of a job, and says whether the attempt is still in flight.',
-    input: { ...claim, ...skipped, local_only },
+    input: { ...claim, ...skipped, local_only, token },
     output: output<JobHistoryPage>(),
   },
   queue_job_step: {
@@ -305,6 +313,7 @@ export const JOB_OPERATIONS = {
       place: required<number>('int', 'the number of lists that the job already has'),
       records,
       local_only,
+      token,
     },
     output: output<{ readonly stored: boolean }>(),
   },
@@ -316,27 +325,66 @@ export const JOB_OPERATIONS = {
       wake_at: nullable<number>('float', 'Unix seconds; null waits only for a signal'),
       local_only,
       wait: nullable<object>('dict', 'what the job waits for, to be shown to operators'),
+      token,
     },
     output: output<{ readonly outcome: string }>(),
   },
   queue_job_restart: {
-    summary: 'Replaces all steps of a job with one list, and deletes the signals that it has used.',
+    summary:
+      'Replaces all steps of a job with one list, and deletes the signals that it has used. With a token, it also ends the delivery.',
     input: {
       ...claim,
       records,
       dropped: required<readonly number[]>('list[int]', 'the places of the signals to delete'),
       local_only,
+      token,
     },
-    output: output<{ readonly stored: boolean }>(),
+    output: output<{ readonly stored: boolean; readonly is_over?: boolean }>(),
+  },
+  queue_job_close: {
+    summary:
+      'Makes a run that is about to complete refuse further signals, unless it has one that its worker has not read.',
+    input: {
+      ...claim,
+      signals: required<number>('int', 'the number of signals that the consumer has read'),
+      local_only,
+      token,
+    },
+    output: output<{ readonly outcome: Closing }>(),
   },
   queue_job_unwound: {
     summary: 'Ends a job as cancelled once its cleanup is over, if the attempt is still in flight.',
-    input: { ...claim, reason: required<string>('str'), local_only },
+    input: { ...claim, reason: required<string>('str'), local_only, token },
     output: output<{ readonly cancelled: boolean }>(),
   },
   queue_job_admit: {
-    summary: 'Lets a run begin above the limit of its key, because its parent may wait for it.',
+    summary: 'Lets a run begin above the limit of its key. Workers of release 0.5.0 call this.',
     input: { queue_name, job_id, local_only },
+    output: output<object>(),
+  },
+  queue_job_lend: {
+    summary:
+      'Tells a run which open runs are waiting for it, so that it can use one of their slots.',
+    input: {
+      queue_name,
+      job_id,
+      relay: required<string>('str', 'the id of the relay through which its parent waits'),
+      lenders: required<readonly Lender[]>(
+        'list[dict]',
+        'each as {queue_name, job_id, fair_key, is_firm}; they replace the earlier ones of this relay',
+      ),
+      local_only,
+    },
+    output: output<object>(),
+  },
+  queue_job_start_or_signal: {
+    summary:
+      'Sends a signal to the open run with this id. If there is none, it starts one with that signal, in place of any that has ended.',
+    input: {
+      ...signal,
+      payload: optional<unknown>('Any', 'the input of a new run', null),
+      options,
+    },
     output: output<object>(),
   },
   queue_job_signal: {

@@ -18,6 +18,7 @@ import {
   rejection,
   required,
   subscriber_id,
+  token,
   topic,
 } from './queue-parameters.ts'
 
@@ -129,16 +130,16 @@ export const MESSAGE_OPERATIONS = {
   },
   queue_ack: {
     summary: 'Acknowledges a message that has been processed.',
-    input: { queue_name, message_id, subscriber_id, attempt, local_only },
+    input: { queue_name, message_id, subscriber_id, attempt, local_only, token },
     output: output<{ readonly acknowledged: boolean }>(),
   },
   queue_ack_many: {
     summary: 'Acknowledges messages that have been processed.',
     input: {
       queue_name,
-      messages: required<readonly (readonly [id: string, attempt: number])[]>(
+      messages: required<readonly (readonly [id: string, attempt: number, token?: string])[]>(
         'list[list]',
-        'of each its id and the attempt that is meant',
+        'of each its id, the attempt that is meant, and optionally its token',
       ),
       subscriber_id,
       local_only,
@@ -147,7 +148,7 @@ export const MESSAGE_OPERATIONS = {
   },
   queue_nack: {
     summary: 'Gives a message back: for another try, at once or later, or for good.',
-    input: { ...rejection, local_only },
+    input: { ...rejection, local_only, token },
     output: output<{ readonly rejected: boolean }>(),
   },
   queue_extend: {
@@ -159,6 +160,7 @@ export const MESSAGE_OPERATIONS = {
       attempt,
       seconds: nullable<number>('float', 'how long; null: the timeout of the message'),
       local_only,
+      token,
     },
     output: output<{ readonly extended: boolean }>(),
   },
@@ -172,6 +174,7 @@ export const MESSAGE_OPERATIONS = {
       subscriber_id,
       attempt,
       local_only,
+      token,
     },
     output: output<{ readonly noted: boolean }>(),
   },

@@ -36,6 +36,11 @@ export interface ReceivedQueueMessage extends QueueMessage {
    * acknowledgement is not applied to a later delivery.
    */
   readonly attempt: number
+  /**
+   * Identifies this delivery of the message. Unlike the attempt, it does not repeat after a retry,
+   * a redrive or a suspension. Subscribers get none, and older nodes send none.
+   */
+  readonly token?: string | undefined
 }
 
 /** A message that waits for its delivery. */

@@ -67,6 +67,8 @@ export const subscriber_id = optional<string>(
   'client',
 )
 export const attempt = nullable<number>('int', 'the attempt that is meant; null: whichever runs')
+/** It follows `local_only`, so that the positions of the released parameters stay. */
+export const token = nullable<string>('str', 'the token of the delivery; null: whichever runs')
 export const payload = required<unknown>('Any', 'the message')
 export const payloads: Parameter<readonly unknown[]> = {
   type: 'Any',

@@ -1,10 +1,36 @@
-/** The headers of runs that wait for a slot. Migration 90 reads the first two as well. */
+/** What runs that wait for a slot carry, and how the runs that wait for them offer their own. */
+import { JOB_RELAY_PREFIX } from './job-steps.ts'
 
-/** The `replaceKey` of a run. It is percent-encoded, so that SQL can find its end. */
+/** The `replaceKey` of a run, percent-encoded. */
 export const RUN_REPLACES_HEADER = 'x-mpreg-run-replaces'
 
-/** Marks a run that begins without waiting, because an ancestor has a slot of the same key. */
+/** A worker of release 0.5.0 marks a child with this, to let it begin above the limit. */
 export const RUN_NESTED_HEADER = 'x-mpreg-run-nested'
 
-/** The queues and fair keys of a run's ancestors. Only workers read it. */
+/** The queues and fair keys of a run's ancestors, which workers of release 0.5.0 need. */
 export const RUN_ANCESTORS_HEADER = 'x-mpreg-run-ancestors'
+
+/** Marks a child whose parent names its lenders, so that it need not rely on its ancestors. */
+export const RUN_LENT_HEADER = 'x-mpreg-run-lent'
+
+/** An open run that waits for another one, directly or through its children. */
+export interface Lender {
+  readonly queue_name: string
+  /** It is null for an ancestor that is known only from {@link RUN_ANCESTORS_HEADER}. */
+  readonly job_id: string | null
+  readonly fair_key: string
+  /** Whether it cannot go on without the other run, not even after a timeout. */
+  readonly is_firm: boolean
+}
+
+/** The most lenders that a run passes on. It keeps the nearest ones. */
+export const LENDERS_MAX = 100
+
+/** The signal that tells a run of its lenders. Its value is a {@link LendersSignal}. */
+export const LENDERS_SIGNAL = `${JOB_RELAY_PREFIX}lend slots`
+
+export interface LendersSignal {
+  readonly relay: string
+  /** They replace those of earlier signals with the same relay. */
+  readonly lenders: readonly Lender[]
+}

@@ -298,7 +298,7 @@ class JobComparison {
       }
       case 'signal':
         return {
-          send: () => jobs.steps.signal(id, { key: request.key, name: 's', value: `${count}` }),
+          send: () => jobs.signals.add(id, { key: request.key, name: 's', value: `${count}` }, 'sender'),
           expected: (model) => model.signal(id, request.key, count),
         }
       case 'cancel':

@@ -113,14 +113,15 @@ export class ReferenceJobs {
   }
 
   /** Returns the state that the sender is told. */
-  signal(id: string, key: string, value: number): JobState {
+  signal(id: string, key: string, value: number): { outcome: string; state: JobState } {
     const job = this.jobs.get(id)
-    if (job === undefined) return 'unknown'
-    const { signals, state } = job
-    if (signals.some((one) => one.key === key)) return 'waiting'
-    if (state !== 'completed' && state !== 'removed') signals.push({ key, value })
+    if (job === undefined) return { outcome: 'refused', state: 'unknown' }
+    const state = job.state === 'running' ? 'waiting' : job.state
+    if (job.signals.some((one) => one.key === key)) return { outcome: 'repeated', state }
+    if (!['blocked', 'waiting', 'suspended'].includes(state)) return { outcome: 'refused', state }
+    job.signals.push({ key, value })
     if (state === 'suspended') this.#enqueue(job)
-    return state === 'running' ? 'waiting' : state
+    return { outcome: 'stored', state }
   }
 
   // --- consumers ---

@@ -1,3 +1,4 @@
+import { FUNCTIONS } from '../functions/all.ts'
 import { queues } from './001-queues.ts'
 import { orderKeysAndSchedules } from './002-order-keys-and-schedules.ts'
 import { longKeys } from './003-long-keys.ts'
@@ -21,7 +22,20 @@ import { markedFetches } from './072-marked-fetches.ts'
 import { jobWaits } from './080-job-waits.ts'
 import { runSlots } from './090-run-slots.ts'
 import { signalsInTransactions } from './100-signals-in-transactions.ts'
+import { jobLifeCycle } from './110-job-life-cycle.ts'
 import type { Migration } from './migration.ts'
+
+/**
+ * Defines all functions and triggers, and comes last. To change one after a release, give this
+ * migration a higher number. Keep its former number in the list as a migration without SQL, or a node
+ * of that release would apply its own bodies to a newer database.
+ */
+const functions: Migration = {
+  number: 111,
+  name: 'functions',
+  locks: { message: 'ACCESS EXCLUSIVE', job: 'ACCESS EXCLUSIVE', queue: 'ACCESS EXCLUSIVE' },
+  sql: FUNCTIONS,
+}
 
 /** Every migration, in the order of their numbers. The numbers may have gaps. */
 export const MIGRATIONS: readonly Migration[] = [
@@ -48,4 +62,6 @@ export const MIGRATIONS: readonly Migration[] = [
   jobWaits,
   runSlots,
   signalsInTransactions,
+  jobLifeCycle,
+  functions,
 ]

@@ -3,9 +3,9 @@
  * list, in the order of their numbers and in one transaction.
  *
  * Nodes of earlier releases keep running on the migrated database. A migration may therefore add
- * tables, indexes and columns that have a default, and it may replace functions and triggers. It
- * must not remove or rename anything that a released statement uses. Every table needs a primary
- * key, because logical replication cannot publish an update or a delete without one.
+ * tables, indexes and columns that have a default. It must not remove or rename anything that a
+ * released statement uses. Every table needs a primary key, because logical replication cannot
+ * publish an update or a delete without one. Functions and triggers belong in `../functions`.
  *
  * A dump that an earlier release made with `--clean` drops the record of a migration, but not its
  * objects. New migrations therefore say `IF NOT EXISTS` and `OR REPLACE`.

@@ -11,6 +11,7 @@ export interface Claims {
   readonly queues: readonly number[]
   readonly ids: readonly string[]
   readonly attempts: readonly (number | null)[]
+  readonly tokens: readonly (string | null)[]
   readonly claimants: readonly (string | null)[]
   readonly results: readonly (string | null)[]
   readonly owner: string
@@ -23,11 +24,11 @@ export const SETTLING = {
   acknowledge: `
   settled AS (
     DELETE FROM mpreg.message m
-    USING unnest(@queues::integer[], @ids::text[], @attempts::integer[], @claimants::text[])
-      WITH ORDINALITY AS c (queue, name, attempt, consumer, place)
+    USING unnest(@queues::integer[], @ids::text[], @attempts::integer[], @claimants::text[],
+      @tokens::text[]) WITH ORDINALITY AS c (queue, name, attempt, consumer, token, place)
     WHERE m.queue = c.queue AND m.name = c.name
       AND m.consumers IS NOT NULL AND coalesce(m.due > now(), false)
-      AND (c.attempt IS NULL OR m.attempt = c.attempt)
+      AND (c.attempt IS NULL OR m.attempt = c.attempt) AND (c.token IS NULL OR m.token = c.token)
       AND CASE
         WHEN c.consumer IS NULL THEN m.consumers = '{}' AND m.owner = @owner::text
         ELSE c.consumer = ANY (m.consumers)
@@ -41,9 +42,11 @@ export const SETTLING = {
   removed AS (
     DELETE FROM mpreg.message m
     USING unnest(@queues::integer[], @ids::text[], @attempts::integer[], @claimants::text[],
-      @results::text[]) WITH ORDINALITY AS c (queue, name, attempt, consumer, result, place)
+      @tokens::text[], @results::text[])
+      WITH ORDINALITY AS c (queue, name, attempt, consumer, token, result, place)
     WHERE m.queue = c.queue AND m.name = c.name AND coalesce(m.due > now(), false)
       AND c.consumer = ANY (m.consumers) AND (c.attempt IS NULL OR m.attempt = c.attempt)
+      AND (c.token IS NULL OR m.token = c.token)
     RETURNING c.place, c.result, m.queue, m.name, m.attempt, m.consumers, m.due, m.pulled_for,
       m.pushed_for, m.key, m.deliveries_max > 0 AND starts_with(m.body, '[ ') AS is_open_job),
   completed AS (
@@ -61,12 +64,12 @@ export const SETTLING = {
             ARRAY[excluded.attempt_log->0->>1],
             coalesce(j.started, to_timestamp((excluded.attempt_log->0->2)::float8)), NULL) END
     WHERE j.state = 'queued'
-    RETURNING queue, name, progress, progress_count, submitted),
+    RETURNING queue, name, progress, progress_count, submitted, signals),
   settled AS (
     SELECT place, key IS NOT NULL AS "hasKey",
       1000 * date_part('epoch', now() - due + pulled_for * interval '1 s') AS ms,
       attempt AS attempts, to_json(progress)::text AS progress, progress_count AS "progressCount",
-      1000 * date_part('epoch', now() - submitted) AS "jobMs"
+      1000 * date_part('epoch', now() - submitted) AS "jobMs", signals
     FROM removed LEFT JOIN completed USING (queue, name))`,
 } as const
 

@@ -62,11 +62,11 @@ export const releaseLetters = statement<MovedIds>(`
 
 export const insertLetter = statement<SharedMessage & SharedLetter & { queue: number }>(`
   INSERT INTO mpreg.message (
-    queue, name, topic, rank, key, fair_key, body,
+    queue, name, topic, rank, key, fair_key, body, job_facts,
     deliveries_max, pulled_for, pushed_for, attempt, reason, detail,
     consumers, died)
   VALUES (
-    @queue, @id, @topic, @rank, @key, @fairKey, @body,
+    @queue, @id, @topic, @rank, @key, @fairKey, @body, @jobFacts::jsonb,
     @deliveriesMax, @pulledSeconds, @pushedSeconds, @attempts, @reason, @detail,
     ARRAY(SELECT json_array_elements_text(@consumers::json)), to_timestamp(@diedAt::float8))
   ON CONFLICT (queue, name) DO NOTHING`)

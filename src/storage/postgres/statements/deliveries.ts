@@ -1,4 +1,5 @@
 /** Statements about messages that are in flight, and about deadlines that have passed. */
+import { JOB_PROGRESS_KEPT } from '../../../wire/index.ts'
 import { JOB_PARTS } from '../../job-table.ts'
 import { REPLACED_GRACE } from '../key-schema.ts'
 import type {
@@ -34,6 +35,7 @@ export interface LeftFlight {
 const CLAIMED = `m.queue = @queue AND m.name = @id
     AND m.consumers IS NOT NULL AND coalesce(m.due > now(), false)
     AND (@attempt::integer IS NULL OR m.attempt = @attempt)
+    AND (@token::text IS NULL OR m.token = @token)
     AND CASE
       WHEN @consumer::text IS NULL THEN m.consumers = '{}' AND m.owner = @owner::text
       ELSE @consumer = ANY (m.consumers)
@@ -110,11 +112,23 @@ export const listHeld = statement<{ queue: number; consumer: string; max: number
   ORDER BY due
   LIMIT @max`)
 
-export const recordProgress = statement<Claimed & { reporter: string; progress: string }>(`
-  UPDATE mpreg.message m
-  SET progress = @progress::text, reporter = @reporter::text, reported = clock_timestamp()
-  WHERE ${CLAIMED}
-  RETURNING m.id`)
+/** A job keeps its latest reports. The statement returns whether the message is a job. */
+export const recordProgress = statement<
+  Claimed & { reporter: string; progress: string },
+  { isJob: boolean }
+>(`
+  WITH noted AS (
+    UPDATE mpreg.message m
+    SET progress = @progress::text, reporter = @reporter::text, reported = clock_timestamp()
+    WHERE ${CLAIMED}
+    RETURNING m.id),
+  kept AS (
+    UPDATE mpreg.job
+    SET progress = progress[greatest(1, cardinality(progress) + 2 - ${JOB_PROGRESS_KEPT}):] || @progress::text,
+        progress_count = progress_count + 1
+    WHERE queue = @queue AND name = @id AND state = 'queued' AND EXISTS (SELECT FROM noted)
+    RETURNING name)
+  SELECT EXISTS (SELECT FROM kept) AS "isJob" FROM noted`)
 
 export const listProgress = statement<{ queue: number; max: number }, SharedNote>(`
   SELECT name AS id, reporter AS consumer, attempt, progress,
@@ -137,6 +151,7 @@ const APPLY_FAILURES = `
   failed AS (
     UPDATE mpreg.message m
     SET owner = NULL,
+        deliveries_max = f.deliveries_max,
         died = CASE WHEN f.dies THEN now() END,
         reason = CASE WHEN f.dies THEN f.reason END,
         detail = coalesce(f.detail, CASE WHEN NOT f.dies THEN f.reason END),
@@ -157,14 +172,16 @@ const APPLY_FAILURES = `
 /** The stored error gets the same time as the entry that a trigger adds to the log of attempts. */
 export const failDelivery = statement<Claimed & SharedFailure, SharedOutcome & LeftFlight>(`
   WITH failure AS MATERIALIZED (
-    SELECT m.id, m.deliveries_max, m.attempt,
-      NOT @requeue::boolean OR m.attempt >= m.deliveries_max AS dies,
+    SELECT m.id, allowed AS deliveries_max, m.attempt,
+      NOT @requeue::boolean OR m.attempt >= allowed AS dies,
       @reason::text AS reason,
       @detail::text AS detail,
       coalesce(@consumers::text[], m.consumers) AS consumers,
       coalesce(@delaySeconds::float8, ${BACKOFF_SECONDS}) AS wait
     FROM mpreg.message m
-    JOIN mpreg.queue q ON q.number = m.queue
+    JOIN mpreg.queue q ON q.number = m.queue,
+    LATERAL (SELECT m.deliveries_max + (@isPostponed::boolean IS TRUE
+      AND m.deliveries_max > 1 AND starts_with(m.body, '[ '))::integer AS allowed) postponement
     WHERE ${CLAIMED}
     FOR UPDATE OF m),
   thrown AS (

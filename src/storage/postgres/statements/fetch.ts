@@ -84,6 +84,7 @@ const DELIVER = `
         owner = @owner::text,
         progress = NULL,
         reporter = @mark::text,
+        token = @mark::text,
         consumers = CASE
           WHEN @consumers::text[] IS NULL THEN '{}'::text[]
           ELSE ARRAY[(@consumers::text[])[place]]
@@ -172,7 +173,7 @@ export const fetchCancelling = statement<Fetch, Fetched>(`
   FROM taken
   ORDER BY place`)
 
-/** Migration 4 defines the function, which serves the keys of a fair queue in turn. */
+/** The function serves the keys of a fair queue in turn. */
 export const fetchFairly = statement<Fetch, Fetched>(`
   SELECT * FROM mpreg.take_in_turn(
     @queue, @max, @consumers, @topics, @lifetimeSeconds, @owner::text || ' ' || @mark::text,

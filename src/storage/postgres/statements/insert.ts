@@ -20,8 +20,9 @@ export interface Inserted {
 
 const ARRAYS = `@queue::integer[], @id::text[], @topic::text[], @rank::bigint[], @key::text[],
       @body::text[], @deliveriesMax::integer[], @pulledSeconds::float8[], @pushedSeconds::float8[],
-      @delaySeconds::float8[]`
-const NAMES = 'queue, name, topic, rank, key, body, deliveries_max, pulled_for, pushed_for'
+      @jobFacts::jsonb[], @delaySeconds::float8[]`
+const NAMES =
+  'queue, name, topic, rank, key, body, deliveries_max, pulled_for, pushed_for, job_facts'
 const DUE = "CASE WHEN delay > 0 THEN now() + delay * interval '1 s' END"
 
 /** Adds messages that have no fingerprint, repeat key, fair key or replace key. */

@@ -14,6 +14,7 @@ import {
 } from '../../../wire/index.ts'
 import { actionsOn } from '../../contract/index.ts'
 import { JobNotRetryableError } from '../front/jobs/job-errors.ts'
+import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { cancelJob } from '../jobs/cancel-job.ts'
 import { listJobs } from '../jobs/job-inspection.ts'
@@ -160,8 +161,7 @@ export const jobActions = [
       const sent = { key, name: signal.toWellFormed(), value: asJson(value.toWellFormed()) }
       const ids: string[] = []
       for (const id of idsOf(await withIds(queue, { job_ids }, SIGNALLED))) {
-        const state = await queue.jobs.steps.signal(id, sent)
-        if (state !== 'full' && isOpenJob(state)) ids.push(id)
+        if (isAccepted(await queue.jobs.signals.add(id, sent, 'sender'))) ids.push(id)
       }
       if (ids.length === 0)
         throw new NothingToChangeError('the runs have ended, or have too many unread signals')

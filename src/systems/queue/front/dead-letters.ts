@@ -7,6 +7,7 @@ import {
   CONSUMER_DISCONNECTED,
   CONSUMER_SILENT,
   CONSUMER_STOPPED,
+  CONSUMER_TOLD_TO_WAIT,
   type DeadLetter,
   type DeadLetterReason,
 } from '../../../wire/index.ts'
@@ -160,6 +161,11 @@ export function isConsumerFailure(detail: string | null): boolean {
  */
 export function isUnseen({ detail, requeue }: Rejection): boolean {
   return detail === CONSUMER_STOPPED && requeue !== false
+}
+
+/** Returns whether a job goes back because a provider has told it to wait, which is no failure. */
+export function isPostponed({ detail, requeue }: Rejection): boolean {
+  return detail?.startsWith(CONSUMER_TOLD_TO_WAIT) === true && requeue !== false
 }
 
 /** Returns why a message failed, preferring the consumer's error if there is one. */

@@ -53,8 +53,8 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
     this.hasPast = engine.hasPast
     this.durably = {
       sendAll: (payloads) => admission.sendAll(payloads),
-      acknowledge: (id, subscriberId, attempt) =>
-        settlements.acknowledge(id, subscriberId, attempt),
+      acknowledge: (id, subscriberId, attempt, token) =>
+        settlements.acknowledge(id, subscriberId, attempt, token),
       acknowledgeMany: (messages, subscriberId) =>
         settlements.acknowledgeMany(messages, subscriberId),
       reject: (id, subscriberId, rejection) => settlements.reject(id, subscriberId, rejection),

@@ -94,10 +94,15 @@ export interface DurableCalls {
   ): readonly QueueSendResult[] | Promise<readonly QueueSendResult[]>
   /**
    * Acknowledges a message. Returns false unless the message is in flight to this subscriber and,
-   * if `attempt` is given, in that attempt. Rejects with `StorageError` if the acknowledgement
-   * cannot be stored, in which case the message may be redelivered after a restart.
+   * if they are given, in that attempt and with that token. Rejects with `StorageError` if the
+   * acknowledgement cannot be stored, in which case the message may be redelivered after a restart.
    */
-  acknowledge(messageId: string, subscriberId: string, attempt?: number): boolean | Promise<boolean>
+  acknowledge(
+    messageId: string,
+    subscriberId: string,
+    attempt?: number,
+    token?: string,
+  ): boolean | Promise<boolean>
   /**
    * Acknowledges several messages. It is meant for a consumer that keeps working meanwhile, so the
    * result may be slightly delayed.
@@ -229,6 +234,7 @@ export interface Queue {
     subscriberId: string,
     progress: string,
     attempt?: number,
+    token?: string,
   ): boolean | Promise<boolean>
   /** Returns the latest progress notes, newest last. */
   progress(): QueueProgress[]

@@ -24,6 +24,8 @@ export interface ReceiveRequest {
   readonly subscriberId: string
   /** Whether only runs that are being cancelled are wanted. Such a request must not wait. */
   readonly onlyCancelling?: boolean
+  /** Whether the consumer is in another process, so that it can outlive this node. */
+  readonly isRemote?: boolean
   /** Set only if the node monitors its consumers. */
   readonly consumer?: KnownConsumer | undefined
   /**

@@ -51,6 +51,7 @@ export interface Rejection {
   readonly error?: StoredError | undefined
   /** If set, the rejection applies only while this attempt is running. */
   readonly attempt?: number | undefined
+  readonly token?: string | undefined
 }
 
 export class StoredMessage implements Ordered {
@@ -67,6 +68,8 @@ export class StoredMessage implements Ordered {
   place: Place = 'gone'
   /** The number of deliveries so far, including the current one. */
   attempt = 0
+  /** Identifies the latest delivery. See `ReceivedQueueMessage.token`. */
+  token: string | undefined
   /** When the message becomes ready, in monotonic milliseconds. */
   readyMs: number
   /** When it was sent or redriven, in monotonic ms. Its time to live counts from then. */
@@ -126,10 +129,11 @@ export class StoredMessage implements Ordered {
     return this.place === 'gone'
   }
 
-  /** Whether the subscriber holds the message and, if `attempt` is given, in that attempt. */
-  isWith(subscriberId: string, attempt: number | undefined): boolean {
+  /** Whether the subscriber has the message, in that attempt and with that token if they are given. */
+  isWith(subscriberId: string, attempt: number | undefined, token?: string): boolean {
     return (
       (attempt === undefined || attempt === this.attempt) &&
+      (token === undefined || token === this.token) &&
       this.deliveries.some(({ subscriber }) => subscriber === subscriberId)
     )
   }
@@ -244,9 +248,10 @@ export interface Extension {
   readonly seconds?: number | undefined
   /** If set, the extension applies only while this attempt is running. */
   readonly attempt?: number | undefined
+  readonly token?: string | undefined
 }
 
-export type MessageAttempt = readonly [messageId: string, attempt: number]
+export type MessageAttempt = readonly [messageId: string, attempt: number, token?: string]
 
 /** Returns a copy that can wait again, because a heap may still have the removed original. */
 export function waitingCopy(removed: StoredMessage, message = removed.message): StoredMessage {

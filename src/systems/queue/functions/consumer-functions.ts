@@ -27,9 +27,14 @@ export function consumerFunctions(access: QueueAccess, deps: QueueFunctionsDeps)
     operationAtQueue(access, 'queue_cancel_receive', (queue, { subscriber_id }) => ({
       cancelled: queue.cancelReceive(subscriber_id),
     })),
-    operationAtQueue(access, 'queue_ack', (queue, { attempt, message_id, subscriber_id }) =>
+    operationAtQueue(access, 'queue_ack', (queue, { attempt, message_id, subscriber_id, token }) =>
       andThen(
-        queue.durably.acknowledge(message_id, subscriber_id, attempt ?? undefined),
+        queue.durably.acknowledge(
+          message_id,
+          subscriber_id,
+          attempt ?? undefined,
+          token ?? undefined,
+        ),
         (acknowledged) => ({ acknowledged }),
       ),
     ),
@@ -41,14 +46,25 @@ export function consumerFunctions(access: QueueAccess, deps: QueueFunctionsDeps)
     operationAtQueue(access, 'queue_nack', (queue, input) => reject(queue, input)),
     operationAtQueue(access, 'queue_job_fail', (queue, input) => reject(queue, input, input.error)),
     operationAtQueue(access, 'queue_extend', (queue, input) => {
-      const more = { attempt: input.attempt ?? undefined, seconds: input.seconds ?? undefined }
+      const { attempt, seconds, token } = input
+      const more = {
+        attempt: attempt ?? undefined,
+        seconds: seconds ?? undefined,
+        token: token ?? undefined,
+      }
       return andThen(queue.extend(input.message_id, input.subscriber_id, more), (extended) => ({
         extended,
       }))
     }),
     operationAtQueue(access, 'queue_progress', (queue, input) => {
-      const { attempt, message_id, progress, subscriber_id } = input
-      const noting = queue.noteProgress(message_id, subscriber_id, progress, attempt ?? undefined)
+      const { attempt, message_id, progress, subscriber_id, token } = input
+      const noting = queue.noteProgress(
+        message_id,
+        subscriber_id,
+        progress,
+        attempt ?? undefined,
+        token ?? undefined,
+      )
       return andThen(noting, (noted) => ({ noted }))
     }),
   ]
@@ -84,6 +100,7 @@ function receiveFunction(
         waitSeconds,
         subscriberId,
         onlyCancelling,
+        isRemote: call.caller.connectionId !== '',
         consumer: onlyCancelling
           ? undefined
           : asked(name, subscriberId, call.caller, waitSeconds > 0),
@@ -100,7 +117,14 @@ function reject(queue: Queue, input: QueueInput<'queue_nack'>, thrown?: unknown)
   const { attempt, delay_seconds: delay, detail, message_id, requeue, subscriber_id } = input
   const delaySeconds = delay === null ? undefined : Math.max(0, delay)
   const error = checkedStoredError(thrown)
-  const rejection = { attempt: attempt ?? undefined, requeue, delaySeconds, detail, error }
+  const rejection = {
+    attempt: attempt ?? undefined,
+    token: input.token ?? undefined,
+    requeue,
+    delaySeconds,
+    detail,
+    error,
+  }
   return andThen(queue.durably.reject(message_id, subscriber_id, rejection), (rejected) => ({
     rejected,
   }))

@@ -11,7 +11,6 @@ import {
   JOBS_PER_CALL_MAX,
   type JobReference,
   type QueueInput,
-  queueRefusal,
 } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { checkMessageId, isMessageId } from '../front/config.ts'
@@ -20,18 +19,15 @@ import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import { jobReport } from '../front/jobs/job-store.ts'
 import { rawOf } from '../front/raw-payload.ts'
 import { checkCount, checkSeconds } from '../front/request-checks.ts'
-import type { NodeJobs, SubmitAnswer } from '../jobs/node-jobs.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
 import { jobRepairFunctions } from './job-repair-functions.ts'
-import { waitMsOf, whyMissing } from './job-requests.ts'
+import { APPEARING_MS, isMissing, notFound, waitMsOf, whyMissing } from './job-requests.ts'
 import { outputFunctions } from './output-functions.ts'
 import { operation, operationAtQueue, parsed } from './queue-operation.ts'
+import { signalFunctions } from './signal-functions.ts'
 import { stepFunctions } from './step-functions.ts'
 
-/**
- * How long a queue that must exist may take to appear, because another node has just declared it.
- */
-const APPEARING_MS = 2_000
 const REASON_CHARACTERS_MAX = 1_000
 
 /** The inputs of `queue_job_submit` that have a default may be left out. */
@@ -61,7 +57,9 @@ export function jobFunctions(
         throw new JobArgumentError(queue.name, 'messages', wanted)
       }
       const areCompleted = await Promise.all(
-        messages.map(([id, attempt, result]) => queue.jobs.complete(id, by, attempt, result)),
+        messages.map(([id, attempt, result, token]) =>
+          queue.jobs.complete(id, by, attempt, result, token ?? undefined),
+        ),
       )
       return { not_acknowledged: messages.filter((_, at) => !areCompleted[at]).map(([id]) => id) }
     }),
@@ -69,6 +67,7 @@ export function jobFunctions(
     ...outputFunctions(access, jobs, deps),
     ...jobRepairFunctions(access, jobs),
     ...stepFunctions(access, jobs, deps.meters),
+    ...signalFunctions(access, jobs, deps),
     operation('queue_job_cancel', (input, call) => {
       const reason = (input.reason || 'no reason was given').slice(0, REASON_CHARACTERS_MAX)
       return jobs.cancel(input, call, reason, input.force)
@@ -76,13 +75,21 @@ export function jobFunctions(
     operationAtQueue(
       access,
       'queue_job_complete',
-      async (queue, { attempt, job_id: id, result, subscriber_id: by }) => {
+      async (queue, { attempt, job_id: id, result, subscriber_id: by, token }) => {
         const text = encodeJson(result)
         if (text.length > JOB_RESULT_CHARACTERS_MAX) {
           const wanted = `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON, and has ${text.length}; return a reference to the data instead`
           throw new JobArgumentError(queue.name, 'result', wanted)
         }
-        return { acknowledged: await queue.jobs.complete(id, by, attempt ?? undefined, text) }
+        return {
+          acknowledged: await queue.jobs.complete(
+            id,
+            by,
+            attempt ?? undefined,
+            text,
+            token ?? undefined,
+          ),
+        }
       },
       { raw: true },
     ),
@@ -132,16 +139,6 @@ function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: QueueFunctionsD
   }
 }
 
-async function isMissing(
-  access: QueueAccess,
-  { anywhere }: QueueFunctionsDeps,
-  queueName: string,
-  waitMs: number,
-): Promise<boolean> {
-  if (await anywhere.isKnown(queueName, waitMs)) return false
-  return (access.joined?.absent.of(queueName).length ?? 0) === 0
-}
-
 /**
  * If the preset enables `autoCreate`, submitting a job creates its queue, just as sending a message
  * does.
@@ -153,11 +150,6 @@ async function createIfMissing(
 ): Promise<void> {
   if (!(await isMissing(access, deps, queueName, 0))) return
   if (await deps.queues.create(queueName)) await deps.claims?.claim(queueName)
-}
-
-function notFound(queueName: string): SubmitAnswer {
-  const { code, text } = queueRefusal('queue_not_found', queueName)
-  return { job_id: '', error_message: text, error_code: code, is_new: false }
 }
 
 function statusFunction(

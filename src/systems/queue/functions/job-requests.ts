@@ -1,20 +1,48 @@
 /** What the functions for jobs, steps and output share in reading their requests. */
 import type { Call } from '../../../rpc/index.ts'
-import { JOB_PLACE_MAX, QUEUE_WAIT_SECONDS_MAX, type QueueInput } from '../../../wire/index.ts'
+import {
+  JOB_PLACE_MAX,
+  QUEUE_WAIT_SECONDS_MAX,
+  type QueueInput,
+  queueRefusal,
+} from '../../../wire/index.ts'
 import { isMessageId } from '../front/config.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
-import type { NodeJobs } from '../jobs/node-jobs.ts'
+import type { NodeJobs, SubmitAnswer } from '../jobs/node-jobs.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
-import { QueueNotFoundError } from '../serving/queue-access.ts'
+import {
+  type QueueAccess,
+  type QueueFunctionsDeps,
+  QueueNotFoundError,
+} from '../serving/queue-access.ts'
 
 /** The part of a call's timeout that is reserved for the reply to reach the caller. */
 const ANSWER_MS = 1_000
 
+/** How long a queue that must exist may take to appear, because another node has just declared it. */
+export const APPEARING_MS = 2_000
+
+export async function isMissing(
+  access: QueueAccess,
+  { anywhere }: QueueFunctionsDeps,
+  queueName: string,
+  waitMs: number,
+): Promise<boolean> {
+  if (await anywhere.isKnown(queueName, waitMs)) return false
+  return (access.joined?.absent.of(queueName).length ?? 0) === 0
+}
+
+export function notFound(queueName: string): SubmitAnswer {
+  const { code, text } = queueRefusal('queue_not_found', queueName)
+  return { job_id: '', error_message: text, error_code: code, is_new: false }
+}
+
 export function claimOf(
-  input: Pick<QueueInput<'queue_job_read'>, 'attempt' | 'job_id' | 'subscriber_id'>,
+  input: Pick<QueueInput<'queue_job_read'>, 'attempt' | 'job_id' | 'subscriber_id' | 'token'>,
 ): StepClaim {
-  return { id: input.job_id, consumer: input.subscriber_id, attempt: input.attempt }
+  const { attempt, job_id: id, subscriber_id: consumer, token } = input
+  return { id, consumer, attempt, token: token ?? undefined }
 }
 
 /** @throws JobArgumentError */

@@ -42,6 +42,7 @@ interface CommonInput {
   limit?: number
   max_bytes?: number | null
   target_cluster?: string | null
+  token?: string | null
 }
 
 /**
@@ -69,8 +70,9 @@ export function operationAtQueue<Name extends QueueOperationName>(
     const cluster = hasCluster ? access.clusterFor(call, input.target_cluster ?? null) : undefined
     if (cluster !== undefined) input.target_cluster = cluster
     const kwargs = () => {
-      const { local_only: _isLocal, queue_name: _name, ...others } = input
-      return others
+      const { local_only: _isLocal, queue_name: _name, token, ...others } = input
+      // Earlier releases refuse an argument that they do not know.
+      return token ? { ...others, token } : others
     }
     return access.at(name, isLocal, call, kwargs, (queue) => run(queue, named), cluster)
   }

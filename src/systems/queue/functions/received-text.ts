@@ -17,7 +17,7 @@ export function createReceivedText(): (messages: readonly ReceivedQueueMessage[]
   function messageText(message: ReceivedQueueMessage): string {
     const { options, payload } = message
     if (latest?.options !== options) latest = { options, text: encodeJson(options) }
-    return `{"message_id":${quoted(message.message_id)},"topic":${quoted(message.topic)},"payload":${payload.text},"delivery_guarantee":"${message.delivery_guarantee}","options":${latest.text},"created_at":${message.created_at},"attempt":${message.attempt}}`
+    return `{"message_id":${quoted(message.message_id)},"topic":${quoted(message.topic)},"payload":${payload.text},"delivery_guarantee":"${message.delivery_guarantee}","options":${latest.text},"created_at":${message.created_at},"attempt":${message.attempt},"token":"${message.token}"}`
   }
 
   return (messages) => {

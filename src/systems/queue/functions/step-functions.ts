@@ -1,30 +1,21 @@
-/** The functions with which workers store the steps of jobs, and with which jobs are signalled. */
-
-import { JOB_PARTS } from '../../../storage/index.ts'
+/** The functions with which workers store the steps of jobs. */
 import {
   CANCEL_SIGNAL,
-  encodeJson,
-  JOB_RESULT_CHARACTERS_MAX,
-  JOB_STEPS_MAX,
   type JobHistoryPage,
-  type QueueInput,
-  RawJson,
   RpcError,
   type StepRecord,
 } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
-import { isMessageId } from '../front/config.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { LATEST_SECONDS, storedWaitOf } from '../front/jobs/run-waits.ts'
-import { isHeld } from '../front/jobs/step-store.ts'
 import { checkCount } from '../front/request-checks.ts'
+import { checkedLenders, lendSlots } from '../jobs/lend-slots.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { checkPlaces, claimOf } from './job-requests.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
 
-const NAME_CHARACTERS_MAX = 255
 /** The code of HTTP for a conflict. A worker of release 0.4.0 gives its run back on it. */
 const CONFLICT = 409
 
@@ -56,13 +47,18 @@ export function stepFunctions(
       for (const place of dropped) checkPlaces(queue.name, id, { dropped: place })
       recordsIn(queue.name, records)
       await jobs.outputs.settleBeforeRestart(queue, claimOf(input))
-      return { stored: await queue.jobs.steps.restart(claimOf(input), records, dropped) }
+      const stored = await queue.jobs.steps.restart(claimOf(input), records, dropped)
+      return stored && input.token !== null ? { stored, is_over: true } : { stored }
+    }),
+    operationAtQueue(access, 'queue_job_close', async (queue, input) => {
+      const { attempt, job_id: id, signals } = input
+      checkPlaces(queue.name, id, { attempt, signals })
+      return { outcome: await queue.jobs.signals.close(claimOf(input), signals) }
     }),
     operationAtQueue(access, 'queue_job_unwound', async (queue, input) => {
       const { attempt, job_id: id, reason } = input
       checkPlaces(queue.name, id, { attempt })
-      const isOwn = await isHeld(queue.jobs.steps, claimOf(input))
-      return { cancelled: isOwn && (await queue.jobs.cancel(id, reason)) }
+      return { cancelled: await queue.jobs.cancel(id, reason, claimOf(input)) }
     }),
     operation('queue_job_admit', (input, call) => {
       checkPlaces(input.queue_name, input.job_id, {})
@@ -71,35 +67,27 @@ export function stepFunctions(
         return {}
       })
     }),
-    signalFunction(access, jobs),
-    operationAtQueue(
-      access,
-      'queue_job_prepare_signal',
-      (queue, input) => {
-        const { job_id: id, name } = input
-        checkPlaces(queue.name, id, {})
-        const row = encodeJson({
-          id,
-          key: JOB_PARTS.signalKey + (input.signal_id ?? jobs.newId()),
-          name: JSON.stringify(name.toWellFormed()),
-          value: checkedSignal(input),
-          max: JOB_STEPS_MAX,
-        })
-        // The node does not learn whether the transaction commits.
-        if (queue.shared !== undefined) meters?.runs.signalled(queue.name, name, undefined)
-        return { queue_id: queue.shared?.id ?? null, row }
-      },
-      { raw: true },
-    ),
+    operation('queue_job_lend', (input, call) => {
+      const { job_id: id, queue_name: name, relay } = input
+      const lenders = checkedLenders(name, relay, input.lenders)
+      return jobs.at(input, call, { relay, lenders }, async (queue) => {
+        await lendSlots(queue, id, { relay, lenders }, jobs.newId())
+        return {}
+      })
+    }),
   ]
 }
 
 function suspendFunction(access: QueueAccess): SystemFunction {
   return operation('queue_job_suspend', (input, call) => {
-    const { local_only: isLocal, queue_name: name, wait: given, ...others } = input
+    const { local_only: isLocal, queue_name: name, token, wait: given, ...others } = input
     const { attempt, job_id: id, signals, wake_at: at } = input
-    // Release 0.4.0 refuses an argument that it does not know.
-    const kwargs = () => ({ ...others, ...(given !== null && { wait: given }) })
+    // Earlier releases refuse an argument that they do not know.
+    const kwargs = () => ({
+      ...others,
+      ...(given !== null && { wait: given }),
+      ...(token !== null && { token }),
+    })
     return access.at(name, isLocal, call, kwargs, async ({ jobs }) => {
       checkPlaces(name, id, { signals, attempt })
       const wakeAt = at === null || at > LATEST_SECONDS ? null : Math.max(0, at)
@@ -134,49 +122,6 @@ function historyFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
 function cannotUnwind(queue: string, id: string): RpcError {
   const message = `run ${id} of queue ${queue} is being cancelled, and only a worker of release 0.5.0 or later can run its cleanup; upgrade the worker, or cancel the run with force`
   return new RpcError({ code: CONFLICT, message })
-}
-
-function signalFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
-  return operation(
-    'queue_job_signal',
-    (input, call) => {
-      const { job_id: id, name: signalName, queue_name: queueName, signal_id: key } = input
-      const value = checkedSignal(input)
-      const kwargs = { name: signalName, value: new RawJson(value), signal_id: key }
-      return jobs.at(input, call, kwargs, async (queue) => {
-        const signal = { key: key ?? jobs.newId(), name: signalName.toWellFormed(), value }
-        const state = await queue.jobs.steps.signal(id, signal)
-        if (state === 'unknown' && access.isMerging(queue)) throw new JobMovingError(queueName, id)
-        if (state === 'full')
-          throw new JobArgumentError(
-            queueName,
-            'the signals of one job',
-            `at most ${JOB_STEPS_MAX}`,
-          )
-        return { state }
-      })
-    },
-    { raw: true },
-  )
-}
-
-/**
- * Returns the value of the signal as JSON.
- * @throws JobArgumentError
- */
-function checkedSignal(input: QueueInput<'queue_job_signal'>): string {
-  const { name: signalName, queue_name: queueName, signal_id: key } = input
-  const value = encodeJson(input.value)
-  const refuse = (argument: string, wanted: string) =>
-    new JobArgumentError(queueName, argument, wanted)
-  if (signalName === '' || signalName.length > NAME_CHARACTERS_MAX)
-    throw refuse('the name of a signal', `a string of 1 to ${NAME_CHARACTERS_MAX} characters`)
-  if (signalName === CANCEL_SIGNAL) throw refuse('the name of a signal', 'one that is not reserved')
-  if (value.length > JOB_RESULT_CHARACTERS_MAX)
-    throw refuse('a signal', `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`)
-  if (key !== null && !isMessageId(key))
-    throw refuse('signal_id', '1 to 128 visible ASCII characters')
-  return value
 }
 
 /** @throws JobArgumentError */

@@ -10,6 +10,7 @@ import {
   JOB_RETRY_HEADER,
   type JobState,
 } from '../../../wire/index.ts'
+import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
 
 /**
@@ -27,8 +28,9 @@ export async function cancelJob(
   if (job === undefined || !isOpenJob(job.state as JobState)) return false
   const request: CancelRequest = { reason, retry: job.message?.options.headers?.[JOB_RETRY_HEADER] }
   const key = `${CANCEL_SIGNAL} ${request.retry ?? ''}`
-  const signal = { key, name: CANCEL_SIGNAL, value: JSON.stringify(request), isOwn: true }
-  if (!isOpenJob((await jobs.steps.signal(id, signal)) as JobState)) return false
+  const signal = { key, name: CANCEL_SIGNAL, value: JSON.stringify(request) }
+  const signalled = await jobs.signals.add(id, signal, 'node')
+  if (!isAccepted(signalled) || !isOpenJob(signalled.state)) return false
   // A worker that takes the job from now on reads the signal first. One that took it earlier still
   // has it, or has stored a record before its first step.
   const [report] = await jobs.reports([id])

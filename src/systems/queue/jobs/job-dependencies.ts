@@ -259,12 +259,12 @@ export class JobDependencies {
     const { jobs } = queue
     const [part] = await jobs.parts(id, JOB_PARTS.dependency, '')
     if (part !== undefined) {
-      const signal = { key: id, name: id, value: encodeJson(outcomeIn(part.value)), isOwn: true }
-      const state = await jobs.steps.signal(target, signal)
+      const signal = { key: id, name: id, value: encodeJson(outcomeIn(part.value)) }
+      const { outcome, state } = await jobs.signals.add(target, signal, 'node')
       if (state === 'unknown' && this.#source.isDivided(queue))
         throw new Error(`run ${target} may still come from another queue of this name`)
       // The run would otherwise wait for this outcome for ever.
-      if (state === 'full') await jobs.cancel(target, 'it has too many signals and jobs')
+      if (outcome === 'full') await jobs.cancel(target, 'it has too many signals and jobs')
     }
     await jobs.steps.dropRelay(id)
   }

@@ -42,6 +42,7 @@ import { JobReports } from './job-reports.ts'
 import { JobSearch } from './job-search.ts'
 import { SlotKeeper } from './slot-keeper.ts'
 import { retryRefusalOf } from './step-history.ts'
+import { reportUnusedSignals } from './unused-signals.ts'
 
 export interface Submission {
   /** The job's id, or null to generate one. */
@@ -146,8 +147,9 @@ export class NodeJobs {
 
   #add(queue: Queue): void {
     this.#dependencies.add(queue)
-    if (!this.#slotKeepers.has(queue))
-      this.#slotKeepers.set(queue, new SlotKeeper(this.#env, queue, this.#access))
+    if (this.#slotKeepers.has(queue)) return
+    this.#slotKeepers.set(queue, new SlotKeeper(this.#env, queue, this.#access))
+    reportUnusedSignals(this.#env, queue)
   }
 
   close(): void {

@@ -10,8 +10,8 @@ import { cancelJob } from './cancel-job.ts'
 
 const RETRY_MS = 500
 /**
- * In PostgreSQL, each change of a queue asks for a round, which visits every key with waiting runs.
- * A round that finds nothing is therefore followed by a rest of this many times its duration.
+ * In PostgreSQL, each change of a queue asks for a round, which costs a statement. A round that
+ * finds nothing is therefore followed by a rest of this many times its duration.
  */
 const REST_FACTOR = 4
 const SUPERSEDED = 'a newer run has the same replaceKey'

@@ -21,8 +21,10 @@ const LANE_SIZE = 5_000_000
 const LANES = 2_000
 export const RANGE_SIZE = LANES * LANE_SIZE
 
-/** Identifies an entry in the job's log of attempts. */
-export type Delivery = Pick<JobAttempt, 'attempt' | 'started_at' | 'worker'>
+/** Identifies an entry in the job's log of attempts. Only the token tells two in one millisecond apart. */
+export interface Delivery extends Pick<JobAttempt, 'attempt' | 'started_at' | 'worker'> {
+  readonly token?: string | undefined
+}
 
 export interface Mark {
   /** The last offset of the range that the mark closes. */

@@ -70,11 +70,11 @@ export class StoredOutput {
 
   /** Stores a batch and returns its last offset, or undefined if the delivery is over. */
   async write(claim: StepClaim, after: number, lines: string): Promise<number | undefined> {
-    if (!(await isHeld(this.#jobs.steps, claim))) return undefined
     const count = lines.split('\n').length
     const name = batchName(after + count, count)
-    await this.#jobs.addParts([{ id: this.#id, name, value: lines }])
-    return after + count
+    await this.#jobs.addParts([{ id: this.#id, name, value: lines }], claim)
+    // A delivery that is still in flight was so during the write.
+    return (await isHeld(this.#jobs.steps, claim)) ? after + count : undefined
   }
 
   /** Also confirms that all chunks which the writer has stored are there, and can still count. */
@@ -83,15 +83,13 @@ export class StoredOutput {
     for (await this.load(); this.marks.last?.key !== key; ) {
       const delivery = await this.#running()
       if (!isOf(claim, delivery)) return { is_held: false }
-      // A run may be delivered twice in one millisecond, and then only its writer is another one.
-      const isNewWriter = offset === 0 && !this.marks.has(key)
-      if (await this.#settleUnless(isNewWriter ? undefined : delivery)) continue
+      if (await this.#settleUnless(delivery)) continue
       const extent = await this.#extent()
       if (offset !== (this.marks.isOpen ? extent.end : 0)) return { is_held: false }
       if (discard === undefined && (begin === undefined || extent.bytes > OUTPUT_BYTES_MAX))
         return { is_held: true, attempt: 0, offset, bytes: extent.bytes }
       const discarded = discard === undefined ? undefined : [discard]
-      await this.#add({ ...extent, key, delivery, begin, discarded })
+      await this.#add({ ...extent, key, delivery, begin, discarded }, claim)
     }
     const { last, lastStart, length } = this.marks
     return { is_held: true, attempt: length, offset: lastStart, bytes: (last as Mark).bytes }
@@ -155,7 +153,9 @@ export class StoredOutput {
     const [{ state }, job] = await Promise.all([this.#report(), this.#jobs.stored(this.#id)])
     const entry =
       state === 'running' ? job?.attemptLog.findLast((one) => one.ended_at === null) : undefined
-    return entry && { attempt: entry.attempt, worker: entry.worker, started_at: entry.started_at }
+    if (entry === undefined) return undefined
+    const { attempt, started_at, worker } = entry
+    return { attempt, worker, started_at, token: job?.token }
   }
 
   async #report(): Promise<JobReport> {
@@ -177,18 +177,20 @@ export class StoredOutput {
   }
 
   /** If nodes add a mark at the same time, the first one stays, and all of them then read it. */
-  async #add(mark: Mark): Promise<void> {
+  async #add(mark: Mark, claim?: StepClaim): Promise<void> {
     const name = markName(this.marks.places)
-    await this.#jobs.addParts([{ id: this.#id, name, value: JSON.stringify(mark) }])
+    await this.#jobs.addParts([{ id: this.#id, name, value: JSON.stringify(mark) }], claim)
     await this.load()
   }
 }
 
 function isOf(claim: StepClaim, delivery: Delivery | undefined): boolean {
-  return delivery?.worker === claim.consumer && delivery.attempt === claim.attempt
+  const { attempt, consumer, token = delivery?.token } = claim
+  return delivery?.worker === consumer && delivery.attempt === attempt && delivery.token === token
 }
 
 function isSame(a: Delivery, b: Delivery | undefined): boolean {
+  if (a.token !== undefined && b?.token !== undefined && a.token !== b.token) return false
   return a.started_at === b?.started_at && a.attempt === b.attempt && a.worker === b.worker
 }
 

@@ -48,8 +48,9 @@ export class Acknowledgements {
     messageId: string,
     subscriberId: string,
     attempt?: number,
+    token?: string,
   ): boolean | Promise<boolean> {
-    const stored = this.#find(messageId, subscriberId, attempt)
+    const stored = this.#find(messageId, subscriberId, attempt, token)
     if (stored === undefined) return false
     const { early } = stored
     this.#acknowledge(stored, subscriberId)
@@ -63,8 +64,8 @@ export class Acknowledgements {
   ): readonly string[] | Promise<readonly string[]> {
     const late: string[] = []
     const early: EarlyDelivery[] = []
-    for (const [id, attempt] of messages) {
-      const stored = this.#find(id, subscriberId, attempt)
+    for (const [id, attempt, token] of messages) {
+      const stored = this.#find(id, subscriberId, attempt, token)
       if (stored === undefined) late.push(id)
       else {
         if (stored.early !== undefined) early.push(stored.early)
@@ -88,7 +89,7 @@ export class Acknowledgements {
     subscriberId: string,
     rejection: Rejection,
   ): boolean | Promise<boolean> {
-    const early = this.#find(messageId, subscriberId, rejection.attempt)?.early
+    const early = this.#find(messageId, subscriberId, rejection.attempt, rejection.token)?.early
     const reject = () => this.#whenWritten(this.#reject(messageId, subscriberId, rejection))
     return early === undefined ? reject() : early.settled.then(reject)
   }
@@ -112,21 +113,27 @@ export class Acknowledgements {
    */
   rejectNow(messageId: string, subscriberId: string, rejection: Rejection): boolean {
     const isDone =
-      this.#find(messageId, subscriberId, rejection.attempt)?.early === undefined &&
-      this.#reject(messageId, subscriberId, rejection)
+      this.#find(messageId, subscriberId, rejection.attempt, rejection.token)?.early ===
+        undefined && this.#reject(messageId, subscriberId, rejection)
     this.#state.journal?.writeNow()
     return isDone
   }
 
-  extend(messageId: string, subscriberId: string, { attempt, seconds }: Extension): boolean {
-    const stored = this.#find(messageId, subscriberId, attempt)
+  extend(messageId: string, subscriberId: string, { attempt, seconds, token }: Extension): boolean {
+    const stored = this.#find(messageId, subscriberId, attempt, token)
     if (stored === undefined) return false
     this.#lifecycle.extend(stored, seconds === undefined ? stored.timeoutMs : seconds * 1000)
     return true
   }
 
-  noteProgress(messageId: string, subscriberId: string, text: string, attempt?: number): boolean {
-    const stored = this.#find(messageId, subscriberId, attempt)
+  noteProgress(
+    messageId: string,
+    subscriberId: string,
+    text: string,
+    attempt?: number,
+    token?: string,
+  ): boolean {
+    const stored = this.#find(messageId, subscriberId, attempt, token)
     if (stored === undefined) return false
     this.#state.progress.set(stored, subscriberId, text)
     this.#state.jobs.progressed(stored.message, text)
@@ -150,17 +157,15 @@ export class Acknowledgements {
     this.answerStored()
   }
 
-  /**
-   * Returns the message if it is in flight to this consumer and, if `attempt` is given, in that
-   * attempt.
-   */
+  /** Returns the message if this delivery of it is in flight. */
   #find(
     messageId: string,
     subscriberId: string,
     attempt: number | undefined,
+    token?: string,
   ): StoredMessage | undefined {
     const stored = this.#state.messages.get(messageId)
-    return stored?.place === 'in_flight' && stored.isWith(subscriberId, attempt)
+    return stored?.place === 'in_flight' && stored.isWith(subscriberId, attempt, token)
       ? stored
       : undefined
   }
@@ -172,7 +177,7 @@ export class Acknowledgements {
   }
 
   #reject(messageId: string, subscriberId: string, rejection: Rejection): boolean {
-    const stored = this.#find(messageId, subscriberId, rejection.attempt)
+    const stored = this.#find(messageId, subscriberId, rejection.attempt, rejection.token)
     if (stored === undefined) return false
     stored.rejection = rejection
     const failure = {

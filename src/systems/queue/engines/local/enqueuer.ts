@@ -113,7 +113,7 @@ export class Enqueuer implements Intake {
     let result: QueueSendResult | undefined
     try {
       const added = this.#store?.addNow(admitted.message, admitted)
-      result = this.#enqueue(admitted.message, added)
+      result = this.#enqueue(admitted.message, added, admitted.repeatKey)
       if (this.#replacePredecessors(admitted, added)) this.#state.journal?.writeNow()
       return result
     } catch (error) {
@@ -202,9 +202,11 @@ export class Enqueuer implements Intake {
   // --- new messages ---
 
   /** @param added The result from the store, if the queue has one. */
-  #enqueue(message: QueueMessage, added: Added | undefined): QueueSendResult {
+  #enqueue(message: QueueMessage, added: Added | undefined, repeatKey?: string): QueueSendResult {
     const result = this.#state.accepted(message)
-    this.#enter(message, added, 'sent')
+    // Only the release of a blocked job has a key that is not its id.
+    const isRelease = repeatKey !== undefined && repeatKey !== message.message_id
+    this.#enter(message, added, isRelease ? 'released' : 'sent')
     return result
   }
 
@@ -214,12 +216,13 @@ export class Enqueuer implements Intake {
   }
 
   /** Makes an accepted message wait, either in memory or only in the store. */
-  #enter(message: QueueMessage, added: Added | undefined, how: 'sent' | 'redriven'): void {
+  #enter(message: QueueMessage, added: Added | undefined, how: 'sent' | 'released' | 'redriven'): void {
     const isRedriven = how === 'redriven'
     const delaySeconds = isRedriven ? 0 : message.options.delay_seconds
     const { isClosed, jobs } = this.#state
     if (isClosed && added !== undefined) return
-    if (!jobs.admits(message)) return this.#unstore(added)
+    const isAdmitted = how === 'released' ? jobs.admitsStored(message) : jobs.admits(message)
+    if (!isAdmitted) return this.#unstore(added)
     const mayBeKnown = isRedriven || (isJob(message) && jobs.blocked.has(message.message_id))
     jobs.entered(message, added?.id)
     if (jobs.slots?.hold(message, delaySeconds, mayBeKnown)) return this.#unstore(added)
@@ -249,7 +252,7 @@ export class Enqueuer implements Intake {
       arrivals.end(admitted)
       if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, -1)
     }
-    const result = this.#enqueue(message, added)
+    const result = this.#enqueue(message, added, admitted.repeatKey)
     // Errors are ignored because the journal retries a failed removal, and the new message is
     // already stored.
     if (this.#replacePredecessors(admitted, added)) await journal?.written().catch(() => {})
@@ -268,7 +271,7 @@ export class Enqueuer implements Intake {
       arrivals.end(one)
       return 'error' in outcome
         ? this.#notStored(one, outcome.error)
-        : this.#enqueue(one.message, outcome.value)
+        : this.#enqueue(one.message, outcome.value, one.repeatKey)
     })
   }
 

@@ -92,6 +92,8 @@ export class LocalEngine implements QueueEngine {
     store?.onFetched((message) => replacements.returned(message))
     store?.restore()
     state.rounds.connect(this.#rounds)
+    // The consumers of the jobs that were running may report before any consumer asks for more.
+    if (state.jobs.queued.size > 0) store?.backlog.keepUp(0)
   }
 
   take(request: ReceiveRequest): MaybePromise<ReceivedQueueMessage[]> {

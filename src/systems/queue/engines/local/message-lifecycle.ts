@@ -21,6 +21,7 @@ import { type CountedError, ErrorCounts } from '../../front/counts/error-counts.
 import type { HandledMessage } from '../../front/counts/message-meters.ts'
 import {
   errorOf,
+  isPostponed,
   isUnseen,
   letterOf,
   SUBSCRIBER_GONE,
@@ -30,6 +31,7 @@ import { orderKeyIn } from '../../front/key-options.ts'
 import type { ReceiveRequest } from '../../front/receivers.ts'
 import { type Delivery, deliveriesTo, StoredMessage } from '../../front/stored-message.ts'
 import type { QueueSubscription } from '../../front/subscriptions.ts'
+import type { StoredDelivery } from './jobs/running-attempts.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { PendingMessages } from './pending-messages.ts'
 
@@ -52,6 +54,9 @@ export interface FetchedMessage {
   readonly delaySeconds: number
 }
 
+/** How long after a restart a consumer has to show that it still works on its job. */
+const RETURN_MS = 20_000
+
 export class MessageLifecycle {
   readonly #state: LocalQueueState
   readonly #pending: PendingMessages
@@ -59,6 +64,9 @@ export class MessageLifecycle {
   readonly #timeouts: DeadlineQueue<StoredMessage>
   /** The errors of messages that were dropped because the queue keeps no dead letters. */
   readonly #droppedErrors = new ErrorCounts()
+  /** A token is a random prefix, which differs after a restart and on other nodes, and a count. */
+  #tokenPrefix: string | undefined
+  #tokens = 0
 
   constructor(state: LocalQueueState, pending: PendingMessages) {
     const { clock, timers } = state.env
@@ -100,7 +108,9 @@ export class MessageLifecycle {
     jobs.entered(unique, id)
     // The node may have ended between storing the message and holding its run.
     if (jobs.slots?.hold(unique, delaySeconds, true)) return journal?.record(['remove', id])
-    if (wasInFlight && attempt >= this.#state.deliveriesMax(message)) {
+    const delivery = wasInFlight ? jobs.attempts.interrupted(stored) : undefined
+    if (delivery !== undefined) return this.#continue(stored, delivery)
+    if (wasInFlight && this.#isLastAttempt(stored)) {
       this.deadLetter(stored, 'Max retries exceeded', 'its node ended before it was acknowledged')
       return
     }
@@ -108,6 +118,15 @@ export class MessageLifecycle {
     if (wasInFlight) journal?.recordRetry(stored, 0)
     if (attempt > 0) this.#pending.holdOrderKey(stored)
     this.#pending.add(stored)
+  }
+
+  /** Leaves a job with the consumer that had it when the node ended, which may still work on it. */
+  #continue(stored: StoredMessage, delivery: StoredDelivery): void {
+    this.#state.messages.set(stored.message.message_id, stored)
+    stored.attempt--
+    stored.token = delivery.token
+    this.#handOut(stored, { subscriberId: delivery.consumer, isRemote: true }, delivery.startedMs)
+    this.#setTimeout(stored, stored.deliveredMs + Math.min(stored.timeoutMs, RETURN_MS))
   }
 
   create(
@@ -126,7 +145,9 @@ export class MessageLifecycle {
 
   /** Delivers a message to subscribers. */
   deliverTo(stored: StoredMessage, targets: readonly QueueSubscription[]): void {
+    stored.token = undefined
     this.#markInFlight(stored)
+    this.#state.jobs.delivered(stored, { isRemote: false })
     const { message } = stored
     stored.required = requiredAcknowledgements(message)
     stored.deliveries = deliveriesTo(targets)
@@ -148,18 +169,24 @@ export class MessageLifecycle {
    * Delivers a message to a consumer that called `receive`. That consumer's acknowledgement
    * completes the message, regardless of the guarantee.
    */
-  receive(
-    stored: StoredMessage,
-    { consumer, subscriberId: subscriber }: ReceiveRequest,
-  ): ReceivedQueueMessage {
-    this.#markInFlight(stored)
-    stored.required = 1
-    stored.deliveries = [{ subscriber, subscription: undefined, consumer, outcome: 'open' }]
+  receive(stored: StoredMessage, request: ReceiveRequest): ReceivedQueueMessage {
+    this.#tokenPrefix ??= this.#state.env.random.ulid().slice(-8)
+    const token = `${this.#tokenPrefix}#${++this.#tokens}`
+    stored.token = token
+    this.#handOut(stored, request)
     this.#measureWait(stored)
     this.#setTimeout(stored, stored.deliveredMs + stored.timeoutMs)
     this.#state.tally.received(1, stored.deliveredMs)
     this.#logDelivery(stored)
-    return { ...stored.message, attempt: stored.attempt }
+    return { ...stored.message, attempt: stored.attempt, token }
+  }
+
+  #handOut(stored: StoredMessage, request: ReceiveRequest, startedMs?: number): void {
+    const { consumer, isRemote = false, subscriberId: subscriber } = request
+    this.#markInFlight(stored)
+    stored.required = 1
+    stored.deliveries = [{ subscriber, subscription: undefined, consumer, outcome: 'open' }]
+    this.#state.jobs.delivered(stored, { isRemote, startedMs })
   }
 
   /** Extends the deadline to `byMs` from now. It never shortens the deadline. */
@@ -177,7 +204,6 @@ export class MessageLifecycle {
     stored.failure = undefined
     limits.begin(stored)
     this.#pending.begin(stored)
-    this.#state.jobs.delivered(stored)
     if (stored.early === undefined) journal?.recordDelivery(stored)
   }
 
@@ -309,20 +335,26 @@ export class MessageLifecycle {
     const isReceived = stored.deliveries[0]?.subscription === undefined
     if (isReceived && rejection !== undefined && isUnseen(rejection)) return this.#release(stored)
     this.#countFailure(stored, reason, detail)
+    if (rejection !== undefined && isPostponed(rejection) && this.#state.deliveriesMax(message) > 1)
+      this.#state.jobs.postponed(message)
     if (rejection?.requeue === false) this.deadLetter(stored, 'Rejected by consumer', detail)
-    else if (stored.attempt >= this.#state.deliveriesMax(message))
-      this.deadLetter(stored, reason, detail)
+    else if (this.#isLastAttempt(stored)) this.deadLetter(stored, reason, detail)
     else this.#requeue(stored)
+  }
+
+  #isLastAttempt({ attempt, message }: StoredMessage): boolean {
+    const max = this.#state.deliveriesMax(message)
+    return attempt >= max && attempt >= max + this.#state.jobs.postponementsOf(message)
   }
 
   /** Requeues a message that no handler has seen, without counting the attempt. */
   #release(stored: StoredMessage): void {
     stored.attempt--
+    this.#state.jobs.returned(stored.message, 'giveBack')
     if (stored.isReplaced) return this.#dropReplaced(stored)
     // A message that has had no attempt does not hold its order key.
     if (stored.attempt === 0) this.#pending.end(stored)
     this.#state.journal?.recordRetry(stored, 0)
-    this.#state.jobs.changed(stored.message)
     this.#pending.add(stored)
   }
 
@@ -339,6 +371,7 @@ export class MessageLifecycle {
     const { env, journal, log, name, tally } = this.#state
     const { attempt, deliveries, message, rejection } = stored
     tally.requeued()
+    this.#state.jobs.returned(message, 'requeue')
     if (stored.isReplaced) return this.#dropReplaced(stored)
     const delayMs =
       rejection?.delaySeconds === undefined
@@ -346,7 +379,6 @@ export class MessageLifecycle {
         : rejection.delaySeconds * 1000
     stored.readyMs = env.clock.monotonic() + delayMs
     journal?.recordRetry(stored, delayMs)
-    this.#state.jobs.changed(message)
     if (log.debugOn) {
       const consumers = deliveries.map(({ subscriber }) => subscriber).join(',')
       log.debug(

@@ -231,6 +231,7 @@ export class SharedDeliveries {
     const taken = messages.map(({ attempt, body }) => ({
       ...messageIn(body, state.storedDefaults),
       attempt,
+      token: mark,
     }))
     for (const message of taken) this.#settlements.taken?.delivered(message, consumer)
     return { mark, messages: taken }

@@ -22,6 +22,7 @@ import type { SentMessage } from '../../front/message-operations.ts'
 import type { PreparedSend, SharedView } from '../../front/queue.ts'
 import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from '../../front/room.ts'
 import { type SlotClaim, type SlotLine, slotClaimOf, slotNeedOf } from '../../front/slot-claim.ts'
+import { jobFactsOf, rivalsOf } from './job-facts.ts'
 import type { SharedRows } from './postgres-rows.ts'
 import { PUSH_GRACE_SECONDS } from './pushed-messages.ts'
 import { unstorableRefusal } from './unstorable-text.ts'
@@ -218,7 +219,11 @@ export class SharedIntake implements Intake {
 
   #linesOf(claims: readonly SlotClaim[]): Promise<SlotLine[]> {
     const { number, state, store } = this.#rows
-    return store.jobs.slots.linesOf(number, claims, state.config.max_size_per_key ?? 1)
+    const runs = claims.map(({ fairKey, id, replaces }) => ({
+      fairKey,
+      rivals: rivalsOf(id, replaces),
+    }))
+    return store.jobs.slots.linesOf(number, runs, state.config.max_size_per_key ?? 1)
   }
 
   #waitingBefore(options: ConcreteQueueOptions): number {
@@ -249,6 +254,7 @@ export class SharedIntake implements Intake {
       replaceKey: options.replace_key,
       mustReplace,
       body: storedText(message, state.storedDefaults),
+      jobFacts: isJob(message) ? jobFactsOf(message) : undefined,
       delaySeconds: options.delay_seconds,
       deliveriesMax: state.deliveriesMax(message),
       pulledSeconds: options.visibility_timeout_seconds,

@@ -18,7 +18,6 @@ import type {
 import {
   type DeadLetterReason,
   JOB_FAILURE_LEASE_SECONDS,
-  JOB_PROGRESS_KEPT,
   type JobAttempt,
   type JobEnd,
   type JobReference,
@@ -44,7 +43,9 @@ import {
 } from '../../front/jobs/job-store.ts'
 import { JobWatchers } from '../../front/jobs/job-watchers.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
+import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
+import { SharedSignals, type SignalledJobs } from './postgres-signals.ts'
 import { SharedSteps, type SharedStepsQueue } from './postgres-steps.ts'
 import type { RecentJobs } from './recent-jobs.ts'
 
@@ -58,8 +59,9 @@ export interface SharedJobsQueue extends SharedStepsQueue {
   readonly slots: SlotStore
 }
 
-export class SharedJobs implements JobStore {
+export class SharedJobs implements JobStore, SignalledJobs {
   readonly steps: SharedSteps
+  readonly signals: SharedSignals
   readonly slots: SlotStore
   readonly #state: QueueState
   readonly #store: SharedQueueStore['jobs']
@@ -85,6 +87,7 @@ export class SharedJobs implements JobStore {
     this.#queue = queue
     this.slots = queue.slots
     this.steps = new SharedSteps(state, store, queue, (id) => this.#setBlocked(id, false))
+    this.signals = new SharedSignals(state, store, queue, this)
     this.#watchers = new JobWatchers(state.name)
   }
 
@@ -106,9 +109,11 @@ export class SharedJobs implements JobStore {
     consumer: string,
     attempt: number | undefined,
     result: string,
+    token?: string,
   ): Promise<boolean> {
-    const claim = { id, consumer, attempt, result }
+    const claim = { id, consumer, attempt, token, result }
     if (await this.#queue.complete(claim)) return true
+    if (token !== undefined) return false
     // Only this node knows its own subscribers, so their jobs are completed in two steps.
     const isCompleted =
       (await this.#store.offerResult(this.#queue.number, claim, result)) &&
@@ -117,7 +122,7 @@ export class SharedJobs implements JobStore {
     return isCompleted
   }
 
-  async cancel(id: string, reason: string): Promise<boolean> {
+  async cancel(id: string, reason: string, claim?: StepClaim): Promise<boolean> {
     const { number } = this.#queue
     const isReported = this.#state.config.report_cancelled_jobs === true
     const ending = { state: 'cancelled', error: reason, cause: null, isReported } as const
@@ -125,15 +130,22 @@ export class SharedJobs implements JobStore {
     const cancel = async () =>
       (await this.#store.endBlocked(number, id, ending)) ||
       this.#store.cancelQueued(number, id, ending)
-    const isCancelled = (await cancel()) || (await cancel())
-    this.#setBlocked(id, false)
+    const isCancelled =
+      claim === undefined
+        ? (await cancel()) || (await cancel())
+        : await this.#store.cancelQueued(number, id, ending, claim)
+    if (claim === undefined) this.#setBlocked(id, false)
     if (isCancelled) this.#queue.changed()
     if (isCancelled) await this.measureEnd(id, 'cancelled', undefined)
     return isCancelled
   }
 
+  blockProblem(job: BlockedJob): string | undefined {
+    return this.#state.blockProblem(this.#blocked.size, job)
+  }
+
   async block(id: string, job: BlockedJob): Promise<BlockAnswer> {
-    const problem = this.#state.blockProblem(this.#blocked.size, job)
+    const problem = this.blockProblem(job)
     if (problem !== undefined) return { isNew: false, problem }
     const row = { ...textsOf(job), key: keyOf(job.options), traceId: traceIdOf(job.options) }
     const isNew = await this.#store.block(this.#queue.number, id, row)
@@ -143,11 +155,16 @@ export class SharedJobs implements JobStore {
 
   async reopen({ id, sinceMs }: StoredJob, job: BlockedJob): Promise<boolean> {
     if (!(await this.#store.reopen(this.#queue.number, id, sinceMs, textsOf(job)))) return false
+    this.blockedAgain(id)
+    return true
+  }
+
+  blockedAgain(id: string): void {
+    this.#queue.recent.notAdded(id)
     // This node may not have noticed yet that another one had ended the job.
     this.#setBlocked(id, false)
     this.#setBlocked(id, true)
     this.#queue.changed()
-    return true
   }
 
   async blockedJob(id: string): Promise<BlockedJob | undefined> {
@@ -202,12 +219,18 @@ export class SharedJobs implements JobStore {
       error: errorIn(job),
       attemptLog: (JSON.parse(job.attemptLog) as LoggedAttempt[]).map(attemptOf),
       children: JSON.parse(job.children ?? '[]'),
+      token: job.token ?? undefined,
+      failure:
+        job.isFailureLeased === null ? undefined : { isLeased: job.isFailureLeased },
       message: job.message === null ? undefined : jobMessageIn(job.message, this.#state.defaults),
     }
   }
 
-  addParts(parts: readonly (JobPart & { readonly id: string })[]): Promise<void> {
-    return this.#store.addParts(this.#queue.number, parts)
+  addParts(
+    parts: readonly (JobPart & { readonly id: string })[],
+    claim?: StepClaim,
+  ): Promise<void> {
+    return this.#store.addParts(this.#queue.number, parts, claim)
   }
 
   removeParts(parts: readonly { id: string; name: string }[]): Promise<void> {
@@ -254,6 +277,7 @@ export class SharedJobs implements JobStore {
     const { name, observer } = this.#state
     const ms = removed.jobMs ?? 0
     observer?.meters?.runs.ended(name, { id, state: 'completed', error: null, ms, worker })
+    if (removed.signals !== 0) this.signals.ended(id)
     const { number, wakes } = this.#queue
     const { attempts = 0, progress, progressCount } = removed
     this.#report(jobReport(id, 'completed', { ...removed, progress: JSON.parse(progress), result }))
@@ -267,7 +291,9 @@ export class SharedJobs implements JobStore {
    */
   async measureEnd(id: string, state: JobEnd, worker: string | undefined): Promise<void> {
     const { name, observer } = this.#state
-    if (observer?.meters === undefined || workflowOfRun(name, id) === undefined) return
+    if (workflowOfRun(name, id) === undefined) return
+    this.signals.ended(id)
+    if (observer?.meters === undefined) return
     const job = await this.#store.stored(this.#queue.number, id).catch(() => undefined)
     if (job?.state !== state) return
     const ms = job.sinceMs - job.submittedMs
@@ -276,12 +302,6 @@ export class SharedJobs implements JobStore {
 
   completedElsewhere([, id, attempts, result]: Completion): void {
     this.#report(jobReport(id, 'completed', { attempts, result }))
-  }
-
-  /** Called when a consumer reports progress on a message, which may or may not be a job. */
-  async progressed(id: string, text: string): Promise<void> {
-    if (await this.#store.addProgress(this.#queue.number, id, text, JOB_PROGRESS_KEPT))
-      this.#queue.changed()
   }
 
   /**
@@ -335,6 +355,7 @@ export class SharedJobs implements JobStore {
   }
 
   close(): void {
+    this.signals.stop()
     this.#watchers.notifyAll()
   }
 

@@ -14,7 +14,7 @@ it('a shared queue with a rate asks its store again when there may be more, and 
       return { messages: [], waitSeconds: 2 }
     },
     wakes: { wake() {} },
-    jobs: {},
+    jobs: { signals: { followLate: () => () => {} } },
   } as unknown as SharedQueueStore
   const queue = new SharedQueue({
     env,
@@ -46,7 +46,7 @@ it('a message that returns because its subscriber has gone is no failure of cons
       return { isDead: false }
     },
     wakes: { wake() {} },
-    jobs: {},
+    jobs: { signals: { followLate: () => () => {} } },
   } as unknown as SharedQueueStore
   const config = queueConfig('q', {}, QUEUES_PRESETS.standard.queue)
   const onDelivered = () => {}

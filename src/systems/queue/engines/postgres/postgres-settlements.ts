@@ -4,7 +4,7 @@
  */
 import type { Claim, SharedOutcome } from '../../../../storage/index.ts'
 import type { DeadLetterReason } from '../../../../wire/index.ts'
-import { errorOf, GIVEN_BACK, isUnseen, TIMED_OUT } from '../../front/dead-letters.ts'
+import { errorOf, GIVEN_BACK, isPostponed, isUnseen, TIMED_OUT } from '../../front/dead-letters.ts'
 import type { Queue } from '../../front/queue.ts'
 import type { Settlements } from '../../front/queue-engine.ts'
 import type {
@@ -38,8 +38,8 @@ export class SharedSettlements implements Settlements {
     this.#letters = letters
     this.taken = meters && new TakenMessages(clock, meters, state.name)
     this.pushed = new PushedMessages(clock, {
-      complete: ({ attempt, message }) =>
-        this.#complete({ id: message.message_id, consumer: undefined, attempt }),
+      complete: ({ attempt, message, token }) =>
+        this.#complete({ id: message.message_id, consumer: undefined, attempt, token }),
       fail: (stored) => this.#pushFailed(stored),
     })
     this.jobs = new SharedJobs(state, store.jobs, {
@@ -59,30 +59,32 @@ export class SharedSettlements implements Settlements {
     this.#onLeftFlight = listener
   }
 
-  acknowledge(id: string, consumer: string, attempt?: number): Promise<boolean> {
-    return this.pushed.settle(id, consumer, attempt) ?? this.#complete({ id, consumer, attempt })
+  acknowledge(id: string, consumer: string, attempt?: number, token?: string): Promise<boolean> {
+    return (
+      this.pushed.settle(id, consumer, attempt) ?? this.#complete({ id, consumer, attempt, token })
+    )
   }
 
   async acknowledgeMany(messages: readonly MessageAttempt[], consumer: string): Promise<string[]> {
     const outcomes = await Promise.all(
-      messages.map(([id, attempt]) => this.acknowledge(id, consumer, attempt)),
+      messages.map(([id, attempt, token]) => this.acknowledge(id, consumer, attempt, token)),
     )
     return messages.filter((_, index) => !outcomes[index]).map(([id]) => id)
   }
 
   async reject(id: string, consumer: string, rejection: Rejection): Promise<boolean> {
-    const { attempt } = rejection
+    const { attempt, token } = rejection
     const pushed = this.pushed.settle(id, consumer, attempt, rejection)
     if (pushed !== undefined) return pushed
-    const claim = { id, consumer, attempt }
+    const claim = { id, consumer, attempt, token }
     if (isUnseen(rejection) && (await this.#release(claim))) return true
     const detail = rejection.detail ?? `${consumer} ${GIVEN_BACK}`
     return this.#fail(claim, 'Max retries exceeded', detail, rejection)
   }
 
-  extend(id: string, consumer: string, { attempt, seconds }: Extension): Promise<boolean> {
+  extend(id: string, consumer: string, { attempt, seconds, token }: Extension): Promise<boolean> {
     const { number, store } = this.#rows
-    const claim = this.#claimOf(id, consumer, attempt)
+    const claim = this.#claimOf(id, consumer, attempt, token)
     const pushed = this.pushed.find(id, consumer, attempt)
     if (pushed === undefined) return store.extend(number, claim, seconds)
     const wanted = seconds ?? pushed.message.options.acknowledgment_timeout_seconds
@@ -91,17 +93,13 @@ export class SharedSettlements implements Settlements {
   }
 
   async noteProgress(
-    ...[id, consumer, text, attempt]: Parameters<Queue['noteProgress']>
+    ...[id, consumer, text, attempt, token]: Parameters<Queue['noteProgress']>
   ): Promise<boolean> {
     const { number, store } = this.#rows
-    const isNoted = await store.recordProgress(
-      number,
-      this.#claimOf(id, consumer, attempt),
-      consumer,
-      text,
-    )
-    if (isNoted) await this.jobs.progressed(id, text)
-    return isNoted
+    const claim = this.#claimOf(id, consumer, attempt, token)
+    const noted = await store.recordProgress(number, claim, consumer, text)
+    if (noted?.isJob === true) this.#rows.wakeUps.wakeAllNodes()
+    return noted !== undefined
   }
 
   /**
@@ -114,11 +112,11 @@ export class SharedSettlements implements Settlements {
   }
 
   /** The database identifies a pushed message by the node that holds it, not by its subscriber. */
-  #claimOf(id: string, consumer: string, attempt: number | undefined): Claim {
+  #claimOf(id: string, consumer: string, attempt: number | undefined, token?: string): Claim {
     const pushed = this.pushed.find(id, consumer, attempt)
     return pushed === undefined
-      ? { id, consumer, attempt }
-      : { id, consumer: undefined, attempt: pushed.attempt }
+      ? { id, consumer, attempt, token }
+      : { id, consumer: undefined, attempt: pushed.attempt, token: pushed.token }
   }
 
   #complete(claim: Claim): Promise<boolean> {
@@ -160,10 +158,11 @@ export class SharedSettlements implements Settlements {
     failure,
     message,
     rejection,
+    token,
   }: StoredMessage): Promise<boolean> {
     const { detail = null, reason = 'All deliveries failed' } = failure ?? {}
     const consumers = deliveries.map(({ subscriber }) => subscriber)
-    const claim = { id: message.message_id, consumer: undefined, attempt }
+    const claim = { id: message.message_id, consumer: undefined, attempt, token }
     return this.#fail(claim, reason, detail, rejection, consumers)
   }
 
@@ -171,14 +170,23 @@ export class SharedSettlements implements Settlements {
     claim: Claim,
     why: DeadLetterReason,
     said: string | null,
-    { delaySeconds, error: thrown, requeue = true }: Rejection = {},
+    rejection: Rejection = {},
     consumers?: readonly string[],
   ): Promise<boolean> {
     const { number, state, store } = this.#rows
+    const { delaySeconds, error: thrown, requeue = true } = rejection
     const reason = requeue ? why : 'Rejected by consumer'
     const detail = said?.slice(0, DETAIL_CHARACTERS_MAX) ?? null
     const errorJson = thrown && JSON.stringify(thrown)
-    const failure = { reason, detail, requeue, delaySeconds, consumers, errorJson } as const
+    const failure = {
+      reason,
+      detail,
+      requeue,
+      delaySeconds,
+      consumers,
+      errorJson,
+      isPostponed: isPostponed(rejection),
+    } as const
     return retried(state, async () => {
       const outcome = await store.fail(number, claim, failure)
       if (outcome === undefined) return false

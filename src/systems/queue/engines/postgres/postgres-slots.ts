@@ -1,6 +1,6 @@
-/** The slots of a queue that nodes share. Migration 90 has the rules. */
+/** The slots of a queue that nodes share. The database applies the rules. */
 import type { SharedQueueState, SharedQueueStore } from '../../../../storage/index.ts'
-import { type QueueMessage, RUN_REPLACES_HEADER } from '../../../../wire/index.ts'
+import { type Lender, type QueueMessage, RUN_REPLACES_HEADER } from '../../../../wire/index.ts'
 import { ADVANCED_AT_ONCE, HOLDERS_LISTED, type SlotStore } from '../../front/jobs/slot-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 import type { SharedStepsQueue } from './postgres-steps.ts'
@@ -35,6 +35,11 @@ export class SharedSlots implements SlotStore {
     this.#queue.begun(begun)
     if (begun > 0) this.#queue.changed()
     return { begun, superseded }
+  }
+
+  async lend(id: string, relay: string, lenders: readonly Lender[]): Promise<void> {
+    await this.#store.lend(this.#queue.number, id, relay, lenders)
+    this.look()
   }
 
   admit(id: string): Promise<void> {

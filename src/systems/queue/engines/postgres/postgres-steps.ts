@@ -1,13 +1,7 @@
-/** The steps of jobs in a queue that nodes share. Migrations 40 and 41 have the rules. */
+/** The steps of jobs in a queue that nodes share. The database applies the rules. */
 import type { Claim, SharedQueueStore, StoredWait } from '../../../../storage/index.ts'
-import type { JobHistoryPage, JobState, Suspension } from '../../../../wire/index.ts'
-import {
-  type Appended,
-  type NewSignal,
-  type StepClaim,
-  type StepStore,
-  signalsMaxFor,
-} from '../../front/jobs/step-store.ts'
+import type { JobHistoryPage, Suspension } from '../../../../wire/index.ts'
+import type { Appended, StepClaim, StepStore } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 
 /** What {@link SharedSteps} needs from its queue. */
@@ -21,8 +15,6 @@ export interface SharedStepsQueue {
 
 /** The poll of every node resumes due jobs. A shorter wait also gets a timer of its own. */
 const TIMED_WAIT_MS_MAX = 1_000
-/** The answers with which a job refuses a signal. */
-const NOT_STORED = ['unknown', 'full', 'completed', 'removed']
 
 export class SharedSteps implements StepStore {
   readonly #state: QueueState
@@ -55,8 +47,10 @@ export class SharedSteps implements StepStore {
     return this.#store.append({ ...claim, queue: this.#queue.number, place, records })
   }
 
-  restart(claim: StepClaim, records: string, dropped: readonly number[]): Promise<boolean> {
-    return this.#store.restart({ ...claim, queue: this.#queue.number, records, dropped })
+  async restart(claim: StepClaim, records: string, dropped: readonly number[]): Promise<boolean> {
+    const ms = await this.#store.restart({ ...claim, queue: this.#queue.number, records, dropped })
+    if (ms !== null && claim.token !== undefined) this.#queue.suspended(claim, ms)
+    return ms !== null
   }
 
   async suspend(
@@ -72,25 +66,6 @@ export class SharedSteps implements StepStore {
     if (waitMs !== null && waitMs <= TIMED_WAIT_MS_MAX)
       this.#state.env.timers.after(Math.max(0, waitMs) + 1, () => void this.#wakeDue())
     return outcome
-  }
-
-  async signal(id: string, signal: NewSignal): Promise<JobState | 'full'> {
-    const { isRepeated, state, wait } = await this.#store.signal({
-      ...signal,
-      queue: this.#queue.number,
-      id,
-      max: signalsMaxFor(signal),
-    })
-    const { name, observer } = this.#state
-    if (!isRepeated && !NOT_STORED.includes(state))
-      observer?.meters?.runs.signalled(
-        name,
-        signal.name,
-        wait === null ? undefined : JSON.parse(wait),
-      )
-    // The worker of a running job watches for signals.
-    if (state === 'suspended' || state === 'queued') this.#queue.changed()
-    return (state === 'queued' ? 'waiting' : state) as JobState | 'full'
   }
 
   async dropRelay(id: string): Promise<void> {

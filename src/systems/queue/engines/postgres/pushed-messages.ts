@@ -44,9 +44,10 @@ export class PushedMessages {
     return this.#messages.size
   }
 
-  push(message: ReceivedQueueMessage, targets: readonly QueueSubscription[]): void {
+  push({ token, ...message }: ReceivedQueueMessage, targets: readonly QueueSubscription[]): void {
     const stored = new StoredMessage(message, 0, 0, 0, 0)
     stored.attempt = message.attempt
+    stored.token = token
     stored.deliveredMs = this.#clock.monotonic()
     stored.required = 1
     stored.deliveries = deliveriesTo(targets)

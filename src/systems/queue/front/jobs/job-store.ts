@@ -6,8 +6,8 @@
  * A job that waits for other jobs is only a record. The record holds the message until
  * job-dependencies.ts sends it to the queue.
  *
- * local-jobs.ts and postgres-jobs.ts implement the store. job-inspection.ts builds lists and
- * details on it, and node-jobs.ts builds retries.
+ * local-jobs.ts and postgres-jobs.ts implement the store, by the table in job-life-cycle.ts.
+ * job-inspection.ts builds lists and details on it, and node-jobs.ts builds retries.
  */
 import type { Cancel } from '../../../../base/index.ts'
 import type { JobPart, JobPartSize, JobScan, ScannedJob } from '../../../../storage/index.ts'
@@ -24,12 +24,14 @@ import {
   type QueueSendOptions,
   RawJson,
 } from '../../../../wire/index.ts'
+import type { SignalStore } from './signal-store.ts'
 import type { SlotStore } from './slot-store.ts'
-import type { StepStore } from './step-store.ts'
+import type { StepClaim, StepStore } from './step-store.ts'
 
 /** The asynchronous methods reject with `StorageError` if the storage fails. */
 export interface JobStore {
   readonly steps: StepStore
+  readonly signals: SignalStore
   readonly slots: SlotStore
   /** Returns one report for each id, in the same order. */
   reports(ids: readonly string[]): Promise<JobReport[]>
@@ -57,9 +59,13 @@ export interface JobStore {
     consumer: string,
     attempt: number | undefined,
     result: string,
+    token?: string,
   ): Promise<boolean>
-  /** Ends a job that is blocked, suspended, waits or runs. False: it had ended, or is unknown. */
-  cancel(id: string, reason: string): Promise<boolean>
+  /**
+   * Ends an open job. Returns false if it had ended, or is unknown.
+   * @param claim If given, the job is cancelled only while that delivery is in flight.
+   */
+  cancel(id: string, reason: string, claim?: StepClaim): Promise<boolean>
 
   /** Adds a job that waits for others, unless one has its id. */
   block(id: string, job: BlockedJob): Promise<BlockAnswer>
@@ -97,8 +103,11 @@ export interface JobStore {
   runningIds(): Promise<readonly string[]>
   stored(id: string): Promise<StoredJob | undefined>
 
-  /** Stores named parts under jobs that exist. Each name is written once. */
-  addParts(parts: readonly (JobPart & { readonly id: string })[]): Promise<void>
+  /**
+   * Stores named parts under jobs that exist. Each name is written once.
+   * @param claim If given, nothing is stored unless that delivery is in flight.
+   */
+  addParts(parts: readonly (JobPart & { readonly id: string })[], claim?: StepClaim): Promise<void>
   removeParts(parts: readonly { readonly id: string; readonly name: string }[]): Promise<void>
   /** Returns a bounded number of parts in the order of their names. An empty list marks the end. */
   parts(
@@ -150,6 +159,10 @@ export interface StoredJob extends ScannedJob {
   readonly children: readonly JobReference[]
   /** It is undefined once the job has completed or was removed. */
   readonly message: JobMessage | undefined
+  /** The token of the running delivery. */
+  readonly token: string | undefined
+  /** Set while a failure handler has yet to take the job, or to finish with it. */
+  readonly failure: { readonly isLeased: boolean } | undefined
 }
 
 /** Keeps a job from being pruned. See job-holds.ts. */

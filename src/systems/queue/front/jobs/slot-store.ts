@@ -4,14 +4,21 @@
  *
  * 1. A run to which either applies is *held* whenever it enters its queue: at its start, at a retry
  *    and at a redrive. It is then a suspended job that no signal resumes.
- * 2. A held run begins when its delay is over, no other open run has its replace key, and fewer
- *    open runs of its fair key have begun than the limit allows. The earliest start goes first.
- *    A run that was started without a limit or a replace key counts as earlier than all others.
- * 3. An open run is cancelled if an open run with a later start has its replace key and its owner.
- * 4. A run that is nested, admitted or being cancelled is not held, but it counts.
+ * 2. A held run begins when its delay is over, no other open run has its replace key, and its fair
+ *    key uses fewer slots than the limit allows. The earliest start goes first. A run that was
+ *    started without a limit or a replace key counts as earlier than all others.
+ * 3. If no slot is free, a held run can *borrow* that of a run which waits for it. Only the latest
+ *    open run in a slot can lend it, and it lends to the earliest start, so siblings take turns. The
+ *    slot is in use until all of its runs have ended.
+ * 4. Once the first run of a slot has ended, the others lend it ahead of the line only if they
+ *    cannot go on otherwise. A chain of detached runs therefore starves no other run.
+ * 5. An open run is cancelled if an open run with a later start has its replace key and its owner.
+ * 6. A run that is being cancelled is not held, but it counts. The same goes for the children that
+ *    workers of release 0.5.0 mark as nested or admit.
  *
  * No counter is stored. A slot is a mark on an open job, so it is free however that job ends.
  */
+import type { Lender } from '../../../../wire/index.ts'
 
 /** Promises reject with StorageError. */
 export interface SlotStore {
@@ -19,9 +26,14 @@ export interface SlotStore {
   follow(listener: () => void): void
   /**
    * Begins the runs whose turn has come. Calls on one node must not overlap.
-   * @returns Their number, and some of the runs that rule 3 cancels and that are not cleaning up.
+   * @returns Their number, and some of the runs that rule 5 cancels and that are not cleaning up.
    */
   advance(): Promise<{ begun: number; superseded: readonly string[] }>
+  /**
+   * Notes which runs of this queue wait for a run through one relay, in place of the earlier ones.
+   * It has no effect on a run that has begun.
+   */
+  lend(id: string, relay: string, lenders: readonly Lender[]): Promise<void>
   /** Lets a held run without a replace key begin as soon as its delay is over. */
   admit(id: string): Promise<void>
   /**

@@ -1,41 +1,20 @@
 /**
- * Stores the steps and signals of jobs, and suspends jobs that wait. The records are described in
+ * Stores the steps of jobs, and suspends jobs that wait. The records are described in
  * wire/systems/job-steps.ts. local-steps.ts and postgres-steps.ts implement the store.
  *
  * A suspended job has no message. It is a stored row that becomes a message again when its time
  * comes or a signal arrives, so until then it is in no backlog and uses no attempt.
  */
 import type { StoredWait } from '../../../../storage/index.ts'
-import {
-  JOB_PLACE_MAX,
-  JOB_STEPS_MAX,
-  type JobHistoryPage,
-  type JobState,
-  type Suspension,
-} from '../../../../wire/index.ts'
+import { JOB_PLACE_MAX, type JobHistoryPage, type Suspension } from '../../../../wire/index.ts'
 
-/** One attempt of a job. Only the attempt that is in flight may change the job. */
+/** Names one delivery of a job. Only the delivery that is in flight may change the job. */
 export interface StepClaim {
   readonly id: string
   readonly consumer: string
   readonly attempt: number
-}
-
-export interface NewSignal {
-  /** A job takes one signal under each key, so a sender can repeat it. */
-  readonly key: string
-  readonly name: string
-  /** JSON text. */
-  readonly value: string
-  /** Whether the node itself sends it: the outcome of a job, or a cancellation. */
-  readonly isOwn?: boolean
-}
-
-/**
- * A run that has all the signals that it may have must still learn of its jobs and be cancelled.
- */
-export function signalsMaxFor({ isOwn }: NewSignal): number {
-  return isOwn === true ? 10 * JOB_STEPS_MAX : JOB_STEPS_MAX
+  /** Workers of earlier releases send none, so any delivery with that consumer and attempt fits. */
+  readonly token?: string | undefined
 }
 
 /** Returns whether the attempt is in flight. */
@@ -69,7 +48,8 @@ export interface StepStore {
   /**
    * Replaces all steps with one list, deletes the signals at the places `dropped`, and numbers the
    * others from 0. The keys of signals are forgotten at the second restart after their arrival.
-   * Repeating a restart changes nothing. Returns false if the attempt is over.
+   * With a token, the same write ends the attempt and puts the job back into its queue. Without one,
+   * repeating a restart changes nothing. Returns false if the attempt is over.
    */
   restart(claim: StepClaim, records: string, dropped: readonly number[]): Promise<boolean>
   /**
@@ -82,11 +62,6 @@ export interface StepStore {
     wakeAt: number | null,
     wait?: StoredWait,
   ): Promise<Suspension>
-  /**
-   * Adds a signal to a job that may still run, and resumes the job if it is suspended.
-   * @returns The state that the job had, or `full` if it has too many signals.
-   */
-  signal(id: string, signal: NewSignal): Promise<JobState | 'full'>
   /** Forgets a blocked job whose outcome has been relayed as a signal. */
   dropRelay(id: string): Promise<void>
 }

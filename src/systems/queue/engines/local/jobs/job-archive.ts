@@ -64,6 +64,10 @@ export class JobArchive {
     return this.kept + this.#held
   }
 
+  get isDurable(): boolean {
+    return this.#memory === undefined
+  }
+
   write(change: JobChange): void {
     this.#memory?.change(this.#init.name, change)
     this.#init.journal?.record(change)
@@ -84,6 +88,11 @@ export class JobArchive {
 
   readNow(id: string): JobRow | undefined {
     return this.now.readJobs(this.#init.name, [id])[0]
+  }
+
+  /** Blocks the process. It misses a change that the journal has not written yet. */
+  partNow(id: string, name: string): string | undefined {
+    return this.now.jobParts(this.#init.name, id, name, '')[0]?.value
   }
 
   /** Reads the message of a queued job from the store of a durable queue. */

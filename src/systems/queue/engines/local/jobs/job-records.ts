@@ -1,12 +1,19 @@
 /**
  * The job records of a local queue. The queue reports every event of each message here. For a
- * message that is not a job, that costs only one header check.
+ * message that is not a job, that costs only one header check. Each change of a job's stage goes
+ * through {@link JobRecords.apply}, which runs the table in job-life-cycle.ts.
  *
  * The rows of open jobs are also kept in memory. Ended jobs, and the parts of all jobs, are only in
  * the {@link JobArchive}.
  */
 import { type Cancel, copiedText, type Env } from '../../../../../base/index.ts'
-import { JOB_PARTS, type JobPart, type JobRow, readIntact } from '../../../../../storage/index.ts'
+import {
+  hasEnded,
+  JOB_PARTS,
+  type JobPart,
+  type JobRow,
+  readIntact,
+} from '../../../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
   JOB_PROGRESS_KEPT,
@@ -17,14 +24,20 @@ import {
 import type { RunMeters } from '../../../front/counts/run-meters.ts'
 import type { KnownSlots } from '../../../front/intake.ts'
 import { type JobEntry, newRow, readEntry } from '../../../front/jobs/job-entries.ts'
+import {
+  type JobEvent,
+  type JobStage,
+  type JobWrite,
+  LIFE_CYCLE,
+} from '../../../front/jobs/job-life-cycle.ts'
 import { announcedHolds, keyOf, traceIdOf } from '../../../front/jobs/job-parts.ts'
 import { type BlockedListener, isJob } from '../../../front/jobs/job-store.ts'
 import { JobWatchers } from '../../../front/jobs/job-watchers.ts'
 import { storedText } from '../../../front/message-format.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
 import { JobArchive, type JobArchiveInit } from './job-archive.ts'
-import { ARRIVING, isFinal, replaces } from './job-transfer.ts'
-import { RunningAttempts } from './running-attempts.ts'
+import { ARRIVING, replaces } from './job-transfer.ts'
+import { type AttemptStart, RunningAttempts } from './running-attempts.ts'
 
 /** Release 0.3.0 stored jobs under these keys: the queue's name, a line break, and the job's id. */
 export const JOBS = 'queue.jobs'
@@ -36,13 +49,33 @@ const ERROR_CHARACTERS_MAX = 2_000
  */
 const NO_DEFAULTS = {} as ConcreteQueueOptions
 
-export interface JobOutcome extends Partial<Pick<JobRow, 'attempts' | 'cause' | 'result'>> {
+/** What an event brings with it. */
+export interface EventDetails {
+  /** The new values of the job's row, besides those that follow from its stage. */
+  readonly row?: Partial<JobRow>
+  readonly parts?: readonly JobPart[]
+  /** Why the job or its attempt ends. */
   readonly error?: string | undefined
   /** The job's message, if it is in memory. */
-  readonly message?: QueueMessage | undefined
-  /** The consumer that had the job last. */
-  readonly worker?: string | undefined
+  readonly stored?: StoredMessage | undefined
+  readonly start?: AttemptStart
+  /** Set if the caller knows the stage better, because the attempt ran before a restart. */
+  readonly from?: JobStage | undefined
 }
+
+/** The writes that concern the rest of the queue. */
+export interface JobMessages {
+  withdrawMessage(job: JobRow): void
+  dropDeadLetter(id: string): void
+}
+
+const EVENTS_OF_ENDS = {
+  completed: 'complete',
+  failed: 'fail',
+  cancelled: 'cancel',
+  expired: 'expire',
+  removed: 'remove',
+} as const satisfies Record<JobEnd, JobEvent>
 
 export interface JobRecordsInit extends Omit<JobArchiveInit, 'nowMs'> {
   readonly env: Env
@@ -61,6 +94,7 @@ export interface JobSlots extends KnownSlots {
    * @param mayBeKnown Whether the job may have been in the queue before.
    */
   hold(message: QueueMessage, delaySeconds: number, mayBeKnown: boolean): boolean
+  isCancelling(id: string): boolean
   /** Returns whether a job that is due or signalled is held, and notes the end of its delay. */
   keepsSuspended(job: JobRow): boolean
   /** @param job It is undefined if the job was deleted. */
@@ -72,8 +106,9 @@ export class JobRecords {
   readonly archive: JobArchive
   readonly attempts: RunningAttempts
   readonly watchers: JobWatchers
-  /** {@link LocalJobs} sets it before the first message enters. */
+  /** {@link LocalJobs} sets these two before the first message enters. */
   slots: JobSlots | undefined
+  messages: JobMessages | undefined
   /** The open jobs by id, in the order in which they entered their state. */
   readonly blocked = new Map<string, JobRow>()
   readonly queued = new Map<string, JobRow>()
@@ -81,12 +116,16 @@ export class JobRecords {
   suspended = 0
   /** The number of signals of each queued job that has been signalled since it was queued. */
   readonly signalCounts = new Map<string, number>()
-  /** When each blocked job was cancelled. Its message may still be on its way into the queue. */
-  readonly #cancelledMs = new Map<string, number>()
+  /** The queued jobs whose worker has read a signal. */
+  readonly #signalled = new Set<string>()
+  /** The further deliveries of the queued jobs that have been told to wait. */
+  readonly #postponements = new Map<string, number>()
+  #onEnded: ((id: string) => void) | undefined
   #blockedListener: BlockedListener | undefined
   #onMerged: ((entries: readonly JobEntry[]) => void) | undefined
   #onTidy: (() => void) | undefined
   #onClose: (() => void) | undefined
+  #isClosed = false
   /** Set while there are jobs. */
   #cancelTidying: Cancel | undefined
 
@@ -133,6 +172,11 @@ export class JobRecords {
     for (const id of this.blocked.keys()) listener(id, true)
   }
 
+  /** Calls the listener with each ended job that may have signals. */
+  onEnded(listener: (id: string) => void): void {
+    this.#onEnded = listener
+  }
+
   /** Calls the listener every few seconds while there are jobs. */
   onTidy(listener: () => void): void {
     this.#onTidy = listener
@@ -144,18 +188,18 @@ export class JobRecords {
 
   // --- events from the queue ---
 
-  /**
-   * Returns false for the message of a job that was cancelled while the message was being stored.
-   */
+  /** Returns false if the rows in memory show that the message's job takes no message. */
   admits(message: QueueMessage): boolean {
-    if (!isJob(message)) return true
-    const { message_id: id } = message
-    return !this.#cancelledMs.has(id) && !isFinal(this.peek(id))
+    return !isJob(message) || this.#mayEnter(this.peek(message.message_id))
   }
 
-  /** Returns false for a stored message whose job has been cancelled or has completed. */
+  /** Like {@link admits}, for a job that may have ended earlier. It may block the process. */
   admitsStored(message: QueueMessage): boolean {
-    return !isJob(message) || !isFinal(this.getNow(message.message_id))
+    return !isJob(message) || this.#mayEnter(this.getNow(message.message_id))
+  }
+
+  #mayEnter(job: JobRow | null | undefined): boolean {
+    return LIFE_CYCLE[this.stageOf(job)].enqueue !== undefined
   }
 
   /** Returns false for a message of another queue if the copy of its job in this queue stays. */
@@ -183,27 +227,41 @@ export class JobRecords {
     const nowMs = this.nowMs()
     const { progress = [], progressCount = 0, submittedMs = nowMs } = this.blocked.get(id) ?? {}
     const job = { ...newRow(id, 'queued', nowMs), progress, progressCount, submittedMs }
-    this.set({ ...job, key, traceId, row: row ?? null }, announcedHolds(options))
+    const parts = announcedHolds(options)
+    // The caller has asked `admits`, which knows more than the row that may be in memory.
+    this.apply('enqueue', { ...job, key, traceId, row: row ?? null }, { parts, from: 'waiting' })
   }
 
-  delivered(stored: StoredMessage): void {
-    if (!isJob(stored.message)) return
-    this.attempts.begin(stored)
-    this.watchers.notify(stored.message.message_id)
+  delivered(stored: StoredMessage, start: AttemptStart): void {
+    this.#applyToQueued('deliver', stored.message, { stored, start })
   }
 
+  /** The job's next event ends the attempt with this error. */
   attemptFailed(message: QueueMessage, error: string, thrown?: StoredError): void {
-    if (isJob(message)) this.attempts.end(message.message_id, shortened(error), thrown)
+    if (isJob(message)) this.attempts.noteFailure(message.message_id, shortened(error), thrown)
   }
 
-  /**
-   * Called when a message is waiting again. Unless its attempt was reported as failed, no handler
-   * has seen it, and the attempt is discarded.
-   */
-  changed(message: QueueMessage): void {
-    if (!isJob(message)) return
-    this.attempts.discard(message.message_id)
-    this.watchers.notify(message.message_id)
+  /** Called when a delivery has ended, and the message waits again. */
+  returned(message: QueueMessage, event: 'giveBack' | 'requeue'): void {
+    this.#applyToQueued(event, message, {})
+  }
+
+  /** Gives a job one more delivery. */
+  postponed(message: QueueMessage): void {
+    const { message_id: id } = message
+    if (!isJob(message) || !this.queued.has(id)) return
+    const count = this.postponementsOf(message) + 1
+    this.#postponements.set(id, count)
+    this.archive.write(['jobPart', id, JOB_PARTS.postponements, String(count)])
+  }
+
+  /** It may block the process, so ask only before a job is given up. */
+  postponementsOf(message: QueueMessage): number {
+    const { message_id: id } = message
+    if (!isJob(message)) return 0
+    return (
+      this.#postponements.get(id) ?? Number(this.archive.partNow(id, JOB_PARTS.postponements) ?? 0)
+    )
   }
 
   /** Records a progress note in memory. Progress is stored only together with the outcome. */
@@ -213,6 +271,10 @@ export class JobRecords {
     const progress = [...job.progress, copiedText(text)].slice(-JOB_PROGRESS_KEPT)
     this.queued.set(job.id, { ...job, progress, progressCount: job.progressCount + 1 })
     this.watchers.notify(job.id)
+  }
+
+  signalsRead(id: string): void {
+    if (this.queued.has(id)) this.#signalled.add(id)
   }
 
   signalled(id: string, count: number): void {
@@ -225,10 +287,11 @@ export class JobRecords {
    * Called when a message has left the queue. A job that already has an outcome keeps it. This call
    * copies a failed or expired message, so its removal must be recorded afterwards.
    */
-  left({ attempt, deliveries, message }: StoredMessage, state: JobEnd, error?: string): void {
-    if (!isJob(message) || !this.queued.has(message.message_id)) return
-    const worker = deliveries[0]?.subscriber
-    this.end(message.message_id, state, { attempts: attempt, error, message, worker })
+  left(stored: StoredMessage, state: JobEnd, error?: string): void {
+    const details = { row: { attempts: stored.attempt }, error, stored }
+    // A message can also fail because its attempt was cut short by the end of the node.
+    const from = state === 'failed' ? 'running' : undefined
+    this.#applyToQueued(EVENTS_OF_ENDS[state], stored.message, { ...details, from })
   }
 
   /** Called when a message has moved to another node's queue, which creates its own record. */
@@ -239,7 +302,7 @@ export class JobRecords {
   /** Ends all blocked jobs as `removed` when the queue is purged, and returns their number. */
   removeBlocked(): number {
     const jobs = [...this.blocked.values(), ...this.suspendedJobs()]
-    for (const job of jobs) this.endJob(job, 'removed')
+    for (const job of jobs) this.apply('remove', job)
     return jobs.length
   }
 
@@ -267,37 +330,99 @@ export class JobRecords {
 
   // --- changes ---
 
-  /** Ends an open job. */
-  end(id: string, state: JobEnd, outcome: JobOutcome = {}): void {
-    const job = this.queued.get(id) ?? this.blocked.get(id)
-    if (job !== undefined) this.endJob(job, state, outcome)
+  stageOf(job: JobRow | null | undefined): JobStage {
+    if (!job) return 'unknown'
+    if (job.state === 'queued') return this.attempts.stageOf(job.id) ?? 'waiting'
+    // Such a job only waits for its message, which is on its way into the queue.
+    const isEntering = job.state === ARRIVING || (job.state === 'blocked' && job.wakeMs === 0)
+    return isEntering ? 'waiting' : (job.state as JobStage)
   }
 
-  /** Ends an open job whose row is current. */
-  endJob(job: JobRow, state: JobEnd, outcome: JobOutcome = {}): void {
-    const { id } = job
-    if (job.state === 'suspended') this.suspended--
-    const { attempts = 0, cause = null, message, result = null } = outcome
-    const error = outcome.error === undefined ? null : shortened(outcome.error)
-    const sinceMs = this.nowMs()
-    const isReported = state === 'cancelled' && this.#init.reportsCancelled()
-    const isUnhandled = state === 'failed' || state === 'expired' || isReported
-    this.attempts.end(id, error)
-    if (isUnhandled || state === 'cancelled') this.#keepMessage(job, message)
-    if (job.state === 'blocked' && state === 'cancelled') this.#cancelledMs.set(id, sinceMs)
-    this.set({ ...job, state, sinceMs, attempts, cause, error, isUnhandled, result, row: null })
+  /**
+   * Makes the writes that the life cycle lists for this event, and returns false if it lists none.
+   * @param job The job's current row, or one in the state `unknown` if there is none.
+   */
+  apply(event: JobEvent, job: JobRow, details: EventDetails = {}): boolean {
+    const transition = LIFE_CYCLE[details.from ?? this.stageOf(job)][event]
+    if (transition === undefined) return false
+    const { to, writes } = transition
+    const error = details.error === undefined ? null : shortened(details.error)
+    const isReported =
+      writes.includes('report') && (to !== 'cancelled' || this.#init.reportsCancelled())
+    for (const write of writes) this.#write(write, job, details, error)
+    if (to === 'closed') this.attempts.noteClosed(job.id)
+    const stored = storedStateOf(event, to)
+    if (stored === undefined) this.watchers.notify(job.id)
+    else {
+      const end = hasEnded(stored) && { error, isUnhandled: isReported, row: null }
+      this.#change(
+        job,
+        { ...job, sinceMs: this.nowMs(), ...stored, ...end, ...details.row },
+        details,
+      )
+    }
+    // The job must have its outcome first, or the loss of its message would end it as removed.
+    if (writes.includes('withdrawMessage')) this.messages?.withdrawMessage(job)
+    return true
+  }
+
+  /** Resumes a suspended job, unless it waits for a slot. */
+  wake(job: JobRow | undefined): void {
+    if (job?.state !== 'suspended' || this.#isClosed || this.slots?.keepsSuspended(job)) return
+    this.apply('wake', job, { row: { sinceMs: job.sinceMs } })
+  }
+
+  #applyToQueued(event: JobEvent, message: QueueMessage, details: EventDetails): void {
+    const job = isJob(message) ? this.queued.get(message.message_id) : undefined
+    if (job !== undefined) this.apply(event, job, details)
+  }
+
+  #write(write: JobWrite, job: JobRow, details: EventDetails, error: string | null): void {
+    const { start, stored } = details
+    switch (write) {
+      case 'beginAttempt':
+        return this.attempts.begin(stored as StoredMessage, start as AttemptStart)
+      case 'endAttempt':
+        return this.attempts.end(job.id, error)
+      case 'discardAttempt':
+        return this.attempts.discard(job.id)
+      case 'keepMessage':
+        return this.#keepMessage(job, stored?.message)
+      case 'dropDeadLetter':
+        return this.messages?.dropDeadLetter(job.id)
+      case 'report':
+      case 'withdrawMessage':
+        return undefined
+    }
+  }
+
+  /** Stores the new row of a job, and keeps the counts right. */
+  #change(before: JobRow, job: JobRow, { parts, stored }: EventDetails): void {
+    const { id, sinceMs } = job
+    const mayHaveSignals =
+      job.state !== 'completed' || this.#signalled.has(id) || this.signalCounts.has(id)
+    this.suspended += Number(job.state === 'suspended') - Number(before.state === 'suspended')
+    if (hasEnded(before) && before.state !== 'unknown') this.archive.kept--
+    if (this.#postponements.delete(id))
+      this.archive.write(['jobPart', id, JOB_PARTS.postponements, null])
+    this.set(job, parts)
+    if (!hasEnded(job)) return
     this.archive.countEnded()
-    const ms = sinceMs - job.submittedMs
-    this.#init.runs?.ended(this.#init.name, { id, state, error, ms, worker: outcome.worker })
+    const { error, state, submittedMs } = job
+    const worker = stored?.deliveries[0]?.subscriber
+    const ended = { id, state: state as JobEnd, error, ms: sinceMs - submittedMs, worker }
+    this.#init.runs?.ended(this.#init.name, ended)
+    if (mayHaveSignals && state !== 'removed') this.#onEnded?.(id)
   }
 
+  /** Stores a row as it is. Only flags and merges bypass {@link apply} in this way. */
   set(job: JobRow, parts: readonly JobPart[] = []): void {
     const { id } = job
     const wasBlocked = this.blocked.delete(id)
     const isBlocked = job.state === 'blocked'
-    if (isBlocked) this.#cancelledMs.delete(id)
     this.queued.delete(id)
     this.signalCounts.delete(id)
+    this.#signalled.delete(id)
     this.#index(job)
     this.archive.write(['job', id, '', job])
     this.archive.writeParts(id, parts)
@@ -309,6 +434,7 @@ export class JobRecords {
   remove(id: string): void {
     this.queued.delete(id)
     this.signalCounts.delete(id)
+    this.#signalled.delete(id)
     this.archive.write(['job', id, '', null])
     this.slots?.jobChanged(id, undefined, [])
     this.watchers.notify(id)
@@ -319,17 +445,15 @@ export class JobRecords {
   tidy(): void {
     this.#onTidy?.()
     this.archive.tidy()
-    for (const [id, cancelledMs] of this.#cancelledMs)
-      if (cancelledMs + TIDY_MS < this.nowMs()) this.#cancelledMs.delete(id)
-    if (this.blocked.size + this.queued.size + this.archive.endedJobs + this.#cancelledMs.size > 0)
-      return
+    if (this.blocked.size + this.queued.size + this.archive.endedJobs > 0) return
     this.#cancelTidying?.()
     this.#cancelTidying = undefined
   }
 
   close(): void {
+    this.#isClosed = true
     this.#cancelTidying?.()
-    this.attempts.close()
+    this.attempts.writeAll()
     this.#onClose?.()
     this.watchers.notifyAll()
   }
@@ -363,6 +487,18 @@ export class JobRecords {
     })
     if (changes.length > 0) storage.now.queues.change(name, changes)
   }
+}
+
+/** Returns undefined if the event changes only the job's message, which has the rest of its stage. */
+function storedStateOf(
+  event: JobEvent,
+  to: JobStage,
+): Pick<JobRow, 'state' | 'wakeMs'> | undefined {
+  if (to === 'running' || to === 'closed' || event === 'giveBack' || event === 'requeue')
+    return undefined
+  if (to !== 'waiting') return { state: to, wakeMs: null }
+  // A job without a message becomes a blocked one with nothing to wait for, and is then released.
+  return event === 'enqueue' ? { state: 'queued', wakeMs: null } : { state: 'blocked', wakeMs: 0 }
 }
 
 function shortened(error: string): string {

@@ -31,6 +31,7 @@ import {
   type StoredJob,
   WAITS_LISTED,
 } from '../../../front/jobs/job-store.ts'
+import type { StepClaim } from '../../../front/jobs/step-store.ts'
 import { storedText } from '../../../front/message-format.ts'
 import type { Acknowledgements } from '../acknowledgements.ts'
 import type { LocalContents } from '../contents.ts'
@@ -38,16 +39,20 @@ import type { LocalQueueState } from '../local-queue-state.ts'
 import type { MessageLifecycle } from '../message-lifecycle.ts'
 import type { PendingMessages } from '../pending-messages.ts'
 import type { Backlog } from '../storage/backlog.ts'
-import type { JobRecords } from './job-records.ts'
+import type { JobMessages, JobRecords } from './job-records.ts'
 import { ARRIVING, isHistory, replaces } from './job-transfer.ts'
+import { JobTurns } from './job-turns.ts'
+import { LocalSignals } from './local-signals.ts'
 import { LocalSlots } from './local-slots.ts'
 import { LocalSteps } from './local-steps.ts'
 
-export class LocalJobs implements JobStore {
+export class LocalJobs implements JobStore, JobMessages {
   readonly steps: LocalSteps
+  readonly signals: LocalSignals
   readonly slots: LocalSlots
   readonly #state: LocalQueueState
   readonly #records: JobRecords
+  readonly #turns: JobTurns
   readonly #lifecycle: MessageLifecycle
   readonly #acknowledgements: Acknowledgements
   readonly #contents: LocalContents
@@ -73,9 +78,12 @@ export class LocalJobs implements JobStore {
     this.#acknowledgements = acknowledgements
     this.#contents = contents
     this.#backlog = backlog
-    this.steps = new LocalSteps(state, acknowledgements)
-    this.slots = new LocalSlots(state, this.steps, pending)
+    this.#turns = new JobTurns(state)
+    this.steps = new LocalSteps(state, this.#turns, acknowledgements)
+    this.signals = new LocalSignals(state, this.#turns)
+    this.slots = new LocalSlots(state, this.#turns, this.steps, pending)
     this.#records.slots = this.slots
+    this.#records.messages = this
     this.#records.onClose(() => this.steps.close())
     this.#records.onTidy(() => this.#endLost(this.#records.queued.keys()))
     this.#records.onMerged((entries) => this.#takeOver(entries))
@@ -114,20 +122,19 @@ export class LocalJobs implements JobStore {
     consumer: string,
     attempt: number | undefined,
     result: string,
+    token?: string,
   ): Promise<boolean> {
     const stored = this.#state.messages.get(id)
-    if (stored?.place !== 'in_flight' || !stored.isWith(consumer, attempt)) return false
-    if (this.#records.queued.has(id))
-      this.#records.end(id, 'completed', {
-        attempts: stored.attempt,
-        result: copiedText(result),
-        worker: consumer,
-      })
+    if (stored?.place !== 'in_flight' || !stored.isWith(consumer, attempt, token)) return false
+    const job = this.#records.queued.get(id)
+    const row = { attempts: stored.attempt, result: copiedText(result) }
+    if (job !== undefined) this.#records.apply('complete', job, { row, stored })
     return this.#acknowledgements.acknowledge(id, consumer, attempt)
   }
 
-  async cancel(id: string, reason: string): Promise<boolean> {
+  async cancel(id: string, reason: string, claim?: StepClaim): Promise<boolean> {
     const { journal, messages, name, reserved } = this.#state
+    if (claim !== undefined && this.#turns.delivered(claim) === undefined) return false
     while (this.#records.suspended > 0 && !this.#isOpenInMemory(id)) {
       if (await this.steps.cancel(id, reason)) return true
       if (this.#records.peek(id)?.state !== 'suspended') break
@@ -140,9 +147,8 @@ export class LocalJobs implements JobStore {
     // During a move, the other queue may already have the message.
     if (reserved.has(id) || (this.#state.gate.is('transferring') && stored?.place !== 'in_flight'))
       throw new JobMovingError(name, id)
-    const outcome = { attempts: stored?.attempt ?? 0, error: reason, message: stored?.message }
-    this.#records.end(id, 'cancelled', outcome)
-    this.#withdraw(record)
+    const row = { attempts: stored?.attempt ?? 0 }
+    this.#records.apply('cancel', record, { row, error: reason, stored })
     await journal?.written()
     return true
   }
@@ -151,12 +157,16 @@ export class LocalJobs implements JobStore {
     return this.#records.queued.has(id) || this.#records.blocked.has(id)
   }
 
-  /** Removes the message of a job that has ended. */
-  #withdraw({ id, row, state }: JobRow): void {
+  withdrawMessage({ id, row, state }: JobRow): void {
     const stored = state === 'queued' ? this.#state.messages.get(id) : undefined
     if (stored?.place === 'in_flight') this.#lifecycle.withdraw(stored)
     else if (stored !== undefined) this.#contents.remove(stored)
     else if (row !== null) this.#backlog?.remove(row)
+  }
+
+  dropDeadLetter(id: string): void {
+    const letter = this.#state.deadLetters.remove(id)
+    if (letter !== undefined) this.#state.journal?.record(['forget', letter])
   }
 
   async block(id: string, job: BlockedJob): Promise<BlockAnswer> {
@@ -168,11 +178,11 @@ export class LocalJobs implements JobStore {
     }
     const problem = this.#state.blockProblem(records.blocked.size, job)
     if (problem !== undefined) return { isNew: false, problem }
-    const row = newRow(id, 'blocked', records.nowMs())
-    this.#records.set(
-      { ...row, key: keyOf(job.options), traceId: traceIdOf(job.options) },
-      blockedParts(job),
-    )
+    const row = { key: keyOf(job.options), traceId: traceIdOf(job.options) }
+    records.apply('block', newRow(id, 'unknown', records.nowMs()), {
+      row,
+      parts: blockedParts(job),
+    })
     try {
       await this.#state.journal?.written()
     } catch (error) {
@@ -189,14 +199,9 @@ export class LocalJobs implements JobStore {
     const isSame = row?.state === ended.state && row.sinceMs === ended.sinceMs
     const isOpen = this.#records.blocked.has(id) || messages.get(id) !== undefined
     if (!isSame || isOpen || deadLetters.isReserved(id)) return false
-    this.#records.set(
-      { ...newRow(id, 'blocked', this.#records.nowMs()), key, traceId, submittedMs },
-      blockedParts(job),
-    )
-    this.#records.archive.kept--
+    const fresh = { ...newRow(id, 'blocked', this.#records.nowMs()), key, traceId, submittedMs }
+    if (!this.#records.apply('retry', row, { row: fresh, parts: blockedParts(job) })) return false
     this.#leasesMs.delete(id)
-    const letter = deadLetters.remove(id)
-    if (letter !== undefined) journal?.record(['forget', letter])
     await journal?.written()
     return true
   }
@@ -224,13 +229,15 @@ export class LocalJobs implements JobStore {
 
   released(id: string): void {
     const job = this.#records.blocked.get(id)
-    if (job !== undefined)
-      this.#records.set({ ...job, state: 'queued', sinceMs: this.#records.nowMs() })
+    if (job !== undefined) this.#records.apply('enqueue', job)
   }
 
   async failBlocked(id: string, error: string, cause?: JobReference): Promise<void> {
-    if (!this.#records.blocked.has(id)) return
-    this.#records.end(id, 'failed', { error, cause: cause ? referenceText(cause) : null })
+    const job = this.#records.blocked.get(id)
+    if (job === undefined) return
+    const row = { cause: cause ? referenceText(cause) : null }
+    // The queue may also refuse the message of a job that resumes.
+    this.#records.apply('failDependency', job, { row, error, from: 'blocked' })
     this.#onFailedParent?.()
     await this.#state.journal?.written()
   }
@@ -272,12 +279,15 @@ export class LocalJobs implements JobStore {
       this.#part(id, JOB_PARTS.message),
     ])
     if (row === undefined) return undefined
+    const isLeased = (this.#leasesMs.get(id) ?? 0) > this.#records.nowMs()
     const text = kept ?? (await this.#messageText(row))
     return {
       ...this.#withDelivery(row),
       attemptLog: attempts.map(({ value }) => JSON.parse(value)),
       children: JSON.parse(children ?? '[]'),
       message: text === undefined ? undefined : jobMessageIn(text, defaults),
+      token: this.#state.messages.get(id)?.token,
+      failure: row.isUnhandled ? { isLeased } : undefined,
     }
   }
 
@@ -289,7 +299,11 @@ export class LocalJobs implements JobStore {
     return holder && storedText(holder.message, defaults)
   }
 
-  async addParts(parts: readonly (JobPart & { readonly id: string })[]): Promise<void> {
+  async addParts(
+    parts: readonly (JobPart & { readonly id: string })[],
+    claim?: StepClaim,
+  ): Promise<void> {
+    if (claim !== undefined && this.#turns.delivered(claim) === undefined) return
     for (const { id, name, value } of parts) {
       this.#records.archive.write(['jobPart', id, name, copiedText(value)])
       if (name.startsWith(JOB_PARTS.dependency)) this.#waits.get(id)?.delete(placeOf(name))
@@ -376,19 +390,17 @@ export class LocalJobs implements JobStore {
 
   /** Removes the message and the run of a job whose copy from another queue replaces it. */
   #giveUp(own: JobRow, other: JobRow): void {
-    const { deadLetters, journal, name } = this.#state
+    const { deadLetters, name } = this.#state
     const { archive, attempts } = this.#records
     const { id } = own
     attempts.end(id, 'the job had already ended in a merged queue')
     if (own.state === 'suspended') this.#records.suspended--
     this.#records.set({ ...own, state: ARRIVING, sinceMs: this.#records.nowMs(), row: null })
-    this.#withdraw(own)
+    this.withdrawMessage(own)
     for (const part of archive.now.jobPartSizes(name, id, ''))
       if (!isHistory(part)) archive.write(['jobPart', id, part.name, null])
     // A dead letter of a failed job may be the one that came from the other queue.
-    if (other.state === 'failed' || deadLetters.isReserved(id)) return
-    const letter = deadLetters.remove(id)
-    if (letter !== undefined) journal?.record(['forget', letter])
+    if (other.state !== 'failed' && !deadLetters.isReserved(id)) this.dropDeadLetter(id)
   }
 
   /** Returns the table once it has all changes so far. */
@@ -453,8 +465,8 @@ export class LocalJobs implements JobStore {
     for (const id of ids) {
       const record = this.#records.queued.get(id)
       if (record === undefined || messages.get(id) !== undefined || reserved.has(id)) continue
-      if (record.sinceMs <= expiredMs) this.#records.end(id, 'expired')
-      else if (!isAnyStored) this.#records.end(id, 'removed')
+      if (record.sinceMs <= expiredMs) this.#records.apply('expire', record)
+      else if (!isAnyStored) this.#records.apply('remove', record)
     }
   }
 }

@@ -10,9 +10,11 @@ import {
   readIntact,
 } from '../../../../../storage/index.ts'
 import {
+  type Lender,
   ownerOfJob,
   type QueueConfig,
   type QueueMessage,
+  RUN_INSTANCE_HEADER,
   RUN_REPLACES_HEADER,
   WAIT_FOR_SLOT,
 } from '../../../../../wire/index.ts'
@@ -23,12 +25,21 @@ import type { LocalQueueState } from '../local-queue-state.ts'
 import type { PendingMessages } from '../pending-messages.ts'
 import type { JobRecords, JobSlots } from './job-records.ts'
 import { ARRIVING } from './job-transfer.ts'
+import type { JobTurns } from './job-turns.ts'
 import type { LocalSteps } from './local-steps.ts'
-import { earliestFirst, isHeld, SlotLines, type Ticket } from './slot-lines.ts'
+import {
+  type Admission,
+  earliestFirst,
+  isHeld,
+  type Loans,
+  SlotLines,
+  type Ticket,
+} from './slot-lines.ts'
 
 export class LocalSlots implements SlotStore, JobSlots {
   readonly #state: LocalQueueState
   readonly #records: JobRecords
+  readonly #turns: JobTurns
   readonly #steps: LocalSteps
   readonly #pending: PendingMessages
   readonly #lines = new SlotLines()
@@ -37,9 +48,15 @@ export class LocalSlots implements SlotStore, JobSlots {
   #lastOrder = 0
   #listener: (() => void) | undefined
 
-  constructor(state: LocalQueueState, steps: LocalSteps, pending: PendingMessages) {
+  constructor(
+    state: LocalQueueState,
+    turns: JobTurns,
+    steps: LocalSteps,
+    pending: PendingMessages,
+  ) {
     this.#state = state
     this.#records = state.jobs
+    this.#turns = turns
     this.#steps = steps
     this.#pending = pending
     const { archive, blocked } = this.#records
@@ -60,11 +77,13 @@ export class LocalSlots implements SlotStore, JobSlots {
 
   async advance(): ReturnType<SlotStore['advance']> {
     const limit = this.#state.config.max_open_per_key ?? Number.POSITIVE_INFINITY
-    const begin = (ticket: Ticket) =>
-      this.#steps.withRow(ticket.id, (job) => {
+    const begin = ({ borrowed, ticket }: Admission) =>
+      this.#turns.withRow(ticket.id, (job) => {
         if (this.#lines.get(ticket.id) !== ticket) return
-        this.#write({ ...ticket, stage: 'begun' })
-        this.#steps.resume(job)
+        // A retry of the run must not get the name of a slot that its borrowers still have.
+        const slot = borrowed ?? { slot: `${ticket.id} ${this.#nextOrder()}` }
+        this.#write({ ...ticket, ...slot, stage: 'begun', loans: undefined })
+        this.#records.wake(job)
       })
     const { length: begun } = await Promise.all(
       [...this.#lines.admissible(limit).take(ADVANCED_AT_ONCE)].map(begin),
@@ -72,23 +91,46 @@ export class LocalSlots implements SlotStore, JobSlots {
     return { begun, superseded: [...this.#lines.superseded().take(ADVANCED_AT_ONCE)] }
   }
 
+  async lend(id: string, relay: string, lenders: readonly Lender[]): Promise<void> {
+    const withRelay = (key: string | null, { [relay]: _, ...others }: Loans = {}): Loans => {
+      const loans = lenders
+        .filter(({ fair_key }) => fair_key === key)
+        .map(({ is_firm, job_id }) => ({ lender: job_id as string, isFirm: is_firm }))
+      return loans.length === 0 ? others : { ...others, [relay]: loans }
+    }
+    await this.#turns.inTurn(id, async () => {
+      const isEntering = this.#records.blocked.has(id)
+      const [part] = isEntering ? await this.#turns.parts(id, JOB_PARTS.loans) : []
+      const [ticket, blocked] = [this.#lines.get(id), this.#records.blocked.get(id)]
+      if (ticket !== undefined && isHeld(ticket))
+        this.#write({ ...ticket, loans: withRelay(ticket.fairKey, ticket.loans) })
+      else if (ticket === undefined && blocked !== undefined) {
+        const loans = withRelay(blocked.key, part && JSON.parse(part.value))
+        this.#records.archive.write(['jobPart', id, JOB_PARTS.loans, JSON.stringify(loans)])
+        // `hold` may read them at any moment.
+        this.#state.journal?.writeNow()
+      }
+    })
+    await this.#state.journal?.written()
+  }
+
   async admit(id: string): Promise<void> {
-    await this.#steps.withRow(id, (job) => {
+    await this.#turns.withRow(id, (job) => {
       const ticket = this.#lines.get(id)
       if (ticket === undefined || !isHeld(ticket) || ticket.replaceKey !== undefined) return
       this.#write({ ...ticket, stage: 'begun' })
-      if (ticket.stage === 'waiting') this.#steps.resume(job)
+      if (ticket.stage === 'waiting') this.#records.wake(job)
     })
     await this.#state.journal?.written()
   }
 
   async expedite(id: string): Promise<void> {
-    await this.#steps.withRow(id, (job) => {
+    await this.#turns.withRow(id, (job) => {
       if (job === undefined || hasEnded(job)) return
       const wasHeld = this.#isHeld(id)
       const known = this.#lines.get(id) ?? (isRetry(job) ? this.#storedTicket(id) : undefined)
       this.#write({ ...(known ?? this.#ticketOfBegun(job)), stage: 'cancelling' })
-      if (wasHeld) this.#steps.resume(job)
+      if (wasHeld) this.#records.wake(job)
       else this.#pending.expedite(id)
     })
     await this.#state.journal?.written()
@@ -137,7 +179,7 @@ export class LocalSlots implements SlotStore, JobSlots {
     if (need === 'none' || this.hasSlot(id)) return false
     const { fair_key: fairKey = NO_KEY, headers } = options
     const replaces = headers[RUN_REPLACES_HEADER]
-    const order = (mayBeKnown ? this.#earlierOrder(id) : undefined) ?? this.#nextOrder()
+    const order = (mayBeKnown ? this.#earlierOrder(message) : undefined) ?? this.#nextOrder()
     const ticket = { id, order, fairKey, replaceKey: replaceKeyOf(id, replaces) }
     if (need === 'nested') {
       this.#write({ ...ticket, stage: 'begun' })
@@ -146,8 +188,14 @@ export class LocalSlots implements SlotStore, JobSlots {
     const wakeAt = delaySeconds > 0 ? env.clock.wall() + delaySeconds : null
     const wait = { reason: WAIT_FOR_SLOT, sinceMs: this.#records.nowMs(), signals: [] }
     const after = mayBeKnown ? this.#storedPart(id, JOB_PARTS.children) : undefined
-    this.#write({ ...ticket, stage: wakeAt === null ? 'waiting' : 'delayed' })
-    this.#steps.setSuspended(message, JSON.parse(after ?? '[]'), wakeAt, wait)
+    const loans = mayBeKnown ? this.#storedPart(id, JOB_PARTS.loans) : undefined
+    if (loans !== undefined) this.#records.archive.write(['jobPart', id, JOB_PARTS.loans, null])
+    this.#write({
+      ...ticket,
+      stage: wakeAt === null ? 'waiting' : 'delayed',
+      loans: loans && JSON.parse(loans),
+    })
+    this.#steps.setSuspended('hold', message, JSON.parse(after ?? '[]'), wakeAt, wait)
     return true
   }
 
@@ -196,9 +244,11 @@ export class LocalSlots implements SlotStore, JobSlots {
     return Math.max(this.#lastOrder + 1, this.#records.nowMs() * 1000)
   }
 
-  #earlierOrder(id: string): number | undefined {
+  #earlierOrder({ message_id: id, options }: QueueMessage): number | undefined {
     const { sinceMs, submittedMs } = this.#records.queued.get(id) as JobRow
-    return this.#storedTicket(id)?.order ?? (submittedMs < sinceMs ? submittedMs : undefined)
+    // A run of `startOrSignal` is stored a moment before its message, but it is as new as any other.
+    const isOlder = submittedMs < sinceMs && !(RUN_INSTANCE_HEADER in options.headers)
+    return this.#storedTicket(id)?.order ?? (isOlder ? submittedMs : undefined)
   }
 
   #ticketOfBegun({ id, key, submittedMs }: JobRow): Ticket {
@@ -211,7 +261,7 @@ export class LocalSlots implements SlotStore, JobSlots {
 
   /** It blocks the process, so the first start of a run does not call it. */
   #storedPart(id: string, name: string): string | undefined {
-    return this.#records.archive.now.jobParts(this.#state.name, id, name, '')[0]?.value
+    return this.#records.archive.partNow(id, name)
   }
 
   #ticketIn(text: string | undefined): Ticket | undefined {

@@ -8,34 +8,26 @@ import {
   JOB_PARTS,
   type JobPart,
   type JobRow,
-  needsNoInput,
   numberedPart,
   PART_CHARACTERS_MAX,
   type StoredWait,
   type WaitPart,
-  waitOf,
 } from '../../../../../storage/index.ts'
 import type {
   JobHistoryPage,
   JobReference,
-  JobState,
   QueueMessage,
   Suspension,
 } from '../../../../../wire/index.ts'
 import { blockedParts } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
-import {
-  type Appended,
-  type NewSignal,
-  type StepClaim,
-  type StepStore,
-  signalsMaxFor,
-} from '../../../front/jobs/step-store.ts'
+import type { Appended, StepClaim, StepStore } from '../../../front/jobs/step-store.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
 import type { Acknowledgements } from '../acknowledgements.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { JobRecords } from './job-records.ts'
-import { ARRIVING } from './job-transfer.ts'
+import type { JobTurns } from './job-turns.ts'
+import { ageSignalKeys } from './local-signals.ts'
 
 const WOKEN_AT_ONCE = 500
 /** The wall clock may be set, so no timer waits longer than this. */
@@ -45,19 +37,19 @@ const FULL_PAUSE_MS = 100
 export class LocalSteps implements StepStore {
   readonly #state: LocalQueueState
   readonly #records: JobRecords
+  readonly #turns: JobTurns
   readonly #acknowledgements: Acknowledgements
   /** The place after the last list that was stored for a message. */
   readonly #places = new WeakMap<StoredMessage, number>()
-  /** The latest change of each job that is waiting for the storage. */
-  readonly #turns = new Map<string, Promise<unknown>>()
   /** No job is due before this time, in Unix milliseconds. */
   #nextWakeMs = Number.POSITIVE_INFINITY
   #cancelTimer: Cancel | undefined
   #isWaking = false
 
-  constructor(state: LocalQueueState, acknowledgements: Acknowledgements) {
+  constructor(state: LocalQueueState, turns: JobTurns, acknowledgements: Acknowledgements) {
     this.#state = state
     this.#records = state.jobs
+    this.#turns = turns
     this.#acknowledgements = acknowledgements
     if (this.#records.suspended > 0) this.wakeBy(0)
   }
@@ -75,28 +67,29 @@ export class LocalSteps implements StepStore {
   ): Promise<JobHistoryPage> {
     const now = this.#state.env.clock.wall()
     const read = async (prefix: string, place: number) =>
-      (await this.#parts(id, prefix, place)).map(({ value }) => value)
+      (await this.#turns.parts(id, prefix, place)).map(({ value }) => value)
     const [steps, signals] = await Promise.all([
       read(JOB_PARTS.step, stepPlace),
       read(JOB_PARTS.signal, signalPlace),
     ])
     const characters = [...steps, ...signals].reduce((sum, text) => sum + text.length, 0)
-    const stored = claim && this.#delivered(claim)
+    const stored = claim && this.#turns.delivered(claim)
+    if (signals.length > 0) this.#records.signalsRead(id)
     const fair_key = stored?.message.options.fair_key
     const held = claim && { is_held: stored !== undefined, ...(fair_key && { fair_key }) }
     return { steps, signals, is_complete: characters < PART_CHARACTERS_MAX, now, ...held }
   }
 
   async append(claim: StepClaim, place: number, records: string): Promise<Appended | undefined> {
-    const stored = this.#delivered(claim)
+    const stored = this.#turns.delivered(claim)
     if (stored === undefined) return undefined
     const next = this.#places.get(stored)
     if (next !== place) {
       const [[known], previous] = await Promise.all([
-        this.#parts(claim.id, JOB_PARTS.step, place),
-        place === 0 ? undefined : this.#parts(claim.id, JOB_PARTS.step, place - 1),
+        this.#turns.parts(claim.id, JOB_PARTS.step, place),
+        place === 0 ? undefined : this.#turns.parts(claim.id, JOB_PARTS.step, place - 1),
       ])
-      if (this.#delivered(claim) !== stored) return undefined
+      if (this.#turns.delivered(claim) !== stored) return undefined
       if (known !== undefined) return known.value === records ? this.#appended(claim.id) : undefined
       // Another list was stored during the read, perhaps at this place.
       if (this.#places.get(stored) !== next) return this.append(claim, place, records)
@@ -116,50 +109,61 @@ export class LocalSteps implements StepStore {
   restart(claim: StepClaim, records: string, dropped: readonly number[]): Promise<boolean> {
     const { id } = claim
     const { archive, signalCounts } = this.#records
-    return this.#inTurn(id, async () => {
-      const [[first], signals, keys] = await Promise.all([
-        this.#parts(id, JOB_PARTS.step, 0),
-        this.#allParts(id, JOB_PARTS.signal),
-        this.#allParts(id, JOB_PARTS.signalKey),
+    return this.#turns.inTurn(id, async () => {
+      const [[first], signals, keys, after] = await Promise.all([
+        this.#turns.parts(id, JOB_PARTS.step),
+        this.#turns.allParts(id, JOB_PARTS.signal),
+        this.#turns.allParts(id, JOB_PARTS.signalKey),
+        this.#childrenOf(id),
       ])
       const steps = await archive.table.jobPartSizes(this.#state.name, id, JOB_PARTS.step)
-      const stored = this.#delivered(claim)
+      const stored = this.#turns.delivered(claim)
       if (stored === undefined) return false
-      if (first?.value === records) return true
-      const gone = new Set(dropped)
-      const kept = signals.filter((_, place) => !gone.has(place))
-      for (const { name } of [...steps, ...signals]) archive.write(['jobPart', id, name, null])
-      for (const { name, value } of keys)
-        archive.write(['jobPart', id, name, value === '' ? 'old' : null])
-      archive.writeParts(id, [
-        { name: numberedPart(JOB_PARTS.step, 0), value: copiedText(records) },
-        ...kept.map(({ value }, place) => ({ name: numberedPart(JOB_PARTS.signal, place), value })),
-        { name: JOB_PARTS.signalCount, value: String(kept.length) },
-      ])
-      this.#places.delete(stored)
-      signalCounts.delete(id)
-      await this.#state.journal?.written()
+      if (first?.value !== records) {
+        const gone = new Set(dropped)
+        const kept = signals.filter((_, place) => !gone.has(place))
+        for (const { name } of [...steps, ...signals]) archive.write(['jobPart', id, name, null])
+        ageSignalKeys(archive, id, keys)
+        archive.writeParts(id, [
+          { name: numberedPart(JOB_PARTS.step, 0), value: copiedText(records) },
+          ...kept.map(({ value }, place) => ({
+            name: numberedPart(JOB_PARTS.signal, place),
+            value,
+          })),
+          { name: JOB_PARTS.signalCount, value: String(kept.length) },
+        ])
+        this.#places.delete(stored)
+        signalCounts.delete(id)
+      }
+      if (claim.token === undefined) await this.#state.journal?.written()
+      else {
+        const parts = this.#messageParts(stored.message, after)
+        this.#records.apply('restart', this.#records.queued.get(id) as JobRow, {
+          row: { row: null },
+          parts,
+        })
+        await this.#acknowledgements.acknowledge(id, claim.consumer, claim.attempt)
+      }
       return true
     })
   }
 
-  async suspend(
+  suspend(
     claim: StepClaim,
     signalsSeen: number,
     wakeAt: number | null,
     wait?: StoredWait,
   ): Promise<Suspension> {
     const { attempt, consumer, id } = claim
-    return this.#inTurn(id, async () => {
-      const [signals, [children]] = await Promise.all([
-        this.#signalCount(id),
-        this.#parts(id, JOB_PARTS.children, 0),
+    return this.#turns.inTurn(id, async () => {
+      const [signals, after] = await Promise.all([
+        this.#turns.signalCount(id),
+        this.#childrenOf(id),
       ])
-      const stored = this.#delivered(claim)
+      const stored = this.#turns.delivered(claim)
       if (stored === undefined) return 'lost'
       if (signals > signalsSeen) return 'signalled'
-      this.#records.attempts.end(id, null)
-      this.setSuspended(stored.message, JSON.parse(children?.value ?? '[]'), wakeAt, wait)
+      this.setSuspended('suspend', stored.message, after, wakeAt, wait)
       await this.#acknowledgements.acknowledge(id, consumer, attempt)
       return 'suspended'
     })
@@ -167,62 +171,34 @@ export class LocalSteps implements StepStore {
 
   /** Makes a queued job a suspended one. The caller removes its message in the same turn. */
   setSuspended(
+    event: 'suspend' | 'hold',
     message: QueueMessage,
     after: readonly JobReference[],
     wakeAt: number | null,
     wait: StoredWait | undefined,
   ): void {
-    const { message_id: id, options: all, payload, topic } = message
-    const { delay_seconds: _, replace_key: __, ...options } = all
-    const repeatKey = this.#state.env.random.ulid()
     const wakeMs = wakeAt === null ? null : Math.ceil(wakeAt * 1000)
-    const job = this.#records.queued.get(id) as JobRow
-    this.#records.suspended++
+    const job = this.#records.queued.get(message.message_id) as JobRow
     const sinceMs = this.#records.nowMs()
-    const parts = blockedParts({ topic, payload: payload.text, options, repeatKey, after })
+    const parts = this.#messageParts(message, after)
     if (wait !== undefined) {
       const part: WaitPart = { ...wait, suspendedMs: sinceMs }
       parts.push({ name: JOB_PARTS.wait, value: JSON.stringify(part) })
     }
-    this.#records.set({ ...job, state: 'suspended', sinceMs, row: null, wakeMs }, parts)
+    this.#records.apply(event, job, { row: { sinceMs, row: null, wakeMs }, parts })
     this.wakeBy(wakeMs)
   }
 
-  /** Calls `change` with the job's current row, between the job's other changes. */
-  withRow(id: string, change: (job: JobRow | undefined) => void): Promise<void> {
-    return this.#inTurn(id, async () => change(await this.#row(id)))
+  /** Returns the parts from which a job's message is sent again. */
+  #messageParts(message: QueueMessage, after: readonly JobReference[]): JobPart[] {
+    const { options: all, payload, topic } = message
+    const { delay_seconds: _, replace_key: __, ...options } = all
+    const repeatKey = this.#state.env.random.ulid()
+    return blockedParts({ topic, payload: payload.text, options, repeatKey, after })
   }
 
-  async signal(id: string, signal: NewSignal): Promise<JobState | 'full'> {
-    const { key, name, value } = signal
-    const { env, journal, observer } = this.#state
-    const runs = signal.isOwn === true ? undefined : observer?.meters?.runs
-    const keyName = `${JOB_PARTS.signalKey}${key} `
-    return this.#inTurn(id, async () => {
-      const [count, [repeated], waits] = await Promise.all([
-        this.#signalCount(id),
-        this.#parts(id, keyName, 0),
-        runs && this.#parts(id, JOB_PARTS.wait, 0),
-      ])
-      const job = await this.#row(id)
-      if (this.#isMoving(job)) throw new JobMovingError(this.#state.name, id)
-      if (job === undefined) return 'unknown'
-      const state = (job.state === 'queued' ? 'waiting' : job.state) as JobState
-      if (repeated !== undefined) return 'waiting'
-      if (needsNoInput(job)) return state
-      if (count >= signalsMaxFor(signal)) return 'full'
-      const text = `{"name":${JSON.stringify(name)},"at":${env.clock.wall()},"value":${value}}`
-      this.#records.archive.writeParts(id, [
-        { name: numberedPart(JOB_PARTS.signal, count), value: copiedText(text) },
-        { name: keyName, value: '' },
-        { name: JOB_PARTS.signalCount, value: String(count + 1) },
-      ])
-      this.resume(job)
-      this.#records.signalled(id, count + 1)
-      await journal?.written()
-      runs?.signalled(this.#state.name, name, waitOf(job, waits?.[0]?.value))
-      return state
-    })
+  async #childrenOf(id: string): Promise<JobReference[]> {
+    return JSON.parse((await this.#turns.parts(id, JOB_PARTS.children))[0]?.value ?? '[]')
   }
 
   async dropRelay(id: string): Promise<void> {
@@ -231,11 +207,11 @@ export class LocalSteps implements StepStore {
 
   /** Returns false if the job is not suspended. */
   cancel(id: string, reason: string): Promise<boolean> {
-    return this.#inTurn(id, async () => {
-      const job = await this.#row(id)
+    return this.#turns.inTurn(id, async () => {
+      const job = await this.#turns.row(id)
       if (job?.state !== 'suspended') return false
-      if (this.#isMoving(job)) throw new JobMovingError(this.#state.name, id)
-      this.#records.endJob(job, 'cancelled', { error: reason })
+      if (this.#turns.isMoving(job)) throw new JobMovingError(this.#state.name, id)
+      this.#records.apply('cancel', job, { error: reason })
       await this.#state.journal?.written()
       return true
     })
@@ -275,7 +251,7 @@ export class LocalSteps implements StepStore {
     try {
       await journal?.flushed()
       const { ids, nextWakeMs } = await archive.table.dueJobs(name, nowMs, room)
-      await Promise.all(ids.map((id) => this.withRow(id, (job) => this.resume(job))))
+      await Promise.all(ids.map((id) => this.#turns.withRow(id, (job) => this.#records.wake(job))))
       this.wakeBy(nextWakeMs)
     } catch {
       // The journal reports a storage that fails.
@@ -284,71 +260,5 @@ export class LocalSteps implements StepStore {
     }
     this.#isWaking = false
     this.#setTimer(pauseMs)
-  }
-
-  /**
-   * Returns whether another queue may have a copy of the job, which would miss a change. A queue
-   * that leaves keeps its jobs without a message until it has no message in flight.
-   */
-  #isMoving(job: JobRow | undefined): boolean {
-    const { gate, limits, messages } = this.#state
-    if (!gate.is('transferring')) return job?.state === ARRIVING
-    if (job?.state === 'queued') return messages.get(job.id)?.place !== 'in_flight'
-    if (job?.state === 'blocked' || job?.state === 'suspended') return limits.inFlight === 0
-    return job === undefined || !needsNoInput(job)
-  }
-
-  resume(job: JobRow | undefined): void {
-    if (job?.state !== 'suspended' || this.#state.isClosed) return
-    if (this.#records.slots?.keepsSuspended(job)) return
-    this.#records.suspended--
-    this.#records.set({ ...job, state: 'blocked', wakeMs: 0 })
-  }
-
-  #delivered({ attempt, consumer, id }: StepClaim): StoredMessage | undefined {
-    const stored = this.#state.messages.get(id)
-    const isHeld = stored?.place === 'in_flight' && stored.isWith(consumer, attempt)
-    return isHeld && this.#records.queued.has(id) ? stored : undefined
-  }
-
-  /** Runs the changes of one job one after another, because each reads before it writes. */
-  #inTurn<T>(id: string, change: () => Promise<T>): Promise<T> {
-    const turn = this.#turns.get(id)?.then(change, change) ?? change()
-    const forget = () => this.#turns.get(id) === turn && this.#turns.delete(id)
-    this.#turns.set(id, turn)
-    turn.then(forget, forget)
-    return turn
-  }
-
-  async #row(id: string): Promise<JobRow | undefined> {
-    const records = this.#records
-    const known = records.peek(id)
-    if (known !== undefined) return known ?? undefined
-    const [row] = await records.archive.table.readJobs(this.#state.name, [id])
-    return records.peek(id) ?? row
-  }
-
-  async #signalCount(id: string): Promise<number> {
-    return Number((await this.#parts(id, JOB_PARTS.signalCount, 0))[0]?.value ?? 0)
-  }
-
-  async #allParts(id: string, prefix: string): Promise<JobPart[]> {
-    const all = [...(await this.#parts(id, prefix, 0))]
-    for (let known = 0; known < all.length; ) {
-      known = all.length
-      const afterName = (all.at(-1) as JobPart).name
-      const { table } = this.#records.archive
-      all.push(...(await table.jobParts(this.#state.name, id, prefix, afterName)))
-    }
-    return all
-  }
-
-  /** @throws StorageError while a part of the job could not be written, and so cannot be read. */
-  async #parts(id: string, prefix: string, place: number) {
-    const { journal, name } = this.#state
-    await journal?.flushed()
-    journal?.checkJobSaved(id)
-    const afterName = place === 0 ? '' : numberedPart(prefix, place - 1)
-    return this.#records.archive.table.jobParts(name, id, prefix, afterName)
   }
 }

@@ -6,17 +6,37 @@ import type { Cancel, Env } from '../../../../../base/index.ts'
 import { JOB_PARTS } from '../../../../../storage/index.ts'
 import type { JobAttempt, StoredError } from '../../../../../wire/index.ts'
 import type { AttemptError } from '../../../front/jobs/job-parts.ts'
+import { isJob } from '../../../front/jobs/job-store.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
 import type { JobArchive } from './job-archive.ts'
 
 /** An attempt that lasts this long is written while it runs, so that a crash does not erase it. */
 const WRITTEN_AFTER_MS = 50
 
+export interface AttemptStart {
+  /** Whether the consumer can outlive the node, so that its delivery is worth storing. */
+  readonly isRemote: boolean
+  /** Set for an attempt that began before the node restarted. */
+  readonly startedMs?: number | undefined
+}
+
+/** The value of the part `JOB_PARTS.delivery`. */
+export interface StoredDelivery {
+  readonly consumer: string
+  readonly attempt: number
+  readonly token: string
+  readonly startedMs: number
+}
+
 interface Running {
   readonly stored: StoredMessage
   readonly attempt: number
   readonly startedMs: number
+  readonly isRemote: boolean
   isWritten: boolean
+  /** Whether its run is about to complete, and refuses signals. */
+  isClosed: boolean
+  failure: { readonly error: string; readonly thrown: StoredError | undefined } | undefined
 }
 
 export class RunningAttempts {
@@ -36,19 +56,50 @@ export class RunningAttempts {
     return [...this.#running.keys()]
   }
 
-  begin(stored: StoredMessage): void {
-    const running = { stored, attempt: stored.attempt, startedMs: this.#nowMs(), isWritten: false }
-    this.#running.set(stored.message.message_id, running)
+  /** Returns undefined if the job has no running attempt. */
+  stageOf(id: string): 'running' | 'closed' | undefined {
+    const running = this.#running.get(id)
+    return running && (running.isClosed ? 'closed' : 'running')
+  }
+
+  begin(stored: StoredMessage, { isRemote, startedMs }: AttemptStart): void {
+    this.#running.set(stored.message.message_id, {
+      stored,
+      attempt: stored.attempt,
+      startedMs: startedMs ?? this.#nowMs(),
+      isRemote: isRemote && this.#archive.isDurable,
+      isWritten: startedMs !== undefined,
+      isClosed: false,
+      failure: undefined,
+    })
     this.#cancelWriting ??= this.#timers.after(WRITTEN_AFTER_MS, () => this.writeAll())
   }
 
-  /** Does nothing if the job has no running attempt. */
-  end(id: string, error: string | null, thrown?: StoredError): void {
+  /** Returns the delivery that was running when the node ended. It blocks the process. */
+  interrupted({ attempt, message }: StoredMessage): StoredDelivery | undefined {
+    const text = isJob(message) && this.#archive.partNow(message.message_id, JOB_PARTS.delivery)
+    const delivery = text ? (JSON.parse(text) as StoredDelivery) : undefined
+    return delivery?.attempt === attempt ? delivery : undefined
+  }
+
+  noteClosed(id: string): void {
     const running = this.#running.get(id)
-    this.#running.delete(id)
+    if (running !== undefined) running.isClosed = true
+  }
+
+  /** The attempt will end with this error. */
+  noteFailure(id: string, error: string, thrown: StoredError | undefined): void {
+    const running = this.#running.get(id)
+    if (running !== undefined) running.failure = { error, thrown }
+  }
+
+  /** Does nothing if the job has no running attempt. */
+  end(id: string, error: string | null): void {
+    const running = this.#take(id)
     if (running === undefined) return
     const endedAt = this.#nowMs() / 1000
-    this.#write(id, running, endedAt, error)
+    const { thrown } = running.failure ?? {}
+    this.#write(id, running, endedAt, running.failure?.error ?? error)
     if (thrown === undefined) return
     const part: AttemptError = { attempt: running.attempt, ended_at: endedAt, error: thrown }
     this.#archive.write(['jobPart', id, JOB_PARTS.error, JSON.stringify(part)])
@@ -56,20 +107,27 @@ export class RunningAttempts {
 
   /** Forgets an attempt that does not count. */
   discard(id: string): void {
-    const running = this.#running.get(id)
-    this.#running.delete(id)
+    const running = this.#take(id)
     if (running?.isWritten === true) this.#archive.write(['jobPart', id, nameOf(running), null])
   }
 
   writeAll(): void {
-    this.close()
-    for (const [id, running] of this.#running)
-      if (!running.isWritten) this.#write(id, running, null, null)
-  }
-
-  close(): void {
     this.#cancelWriting?.()
     this.#cancelWriting = undefined
+    for (const [id, running] of this.#running) {
+      if (running.isWritten) continue
+      this.#write(id, running, null, null)
+      if (running.isRemote)
+        this.#archive.write(['jobPart', id, JOB_PARTS.delivery, deliveryText(running)])
+    }
+  }
+
+  #take(id: string): Running | undefined {
+    const running = this.#running.get(id)
+    this.#running.delete(id)
+    if (running?.isRemote === true && running.isWritten)
+      this.#archive.write(['jobPart', id, JOB_PARTS.delivery, null])
+    return running
   }
 
   #write(id: string, running: Running, endedAt: number | null, error: string | null): void {
@@ -83,6 +141,12 @@ export class RunningAttempts {
     running.isWritten = true
     this.#archive.write(['jobPart', id, nameOf(running), JSON.stringify(attempt)])
   }
+}
+
+function deliveryText({ attempt, startedMs, stored }: Running): string {
+  const consumer = stored.deliveries[0]?.subscriber ?? ''
+  const delivery: StoredDelivery = { consumer, attempt, token: stored.token ?? '', startedMs }
+  return JSON.stringify(delivery)
 }
 
 /** Returns the name of an attempt's part. The names sort by start time. */

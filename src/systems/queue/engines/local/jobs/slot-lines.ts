@@ -1,4 +1,4 @@
-/** Applies rules 2 and 3 of slot-store.ts to the tickets of a local queue's open runs. */
+/** Applies rules 2 to 5 of slot-store.ts to the tickets of a local queue's open runs. */
 import { NO_KEY } from '../../../front/key-options.ts'
 
 /** It is stored as JSON in the part `JOB_PARTS.ticket`. */
@@ -13,6 +13,33 @@ export interface Ticket {
   readonly fairKey: string
   /** The run's replace key together with its owner. */
   readonly replaceKey?: string | undefined
+  /** The slot of a run that has begun. If it has no name, the id of the run stands for it. */
+  readonly slot?: string
+  /** How often that slot had been lent when the run got it. */
+  readonly depth?: number
+  /** While the run is held, the runs that wait for it, by the relay through which they do. */
+  readonly loans?: Loans | undefined
+}
+
+export type Loans = Readonly<Record<string, readonly Loan[]>>
+
+export interface Loan {
+  readonly lender: string
+  readonly isFirm: boolean
+}
+
+/** A run that may begin, with the slot that it borrows unless one is free. */
+export interface Admission {
+  readonly ticket: Ticket
+  readonly borrowed?: Required<Pick<Ticket, 'depth' | 'slot'>>
+}
+
+/** The runs that share a slot. */
+interface Slot {
+  /** The run that has got the slot last. */
+  top: Ticket
+  /** Whether its first run has ended. */
+  isInherited: boolean
 }
 
 interface Line {
@@ -22,6 +49,8 @@ interface Line {
   delayed: number
 }
 
+const NO_LIMIT = Number.POSITIVE_INFINITY
+
 export class SlotLines {
   readonly #tickets = new Map<string, Ticket>()
   readonly #lines = new Map<string, Line>()
@@ -29,6 +58,8 @@ export class SlotLines {
   readonly #rivals = new Map<string, Ticket[]>()
   /** Those lists of rivals that have more than one ticket. */
   readonly #contests = new Set<Ticket[]>()
+  /** The waiting runs to which each run would lend its slot. The earliest start comes first. */
+  readonly #borrowers = new Map<string, Ticket[]>()
   /** The fair keys of which a run may be able to begin. */
   readonly #changed = new Set<string>()
   #held = 0
@@ -51,6 +82,11 @@ export class SlotLines {
     else if (stage === 'waiting') insert(line.waiting, ticket)
     else line.holders.add(ticket)
     if (isHeld(ticket)) this.#held++
+    for (const lender of lendersOf(ticket)) {
+      const borrowers = this.#borrowers.get(lender) ?? []
+      this.#borrowers.set(lender, borrowers)
+      insert(borrowers, ticket)
+    }
     this.#changed.add(fairKey)
     if (replaceKey === undefined) return
     const rivals = this.#rivalsOf(ticket)
@@ -69,6 +105,11 @@ export class SlotLines {
     else if (stage === 'waiting') line.waiting.splice(line.waiting.indexOf(ticket), 1)
     else line.holders.delete(ticket)
     if (isHeld(ticket)) this.#held--
+    for (const lender of lendersOf(ticket)) {
+      const borrowers = this.#borrowers.get(lender) as Ticket[]
+      borrowers.splice(borrowers.indexOf(ticket), 1)
+      if (borrowers.length === 0) this.#borrowers.delete(lender)
+    }
     if (line.holders.size + this.countHeld(fairKey) === 0) this.#lines.delete(fairKey)
     this.#changed.add(fairKey)
     if (replaceKey === undefined) return true
@@ -85,18 +126,40 @@ export class SlotLines {
   }
 
   /** Yields the runs that may begin. It yields them again until their tickets have changed. */
-  *admissible(limit: number): Generator<Ticket> {
+  *admissible(limit: number): Generator<Admission> {
     for (const key of this.#changed) {
       const line = this.#lines.get(key)
-      const free = key === NO_KEY ? Number.POSITIVE_INFINITY : limit - (line?.holders.size ?? 0)
-      let found = 0
-      for (const ticket of line?.waiting ?? []) {
-        if (found >= free) break
-        if (this.#rivalsOf(ticket).length > 1) continue
-        found++
-        yield ticket
-      }
-      if (found === 0) this.#changed.delete(key)
+      let isEmpty = true
+      if (line !== undefined && line.waiting.length > 0)
+        for (const admission of this.#admissibleIn(line, key === NO_KEY ? NO_LIMIT : limit)) {
+          isEmpty = false
+          yield admission
+        }
+      if (isEmpty) this.#changed.delete(key)
+    }
+  }
+
+  *#admissibleIn({ holders, waiting }: Line, limit: number): Generator<Admission> {
+    const slots = limit === NO_LIMIT ? new Map<string, Slot>() : slotsOf(holders)
+    const chosen = new Set<Ticket>()
+    const mayBegin = (ticket: Ticket) => !chosen.has(ticket) && this.#rivalsOf(ticket).length < 2
+    for (const ticket of waiting) {
+      if (slots.size + chosen.size >= limit) break
+      if (!mayBegin(ticket)) continue
+      chosen.add(ticket)
+      yield { ticket }
+    }
+    for (const [slot, { isInherited, top }] of slots) {
+      const isDue = (ticket: Ticket) =>
+        !isInherited ||
+        ticket === waiting[0] ||
+        loansOf(ticket).some(({ isFirm, lender }) => isFirm && lender === top.id)
+      const ticket = this.#borrowers
+        .get(top.id)
+        ?.find((one) => one.fairKey === top.fairKey && mayBegin(one) && isDue(one))
+      if (ticket === undefined) continue
+      chosen.add(ticket)
+      yield { ticket, borrowed: { slot, depth: (top.depth ?? 0) + 1 } }
     }
   }
 
@@ -133,6 +196,27 @@ export function isHeld(ticket: Ticket | undefined): boolean {
 
 export function earliestFirst(a: Ticket, b: Ticket): number {
   return a.order - b.order
+}
+
+function loansOf({ loans = {} }: Ticket): Loan[] {
+  return Object.values(loans).flat()
+}
+
+function lendersOf(ticket: Ticket): Iterable<string> {
+  if (ticket.stage !== 'waiting' || ticket.loans === undefined) return []
+  return new Set(loansOf(ticket).map(({ lender }) => lender))
+}
+
+function slotsOf(holders: Iterable<Ticket>): Map<string, Slot> {
+  const slots = new Map<string, Slot>()
+  for (const ticket of holders) {
+    const { depth = 0, id, slot: name = id } = ticket
+    const slot = slots.get(name) ?? { top: ticket, isInherited: true }
+    slots.set(name, slot)
+    if (depth > (slot.top.depth ?? 0)) slot.top = ticket
+    if (depth === 0) slot.isInherited = false
+  }
+  return slots
 }
 
 function insert(tickets: Ticket[], ticket: Ticket): void {

@@ -98,8 +98,9 @@ export class Replacements {
     if (previous === undefined) return false
     if (!previous.isRemoved) return this.#remove({ messageId: previous.name, order: previous.id })
     const { jobs, tally } = this.#state
-    const isJob = jobs.queued.get(previous.name)?.row === previous.id
-    if (isJob) jobs.end(previous.name, 'removed')
+    const job = jobs.queued.get(previous.name)
+    const isJob = job?.row === previous.id
+    if (isJob) jobs.apply('remove', job)
     tally.replaced(previous.name)
     return isJob
   }

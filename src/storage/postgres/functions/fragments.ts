@@ -1,0 +1,19 @@
+/** SQL that the functions and the statements of jobs share. */
+
+/**
+ * Whether the message `m` is in flight for the claim in these expressions. A worker of an earlier
+ * release sends no token. `coalesce` keeps the planner from searching by deadline.
+ */
+export function isClaimed(consumer: string, attempt: string, token: string): string {
+  return `coalesce(m.due > now(), false) AND ${consumer} = ANY (m.consumers) AND m.attempt = ${attempt}
+    AND (${token} IS NULL OR m.token = ${token}) AND m.deliveries_max > 0`
+}
+
+/** The members of a suspended job's `envelope`, which are the columns of its message `m`. */
+export const ENVELOPE = `'topic', m.topic, 'rank', m.rank, 'key', m.key, 'fair_key', m.fair_key,
+        'job_facts', m.job_facts, 'deliveries_max', m.deliveries_max, 'pulled_for', m.pulled_for,
+        'pushed_for', m.pushed_for`
+
+/** The condition of the indexes of slots. The columns of a slot count only while its job is open. */
+export const HAS_TICKET =
+  "CASE WHEN slot_stage IS NOT NULL THEN state IN ('queued', 'suspended') END"

@@ -1,0 +1,334 @@
+/** The functions that send and fetch messages, and that follow the options of their queue. */
+export const MESSAGE_FUNCTIONS = `
+-- An application calls this function to add a message inside its own transaction. It runs with the
+-- rights of its owner, so the application's user needs no rights on the tables. Replacing it keeps
+-- the rights that were granted.
+--
+-- It returns null if the database has no such queue, and otherwise the id of the message with an
+-- outcome: added, repeated, duplicate or id_taken. It raises no error of its own, because that would
+-- abort the application's transaction. Times count from the call and not from now(), which is the
+-- start of that transaction. It sends no notification, because transactions that notify commit one
+-- at a time.
+CREATE OR REPLACE FUNCTION mpreg.send_prepared(queue_id uuid, prepared json) RETURNS json
+LANGUAGE plpgsql SECURITY DEFINER
+SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+  clock timestamptz := clock_timestamp();
+  to_queue integer;
+  message_id text := prepared->>'id';
+  delay float8 := prepared->>'delaySeconds';
+  known text;
+  claimed text[] := '{}';
+  outcome text := 'added';
+BEGIN
+  SELECT number INTO to_queue FROM mpreg.queue WHERE id = queue_id FOR KEY SHARE;
+  IF NOT FOUND THEN
+    RETURN NULL;
+  END IF;
+  IF starts_with(prepared->>'body', '[ ')
+    AND EXISTS (SELECT FROM mpreg.job WHERE queue = to_queue AND name = message_id)
+  THEN
+    RETURN json_build_object('id', message_id, 'outcome', 'repeated');
+  END IF;
+
+  FOREACH known IN ARRAY ARRAY['repeatKey', 'fingerprint'] LOOP
+    CONTINUE WHEN prepared->known->>'text' IS NULL;
+    INSERT INTO mpreg.fingerprint AS f
+    VALUES (to_queue, prepared->known->>'text', message_id,
+      clock + (prepared->known->>'seconds')::float8 * interval '1 s')
+    ON CONFLICT (queue, text) DO UPDATE
+    SET message = excluded.message, ends = excluded.ends
+    WHERE f.ends <= clock;
+    IF NOT FOUND THEN
+      SELECT message INTO message_id FROM mpreg.fingerprint
+      WHERE queue = to_queue AND text = prepared->known->>'text';
+      outcome := CASE known WHEN 'repeatKey' THEN 'repeated' ELSE 'duplicate' END;
+      EXIT;
+    END IF;
+    claimed := claimed || (prepared->known->>'text');
+  END LOOP;
+
+  IF outcome = 'added' THEN
+    INSERT INTO mpreg.message (
+      queue, name, topic, rank, key, fair_key, replace_key, body,
+      job_facts, deliveries_max, pulled_for, pushed_for, sent, due)
+    VALUES (
+      to_queue, message_id, prepared->>'topic', (prepared->>'rank')::bigint,
+      prepared->>'key', prepared->>'fairKey', prepared->>'replaceKey', prepared->>'body',
+      (prepared->>'jobFacts')::jsonb,
+      (prepared->>'deliveriesMax')::integer,
+      (prepared->>'pulledSeconds')::float8,
+      (prepared->>'pushedSeconds')::float8,
+      clock,
+      CASE WHEN delay > 0 THEN clock + delay * interval '1 s' END)
+    ON CONFLICT (queue, name) DO NOTHING;
+    outcome := CASE WHEN FOUND THEN 'added' ELSE 'id_taken' END;
+  END IF;
+
+  IF outcome = 'added' THEN
+    -- Remove the messages that the new one replaces, without waiting for a lock.
+    DELETE FROM mpreg.message
+    WHERE id = ANY (ARRAY(
+      SELECT id FROM mpreg.message
+      WHERE id = ANY (ARRAY(
+          SELECT id FROM mpreg.message
+          WHERE queue + 0 = to_queue AND replace_key = prepared->>'replaceKey'
+            AND replace_key IS NOT NULL AND attempt = 0 AND consumers IS NULL AND died IS NULL
+          ORDER BY -id
+          OFFSET 1))
+        AND attempt = 0 AND consumers IS NULL AND died IS NULL
+      FOR UPDATE SKIP LOCKED));
+  ELSE
+    -- A message that was not added must leave no fingerprint.
+    DELETE FROM mpreg.fingerprint WHERE queue = to_queue AND text = ANY (claimed);
+  END IF;
+  RETURN json_build_object('id', message_id, 'outcome', outcome);
+END $$;
+
+-- Takes the first message of a fair key, unless a limit holds it back, and returns its id or null.
+-- The argument "node" is the id of the node's run, a space, and the mark of the fetch. Timers fire
+-- late, so a rate may catch up by 20 ms.
+CREATE OR REPLACE FUNCTION mpreg.take_of_key(
+  of_queue integer, of_key text, taker text, topics text[], lifetime float8, node text,
+  key_per_second float8, key_in_flight integer
+) RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+  c record;
+  chosen bigint;
+BEGIN
+  IF key_per_second IS NOT NULL AND EXISTS (
+    SELECT FROM mpreg.key_pace
+    WHERE queue = of_queue AND key = of_key AND paced > clock_timestamp()
+  ) THEN
+    RETURN NULL;
+  END IF;
+  IF key_in_flight IS NOT NULL AND key_in_flight <= (
+    SELECT count(*) FROM mpreg.message
+    WHERE queue + 0 = of_queue AND fair_key = of_key
+      AND fair_key IS NOT NULL AND consumers IS NOT NULL AND died IS NULL
+  ) THEN
+    RETURN NULL;
+  END IF;
+
+  FOR c IN
+    SELECT id, key, attempt FROM mpreg.message
+    WHERE queue + 0 = of_queue AND fair_key = of_key
+      AND fair_key IS NOT NULL AND coalesce(due, died) IS NULL
+      AND (topics IS NULL OR topic || '.' ~ ANY (topics))
+      AND (lifetime IS NULL OR sent > now() - lifetime * interval '1 s')
+    ORDER BY rank DESC, id
+    LIMIT 100
+  LOOP
+    IF c.key IS NOT NULL AND c.attempt = 0 THEN
+      -- Skip the message if another one of its order key has begun, or comes before it.
+      -- BETWEEN keeps the key in the sort order, which only the intended index provides.
+      CONTINUE WHEN (
+        SELECT id FROM mpreg.message
+        WHERE queue = of_queue AND key BETWEEN c.key AND c.key AND attempt > 0 AND died IS NULL
+        ORDER BY key
+        LIMIT 1
+      ) IS NOT NULL;
+      CONTINUE WHEN c.id <> (
+        SELECT id FROM mpreg.message
+        WHERE queue = of_queue AND key BETWEEN c.key AND c.key AND due IS NULL AND died IS NULL
+          AND (topics IS NULL OR topic || '.' ~ ANY (topics))
+          AND (lifetime IS NULL OR sent > now() - lifetime * interval '1 s')
+        ORDER BY key, rank DESC, id
+        LIMIT 1
+      );
+    END IF;
+    SELECT id INTO chosen FROM mpreg.message
+    WHERE id = c.id AND coalesce(due, died) IS NULL
+    FOR UPDATE SKIP LOCKED;
+    EXIT WHEN FOUND;
+  END LOOP;
+  IF chosen IS NULL THEN
+    RETURN NULL;
+  END IF;
+
+  UPDATE mpreg.message
+  SET attempt = attempt + 1,
+      owner = split_part(node, ' ', 1),
+      reporter = nullif(split_part(node, ' ', 2), ''),
+      token = nullif(split_part(node, ' ', 2), ''),
+      progress = NULL,
+      consumers = array_remove(ARRAY[taker], NULL),
+      due = now() + CASE WHEN taker IS NULL THEN pushed_for ELSE pulled_for END * interval '1 s'
+  WHERE id = chosen;
+  IF key_per_second IS NOT NULL THEN
+    INSERT INTO mpreg.key_pace AS p
+    VALUES (of_queue, of_key, clock_timestamp() - interval '20 ms' + interval '1 s' / key_per_second)
+    ON CONFLICT (queue, key) DO UPDATE
+    SET paced = greatest(excluded.paced, p.paced + interval '1 s' / key_per_second);
+  END IF;
+  RETURN chosen;
+END $$;
+
+-- Takes messages from a fair queue, one from each key in turn. The function first locks the queue's
+-- row, so limits are exact for any number of nodes. One call examines up to 1,000 keys. If limits
+-- hold them all back, the next call continues with the following keys.
+CREATE OR REPLACE FUNCTION mpreg.take_in_turn(
+  of_queue integer, most bigint, takers text[], topics text[], lifetime float8, node text,
+  per_second float8, key_per_second float8, key_in_flight integer
+) RETURNS TABLE (place bigint, attempt integer, body text, "hasKey" boolean, wait float8)
+LANGUAGE plpgsql SET enable_sort = off SET enable_bitmapscan = off AS $$
+DECLARE
+  began timestamptz;
+  next_at timestamptz;
+  served_key text;
+  latest_key text;
+  this_key text;
+  looked_at integer := 0;
+  chosen bigint;
+  taken bigint[] := '{}';
+  rotation text[] := '{}';
+BEGIN
+  SELECT paced INTO next_at FROM mpreg.queue
+  WHERE number = of_queue AND NOT paused
+  FOR NO KEY UPDATE;
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
+  began := clock_timestamp();
+  next_at := greatest(next_at, began - interval '20 ms');
+  IF per_second IS NOT NULL THEN
+    most := least(most, greatest(0, floor(extract(epoch FROM began - next_at) * per_second) + 1));
+  END IF;
+  served_key := coalesce((SELECT key FROM mpreg.last_key WHERE queue = of_queue), '');
+  latest_key := served_key;
+
+  FOR this_key IN
+    (
+      WITH RECURSIVE keys (lane) AS (
+        SELECT (
+          SELECT fair_key FROM mpreg.message
+          WHERE queue + 0 = of_queue AND fair_key IS NOT NULL AND coalesce(due, died) IS NULL
+            AND fair_key > served_key
+          ORDER BY fair_key
+          LIMIT 1)
+        UNION ALL
+        SELECT (
+          SELECT fair_key FROM mpreg.message
+          WHERE queue + 0 = of_queue AND fair_key IS NOT NULL AND coalesce(due, died) IS NULL
+            AND fair_key > lane AND fair_key > served_key
+          ORDER BY fair_key
+          LIMIT 1)
+        FROM keys WHERE lane IS NOT NULL)
+      SELECT lane FROM keys WHERE lane IS NOT NULL)
+    UNION ALL
+    (
+      WITH RECURSIVE keys (lane) AS (
+        SELECT (
+          SELECT fair_key FROM mpreg.message
+          WHERE queue + 0 = of_queue AND fair_key IS NOT NULL AND coalesce(due, died) IS NULL
+            AND fair_key <= served_key
+          ORDER BY fair_key
+          LIMIT 1)
+        UNION ALL
+        SELECT (
+          SELECT fair_key FROM mpreg.message
+          WHERE queue + 0 = of_queue AND fair_key IS NOT NULL AND coalesce(due, died) IS NULL
+            AND fair_key > lane AND fair_key <= served_key
+          ORDER BY fair_key
+          LIMIT 1)
+        FROM keys WHERE lane IS NOT NULL)
+      SELECT lane FROM keys WHERE lane IS NOT NULL)
+    LIMIT 1000
+  LOOP
+    EXIT WHEN cardinality(taken) >= most;
+    looked_at := looked_at + 1;
+    chosen := mpreg.take_of_key(of_queue, this_key, takers[cardinality(taken) + 1], topics,
+      lifetime, node, key_per_second, key_in_flight);
+    IF chosen IS NOT NULL OR looked_at = 1000 THEN
+      latest_key := this_key;
+    END IF;
+    CONTINUE WHEN chosen IS NULL;
+    taken := taken || chosen;
+    rotation := rotation || this_key;
+  END LOOP;
+
+  -- Every key has had its turn. Further rounds visit only the keys that had a message.
+  WHILE looked_at < 1000 AND cardinality(taken) < most AND cardinality(rotation) > 0 LOOP
+    this_key := rotation[1];
+    rotation := rotation[2:];
+    chosen := mpreg.take_of_key(of_queue, this_key, takers[cardinality(taken) + 1], topics,
+      lifetime, node, key_per_second, key_in_flight);
+    CONTINUE WHEN chosen IS NULL;
+    latest_key := this_key;
+    taken := taken || chosen;
+    rotation := rotation || this_key;
+  END LOOP;
+
+  IF latest_key <> served_key THEN
+    INSERT INTO mpreg.last_key VALUES (of_queue, latest_key)
+    ON CONFLICT (queue) DO UPDATE SET key = excluded.key;
+  END IF;
+  IF per_second IS NOT NULL AND cardinality(taken) > 0 THEN
+    next_at := next_at + cardinality(taken) * interval '1 s' / per_second;
+    UPDATE mpreg.queue SET paced = next_at WHERE number = of_queue;
+  END IF;
+  IF next_at <= began THEN
+    next_at := least(
+      (SELECT min(paced) FROM mpreg.key_pace WHERE queue + 0 = of_queue AND paced > began),
+      CASE WHEN looked_at = 1000 THEN clock_timestamp() + interval '200 ms' END);
+  END IF;
+
+  RETURN QUERY
+    SELECT t.place, m.attempt, m.body, m.key IS NOT NULL,
+      CASE
+        WHEN next_at IS NULL THEN 0
+        ELSE greatest(0.001, extract(epoch FROM next_at - clock_timestamp()))
+      END::float8
+    FROM (SELECT) one
+    LEFT JOIN unnest(taken) WITH ORDINALITY AS t (id, place) ON true
+    LEFT JOIN LATERAL (SELECT * FROM mpreg.message WHERE id = t.id LIMIT 1) m ON true;
+END $$;
+
+-- Reads a whole number from the options in the first line of a message's body.
+CREATE OR REPLACE FUNCTION mpreg.message_option(body text, name text) RETURNS bigint
+  LANGUAGE sql IMMUTABLE AS $$
+  SELECT substring(split_part(body, chr(10), 1) FROM '[{,]"' || name || '":(-?[0-9]+)')::bigint
+$$;
+
+-- Adapts the columns that were derived from the queue's options when a message was sent.
+CREATE OR REPLACE FUNCTION mpreg.queue_reconfigured() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+  before json := OLD.config::json;
+  after  json := NEW.config::json;
+BEGIN
+  NEW.first_config := coalesce(OLD.first_config, OLD.config);
+  IF before->>'dead_letter_max_receives' IS DISTINCT FROM after->>'dead_letter_max_receives' THEN
+    UPDATE mpreg.message
+    SET deliveries_max = coalesce(
+      (after->>'dead_letter_max_receives')::integer,
+      mpreg.message_option(body, 'max_retries') + 1,
+      (NEW.first_config::json->>'max_retries')::integer + 1)
+    WHERE queue = NEW.number AND deliveries_max > 0;
+  END IF;
+  IF after->>'fair_share' = 'true' OR coalesce(after->>'max_size_per_key',
+      after->>'max_in_flight_per_key', after->>'max_deliveries_per_second_per_key') IS NOT NULL THEN
+    UPDATE mpreg.message SET fair_key = '' WHERE queue = NEW.number AND fair_key IS NULL;
+  END IF;
+  IF before->>'max_deliveries_per_second' IS DISTINCT FROM after->>'max_deliveries_per_second' THEN
+    NEW.paced := '-infinity';
+  END IF;
+  RETURN NEW;
+END $$;
+
+DROP TRIGGER IF EXISTS queue_reconfigured ON mpreg.queue;
+CREATE TRIGGER queue_reconfigured BEFORE UPDATE OF config ON mpreg.queue FOR EACH ROW
+  WHEN (OLD.config <> NEW.config) EXECUTE FUNCTION mpreg.queue_reconfigured();
+
+-- A queue that was copied from another database sends no ticks and calls no failure handlers while
+-- it is paused.
+CREATE OR REPLACE FUNCTION mpreg.is_paused_copy(of_queue integer) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM mpreg.queue JOIN mpreg.copied_queue USING (id) WHERE number = of_queue AND paused);
+END $$;
+
+-- This function is never called, but it looks costly to the planner. See byIndexOf.
+CREATE OR REPLACE FUNCTION mpreg.costly(id bigint) RETURNS boolean
+LANGUAGE plpgsql IMMUTABLE COST 1000000 AS 'BEGIN RETURN false; END';
+`

@@ -1,0 +1,180 @@
+/** The functions that give signals to runs, also from the transactions of applications. */
+import { GENERATED_KEYS_KEPT } from '../../job-table.ts'
+
+export const SIGNAL_FUNCTIONS = `
+-- Adds a signal to a job, and resumes the job if it is suspended. "origin" is a SignalOrigin, and "start"
+-- is JSON or null. It returns a SignalOutcome, and the state that the job had. Both types, and the
+-- rules, are in job-life-cycle.ts of the queues.
+CREATE OR REPLACE FUNCTION mpreg.add_signal(
+  of_queue integer, job_id text, signal_key text, signal_name text, payload text, start text,
+  origin text, max integer, OUT outcome text, OUT state text, OUT wait text
+) LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+  j mpreg.job;
+BEGIN
+  SELECT * INTO j FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
+  state := coalesce(j.state, 'unknown');
+  outcome := CASE
+    WHEN j.state IS NULL THEN 'refused'
+    WHEN EXISTS (SELECT FROM mpreg.job_part WHERE queue = of_queue AND job = job_id AND name = signal_key)
+      THEN 'repeated'
+    WHEN origin = 'transaction' THEN 'stored'
+    WHEN j.state IN ('completed', 'removed') OR j.ended IS NOT NULL AND origin <> 'node' THEN 'refused'
+    WHEN j.is_closed AND origin <> 'node' THEN 'ending'
+    WHEN j.slot_stage = 'cancelling' AND start IS NOT NULL THEN 'ending'
+    WHEN j.signals >= max THEN 'full'
+    ELSE 'stored' END;
+  IF outcome <> 'stored' THEN
+    RETURN;
+  END IF;
+  INSERT INTO mpreg.job_part (queue, job, name, value) VALUES
+    (of_queue, job_id, signal_key, ''),
+    (of_queue, job_id, 'signal/' || lpad(j.signals::text, 8, '0'), format(
+      '{"name":%s,"at":%s,"value":%s%s}',
+      signal_name, extract(epoch FROM clock_timestamp()), payload, ',"start":' || start));
+  UPDATE mpreg.job SET signals = signals + 1 WHERE queue = of_queue AND name = job_id;
+  IF j.state = 'suspended' THEN
+    wait := j.envelope->>'wait';
+    PERFORM mpreg.resume_job(j);
+  END IF;
+END $$;
+
+-- Called when a run starts over. A key is forgotten the second time after its arrival, unless it is one
+-- of the latest that clients have generated. Those make a request harmless that arrives very late.
+CREATE OR REPLACE FUNCTION mpreg.age_signal_keys(of_queue integer, job_id text) RETURNS void
+  LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+  DELETE FROM mpreg.job_part
+  WHERE queue = of_queue AND job = job_id AND starts_with(name, 'signalled/') AND value <> ''
+    AND name NOT IN (
+      SELECT name FROM mpreg.job_part
+      WHERE queue = of_queue AND job = job_id AND name > 'signalled/~' AND name < 'signalled0'
+      ORDER BY name DESC LIMIT ${GENERATED_KEYS_KEPT});
+  UPDATE mpreg.job_part SET value = 'old'
+  WHERE queue = of_queue AND job = job_id AND starts_with(name, 'signalled/') AND value = '';
+END $$;
+
+-- Stores a new run as a blocked job with nothing to wait for, together with its first signal. It
+-- replaces the job that ended at "ended_at", or requires that there is none if that is null. It
+-- returns false if that is no longer so, or if the handler of the ended job still holds its key.
+CREATE OR REPLACE FUNCTION mpreg.begin_job(
+  of_queue integer, job_id text, ended_at timestamptz, job_message text, job_key text, job_trace text,
+  signal_key text, signal_name text, payload text, start text
+) RETURNS boolean LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+  IF ended_at IS NOT NULL THEN
+    -- A redrive locks the dead letter before the job.
+    PERFORM FROM mpreg.message WHERE queue = of_queue AND name = job_id FOR UPDATE;
+    PERFORM FROM mpreg.job
+    WHERE queue = of_queue AND name = job_id AND ended = ended_at
+      AND NOT EXISTS (SELECT FROM mpreg.message WHERE queue = of_queue AND name = job_id AND died IS NULL)
+    FOR NO KEY UPDATE;
+    IF NOT FOUND THEN
+      RETURN false;
+    END IF;
+    DELETE FROM mpreg.message WHERE queue = of_queue AND name = job_id;
+    DELETE FROM mpreg.job_part
+    WHERE queue = of_queue AND job = job_id AND NOT starts_with(name, 'signalled/');
+    PERFORM mpreg.age_signal_keys(of_queue, job_id);
+  END IF;
+  -- The run takes its place in the line for a slot now, although its message comes a moment later.
+  INSERT INTO mpreg.job AS j (queue, name, state, message, after, key, trace, slot_order)
+  VALUES (of_queue, job_id, 'blocked', job_message, '[]', job_key, job_trace,
+    coalesce(pg_sequence_last_value('mpreg.message_id_seq'), 0))
+  ON CONFLICT (queue, name) DO UPDATE
+  SET state = 'blocked', message = job_message, after = '[]', key = job_key, trace = job_trace,
+      slot_order = excluded.slot_order, slot_stage = NULL, submitted = now(), ended = NULL, attempts = 0,
+      attempt_log = '[]', started = NULL, result = NULL, results = '{}', error = NULL, reason = NULL,
+      cause = NULL, failure_due = NULL, progress = '{}', progress_count = 0, children = NULL,
+      parent = NULL, signals = 0, is_closed = false
+  WHERE j.ended = ended_at;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  PERFORM mpreg.add_signal(of_queue, job_id, signal_key, signal_name, payload, start, 'sender', 1);
+  RETURN true;
+END $$;
+
+-- An application calls this function to signal a run inside its own transaction. The signal goes into an
+-- outbox, because add_signal would lock the run until the commit, and stall the statements that many runs
+-- share. The weak lock only keeps the run from closing, so that it does not end over this signal.
+--
+-- It returns null if the queue is not in this database, and otherwise the state of the run as a JSON
+-- string. Clients take a signal for refused if that is completed, cancelled or removed.
+CREATE OR REPLACE FUNCTION mpreg.signal_prepared(queue_id uuid, prepared json) RETURNS json
+LANGUAGE plpgsql SECURITY DEFINER
+SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+  to_queue integer := (SELECT number FROM mpreg.queue WHERE id = queue_id);
+  job_id text := prepared->>'id';
+  j record;
+BEGIN
+  IF to_queue IS NULL THEN
+    RETURN NULL;
+  END IF;
+  PERFORM FROM mpreg.job WHERE queue = to_queue AND name = job_id FOR KEY SHARE;
+  SELECT state, ended, is_closed, signals INTO j FROM mpreg.job WHERE queue = to_queue AND name = job_id;
+  IF NOT FOUND THEN
+    RETURN '"unknown"';
+  ELSIF EXISTS (SELECT FROM mpreg.job_part WHERE queue = to_queue AND job = job_id AND name = prepared->>'key') THEN
+    RETURN '"queued"';
+  ELSIF j.ended IS NOT NULL OR j.is_closed THEN
+    RETURN to_json(CASE WHEN j.ended IS NULL THEN 'completed'
+      WHEN j.state IN ('failed', 'expired') THEN 'removed' ELSE j.state END);
+  ELSIF j.signals >= (prepared->>'max')::integer THEN
+    RETURN '"full"';
+  END IF;
+  INSERT INTO mpreg.pending_signal (queue, job, prepared) VALUES (to_queue, job_id, prepared);
+  RETURN to_json(j.state);
+END $$;
+
+-- Gives a run the signals that have been committed for it. The caller has locked the run.
+CREATE OR REPLACE FUNCTION mpreg.deliver_signals_of(of_queue integer, job_id text) RETURNS void
+  LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+  one json;
+BEGIN
+  FOR one IN
+    WITH taken AS (DELETE FROM mpreg.pending_signal WHERE queue = of_queue AND job = job_id RETURNING *)
+    SELECT prepared FROM taken ORDER BY id
+  LOOP
+    PERFORM mpreg.add_signal(of_queue, job_id, one->>'key', one->>'name', one->>'value', NULL, 'transaction', 0);
+  END LOOP;
+END $$;
+
+-- Empties the outbox, except for runs that are locked. It returns the queue of each run, and the id of
+-- one that has ended in the meantime.
+CREATE OR REPLACE FUNCTION mpreg.deliver_signals(runs_max integer, OUT to_queue integer, OUT ended_job text)
+RETURNS SETOF record LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+  run record;
+BEGIN
+  FOR run IN SELECT DISTINCT queue, job FROM mpreg.pending_signal ORDER BY 1, 2 LIMIT runs_max LOOP
+    SELECT CASE WHEN ended IS NOT NULL THEN name END INTO ended_job
+    FROM mpreg.job WHERE queue = run.queue AND name = run.job FOR NO KEY UPDATE SKIP LOCKED;
+    CONTINUE WHEN NOT FOUND AND EXISTS (SELECT FROM mpreg.job WHERE queue = run.queue AND name = run.job);
+    PERFORM mpreg.deliver_signals_of(run.queue, run.job);
+    to_queue := run.queue;
+    RETURN NEXT;
+  END LOOP;
+END $$;
+
+-- Nodes before release 0.6.0 call these two. They tell their own signals apart only by the name.
+CREATE OR REPLACE FUNCTION mpreg.signal_job(
+  of_queue integer, job_id text, signal_key text, signal_name text, payload text, max integer
+) RETURNS text LANGUAGE sql AS $$
+  SELECT CASE
+    WHEN outcome = 'repeated' THEN 'queued'
+    WHEN outcome = 'ending' THEN 'completed'
+    WHEN outcome = 'full' THEN 'full'
+    WHEN outcome = 'refused' AND state IN ('failed', 'expired') THEN 'removed'
+    ELSE state END
+  FROM mpreg.add_signal(of_queue, job_id, signal_key, signal_name, payload, NULL,
+    CASE WHEN starts_with(signal_name, '"mpreg-relay/') THEN 'node' ELSE 'sender' END, max)
+$$;
+
+CREATE OR REPLACE FUNCTION mpreg.deliver_signals(runs_max integer, signals_max integer)
+RETURNS SETOF integer LANGUAGE sql AS $$
+  SELECT to_queue FROM mpreg.deliver_signals(runs_max)
+$$;
+`

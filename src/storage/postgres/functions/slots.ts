@@ -1,0 +1,307 @@
+/**
+ * The functions that let runs wait for a slot, by the rules in `slot-store.ts` of the queues. Triggers
+ * note in `mpreg.slot_change` which keys may have a run that can begin, so that the cost of a run does
+ * not depend on the other keys.
+ */
+import { ENVELOPE, HAS_TICKET } from './fragments.ts'
+
+const BY_INDEX =
+  'SET enable_seqscan = off SET enable_sort = off SET enable_bitmapscan = off SET jit = off'
+const TICKETS = `mpreg.job WHERE queue * 1 = of_queue AND ${HAS_TICKET}`
+const WAITING = `${TICKETS} AND slot_stage = 'waiting' AND slot_key = of_key`
+/**
+ * The runs of a key that have begun, each with its slot. The stages are probed one by one, because
+ * the planner turns an IN list into a filter over all tickets of the queue.
+ */
+const HOLDERS = `unnest(ARRAY['begun', 'cancelling']) holding, LATERAL (
+      SELECT name, coalesce(slot_id, name) AS slot, slot_depth
+      FROM ${TICKETS} AND slot_stage = holding AND slot_key = of_key OFFSET 0) holders`
+
+const hasRival = (run: string): string => `((
+      SELECT name FROM ${TICKETS} AND slot_rivals = ${run}.slot_rivals AND name <> ${run}.name
+      ORDER BY slot_order LIMIT 1) IS NOT NULL)`
+
+export const SLOT_FUNCTIONS = `
+CREATE OR REPLACE FUNCTION mpreg.open_limit(of_queue integer) RETURNS integer
+  LANGUAGE plpgsql STABLE AS $$
+BEGIN
+  RETURN (SELECT config::json->>'max_open_per_key' FROM mpreg.queue WHERE number = of_queue);
+END $$;
+
+-- Suspends the job of a message that has just entered its queue, unless it has a slot or needs none. It
+-- locks no other job, so an application's open transaction delays no other run. A signal resumes a held
+-- job like any other, and this function then suspends it again.
+CREATE OR REPLACE FUNCTION mpreg.hold_job(message_id bigint) RETURNS void LANGUAGE plpgsql
+  SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+  m mpreg.message;
+  j mpreg.job;
+BEGIN
+  SELECT * INTO m FROM mpreg.message WHERE id = message_id;
+  SELECT * INTO j FROM mpreg.job WHERE queue = m.queue AND name = m.name;
+  IF NOT FOUND OR j.slot_stage IN ('begun', 'cancelling') THEN
+    RETURN;
+  END IF;
+  IF j.slot_stage IS NULL THEN
+    IF j.slot_rivals IS NULL AND (coalesce(m.fair_key, '') = '' OR mpreg.open_limit(m.queue) IS NULL) THEN
+      RETURN;
+    END IF;
+    j.slot_stage := CASE
+      WHEN coalesce(m.job_facts, mpreg.facts_in_headers(m.name, m.body)) ? 'isNested' THEN 'begun'
+      WHEN m.due IS NULL THEN 'waiting'
+      ELSE 'delayed' END;
+    -- A run that was started while there was no limit gets a negative order, and so goes first.
+    UPDATE mpreg.job
+    SET slot_stage = j.slot_stage,
+        slot_order = coalesce(slot_order, CASE WHEN slot_rivals IS NULL AND submitted < now()
+          THEN (1000 * date_part('epoch', submitted - '9999-01-01Z'))::bigint ELSE m.id END),
+        slot_key = coalesce(m.fair_key, ''), slot_contests = slot_rivals IS NOT NULL,
+        slot_id = NULL, slot_depth = 0, slot_due = CASE WHEN j.slot_stage = 'delayed' THEN m.due END,
+        envelope = jsonb_build_object(${ENVELOPE}, 'wait', jsonb_build_object(
+          'reason', 'a slot of their key', 'signals', '[]'::jsonb,
+          'sinceMs', round(1000 * date_part('epoch', clock_timestamp()))))
+    WHERE queue = m.queue AND name = m.name;
+  END IF;
+  IF j.slot_stage <> 'begun' THEN
+    UPDATE mpreg.job SET state = 'suspended', wake = NULL, message = m.body
+    WHERE queue = m.queue AND name = m.name;
+    DELETE FROM mpreg.message WHERE id = m.id;
+  END IF;
+END $$;
+
+-- A redriven run needs a slot again.
+CREATE OR REPLACE FUNCTION mpreg.job_redriven() RETURNS trigger LANGUAGE plpgsql
+  SET enable_seqscan = off AS $$
+BEGIN
+  UPDATE mpreg.job SET slot_stage = NULL
+  WHERE queue = NEW.queue AND name = NEW.name AND slot_stage IS NOT NULL;
+  PERFORM mpreg.hold_job(NEW.id);
+  RETURN NULL;
+END $$;
+
+-- Triggers run in the order of their names, and this one must run after job_died.
+DROP TRIGGER IF EXISTS job_redriven ON mpreg.message;
+CREATE TRIGGER job_redriven AFTER UPDATE OF died ON mpreg.message FOR EACH ROW
+  WHEN (OLD.died IS NOT NULL AND NEW.died IS NULL AND starts_with(NEW.body, '[ '))
+  EXECUTE FUNCTION mpreg.job_redriven();
+
+-- A run has joined its line, has begun or has ended.
+CREATE OR REPLACE FUNCTION mpreg.job_slot_changed() RETURNS trigger LANGUAGE plpgsql
+  SET enable_seqscan = off AS $$
+BEGIN
+  IF NEW.ended IS NOT NULL OR NEW.slot_stage IN ('begun', 'cancelling') THEN
+    DELETE FROM mpreg.slot_loan WHERE queue = NEW.queue AND borrower = NEW.name;
+  END IF;
+  IF NEW.slot_stage = 'waiting' OR NEW.slot_stage IS NOT NULL AND NEW.ended IS NOT NULL
+    AND (NEW.slot_rivals IS NOT NULL OR mpreg.open_limit(NEW.queue) IS NOT NULL)
+  THEN
+    INSERT INTO mpreg.slot_change (queue, key, rivals) VALUES (NEW.queue, NEW.slot_key, NEW.slot_rivals);
+  END IF;
+  RETURN NULL;
+END $$;
+
+DROP TRIGGER IF EXISTS job_slot_changed ON mpreg.job;
+CREATE TRIGGER job_slot_changed AFTER UPDATE OF ended, slot_stage ON mpreg.job FOR EACH ROW
+  WHEN (CASE WHEN NEW.ended IS NULL THEN NEW.slot_stage <> coalesce(OLD.slot_stage, '')
+    ELSE OLD.ended IS NULL AND (NEW.slot_stage IS NOT NULL OR OLD.state = 'blocked') END)
+  EXECUTE FUNCTION mpreg.job_slot_changed();
+
+-- The limit of a queue has changed. The runs that are open when it gets one go on, and count. Waiting
+-- for a locked one could deadlock, so that one gets its ticket when it next resumes.
+CREATE OR REPLACE FUNCTION mpreg.queue_limited() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  IF OLD.config::json->>'max_open_per_key' IS NOT NULL THEN
+    INSERT INTO mpreg.slot_change (queue) VALUES (NEW.number);
+    RETURN NULL;
+  END IF;
+  UPDATE mpreg.job SET slot_stage = 'begun', slot_key = key, slot_id = NULL, slot_depth = 0
+  WHERE queue = NEW.number AND name IN (
+    SELECT name FROM mpreg.job
+    WHERE queue + 0 = NEW.number AND state IN ('queued', 'suspended')
+      AND key IS NOT NULL AND slot_stage IS NULL
+    FOR NO KEY UPDATE SKIP LOCKED);
+  RETURN NULL;
+END $$;
+
+DROP TRIGGER IF EXISTS queue_limited ON mpreg.queue;
+CREATE TRIGGER queue_limited AFTER UPDATE OF config ON mpreg.queue FOR EACH ROW
+  WHEN (OLD.config::json->>'max_open_per_key' IS DISTINCT FROM NEW.config::json->>'max_open_per_key')
+  EXECUTE FUNCTION mpreg.queue_limited();
+
+-- These two tables have no foreign keys, so that a dump of an earlier release can still be restored.
+CREATE OR REPLACE FUNCTION mpreg.queue_slots_deleted() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  DELETE FROM mpreg.slot_loan WHERE queue = OLD.number;
+  DELETE FROM mpreg.slot_change WHERE queue = OLD.number;
+  RETURN NULL;
+END $$;
+
+DROP TRIGGER IF EXISTS queue_slots_deleted ON mpreg.queue;
+CREATE TRIGGER queue_slots_deleted AFTER DELETE ON mpreg.queue FOR EACH ROW
+  EXECUTE FUNCTION mpreg.queue_slots_deleted();
+
+-- Replaces the loans that a run has through one relay. "lenders" is a JSON list of Lender. A job that
+-- is blocked is about to join its line, because it is being retried or has just been started.
+CREATE OR REPLACE FUNCTION mpreg.lend_slots(of_queue integer, job_id text, of_relay text, lenders jsonb)
+RETURNS void LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+  j record;
+BEGIN
+  SELECT coalesce(nullif(slot_key, ''), key) AS key, slot_order INTO j FROM mpreg.job
+  WHERE queue = of_queue AND name = job_id AND ended IS NULL
+    AND (state = 'blocked' OR slot_stage IN ('delayed', 'waiting'))
+  FOR NO KEY UPDATE;
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
+  DELETE FROM mpreg.slot_loan WHERE queue = of_queue AND borrower = job_id AND relay = of_relay;
+  INSERT INTO mpreg.slot_loan (queue, borrower, relay, lender, is_firm, place)
+  SELECT of_queue, job_id, of_relay, one->>'job_id', (one->>'is_firm')::boolean, coalesce(j.slot_order, 0)
+  FROM jsonb_array_elements(lenders) one WHERE one->>'fair_key' = j.key
+  ON CONFLICT DO NOTHING;
+  IF FOUND THEN
+    INSERT INTO mpreg.slot_change (queue, key) VALUES (of_queue, j.key);
+  END IF;
+END $$;
+
+-- Begins a held run in a slot. It waits for no row, and returns false if the run is locked.
+CREATE OR REPLACE FUNCTION mpreg.begin_in_slot(of_queue integer, job_id text, slot text, depth integer)
+RETURNS boolean LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+  j mpreg.job;
+BEGIN
+  SELECT * INTO j FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE SKIP LOCKED;
+  IF NOT FOUND OR j.state <> 'suspended' OR j.slot_stage IS DISTINCT FROM 'waiting' THEN
+    RETURN false;
+  END IF;
+  UPDATE mpreg.job SET slot_stage = 'begun', slot_id = slot, slot_depth = depth
+  WHERE queue = of_queue AND name = job_id;
+  PERFORM mpreg.resume_job(j);
+  RETURN true;
+END $$;
+
+-- Begins up to "most" runs of one key, first in the free slots and then in those that are lent. It
+-- returns their number. If it has to leave a run that could begin, it notes the key for the next call.
+CREATE OR REPLACE FUNCTION mpreg.advance_key(of_queue integer, of_key text, slots integer, most integer)
+RETURNS integer LANGUAGE plpgsql ${BY_INDEX} AS $$
+DECLARE
+  earliest bigint := (SELECT slot_order FROM ${WAITING} ORDER BY slot_order LIMIT 1);
+  free integer := most;
+  chosen integer := 0;
+  begun integer := 0;
+  t record;
+  borrower_id text;
+BEGIN
+  IF earliest IS NULL THEN
+    RETURN 0;
+  END IF;
+  IF of_key <> '' AND slots IS NOT NULL THEN
+    free := least(most, slots - (SELECT count(*) FROM (SELECT FROM ${HOLDERS} GROUP BY slot) used));
+  END IF;
+  FOR t IN SELECT name, slot_rivals FROM ${WAITING} AND free > 0 ORDER BY slot_order LOOP
+    CONTINUE WHEN ${hasRival('t')};
+    chosen := chosen + 1;
+    begun := begun + mpreg.begin_in_slot(of_queue, t.name, t.name || ' ' || txid_current(), 0)::integer;
+    EXIT WHEN chosen = free;
+  END LOOP;
+
+  -- Of the runs that share a slot, only the one that has borrowed it last can lend it.
+  FOR t IN
+    SELECT slot, max(slot_depth) AS depth, min(slot_depth) > 0 AS is_inherited,
+      (max(ARRAY[lpad(slot_depth::text, 10, '0'), name]))[2] AS name
+    FROM ${HOLDERS} WHERE chosen >= free AND chosen = begun GROUP BY slot
+  LOOP
+    EXIT WHEN chosen >= most;
+    SELECT borrower INTO borrower_id
+    FROM (SELECT * FROM mpreg.slot_loan WHERE queue + 0 = of_queue AND lender = t.name ORDER BY place) loan,
+      LATERAL (SELECT * FROM mpreg.job WHERE queue = of_queue AND name = borrower LIMIT 1) b
+    WHERE b.state = 'suspended' AND b.slot_stage = 'waiting' AND b.slot_key = of_key
+      AND (is_firm OR NOT t.is_inherited OR b.slot_order = earliest) AND NOT ${hasRival('b')}
+    LIMIT 1;
+    CONTINUE WHEN NOT FOUND;
+    chosen := chosen + 1;
+    begun := begun + mpreg.begin_in_slot(of_queue, borrower_id, t.slot, t.depth + 1)::integer;
+  END LOOP;
+
+  IF begun < chosen OR chosen >= most THEN
+    INSERT INTO mpreg.slot_change (queue, key) VALUES (of_queue, of_key);
+  END IF;
+  RETURN begun;
+END $$;
+
+-- Begins the runs whose turn has come, and lists those that a newer run supersedes. Callers take turns
+-- by an advisory lock, and each later statement sees what the previous caller began, so the limit is
+-- exact for any number of nodes.
+CREATE OR REPLACE FUNCTION mpreg.advance_slots(
+  of_queue integer, most integer, OUT begun integer, OUT superseded text[]
+) LANGUAGE plpgsql ${BY_INDEX} AS $$
+DECLARE
+  slots integer;
+  keys text[];
+  this_key text;
+  t record;
+BEGIN
+  PERFORM pg_advisory_xact_lock(hashtext('mpreg slots'), of_queue);
+  begun := 0;
+  superseded := '{}';
+
+  FOR t IN SELECT name FROM ${TICKETS} AND slot_due <= now()
+    ORDER BY slot_due FOR NO KEY UPDATE SKIP LOCKED
+  LOOP
+    UPDATE mpreg.job SET slot_stage = 'waiting', slot_due = NULL WHERE queue = of_queue AND name = t.name;
+  END LOOP;
+
+  FOR t IN SELECT name, slot_rivals FROM ${TICKETS} AND slot_contests
+    ORDER BY slot_order FOR NO KEY UPDATE SKIP LOCKED
+  LOOP
+    EXIT WHEN cardinality(superseded) >= most;
+    IF NOT ${hasRival('t')} THEN
+      UPDATE mpreg.job SET slot_contests = false WHERE queue = of_queue AND name = t.name;
+    ELSE
+      superseded := superseded || ARRAY(
+        SELECT name FROM (
+          SELECT name, slot_stage FROM ${TICKETS} AND slot_rivals = t.slot_rivals
+          ORDER BY slot_order DESC OFFSET 1) older
+        WHERE slot_stage <> 'cancelling' AND name <> ALL (superseded)
+        LIMIT most - cardinality(superseded));
+    END IF;
+  END LOOP;
+
+  -- The end of a run also concerns the key of its rival.
+  WITH taken AS (
+    DELETE FROM mpreg.slot_change WHERE ctid = ANY (ARRAY(
+      SELECT ctid FROM mpreg.slot_change WHERE queue = of_queue ORDER BY id LIMIT 5 * most))
+    RETURNING key, rivals)
+  SELECT array_agg(key) INTO keys FROM (
+    SELECT key FROM taken
+    UNION
+    SELECT slot_key FROM taken, LATERAL (
+      SELECT slot_key FROM ${TICKETS} AND slot_rivals = rivals ORDER BY slot_order LIMIT 1) rival) changed;
+  slots := mpreg.open_limit(of_queue);
+  FOREACH this_key IN ARRAY coalesce(keys, '{}') LOOP
+    IF this_key IS NULL THEN
+      INSERT INTO mpreg.slot_change (queue, key)
+      SELECT DISTINCT of_queue, slot_key FROM ${TICKETS} AND slot_stage = 'waiting' AND slot_key >= '';
+    ELSIF begun >= most THEN
+      INSERT INTO mpreg.slot_change (queue, key) VALUES (of_queue, this_key);
+    ELSE
+      begun := begun + mpreg.advance_key(of_queue, this_key, slots, most - begun);
+    END IF;
+  END LOOP;
+END $$;
+
+-- Marks a run as being cancelled, so that it begins at once and is delivered first.
+CREATE OR REPLACE FUNCTION mpreg.expedite_job(of_queue integer, job_id text) RETURNS void
+  LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+  j mpreg.job;
+BEGIN
+  SELECT * INTO j FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
+  UPDATE mpreg.job
+  SET slot_stage = 'cancelling', slot_due = NULL, slot_key = coalesce(slot_key, key, '')
+  WHERE queue = of_queue AND name = job_id AND ended IS NULL;
+  IF j.state = 'suspended' AND j.slot_stage IN ('delayed', 'waiting') THEN
+    PERFORM mpreg.resume_job(j);
+  END IF;
+END $$;
+`

@@ -1,0 +1,145 @@
+/**
+ * The functions that suspend, resume, restart and close a run. Each locks the message before the job,
+ * as the triggers do. Signalling also locks the job, so either these functions see a signal, or the
+ * signal sees what they have done.
+ */
+import { ENVELOPE, isClaimed } from './fragments.ts'
+
+const CLAIMED = `mpreg.message m
+  WHERE m.queue = of_queue AND m.name = job_id AND ${isClaimed('consumer', 'claimed', 'of_token')}`
+
+export const STEP_FUNCTIONS = String.raw`
+-- Ends a delivery, unless the job has more signals than its worker has seen. A suspended job has no
+-- message, so its row keeps what is needed to add the message again.
+CREATE OR REPLACE FUNCTION mpreg.suspend_job(
+  of_queue integer, job_id text, consumer text, claimed integer, of_token text, seen integer,
+  wake_at float8, wait jsonb, OUT outcome text, OUT ms float8
+) LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+  found_message mpreg.message;
+BEGIN
+  SELECT * INTO found_message FROM ${CLAIMED} FOR UPDATE;
+  IF NOT FOUND THEN
+    outcome := 'lost';
+    RETURN;
+  END IF;
+  UPDATE mpreg.job j
+  SET state = 'suspended', wake = to_timestamp(wake_at), message = m.body, started = NULL, is_closed = false,
+      envelope = jsonb_build_object(${ENVELOPE})
+        || CASE WHEN wait IS NULL THEN '{}' ELSE jsonb_build_object('wait', wait) END,
+      attempt_log = mpreg.with_attempt(attempt_log, m.attempt, m.consumers, coalesce(started, delivered), NULL)
+  FROM (SELECT found_message.*) m, mpreg.delivered_at(m.due, m.consumers, m.pulled_for, m.pushed_for) delivered
+  WHERE j.queue = of_queue AND j.name = job_id AND signals <= seen
+  RETURNING 1000 * date_part('epoch', now() - delivered) INTO ms;
+  IF NOT FOUND THEN
+    outcome := 'signalled';
+    RETURN;
+  END IF;
+  DELETE FROM mpreg.message WHERE id = found_message.id;
+  outcome := 'suspended';
+END $$;
+
+-- The caller has locked the job. Its message gets a new time of creation, the fourth member of its
+-- head, so that the suspension does not count as time in the backlog.
+CREATE OR REPLACE FUNCTION mpreg.resume_job(j mpreg.job) RETURNS void LANGUAGE plpgsql
+  SET enable_seqscan = off AS $$
+BEGIN
+  INSERT INTO mpreg.message
+    (queue, name, topic, rank, key, fair_key, job_facts, deliveries_max, pulled_for, pushed_for, body)
+  SELECT j.queue, j.name, topic, rank, key, fair_key, job_facts, deliveries_max, pulled_for, pushed_for,
+    (SELECT head[1] || extract(epoch FROM now()) || substr(j.message, length(head[1] || head[2]) + 1)
+     FROM regexp_match(split_part(j.message, chr(10), 1),
+       $re$^(\[ (?:"(?:[^"\\]|\\.)*",){3})([^,]+)$re$) head)
+  FROM jsonb_populate_record(NULL::mpreg.message, j.envelope)
+  ON CONFLICT DO NOTHING;
+  -- The trigger job_added has made the job a queued one, and has cleared its progress.
+  IF j.progress_count > 0 THEN
+    UPDATE mpreg.job SET progress = j.progress, progress_count = j.progress_count
+    WHERE queue = j.queue AND name = j.name;
+  END IF;
+END $$;
+
+-- Replaces the history of a run with one list of records, and numbers the signals that stay from 0.
+-- With a token, it also ends the delivery, so that no late write of that delivery reaches the new
+-- history. It returns how long the delivery has taken, or null if it had ended before.
+CREATE OR REPLACE FUNCTION mpreg.restart_job(
+  of_queue integer, job_id text, consumer text, claimed integer, of_token text, records text,
+  dropped integer[]
+) RETURNS float8 LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+  kept text[];
+  ms float8 := 0;
+BEGIN
+  PERFORM FROM ${CLAIMED} FOR UPDATE;
+  IF NOT FOUND THEN
+    RETURN NULL;
+  END IF;
+  PERFORM FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
+  -- A worker without a token may repeat its request while it still has the run.
+  PERFORM FROM mpreg.job_part
+  WHERE queue = of_queue AND job = job_id AND name = 'step/00000000' AND value = records;
+  IF NOT FOUND THEN
+    kept := ARRAY(
+      SELECT value FROM mpreg.job_part
+      WHERE queue = of_queue AND job = job_id AND starts_with(name, 'signal/')
+        AND name NOT IN (SELECT 'signal/' || lpad(place::text, 8, '0') FROM unnest(dropped) place)
+      ORDER BY name);
+    DELETE FROM mpreg.job_part
+    WHERE queue = of_queue AND job = job_id AND (starts_with(name, 'step/') OR starts_with(name, 'signal/'));
+    PERFORM mpreg.age_signal_keys(of_queue, job_id);
+    INSERT INTO mpreg.job_part (queue, job, name, value)
+    SELECT of_queue, job_id, 'step/00000000', records
+    UNION ALL
+    SELECT of_queue, job_id, 'signal/' || lpad((place - 1)::text, 8, '0'), value
+    FROM unnest(kept) WITH ORDINALITY AS signal (value, place);
+    UPDATE mpreg.job SET signals = cardinality(kept) WHERE queue = of_queue AND name = job_id;
+  END IF;
+  IF of_token IS NOT NULL THEN
+    ms := (mpreg.suspend_job(of_queue, job_id, consumer, claimed, of_token, 2147483647, NULL, NULL)).ms;
+    PERFORM mpreg.resume_job(j) FROM mpreg.job j WHERE queue = of_queue AND name = job_id;
+  END IF;
+  RETURN ms;
+END $$;
+
+-- Makes a run refuse signals until its delivery ends, unless it has more than its worker has seen.
+-- A transaction that has signalled the run holds a weak lock on its row, which only FOR UPDATE
+-- conflicts with. While such a transaction is open, the outcome is "pending".
+CREATE OR REPLACE FUNCTION mpreg.close_job(
+  of_queue integer, job_id text, consumer text, claimed integer, of_token text, seen integer
+) RETURNS text LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+  PERFORM FROM ${CLAIMED} FOR KEY SHARE;
+  IF NOT FOUND THEN
+    RETURN 'lost';
+  END IF;
+  PERFORM FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
+  PERFORM FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR UPDATE SKIP LOCKED;
+  IF NOT FOUND THEN
+    RETURN 'pending';
+  END IF;
+  PERFORM mpreg.deliver_signals_of(of_queue, job_id);
+  UPDATE mpreg.job SET is_closed = true WHERE queue = of_queue AND name = job_id AND signals <= seen;
+  RETURN CASE WHEN FOUND THEN 'closed' ELSE 'signalled' END;
+END $$;
+
+-- Nodes before release 0.6.0 call these three.
+CREATE OR REPLACE FUNCTION mpreg.suspend_job(
+  of_queue integer, job_id text, consumer text, claimed integer, seen integer, wake_at float8,
+  OUT outcome text, OUT ms float8
+) LANGUAGE sql AS $$
+  SELECT * FROM mpreg.suspend_job(of_queue, job_id, consumer, claimed, NULL, seen, wake_at, NULL)
+$$;
+
+CREATE OR REPLACE FUNCTION mpreg.suspend_job_for(
+  of_queue integer, job_id text, consumer text, claimed integer, seen integer, wake_at float8,
+  wait jsonb, OUT outcome text, OUT ms float8
+) LANGUAGE sql AS $$
+  SELECT * FROM mpreg.suspend_job(of_queue, job_id, consumer, claimed, NULL, seen, wake_at, wait)
+$$;
+
+CREATE OR REPLACE FUNCTION mpreg.restart_job(
+  of_queue integer, job_id text, consumer text, claimed integer, records text, dropped integer[]
+) RETURNS boolean LANGUAGE sql AS $$
+  SELECT mpreg.restart_job(of_queue, job_id, consumer, claimed, NULL, records, dropped) IS NOT NULL
+$$;
+`

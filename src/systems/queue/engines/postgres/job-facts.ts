@@ -1,0 +1,31 @@
+/** Reads the facts from the headers of a job that PostgreSQL keeps in columns. */
+import { type SharedJobFacts, storableText } from '../../../../storage/index.ts'
+import {
+  JOB_WAITER_HEADER,
+  type QueueMessage,
+  RUN_NESTED_HEADER,
+  RUN_REPLACES_HEADER,
+} from '../../../../wire/index.ts'
+import { traceIdOf } from '../../front/jobs/job-parts.ts'
+
+/** An index holds the replace key, so its size is bounded. */
+const REPLACES_CHARACTERS_MAX = 2_300
+const OWNER = /^mpreg-user\/([^/]+)\//
+
+/** For the messages of older nodes, `mpreg.facts_in_headers` finds the same values. */
+export function jobFactsOf({ message_id: id, options }: QueueMessage): SharedJobFacts {
+  const { [JOB_WAITER_HEADER]: waiter, [RUN_REPLACES_HEADER]: replaces } = options.headers
+  return {
+    trace: traceIdOf(options) ?? undefined,
+    parent: waiter ? storableText(waiter.toWellFormed()) : undefined,
+    rivals: rivalsOf(id, replaces),
+    isNested: RUN_NESTED_HEADER in options.headers || undefined,
+  }
+}
+
+/** Returns the replace key of a run together with its owner, who is named in its id. */
+export function rivalsOf(id: string, replaces: string | undefined): string | undefined {
+  if (!replaces) return undefined
+  const key = storableText(replaces.slice(0, REPLACES_CHARACTERS_MAX).toWellFormed())
+  return `${key} ${OWNER.exec(id)?.[1] ?? ''}`
+}

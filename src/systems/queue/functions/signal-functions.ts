@@ -1,0 +1,152 @@
+/** The functions with which runs are signalled. */
+
+import { originOf } from '../../../rpc/index.ts'
+import { JOB_PARTS } from '../../../storage/index.ts'
+import {
+  CANCEL_SIGNAL,
+  encodeJson,
+  JOB_RESULT_CHARACTERS_MAX,
+  JOB_STEPS_MAX,
+  type JobState,
+  LENDERS_SIGNAL,
+  type QueueInput,
+  RawJson,
+} from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
+import { isMessageId } from '../front/config.ts'
+import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
+import type { Signalled } from '../front/jobs/signal-store.ts'
+import { rawOf } from '../front/raw-payload.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
+import { startOrSignal } from '../jobs/start-or-signal.ts'
+import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
+import { APPEARING_MS, checkPlaces, isMissing, notFound } from './job-requests.ts'
+import { operation, operationAtQueue, parsed } from './queue-operation.ts'
+
+const NAME_CHARACTERS_MAX = 255
+
+export function signalFunctions(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  deps: QueueFunctionsDeps,
+): SystemFunction[] {
+  return [
+    signalFunction(access, jobs),
+    startOrSignalFunction(access, jobs, deps),
+    operationAtQueue(
+      access,
+      'queue_job_prepare_signal',
+      (queue, input) => {
+        const { job_id: id, name } = input
+        checkPlaces(queue.name, id, {})
+        const row = encodeJson({
+          id,
+          key: JOB_PARTS.signalKey + (input.signal_id ?? jobs.newId()),
+          name: JSON.stringify(name.toWellFormed()),
+          value: checkedSignal(input),
+          max: JOB_STEPS_MAX,
+        })
+        // The node does not learn whether the transaction commits.
+        if (queue.shared !== undefined) deps.meters?.runs.signalled(queue.name, name, undefined)
+        return { queue_id: queue.shared?.id ?? null, row }
+      },
+      { raw: true },
+    ),
+  ]
+}
+
+function signalFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
+  return operation(
+    'queue_job_signal',
+    (input, call) => {
+      const { job_id: id, name, queue_name: queueName, signal_id: key } = input
+      const value = checkedSignal(input)
+      const kwargs = { name, value: new RawJson(value), signal_id: key }
+      return jobs.at(input, call, kwargs, async (queue) => {
+        const signal = { key: key ?? jobs.newId(), name: name.toWellFormed(), value }
+        const signalled = await queue.jobs.signals.add(id, signal, 'sender')
+        if (signalled.state === 'unknown' && access.isMerging(queue))
+          throw new JobMovingError(queueName, id)
+        return { state: stateForSender(queueName, signalled) }
+      })
+    },
+    { raw: true },
+  )
+}
+
+function startOrSignalFunction(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  deps: QueueFunctionsDeps,
+): SystemFunction {
+  return operation(
+    'queue_job_start_or_signal',
+    async (input, call) => {
+      const { job_id: id, name, options, queue_name: queueName, signal_id: key } = input
+      access.checkSender(call)
+      const payload = rawOf(input.payload)
+      const value = checkedSignal(input, payload.text.length)
+      const isKnown = deps.queues.get(queueName) !== undefined
+      if (!isKnown && (await isMissing(access, deps, queueName, APPEARING_MS)))
+        return notFound(queueName)
+      const kwargs = { name, value: new RawJson(value), signal_id: key, payload, options }
+      return jobs.at(input, call, kwargs, async (queue) => {
+        if (access.isMerging(queue)) throw new JobMovingError(queueName, id)
+        const answer = await startOrSignal(deps.host.env, queue, id, {
+          signal: { key: key ?? jobs.newId(), name: name.toWellFormed(), value },
+          payload,
+          options: parsed(options) ?? {},
+        })
+        if (answer.is_new) deps.meters?.runs.started(queueName, id, originOf(call))
+        return answer
+      })
+    },
+    { raw: true },
+  )
+}
+
+/**
+ * Clients of all releases take a signal for refused if the state is `completed`, `cancelled` or
+ * `removed`, so every refusal is reported as one of those.
+ * @throws JobArgumentError
+ */
+function stateForSender(queue: string, { outcome, state }: Signalled): JobState {
+  switch (outcome) {
+    case 'stored':
+      return state
+    case 'repeated':
+      return 'waiting'
+    case 'ending':
+      return 'completed'
+    case 'refused':
+      return state === 'failed' || state === 'expired' ? 'removed' : state
+    case 'full':
+      throw new JobArgumentError(queue, 'the signals of one job', `at most ${JOB_STEPS_MAX}`)
+  }
+}
+
+/**
+ * Returns the value of the signal as JSON.
+ * @param inputCharacters The size of an input that is stored with the signal.
+ * @throws JobArgumentError
+ */
+function checkedSignal(input: QueueInput<'queue_job_signal'>, inputCharacters = 0): string {
+  const { name: signalName, queue_name: queueName, signal_id: key } = input
+  const value = encodeJson(input.value)
+  const refuse = (argument: string, wanted: string) =>
+    new JobArgumentError(queueName, argument, wanted)
+  if (signalName === '' || signalName.length > NAME_CHARACTERS_MAX)
+    throw refuse('the name of a signal', `a string of 1 to ${NAME_CHARACTERS_MAX} characters`)
+  if (signalName === CANCEL_SIGNAL || signalName === LENDERS_SIGNAL)
+    throw refuse('the name of a signal', 'one that is not reserved')
+  if (value.length > JOB_RESULT_CHARACTERS_MAX)
+    throw refuse('a signal', `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`)
+  if (inputCharacters > JOB_RESULT_CHARACTERS_MAX)
+    throw refuse(
+      'the input of startOrSignal',
+      `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`,
+    )
+  if (key !== null && !isMessageId(key))
+    throw refuse('signal_id', '1 to 128 visible ASCII characters')
+  return value
+}

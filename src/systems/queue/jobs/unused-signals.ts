@@ -1,0 +1,62 @@
+/** Reports the signals that a run has accepted and has not used by its end. */
+import type { Env } from '../../../base/index.ts'
+import { JOB_PARTS } from '../../../storage/index.ts'
+import { logOncePer } from '../../../telemetry/index.ts'
+import {
+  errorLine,
+  isOpenJob,
+  JOB_RELAY_PREFIX,
+  type SignalRecord,
+  type StepRecord,
+  workflowOfQueue,
+} from '../../../wire/index.ts'
+import type { JobStore } from '../front/jobs/job-store.ts'
+import { numberedParts } from '../front/jobs/numbered-parts.ts'
+import type { Queue } from '../front/queue.ts'
+
+const LOG_INTERVAL_MS = 10_000
+const NAMES_LISTED = 5
+
+export function reportUnusedSignals(env: Pick<Env, 'clock' | 'log'>, { jobs, name }: Queue): void {
+  const workflow = workflowOfQueue(name)
+  if (workflow === undefined) return
+  const log = env.log.scope('queue')
+  const warnings = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
+  const report = async (id: string): Promise<void> => {
+    const unused = await unusedSignalsOf(jobs, id)
+    const [{ state } = { state: 'unknown' as const }] =
+      unused.length > 0 ? await jobs.reports([id]) : []
+    // A retry or a new run under the same id may have begun meanwhile.
+    if (state === 'unknown' || isOpenJob(state)) return
+    const names = [...new Set(unused)].slice(0, NAMES_LISTED).map((one) => JSON.stringify(one))
+    const remedy =
+      state === 'completed'
+        ? 'Look for signals as the last thing that the function does, or send them with startOrSignal'
+        : 'A retry of the run would get them'
+    warnings.log(name, (more) =>
+      log.warn(
+        `run ${id} of workflow ${workflow} has ended as ${state} without using ${unused.length} of its signals (${names.join(', ')}). ${remedy}${more}`,
+      ),
+    )
+  }
+  jobs.signals.followEnded((id) =>
+    report(id).catch((error: unknown) =>
+      log.debug(`signals not checked queue=${name} id=${id} ${errorLine(error)}`),
+    ),
+  )
+}
+
+/** Returns the name of each signal of a sender that no step has used. */
+async function unusedSignalsOf(jobs: JobStore, id: string): Promise<string[]> {
+  const unused = new Map<number | undefined, string>()
+  let place = 0
+  for await (const text of numberedParts(jobs, id, JOB_PARTS.signal, 0)) {
+    const { name } = JSON.parse(text) as SignalRecord
+    if (!name.startsWith(JOB_RELAY_PREFIX)) unused.set(place, name)
+    place++
+  }
+  if (unused.size > 0)
+    for await (const list of numberedParts(jobs, id, JOB_PARTS.step, 0))
+      for (const { signal } of JSON.parse(list) as StepRecord[]) unused.delete(signal)
+  return [...unused.values()]
+}
