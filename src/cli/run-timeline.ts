@@ -27,9 +27,17 @@ export function timelineLines(job: JobDetail, now: number): string[] {
       const notes = notesOf(step, job.ended_at === null).flatMap(wrappedLines)
       return { at, cells: [name, kind, state, localTime(at), spanText(to - at), drawn, notes] }
     }),
-    ...signals.map(({ at, name }) => ({
+    ...signals.map(({ at, is_unused: isUnused, name }) => ({
       at,
-      cells: [name, 'signal', 'received', localTime(at), '', bar(at, at, '*'), ''],
+      cells: [
+        name,
+        'signal',
+        'received',
+        localTime(at),
+        '',
+        bar(at, at, '*'),
+        isUnused ? 'not used' : '',
+      ],
     })),
   ]
   const table = tableText({

@@ -21,7 +21,11 @@ import type { JobCancelOptions, JobWaitOptions, SubmitOptions } from './queue/jo
 import type { RouteOptions, ScheduleOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { SubscribeOptions } from './topics/subscription.ts'
-import type { StartOptions, StartOrSignalOptions, WorkflowScheduleOptions } from './workflows/start-api.ts'
+import type {
+  StartOptions,
+  StartOrSignalOptions,
+  WorkflowScheduleOptions,
+} from './workflows/start-api.ts'
 import type {
   ChildOptions,
   StepOptions,

@@ -9,6 +9,7 @@ import {
   WorkflowNotFoundError,
   type WorkflowRun,
 } from '../../src/index.ts'
+import { endingPromises } from './ending-promises.ts'
 import {
   connectForEachTest,
   type Definition,
@@ -36,6 +37,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('waiting', waitPromises)
   versionPromises()
   describe('signals', signalPromises)
+  describe('signals at the end of a run', endingPromises)
   describe('handles', handlePromises)
   describe('retries', retryPromises)
   describe('deploys', deployPromises)

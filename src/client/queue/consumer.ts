@@ -11,6 +11,7 @@ import { backoffMs, withTimeLimit } from '../../base/index.ts'
 import { type DependencyOutcome, JOB_HEADER } from '../../wire/browser.ts'
 import { checksOwnPayload } from '../contract/own-payload.ts'
 import { ClientClosedError } from '../errors.ts'
+import { isNonRetryable } from '../non-retryable.ts'
 import { OutputPublisher } from '../output/output-publisher.ts'
 import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { ConsumerCalls, type ConsumerDeps, isConnectionError } from './consumer-calls.ts'
@@ -279,12 +280,11 @@ export class QueueConsumer<T> implements Consumer {
     const job = message instanceof JobMessage ? message : undefined
     const hasKey = keyHeldMs !== undefined
     if (job !== undefined) await job.end()
-    const isWithdrawn = job?.isWithdrawn === true
-    if (!isWithdrawn) void this.#calls.report(error, message)
+    const isOver = job?.isOver === true
+    if (!isOver) void this.#calls.report(error, message)
+    const isFinal = job !== undefined && (job.fate === 'hopeless' || isNonRetryable(error))
     const settle = () =>
-      isWithdrawn || job?.isSettled
-        ? this.#settler.letGo(work, hasKey && !job.isSettled)
-        : this.#settler.fail(message, work, error, job?.isFailureFinal === true)
+      isOver ? this.#settler.letGo(work, hasKey) : this.#settler.fail(message, work, error, isFinal)
     const { stillRunning } = message
     if (hasKey && stillRunning !== undefined) {
       const ended = this.#outwait(stillRunning, keyHeldMs)

@@ -32,7 +32,7 @@ export interface Delivery {
   readonly attempt: number
   readonly consumerId: string
   readonly token: string | undefined
-  readonly isSettled: boolean
+  readonly fate: string
   readonly isConsumerStopping: boolean
   ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
 }
@@ -73,7 +73,7 @@ export class DeliveryRequests<Message extends Delivery = Delivery> {
     const { message } = this
     const { clock } = this.#env
     const firstMs = clock.monotonic()
-    for (let failures = 1; !message.isSettled; failures++) {
+    for (let failures = 1; message.fate !== 'settled'; failures++) {
       const sentMs = clock.monotonic()
       try {
         const answer = await request()

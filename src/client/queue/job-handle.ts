@@ -1,5 +1,12 @@
 /** Submits jobs and creates their handles. */
-import { backOff, backoffMs, type Cancel, type Env, inCurrentScope, unlessAborted } from '../../base/index.ts'
+import {
+  backOff,
+  backoffMs,
+  type Cancel,
+  type Env,
+  inCurrentScope,
+  unlessAborted,
+} from '../../base/index.ts'
 import {
   InvalidOptionError,
   isOpenJob,
@@ -126,10 +133,15 @@ export class Jobs {
     signal: object,
   ): Promise<SubmitAnswer> {
     const { clock, random, timers } = this.env
-    const request = { kwargs: { queue_name, job_id, payload, options, ...signal }, idempotent: true }
+    const request = {
+      kwargs: { queue_name, job_id, payload, options, ...signal },
+      idempotent: true,
+    }
     const endMs = clock.monotonic() + ENDING_MS_MAX
     for (let tries = 1; clock.monotonic() < endMs; tries++) {
-      const answer = await onceMoved(this.env, () => this.call(request, 'queue_job_start_or_signal'))
+      const answer = await onceMoved(this.env, () =>
+        this.call(request, 'queue_job_start_or_signal'),
+      )
       if (!(answer as { is_ending?: true }).is_ending) return answer as SubmitAnswer
       const delayMs = backoffMs(ENDING_POLLS, tries, random.next())
       await new Promise<void>((resolve) => timers.after(delayMs, resolve))

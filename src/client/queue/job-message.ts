@@ -68,6 +68,18 @@ export interface JobObserver {
   signalled(count: number): void
 }
 
+/**
+ * What is known of a delivery besides the outcome of its handler. A later case replaces an earlier.
+ *
+ * - `hopeless`: a retry would fail too, for example because the result cannot be stored.
+ * - `withdrawn`: the job was cancelled or removed, or the delivery has timed out. This is detected
+ *   only if the handler has accessed `signal` or has written something.
+ * - `settled`: a request of the handler has ended the delivery, so the consumer has nothing to do.
+ */
+const FATES = ['open', 'hopeless', 'withdrawn', 'settled'] as const
+
+type Fate = (typeof FATES)[number]
+
 export class JobMessage<T> extends HandledMessage<T> {
   declare readonly results: readonly unknown[]
   /** Whether {@link prefetchResults} must be awaited before the handler starts. */
@@ -85,15 +97,7 @@ export class JobMessage<T> extends HandledMessage<T> {
   #hasReturned = false
   #attemptOutput: AttemptOutput | undefined
   #deliveryOutput: DeliveryOutput | undefined
-  /**
-   * Whether the job was cancelled or removed while it ran. This is detected only if its handler has
-   * accessed `signal` or has written output.
-   */
-  isWithdrawn = false
-  /** Whether a retry would fail too, for example because the result cannot be stored. */
-  isFailureFinal = false
-  /** Whether the delivery has ended in another way, so that the consumer must not settle it. */
-  isSettled = false
+  #fate: Fate = 'open'
   /** It differs after each retry of the job, and is undefined before the first one. */
   readonly retryKey: string | undefined
   observer: JobObserver | undefined
@@ -115,6 +119,19 @@ export class JobMessage<T> extends HandledMessage<T> {
     if (typeof results !== 'number') this.results = results
     else if (!this.lacksResults)
       Object.defineProperty(this, 'results', { get: () => refuseResults(results) })
+  }
+
+  get fate(): Fate {
+    return this.#fate
+  }
+
+  /** Whether the queue would refuse an outcome of this delivery. */
+  get isOver(): boolean {
+    return this.#fate === 'withdrawn' || this.#fate === 'settled'
+  }
+
+  seal(fate: Fate): void {
+    if (FATES.indexOf(fate) > FATES.indexOf(this.#fate)) this.#fate = fate
   }
 
   override get dependencies(): QueuedMessage['dependencies'] {
@@ -168,7 +185,7 @@ export class JobMessage<T> extends HandledMessage<T> {
   }
 
   giveUp(error: Error): void {
-    if (error instanceof DeliveryEndedError) this.isWithdrawn = true
+    if (error instanceof DeliveryEndedError) this.seal('withdrawn')
     this.abort(error)
   }
 
@@ -225,7 +242,7 @@ export class JobMessage<T> extends HandledMessage<T> {
     try {
       return encodedResult(result)
     } catch (error) {
-      this.isFailureFinal = true
+      this.seal('hopeless')
       throw error
     }
   }
@@ -234,7 +251,7 @@ export class JobMessage<T> extends HandledMessage<T> {
   end(): Promise<void> | undefined {
     this.#hasEnded = true
     this.#attemptOutput?.end()
-    this.isFailureFinal ||= this.#attemptOutput?.isRefusedForGood === true
+    if (this.#attemptOutput?.isRefusedForGood === true) this.seal('hopeless')
     this.#deliveryOutput?.close()
     this.#stopFollowing?.()
     return this.#sending
@@ -249,7 +266,7 @@ export class JobMessage<T> extends HandledMessage<T> {
         onReport: (report) => {
           if (report.signal_count !== undefined) this.observer?.signalled(report.signal_count)
           if (report.state !== 'cancelled' && report.state !== 'removed') return
-          this.isWithdrawn = true
+          this.seal('withdrawn')
           this.abort(jobErrorOf(this.#link.queue, report))
         },
         // The consumer's own calls fail with the same error, and it reports that.

@@ -155,8 +155,8 @@ export class Settler<T> {
   /** Acknowledges a job with its result, together with the others of this turn. */
   complete(job: JobMessage<T>, completion: Completion, hasKey: boolean): void {
     const { result, work } = completion
-    if (job.isWithdrawn || job.isSettled)
-      return void this.letGo(work, hasKey && !job.isSettled).then(() => this.#end(work))
+    if (job.isOver)
+      return void this.letGo(work, hasKey && job.fate === 'withdrawn').then(() => this.#end(work))
     const characters = COMPLETION_CHARACTERS + work.messageId.length + result.text.length
     if (this.#completedCharacters + characters > COMPLETION_CHARACTERS_MAX) this.#sendCompletions()
     this.#completedCharacters += characters

@@ -10,6 +10,7 @@ import {
   encodeValidated,
   JOB_RESULT_CHARACTERS_MAX,
   RawJson,
+  RUN_INSTANCE_HEADER,
   type StepLimit,
   type StepRecord,
   type StoredError,
@@ -112,8 +113,11 @@ export class CodeStep extends OpenStep {
   get #key(): string {
     const { history, message } = this.host.store
     const generation = history.start?.generation
+    const instance = message.headers[RUN_INSTANCE_HEADER]
     // No id of a run has a space.
-    const run = `${message.messageId}${generation === undefined ? '' : ` #${generation}`}`
+    const run = [message.messageId, instance, generation && `#${generation}`]
+      .filter(Boolean)
+      .join(' ')
     return `${this.host.deps.workflow}/${run}/${this.name}`
   }
 

@@ -1,27 +1,60 @@
 /** Stores what the history must say about the end of a run. */
-import type { Verdict } from './execution.ts'
+import { backOff } from '../../base/index.ts'
+import type { Execution, Verdict } from './execution.ts'
 import type { RunEnd } from './execution-state.ts'
-import type { RunDeps } from './open-step.ts'
 import { NextGeneration } from './run.ts'
-import { nextStart } from './run-input.ts'
+import { type NextInput, nextStart } from './run-input.ts'
 import type { RunStore } from './run-store.ts'
 import { causeOfKind, StepFailedError, WorkflowDefinitionError } from './workflow-errors.ts'
 
-/** Returns the verdict for the consumer. A run that continues as a new one counts as suspended. */
-export async function conclude(deps: RunDeps, store: RunStore, verdict: RunEnd): Promise<Verdict> {
-  if ('error' in verdict) noteFailure(store, verdict.error)
-  else if ('cancelled' in verdict) {
+/** A run waits this often for a transaction that has signalled it, before it frees its worker. */
+const PENDING_TRIES = 3
+const PENDING_PAUSE_SECONDS = 1
+
+/** Returns the verdict for the consumer. A run that is going to be replayed counts as suspended. */
+export async function conclude(execution: Execution, end: RunEnd): Promise<Verdict> {
+  const { deps, store } = execution
+  if ('cancelled' in end) {
     // Release 0.4.0 refuses a retry if the last record has `followed_by`.
     if (deps.unwinds) store.note('unwound', { followed_by: 'cleanup' })
-    await store.endAsCancelled(verdict.cancelled)
-  } else if (verdict.result instanceof NextGeneration) {
-    const [start] = await Promise.allSettled([nextStart(deps, store.history, verdict.result.input)])
-    if (start.status === 'rejected') return conclude(deps, store, { error: start.reason })
-    await store.restart(start.value)
-    return 'suspended'
+    await store.endAsCancelled(end.cancelled)
+    return end
   }
-  if (!('cancelled' in verdict)) await store.flush()
-  return verdict
+  if ('error' in end) noteFailure(store, end.error)
+  else if (end.result instanceof NextGeneration) return restart(execution, end.result)
+  await store.flush()
+  return 'result' in end && execution.lastWaits.takesSignals ? close(execution, end) : end
+}
+
+/** Lets the run complete once it refuses signals, unless one that it has accepted makes it go on. */
+async function close(execution: Execution, end: RunEnd): Promise<Verdict> {
+  const { deps, lastWaits, store } = execution
+  for (let tries = 1; ; ) {
+    if (lastWaits.reopen()) return replayAt(store, 0)
+    const start = lastWaits.startingSignal()?.start
+    if (start !== undefined) return restart(execution, { json: start.input })
+    const outcome = await store.close()
+    if (outcome === 'closed') return end
+    if (outcome === 'pending') {
+      if (tries > PENDING_TRIES) return replayAt(store, store.now() + PENDING_PAUSE_SECONDS)
+      await backOff(deps.env, tries++)
+    }
+    await store.readTime()
+    await store.flush()
+  }
+}
+
+async function replayAt(store: RunStore, wakeAt: number): Promise<Verdict> {
+  await store.handBack(wakeAt)
+  return 'suspended'
+}
+
+async function restart(execution: Execution, next: NextInput): Promise<Verdict> {
+  const { deps, store } = execution
+  const [start] = await Promise.allSettled([nextStart(deps, store.history, next)])
+  if (start.status === 'rejected') return conclude(execution, { error: start.reason })
+  await store.restart(start.value)
+  return 'suspended'
 }
 
 /**

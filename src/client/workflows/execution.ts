@@ -24,6 +24,7 @@ import type { ExecutionState, Halt, HandBack, LiveState, RunEnd } from './execut
 import type { PlacedRecord } from './history.ts'
 import { HistoryFit } from './history-fit.ts'
 import { Idling, microtasksDone } from './idling.ts'
+import { LastWaits } from './last-waits.ts'
 import {
   type Move,
   NEVER,
@@ -62,6 +63,7 @@ export class Execution implements StepHost {
   readonly root = new Branch()
   /** The open waits for each signal. See wait-step.ts. */
   readonly waits = new Map<string, WaitStep[]>()
+  readonly lastWaits: LastWaits
   readonly #agenda = new Agenda()
   readonly #idling: Idling
   readonly #names: StepNames
@@ -82,6 +84,7 @@ export class Execution implements StepHost {
   constructor(deps: RunDeps, store: RunStore, reading: Reading) {
     this.deps = deps
     this.store = store
+    this.lastWaits = new LastWaits(store)
     this.#idling = new Idling(deps, store)
     this.#names = new StepNames(store.history)
     this.#rejections = new RunRejections(deps, store.message.messageId)
@@ -153,6 +156,11 @@ export class Execution implements StepHost {
 
   review(step: OpenStep): void {
     this.#agenda.review(step)
+  }
+
+  reconsider(step: OpenStep): void {
+    this.#agenda.review(step)
+    this.#idling.noteActivity()
   }
 
   watchRun(): void {
@@ -316,6 +324,7 @@ export class Execution implements StepHost {
     this.#agenda.remove(step)
     step.branch.members.delete(step)
     step.close()
+    if (step instanceof WaitStep) this.lastWaits.closed(step)
     const aborting = step.cancellation?.steps
     if (aborting?.delete(step) && aborting.size === 0) this.#agenda.reviewPaused()
   }

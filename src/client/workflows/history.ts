@@ -13,6 +13,9 @@ import {
   CANCEL_SIGNAL,
   type CancelRequest,
   JOB_RELAY_PREFIX,
+  LENDERS_SIGNAL,
+  type Lender,
+  type LendersSignal,
   parseJson,
   type RunNote,
   type RunStart,
@@ -56,6 +59,10 @@ export class History {
   /** The signals that no step has used, by name, oldest first. */
   readonly #unused = new Map<string, Set<PlacedSignal>>()
   readonly #used = new Set<number>()
+  /** The latest signal that names lenders, for each parent that waits for the run. */
+  readonly #lenders = new Map<string, PlacedSignal>()
+  /** The place of the latest of those, or -1. */
+  lendersPlace = -1
   readonly records: PlacedRecord[] = []
   /** The latest noted answer of `patched` for each change. */
   readonly answers = new Map<string, boolean>()
@@ -79,8 +86,6 @@ export class History {
   trials = 0
   /** Set if the run has been asked to unwind since its latest retry. */
   cancelRequest: (CancelRequest & { readonly place: number }) | undefined
-  /** The `generation` of all records. */
-  generation: number | undefined
   /** See {@link BUSY_SIGNAL}. */
   lingerMs = 0
 
@@ -148,6 +153,16 @@ export class History {
     return oldest
   }
 
+  /** Returns the signals that no step has used, oldest first. */
+  unusedSignals(): PlacedSignal[] {
+    return this.#signals.filter(({ place }) => !this.#used.has(place))
+  }
+
+  /** Returns the runs that wait for this one and have offered it their slots. */
+  lenders(): Lender[] {
+    return [...this.#lenders.values()].flatMap(({ value }) => (value as LendersSignal).lenders)
+  }
+
   /** No later wait of this execution gets the signal. */
   useSignal(place: number): void {
     const signal = this.#signals[place]
@@ -159,8 +174,9 @@ export class History {
   spentSignals(): number[] {
     const isOutcome = (name: string) =>
       name.startsWith(JOB_RELAY_PREFIX) && name !== CANCEL_SIGNAL && name !== BUSY_SIGNAL
+    const offers = new Set(this.#lenders.values())
     const spent = this.#signals.filter(
-      ({ name, place }) => this.#used.has(place) || isOutcome(name),
+      (one) => this.#used.has(one.place) || (isOutcome(one.name) && !offers.has(one)),
     )
     return spent.map(({ place }) => place)
   }
@@ -171,6 +187,7 @@ export class History {
     this.#signals.push(signal)
     this.characters += text.length
     if (name === BUSY_SIGNAL) this.lingerMs = Math.max(this.lingerMs, Number(value) || 0)
+    if (name === LENDERS_SIGNAL) this.#noteLenders(signal)
     if (name === CANCEL_SIGNAL && (value as CancelRequest).retry === this.retryKey)
       this.cancelRequest ??= { ...(value as CancelRequest), place }
     if (!this.#used.has(place))
@@ -181,9 +198,6 @@ export class History {
   addStored(text: string): void {
     this.characters += text.length
     for (const record of parseJson(text) as StepRecord[]) {
-      if (this.length === 0) this.generation = record.generation
-      // A worker that had lost the run may have stored this when it got the run again.
-      if (record.generation !== this.generation) continue
       this.#add(record)
       this.reached = Math.max(this.reached, record.after)
     }
@@ -208,6 +222,14 @@ export class History {
     if (record.retry !== this.retryKey)
       this.#seenBeforeRetry = Math.max(this.#seenBeforeRetry, record.after)
     return placed
+  }
+
+  #noteLenders(signal: PlacedSignal): void {
+    // A node of release 0.5.0 lets any sender use this name.
+    const { lenders, relay = '' } = (signal.value ?? {}) as Partial<LendersSignal>
+    this.lendersPlace = signal.place
+    if (Array.isArray(lenders) && lenders.length > 0) this.#lenders.set(relay, signal)
+    else this.#lenders.delete(relay)
   }
 
   /** Keeps what history-fit.ts needs to know. */

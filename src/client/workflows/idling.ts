@@ -135,9 +135,8 @@ export class Idling {
     const store = this.#store
     const activeMs = this.#activeMs
     await Promise.all([store.flush(), this.nextTurn()])
-    // The function may be awaiting any of these steps, so none of them may wait for the run's slot.
-    if (!this.#isWoken && agenda.planned.size === 0)
-      await Promise.all([...agenda.pausedSteps].map((step) => step.shareSlot()))
+    if (!this.#isWoken && until === NEVER)
+      for (const step of [...agenda.pausedSteps]) step.beforeEndlessWait()
     // The writes have woken the execution, so it looks again before it comes back here.
     if (this.#isWoken || store.isReading) return false
     this.#state = 'suspending'

@@ -14,11 +14,11 @@ import {
   type JobState,
   jobWaiterHeaders,
   RETRY_LATER,
-  RUN_NESTED_HEADER,
   SchemaError,
   type StepRecord,
   storedError,
   thrownClassOf,
+  workflowOfQueue,
   workflowQueue,
 } from '../../wire/browser.ts'
 import { ClientClosedError, OperationRefusedError } from '../errors.ts'
@@ -27,7 +27,9 @@ import type { SubmitOptions } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
 import { withOwner } from '../queue/job-owner.ts'
 import { refusedSend } from '../queue/refused-send.ts'
+import { watchAwaits } from './await-watch.ts'
 import type { PlacedSignal } from './history.ts'
+import { ancestryHeaders, Lending, type Offer } from './lending.ts'
 import {
   type Move,
   NEVER,
@@ -36,7 +38,6 @@ import {
   type StepInit,
   type StepWait,
 } from './open-step.ts'
-import { type Ancestry, ancestryOf } from './run-ancestors.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 export interface JobInit {
@@ -71,24 +72,35 @@ const UNCERTAIN_REFUSALS: readonly unknown[] = ['id_taken', 'queue_not_found', '
 
 export class JobStep extends OpenStep {
   readonly #init: JobInit
+  /** Only a run can need a slot, so it is undefined for other jobs. */
+  readonly #lending: Lending | undefined
   #hasAskedToCancel = false
-  #hasSharedSlot = false
 
   constructor(init: StepInit, job: JobInit) {
     super(init)
     this.#init = job
+    if (workflowOfQueue(job.queue) !== undefined)
+      this.#lending = new Lending(init.host.store, job.isDetached)
   }
 
   override get awaited(): StepWait {
     return { kind: this.latest?.record.lacks_queue ? 'queue' : 'job', names: [this.#init.queue] }
   }
 
-  override async shareSlot(): Promise<void> {
-    const { is_submitted: isSubmitted, job } = (this.latest?.record ?? {}) as PlannedRecord
-    if (!this.#init.isDetached || this.#hasSharedSlot || !isSubmitted) return
-    if (!this.#ancestry().isNested) return
-    await this.host.store.admit(job)
-    this.#hasSharedSlot = true
+  override open(): Promise<unknown> {
+    const lending = this.#lending
+    if (lending === undefined || lending.isAwaited) return super.open()
+    return watchAwaits(super.open(), () => {
+      if (lending.isAwaited) return
+      lending.isAwaited = true
+      if (this.#dueOffer() !== undefined) this.host.reconsider(this)
+    })
+  }
+
+  override beforeEndlessWait(): void {
+    if (this.#lending?.isAwaited !== true || this.#lending.isFirm) return
+    this.#lending.isFirm = true
+    if (this.#dueOffer() !== undefined) this.host.reconsider(this)
   }
 
   override get isAlwaysTied(): boolean {
@@ -112,6 +124,8 @@ export class JobStep extends OpenStep {
       }
     if (mustCancel && !this.#hasAskedToCancel)
       return { to: 'act', act: () => this.#persist(planned, () => this.#cancel(planned)) }
+    const offer = this.#dueOffer()
+    if (offer !== undefined) return { to: 'act', act: () => this.#lend(planned, offer) }
     // A function that has ended does not wait for room in a queue, unless the job is detached.
     const waitsForRoom = this.#init.isDetached && this.cancellation?.isEnd !== false
     const isOver = isSubmitted === true || (refusals !== undefined && !waitsForRoom)
@@ -183,25 +197,26 @@ export class JobStep extends OpenStep {
   async #submit(planned: PlannedRecord): Promise<StepChange> {
     const { client, workflow } = this.host.deps
     const { queue_name, job_id: messageId } = planned.job
-    const { isDetached, options, payload } = this.#init
+    const { options, payload } = this.#init
     const waiter = jobWaiterHeaders({ queue_name: workflowQueue(workflow), job_id: planned.relay })
-    const ancestry = this.#ancestry()
-    // A detached child can outlive its ancestors, so it waits for a slot until `shareSlot`.
-    const nested = ancestry.isNested && !isDetached && { [RUN_NESTED_HEADER]: '1' }
-    const headers = { ...options.headers, ...waiter, ...ancestry.headers, ...nested }
+    const ancestry = this.#lending && ancestryHeaders(this.host.store)
+    const headers = { ...options.headers, ...waiter, ...ancestry }
     const { id } = await client.submit(queue_name, payload, { ...options, headers, messageId })
     return this.#relay(planned, { queue_name, job_id: id })
   }
 
-  #ancestry(): Ancestry {
-    const { fairKey, message } = this.host.store
-    const { options, queue } = this.#init
-    const parent = {
-      queue: workflowQueue(this.host.deps.workflow),
-      fairKey,
-      headers: message.headers,
-    }
-    return ancestryOf(parent, { queue, fairKey: options.fairKey })
+  /** A cancelled child keeps its lenders, because the run waits for its cleanup. */
+  #dueOffer(): Offer | undefined {
+    const record = this.latest?.record
+    if (record?.state !== 'waiting' || !record.is_submitted || record.refusals) return undefined
+    const isGivenUp = this.isLeft || (this.cancellation !== undefined && this.#init.isDetached)
+    return this.#lending?.dueOffer(record, !isGivenUp)
+  }
+
+  async #lend(planned: PlannedRecord, { lenders, lent }: Offer): Promise<StepChange> {
+    const { is_tied, job, relay, started_at } = planned
+    await this.host.store.lend(job, { relay, lenders }, this.#init.options.fairKey)
+    return { state: 'waiting', started_at, job, relay, is_tied, is_submitted: true, lent }
   }
 
   async #relay(

@@ -48,6 +48,8 @@ export interface StepHost {
   readonly hasHalted: boolean
   /** The step must be asked for its next move again. */
   review(step: OpenStep): void
+  /** The function has done something that changes the step's next move. */
+  reconsider(step: OpenStep): void
   /** A running step needs to know at once if the run is cancelled. */
   watchRun(): void
 }
@@ -138,8 +140,8 @@ export abstract class OpenStep implements Member {
     return placed !== undefined && placed.place > this.#forgottenPlace ? placed : undefined
   }
 
-  /** Lets the step's job begin, if it waits for a slot that this run or an ancestor may have. */
-  async shareSlot(): Promise<void> {}
+  /** The run is about to be suspended with no time to wake it. The step may ask for a review. */
+  beforeEndlessWait(): void {}
 
   /** Whether the work of another step has begun it, and is still running. */
   get isInsideAttempt(): boolean {

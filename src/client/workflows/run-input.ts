@@ -5,6 +5,8 @@ import type { RunDeps } from './open-step.ts'
 import type { RunStore } from './run-store.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
+export type NextInput = { readonly input: unknown } | { readonly json: unknown }
+
 type InputDeps = Pick<RunDeps, 'client' | 'unwinds' | 'workflow'>
 
 /**
@@ -41,16 +43,20 @@ export async function storedInputOf(
 
 /**
  * Returns how the next generation of a run starts.
+ * @param next What `continueAsNew` was given, or the input that `startOrSignal` has stored.
  * @throws {SchemaError} If the input does not fit the contract.
  * @throws {WorkflowDefinitionError} If it is too large.
  */
 export async function nextStart(
   { client: { checks }, workflow }: InputDeps,
   history: History,
-  given: unknown,
+  next: NextInput,
 ): Promise<RunStart> {
   const generation = (history.start?.generation ?? 0) + 1
-  const { json: input, validated } = (await checks?.nextInput(workflow, given)) ?? { json: given }
+  const { json: input, validated } =
+    'json' in next
+      ? { json: next.json, validated: (await checks?.startInput(workflow, next.json))?.validated }
+      : ((await checks?.nextInput(workflow, next.input)) ?? { json: next.input })
   const { length } = encodeJson(input)
   if (length <= JOB_RESULT_CHARACTERS_MAX)
     return fitting({ generation, input: input ?? null, validated })

@@ -1,13 +1,17 @@
 /** The requests with which one delivery of a run reads and stores its steps. */
 import { describeThrown } from '../../base/index.ts'
 import {
+  type Closing,
   type JobHistoryPage,
   type JobReference,
+  LENDERS_SIGNAL,
+  type LendersSignal,
+  RpcError,
   type RunWait,
   type Suspension,
   thrownClassOf,
 } from '../../wire/browser.ts'
-import { DeliveryRequests, isUnknownToNode } from '../queue/delivery-requests.ts'
+import { DeliveryRequests, isUnknownToNode, mayPass } from '../queue/delivery-requests.ts'
 import type { JobMessage } from '../queue/job-message.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
@@ -64,13 +68,26 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
     return isOver
   }
 
-  /** Lets another run begin without a free slot. A node of release 0.4.0 has no slots. */
-  async admit(job: JobReference): Promise<void> {
-    await this.repeating(() =>
-      this.message.ask('queue_job_admit', { ...job }).catch((error: unknown) => {
-        if (!isUnknownToNode(error) && thrownClassOf(error) !== 'QueueNotFoundError') throw error
-      }),
-    )
+  /** A node of release 0.5.0 cannot close a run, and accepts signals until it has completed. */
+  close(signals: number): Promise<Exclude<Closing, 'lost'>> {
+    return this.confirming(async () => {
+      try {
+        const { outcome } = await this.ask<{ outcome: Closing }>('queue_job_close', { signals })
+        return outcome !== 'lost' && outcome
+      } catch (error) {
+        if (isUnknownToNode(error)) return 'closed'
+        throw error
+      }
+    })
+  }
+
+  /** @param fairKey The fair key of `job`. */
+  async lend(job: JobReference, offer: LendersSignal, fairKey: string | undefined): Promise<void> {
+    if (await this.#askIfPossible('queue_job_lend', { ...job, ...offer })) return
+    // A node of release 0.5.0 can only pass the lenders on, and let a run begin above the limit.
+    await this.#askIfPossible('queue_job_signal', { ...job, name: LENDERS_SIGNAL, value: offer })
+    if (offer.lenders.some((one) => one.queue_name === job.queue_name && one.fair_key === fairKey))
+      await this.#askIfPossible('queue_job_admit', { ...job })
   }
 
   /** Ends the run as cancelled. */
@@ -80,6 +97,22 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
       async () =>
         (await this.ask<{ cancelled: boolean }>('queue_job_unwound', { reason })).cancelled,
     )
+  }
+
+  /** Resolves with false if the node refuses the request for good. */
+  async #askIfPossible(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<boolean> {
+    const { isDone } = await this.repeating(() =>
+      this.message.ask(fun, kwargs).then(
+        () => ({ isDone: true }),
+        (error: unknown) => {
+          const isRefused = error instanceof RpcError && !mayPass(error)
+          const isGone = thrownClassOf(error) === 'QueueNotFoundError'
+          if (isRefused || isGone || isUnknownToNode(error)) return { isDone: false }
+          throw error
+        },
+      ),
+    )
+    return isDone
   }
 
   /** A node of release 0.4.0 refuses `wait`, and any request may reach such a node. */

@@ -4,11 +4,13 @@
  */
 import { defined, describeThrown, type Env } from '../../base/index.ts'
 import {
+  type Closing,
   encodeJson,
   JOB_PLACE_MAX,
   JOB_RESULT_CHARACTERS_MAX,
   type JobHistoryPage,
   type JobReference,
+  type LendersSignal,
   RUN_INPUT_KEPT,
   type RunNote,
   type RunStart,
@@ -130,8 +132,12 @@ export class RunStore {
     this.#requests = this.#requestsFor(message)
     const page = await this.#requests.read(this.#lists - 1, JOB_PLACE_MAX)
     if (page.steps[0] !== this.#lastList) return false
+    const { length } = this.history
     await this.load()
-    return true
+    // The function of this copy may have received an outcome that no longer holds.
+    return this.history.records
+      .slice(length)
+      .every(({ record }) => record.reopened_for === undefined)
   }
 
   /** Reads the new signals and the time, unless a read is under way. Never rejects. */
@@ -197,8 +203,13 @@ export class RunStore {
     if (!isOver) await this.#requests.suspend(JOB_PLACE_MAX, 0)
   }
 
-  admit(job: JobReference): Promise<void> {
-    return this.#requests.admit(job)
+  /** Call it when all records are stored. See `queue_job_close`. */
+  close(): Promise<Exclude<Closing, 'lost'>> {
+    return this.#requests.close(this.history.signalCount)
+  }
+
+  lend(job: JobReference, offer: LendersSignal, fairKey: string | undefined): Promise<void> {
+    return this.#requests.lend(job, offer, fairKey)
   }
 
   async endAsCancelled(reason: string): Promise<void> {
@@ -297,7 +308,8 @@ export class RunStore {
   }
 
   #textOf(record: Omit<StepRecord, 'at'>): string {
-    const { generation, retryKey } = this.history
+    const { retryKey, start } = this.history
+    const generation = start?.generation
     return encodeJson(defined({ generation, ...record, at: this.now(), retry: retryKey }))
   }
 }

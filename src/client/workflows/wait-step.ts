@@ -28,7 +28,7 @@ export interface WaitInit {
 
 export class WaitStep extends OpenStep {
   readonly #init: WaitInit
-  readonly #names: readonly string[]
+  readonly signalNames: readonly string[]
   /** It is absent if the step had ended in an earlier execution. */
   #probe: AwaitProbe | undefined
   #wasAwaited = false
@@ -39,17 +39,17 @@ export class WaitStep extends OpenStep {
   constructor(init: StepInit, wait: WaitInit) {
     super(init)
     this.#init = wait
-    this.#names = [...new Set([wait.signals].flat().map((name) => name.toWellFormed()))]
+    this.signalNames = [...new Set([wait.signals].flat().map((name) => name.toWellFormed()))]
   }
 
   /** Whether the step has probably used up a signal that was meant for another one. */
   get mayHaveWastedSignal(): boolean {
-    const hasRival = this.#names.some((name) => this.#init.waits.has(name))
+    const hasRival = this.signalNames.some((name) => this.#init.waits.has(name))
     return this.#checked !== undefined && !this.#isAwaited && (this.#wasAwaited || hasRival)
   }
 
   override get awaited(): StepWait {
-    return { kind: 'signal', names: this.#names }
+    return { kind: 'signal', names: this.signalNames }
   }
 
   get isEndless(): boolean {
@@ -97,7 +97,7 @@ export class WaitStep extends OpenStep {
   override close(): void {
     const { waits } = this.#init
     this.#probe?.end()
-    for (const name of this.#names) {
+    for (const name of this.signalNames) {
       const line = waits.get(name) ?? []
       if (line.includes(this)) line.splice(line.indexOf(this), 1)
       if (line.length === 0) waits.delete(name)
@@ -116,7 +116,7 @@ export class WaitStep extends OpenStep {
 
   #line(): void {
     const { waits } = this.#init
-    for (const name of this.#names) {
+    for (const name of this.signalNames) {
       const line = waits.get(name) ?? []
       waits.set(name, line)
       line.push(this)
@@ -129,7 +129,7 @@ export class WaitStep extends OpenStep {
   }
 
   #reviewFirsts(): void {
-    for (const name of this.#names) {
+    for (const name of this.signalNames) {
       const first = this.#firstFor(name)
       if (first !== undefined) this.host.review(first)
     }
@@ -145,7 +145,7 @@ export class WaitStep extends OpenStep {
 
   #oldestSignal(): PlacedSignal | undefined {
     const { history } = this.host.store
-    const names = this.#names.filter((name) => this.#firstFor(name) === this)
+    const names = this.signalNames.filter((name) => this.#firstFor(name) === this)
     const signals = names.flatMap((name) => history.unusedSignal(name) ?? [])
     return signals.sort((a, b) => a.place - b.place)[0]
   }

@@ -70,8 +70,6 @@ export class Worker implements WorkflowWorker {
   #consumer: Consumer | undefined
   /** It takes cancelled runs while the consumer is full. */
   #spare: Consumer | undefined
-  /** The latest delivery of each run that this worker is handling. */
-  readonly #deliveries = new Map<string, JobMessage<unknown>>()
   /** The suspended executions by the id of their run, oldest first. */
   readonly #kept = new Map<string, Execution>()
   /** The topics on which this worker has given advice. */
@@ -162,27 +160,23 @@ export class Worker implements WorkflowWorker {
   async #handle(message: QueuedMessage): Promise<unknown> {
     if (!(message instanceof JobMessage))
       throw new InvalidOptionError('this message is not a run; use workflows.start instead of send')
-    const { messageId: id } = message
-    this.#deliveries.set(id, message)
     this.#deps.scopes.set(message, currentScope())
     let verdict: Verdict
     try {
       verdict = await this.#execute(message)
     } catch (error) {
-      if (error instanceof DeliveryEndedError || message.isSettled) message.isWithdrawn = true
-      message.isFailureFinal = FINAL_ERRORS.some((kind) => error instanceof kind)
+      if (error instanceof DeliveryEndedError) message.seal('withdrawn')
+      if (FINAL_ERRORS.some((kind) => error instanceof kind)) message.seal('hopeless')
       if (error instanceof JobCancelledError && !this.#deps.unwinds)
         this.#adviseOnce('cancel', NO_CLEANUP)
       throw error
-    } finally {
-      if (this.#deliveries.get(id) === message) this.#deliveries.delete(id)
     }
-    if (verdict === 'suspended') message.isSettled = true
-    else if ('cancelled' in verdict) message.isWithdrawn = true
+    if (verdict === 'suspended') message.seal('settled')
+    else if ('cancelled' in verdict) message.seal('withdrawn')
     else if ('result' in verdict) return verdict.result
     else {
       // A replay would fail in the same way.
-      message.isFailureFinal = true
+      message.seal('hopeless')
       throw verdict.error
     }
     return undefined
@@ -197,29 +191,29 @@ export class Worker implements WorkflowWorker {
     return this.#deps.trials.run(store, async () => {
       const execution = kept ?? (await this.#start(store, { is: 'first' }))
       const end = await execution.proceed()
-      if (end === 'suspended' && this.#deliveries.get(id) === message) this.#keep(id, execution)
+      if (end === 'suspended') this.#keep(id, execution)
       const misfit = misfitIn(end)
-      return misfit === undefined ? this.#finish(store, end) : this.#reread(execution, misfit)
+      return misfit === undefined ? this.#finish(execution, end) : this.#reread(execution, misfit)
     })
   }
 
   /** Replays the run with other answers of `patched`, and hands it back if none of them fits. */
   async #reread(first: Execution, misfit: Misfit): Promise<Verdict> {
-    let { store } = first
     const last: Reading[] = misfit.kind === 'reading' ? [{ is: 'final' }] : []
+    let execution = first
     for (const reading of [...first.trials(), ...last]) {
       // The function may have changed the stored results in the previous copy of the history.
-      store = await this.#load(store.message)
-      const end = await (await this.#start(store, reading)).proceed()
-      if (reading.is === 'final' || misfitIn(end) === undefined) return this.#finish(store, end)
+      execution = await this.#start(await this.#load(first.store.message), reading)
+      const end = await execution.proceed()
+      if (reading.is === 'final' || misfitIn(end) === undefined) return this.#finish(execution, end)
     }
-    return this.#finish(store, { handBack: misfit })
+    return this.#finish(execution, { handBack: misfit })
   }
 
-  async #finish(store: RunStore, end: Verdict | HandBack): Promise<Verdict> {
+  async #finish(execution: Execution, end: Verdict | HandBack): Promise<Verdict> {
     if (end === 'suspended') return end
-    if (!('handBack' in end)) return conclude(this.#deps, store, end)
-    await handBack(this.#deps, store, end)
+    if (!('handBack' in end)) return conclude(execution, end)
+    await handBack(this.#deps, execution.store, end)
     return 'suspended'
   }
 

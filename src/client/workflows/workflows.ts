@@ -1,7 +1,13 @@
 /** Starts the runs of workflows, and creates their handles and workers. */
 
 import type { Env } from '../../base/index.ts'
-import { GENERATED_SIGNAL_ID, JOB_HEADER, JOB_STEPS_MAX, type JobState, workflowQueue } from '../../wire/browser.ts'
+import {
+  GENERATED_SIGNAL_ID,
+  JOB_HEADER,
+  JOB_STEPS_MAX,
+  type JobState,
+  workflowQueue,
+} from '../../wire/browser.ts'
 import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
 import type { Job, SubmitOptions } from '../queue/job-api.ts'
@@ -12,10 +18,10 @@ import { IS_RUN, messageOptionsOf } from '../queue/queue-sender.ts'
 import { insertPrepared, withPinnedTransaction } from '../queue/transactional-send.ts'
 import type {
   StartOptions,
+  StartOrSignalOptions,
+  WorkflowClient,
   WorkflowHandle,
   WorkflowScheduleOptions,
-  WorkflowClient,
-  StartOrSignalOptions,
 } from './start-api.ts'
 import { Trials } from './trials.ts'
 import { type Definition, Worker, type WorkerClient } from './worker.ts'
@@ -64,12 +70,22 @@ export class ClientWorkflows implements WorkflowClient {
     options: StartOrSignalOptions,
   ): Promise<WorkflowHandle> {
     checkOptions('startOrSignal', options)
-    const { id: messageId, signal, signalId = this.#newSignalId(), value: given, ...others } = options
+    const {
+      id: messageId,
+      signal,
+      signalId = this.#newSignalId(),
+      value: given,
+      ...others
+    } = options
     const { checks } = this.#client
     checkName('the option signal of startOrSignal', signal)
     const value = await (checks ? checks.signalling(name, signal, given, (kept) => kept) : given)
     const first = { name: signal, value: value ?? null, signal_id: signalId }
-    return this.#submit(name, input, { ...others, messageId, [FIRST_SIGNAL]: first } as SubmitOptions)
+    return this.#submit(name, input, {
+      ...others,
+      messageId,
+      [FIRST_SIGNAL]: first,
+    } as SubmitOptions)
   }
 
   async #submit(name: string, input: unknown, options: SubmitOptions): Promise<WorkflowHandle> {

@@ -128,7 +128,11 @@ export interface StepRecord {
   readonly relay?: string | undefined
   /** Whether `job` is known to have been submitted. */
   readonly is_submitted?: boolean | undefined
-  /** It is set after a continuation. A record counts only if it equals that of the first one. */
+  /** The slots that the run has offered to `job`. The hash tells whether they have changed. */
+  readonly lent?: { readonly hash: string; readonly is_firm: boolean } | undefined
+  /** Set if the step had ended, and waits again for the signal at this place. */
+  readonly reopened_for?: number | undefined
+  /** It is set after a continuation. Release 0.5.0 skips a record that differs from the first. */
   readonly generation?: number | undefined
   /** The value of the job's retry header, if it has been retried. */
   readonly retry?: string | undefined
@@ -272,6 +276,8 @@ export interface JobSignal {
   readonly name: string
   /** When it arrived, in Unix seconds. */
   readonly at: number
+  /** Set if no step of the run has used it so far. */
+  readonly is_unused?: true | undefined
 }
 
 /**

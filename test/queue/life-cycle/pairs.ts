@@ -14,7 +14,15 @@ import { DrivenJob, ID, PATHS, TTL_SECONDS } from './driven-job.ts'
 
 const STAGES = Object.keys(LIFE_CYCLE) as JobStage[]
 const EVENTS = [...new Set(Object.values(LIFE_CYCLE).flatMap(Object.keys))] as JobEvent[]
-const OF_CONSUMERS: JobEvent[] = ['giveBack', 'requeue', 'suspend', 'restart', 'close', 'complete', 'fail']
+const OF_CONSUMERS: JobEvent[] = [
+  'giveBack',
+  'requeue',
+  'suspend',
+  'restart',
+  'close',
+  'complete',
+  'fail',
+]
 /** After each of these, the next delivery has the same consumer and the same attempt. */
 const FRESH_STARTS: Record<string, JobEvent[]> = {
   suspension: ['suspend', 'wake'],
@@ -27,12 +35,16 @@ const FRESH_STARTS: Record<string, JobEvent[]> = {
 
 export function keepsTheLifeCycle(open: OpenSubject): void {
   async function withJob(use: (job: DrivenJob, subject: Subject) => Promise<void>, more = {}) {
-    const config = queueConfig('workflow.q', {
-      message_ttl_seconds: TTL_SECONDS,
-      default_visibility_timeout_seconds: 3_600,
-      report_cancelled_jobs: true,
-      ...more,
-    }, QUEUES_PRESETS.standard.queue)
+    const config = queueConfig(
+      'workflow.q',
+      {
+        message_ttl_seconds: TTL_SECONDS,
+        default_visibility_timeout_seconds: 3_600,
+        report_cancelled_jobs: true,
+        ...more,
+      },
+      QUEUES_PRESETS.standard.queue,
+    )
     const subject = await open(config)
     try {
       await use(new DrivenJob(subject), subject)
@@ -41,32 +53,39 @@ export function keepsTheLifeCycle(open: OpenSubject): void {
     }
   }
 
-  it.each(STAGES)('does to a job that is %s what the table says for each event', async (stage) => {
-    const events = EVENTS.filter((event) => event !== 'hold')
-    expect(events).toHaveLength(17)
-    for (const event of events)
-      await withJob(async (job, { queue }) => {
-        await job.happen(...PATHS[stage])
-        const before = await job.facts()
-        await job.happen(event)
-        const after = await job.facts()
-        const transition = LIFE_CYCLE[stage][event]
-        const pair = `${stage} + ${event}`
-        expect.soft(await job.stage(), pair).toBe(transition?.to ?? stage)
-        if (transition === undefined) return void expect.soft(after, pair).toEqual(before)
-        const has = (write: string) => transition.writes.some((one) => one === write)
-        const isOver = has('endAttempt') || has('discardAttempt')
-        const isEnd = !['blocked', 'waiting', 'running', 'closed', 'suspended'].includes(transition.to)
-        expect.soft(after, pair).toEqual({
-          endedAttempts: event === 'start' ? 0 : before.endedAttempts + Number(has('endAttempt')),
-          runningAttempts: before.runningAttempts + Number(has('beginAttempt')) - Number(isOver),
-          hasMessage: !isEnd || has('keepMessage'),
-          hasDeadLetter: event === 'fail',
-          isReported: has('report'),
+  it.each(STAGES)(
+    'does to a job that is %s what the table says for each event',
+    async (stage) => {
+      const events = EVENTS.filter((event) => event !== 'hold')
+      expect(events).toHaveLength(17)
+      for (const event of events)
+        await withJob(async (job, { queue }) => {
+          await job.happen(...PATHS[stage])
+          const before = await job.facts()
+          await job.happen(event)
+          const after = await job.facts()
+          const transition = LIFE_CYCLE[stage][event]
+          const pair = `${stage} + ${event}`
+          expect.soft(await job.stage(), pair).toBe(transition?.to ?? stage)
+          if (transition === undefined) return void expect.soft(after, pair).toEqual(before)
+          const has = (write: string) => transition.writes.some((one) => one === write)
+          const isOver = has('endAttempt') || has('discardAttempt')
+          const isEnd = !['blocked', 'waiting', 'running', 'closed', 'suspended'].includes(
+            transition.to,
+          )
+          expect.soft(after, pair).toEqual({
+            endedAttempts: event === 'start' ? 0 : before.endedAttempts + Number(has('endAttempt')),
+            runningAttempts: before.runningAttempts + Number(has('beginAttempt')) - Number(isOver),
+            hasMessage: !isEnd || has('keepMessage'),
+            hasDeadLetter: event === 'fail',
+            isReported: has('report'),
+          })
+          if (has('withdrawMessage'))
+            expect.soft(await queue.receive({ subscriberId: 'other' }), pair).toEqual([])
         })
-        if (has('withdrawMessage')) expect.soft(await queue.receive({ subscriberId: 'other' }), pair).toEqual([])
-      })
-  }, 120_000)
+    },
+    120_000,
+  )
 
   it('holds a job that enters its queue and needs a slot', () =>
     withJob(
@@ -86,44 +105,48 @@ export function keepsTheLifeCycle(open: OpenSubject): void {
         const expected = SIGNAL_OUTCOMES[stage][origin]
         const isStored = expected === 'stored'
         expect((await jobs.signals.add(ID, signal, origin)).outcome).toBe(expected)
-        expect((await jobs.signals.add(ID, signal, origin)).outcome).toBe(isStored ? 'repeated' : expected)
+        expect((await jobs.signals.add(ID, signal, origin)).outcome).toBe(
+          isStored ? 'repeated' : expected,
+        )
         expect((await jobs.steps.history(ID, 0, 0)).signals).toHaveLength(Number(isStored))
       })
   })
 
-  it.each(Object.keys(FRESH_STARTS))('ignores every late write of the delivery before a %s', (name) =>
-    withJob(async (job, { queue }) => {
-      const { durably, jobs } = queue
-      await job.happen('enqueue', 'deliver')
-      const late = job.claim
-      await job.happen(...(FRESH_STARTS[name] as JobEvent[]), 'deliver')
-      const current = job.claim
-      expect(current).toEqual({ ...late, token: expect.not.stringMatching(`^${late.token}$`) })
-      const { steps } = await jobs.steps.history(ID, 0, 0)
-      const before = await job.facts()
+  it.each(Object.keys(FRESH_STARTS))(
+    'ignores every late write of the delivery before a %s',
+    (name) =>
+      withJob(async (job, { queue }) => {
+        const { durably, jobs } = queue
+        await job.happen('enqueue', 'deliver')
+        const late = job.claim
+        await job.happen(...(FRESH_STARTS[name] as JobEvent[]), 'deliver')
+        const current = job.claim
+        expect(current).toEqual({ ...late, token: expect.not.stringMatching(`^${late.token}$`) })
+        const { steps } = await jobs.steps.history(ID, 0, 0)
+        const before = await job.facts()
 
-      job.claim = late
-      await job.happen(...OF_CONSUMERS)
-      const { attempt, consumer, token } = late
-      await jobs.addParts([{ id: ID, name: 'stream/late', value: '' }], late)
-      expect([
-        await jobs.steps.append(late, steps.length, '[]'),
-        (await jobs.steps.history(ID, 0, 0, late)).is_held,
-        await jobs.cancel(ID, 'unwound', late),
-        await queue.extend(ID, consumer, { attempt, token }),
-        await queue.noteProgress(ID, consumer, 'late', attempt, token),
-        await durably.acknowledge(ID, consumer, attempt, token),
-        await durably.acknowledgeMany([[ID, attempt, token]], consumer),
-        await jobs.parts(ID, 'stream/', ''),
-      ]).toEqual([undefined, false, false, false, false, false, [ID], []])
-      expect(await job.facts()).toEqual(before)
-      expect((await jobs.steps.history(ID, 0, 0)).steps).toEqual(steps)
-      expect(await job.stage()).toBe('running')
+        job.claim = late
+        await job.happen(...OF_CONSUMERS)
+        const { attempt, consumer, token } = late
+        await jobs.addParts([{ id: ID, name: 'stream/late', value: '' }], late)
+        expect([
+          await jobs.steps.append(late, steps.length, '[]'),
+          (await jobs.steps.history(ID, 0, 0, late)).is_held,
+          await jobs.cancel(ID, 'unwound', late),
+          await queue.extend(ID, consumer, { attempt, token }),
+          await queue.noteProgress(ID, consumer, 'late', attempt, token),
+          await durably.acknowledge(ID, consumer, attempt, token),
+          await durably.acknowledgeMany([[ID, attempt, token]], consumer),
+          await jobs.parts(ID, 'stream/', ''),
+        ]).toEqual([undefined, false, false, false, false, false, [ID], []])
+        expect(await job.facts()).toEqual(before)
+        expect((await jobs.steps.history(ID, 0, 0)).steps).toEqual(steps)
+        expect(await job.stage()).toBe('running')
 
-      job.claim = current
-      await job.happen('complete')
-      expect(await job.stage()).toBe('completed')
-    }),
+        job.claim = current
+        await job.happen('complete')
+        expect(await job.stage()).toBe('completed')
+      }),
   )
 
   it('serves a worker that sends no token, and leaves it the run after a restart', () =>
@@ -138,7 +161,8 @@ export function keepsTheLifeCycle(open: OpenSubject): void {
 
   it('remembers a generated id of a signal through many restarts, and a chosen one through one', () =>
     withJob(async (job, { queue: { jobs } }) => {
-      const send = async (key: string) => (await jobs.signals.add(ID, { ...job.signal(), key }, 'sender')).outcome
+      const send = async (key: string) =>
+        (await jobs.signals.add(ID, { ...job.signal(), key }, 'sender')).outcome
       await job.happen('enqueue')
       expect([await send('~01'), await send('chosen')]).toEqual(['stored', 'stored'])
       await job.happen('deliver', 'restart')
@@ -150,20 +174,26 @@ export function keepsTheLifeCycle(open: OpenSubject): void {
   it.each([
     { retries: 1, deliveries: 5 },
     { retries: 0, deliveries: 1 },
-  ])('delivers a job with $retries retries $deliveries times if it is told to wait three times', ({ deliveries, retries }) =>
-    withJob(
-      async (job, subject) => {
-        await job.happen('enqueue')
-        let count = 0
-        for (; (await job.stage()) === 'waiting'; count++) {
-          await job.happen('deliver')
-          const detail = count < 3 ? `${CONSUMER_TOLD_TO_WAIT}busy` : 'broken'
-          await subject.queue.durably.reject(ID, 'worker', { ...job.claim, detail, delaySeconds: 0 })
-          if (count === 1) await subject.restart?.()
-        }
-        expect([count, await job.stage()]).toEqual([deliveries, 'failed'])
-      },
-      { max_retries: retries },
-    ),
+  ])(
+    'delivers a job with $retries retries $deliveries times if it is told to wait three times',
+    ({ deliveries, retries }) =>
+      withJob(
+        async (job, subject) => {
+          await job.happen('enqueue')
+          let count = 0
+          for (; (await job.stage()) === 'waiting'; count++) {
+            await job.happen('deliver')
+            const detail = count < 3 ? `${CONSUMER_TOLD_TO_WAIT}busy` : 'broken'
+            await subject.queue.durably.reject(ID, 'worker', {
+              ...job.claim,
+              detail,
+              delaySeconds: 0,
+            })
+            if (count === 1) await subject.restart?.()
+          }
+          expect([count, await job.stage()]).toEqual([deliveries, 'failed'])
+        },
+        { max_retries: retries },
+      ),
   )
 }

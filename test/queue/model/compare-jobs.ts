@@ -298,7 +298,8 @@ class JobComparison {
       }
       case 'signal':
         return {
-          send: () => jobs.signals.add(id, { key: request.key, name: 's', value: `${count}` }, 'sender'),
+          send: () =>
+            jobs.signals.add(id, { key: request.key, name: 's', value: `${count}` }, 'sender'),
           expected: (model) => model.signal(id, request.key, count),
         }
       case 'cancel':

@@ -3,6 +3,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { type Job, JobCancelledError, type Node, type WorkflowRun } from '../../../src/index.ts'
 import { WAIT_FOR_SLOT } from '../../../src/wire/index.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from '../flows.ts'
+import { lendingPromises } from './lending-promises.ts'
 
 const ONE = { queue: { maxOpenPerKey: 1 } }
 const NORTH = { fairKey: 'north' }
@@ -17,6 +18,7 @@ export function slotPromises(nodes: () => readonly Node[]): void {
   describe('slots of open runs', () => limitPromises(nodes))
   describe('slots and the size of a queue', () => sizePromises(nodes))
   describe('slots of children', childPromises)
+  describe('lent slots', lendingPromises)
   describe('slots and cancellations', cancellationPromises)
 }
 

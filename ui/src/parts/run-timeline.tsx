@@ -39,13 +39,13 @@ export function RunTimeline({
       at: step.started_at,
       lane: <Step key={`step ${step.name}`} {...{ axis, cluster, isOpen, step }} />,
     })),
-    ...signals.map(({ at, name }, place) => ({
+    ...signals.map(({ at, is_unused: isUnused, name }, place) => ({
       at,
       lane: (
         <li key={`signal ${place}`} class="lane timed">
           <span>
             <bdi>{named(name)}</bdi>
-            <span class="faint"> signal received</span>
+            <span class="faint"> signal received{isUnused && ', not used'}</span>
           </span>
           <div class="bar">
             <Bar axis={axis} from={at} to={at} tone="signal" />

@@ -21,6 +21,8 @@ const RESULT_CHARACTERS_MAX = 2_000
 const RESULTS_CHARACTERS_MAX = 200_000
 const ERRORS_BYTES_MAX = 100_000
 
+const UNUSED = { is_unused: true } as const
+
 export interface DescribeOptions {
   /** Whether to include the payload, results and stack traces. */
   readonly withData: boolean
@@ -39,10 +41,12 @@ export async function describeSteps(
   for (const { at } of signals.filter(({ name }) => name === CANCEL_SIGNAL)) onCancel?.(at)
   const steps = new Map<string, JobStep>()
   const errors = new LatestErrors()
+  const used = new Set<number | undefined>()
   let characters = 0
   for await (const text of numberedParts(store, id, JOB_PARTS.step))
     for (const record of parseJson(text) as StepRecord[]) {
       onRecord?.(record)
+      used.add(record.signal)
       if (record.followed_by !== undefined || record.note !== undefined) continue
       errors.add(record)
       const isSmall = text.length - (record.input?.length ?? 0) <= RESULT_CHARACTERS_MAX
@@ -58,9 +62,9 @@ export async function describeSteps(
       .map((step) => ({ ...step, ...(withData && errors.of(step.name)) })),
     step_count: steps.size,
     signals: signals
+      .map(({ at, name }, place) => ({ name, at, ...(!used.has(place) && UNUSED) }))
       .filter(({ name }) => !name.startsWith(JOB_RELAY_PREFIX))
-      .slice(-LISTED_MAX)
-      .map(({ at, name }) => ({ name, at })),
+      .slice(-LISTED_MAX),
   }
 }
 

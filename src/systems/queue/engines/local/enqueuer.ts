@@ -216,7 +216,11 @@ export class Enqueuer implements Intake {
   }
 
   /** Makes an accepted message wait, either in memory or only in the store. */
-  #enter(message: QueueMessage, added: Added | undefined, how: 'sent' | 'released' | 'redriven'): void {
+  #enter(
+    message: QueueMessage,
+    added: Added | undefined,
+    how: 'sent' | 'released' | 'redriven',
+  ): void {
     const isRedriven = how === 'redriven'
     const delaySeconds = isRedriven ? 0 : message.options.delay_seconds
     const { isClosed, jobs } = this.#state

@@ -220,8 +220,7 @@ export class SharedJobs implements JobStore, SignalledJobs {
       attemptLog: (JSON.parse(job.attemptLog) as LoggedAttempt[]).map(attemptOf),
       children: JSON.parse(job.children ?? '[]'),
       token: job.token ?? undefined,
-      failure:
-        job.isFailureLeased === null ? undefined : { isLeased: job.isFailureLeased },
+      failure: job.isFailureLeased === null ? undefined : { isLeased: job.isFailureLeased },
       message: job.message === null ? undefined : jobMessageIn(job.message, this.#state.defaults),
     }
   }

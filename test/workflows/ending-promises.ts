@@ -1,0 +1,223 @@
+/** Tests the signals that come as a run ends, and `startOrSignal`, for every kind of queue storage. */
+import { expect, it, vi } from 'vitest'
+import { InvalidOptionError, WorkflowNotFoundError, type WorkflowRun } from '../../src/index.ts'
+import { define, fail, sender, suspended, uniqueName, worker } from './flows.ts'
+
+const until = (holds: () => unknown) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
+
+type Look = (run: WorkflowRun, step: string) => Promise<unknown>
+
+const LOOKS: Record<string, Look> = {
+  'a wait without time': (run, step) => run.waitFor('event', { step, timeoutMs: 0 }),
+  'an idle timeout': (run, step) => run.waitFor('event', { step, timeoutMs: 20 }),
+  'a wait for several signals': async (run, step) =>
+    (await run.waitFor(['event', 'other'], { step, timeoutMs: 0 }))?.value,
+  'a race with a sleep': async (run, step) => {
+    const { value } = await run.race({
+      event: (own) => own.waitFor('event', { step }),
+      idle: (own) => own.sleep(`idle ${step}`, 20),
+    })
+    return value
+  },
+}
+
+async function drain(run: WorkflowRun, look: Look = LOOKS['an idle timeout'] as Look) {
+  const events = [await run.waitFor('event')]
+  for (;;) {
+    const event = await look(run, `event-${events.length}`)
+    if (event === undefined) return events
+    events.push(event)
+  }
+}
+
+export function endingPromises(): void {
+  it.each(Object.keys(LOOKS))('reach a run that has just found none with %s', async (kind) => {
+    const lastAnswers = new Map<string, Promise<boolean>>()
+    const name = uniqueName('digest')
+    const digest = async (run: WorkflowRun) => {
+      const events = await drain(run, LOOKS[kind])
+      // This stands for a sender whose signal comes at the worst moment.
+      if (!lastAnswers.has(run.id))
+        lastAnswers.set(run.id, worker.workflows.get(name, run.id).signal('event', 'last'))
+      return events
+    }
+    await define(digest, {}, name)
+    const rounds = Array.from({ length: 4 }, async (_, round) => {
+      const run = await sender.workflows.start(name, null)
+      const sent: unknown[] = []
+      while (sent.length < 4 * round + 1 && (await run.signal('event', sent.length)))
+        sent.push(sent.length)
+      const seen = (await run.result()) as unknown[]
+      if (await lastAnswers.get(run.id)) sent.push('last')
+      expect(seen.toSorted()).toEqual(sent.toSorted())
+      return seen.includes('last')
+    })
+    expect(await Promise.all(rounds)).toContain(true)
+  })
+
+  it.each(['cancelled', 'failed'])(
+    'are refused by a run that is %s, also after its retry',
+    async (end) => {
+      let isBroken = true
+      const { start } = await define(async (run) => {
+        await run.waitFor('go')
+        await run.step('work', () => isBroken && fail('broken'), { retries: 0 })
+        return (await run.waitFor('approval', { timeoutMs: 0 })) ?? 'none'
+      })
+      const run = await start(null)
+      await suspended(run)
+      await (end === 'failed' ? run.signal('go', null) : run.cancel())
+      await expect(run.result()).rejects.toThrow()
+      const approve = () => run.signal('approval', 'Ada', { id: 'one' })
+      expect([await approve(), await approve()]).toEqual([false, false])
+      isBroken = false
+      await run.retry()
+      await run.signal('go', null)
+      expect(await run.result()).toBe('none')
+    },
+  )
+
+  it('are marked in the details of a run that has not used them', async () => {
+    const { queue, start } = await define((run) => run.waitFor('go'))
+    const run = await start(null)
+    await run.signal('other', null)
+    await run.signal('go', null)
+    await run.result()
+    const { signals = [] } = (await sender.jobs.details(queue, run.id)) ?? {}
+    expect(signals.map(({ is_unused, name }) => [name, is_unused])).toEqual([
+      ['other', true],
+      ['go', undefined],
+    ])
+  })
+
+  it('start a run with startOrSignal, and a new one with new keys when that has ended', async () => {
+    const keys: string[] = []
+    const { name } = await define(async (run, input) => {
+      const events = [await run.waitFor('event', { timeoutMs: 0 }), await run.waitFor('end')]
+      await run.step('send', ({ idempotencyKey }) => keys.push(idempotencyKey))
+      return [input, ...events]
+    })
+    for (const round of [1, 2, 3]) {
+      const send = (signal: string) =>
+        sender.workflows.startOrSignal(name, `${signal} ${round}`, {
+          id: 'ada',
+          signal,
+          value: round,
+        })
+      const [first, second] = [await send('event'), await send('end')]
+      expect([first.id, first.isNew, second.isNew]).toEqual(['ada', true, false])
+      expect(await second.result()).toEqual([`event ${round}`, round, round])
+    }
+    expect(new Set(keys).size).toBe(3)
+  })
+
+  it('lose none of many startOrSignal calls, although each run ends with a step', async () => {
+    const sent: unknown[] = []
+    const { name } = await define(async (run) => {
+      const events = await drain(run, LOOKS['a wait without time'])
+      await run.step('send', () => sent.push(...events))
+    })
+    const values = Array.from({ length: 60 }, (_, at) => at)
+    const sendAll = async (client: typeof sender, own: number[]) => {
+      for (const value of own)
+        await client.workflows.startOrSignal(name, null, { id: 'ada', signal: 'event', value })
+    }
+    await Promise.all([sendAll(sender, values.slice(0, 30)), sendAll(worker, values.slice(30))])
+    await sender.workflows.get(name, 'ada').result()
+    expect(sent.toSorted((a, b) => Number(a) - Number(b))).toEqual(values)
+  })
+
+  it('begin a run again with the input of a startOrSignal that came during its last step', async () => {
+    const gate = Promise.withResolvers<void>()
+    const seen: unknown[] = []
+    const { name } = await define(async (run, input) => {
+      const event = await run.waitFor('event')
+      await run.step('last', () => seen.push([input, event]) && gate.promise)
+    })
+    const send = (value: string) =>
+      sender.workflows.startOrSignal(name, value, { id: 'ada', signal: 'event', value })
+    const run = await send('first')
+    await until(() => seen.length > 0)
+    expect((await send('second')).isNew).toBe(false)
+    gate.resolve()
+    await run.result()
+    expect(seen).toEqual([
+      ['first', 'first'],
+      ['second', 'second'],
+    ])
+  })
+
+  it('end a run of startOrSignal whose function takes no signal', async () => {
+    const { name } = await define(() => 'deaf')
+    const run = await sender.workflows.startOrSignal(name, null, { id: 'a', signal: 'x', value: 1 })
+    expect(await run.result()).toBe('deaf')
+  })
+
+  it('take a repeated startOrSignal once, even after the run has ended', async () => {
+    const { name } = await define((run) => run.waitFor('event'))
+    const send = (value: number) =>
+      sender.workflows.startOrSignal(name, null, {
+        id: 'ada',
+        signal: 'event',
+        value,
+        signalId: 'one',
+      })
+    expect(await (await send(1)).result()).toBe(1)
+    const again = await send(2)
+    expect([again.isNew, await again.result()]).toEqual([false, 1])
+  })
+
+  it('replace a cancelled run with startOrSignal only after its cleanup and its hook', async () => {
+    const events: unknown[] = []
+    const { name } = await define(
+      async (run) => {
+        await run.step('begin', () => events.push('begin'))
+        const event = await run.waitFor('event')
+        if (event === 'stay')
+          await run.waitFor('never').finally(async () => {
+            await run.sleep('clean', 150)
+            await run.step('cleaned', () => events.push('cleaned'))
+          })
+        return event
+      },
+      { cancellation: 'unwind', onCancelled: () => events.push('hook') },
+    )
+    const send = (value: string) =>
+      sender.workflows.startOrSignal(name, null, { id: 'ada', signal: 'event', value })
+    const run = await send('stay')
+    await until(() => events.length > 0)
+    await suspended(run)
+    await run.cancel()
+    expect(await (await send('next')).result()).toBe('next')
+    expect(events).toEqual(['begin', 'cleaned', 'hook', 'begin'])
+  })
+
+  it('put a run of startOrSignal at the end of its line, under the id of its user', async () => {
+    const order: string[] = []
+    const { name } = await define(
+      async (run) => {
+        await run.waitFor('go')
+        await run.step('done', () => order.push(run.user?.id ?? run.id))
+      },
+      { queue: { maxOpenPerKey: 1 } },
+    )
+    const start = (id: string) => sender.workflows.start(name, null, { id, fairKey: 'k' })
+    const [first, second] = [await start('first'), await start('second')]
+    const options = { id: 'chat', user: 'ada', fairKey: 'k', signal: 'go', value: null }
+    const third = await sender.workflows.startOrSignal(name, null, options)
+    await until(async () => (await sender.jobs.details(third.queue, third.id))?.slot_holders)
+    for (const run of [second, first]) await run.signal('go', null)
+    await third.result()
+    expect(order).toEqual(['first', 'second', 'ada'])
+  })
+
+  it('refuse a startOrSignal that cannot work', async () => {
+    const { name } = await define(() => null)
+    const send = (options: object, workflow = name) =>
+      sender.workflows.startOrSignal(workflow, null, { id: 'a', signal: 's', value: 1, ...options })
+    for (const wrong of [{ id: undefined }, { signal: undefined }, { transaction: {} }])
+      await expect(send(wrong)).rejects.toThrow(InvalidOptionError)
+    await expect(send({ id: 'a b' })).rejects.toThrow('job_id')
+    await expect(send({}, 'missing')).rejects.toThrow(WorkflowNotFoundError)
+  })
+}
