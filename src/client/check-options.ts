@@ -111,12 +111,13 @@ const SUBMIT = {
 } satisfies OptionRules<SubmitOptions>
 
 const EACH_RUN = {
+  user: is.text,
   priority: is.anything,
   delaySeconds: is.finiteSeconds,
   fairKey: is.text,
   headers: is.object,
 }
-const START = { id: is.text, user: is.text, ...EACH_RUN }
+const START = { id: is.text, ...EACH_RUN }
 
 const RULES = {
   connect: {

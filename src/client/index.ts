@@ -66,6 +66,7 @@ export {
   NoMajorityError,
   OutcomeUnknownError,
   RawJson,
+  type RestoredError,
   RpcError,
   SchemaError,
   type SchemaIssue,

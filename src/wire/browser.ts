@@ -163,8 +163,9 @@ export type {
 } from './systems/queue-operations.ts'
 export {
   creationRefusalOf,
+  DUPLICATE_TEXT,
+  idTakenText,
   type QueueRefusalCode,
-  queueRefusal,
   readQueueRefusal,
 } from './systems/queue-refusals.ts'
 export {
@@ -187,6 +188,7 @@ export {
   type StepLimit,
 } from './systems/step-limits.ts'
 export {
+  type RestoredError,
   restoredError,
   type StoredError,
   storedError,

@@ -40,6 +40,11 @@ export interface RpcErrorObject {
    * know this member ignore it.
    */
   readonly explanation?: unknown
+  /**
+   * What the function threw, as plain data without stack traces. It is set if the function did
+   * not choose this object itself, and its error has a code, a status, details or a cause.
+   */
+  readonly cause?: unknown
 }
 
 /**

@@ -77,7 +77,10 @@ export function jobErrorPromises(nodes: () => readonly [Node, Node]): void {
     }
     expect((await client.jobs.details(queue, job.id))?.error_details).toMatchObject(expected)
     expect((await failed.promise).error.cause).toMatchObject(expected)
-    expect(error).not.toHaveProperty('cause')
+    expect((error as Error).cause).toMatchObject({
+      ...expected,
+      stack: `TypeError: ${expected.message}`,
+    })
     const kwargs = { queue_name: queue, job_id: job.id, with_data: false }
     expect(JSON.stringify(await client.callWith({ kwargs }, 'queue_job_details'))).not.toContain(
       CAUSE,

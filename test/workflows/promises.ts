@@ -10,6 +10,7 @@ import {
   type WorkflowRun,
 } from '../../src/index.ts'
 import { endingPromises } from './ending-promises.ts'
+import { errorPromises } from './error-promises.ts'
 import {
   connectForEachTest,
   type Definition,
@@ -42,6 +43,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('retries', retryPromises)
   describe('deploys', deployPromises)
   describe('operations', operationPromises)
+  errorPromises(nodes)
   limitPromises()
   treePromises()
   slotPromises(nodes)
@@ -364,6 +366,19 @@ function handlePromises(): void {
     await sender.workflows.schedule(name, 'often', { cron: '* * * * * *', input: { n: 1 } })
     expect(await promise).toEqual({ n: 1 })
     expect(await sender.workflows.unschedule(name, 'often')).toBe(true)
+  })
+
+  it('give the runs of a schedule their user, and let each replace the one before', async () => {
+    const { promise, resolve } = Promise.withResolvers<unknown>()
+    const { name } = await define((run) => run.waitFor('never'), {
+      onCancelled: ({ user }) => resolve(user),
+    })
+    const options = { cron: '* * * * * *', user: 'ada', replaceKey: 'latest' }
+    await sender.workflows.schedule(name, 'often', options)
+    expect(await promise).toEqual({ id: 'ada' })
+    const long = { ...options, user: 'a'.repeat(100) }
+    await expect(sender.workflows.schedule(name, 'often', long)).rejects.toThrow('shorter user id')
+    await sender.workflows.unschedule(name, 'often')
   })
 }
 

@@ -74,3 +74,16 @@ it.each(['id', 'transaction', 'orderKey', 'payload'])('refuses the option %s', a
     `workflows.schedule has no option '${name}'`,
   )
 })
+
+it.each([
+  ['start', 'fifo', 1],
+  ['schedule', 'fifo', 1],
+  ['start', 'priority', 0],
+] as const)('a priority in %s on a %s queue causes %i warnings', async (way, queueType, count) => {
+  const { fabric, logged, node, schedule } = await startSync(() => {}, { queue: { queueType } })
+  for (const priority of [1, 2])
+    if (way === 'schedule') await schedule({ priority })
+    else await fabric.settle(node.workflows.start('sync', null, { priority }))
+  await fabric.advance(1_000)
+  expect(logged(/ignores the priority/)).toHaveLength(count)
+})

@@ -8,6 +8,7 @@ import type {
   JobPage,
   JobQuery,
   JobState,
+  RestoredError,
 } from '../../wire/browser.ts'
 import type { OutputEvent, OutputOptions } from '../output/output-api.ts'
 import type { JobError } from './job-errors.ts'
@@ -51,6 +52,8 @@ export interface JobDependency<Result = unknown> extends JobId {
   /** It is set only if the job has completed. */
   readonly result: Result | undefined
   readonly error: string | undefined
+  /** A copy of what the handler of a failed job threw in its last attempt. */
+  readonly cause?: RestoredError
 }
 
 /** A job that has failed for good or has expired, as a consumer's `onFailed` receives it. */
@@ -59,9 +62,7 @@ export interface FailedJob<T = unknown> extends JobId {
   /** It is 0 if the job never ran, for example because a dependency failed. */
   readonly attempts: number
   /**
-   * The error with which the job's `result()` rejects. Here its `cause` is a copy of what the
-   * handler threw in the last attempt, with the name, code, stack trace and causes but not the
-   * class.
+   * The error with which the job's `result()` rejects. Here its `cause` also has the stack traces.
    */
   readonly error: JobError
 }

@@ -15,6 +15,7 @@ import {
   ownerOfJob,
   parseJson,
   RawJson,
+  restoredError,
 } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
 import { AttemptOutput, type OutputChecks } from '../output/attempt-output.ts'
@@ -151,9 +152,17 @@ export class JobMessage<T> extends HandledMessage<T> {
     while (all.length < limit) {
       const page = await this.#link.readDependencies(offset + all.length)
       if (page.length === 0) break
-      for (const { error, job_id: id, queue_name: queue, result, state } of page) {
+      for (const {
+        error,
+        error_details: thrown,
+        job_id: id,
+        queue_name: queue,
+        result,
+        state,
+      } of page) {
         const value = state === 'completed' ? (result as R) : undefined
-        all.push({ queue, id, state, result: value, error: error ?? undefined })
+        const cause = thrown && { cause: restoredError(thrown) }
+        all.push({ queue, id, state, result: value, error: error ?? undefined, ...cause })
       }
     }
     return all.slice(0, limit)

@@ -4,7 +4,7 @@
  * connection then inserts that row. The SQL statements are fixed in this file, and the node
  * supplies only values.
  */
-import { InvalidOptionError, queueRefusal } from '../../wire/browser.ts'
+import { DUPLICATE_TEXT, InvalidOptionError, idTakenText } from '../../wire/browser.ts'
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
 
@@ -104,9 +104,8 @@ export async function sendInTransaction(
     queue,
     prepared,
   )) as Inserted
-  if (outcome === 'duplicate')
-    throw refusedSend(queueRefusal('duplicate_message').text, 'duplicate_message')
-  if (outcome === 'id_taken') throw refusedSend(queueRefusal(outcome, queue, id).text, outcome)
+  if (outcome === 'duplicate') throw refusedSend(DUPLICATE_TEXT, 'duplicate_message')
+  if (outcome === 'id_taken') throw refusedSend(idTakenText(queue, id), outcome)
   return id
 }
 

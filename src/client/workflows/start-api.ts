@@ -48,7 +48,7 @@ export interface WorkflowHandle<A = unknown, W = string>
 
 /** The options that a schedule shares with `start` apply to each of its runs. */
 export interface WorkflowScheduleOptions<Input = unknown>
-  extends Omit<StartOptions, 'id' | 'transaction' | 'user'> {
+  extends Omit<StartOptions, 'id' | 'transaction'> {
   readonly cron: string
   /** An IANA name, such as `Europe/Berlin`. Default UTC. */
   readonly timeZone?: string | undefined

@@ -2,14 +2,15 @@
 import { MpregError, restoredError, type StepRecord } from '../../wire/browser.ts'
 
 /**
- * A step has failed for good. Its `cause` has the name, message, code, stack trace and causes of
- * the step's last error. It is not the original object, because a replay must see the same as the
- * first run.
+ * A step has failed for good. Its `cause` has the name, message, code, status, details, stack
+ * trace and causes of the step's last error. It is not the original object, because a replay must
+ * see the same as the first run.
  */
 export class StepFailedError extends MpregError {
   override readonly name = 'StepFailedError'
   readonly code = 'step_failed'
   readonly step: string
+  /** Assign it to a `RestoredError` to read its `status` and `details`. */
   declare readonly cause: Error & { readonly code?: string }
 
   constructor(step: string, error: NonNullable<StepRecord['error']>) {

@@ -108,7 +108,7 @@ export class ClientWorkflows implements WorkflowClient {
   async schedule(name: string, schedule: string, options: WorkflowScheduleOptions) {
     checkName('the name of a schedule', schedule)
     checkOptions('workflows.schedule', options)
-    const { cron, input = null, timeZone = 'UTC', ...others } = options
+    const { cron, input = null, timeZone = 'UTC', user, ...others } = options
     const { checks } = this.#client
     const queue = await this.#queue(name)
     const ofRun = { ...others, headers: { ...others.headers, [JOB_HEADER]: '[]' }, [IS_RUN]: true }
@@ -118,7 +118,7 @@ export class ClientWorkflows implements WorkflowClient {
       cron,
       time_zone: timeZone,
       payload: checks ? await checks.stripMessage(queue, input) : input,
-      options: messageOptionsOf(ofRun),
+      options: { ...messageOptionsOf(ofRun), ...(user !== undefined && { user }) },
     }
     const answer = await this.#client.callWith({ kwargs }, 'queue_schedule')
     return { dueAt: (answer as { readonly due_at: number }).due_at }

@@ -8,7 +8,10 @@ import {
   RPC_CODES,
   RpcError,
   type RpcErrorObject,
+  type StoredError,
+  storedError,
 } from '../../wire/index.ts'
+import { ArgumentError } from '../functions/parameters.ts'
 
 /**
  * Converts a thrown value into an error object. An {@link RpcError}, or any value with a numeric
@@ -43,6 +46,35 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
     message: 'RPC execution failed',
     details: typeof stack === 'string' ? `${stack}\n${line}` : line,
     ...explanationOf(error),
+  }
+}
+
+/**
+ * Adds what the function threw, if a caller can decide by more than its name. A function that
+ * passes on the error of a call passes on its cause.
+ */
+export function withCause(object: RpcErrorObject, error: unknown): RpcErrorObject {
+  if (object.code !== RPC_CODES.executionFailed) return object
+  const stored = plainError(storedError(error))
+  const { message: _, name: __, ...facts } = stored
+  // The node's own refusals keep the form that all implementations share.
+  const isOwn = error instanceof MpregError || error instanceof ArgumentError
+  if (isOwn && stored.cause === undefined) return object
+  const cause = error instanceof RpcError ? stored.cause : stored
+  return Object.keys(facts).length === 0 ? object : { ...object, cause }
+}
+
+/** Clients take this as it is, which keeps the code for stored errors out of the lite client. */
+function plainError({
+  cause,
+  numericCode,
+  stack: _,
+  ...rest
+}: StoredError): Record<string, unknown> {
+  return {
+    ...rest,
+    ...(numericCode !== undefined && { code: numericCode }),
+    ...(cause !== undefined && { cause: plainError(cause) }),
   }
 }
 

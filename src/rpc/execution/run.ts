@@ -31,12 +31,13 @@ import {
 } from '../../wire/index.ts'
 import { type CalledFunction, Cancellation, RunningCall } from '../call.ts'
 import type { CommandTargets, RemoteFunction } from '../forwarding/command-targets.ts'
+import { knownUser } from '../forwarding/remote-caller.ts'
 import { bindArguments } from '../functions/parameters.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { watched } from '../spans.ts'
 import { isNotable, type NotableCall } from './call-examples.ts'
 import type { CallMeters } from './call-meters.ts'
-import { failureObject, invitesRepeat } from './failure-object.ts'
+import { failureObject, invitesRepeat, withCause } from './failure-object.ts'
 import { runHooked } from './middleware.ts'
 import type { Reporter } from './partial-results.ts'
 import type { RequestTimes } from './request-times.ts'
@@ -356,7 +357,13 @@ export abstract class Run {
     const { detailsWithStack } = this.host.options
     const error = ownFailure(thrown)
     const object = failureObject(error, detailsWithStack)
-    if (!this.#deniesHavingRun(object)) return this.failAs(readableThrown(error), object)
+    // A user's node may be of an earlier release, which would pass the cause on.
+    const hasCause = this.#commandsStarted > 0 && knownUser(this.source.caller) === undefined
+    if (!this.#deniesHavingRun(object))
+      return this.failAs(
+        readableThrown(error),
+        hasCause ? withCause(object, readableThrown(error)) : object,
+      )
     const nested = new NestedCallError({ message: messageWithCause(object) })
     this.failAs(nested, failureObject(nested, detailsWithStack))
   }

@@ -365,7 +365,12 @@ export function failureOf(
   const more =
     object === undefined
       ? {}
-      : { code: object.code, message: object.message, details: object.details ?? null }
+      : {
+          code: object.code,
+          message: object.message,
+          details: object.details ?? null,
+          ...(object.cause !== undefined && { cause: object.cause }),
+        }
   return { error: text, command, error_type: type, ...more }
 }
 

@@ -52,7 +52,7 @@ export interface Parameter {
 }
 
 /** Thrown if the arguments do not match the parameters or have the wrong type. */
-class ArgumentError extends Error {
+export class ArgumentError extends Error {
   override readonly name = 'TypeError'
   readonly code = 'invalid_arguments'
 }

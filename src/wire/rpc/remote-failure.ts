@@ -18,6 +18,7 @@ interface Failure {
   readonly code?: unknown
   readonly message?: unknown
   readonly details?: unknown
+  readonly cause?: unknown
 }
 
 /**
@@ -37,7 +38,7 @@ const CAUSE_CHARACTERS_MAX = 1_000
  */
 export function remoteFailure(value: unknown): RpcErrorObject | undefined {
   if (typeof value !== 'object' || value === null) return undefined
-  const { code, command, details, error, error_type, message } = value as Failure
+  const { code, command, details, error, error_type, message, cause } = value as Failure
   if (typeof error !== 'string') return undefined
   const isFabric =
     error.startsWith(FABRIC) && (typeof command === 'string' || error === 'fabric_rpc_failed')
@@ -52,7 +53,7 @@ export function remoteFailure(value: unknown): RpcErrorObject | undefined {
   ) {
     return { code: code as number, message, details }
   }
-  return { code: RPC_CODES.executionFailed, message: 'RPC execution failed', details: value }
+  return { code: RPC_CODES.executionFailed, message: 'RPC execution failed', details: value, cause }
 }
 
 /**
@@ -70,7 +71,7 @@ export function thrownClassOf(error: unknown): string | undefined {
  */
 export function messageWithCause({ code, details, explanation, message }: RpcErrorObject): string {
   const cause = GENERAL.has(code) ? causeIn(details) : ''
-  const text = cause.startsWith(message) || cause === '' ? cause || message : `${message}: ${cause}`
+  const text = !cause || cause.startsWith(message) ? cause || message : `${message}: ${cause}`
   const { summary } = (explanation ?? {}) as { readonly summary?: unknown }
   return code === RPC_CODES.commandNotFound && typeof summary === 'string'
     ? `${text}: ${cut(summary)}`
@@ -100,5 +101,7 @@ function cut(text: string): string {
 
 /** Converts an error response from another node into the error to throw locally. */
 export function answeredError(object: RpcErrorObject): RpcError {
-  return schemaErrorIn(object) ?? new RpcError(object, messageWithCause(object))
+  const error = schemaErrorIn(object) ?? new RpcError(object, messageWithCause(object))
+  if (object.cause) error.cause = object.cause
+  return error
 }

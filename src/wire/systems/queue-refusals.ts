@@ -3,11 +3,18 @@
  * this file turns a code into text. Released clients match some of the texts, so those must stay.
  */
 
+export const DUPLICATE_TEXT = 'Duplicate message within deduplication window'
+
+export function idTakenText(queue: string, id: string): string {
+  return `Queue ${queue} still has a message with the id ${id}: choose another messageId`
+}
+
+/** Clients use only the two texts above and {@link CODES}, so their bundle does without this. */
 const TEXTS = {
   queue_full: () => 'Queue at maximum capacity',
   key_full: (key: string, limit: number) =>
     `Queue at maximum capacity for fair_key ${JSON.stringify(key)}: max_size_per_key is ${limit}`,
-  duplicate_message: () => 'Duplicate message within deduplication window',
+  duplicate_message: () => DUPLICATE_TEXT,
   message_too_large: (bytesMax: number) =>
     `Message has more bytes than could leave its node again (${bytesMax})`,
   queue_not_fair: (queue: string) =>
@@ -16,8 +23,7 @@ const TEXTS = {
   queue_closed: () => 'Queue is closed',
   queue_not_found: (queue: string) => `Queue ${queue} does not exist`,
   id_being_stored: () => 'A message of this id is being stored; await that',
-  id_taken: (queue: string, id: string) =>
-    `Queue ${queue} still has a message with the id ${id}: choose another messageId`,
+  id_taken: idTakenText,
   node_stopping: () => 'the node is stopping',
   /** The storage reported an error. The message may have been stored in spite of it. */
   storage_failed: (error: string) => error,
@@ -29,6 +35,23 @@ const TEXTS = {
 }
 
 export type QueueRefusalCode = keyof typeof TEXTS
+
+const CODES: Record<QueueRefusalCode, true> = {
+  queue_full: true,
+  key_full: true,
+  duplicate_message: true,
+  message_too_large: true,
+  queue_not_fair: true,
+  queue_paused: true,
+  queue_closed: true,
+  queue_not_found: true,
+  id_being_stored: true,
+  id_taken: true,
+  node_stopping: true,
+  storage_failed: true,
+  outcome_unknown: true,
+  send_failed: true,
+}
 
 export interface QueueRefusal {
   readonly code: QueueRefusalCode
@@ -60,7 +83,7 @@ const RELEASED_TEXTS: readonly (readonly [RegExp, QueueRefusalCode])[] = [
  * derived from the text.
  */
 export function readQueueRefusal(text: string, code?: string | null): QueueRefusal {
-  if (typeof code === 'string' && Object.hasOwn(TEXTS, code))
+  if (typeof code === 'string' && Object.hasOwn(CODES, code))
     return { code: code as QueueRefusalCode, text }
   return { code: RELEASED_TEXTS.find(([form]) => form.test(text))?.[1] ?? 'send_failed', text }
 }

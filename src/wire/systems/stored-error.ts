@@ -40,15 +40,20 @@ const DETAILS_CHARACTERS_MAX = 2_000
 const NO_DETAILS = 'too large, or not JSON'
 /** The number of errors that are kept of a chain of causes, which may even be a circle. */
 const CHAIN_MAX = 5
+const SKIPPED_MAX = 20
 
 /**
  * Describes a thrown value and its causes in at most 28,000 characters. Never throws. The first
- * error of an `AggregateError` counts as its cause.
+ * error of an `AggregateError` counts as its cause. Of a longer chain, the last place goes to the
+ * innermost error.
  */
 export function storedError(thrown: unknown, chainMax: number = CHAIN_MAX): StoredError {
   const { message, name } = describeThrown(thrown)
   const stack = framesOf(memberOf(thrown, 'stack'), message)
-  const cause = memberOf(thrown, 'cause') ?? memberOf(memberOf(thrown, 'errors'), '0')
+  let cause = causeOf(thrown)
+  // Each child run wraps an error twice, and programs decide by the innermost one.
+  for (let left = chainMax === 2 ? SKIPPED_MAX : 0; left > 0; left--)
+    cause = causeOf(cause) ?? cause
   return {
     name: shortened(name, NAME_CHARACTERS_MAX),
     message: shortened(message, MESSAGE_CHARACTERS_MAX),
@@ -126,6 +131,10 @@ function factsOf(error: unknown): Facts {
 function wellFormed(facts: Facts): Facts {
   const escapes = /\\(?:(ud[89a-f]..)|.)/g
   return JSON.parse(JSON.stringify(facts).replace(escapes, (all, half) => (half ? '\ufffd' : all)))
+}
+
+function causeOf(error: unknown): unknown {
+  return memberOf(error, 'cause') ?? memberOf(memberOf(error, 'errors'), '0')
 }
 
 function stackOf({ message, name, stack }: StoredError): string {

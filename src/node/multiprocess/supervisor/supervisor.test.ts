@@ -236,15 +236,15 @@ describe('the supervisor', () => {
   it('grants each scheduled run to only one process', async () => {
     const { processes } = await stableMachine(2)
 
-    for (const dueMs of [1_000, 2_000])
+    for (const dueMs of [1_000, 2_000, 2_000, 1_000])
       for (const { events } of processes) events.message({ mpreg: 'claim', key: 'tick', dueMs })
 
     const answers = processes.map(({ got }) =>
       got.flatMap((message) => (message.mpreg === 'claimed' ? message.isGranted : [])),
     )
     expect(answers).toEqual([
-      [true, true],
-      [false, false],
+      [true, true, true, false],
+      [false, false, false, false],
     ])
   })
 })

@@ -67,7 +67,7 @@ export class Supervisor {
   readonly #children = new Set<ChildProcess>()
   readonly #ended: number[] = []
   /** The latest due time granted for each schedule, with the least recently granted first. */
-  readonly #claims = new Map<string, number>()
+  readonly #claims = new Map<string, { readonly dueMs: number; readonly number: number }>()
   readonly #outcome = Promise.withResolvers<void>()
   #state: 'starting' | 'running' | 'stopping' = 'starting'
   #lastId = 0
@@ -205,7 +205,10 @@ export class Supervisor {
         this.#publish()
         break
       case 'claim':
-        child.spawned.send({ mpreg: 'claimed', isGranted: this.#claim(message.key, message.dueMs) })
+        child.spawned.send({
+          mpreg: 'claimed',
+          isGranted: this.#claim(child, message.key, message.dueMs),
+        })
         break
       case 'failing':
         child.reason ||= message.reason
@@ -231,10 +234,13 @@ export class Supervisor {
     }
   }
 
-  #claim(key: string, dueMs: number): boolean {
-    if (dueMs <= (this.#claims.get(key) ?? 0)) return false
+  /** A process gets its tick again if it could not store it, and so does its successor. */
+  #claim({ number }: ChildProcess, key: string, dueMs: number): boolean {
+    const last = this.#claims.get(key)
+    if (last !== undefined && dueMs <= last.dueMs)
+      return dueMs === last.dueMs && number === last.number
     this.#claims.delete(key)
-    this.#claims.set(key, dueMs)
+    this.#claims.set(key, { dueMs, number })
     if (this.#claims.size > CLAIMS_MAX)
       this.#claims.delete(this.#claims.keys().next().value as string)
     return true

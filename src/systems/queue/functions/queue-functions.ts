@@ -42,7 +42,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
   const functions = [
     ...creationFunctions(access, deps, creation),
     ...sendFunctions(deps),
-    transactionFunction(access, deps.meters),
+    transactionFunction(access, deps.meters, jobs.priorities),
     noteFunction(access, deps.meters),
     ...consumerFunctions(access, deps),
     ...jobFunctions(access, jobs, deps),
@@ -51,7 +51,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     countFunction(access, deps),
     ...controlFunctions(access, queues),
     ...topicFunctions(access, deps),
-    ...scheduleFunctions(access, queues),
+    ...scheduleFunctions(access, queues, jobs.priorities),
     ...clusterFunctions(access, deps.anywhere),
     mergeFunction(access, deps.claims),
   ]

@@ -3,16 +3,24 @@
 import { encodeJson } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../front/and-then.ts'
+import type { IgnoredPriorities } from '../jobs/ignored-priority.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
+import { splitUser } from '../registry/scheduled-owner.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { operationAtQueue, parsed } from './queue-operation.ts'
 
-export function scheduleFunctions(access: QueueAccess, queues: QueueRegistry): SystemFunction[] {
+export function scheduleFunctions(
+  access: QueueAccess,
+  queues: QueueRegistry,
+  priorities: IgnoredPriorities,
+): SystemFunction[] {
   return [
     operationAtQueue(
       access,
       'queue_schedule',
       (queue, input) => {
+        const ofMessage = splitUser(parsed(input.options) ?? {})
+        priorities.check(queue, ofMessage.options)
         const scheduled = queues.schedule(queue.name, {
           name: input.schedule_name,
           topic: input.topic ?? queue.name,
@@ -20,7 +28,7 @@ export function scheduleFunctions(access: QueueAccess, queues: QueueRegistry): S
           cron: input.cron,
           time_zone: input.time_zone,
           delivery_guarantee: input.delivery_guarantee,
-          options: parsed(input.options) ?? {},
+          ...ofMessage,
         })
         return andThen(scheduled, (one) => ({ due_at: one?.due_at ?? null, ...access.here() }))
       },

@@ -8,12 +8,14 @@ import type { SystemFunction } from '../../contract/index.ts'
 import { checkMessageId } from '../front/config.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { rawOf } from '../front/raw-payload.ts'
+import type { IgnoredPriorities } from '../jobs/ignored-priority.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { operation, parsed } from './queue-operation.ts'
 
 export function transactionFunction(
   access: QueueAccess,
   meters: MessageMeters | undefined,
+  priorities: IgnoredPriorities,
 ): SystemFunction {
   return operation(
     'queue_prepare_send',
@@ -25,6 +27,7 @@ export function transactionFunction(
       return access.at(queueName, isLocal, call, kwargs, async (queue) => {
         const { shared } = queue
         if (shared === undefined) return { queue_id: null, row: null, error_message: null }
+        priorities.check(queue, options)
         const text = rawOf(payload)
         const checkedId = id === null ? undefined : checkMessageId(queueName, id)
         const ofKey = await shared.waitingOfKey(options)

@@ -4,7 +4,7 @@
  * in any of them, so all are asked, and a job is unknown only if all of them say so.
  */
 import { copiedText, type Env } from '../../../base/index.ts'
-import { type Call, ownCall } from '../../../rpc/index.ts'
+import { type Call, knownUser, ownCall } from '../../../rpc/index.ts'
 import {
   encodeJson,
   isOpenJob,
@@ -227,7 +227,11 @@ export class JobSearch {
   }
 
   async #ask(holder: Holder, call: Call, request: StatusRequest): Promise<JobReport[]> {
-    if ('queue' in holder) return this.#reports.status(holder.queue, request, call.signal)
+    if ('queue' in holder) {
+      // A user's node may be of an earlier release, which would pass the errors on.
+      const withErrors = knownUser(call.caller) === undefined
+      return this.#reports.status(holder.queue, { ...request, withErrors }, call.signal)
+    }
     const { bytesMax, ids, versions, waitMs } = request
     const kwargs = { job_ids: ids, wait_seconds: waitMs / 1000, versions, max_bytes: bytesMax }
     const asked = call.fun === STATUS ? call : this.#subcall(call, call.signal)

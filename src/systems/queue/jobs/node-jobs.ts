@@ -35,6 +35,7 @@ import { NodeOutputs } from '../output/node-outputs.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { cancelJob } from './cancel-job.ts'
+import { IgnoredPriorities } from './ignored-priority.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { JobHolds, type Waiter } from './job-holds.ts'
 import { parentsOf } from './job-inspection.ts'
@@ -85,6 +86,7 @@ export class NodeJobs {
   readonly #reports: JobReports
   readonly search: JobSearch
   readonly outputs: NodeOutputs
+  readonly priorities: IgnoredPriorities
   readonly #holds: JobHolds
   readonly #dependencies: JobDependencies
   readonly #slotKeepers = new Map<Queue, SlotKeeper>()
@@ -107,6 +109,7 @@ export class NodeJobs {
     this.#access = access
     this.#reports = new JobReports(env.timers, queues, access)
     this.search = new JobSearch(env, queues, access, this.#reports)
+    this.priorities = new IgnoredPriorities(env.log)
     this.outputs = new NodeOutputs(env, access)
     this.#holds = new JobHolds(env, {
       setHolds: (name, holds, change) =>
@@ -167,6 +170,7 @@ export class NodeJobs {
    * `StorageError`.
    */
   async submit(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
+    this.priorities.check(queue, job.options)
     if (job.id === null) return this.#submit(queue, call, job)
     // Two submissions of one id may both find it unknown. The queue takes the first.
     const key = `${queue.name}\n${job.id}`

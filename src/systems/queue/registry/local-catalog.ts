@@ -197,12 +197,12 @@ export class LocalCatalog implements QueueCatalog {
    * message.
    */
   #sendInGroup(
-    ...[name, schedule, options, nextMs]: Parameters<SchedulesDeps['send']>
+    ...[name, schedule, options, nextMs, id]: Parameters<SchedulesDeps['send']>
   ): QueueSendResult | Promise<QueueSendResult> {
     const coordination = this.#deps.arbiter?.coordination()
     const { delivery_guarantee: guarantee, payload, topic } = schedule
     const enqueue = () =>
-      this.open.send(name, { topic, payload: new RawJson(payload), guarantee, options })
+      this.open.send(name, { topic, payload: new RawJson(payload), guarantee, options, id })
     if (coordination === undefined) return enqueue()
     const { env } = this.#deps
     const isClosed = () => this.open.isClosed

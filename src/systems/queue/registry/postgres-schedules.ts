@@ -15,7 +15,7 @@ import type { SharedQueue } from '../engines/postgres/postgres-queue.ts'
 import { checkGuarantee, defaultOptions, sendOptions } from '../front/config.ts'
 import { checkFairKey } from '../front/key-options.ts'
 import { sendResult } from '../front/send-result.ts'
-import { digestOf } from './publication-key.ts'
+import { joinUser, splitUser, tickId } from './scheduled-owner.ts'
 import {
   endsTick,
   hasSameTimes,
@@ -74,7 +74,7 @@ export class SharedSchedules {
     await this.#deps.store().schedule(queue.number, {
       name: init.name,
       dueMs: Math.round(dueMs),
-      body: JSON.stringify(added),
+      body: JSON.stringify({ ...added, options: joinUser(added), user: undefined }),
       keepsDue: hasSameTimes(added, before),
     })
     return true
@@ -94,7 +94,10 @@ export class SharedSchedules {
     this.#schedules.removeAll(name)
     this.#schedules.restore(
       name,
-      known.map(({ body, dueMs }) => ({ ...(JSON.parse(body) as ScheduleInit), dueMs })),
+      known.map(({ body, dueMs }) => {
+        const init = JSON.parse(body) as ScheduleInit
+        return { ...init, ...splitUser(init.options), dueMs }
+      }),
     )
   }
 
@@ -117,7 +120,7 @@ export class SharedSchedules {
   ): Promise<QueueSendResult> {
     const { clock } = this.#deps.env
     const { delivery_guarantee: guarantee, dueMs, payload, topic } = schedule
-    const id = digestOf([name, schedule.name, dueMs])
+    const id = tickId(schedule, [name, schedule.name, dueMs])
     const store = this.#deps.store()
     const queue = this.#deps.queues.get(name)
     if (queue === undefined) return sendResult(clock, id, queueRefusal('queue_not_found', name))

@@ -24,9 +24,10 @@ import {
   QueueScheduleError,
   withRangedSteps,
 } from './cron-times.ts'
+import { type OwnedOptions, tickId } from './scheduled-owner.ts'
 
 /** A recurring message. */
-export interface ScheduleInit {
+export interface ScheduleInit extends OwnedOptions {
   readonly name: string
   /**
    * A cron expression: minute, hour, day of the month, month and day of the week. With six fields,
@@ -39,7 +40,6 @@ export interface ScheduleInit {
   /** The payload, as JSON text. */
   readonly payload: string
   readonly delivery_guarantee: QueueMessageGuarantee
-  readonly options: QueueSendOptions
 }
 
 /** A schedule in its stored form. */
@@ -55,12 +55,14 @@ export interface SchedulesDeps {
    * @param options The schedule's options, plus headers that identify the schedule and the due
    *   time.
    * @param nextMs When the next message is due, or undefined if there is none.
+   * @param id An id for the message, which is the same in each attempt of this process.
    */
   send(
     queue: string,
     schedule: StoredSchedule,
     options: QueueSendOptions,
     nextMs: number | undefined,
+    id: string,
   ): QueueSendResult | Promise<QueueSendResult>
   /** Stores the schedules of a queue. */
   store(queue: string, schedules: readonly StoredSchedule[]): void
@@ -111,6 +113,7 @@ export class Schedules {
    * attempt has the function that ends that wait.
    */
   readonly #busy = new Map<string, Cancel | undefined>()
+  readonly #ids = new WeakMap<StoredSchedule, string>()
   /** The ticks whose failure has been logged. */
   readonly #failed = new WeakSet<StoredSchedule>()
   /** The abbreviated time zones that have been logged. */
@@ -282,9 +285,12 @@ export class Schedules {
     const headers = { ...options.headers, schedule: name, due_at: new Date(dueMs).toISOString() }
     const done = (result: QueueSendResult): void => this.#sent(queue, schedule, nextMs, result)
     const failed = (error: unknown): void => done(sendResult(clock, '', errorLine(error)))
+    // A due time can recur after the clock was set back, and then needs another id.
+    const id = this.#ids.get(schedule) ?? tickId(schedule, [queue, name, dueMs, clock.monotonic()])
+    this.#ids.set(schedule, id)
     this.#busy.set(keyOf(queue, name), undefined)
     try {
-      const result = this.#deps.send(queue, schedule, { ...options, headers }, nextMs)
+      const result = this.#deps.send(queue, schedule, { ...options, headers }, nextMs, id)
       if (!isThenable(result)) return done(result)
       void (result as Promise<QueueSendResult>).then(done, failed).then(() => this.#setTimer())
     } catch (error) {

@@ -15,7 +15,7 @@ import type { JobHold, JobMessage } from './job-store.ts'
 
 /**
  * A dependency's outcome is stored as its result or, if it has none, as this marker followed by
- * `[state, error]`.
+ * `[state, error, error_details]`. Earlier releases neither write nor read the third member.
  */
 const FAILURE_MARK = '!'
 
@@ -34,17 +34,17 @@ export function placeOf(name: string): number {
   return Number(name.slice(JOB_PARTS.dependency.length))
 }
 
-export function outcomeText(
-  outcome: Pick<DependencyOutcome, 'error' | 'result' | 'state'>,
-): string {
-  return outcome.result?.text ?? FAILURE_MARK + JSON.stringify([outcome.state, outcome.error])
+type Outcome = Omit<DependencyOutcome, keyof JobReference>
+
+export function outcomeText({ error, error_details: thrown, result, state }: Outcome): string {
+  return result?.text ?? FAILURE_MARK + JSON.stringify([state, error, ...(thrown ? [thrown] : [])])
 }
 
-export function outcomeIn(text: string): Pick<DependencyOutcome, 'error' | 'result' | 'state'> {
+export function outcomeIn(text: string): Outcome {
   if (!text.startsWith(FAILURE_MARK))
     return { state: 'completed', result: new RawJson(text), error: null }
-  const [state, error] = JSON.parse(text.slice(FAILURE_MARK.length))
-  return { state, result: null, error }
+  const [state, error, thrown] = JSON.parse(text.slice(FAILURE_MARK.length))
+  return { state, result: null, error, ...(thrown && { error_details: thrown }) }
 }
 
 export function parentPart(parent: JobReference): JobPart {
