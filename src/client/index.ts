@@ -173,7 +173,6 @@ export type {
   WorkflowClient,
   WorkflowHandle,
   WorkflowScheduleOptions,
-  Workflows,
 } from './workflows/start-api.ts'
 export type {
   ChildOptions,
@@ -186,6 +185,7 @@ export type {
   WorkflowOptions,
   WorkflowRun,
   WorkflowWorker,
+  Workflows,
 } from './workflows/workflow-api.ts'
 export {
   CancelledError,

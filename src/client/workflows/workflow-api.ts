@@ -31,6 +31,8 @@ import type { JobError } from '../queue/job-errors.ts'
 import type { QueueOptions } from '../queue/management-api.ts'
 import type { StartOptions, WorkflowClient } from './start-api.ts'
 
+export type { Workflows } from './start-api.ts'
+
 export interface StepOptions {
   /**
    * How often the step is tried again after it has thrown. Default 3. An error with `Retry-After`

@@ -24,7 +24,8 @@ import type {
   WorkflowScheduleOptions,
 } from './start-api.ts'
 import { Trials } from './trials.ts'
-import { type Definition, Worker, type WorkerClient } from './worker.ts'
+import type { Definition } from './run-driver.ts'
+import { Worker, type WorkerClient } from './worker.ts'
 import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
 import { WorkflowNotFoundError } from './workflow-errors.ts'
 

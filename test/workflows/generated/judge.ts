@@ -81,7 +81,7 @@ export class Judge {
   /** @throws {Violation} If the run has not ended as the interpreter does. */
   checkEnding(): void {
     const { seen, status, unwinds } = this.#evidence
-    const { ending, isCancelled, unhandled } = this.#model
+    const { ending, isCancelled } = this.#model
     const isCutShort = status.state === 'cancelled' && !isCancelled
     const isAsked = seen.isCancelAsked && seen.retriedMs === undefined
     if (isCutShort && !isAsked) throw new Violation('wrong ending', 'it was cancelled')
@@ -93,8 +93,7 @@ export class Judge {
         'wrong ending',
         `it is ${status.state} (${status.error}), with open steps ${this.openSteps}`,
       )
-    const error =
-      ('error' in ending && ending.error !== 'cancelled' ? ending.error : undefined) ?? unhandled
+    const error = 'error' in ending && ending.error !== 'cancelled' ? ending.error : undefined
     const value = 'value' in ending ? ending.value : undefined
     const state = error !== undefined ? 'failed' : isCancelled ? 'cancelled' : 'completed'
     const expected = state === 'cancelled' ? [state] : [state, error ?? value]
