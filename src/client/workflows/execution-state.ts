@@ -15,7 +15,9 @@ import type { Misfit } from './history-fit.ts'
 /** How a run ends. */
 export type RunEnd = Ending | { readonly cancelled: string }
 
-/** The run is for another worker, because the code of this one does not fit, or because it stops. */
+/**
+ * The run is for another worker, because the code of this one does not fit, or because it stops.
+ */
 export interface HandBack {
   readonly handBack: Misfit | 'stopping'
 }

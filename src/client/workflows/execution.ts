@@ -581,7 +581,10 @@ export class Execution implements StepHost {
     this.#idling.noteActivity()
   }
 
-  /** Nothing begins after the run has ended. The work of a step, and code in another closed branch, get an error. */
+  /**
+   * Nothing begins after the run has ended. The work of a step, and code in another closed branch,
+   * get an error.
+   */
   #refused({ cancellation, isClosed }: Branch): Promise<never> {
     const { promise, reject } = Promise.withResolvers<never>()
     promise.catch(() => {})

@@ -6,7 +6,9 @@ import type { HandBack } from './execution-state.ts'
 import type { RunDeps } from './open-step.ts'
 import type { RunStore } from './run-store.ts'
 
-/** Any worker may get the run next, so it comes back often while both versions are likely to run. */
+/**
+ * Any worker may get the run next, so it comes back often while both versions are likely to run.
+ */
 const PAUSE_SECONDS = { min: 0.05, max: 30 }
 /** The pause is this share of the time for which the run has been waiting. */
 const PAUSE_SHARE = 0.25

@@ -3,8 +3,8 @@
  *
  * A change is *foreign* if the run has a note of it and this worker's code has never asked for it.
  * That code is either older than the change, or so new that the call has been removed. Only the
- * steps tell the two apart: only code that is on the run's side of the change comes to all that were
- * stored after the note. Until one of them differs, both may go on. They mark their steps as
+ * steps tell the two apart: only code that is on the run's side of the change comes to all that
+ * were stored after the note. Until one of them differs, both may go on. They mark their steps as
  * `unasked`, because they may thereby take the run to the other side. See patch-answers.ts.
  *
  * Compare `patched` and `deprecatePatch` of Temporal, which needs one more deploy instead.

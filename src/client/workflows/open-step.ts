@@ -79,7 +79,7 @@ export type StepWait = Pick<RunWait, 'kind' | 'names'>
 
 export const NEVER = Number.POSITIVE_INFINITY
 
-export const ABORT_GRACE_MS = 3_000
+const ABORT_GRACE_MS = 3_000
 
 /** The attempt whose work has begun a step. See outer-attempt.ts. */
 interface Outer {

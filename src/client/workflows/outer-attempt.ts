@@ -1,6 +1,6 @@
 /**
- * An attempt of a step, as the steps see it that its work begins. Such *inner* steps are stored like
- * any other, so a later attempt of the outer step gets their outcomes as a replay would.
+ * An attempt of a step, as the steps see it that its work begins. Such *inner* steps are stored
+ * like any other, so a later attempt of the outer step gets their outcomes as a replay would.
  */
 import { currentOwner, type RejectionOwner } from '../../base/index.ts'
 import type { OpenStep, StepHost } from './open-step.ts'
@@ -49,7 +49,8 @@ export class OuterAttempt implements RejectionOwner {
 
   /**
    * Begins an inner step or group, unless the attempt has been aborted. The promise rejects as soon
-   * as it is, because an execution that has halted settles nothing, and the work must be able to end.
+   * as it is, because an execution that has halted settles nothing, and the work must be able to
+   * end.
    */
   guard(begin: () => Promise<unknown>): Promise<unknown> {
     const { signal } = this.running

@@ -4,7 +4,8 @@
  * A worker without the call may be older than the change or newer than its removal, and leaves no
  * note of the side that it takes. So an answer is *open* if it is only inferred from the run having
  * passed the place, or if such a worker has added steps since it was noted. If the stored steps do
- * not fit an open answer, the worker replays the run with the opposite one, which it notes if it fits.
+ * not fit an open answer, the worker replays the run with the opposite one, which it notes if it
+ * fits.
  */
 import { noteName } from './history.ts'
 import type { RunStore } from './run-store.ts'

@@ -204,8 +204,8 @@ export class Run {
   #withDefaults(given: StepOptions): StepOptions {
     const options = { ...this.#execution.deps.defaults, ...defined(given) }
     const { concurrency, perSecond } = options.limit ?? {}
-    // A default limit without numbers can only pause, and a cleanup must not wait for a provider that
-    // it may not even call. If it does call it, it is told to wait by itself.
+    // A default limit without numbers can only pause, and a cleanup must not wait for a provider
+    // that it may not even call. If it does call it, it is told to wait by itself.
     const skipsLimit =
       this.#branch.isCleaningUp && (given.limit ?? concurrency ?? perSecond) === undefined
     return skipsLimit ? { ...options, limit: undefined } : options

@@ -148,7 +148,9 @@ export interface StepRecord {
   readonly is_inserted?: true | undefined
   /** Set with the state `waiting` if the record only says that the first attempt may have begun. */
   readonly is_begun?: true | undefined
-  /** The changes that the run had taken, and for which the code that began this step did not ask. */
+  /**
+   * The changes that the run had taken, and for which the code that began this step did not ask.
+   */
   readonly unasked?: readonly string[] | undefined
   /** The name of the step whose work has begun this step, or has asked for this change. */
   readonly inside?: string | undefined
