@@ -184,8 +184,8 @@ export type {
   WaitOptions,
   WorkflowOptions,
   WorkflowRun,
-  WorkflowWorker,
   Workflows,
+  WorkflowWorker,
 } from './workflows/workflow-api.ts'
 export {
   CancelledError,

@@ -58,8 +58,13 @@ describe('the browser bundle', () => {
     'has no Node.js dependencies, includes no validators, and is small: %s',
     async (what, limits) => {
       const chunks = await bundle(limits.names)
-      const imported = chunks.flatMap(({ dynamicImports, imports }) => [...imports, ...dynamicImports])
-      expect(imported.filter((name) => !chunks.some(({ fileName }) => fileName === name))).toEqual([])
+      const imported = chunks.flatMap(({ dynamicImports, imports }) => [
+        ...imports,
+        ...dynamicImports,
+      ])
+      expect(imported.filter((name) => !chunks.some(({ fileName }) => fileName === name))).toEqual(
+        [],
+      )
       expect(chunks.flatMap(({ code }) => code.match(/node:\w+|require\(/g) ?? [])).toEqual([])
       const ids = chunks.flatMap(({ moduleIds }) => moduleIds).filter((id) => id !== 'entry')
       const files = ids.map((id) => path.relative(root, id))
@@ -67,7 +72,11 @@ describe('the browser bundle', () => {
       expect(files.filter((file) => !file.startsWith(`src${path.sep}`))).toEqual([])
       const later = chunks.filter(({ isDynamicEntry }) => isDynamicEntry)
       expect(later.map(({ name }) => name)).toEqual(['run-driver'])
-      expectSize(what, chunks.filter((chunk) => !later.includes(chunk)), limits)
+      expectSize(
+        what,
+        chunks.filter((chunk) => !later.includes(chunk)),
+        limits,
+      )
       expectSize('for workers', later, DRIVER_LIMITS)
     },
   )

@@ -9,7 +9,7 @@ import { simulated } from './generated/worlds.ts'
 
 describe('generated programs', () => {
   it('end as the interpreter does', async () => {
-    for (let seed = 1; seed <= 6; seed++) await checkSeed(simulated, seed)
+    for (let seed = 1; seed <= 8; seed++) await checkSeed(simulated, seed)
   })
 
   it('shrink to a small program that is printed as TypeScript', () => {

@@ -23,7 +23,8 @@ import type { Trials } from './trials.ts'
 import type { WorkflowOptions } from './workflow-api.ts'
 import { WorkflowCrashError, WorkflowDefinitionError } from './workflow-errors.ts'
 
-export interface DriverDeps extends Pick<RunDeps, 'adviseOnce' | 'client' | 'env' | 'report' | 'workflow'> {
+export interface DriverDeps
+  extends Pick<RunDeps, 'adviseOnce' | 'client' | 'env' | 'report' | 'workflow'> {
   readonly trials: Trials
 }
 

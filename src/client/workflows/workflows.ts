@@ -16,6 +16,7 @@ import { FIRST_SIGNAL, MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
 import type { QueueManagement } from '../queue/management-api.ts'
 import { IS_RUN, messageOptionsOf } from '../queue/queue-sender.ts'
 import { insertPrepared, withPinnedTransaction } from '../queue/transactional-send.ts'
+import type { Definition } from './run-driver.ts'
 import type {
   StartOptions,
   StartOrSignalOptions,
@@ -24,7 +25,6 @@ import type {
   WorkflowScheduleOptions,
 } from './start-api.ts'
 import { Trials } from './trials.ts'
-import type { Definition } from './run-driver.ts'
 import { Worker, type WorkerClient } from './worker.ts'
 import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
 import { WorkflowNotFoundError } from './workflow-errors.ts'

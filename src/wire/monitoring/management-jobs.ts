@@ -113,7 +113,7 @@ export const jobDetail = record({
   /** For a run of a workflow, the latest of its `step_count` steps, and its latest signals. */
   steps: list(runStep),
   step_count: count,
-  signals: list(record({ name: text, at: time })),
+  signals: list(record({ name: text, at: time, is_unused: optional(flag) })),
   /** The releases of the workers that have stored steps of the run, the earliest first. */
   releases: optional(list(text)),
   /** When the run was last asked to clean up and end. */

@@ -5,7 +5,7 @@
  *   node test/workflows/generated/explore.ts --seeds 1-200 [OPTIONS]
  *
  *   --features A,B   Each case has exactly these features of features.ts, or `none`.
- *   --mix A,B        These features, or `all`, take turns as they do in the tests.
+ *   --mix A,B        These features take turns as they do in the tests.
  *   --storage NAME   The cases run in real time, on `sqlite` or `postgres`.
  *   --released       The programs keep to the steps of release 0.4.0.
  *   --rule TEXT      Only the first violation of this rule is shrunk, and not that of each rule.
@@ -13,7 +13,7 @@
  */
 import { parseArgs } from 'node:util'
 import { type Case, generateCase, printCase, smallerCases } from './cases.ts'
-import { FEATURES, type Feature, featuresOf, TESTED_FEATURES } from './features.ts'
+import { FEATURES, type Feature, featuresOf } from './features.ts'
 import { runCase } from './trial.ts'
 import type { Violation } from './violation.ts'
 import { inPostgres, inSqlite, type OpenWorld, simulated } from './worlds.ts'
@@ -82,9 +82,8 @@ if (import.meta.main) {
     },
   })
   const [from = 1, to = from] = values.seeds.split('-').map(Number)
-  const tested = values.released ? [] : TESTED_FEATURES
-  const mix =
-    values.mix === undefined ? tested : parseFeatures(values.mix.replace(/^all$/, FEATURES.join()))
+  const all = values.released ? [] : FEATURES
+  const mix = values.mix === undefined ? all : parseFeatures(values.mix)
   const exact = values.features === undefined ? undefined : parseFeatures(values.features)
   await using storage = await openStorage(values.storage)
   const counts = new Map<string, number>()

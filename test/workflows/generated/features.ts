@@ -20,14 +20,11 @@ export const FEATURES = [
 
 export type Feature = (typeof FEATURES)[number]
 
-/** The features that the tests use. */
-export const TESTED_FEATURES: readonly Feature[] = ['removal']
-
 /** A case has one history of deploys, so these exclude each other. */
 export const DEPLOYS: readonly Feature[] = ['versions', 'removal', 'rolling-removal']
 
 /** The features take turns with the plain grammar, and some seeds combine several of them. */
-export function featuresOf(seed: number, among: readonly Feature[] = TESTED_FEATURES): Feature[] {
+export function featuresOf(seed: number, among: readonly Feature[] = FEATURES): Feature[] {
   const random = createSeededRandom(seed + 1_000_000, () => 0)
   const first = among[seed % (among.length + 1)]
   if (first === undefined) return []

@@ -56,7 +56,6 @@ export class Interpreter {
   readonly #root = this.#branch(undefined)
   /** The races and shields that have not settled. Each returns true when it settles. */
   readonly #groups = new Map<Branch, () => boolean>()
-  readonly #unhandled = new Map<unknown, Error>()
 
   constructor(program: Part, { generation, isPatched, unwinds }: Setting) {
     this.#unwinds = unwinds
@@ -67,17 +66,12 @@ export class Interpreter {
       generation,
       next: '',
       work: taskOf,
-      started: this.#started,
+      started,
     }
     compile(program)(this.#run(this.#root), library).then(
       (value) => this.#end({ value }),
       (error: Error) => this.#end({ error: error.message }),
     )
-  }
-
-  /** The error of a branch that has failed and was never awaited. */
-  get unhandled(): string | undefined {
-    return [...this.#unhandled.values()].find((error) => error !== CANCELLED)?.message
   }
 
   /** Resolves when the function has nothing left to do. */
@@ -232,20 +226,12 @@ export class Interpreter {
       }
     })
   }
+}
 
-  readonly #started = (promise: Promise<unknown>): unknown => {
-    let isAwaited = false
-    const isStep = [...this.open.values()].some(({ settled }) => settled.promise === promise)
-    promise.catch((error: Error) => isAwaited || isStep || this.#unhandled.set(promise, error))
-    return {
-      // biome-ignore lint/suspicious/noThenProperty: it notes that the promise is awaited
-      then: (...callbacks: Parameters<Promise<unknown>['then']>) => {
-        isAwaited = true
-        this.#unhandled.delete(promise)
-        return promise.then(...callbacks)
-      },
-    }
-  }
+/** The trial listens for unhandled rejections, so one that is never awaited fails no run. */
+function started(promise: Promise<unknown>): unknown {
+  promise.catch(() => {})
+  return promise
 }
 
 function taskOf(work: Work, _?: unknown, inside?: Inside): Task {

@@ -55,10 +55,11 @@ export function slotViolations(observations: Observations, limit: number): Viola
       (other) => other.line === line && other.fromMs <= fromMs && fromMs < other.untilMs,
     )
     const count = (some: readonly Shift[]) => new Set(some.map((one) => one.id)).size
-    if (count(now) <= limit) continue
+    // A parent that has lent its slot may run its other steps meanwhile, as in `Promise.all`.
     const youngest = now.filter(({ path }) => !now.some((one) => one.path.startsWith(`${path}.`)))
-    const rule = count(youngest) > limit ? 'above the limit' : 'above the limit with an ancestor'
-    add(id, rule, `the runs ${[...new Set(now.map(({ path }) => path))]} work at once in ${line}`)
+    const paths = [...new Set(now.map(({ path }) => path))]
+    if (count(youngest) > limit)
+      add(id, 'above the limit', `the runs ${paths} work at once in ${line}`)
   }
   // With more slots, a run may have got one earlier than another, and still reach a worker later.
   if (limit === 1)

@@ -289,8 +289,7 @@ class Trial {
     const { generation } = records[0] ?? {}
     return {
       generation: generation ?? 0,
-      // A worker ignores the records of other generations too.
-      records: records.filter((record) => record.generation === generation),
+      records,
       signals: page.signals.map((text) => JSON.parse(text)),
     }
   }

@@ -146,7 +146,10 @@ export function fitting(reports: JobReport[], bytesMax: number): JobReport[] {
   return end === -1 ? reports : reports.slice(0, Math.max(1, end))
 }
 
-async function withErrorDetails(store: JobStore, given: readonly JobReport[]): Promise<JobReport[]> {
+async function withErrorDetails(
+  store: JobStore,
+  given: readonly JobReport[],
+): Promise<JobReport[]> {
   const reports = [...given]
   const failed = given.entries().filter(([, { state }]) => state === 'failed')
   const read = async (): Promise<void> => {
