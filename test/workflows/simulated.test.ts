@@ -163,6 +163,47 @@ describe('a merge of two queues of a workflow', () => {
   })
 })
 
+describe('a run that was interrupted inside a step', () => {
+  it.each([
+    ['in memory', {}],
+    ['with storage', STORED],
+  ])('keeps the old path of a change after a merge, %s', async (_, settings) => {
+    const { fabric, node, start } = await setUp(
+      { ...settings, gossipInterval: 0.5, enableDefaultQueue: true },
+      2,
+    )
+    fabric.partition([0], [1])
+    await fabric.until(() => [0, 1].every((at) => fabric.node(at).listPeers().length === 0), 60_000)
+    for (const index of [0, 1]) {
+      await fabric.call(index, 'queue_create', 'workflow.order')
+      await fabric.advance(1_000)
+    }
+    const run = await start('order', null, 1)
+    // This stands for a worker that takes the run, and dies inside its first step.
+    await fabric.call(1, 'queue_receive', run.queue)
+    fabric.heal()
+    expect(await fabric.until(() => fabric.node(1).queues?.list().length === 0, 600_000)).toBe(true)
+    node.workflow('order', (own) => own.patched('new provider'))
+    expect(await fabric.settle(run.result())).toBe(false)
+  })
+})
+
+describe('a run that ends with a signal that it has not used', () => {
+  it('is named in a warning', async () => {
+    const { fabric, node, start, warnings } = await setUp(STORED)
+    node.workflow('order', (run) => run.waitFor('paid'))
+    const reports = () => warnings().filter((line) => line.includes('without using'))
+    for (const signals of [['paid'], ['address', 'paid']]) {
+      expect(reports()).toEqual([])
+      const run = await start('order')
+      for (const name of signals) await fabric.settle(run.signal(name, null))
+      await fabric.settle(run.result())
+      await fabric.advance(1_000)
+    }
+    expect(reports()).toEqual([expect.stringContaining('without using 1 of its signals ("address")')])
+  })
+})
+
 describe('a merge that waits for a running step', () => {
   /** The younger queue is on node 1, and one of its runs is in a step until `endStep` is called. */
   async function beginMerge(define: (run: WorkflowRun) => unknown) {

@@ -2,9 +2,10 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, it } from 'vitest'
-import type { Node, SettingsInput } from '../../src/index.ts'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { connect, type Node, type SettingsInput } from '../../src/index.ts'
 import { startPair, stopAll } from '../queue/job-nodes.ts'
+import { startQueueNode } from '../queue/start-queue-node.ts'
 import { inSqlite } from './generated/worlds.ts'
 import { workflowPromises } from './promises.ts'
 import { checkSlots } from './slots/compare.ts'
@@ -25,4 +26,26 @@ describe('workflows in SQLite', () => {
   workflowPromises(() => nodes)
 
   it('give slots as the model does', () => checkSlots(inSqlite, 2))
+
+  it('stay with the worker that is in a step while their node restarts', async () => {
+    let node = await startQueueNode('Cy', stored('restarted'))
+    onTestFinished(() => node.stop())
+    const port = Number(new URL(node.url).port)
+    const client = await connect(node.url)
+    const gate = Promise.withResolvers<string>()
+    let attempts = 0
+    client.workflow('long', (run, isLong: boolean) =>
+      isLong ? run.step('work', () => ++attempts && gate.promise) : 'short',
+    )
+    const run = await client.workflows.start('long', true)
+    await vi.waitUntil(() => attempts > 0, { timeout: 20_000 })
+    await node.stop()
+    node = await startQueueNode('Cy', { ...stored('restarted'), port })
+    // A second delivery of the long run would come before this one.
+    await (await node.workflows.start('long', false)).result()
+    gate.resolve('done')
+    expect([await run.result(), attempts]).toEqual(['done', 1])
+    expect((await client.jobs.details(run.queue, run.id))?.attempts).toBe(1)
+    await client.close()
+  })
 })

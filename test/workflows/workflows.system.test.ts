@@ -135,6 +135,28 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
     expect(await inner.result()).toBe('inside')
   })
 
+  it('do not end over the signal of an open transaction if they drain their signals', async () => {
+    const [ada] = nodes
+    const transaction = await openDatabase()
+    let returns = 0
+    await using _ = ada.workflow('drain', async (run) => {
+      await run.waitFor('go')
+      const event = await run.waitFor('event', { timeoutMs: 0 })
+      returns++
+      return event ?? 'none'
+    })
+    for (const end of ['ROLLBACK', 'COMMIT']) {
+      const run = await ada.workflows.start('drain', null)
+      await transaction.query('BEGIN')
+      expect(await run.signal('event', 'late', { transaction })).toBe(true)
+      const before = returns
+      await run.signal('go', null)
+      await vi.waitUntil(() => returns > before, { timeout: 20_000 })
+      await transaction.query(end)
+      expect(await run.result()).toBe(end === 'COMMIT' ? 'late' : 'none')
+    }
+  })
+
   it('do not count a suspension as time in the backlog', async () => {
     const [ada] = nodes
     const worker = ada.workflow('patient', (run) => run.waitFor('go'))

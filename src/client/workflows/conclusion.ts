@@ -34,7 +34,8 @@ async function close(execution: Execution, end: RunEnd): Promise<Verdict> {
     const start = lastWaits.startingSignal()?.start
     if (start !== undefined) return restart(execution, { json: start.input })
     const outcome = await store.close()
-    if (outcome === 'closed') return end
+    // An open transaction holds up only a run that would use its signal.
+    if (outcome === 'closed' || (outcome === 'pending' && !lastWaits.isDraining)) return end
     if (outcome === 'pending') {
       if (tries > PENDING_TRIES) return replayAt(store, store.now() + PENDING_PAUSE_SECONDS)
       await backOff(deps.env, tries++)

@@ -31,7 +31,17 @@ export class LastWaits {
   /** Other runs complete without closing, which saves them a request. */
   get takesSignals(): boolean {
     const hasWaited = this.#empty.length > 0 || this.#received.size > 0
-    return hasWaited || this.#store.message.headers[RUN_INSTANCE_HEADER] !== undefined
+    return hasWaited || this.#isFromStartOrSignal
+  }
+
+  /** Whether one more signal could keep the run from completing. */
+  get isDraining(): boolean {
+    const isOpenTo = (timeout: PlacedRecord) => this.#wantedNames(timeout).length > 0
+    return this.#isFromStartOrSignal || this.#lastTimeouts(this.#tail()).some(isOpenTo)
+  }
+
+  get #isFromStartOrSignal(): boolean {
+    return this.#store.message.headers[RUN_INSTANCE_HEADER] !== undefined
   }
 
   closed(wait: Wait): void {
@@ -50,7 +60,9 @@ export class LastWaits {
       return false
     const tail = this.#tail()
     for (const timeout of this.#lastTimeouts(tail)) {
-      const signal = this.#missedSignal(timeout, tail)
+      const signal = this.#wantedNames(timeout)
+        .flatMap((name) => this.#history.unusedSignal(name) ?? [])
+        .find(({ place }) => !tail.some(({ record }) => record.reopened_for === place))
       if (signal === undefined) continue
       for (const waiting of this.#waitingRecordsFrom(timeout.place)) {
         const wake_at = waiting.wake_at && Math.max(waiting.wake_at, signal.at)
@@ -67,10 +79,9 @@ export class LastWaits {
    */
   startingSignal(): PlacedSignal | undefined {
     const { generation } = this.#history.start ?? {}
-    const isFromStart = this.#store.message.headers[RUN_INSTANCE_HEADER] !== undefined
     const cameLater = ({ at, place }: PlacedSignal) =>
       generation === undefined
-        ? place > 0 || !isFromStart
+        ? place > 0 || !this.#isFromStartOrSignal
         : at > (this.#history.note('start') as PlacedRecord).record.at
     return this.#history
       .unusedSignals()
@@ -99,7 +110,8 @@ export class LastWaits {
     return timeouts.slice(0, end === -1 ? undefined : Math.max(1, end)).reverse()
   }
 
-  #missedSignal(timeout: PlacedRecord, tail: readonly PlacedRecord[]): PlacedSignal | undefined {
+  /** Returns the names of the signals for which this timeout would be extended. */
+  #wantedNames(timeout: PlacedRecord): string[] {
     const isPoll = this.#isPoll(timeout.record)
     const wasOpen = ({ after, latest }: Wait) =>
       after <= timeout.place &&
@@ -111,8 +123,6 @@ export class LastWaits {
     return this.#empty
       .filter(wasOpen)
       .flatMap(({ signalNames }) => signalNames.filter(isWanted))
-      .flatMap((name) => this.#history.unusedSignal(name) ?? [])
-      .find(({ place }) => !tail.some(({ record }) => record.reopened_for === place))
   }
 
   #isPoll({ name, started_at }: StepRecord): boolean {

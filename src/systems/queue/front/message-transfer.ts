@@ -60,8 +60,9 @@ export interface MessageTransfer {
   /**
    * Accepts the messages of another queue, except those that their senders have already repeated
    * here.
+   * @param tried The ids of those that have been delivered there.
    */
-  takeOver(messages: readonly QueueMessage[]): Promise<void>
+  takeOver(messages: readonly QueueMessage[], tried?: ReadonlySet<string>): Promise<void>
   /**
    * Accepts the repeat keys of another queue. Rejects with `StorageError` if they cannot be stored.
    */

@@ -130,8 +130,9 @@ export class Enqueuer implements Intake {
    * Accepts messages from another queue, even if this queue is full. Messages that are already here
    * are skipped. A durable queue starts the write before this method returns. Rejects with
    * `StorageError` if some messages were not stored.
+   * @param tried The ids of the messages whose next delivery is their second one.
    */
-  async takeOver(all: readonly QueueMessage[]): Promise<void> {
+  async takeOver(all: readonly QueueMessage[], tried?: ReadonlySet<string>): Promise<void> {
     // Skip messages that their sender has already repeated here after getting no reply from the
     // other queue.
     const messages = all
@@ -146,6 +147,7 @@ export class Enqueuer implements Intake {
       for (const { message, repeatKey } of messages) {
         this.#state.sends.accepted(repeatKey)
         this.#enqueue(message, undefined)
+        if (tried?.has(repeatKey)) this.#countAttempt(message, undefined)
       }
       return
     }
@@ -159,9 +161,18 @@ export class Enqueuer implements Intake {
       else {
         this.#state.sends.accepted(repeatKey)
         this.#enqueue(message, outcome.value)
+        if (tried?.has(repeatKey)) this.#countAttempt(message, outcome.value)
       }
     }
     if (problem !== undefined) throw problem
+  }
+
+  #countAttempt({ message_id: id, options }: QueueMessage, added: Added | undefined): void {
+    const { journal, messages } = this.#state
+    const stored = messages.get(id)
+    if (stored !== undefined) stored.attempt = 1
+    if (added !== undefined)
+      journal?.recordRetry({ attempt: 1, order: added.id }, 1000 * options.delay_seconds)
   }
 
   /**

@@ -1,7 +1,7 @@
 /** The transfer of the messages of a queue that belongs to one node. */
 
 import { hasEnded } from '../../../../storage/index.ts'
-import { type DeadLetter, JOB_RELAY_PREFIX, type QueueMessage } from '../../../../wire/index.ts'
+import { type DeadLetter, JOB_RELAY_PREFIX, type QueueMessage, workflowOfQueue } from '../../../../wire/index.ts'
 import type { JobEntry } from '../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../front/jobs/job-errors.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
@@ -172,8 +172,12 @@ export class LocalTransfer implements MessageTransfer {
     await journal?.written()
   }
 
-  takeOver(messages: readonly QueueMessage[]): Promise<void> {
-    return this.#enqueuer.takeOver(messages.filter((one) => this.#state.jobs.admitsMerged(one)))
+  takeOver(messages: readonly QueueMessage[], tried?: ReadonlySet<string>): Promise<void> {
+    const admitted = messages.filter((one) => this.#state.jobs.admitsMerged(one))
+    // Messages begin their attempts anew. But a worker must know that its run was interrupted,
+    // because a step without a record may then have had its effect.
+    const isRun = workflowOfQueue(this.#state.name) !== undefined
+    return this.#enqueuer.takeOver(admitted, isRun ? tried : undefined)
   }
 
   async takeOverKeys(keys: readonly string[]): Promise<void> {

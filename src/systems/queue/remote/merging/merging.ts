@@ -387,16 +387,19 @@ export class QueueMerging {
   ): Promise<void> {
     const taken = this.#taken
     const known = await taken.of(source)
-    const arriving = messages.flatMap(({ letter, message, number }, index) => {
+    const arriving = messages.flatMap(({ letter, message, number, was_tried: wasTried }, index) => {
       if (known.has(number)) return []
       const payload = payloads[index]
       const json = payload instanceof RawJson ? payload : new RawJson(encodeJson(payload))
-      return [{ letter, message: { ...message, payload: json }, number }]
+      return [{ letter, message: { ...message, payload: json }, number, wasTried }]
     })
     const alive = arriving.filter(({ letter }) => letter === undefined)
     const numbers = alive.map(({ number }) => number)
     // Start both writes in the same tick, so that they share a transaction.
-    const storing = moves.takeOver(alive.map(({ message }) => message))
+    const storing = moves.takeOver(
+      alive.map(({ message }) => message),
+      new Set(alive.flatMap(({ message, wasTried }) => (wasTried ? message.message_id : []))),
+    )
     const noting = taken.note(source, numbers)
     try {
       await Promise.all([storing, noting])

@@ -53,6 +53,8 @@ export interface MovedMessage {
   readonly number: number
   readonly message: Omit<LeavingMessage['message'], 'payload'>
   readonly letter?: Omit<NonNullable<LeavingMessage['letter']>, 'message'>
+  /** Set if a delivery has ended without an outcome. */
+  readonly was_tried?: true
 }
 
 /**
@@ -408,7 +410,9 @@ function withoutPayload({
   letter,
   message: { payload: _, ...message },
   number,
+  stored,
 }: LeavingMessage): MovedMessage {
+  if (stored !== undefined && stored.attempt > 0) return { number, message, was_tried: true }
   if (letter === undefined) return { number, message }
   const { message: __, ...rest } = letter
   return { number, message, letter: rest }

@@ -80,7 +80,7 @@ export class Journal {
    * Records that a delivery has ended and the message waits for a retry. It always gets a due time,
    * which distinguishes it from a message that was in flight when the node stopped.
    */
-  recordRetry({ attempt, order }: StoredMessage, delayMs: number): void {
+  recordRetry({ attempt, order }: Pick<StoredMessage, 'attempt' | 'order'>, delayMs: number): void {
     const dueMs = delayMs > 0 ? Math.ceil(this.#nowMs() + delayMs) : Math.floor(this.#nowMs())
     this.record(['note', order, attempt, dueMs])
   }
