@@ -108,6 +108,26 @@ describe('a step inside a step', () => {
     expect([await fabric.settle((await start('a')).result(), 2_000), effects]).toEqual([1, 1])
   })
 
+  it('decides no race, but holds up the next step until it has been aborted', async () => {
+    const { fabric, node, pause, start } = await setUp()
+    const events: string[] = []
+    const stubborn = () => pause(2_000).then(() => events.push('inner'))
+    const first = (run: WorkflowRun) =>
+      run.race({
+        quick: (own) => own.step('quick', () => pause(500)),
+        nested: (own) => own.step('outer', () => own.step('inner', stubborn)),
+      })
+    node.workflow('a', async (run) => {
+      const { name } = await run.race({ first, second: (own) => own.step('slow', () => pause(1_000)) })
+      await run.step('next', () => events.push(name))
+      // The replay after this sleep does not begin the inner step.
+      await run.sleep('rest', 10_000)
+      return name
+    })
+    expect(await fabric.settle((await start('a')).result())).toBe('first')
+    expect(events).toEqual(['inner', 'first'])
+  })
+
   it.each(['inner', 'outer', ''])('fails the run at once if it is misnamed %j', async (name) => {
     const { fabric, node, start } = await setUp()
     const outer = (run: WorkflowRun) => run.now('inner').then(() => run.now(name))

@@ -25,6 +25,8 @@ export interface Cancellation {
 export interface Member {
   /** Whether only a signal would end it. */
   readonly isEndless?: boolean
+  /** The name of the step whose work has begun it. */
+  readonly inside: string | undefined
   cancel(cancellation: Cancellation): void
 }
 
@@ -42,15 +44,24 @@ export class Branch {
   readonly isInRace: boolean
   /** The cancellations around it that came before it began, and for which it cleans up. */
   readonly #inherited: readonly Cancellation[]
+  /** The cancellations of settled groups, in it or around it, whose inner steps may still act. */
+  #lingering: readonly Cancellation[]
 
   constructor(group?: Pick<GroupInit, 'isShield' | 'parent'>) {
     this.isInRace = group !== undefined && (!group.isShield || group.parent.isInRace)
     this.#inherited = group === undefined ? [] : group.parent.#cancellations
+    this.#lingering = group === undefined ? [] : group.parent.#lingering
   }
 
   /** Whether its cleanup must wait, because work that was cancelled around it may still go on. */
   get isAborting(): boolean {
-    return this.#cancellations.some(hasOpenSteps)
+    return this.#cancellations.some(hasOpenSteps) || this.#lingering.some(hasOpenSteps)
+  }
+
+  /** Its further steps wait until those have ended that are left in a branch of a settled group. */
+  outwait(ended: Branch): void {
+    const own = ended.cancellation === undefined || ended.members.size === 0 ? [] : [ended.cancellation]
+    this.#lingering = [...this.#lingering, ...ended.#lingering, ...own].filter(hasOpenSteps)
   }
 
   /** Whether a step that begins in it now is a part of a cleanup. */
@@ -112,6 +123,7 @@ export function runBranch(work: () => unknown, onEnd: (ending: Ending) => void):
 
 export interface GroupInit {
   readonly parent: Branch
+  readonly inside: string | undefined
   readonly defines: readonly (readonly [name: string, define: (branch: Branch) => unknown])[]
   /** The branches of a shield are not cancelled together with its parent. */
   readonly isShield: boolean
@@ -132,9 +144,19 @@ export class Group implements Member {
     this.#branches = init.defines.map(() => new Branch(init))
   }
 
-  /** Whether the cleanup of all branches is over. Ask only while the function is idle. */
+  get inside(): string | undefined {
+    return this.#init.inside
+  }
+
+  /**
+   * Whether the cleanup of all branches is over. Ask only while the function is idle. The inner steps
+   * of its steps do not count, because a replay does not begin those of a step that has ended.
+   */
   get isOver(): boolean {
-    return this.#branches.every(({ cancellation, members }) => cancellation && members.size === 0)
+    return this.#branches.every(({ cancellation, members }) => {
+      for (const member of members) if (member.inside === this.inside) return false
+      return cancellation !== undefined
+    })
   }
 
   get isEndless(): boolean {
@@ -174,7 +196,10 @@ export class Group implements Member {
     const { isShield, parent } = this.#init
     const { reject, resolve } = this.#settled
     parent.members.delete(this)
-    for (const branch of this.#branches) branch.isClosed = true
+    for (const branch of this.#branches) {
+      branch.isClosed = true
+      parent.outwait(branch)
+    }
     const failure = this.#endings.find((one) => 'error' in one && !isCancellation(one.error))
     const decisive =
       failure ?? this.#cancellation ?? (this.#endings[0] as Ending & { name: string })

@@ -437,9 +437,8 @@ export class Execution implements StepHost {
 
   #record(step: OpenStep, change: StepChange | undefined, isOfAct = false): void {
     if (this.#state.is === 'over') return
-    const { after, kind, name, unasked } = step
+    const { after, inside, kind, name, unasked } = step
     const is_inserted = step.isInserted || undefined
-    const inside = step.outer?.step.name
     const placed =
       change && this.store.append({ ...change, name, kind, after, is_inserted, unasked, inside })
     if (placed !== undefined && step.latest !== placed)

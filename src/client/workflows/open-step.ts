@@ -143,6 +143,10 @@ export abstract class OpenStep implements Member {
   /** The run is about to be suspended with no time to wake it. The step may ask for a review. */
   beforeEndlessWait(): void {}
 
+  get inside(): string | undefined {
+    return this.outer?.step.name
+  }
+
   /** Whether the work of another step has begun it, and is still running. */
   get isInsideAttempt(): boolean {
     return this.outer?.running.isOver === false

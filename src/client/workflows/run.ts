@@ -197,8 +197,10 @@ export class Run {
       ([name, define]) =>
         [name, (branch: Branch) => define(new Run(this.#execution, branch, this.#state))] as const,
     )
-    const begin = () => this.#execution.beginGroup({ parent: this.#branch, defines, isShield })
-    return OuterAttempt.current(this.#execution)?.guard(begin) ?? begin()
+    const outer = OuterAttempt.current(this.#execution)
+    const init = { parent: this.#branch, inside: outer?.step.name, defines, isShield }
+    const begin = () => this.#execution.beginGroup(init)
+    return outer?.guard(begin) ?? begin()
   }
 
   #withDefaults(given: StepOptions): StepOptions {
