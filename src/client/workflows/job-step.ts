@@ -98,8 +98,11 @@ export class JobStep extends OpenStep {
   }
 
   override beforeEndlessWait(): void {
-    if (this.#lending?.isAwaited !== true || this.#lending.isFirm) return
-    this.#lending.isFirm = true
+    const lending = this.#lending
+    if (lending === undefined || lending.isFirm) return
+    // A branch that has ended waits for all steps of its cleanup, also for those that it left behind.
+    lending.isAwaited ||= this.branch.hasEnded
+    lending.isFirm = lending.isAwaited
     if (this.#dueOffer() !== undefined) this.host.reconsider(this)
   }
 

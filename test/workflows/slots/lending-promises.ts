@@ -113,6 +113,21 @@ export function lendingPromises(): void {
     expect(await (await sender.workflows.start(name, false, NORTH)).result()).toBe('child')
   })
 
+  it('are lent to a detached child that a cleanup has left behind', async () => {
+    const name = uniqueName('sweeper')
+    const sweep = (run: WorkflowRun, isChild: boolean) =>
+      isChild ||
+      run.waitFor('never').finally(() => {
+        void run.child('sweep', name, true, { ...NORTH, id: 'sweep', detached: true })
+      })
+    await define(sweep, limitOf(1), name)
+    const parent = await sender.workflows.start(name, false, NORTH)
+    await until(async () => (await sender.jobs.details(parent.queue, parent.id))?.step_count)
+    await parent.cancel()
+    await expect(parent.result()).rejects.toMatchObject({ name: 'JobCancelledError' })
+    expect(await sender.workflows.get(name, 'sweep').result()).toBe(true)
+  })
+
   it('are no longer offered to a detached child that has lost a race', async () => {
     const name = uniqueName('impatient')
     const events: string[] = []
