@@ -34,7 +34,8 @@ describe.runIf(isPostgresNeeded)('the schema', () => {
 
   const names = async (sql: string) =>
     (await pool.query<{ name: string }>(sql)).rows.map(({ name }) => name).sort()
-  const defined = (pattern: RegExp) => [...FUNCTIONS.matchAll(pattern)].map(([, name]) => name).sort()
+  const defined = (pattern: RegExp) =>
+    [...FUNCTIONS.matchAll(pattern)].map(([, name]) => name).sort()
 
   it('has no function or trigger whose body is only in a migration', async () => {
     expect(

@@ -46,6 +46,10 @@ describe("one of the application's users", () => {
     const forbidden = { code: 'forbidden' }
     await expect(own.signal('approval', 'by myself')).rejects.toMatchObject(forbidden)
     await expect(own.cancel('now', { force: true })).rejects.toMatchObject(forbidden)
+    const signal = { id, signal: 'approval', value: 'by myself' }
+    await expect(ada.workflows.startOrSignal('document', null, signal)).rejects.toMatchObject(
+      forbidden,
+    )
     await expect(own.retry()).rejects.toMatchObject(forbidden)
     await expect(ada.call('queue_job_history', own.queue, id)).rejects.toMatchObject(forbidden)
     const pause = { to: 'release', permit: 'a', pauseMs: 1_000 }

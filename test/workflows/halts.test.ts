@@ -118,7 +118,10 @@ describe('a step inside a step', () => {
         nested: (own) => own.step('outer', () => own.step('inner', stubborn)),
       })
     node.workflow('a', async (run) => {
-      const { name } = await run.race({ first, second: (own) => own.step('slow', () => pause(1_000)) })
+      const { name } = await run.race({
+        first,
+        second: (own) => own.step('slow', () => pause(1_000)),
+      })
       await run.step('next', () => events.push(name))
       // The replay after this sleep does not begin the inner step.
       await run.sleep('rest', 10_000)

@@ -200,7 +200,9 @@ describe('a run that ends with a signal that it has not used', () => {
       await fabric.settle(run.result())
       await fabric.advance(1_000)
     }
-    expect(reports()).toEqual([expect.stringContaining('without using 1 of its signals ("address")')])
+    expect(reports()).toEqual([
+      expect.stringContaining('without using 1 of its signals ("address")'),
+    ])
   })
 })
 

@@ -60,7 +60,8 @@ export class Branch {
 
   /** Its further steps wait until those have ended that are left in a branch of a settled group. */
   outwait(ended: Branch): void {
-    const own = ended.cancellation === undefined || ended.members.size === 0 ? [] : [ended.cancellation]
+    const own =
+      ended.cancellation === undefined || ended.members.size === 0 ? [] : [ended.cancellation]
     this.#lingering = [...this.#lingering, ...ended.#lingering, ...own].filter(hasOpenSteps)
   }
 

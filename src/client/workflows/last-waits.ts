@@ -120,9 +120,7 @@ export class LastWaits {
     // deadline, on which the application may rely.
     const isWanted = (name: string) =>
       isPoll || (this.#received.get(name) ?? NEVER) < timeout.record.after
-    return this.#empty
-      .filter(wasOpen)
-      .flatMap(({ signalNames }) => signalNames.filter(isWanted))
+    return this.#empty.filter(wasOpen).flatMap(({ signalNames }) => signalNames.filter(isWanted))
   }
 
   #isPoll({ name, started_at }: StepRecord): boolean {

@@ -1,6 +1,6 @@
 /**
  * Stores locks as lease rows that expire by the database's clock. The SQL functions are defined in
- * 011-coordination.ts.
+ * functions/coordination.ts.
  */
 import { hash } from 'node:crypto'
 import type { Epochs } from './epochs.ts'

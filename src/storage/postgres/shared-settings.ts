@@ -1,6 +1,6 @@
 /**
  * The shared settings of a cluster. Each read is one statement, so its values and its revision come
- * from one snapshot. The functions that write are in 011-coordination.ts.
+ * from one snapshot. The functions that write are in functions/coordination.ts.
  */
 import type { Epochs } from './epochs.ts'
 import type { Query } from './query.ts'

@@ -27,7 +27,7 @@ export const OPEN_WORK = 'open'
 
 /** The values of the label `reason` for waits that the application or an operator asked for. */
 export const WAIT_FOR_TIMER = 'a timer'
-/** Migration 90 stores the same words. */
+/** The SQL function `hold_job` stores the same words. */
 export const WAIT_FOR_SLOT = 'a slot of their key'
 export const WAIT_FOR_RESUME = 'the queue to be resumed'
 

@@ -58,6 +58,8 @@ export class Observations {
   readonly runs = new Map<string, RunObservations>()
   /** When a run was first asked for, by the path of its input. */
   readonly askedMs = new Map<string | undefined, number>()
+  /** The paths of the children that a cleanup has begun. Their parent waits for all of those. */
+  readonly cleanupChildren = new Set<string | undefined>()
   /** The number of steps that have ended, in all runs together. */
   outcomes = 0
 

@@ -88,10 +88,14 @@ function shiftsOf(id: string, seen: RunObservations): Shift[] {
 }
 
 /** Returns an earlier run that this one has passed, although no parent was waiting for it. */
-function passedBy(seen: RunObservations, { askedMs, runs }: Observations): string | undefined {
+function passedBy(
+  seen: RunObservations,
+  { askedMs, cleanupChildren, runs }: Observations,
+): string | undefined {
   const { beginning } = seen
   const line = lineOf(seen)
   if (beginning === undefined || beginning.input.isAwaited || line === undefined) return undefined
+  if (cleanupChildren.has(beginning.input.path)) return undefined
   const [id] =
     [...runs].find(
       ([, other]) =>

@@ -146,7 +146,9 @@ function observed(run: WorkflowRun, observer: Observer): unknown {
       return wait
     },
     child(name: string, workflow: string, text: string, options: object) {
-      noteFirst(observations.askedMs, (JSON.parse(text) as Input).path, now())
+      const { path } = JSON.parse(text) as Input
+      noteFirst(observations.askedMs, path, now())
+      if (run.isCancelled) observations.cleanupChildren.add(path)
       return run.child(name, workflow, text, options)
     },
     patched(change: string) {

@@ -1,7 +1,12 @@
 /** The transfer of the messages of a queue that belongs to one node. */
 
 import { hasEnded } from '../../../../storage/index.ts'
-import { type DeadLetter, JOB_RELAY_PREFIX, type QueueMessage, workflowOfQueue } from '../../../../wire/index.ts'
+import {
+  type DeadLetter,
+  JOB_RELAY_PREFIX,
+  type QueueMessage,
+  workflowOfQueue,
+} from '../../../../wire/index.ts'
 import type { JobEntry } from '../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../front/jobs/job-errors.ts'
 import { isJob } from '../../front/jobs/job-store.ts'

@@ -192,7 +192,7 @@ export class PostgresEngine implements QueueEngine {
     store.wakes.wake(number)
   }
 
-  /** A trigger adapts the stored messages when the queue's definition changes (migration 30). */
+  /** A trigger adapts the stored messages when the queue's definition changes. */
   reconfigure(config: QueueConfig): void {
     const { number, state, store } = this.#rows
     state.setConfig(config)
