@@ -27,7 +27,7 @@ const simulated = [
   'output/generated',
   'raft/{histories,mixed-groups}',
   'simulator/**',
-  'workflows/{engine,generated,halts,simulated,step-retries,versions}',
+  'workflows/{engine,generated,halts,paused-limits,simulated,step-retries,versions}',
 ].map(testFiles)
 
 /** These files mostly wait. They start early, while other tests can keep the cores busy. */

@@ -178,6 +178,7 @@ export {
   RUN_NESTED_HEADER,
 } from './systems/run-slots.ts'
 export {
+  CLEANUP_LANE,
   LANE_CHARACTERS,
   LIMIT_PAUSE_MS_MAX,
   type LimitAnswer,

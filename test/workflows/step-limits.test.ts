@@ -327,9 +327,15 @@ describe.each(Array.from({ length: Number(process.env.SEEDS ?? 4) }, (_, at) => 
           0,
           ...calls.map((one) => (one.pauseMs && one.endedMs <= ms ? one.endedMs + one.pauseMs : 0)),
         )
+      /** After a pause, the first call begins at once, ten in the next second, and then twenty. */
+      const resumedMs = (at: number) => {
+        const endMs = pausedUntil((calls[at] as Call).begunMs)
+        const before = calls.slice(0, at).filter(({ begunMs }) => begunMs >= endMs).length
+        return endMs && endMs + 100 * Math.ceil(10 * Math.log2(1 + before / 10))
+      }
       expect(calls).toHaveLength(40)
       for (const [at, { begunMs, run }] of calls.entries()) {
-        const earliestMs = Math.max(allowedMs(at), pausedUntil(begunMs), startedMs[run] as number)
+        const earliestMs = Math.max(allowedMs(at), resumedMs(at), startedMs[run] as number)
         expect(begunMs).toBeGreaterThanOrEqual(pausedUntil(begunMs - LAG_MS))
         expect(begunMs).toBeLessThan(earliestMs + 200 + LAG_MS)
         expect(calls.filter((one) => one.run > run && one.begunMs < begunMs - LAG_MS)).toEqual([])

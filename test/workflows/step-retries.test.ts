@@ -62,38 +62,28 @@ describe.each([undefined, MODEL])('Retry-After in a step with the limit %j', (li
         gapsMs: [],
       }),
   )
-
-  it('lets the steps that have waited resume one after another', async () => {
-    const { fabric, node, start } = await setUp()
-    const backMs = fabric.nowMs + 20_000
-    const servedMs: number[] = []
-    const ask = () =>
-      fabric.nowMs < backMs
-        ? Promise.reject(refusal((backMs - fabric.nowMs) / 1000))
-        : servedMs.push(fabric.nowMs)
-    node.workflow('a', (run) => run.step('ask', ask, { limit }), { concurrency: 100 })
-    for (let at = 0; at < 60; at++) await start('a')
-    await fabric.advance(30_000)
-    expect(servedMs).toHaveLength(60)
-    for (const ms of servedMs)
-      expect(servedMs.filter((other) => other >= ms && other < ms + 250).length).toBeLessThan(20)
-  })
 })
 
-it("a cleanup does not wait for the pause of its workflow's default limit", async () => {
-  const { fabric, node, start } = await setUp()
-  let releases = 0
-  const define = (run: WorkflowRun) =>
-    run
-      .step('ask', () => Promise.reject(refusal(600)))
-      .finally(() => run.shield((run) => run.step('release', () => ++releases)))
-  node.workflow('a', define, { cancellation: 'unwind', steps: { limit: MODEL } })
-  const run = await start('a')
-  await fabric.advance(5_000)
-  await fabric.settle(run.cancel())
-  await expect(fabric.settle(run.result(), 1_000)).rejects.toMatchObject({ code: 'job_cancelled' })
-  expect(releases).toBe(1)
-})
+describe.each([undefined, MODEL, { ...MODEL, concurrency: 100 }, { ...MODEL, perSecond: 100 }])(
+  'a pause under the limit %j',
+  (limit) => {
+    it('lets the steps that have waited resume one after another', async () => {
+      const { fabric, node, start } = await setUp()
+      const backMs = fabric.nowMs + 20_000
+      const servedMs: number[] = []
+      const ask = () =>
+        fabric.nowMs < backMs
+          ? Promise.reject(refusal((backMs - fabric.nowMs) / 1000))
+          : servedMs.push(fabric.nowMs)
+      node.workflow('a', (run) => run.step('ask', ask, { limit }), { concurrency: 100 })
+      for (let at = 0; at < 60; at++) await start('a')
+      await fabric.advance(30_000)
+      expect(servedMs).toHaveLength(60)
+      for (const ms of servedMs)
+        expect(servedMs.filter((other) => other >= ms && other < ms + 250).length).toBeLessThan(20)
+    })
+  },
+)
 
 describe('a NonRetryableError', () => {
   class CardDeclinedError extends NonRetryableError {

@@ -23,7 +23,7 @@ import { isNonRetryable } from '../non-retryable.ts'
 import { AttemptOutput } from '../output/attempt-output.ts'
 import { runHandler } from '../queue/run-handler.ts'
 import type { Cancellation } from './branches.ts'
-import { LimitGate } from './limit-gate.ts'
+import { type GateOptions, LimitGate } from './limit-gate.ts'
 import { type Move, OpenStep, type StepChange, type StepInit, type StepWait } from './open-step.ts'
 import { OuterAttempt } from './outer-attempt.ts'
 import type { Permit } from './permit.ts'
@@ -47,12 +47,12 @@ export class CodeStep extends OpenStep {
   /** This step's own attempt, or the one of an earlier delivery for which it waits. */
   #attempt: RunningAttempt | undefined
 
-  constructor(init: StepInit, work: (step: Step) => unknown, options: StepOptions) {
+  constructor(init: StepInit, work: (step: Step) => unknown, options: StepOptions & GateOptions) {
     super(init)
     this.#work = work
     this.#options = options
     this.#heldLimits = limitsHeldIn(this, options.limit)
-    this.#gate = options.limit && new LimitGate(init.host, options.limit)
+    this.#gate = LimitGate.of(init.host, options)
   }
 
   override get awaited(): StepWait {
@@ -242,7 +242,8 @@ export class CodeStep extends OpenStep {
     if (isNonRetryable(thrown))
       return { state: 'failed', error: { ...error, code: 'non_retryable' } }
     if (retry === undefined) return { state: 'failed', error }
-    const waitMs = Math.max(retry.delayMs, limitPauseMs ?? retry.pauseMs)
+    const pauseMs = this.#gate?.skipsPause ? retry.pauseMs : (limitPauseMs ?? retry.pauseMs)
+    const waitMs = Math.max(retry.delayMs, pauseMs)
     const wake_at = waitMs > 0 ? (await store.readTime()) + waitMs / 1000 : store.readAt
     return { state: 'waiting', error, wake_at, postponed: retry.postponed }
   }

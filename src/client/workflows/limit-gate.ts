@@ -2,8 +2,9 @@
  * Lets the attempts of a step begin only with a permit of its limit. A step that gets none stores
  * its ticket, and waits for the limit's signal as it would for any other, without a worker.
  */
-import { defined, describeThrown, hash64, unlessAborted } from '../../base/index.ts'
+import { defined, describeThrown, unlessAborted } from '../../base/index.ts'
 import {
+  CLEANUP_LANE,
   JOB_RELAY_PREFIX,
   type LimitAnswer,
   type StepLimit,
@@ -23,22 +24,34 @@ import { WorkflowDefinitionError } from './workflow-errors.ts'
  */
 const IN_LINE = { min: 60, max: 900 }
 const UNANSWERED = { min: 0.5, max: 30 }
-/**
- * When a limit without numbers ends its pause, it calls all waiting steps at once. They come over
- * this many seconds, which is less than the time for which the limit keeps their places.
- */
-const RESUME_SECONDS = 2.5
 
 type Attempt = (permit: Permit) => Promise<StepChange | undefined>
 
+export interface GateOptions {
+  readonly limit?: StepLimit | undefined
+  /** Whether the step obeys only the numbers of its limit. */
+  readonly skipsPause?: boolean
+}
+
 export class LimitGate {
+  readonly skipsPause: boolean
   readonly #host: StepHost
   readonly #limit: StepLimit
   /** Set while the step may be in the line. */
   #ticket: string | undefined
   #asking: AbortController | undefined
 
-  constructor(host: StepHost, limit: StepLimit) {
+  /**
+   * Returns undefined if nothing can hold the step back. Such a step does not ask, so that it waits
+   * neither for a node that is down, nor for one of release 0.5.0, which pauses every lane.
+   */
+  static of(host: StepHost, { limit, skipsPause = false }: GateOptions): LimitGate | undefined {
+    const isFree = skipsPause && (limit?.concurrency ?? limit?.perSecond) === undefined
+    return limit === undefined || isFree ? undefined : new LimitGate(host, limit, skipsPause)
+  }
+
+  private constructor(host: StepHost, limit: StepLimit, skipsPause: boolean) {
+    this.skipsPause = skipsPause
     this.#host = host
     this.#limit = { ...defined(limit), name: limit.name }
   }
@@ -47,15 +60,9 @@ export class LimitGate {
   nextMove(waiting: StepRecord | undefined, attempt: Attempt): Move {
     const { history, readAt } = this.#host.store
     const wait = waiting?.limit
-    const call = wait && history.unusedSignal(JOB_RELAY_PREFIX + wait.ticket)
-    const signal = call?.place
+    const signal = wait && history.unusedSignal(JOB_RELAY_PREFIX + wait.ticket)?.place
     if (wait?.name === this.#limit.name && signal === undefined && readAt < wait.ask_at)
       return { to: 'pause', until: wait.ask_at, wantsSignal: true }
-    const isUnmetered = (this.#limit.perSecond ?? this.#limit.concurrency) === undefined
-    if (call !== undefined && wait?.trouble === 'paused' && isUnmetered) {
-      const until = call.at + (RESUME_SECONDS * hash64(wait.ticket)[0]) / 2 ** 32
-      if (readAt < until) return { to: 'pause', until }
-    }
     const act = async () => {
       const change = await this.#pass(waiting, attempt)
       return change && { ...change, signal }
@@ -78,9 +85,10 @@ export class LimitGate {
   async #pass(waiting: StepRecord | undefined, attempt: Attempt): Promise<StepChange | undefined> {
     const { deps, store } = this.#host
     const started_at = waiting?.limit === undefined ? store.now() : waiting.started_at
+    const lane = this.skipsPause ? CLEANUP_LANE : laneOf(store)
     const ticket =
       waiting?.limit?.ticket ??
-      `${laneOf(store)}-${started_at.toFixed(3).padStart(16, '0')}-${deps.env.random.ulid()}`
+      `${lane}-${started_at.toFixed(3).padStart(16, '0')}-${deps.env.random.ulid()}`
     const permit = new Permit(deps, this.#limit)
     this.#ticket = ticket
     this.#asking = new AbortController()

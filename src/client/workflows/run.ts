@@ -9,6 +9,7 @@ import { CodeStep } from './code-step.ts'
 import type { Execution } from './execution.ts'
 import { JobStep } from './job-step.ts'
 import { laneHeaders } from './lanes.ts'
+import type { GateOptions } from './limit-gate.ts'
 import { NEVER, type OpenStep, type StepInit } from './open-step.ts'
 import { OuterAttempt } from './outer-attempt.ts'
 import { NowStep, SleepStep, UuidStep } from './time-steps.ts'
@@ -203,14 +204,11 @@ export class Run {
     return outer?.guard(begin) ?? begin()
   }
 
-  #withDefaults(given: StepOptions): StepOptions {
-    const options = { ...this.#execution.deps.defaults, ...defined(given) }
-    const { concurrency, perSecond } = options.limit ?? {}
-    // A default limit without numbers can only pause, and a cleanup must not wait for a provider
-    // that it may not even call. If it does call it, it is told to wait by itself.
-    const skipsLimit =
-      this.#branch.isCleaningUp && (given.limit ?? concurrency ?? perSecond) === undefined
-    return skipsLimit ? { ...options, limit: undefined } : options
+  #withDefaults(given: StepOptions): StepOptions & GateOptions {
+    // A cleanup must not wait for a provider that it may not even call. If it does call it, it is
+    // told to wait by itself.
+    const skipsPause = given.limit === undefined && this.#branch.isCleaningUp
+    return { ...this.#execution.deps.defaults, ...defined(given), skipsPause }
   }
 }
 

@@ -408,7 +408,7 @@ export const JOB_OPERATIONS = {
     output: output<LimitAnswer>(),
   },
   queue_limit_resume: {
-    summary: 'Ends the pause that a 429 has caused in a limit of steps.',
+    summary: 'Ends the pause that a Retry-After header has caused in a limit of steps.',
     input: { name: required<string>('str', 'the name of the limit'), ...atLimits },
     output: output<{ readonly unchanged?: true }>(),
   },

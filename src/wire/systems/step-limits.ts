@@ -13,6 +13,11 @@ export const LIMIT_MAX = 1_000
 export const LIMIT_PAUSE_MS_MAX = 900_000
 /** A ticket begins with its lane, which is a hash of the run's tenant of this length. */
 export const LANE_CHARACTERS = 8
+/**
+ * The lane of the cleanups that do not wait for a pause. It sorts before all others. For a node of
+ * release 0.5.0, it is a lane like any other.
+ */
+export const CLEANUP_LANE = '.cleanup'
 
 export interface StepLimit {
   /** All steps that give this name share the limit, in all workflows of the cluster. */
@@ -72,6 +77,6 @@ export interface LimitStatus extends StepLimit {
     readonly heldMs: number
   }[]
   readonly hasWaiters: boolean
-  /** For how much longer a 429 pauses the limit, or 0. */
+  /** For how much longer a provider's `Retry-After` pauses the limit, or 0. */
   readonly pausedMs: number
 }

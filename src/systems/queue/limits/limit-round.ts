@@ -4,15 +4,21 @@
  * The rate is a sliding window log. A permit counts from its grant until one window after its
  * worker has reported that the attempt began. So the rate holds however late a permit arrives,
  * which the delivery rate of a queue cannot promise.
+ *
+ * A pause and the slow start after it hold back all lanes but that of cleanups. The rate and the
+ * concurrency apply to every lane at all times.
  */
 import {
+  CLEANUP_LANE,
   LIMIT_MAX,
   LIMIT_PAUSE_MS_MAX,
+  type LimitAnswer,
   type LimitRequest,
   type LimitWaiter,
   PERMIT_LEASE_MS,
   type StepLimit,
 } from '../../../wire/index.ts'
+import { type SlowStart, slowStartAt } from './slow-start.ts'
 import { endOfLane, inTurns, type LinePage, WAITERS_READ } from './turns.ts'
 
 /** How long a place is reserved for a waiter whose run has been woken. */
@@ -53,6 +59,11 @@ export interface LimitState {
   readonly begunMs: readonly number[]
   readonly pausedSinceMs: number
   readonly pausedUntilMs: number
+  /**
+   * The turns that the present slow start has given out. A replica of release 0.5.0 drops it, which
+   * only lets the next round give them out again.
+   */
+  readonly resumed?: number
   /** The end of the lane that had the last turn. */
   readonly cursor: string
   /** When a permit was last granted. */
@@ -71,6 +82,7 @@ export class LimitRound {
   readonly #begunMs: number[]
   #pausedSinceMs: number
   #pausedUntilMs: number
+  #resumed: number
   #cursor: string
   #grantedMs: number
   /** The known waiters by ticket. Those that are asking now have the id of their permit. */
@@ -102,6 +114,7 @@ export class LimitRound {
     this.#begunMs = state?.begunMs.filter((ms) => ms + this.#windowMs > nowMs) ?? []
     this.#pausedUntilMs = state?.pausedUntilMs ?? 0
     this.#pausedSinceMs = state?.pausedSinceMs ?? nowMs
+    this.#resumed = state?.resumed ?? 0
     this.#cursor = state?.cursor ?? ''
     this.#grantedMs = state?.grantedMs ?? nowMs
     this.#line = new Map(pages.flatMap(({ waiters }) => waiters.map((one) => [one.ticket, one])))
@@ -123,6 +136,7 @@ export class LimitRound {
       begunMs: this.#begunMs,
       pausedSinceMs: this.#pausedSinceMs,
       pausedUntilMs: this.#pausedUntilMs,
+      ...(this.#slowStart && { resumed: this.#resumed }),
       cursor: this.#cursor,
       grantedMs: this.#grantedMs,
       queues: dueMs === null ? [] : [...this.#queues].slice(0, QUEUES_MAX),
@@ -130,17 +144,23 @@ export class LimitRound {
     }
   }
 
-  has(permit: string): boolean {
-    return this.#permits.has(permit)
-  }
-
   get isPaused(): boolean {
     return this.#pausedUntilMs > this.#nowMs
+  }
+
+  answerTo(request: RoundRequest | undefined): LimitAnswer {
+    if (request?.to !== 'take') return { isGranted: false, isPaused: this.isPaused }
+    const isPaused = this.isPaused && !isCleanup(request.ticket)
+    return { isGranted: this.#permits.has(request.permit), isPaused }
   }
 
   /** When the state no longer matters, unless a step waits. */
   get idleAtMs(): number {
     return Math.max(this.#pausedUntilMs, this.#nowMs + this.#windowMs) + IDLE_KEPT_MS
+  }
+
+  get #slowStart(): SlowStart | undefined {
+    return slowStartAt(this.#nowMs, { sinceMs: this.#pausedSinceMs, untilMs: this.#pausedUntilMs })
   }
 
   get #windowMs(): number {
@@ -152,7 +172,7 @@ export class LimitRound {
     switch (request.to) {
       case 'take': {
         const { permit, queue, run, ticket } = request
-        if (this.has(permit)) break
+        if (this.#permits.has(permit)) break
         if (this.#offers.delete(ticket)) this.#accepted.push(ticket)
         this.left.delete(ticket)
         this.#queues.add(queue)
@@ -180,7 +200,7 @@ export class LimitRound {
         this.#leave(request.ticket)
         break
       case 'resume':
-        this.#pausedUntilMs = 0
+        this.#pausedUntilMs = Math.min(this.#pausedUntilMs, this.#nowMs)
         break
       default:
         request satisfies never
@@ -230,11 +250,27 @@ export class LimitRound {
   }
 
   #serve(): void {
-    for (const ticket of this.#accepted.slice(0, this.#free())) this.#admit(ticket)
-    for (const ticket of inTurns(this.#line.keys(), this.#pages, this.#cursor).take(this.#free())) {
+    if (this.isPaused) this.#resumed = 0
+    const accepted = this.#accepted.filter((ticket) => !this.isPaused || isCleanup(ticket))
+    for (const ticket of accepted.slice(0, this.#free())) this.#admit(ticket)
+    if (this.#slowStart !== undefined)
+      for (const ticket of this.#cleanups().slice(0, this.#free())) this.#admit(ticket)
+    const turns = Math.min(this.#free(), this.#turnsLeft())
+    for (const ticket of inTurns(this.#line.keys(), this.#pages, this.#cursor).take(turns)) {
       this.#admit(ticket)
       this.#cursor = endOfLane(ticket)
+      this.#resumed++
     }
+  }
+
+  /** Their lane is the first of the line, so the first page begins with them. */
+  #cleanups(): string[] {
+    return [...this.#line.keys()].filter(isCleanup).sort()
+  }
+
+  /** Returns how many more turns a pause or its slow start allows now. */
+  #turnsLeft(): number {
+    return Math.max(0, (this.#slowStart?.turns ?? Number.POSITIVE_INFINITY) - this.#resumed)
   }
 
   #admit(ticket: string): void {
@@ -252,9 +288,8 @@ export class LimitRound {
     }
   }
 
-  /** Returns how many more attempts may begin now. */
+  /** Returns how many more attempts the numbers of the limit allow now. */
   #free(): number {
-    if (this.isPaused) return 0
     const { concurrency = LIMIT_MAX, perSecond = Number.POSITIVE_INFINITY } = this.#limit
     const beginning = [...this.#permits.values()].filter(({ hasBegun }) => !hasBegun).length
     const byRate = Math.max(1, Math.floor(perSecond)) - this.#begunMs.length - beginning
@@ -262,12 +297,21 @@ export class LimitRound {
   }
 
   #dueMs(): number | null {
-    const hasUnread = this.#pages[0]?.waiters.length === WAITERS_READ
-    if (hasUnread && this.#free() > 0) return this.#nowMs
+    const lastRead = this.#pages[0]?.waiters[WAITERS_READ - 1]?.ticket
+    const hasUnread = lastRead !== undefined
+    const hasUnreadCleanups = hasUnread && isCleanup(lastRead)
+    const hasTurns = this.#turnsLeft() > 0
+    if (hasUnread && (hasTurns || hasUnreadCleanups) && this.#free() > 0) return this.#nowMs
     if (!hasUnread && this.#line.size + this.#offers.size === 0) return null
+    const waitsForRate = hasTurns || hasUnreadCleanups || this.#cleanups().length > 0
     return Math.min(
       ...[...this.#permits.values(), ...this.#offers.values()].map(({ untilMs }) => untilMs),
-      ...(this.isPaused ? [this.#pausedUntilMs] : this.#begunMs.map((ms) => ms + this.#windowMs)),
+      ...(waitsForRate ? this.#begunMs.map((ms) => ms + this.#windowMs) : []),
+      hasTurns ? Number.POSITIVE_INFINITY : (this.#slowStart as SlowStart).nextMs,
     )
   }
+}
+
+function isCleanup(ticket: string): boolean {
+  return ticket.startsWith(CLEANUP_LANE)
 }

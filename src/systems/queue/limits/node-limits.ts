@@ -179,16 +179,14 @@ export class NodeLimits {
     }
     if (change.state !== before && !(await this.#table.write(name, change))) return false
 
-    const { isPaused } = round
-    for (const { request, resolve } of batch)
-      resolve({ isGranted: request?.to === 'take' && round.has(request.permit), isPaused })
+    for (const { request, resolve } of batch) resolve(round.answerTo(request))
     for (const waiter of round.called) this.#wake(limit, waiter).catch(this.#report)
     this.#schedule(state, nowMs)
-    if (isPaused && !wasPaused)
+    if (round.isPaused && !wasPaused)
       this.#host.env.log
         .scope('queue')
         .warn(
-          `limit '${name}' is paused for ${((state.pausedUntilMs - nowMs) / 1000).toFixed(1)} s, because a step got a 429 with Retry-After. Lower the limit if this happens often`,
+          `limit '${name}' is paused for ${((state.pausedUntilMs - nowMs) / 1000).toFixed(1)} s, because a step got a 429, 503 or 529 with Retry-After. If you often exceed the provider's rate, lower the limit`,
         )
     return true
   }
