@@ -277,6 +277,7 @@ export class LocalCatalog implements QueueCatalog {
     const { messages, name } = stored
     const warn = (problem: string) => this.#log.warn(problem)
     const config = storedConfig(name, definitions.optionsOf(stored), this.open.config.queue, warn)
+    definitions.completeTicks(name)
     this.#openQueue(name, config, messages)
     for (const route of definitions.routesOf(name)) this.open.routes.add(name, route)
   }

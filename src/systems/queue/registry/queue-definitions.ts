@@ -7,8 +7,9 @@ import type { LogScope } from '../../../base/index.ts'
 import { readIntact, type Storage, type StoredQueue } from '../../../storage/index.ts'
 import type { QueueConfig, QueueMessageGuarantee, RouteShare } from '../../../wire/index.ts'
 import { JOBS } from '../engines/local/jobs/job-records.ts'
-import { FIRST_CONFIG, PAUSED } from '../engines/local/storage/message-store.ts'
+import { FIRST_CONFIG, lastRepeatKeys, PAUSED } from '../engines/local/storage/message-store.ts'
 import type { StoredSchedule } from './schedules.ts'
+import { afterSentTicks } from './sent-ticks.ts'
 import type { TopicRoute } from './topic-routes.ts'
 
 /** The storage namespace for topic routes, keyed by queue name. */
@@ -76,6 +77,14 @@ export class QueueDefinitions {
 
   schedulesOf(name: string): readonly StoredSchedule[] {
     return this.#read(SCHEDULES, name, 'the schedules of') ?? []
+  }
+
+  /** Completes the ticks that the node's end has interrupted. Call it before opening the queue. */
+  completeTicks(name: string): void {
+    const stored = this.schedulesOf(name)
+    if (stored.length === 0) return
+    const schedules = afterSentTicks(name, stored, lastRepeatKeys(this.#store.queues, name))
+    if (schedules !== stored) this.setSchedules(name, schedules)
   }
 
   setSchedules(name: string, schedules: readonly StoredSchedule[]): void {

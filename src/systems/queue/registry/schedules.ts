@@ -2,8 +2,8 @@
  * Recurring messages: a queue gets one at each time that a cron expression matches. The ticks of a
  * schedule are sent one at a time. After a short delay each is still sent, but the ticks of a
  * longer outage become one message. A schedule moves on only when its message is stored, or when
- * the queue has declined it. If a node fails after storing a message but before storing the next
- * due time, the message is sent twice, with the same `due_at` header.
+ * the queue has declined it. A tick has the same id in each attempt, also after a restart, so the
+ * queue takes it only once.
  *
  * Due times follow the wall clock, even when the clock is changed. See {@link dueAfterSetBack}.
  */
@@ -46,6 +46,8 @@ export interface ScheduleInit extends OwnedOptions {
 export interface StoredSchedule extends ScheduleInit {
   /** When the next message is due, in Unix milliseconds. */
   readonly dueMs: number
+  /** How often the clock was set back. A due time that recurs is another tick, with another id. */
+  readonly setBacks?: number | undefined
 }
 
 export interface SchedulesDeps {
@@ -55,7 +57,7 @@ export interface SchedulesDeps {
    * @param options The schedule's options, plus headers that identify the schedule and the due
    *   time.
    * @param nextMs When the next message is due, or undefined if there is none.
-   * @param id An id for the message, which is the same in each attempt of this process.
+   * @param id An id for the message, which is the same in each attempt.
    */
   send(
     queue: string,
@@ -113,7 +115,6 @@ export class Schedules {
    * attempt has the function that ends that wait.
    */
   readonly #busy = new Map<string, Cancel | undefined>()
-  readonly #ids = new WeakMap<StoredSchedule, string>()
   /** The ticks whose failure has been logged. */
   readonly #failed = new WeakSet<StoredSchedule>()
   /** The abbreviated time zones that have been logged. */
@@ -156,7 +157,7 @@ export class Schedules {
         `queue ${queue} has reached its limit of ${SCHEDULES_MAX} schedules; remove some with queue_unschedule`,
       )
     }
-    this.#replace(queue, next.set(name, { ...init, dueMs }))
+    this.#replace(queue, next.set(name, { ...init, dueMs, setBacks: known?.setBacks }))
     this.#logAbbreviation(init)
     return shown({ ...init, dueMs })
   }
@@ -264,7 +265,7 @@ export class Schedules {
       const lastMs = this.#sentMs.get(schedule) ?? Number.NEGATIVE_INFINITY
       const dueMs = dueAfterSetBack(schedule, this.#nowMs(), env.clock.monotonic() - lastMs)
       if (dueMs === schedule.dueMs) continue
-      const corrected = { ...schedule, dueMs }
+      const corrected = { ...schedule, dueMs, setBacks: (schedule.setBacks ?? 0) + 1 }
       schedules.set(schedule.name, corrected)
       this.#sentMs.set(corrected, lastMs)
       isChanged = true
@@ -285,9 +286,7 @@ export class Schedules {
     const headers = { ...options.headers, schedule: name, due_at: new Date(dueMs).toISOString() }
     const done = (result: QueueSendResult): void => this.#sent(queue, schedule, nextMs, result)
     const failed = (error: unknown): void => done(sendResult(clock, '', errorLine(error)))
-    // A due time can recur after the clock was set back, and then needs another id.
-    const id = this.#ids.get(schedule) ?? tickId(schedule, [queue, name, dueMs, clock.monotonic()])
-    this.#ids.set(schedule, id)
+    const id = idOfTick(queue, schedule)
     this.#busy.set(keyOf(queue, name), undefined)
     try {
       const result = this.#deps.send(queue, schedule, { ...options, headers }, nextMs, id)
@@ -382,6 +381,11 @@ export class Schedules {
       this.#log.warn(`schedules not stored queue=${queue} reason=${errorLine(error)}`)
     }
   }
+}
+
+/** Returns the id of the message that is due next. */
+export function idOfTick(queue: string, schedule: StoredSchedule): string {
+  return tickId(schedule, [queue, schedule.name, schedule.dueMs, schedule.setBacks ?? 0])
 }
 
 /** Returns whether a schedule may move on after this result. Otherwise its tick stays due. */

@@ -56,6 +56,18 @@ export const PAUSED = 'queue.paused'
 /** The storage namespace for the first configuration of each queue that has been reconfigured. */
 export const FIRST_CONFIG = 'queue.first_config'
 
+/**
+ * Returns the repeat keys that a queue had when its node ended, however long ago that was. Call it
+ * before the queue is opened, which removes those that have expired.
+ */
+export function lastRepeatKeys(
+  queues: QueuePlace['storage']['now']['queues'],
+  queue: string,
+): Set<string> {
+  const keys = queues.fingerprints(queue, 0).filter(({ text }) => text.startsWith(KEY_PREFIX))
+  return new Set(keys.map(({ text }) => text.slice(KEY_PREFIX.length)))
+}
+
 export class MessageStore {
   readonly #state: LocalQueueState
   readonly #storage: QueuePlace['storage']
