@@ -180,6 +180,8 @@ export const JOB_PARTS = {
   dependency: 'input/dependency/',
   /** What a handler has thrown last, with the attempt's number and end. */
   error: 'input/error',
+  /** What the handler of a dependency has thrown, if the job has failed because of that. */
+  inheritedError: 'input/inherited-error',
   /** The {@link WaitPart} of the job's latest suspension. */
   wait: 'input/wait',
   /** The run's claim to a slot. PostgreSQL has columns for it. */

@@ -109,6 +109,18 @@ describe('what a worker function throws', () => {
     expect(error.stack).toContain('overQuota')
   })
 
+  it('keeps its code, status, details and causes', async () => {
+    const members = { code: 'over_quota', status: 402, details: { left: 0 } }
+    const inner = { code: 11_000, statusCode: 409 }
+    const cause = { name: 'RangeError', message: 'inner', ...inner }
+    const pool = open()
+    const error = await failure(pool, 'failWith', members, inner)
+    expect(error).toMatchObject({ name: 'QuotaError', message: 'outer', ...members, cause })
+    expect(error).not.toBeInstanceOf(RpcError)
+    const ofRpc = await failure(pool, 'failWith', { rpcCode: 77 }, inner)
+    expect(ofRpc).toMatchObject({ rpcCode: 77, cause })
+  })
+
   it('stays an RpcError if it was one', async () => {
     const error = await failure(open(), 'answerError', 77, { left: 0 })
     expect(error).toBeInstanceOf(RpcError)

@@ -87,6 +87,32 @@ export function jobErrorPromises(nodes: () => readonly [Node, Node]): void {
     )
   })
 
+  it('gives a job that fails because of a dependency the error of that dependency', async () => {
+    const failed = new Map<string, FailedJob>()
+    let thrown: unknown = Object.assign(new Error('declined'), { code: 42, status: 402 })
+    const first = await client.submit(queue, 1)
+    const second = await client.submit(queue, 2, { after: [first] })
+    const third = await client.submit(queue, 3, { after: [second] })
+    const consumer = client.consume(queue, () => Promise.reject(thrown), {
+      onError() {},
+      onFailed: (job) => failed.set(job.id, job),
+    })
+    const cause = { message: 'declined', code: 42, status: 402 }
+    for (const job of [second, third]) expect(await failureOf(job)).toMatchObject({ cause })
+    await expect.poll(() => failed.get(third.id), { timeout: 20_000 }).toBeDefined()
+    expect(failed.get(third.id)?.error.cause).toMatchObject(cause)
+
+    thrown = Object.assign(new Error('declined'), { code: 43 })
+    await first.retry()
+    const causeOfSecond = async () => ((await failureOf(second)) as Error).cause
+    await expect.poll(causeOfSecond, { timeout: 20_000 }).toMatchObject({ code: 43 })
+
+    await consumer.stop()
+    await first.retry()
+    await first.cancel()
+    await expect.poll(causeOfSecond, { timeout: 20_000 }).toBeUndefined()
+  })
+
   it('stores a bounded error, whatever a consumer sends', async () => {
     const long = 'x'.repeat(10_000)
     const link = { name: long, message: long, code: long, stack: long, other: long }

@@ -10,7 +10,7 @@ import { pathToFileURL } from 'node:url'
 import type { Piscina } from 'piscina'
 import { type LogScope, markAnswered, silentLog } from '../../base/index.ts'
 import type { WorkMeter } from '../../telemetry/index.ts'
-import { answeredError, errorLine, RPC_CODES, RpcError } from '../../wire/index.ts'
+import { answeredError, errorLine, RPC_CODES, RpcError, restoredError } from '../../wire/index.ts'
 import type { WorkerFailure, WorkerOutcome, WorkerTask } from './worker.ts'
 import { workerFile } from './worker-file.ts'
 
@@ -98,7 +98,7 @@ export function createWorkerPool(options: WorkerPoolOptions) {
      * @param meter Receives the time that the call has waited for a thread.
      * @throws {RpcError} With code 503 if too many calls are waiting, with code 1003 if no threads
      *   are allowed, or with the function's own code if it threw an RPC error.
-     * @throws {Error} With the name and message of any other error that the function threw.
+     * @throws {Error} A copy of any other error that the function threw, without its class.
      */
     async run(
       target: WorkerFunction,
@@ -180,9 +180,12 @@ function noThreads(): RpcError {
 }
 
 /** Rebuilds the error that the function threw from the parts that can be copied between threads. */
-function errorOf({ isAnswer, name, message, stack, rpc }: WorkerFailure): Error {
-  if (isAnswer && rpc !== undefined) return markAnswered(answeredError(rpc))
-  const error = rpc === undefined ? Object.assign(new Error(message), { name }) : new RpcError(rpc)
+function errorOf({ isAnswer, name, message, stack, stored, rpc }: WorkerFailure): Error {
+  // The stored form shortens long texts.
+  const copy = restoredError({ ...stored, name, message })
+  const cause = copy.cause !== undefined && { cause: copy.cause }
+  if (isAnswer && rpc !== undefined) return markAnswered(Object.assign(answeredError(rpc), cause))
+  const error = rpc === undefined ? copy : Object.assign(new RpcError(rpc), cause)
   if (stack !== undefined) error.stack = stack
   return error
 }

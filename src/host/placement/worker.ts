@@ -6,7 +6,7 @@
  * its custom properties.
  */
 import { describeThrown, isAnswered } from '../../base/index.ts'
-import type { RpcErrorObject } from '../../wire/index.ts'
+import type { RpcErrorObject, StoredError } from '../../wire/index.ts'
 
 export interface WorkerTask {
   /** The module's `file:` URL. */
@@ -24,6 +24,8 @@ export interface WorkerFailure {
   readonly name: string
   readonly message: string
   readonly stack: string | undefined
+  /** The members by which a program decides, and the causes. */
+  readonly stored: StoredError
   /** Set if the function threw an RPC error of its own. */
   readonly rpc?: RpcErrorObject
   /** Whether that error answered a call that the function made. */
@@ -55,7 +57,9 @@ async function outcomeOf(task: WorkerTask): Promise<Outcome> {
   }
 }
 
-function failureOf(error: unknown): WorkerFailure {
+async function failureOf(error: unknown): Promise<WorkerFailure> {
+  // A thread whose functions never throw starts faster without this module.
+  const { storedError } = await import('../../wire/browser.ts')
   const rpc = rpcObjectOf(error)
   const { message, name } = describeThrown(error)
   return {
@@ -63,6 +67,7 @@ function failureOf(error: unknown): WorkerFailure {
     name,
     message: rpc?.message ?? message,
     stack: stackOf(error),
+    stored: storedError(error),
     isAnswer: isAnswered(error),
     ...(rpc && { rpc }),
   }

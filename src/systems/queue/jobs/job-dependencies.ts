@@ -22,8 +22,15 @@ import {
   type JobReference,
   type JobReport,
   RawJson,
+  type StoredError,
 } from '../../../wire/index.ts'
-import { dependencyPart, outcomeIn, outcomeText, placeOf } from '../front/jobs/job-parts.ts'
+import {
+  dependencyPart,
+  type InheritedError,
+  outcomeIn,
+  outcomeText,
+  placeOf,
+} from '../front/jobs/job-parts.ts'
 import { type BlockedJob, jobOptions, jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { QueueNotFoundError } from '../serving/queue-access.ts'
@@ -57,9 +64,16 @@ interface Followed {
   holds: { readonly repeatKey: string; readonly jobs: Map<number, JobReference> } | undefined
   policy: DependencyFailurePolicy
   /** Set once a dependency has failed in a way that fails this job. */
-  failure: { readonly error: string; readonly cause: JobReference } | undefined
+  failure: Failure | undefined
   /** Wakes {@link JobDependencies.#advance}. */
   wake: () => void
+}
+
+interface Failure {
+  readonly reason: string
+  readonly dependency: JobReference
+  /** What the handler of the dependency, or of one further back, has thrown. */
+  readonly thrown: StoredError | undefined
 }
 
 interface Dependency extends JobReference {
@@ -201,7 +215,7 @@ export class JobDependencies {
    * for now.
    */
   async #advance(job: Followed): Promise<void> {
-    const { id, open, queue, stopped, unsaved } = job
+    const { open, queue, stopped, unsaved } = job
     if (open.size === 0 && job.failure === undefined) await this.#open(job)
     while (!stopped.signal.aborted) {
       if (unsaved.length > 0) {
@@ -214,11 +228,23 @@ export class JobDependencies {
           job,
           saved.map(({ name }) => placeOf(name)),
         )
-      } else if (job.failure !== undefined)
-        return queue.jobs.failBlocked(id, job.failure.error, job.failure.cause)
+      } else if (job.failure !== undefined) return this.#fail(job, job.failure)
       else if (open.size === 0) return this.#release(job)
       else await new Promise<void>((resolve) => Object.assign(job, { wake: resolve }))
     }
+  }
+
+  async #fail({ id, queue }: Followed, { dependency, reason, thrown }: Failure): Promise<void> {
+    if (thrown !== undefined) {
+      const value = JSON.stringify({ reason, error: thrown } satisfies InheritedError)
+      const name = JOB_PARTS.inheritedError
+      // PostgreSQL does not replace a part. An equal one is from another replica, and must stay.
+      const [stored] = await queue.jobs.parts(id, name, '')
+      if (stored !== undefined && stored.value !== value)
+        await queue.jobs.removeParts([{ id, name }])
+      await queue.jobs.addParts([{ id, name, value }])
+    }
+    await queue.jobs.failBlocked(id, reason, dependency)
   }
 
   async #release({ id, queue, stopped }: Followed): Promise<void> {
@@ -363,7 +389,12 @@ export class JobDependencies {
     this.#close(dependency)
     if (report.result !== null || job.policy === 'run')
       job.unsaved.push({ id: job.id, name: dependencyPart(place), value: outcomeText(report) })
-    else job.failure ??= { error: dependencyFailure(dependency, report), cause: dependency }
+    else
+      job.failure ??= {
+        reason: dependencyFailure(dependency, report),
+        dependency,
+        thrown: report.error_details,
+      }
     job.wake()
   }
 }

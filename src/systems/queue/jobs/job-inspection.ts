@@ -14,7 +14,13 @@ import {
   type ListedJob,
   RawJson,
 } from '../../../wire/index.ts'
-import { type AttemptError, dependencyPart, outcomeIn, placeOf } from '../front/jobs/job-parts.ts'
+import {
+  type AttemptError,
+  dependencyPart,
+  type InheritedError,
+  outcomeIn,
+  placeOf,
+} from '../front/jobs/job-parts.ts'
 import { errorOfJob, type JobStore, type StoredJob } from '../front/jobs/job-store.ts'
 import { type DescribeOptions, describeSteps, retryRefusalOf } from './step-history.ts'
 
@@ -22,6 +28,8 @@ import { type DescribeOptions, describeSteps, retryRefusalOf } from './step-hist
 const EXAMINED_MAX = 5_000
 const PAGE_SIZE = 50
 const PARENTS_LISTED = 1_000
+/** The stores shorten a long reason. Its start names the dependency, and how that has ended. */
+const REASON_COMPARED = 500
 const FAILED_STATES = ['failed', 'cancelled', 'expired', 'removed']
 const STORED_STATES = ['blocked', 'queued', 'suspended', 'completed', ...FAILED_STATES]
 /** The start of the year 10000, and a text that sorts after every id. */
@@ -127,11 +135,14 @@ export async function describeJob(
 /**
  * Returns what the handler threw, if that was in the job's latest ended attempt. The stored error
  * may be older, because a timeout, a retry or a consumer of an earlier release does not replace it.
+ * A job that has failed because of a dependency has the error of that dependency.
  */
 export async function errorDetailsOf(
   store: JobStore,
-  { attemptLog, attempts, id, state }: StoredJob,
+  job: StoredJob,
 ): Promise<Pick<JobDetails, 'error_details'>> {
+  const { attemptLog, attempts, cause, id, state } = job
+  if (state === 'failed' && cause !== null) return inheritedErrorOf(store, job)
   const running = Number(state === 'running')
   const last = attemptLog.at(-1 - running)
   const mayHaveFailed = state === 'failed' || state === 'waiting' || state === 'running'
@@ -140,6 +151,16 @@ export async function errorDetailsOf(
   if (part === undefined) return {}
   const { attempt, ended_at, error } = JSON.parse(part.value) as AttemptError
   return attempt === last.attempt && ended_at === last.ended_at ? { error_details: error } : {}
+}
+
+async function inheritedErrorOf(
+  store: JobStore,
+  { error: shown, id }: StoredJob,
+): Promise<Pick<JobDetails, 'error_details'>> {
+  const [part] = await store.parts(id, JOB_PARTS.inheritedError, '')
+  if (part === undefined) return {}
+  const { error, reason } = JSON.parse(part.value) as InheritedError
+  return shown?.startsWith(reason.slice(0, REASON_COMPARED)) ? { error_details: error } : {}
 }
 
 export async function parentsOf(store: JobStore, id: string): Promise<JobReference[]> {

@@ -26,6 +26,12 @@ export interface AttemptError {
   readonly error: StoredError
 }
 
+/** The part `JOB_PARTS.inheritedError`. It applies while the job has failed for this reason. */
+export interface InheritedError {
+  readonly reason: string
+  readonly error: StoredError
+}
+
 export function dependencyPart(place: number): string {
   return JOB_PARTS.dependency + String(place).padStart(4, '0')
 }
