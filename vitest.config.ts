@@ -23,7 +23,7 @@ const simulated = [
   'fabric/{discovery,doctor,explanations,fabric,federation,forwarding,hubs,losses}',
   'fabric/{backlog-gaps,namespace-policy,own-changes,topologies}',
   'monitoring/{measured-work,measured-messages}',
-  'queue/{jobs-in-fabric,one-queue,queue-federation,queue-reach,trouble}',
+  'queue/{jobs-in-fabric,one-queue,postponed-jobs,queue-federation,queue-reach,trouble}',
   'output/generated',
   'raft/{histories,mixed-groups}',
   'simulator/**',

@@ -137,8 +137,9 @@ export class DeliveryEndedError extends MpregError {
 }
 
 /**
- * Throw it, or an error of a subclass, from the work of a step if another attempt cannot succeed.
- * The step then fails at once, whatever its retry options say.
+ * Throw it, or an error of a subclass, if another attempt cannot succeed. From the work of a step,
+ * it fails the step. From the handler of a consumer, it fails the job or makes the message a dead
+ * letter. That happens at once, whatever the retry options say.
  */
 export class NonRetryableError extends MpregError {
   override readonly name: string = 'NonRetryableError'

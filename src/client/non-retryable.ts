@@ -4,5 +4,9 @@ import { NonRetryableError } from './errors.ts'
 
 /** Returns whether this is a {@link NonRetryableError}, or a call whose function has thrown one. */
 export function isNonRetryable(error: unknown): boolean {
-  return error instanceof NonRetryableError || thrownClassOf(error) === 'NonRetryableError'
+  if (error instanceof NonRetryableError) return true
+  const thrown = thrownClassOf(error)
+  // A subclass has a name of its own, but the same code.
+  const { code } = Object(thrown && (error as Error).cause) as { readonly code?: unknown }
+  return thrown === 'NonRetryableError' || code === 'non_retryable'
 }

@@ -4,6 +4,19 @@ import { LIMIT_PAUSE_MS_MAX } from '../wire/browser.ts'
 /** Too Many Requests (RFC 6585), Service Unavailable (RFC 9110), and Anthropic's Overloaded. */
 const STATUSES: readonly unknown[] = [429, 503, 529]
 const DEPTH_MAX = 5
+/** Work that was told to wait until the same time comes back over a quarter of its wait. */
+const SPREAD = { share: 0.25, maxMs: 30_000 }
+
+/** Beyond either bound, an attempt that is told to wait uses a retry like any other failure. */
+export const POSTPONED_MAX = { count: 100, ms: 3_600_000 }
+
+/**
+ * Returns the wait that a provider has asked for, with some time added.
+ * @param chance A random number from 0 to 1.
+ */
+export function spreadOut(askedMs: number, chance: number): number {
+  return askedMs + chance * Math.min(SPREAD.maxMs, SPREAD.share * askedMs)
+}
 
 /**
  * Returns 0 if the error asks for no pause. A `Response` and the errors of the OpenAI and Anthropic

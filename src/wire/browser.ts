@@ -85,7 +85,6 @@ export {
 } from './systems/cache-key.ts'
 export {
   CONSUMER_STOPPED,
-  CONSUMER_TOLD_TO_WAIT,
   consumerId,
   isConsumerTraffic,
   type ProgramName,
@@ -189,6 +188,7 @@ export {
   type StepLimit,
 } from './systems/step-limits.ts'
 export {
+  type JobFailureReport,
   type RestoredError,
   restoredError,
   type StoredError,

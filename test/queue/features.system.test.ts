@@ -10,6 +10,7 @@ import {
 import { deliveryPromises } from './deliveries.ts'
 import { queueFeatures } from './features.ts'
 import { jobErrorPromises } from './job-errors.ts'
+import { jobRetryPromises } from './job-retries.ts'
 import { jobPromises } from './jobs.ts'
 import { keyFeatures } from './key-features.ts'
 import { startQueueNode } from './start-queue-node.ts'
@@ -33,6 +34,7 @@ describe.runIf(isPostgresNeeded)('queues in PostgreSQL', () => {
   keyFeatures(() => nodes)
   describe('jobs', () => jobPromises(() => nodes))
   describe('errors of jobs', () => jobErrorPromises(() => nodes))
+  describe('retries of jobs', () => jobRetryPromises(() => nodes))
   describe('deliveries', () => deliveryPromises(() => nodes))
   transactionFeatures(
     () => nodes,

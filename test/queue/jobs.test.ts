@@ -10,6 +10,7 @@ import { connect, connectCluster, type Node, type SettingsInput } from '../../sr
 import { deliveryPromises } from './deliveries.ts'
 import { jobErrorPromises } from './job-errors.ts'
 import { start, startPair, stopAll } from './job-nodes.ts'
+import { jobRetryPromises } from './job-retries.ts'
 import { jobPromises } from './jobs.ts'
 
 describe('jobs in memory', () => {
@@ -20,6 +21,7 @@ describe('jobs in memory', () => {
   afterAll(() => stopAll(nodes))
   jobPromises(() => nodes)
   describe('errors', () => jobErrorPromises(() => nodes))
+  describe('retries of jobs', () => jobRetryPromises(() => nodes))
   describe('deliveries', () => deliveryPromises(() => nodes))
 
   it('are accessible only to tokens that list the job functions', async () => {
@@ -64,6 +66,7 @@ describe('jobs in SQLite', () => {
   })
   jobPromises(() => nodes)
   describe('errors', () => jobErrorPromises(() => nodes))
+  describe('retries of jobs', () => jobRetryPromises(() => nodes))
   describe('deliveries', () => deliveryPromises(() => nodes))
 
   it('survive a restart of their node, along with their outcomes and waiters', async () => {

@@ -68,7 +68,7 @@ describe('the cleanup of a cancelled run', () => {
     await fabric.advance(2_000)
     // These runs keep waiting, and fill more than the first page of the line.
     for (let at = 0; at < 120; at++) await start('a')
-    const runs = []
+    const runs: Awaited<ReturnType<typeof start>>[] = []
     for (let at = 0; at < count; at++) runs.push(await start('a'))
     await fabric.advance(5_000)
     const cancelledMs = fabric.nowMs

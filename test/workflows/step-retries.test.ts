@@ -104,7 +104,7 @@ describe('a NonRetryableError', () => {
   it.each(['step', 'call'])('ends those of a %s, and of the step around it', async (kind) => {
     const { fabric, node, start } = await setUp()
     const attempts: string[] = []
-    const charge = () => attempts.push('inner') && Promise.reject(new NonRetryableError('declined'))
+    const charge = () => attempts.push('inner') && Promise.reject(new CardDeclinedError('declined'))
     node.register('charge', charge)
     const inner = (run: WorkflowRun) =>
       kind === 'step' ? run.step('inner', charge) : run.call('inner', 'charge')

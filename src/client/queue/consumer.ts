@@ -282,7 +282,7 @@ export class QueueConsumer<T> implements Consumer {
     if (job !== undefined) await job.end()
     const isOver = job?.isOver === true
     if (!isOver) void this.#calls.report(error, message)
-    const isFinal = job !== undefined && (job.fate === 'hopeless' || isNonRetryable(error))
+    const isFinal = job?.fate === 'hopeless' || isNonRetryable(error)
     const settle = () =>
       isOver ? this.#settler.letGo(work, hasKey) : this.#settler.fail(message, work, error, isFinal)
     const { stillRunning } = message

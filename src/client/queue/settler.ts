@@ -6,14 +6,14 @@ import { backOff, describeThrown } from '../../base/index.ts'
 import { SendBufferFullError } from '../../transport/browser.ts'
 import {
   CONSUMER_STOPPED,
-  CONSUMER_TOLD_TO_WAIT,
+  type JobFailureReport,
   type RawJson,
   RPC_CODES,
   RpcError,
   storedError,
 } from '../../wire/browser.ts'
 import { ClientClosedError } from '../errors.ts'
-import { retryAfterMs } from '../retry-after.ts'
+import { POSTPONED_MAX, retryAfterMs, spreadOut } from '../retry-after.ts'
 import { retryOf } from './backoff.ts'
 import type { ConsumeOptions } from './consumer-api.ts'
 import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'
@@ -28,13 +28,6 @@ interface Completion {
   readonly result: RawJson
 }
 
-interface Rejection {
-  readonly delay_seconds: number | null
-  readonly detail: string
-}
-
-/** After this time since its submission, a job that is told to wait uses up its attempts. */
-const POSTPONED_SECONDS_MAX = 3_600
 /** Limits the results of jobs that are completed in one request. */
 const COMPLETION_CHARACTERS_MAX = 16_000
 /** What a completion counts for besides its id and its result. */
@@ -97,7 +90,8 @@ export class Settler<T> {
   }
 
   /**
-   * Returns a message to the queue after its handler threw. Never rejects.
+   * Returns a message to the queue after its handler threw. A job waits for at least the time that
+   * a provider has asked for. Never rejects.
    * @param isFinal Whether a retry would fail in the same way, so that the message is not requeued.
    */
   async fail(
@@ -120,28 +114,29 @@ export class Settler<T> {
       ...retry,
     }
     if (!(message instanceof JobMessage)) return this.#settle('queue_nack', rejection)
-    const ofJob = { ...rejection, ...this.#postponement(message, error, rejection) }
-    if (!(await this.#failJob(ofJob, error))) await this.#settle('queue_nack', ofJob)
-  }
-
-  /** Makes a job wait as long as a provider has asked for. That uses no attempt while it is young. */
-  #postponement(job: JobMessage<T>, error: unknown, usual: Rejection): Rejection | undefined {
-    const now = this.#calls.env.clock.wall()
-    const seconds = retryAfterMs(error, now * 1000) / 1000
-    if (seconds === 0) return undefined
-    const prefix = now < job.createdAt + POSTPONED_SECONDS_MAX ? CONSUMER_TOLD_TO_WAIT : ''
-    return {
-      delay_seconds: Math.max(seconds, usual.delay_seconds ?? 0),
-      detail: prefix + usual.detail,
+    const { clock, random } = this.#calls.env
+    const nowMs = clock.wall() * 1000
+    const askedMs = retryAfterMs(error, nowMs)
+    const report: JobFailureReport = {
+      ...storedError(error),
+      ...(askedMs > 0 && mayBePostponed(message, nowMs) && { is_postponed: true }),
     }
+    if (askedMs > 0) {
+      const seconds = spreadOut(askedMs, random.next()) / 1000
+      rejection.delay_seconds = Math.max(seconds, rejection.delay_seconds ?? 0)
+    }
+    if (!(await this.#failJob(rejection, report))) await this.#settle('queue_nack', rejection)
   }
 
   /** Rejects a job together with its error. Resolves with false if `queue_nack` must do it. */
-  async #failJob(rejection: Readonly<Record<string, unknown>>, error: unknown): Promise<boolean> {
+  async #failJob(
+    rejection: Readonly<Record<string, unknown>>,
+    error: JobFailureReport,
+  ): Promise<boolean> {
     const { clock } = this.#calls.env
     if (clock.monotonic() < this.#sendsErrorsFromMs) return false
     try {
-      await this.#calls.ask('queue_job_fail', { ...rejection, error: storedError(error) })
+      await this.#calls.ask('queue_job_fail', { ...rejection, error })
       return true
     } catch (refusal) {
       // A node of an earlier release lacks the function, or does not grant it to a consumer.
@@ -316,6 +311,11 @@ export class Settler<T> {
       `it is unknown whether queue ${this.#calls.queue} received the acknowledgement of message ${messageId}, which may be delivered again`,
     )
   }
+}
+
+/** Returns whether a job that is told to wait still uses no attempt for that. */
+function mayBePostponed({ attempt, createdAt }: HandledMessage<unknown>, nowMs: number): boolean {
+  return attempt <= POSTPONED_MAX.count && nowMs < createdAt * 1000 + POSTPONED_MAX.ms
 }
 
 function withToken(entry: unknown[], { token }: Claim): unknown[] {

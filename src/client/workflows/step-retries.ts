@@ -2,16 +2,12 @@
 import { backoffMs, describeThrown, type Env } from '../../base/index.ts'
 import { type StepRecord, type StoredError, storedError } from '../../wire/browser.ts'
 import { isNonRetryable } from '../non-retryable.ts'
-import { retryAfterMs } from '../retry-after.ts'
+import { POSTPONED_MAX, retryAfterMs, spreadOut } from '../retry-after.ts'
 import type { StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 const RETRIES = 3
 const RETRY_DELAYS = { initialMs: 1_000, maxMs: 300_000 }
-/** Beyond either total, an attempt that is told to wait uses a retry like any other failure. */
-const POSTPONED_MAX = { count: 100, ms: 3_600_000 }
-/** Steps that were told to wait until the same time come back over a quarter of their wait. */
-const SPREAD = { share: 0.25, maxMs: 30_000 }
 
 export interface FailedAttempt {
   readonly step: string
@@ -52,8 +48,8 @@ export function retryAfterFailure(
       ? checkedDelayMs(step, () => delay(number, error))
       : (delay ?? backoffMs(RETRY_DELAYS, number, random.next()))
   if (delayMs === false) return undefined
-  const spreadMs = askedMs && random.next() * Math.min(SPREAD.maxMs, SPREAD.share * askedMs)
-  return { delayMs, pauseMs: askedMs + spreadMs, postponed: isFree ? total : postponed }
+  const pauseMs = askedMs && spreadOut(askedMs, random.next())
+  return { delayMs, pauseMs, postponed: isFree ? total : postponed }
 }
 
 /** Whether the attempt, or a step inside it, has ended with an error that allows no retry. */

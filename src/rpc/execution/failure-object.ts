@@ -59,7 +59,7 @@ export function withCause(object: RpcErrorObject, error: unknown): RpcErrorObjec
   const { message: _, name: __, ...facts } = stored
   // The node's own refusals keep the form that all implementations share.
   const isOwn = error instanceof MpregError || error instanceof ArgumentError
-  if (isOwn && stored.cause === undefined) return object
+  if (isOwn && stored.cause === undefined && stored.code !== 'non_retryable') return object
   const cause = error instanceof RpcError ? stored.cause : stored
   return Object.keys(facts).length === 0 ? object : { ...object, cause }
 }

@@ -17,11 +17,6 @@ export interface ProgramName {
  * count that delivery as an attempt.
  */
 export const CONSUMER_STOPPED = 'its consumer stopped'
-/**
- * The start of the `detail` with which a consumer returns a job that a provider has told to wait.
- * The job gets one more delivery for it, unless it may have only one.
- */
-export const CONSUMER_TOLD_TO_WAIT = 'it was told to wait: '
 /** The `detail` with which a node returns the messages of a client that an operator disconnects. */
 export const CONSUMER_DISCONNECTED = 'its consumer was disconnected'
 /**

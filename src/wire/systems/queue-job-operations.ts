@@ -161,7 +161,7 @@ export const JOB_OPERATIONS = {
     summary: 'Gives a job back like queue_nack, and stores the error that its handler threw.',
     input: {
       ...rejection,
-      error: nullable<object>('dict', '{name, message, code, stack, cause}'),
+      error: nullable<object>('dict', '{name, message, code, stack, cause, is_postponed}'),
       local_only,
       token,
     },

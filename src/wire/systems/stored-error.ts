@@ -23,6 +23,12 @@ export interface StoredError {
   readonly cause?: StoredError
 }
 
+/** The argument `error` of `queue_job_fail`. A node ignores the members that it does not know. */
+export interface JobFailureReport extends StoredError {
+  /** The job was told to wait. It gets one more delivery for that, unless it may have only one. */
+  readonly is_postponed?: true
+}
+
 /** A copy of an error, with its members but not its class. */
 export interface RestoredError
   extends Error,

@@ -8,7 +8,7 @@ import {
   SIGNAL_OUTCOMES,
 } from '../../../src/systems/queue/front/jobs/job-life-cycle.ts'
 import { jobOptions } from '../../../src/systems/queue/front/jobs/job-store.ts'
-import { CONSUMER_TOLD_TO_WAIT, RawJson } from '../../../src/wire/index.ts'
+import { RawJson } from '../../../src/wire/index.ts'
 import type { OpenSubject, Subject } from '../model/compare.ts'
 import { DrivenJob, ID, PATHS, TTL_SECONDS } from './driven-job.ts'
 
@@ -183,10 +183,9 @@ export function keepsTheLifeCycle(open: OpenSubject): void {
           let count = 0
           for (; (await job.stage()) === 'waiting'; count++) {
             await job.happen('deliver')
-            const detail = count < 3 ? `${CONSUMER_TOLD_TO_WAIT}busy` : 'broken'
             await subject.queue.durably.reject(ID, 'worker', {
               ...job.claim,
-              detail,
+              isPostponed: count < 3,
               delaySeconds: 0,
             })
             if (count === 1) await subject.restart?.()
@@ -196,4 +195,23 @@ export function keepsTheLifeCycle(open: OpenSubject): void {
         { max_retries: retries },
       ),
   )
+
+  it('forgets the waits of a job that has ended, also after a restart', () =>
+    withJob(
+      async (job, subject) => {
+        const reject = async (isPostponed: boolean) => {
+          await job.happen('deliver')
+          const rejection = { ...job.claim, isPostponed, delaySeconds: 0 }
+          await subject.queue.durably.reject(ID, 'worker', rejection)
+        }
+        await job.happen('enqueue')
+        await reject(true)
+        await subject.restart?.()
+        for (const event of ['deliver', 'fail', 'enqueue'] as const) await job.happen(event)
+        await reject(false)
+        await reject(false)
+        expect(await job.stage()).toBe('failed')
+      },
+      { max_retries: 1 },
+    ))
 }

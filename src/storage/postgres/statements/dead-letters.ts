@@ -81,7 +81,10 @@ export const pruneLetters = statement<{ queue: number; kept: number }>(`
     FOR UPDATE SKIP LOCKED)
   RETURNING id`)
 
-/** Redrives dead letters. Each gets a new `id`, which puts it at the end of its queue. */
+/**
+ * Redrives dead letters. Each gets a new `id`, which puts it at the end of its queue. A job loses
+ * the deliveries that it has got by being told to wait.
+ */
 export const redriveLetters = statement<Selection>(`
   WITH chosen AS MATERIALIZED (
     SELECT id FROM mpreg.message
@@ -98,6 +101,13 @@ export const redriveLetters = statement<Selection>(`
       rank = CASE (SELECT config::json->>'queue_type' FROM mpreg.queue WHERE number = @queue)
         WHEN 'priority' THEN coalesce(mpreg.message_option(m.body, 'priority'), 0)
         ELSE 0
+      END,
+      deliveries_max = CASE WHEN NOT starts_with(m.body, '[ ') THEN m.deliveries_max ELSE (
+        SELECT coalesce(
+          (config::json->>'dead_letter_max_receives')::integer,
+          mpreg.message_option(m.body, 'max_retries') + 1,
+          (coalesce(first_config, config)::json->>'max_retries')::integer + 1)
+        FROM mpreg.queue WHERE number = @queue)
       END
   FROM back
   WHERE m.id = back.id

@@ -7,7 +7,6 @@ import {
   CONSUMER_DISCONNECTED,
   CONSUMER_SILENT,
   CONSUMER_STOPPED,
-  CONSUMER_TOLD_TO_WAIT,
   type DeadLetter,
   type DeadLetterReason,
 } from '../../../wire/index.ts'
@@ -164,8 +163,8 @@ export function isUnseen({ detail, requeue }: Rejection): boolean {
 }
 
 /** Returns whether a job goes back because a provider has told it to wait, which is no failure. */
-export function isPostponed({ detail, requeue }: Rejection): boolean {
-  return detail?.startsWith(CONSUMER_TOLD_TO_WAIT) === true && requeue !== false
+export function isPostponed(rejection: Rejection): boolean {
+  return rejection.isPostponed === true && rejection.requeue !== false
 }
 
 /** Returns why a message failed, preferring the consumer's error if there is one. */

@@ -49,6 +49,8 @@ export interface Rejection {
   readonly detail?: string | null
   /** What the handler threw. It is stored if the message is a job. */
   readonly error?: StoredError | undefined
+  /** Whether a provider has told the job to wait, so that this attempt is not counted. */
+  readonly isPostponed?: boolean
   /** If set, the rejection applies only while this attempt is running. */
   readonly attempt?: number | undefined
   readonly token?: string | undefined

@@ -6,6 +6,7 @@
 import { originOf, RunningCall } from '../../../rpc/index.ts'
 import {
   checkedStoredError,
+  type JobFailureReport,
   QUEUE_RECEIVE_MAX,
   QUEUE_WAIT_SECONDS_MAX,
   type QueueInput,
@@ -124,6 +125,7 @@ function reject(queue: Queue, input: QueueInput<'queue_nack'>, thrown?: unknown)
     delaySeconds,
     detail,
     error,
+    isPostponed: (thrown as JobFailureReport | null | undefined)?.is_postponed === true,
   }
   return andThen(queue.durably.reject(message_id, subscriber_id, rejection), (rejected) => ({
     rejected,

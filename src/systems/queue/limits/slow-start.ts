@@ -1,7 +1,6 @@
 /**
- * Lets the steps of a limit resume gradually after a pause, as the slow start of TCP does (RFC 5681,
- * section 3.1). One step may begin at once, ten more in the first period, and twice as many in each
- * further one.
+ * Lets the steps of a limit resume gradually after a pause, as the slow start of TCP does. One
+ * step may begin at once, ten more in the first period, and twice as many in each further one.
  */
 
 /** A shorter pause is its own period, so that it does not cost seconds of throughput. */

@@ -85,7 +85,8 @@ export class LocalOperations implements MessageOperations {
       .map(({ attempt, message }) => ({
         id: message.message_id,
         attempt,
-        isLast: attempt >= this.#state.deliveriesMax(message),
+        isLast:
+          attempt >= this.#state.deliveriesMax(message) + this.#state.jobs.postponementsOf(message),
       }))
   }
 

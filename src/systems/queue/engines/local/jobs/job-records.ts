@@ -16,8 +16,10 @@ import {
 } from '../../../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
+  isRetryableJob,
   JOB_PROGRESS_KEPT,
   type JobEnd,
+  type JobState,
   type QueueMessage,
   type StoredError,
 } from '../../../../../wire/index.ts'
@@ -403,7 +405,8 @@ export class JobRecords {
       job.state !== 'completed' || this.#signalled.has(id) || this.signalCounts.has(id)
     this.suspended += Number(job.state === 'suspended') - Number(before.state === 'suspended')
     if (hasEnded(before) && before.state !== 'unknown') this.archive.kept--
-    if (this.#postponements.delete(id))
+    // A count from before a restart of the node is only in the storage.
+    if (this.#postponements.delete(id) || isRetryableJob(job.state as JobState))
       this.archive.write(['jobPart', id, JOB_PARTS.postponements, null])
     this.set(job, parts)
     if (!hasEnded(job)) return
