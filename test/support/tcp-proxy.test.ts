@@ -57,3 +57,16 @@ it('loses nothing in a stall, everything that it has forgotten, and resets durin
   await ask(dial(proxy), 'back')
   expect(heard).toEqual(['passed', 'held', 'new', 'back'])
 })
+
+it('stalls one connection at a text, and delivers that text after its sender has gone', async () => {
+  const { heard, url } = await startEcho()
+  await using proxy = await TcpProxy.start(url)
+  const stalled = proxy.stallNext('pay')
+  const first = dial(proxy)
+  expect(await ask(first, 'hello')).toBe('hello')
+  first.end('pay once')
+  const release = await stalled
+  expect(await ask(dial(proxy), 'pay again')).toBe('pay again')
+  release()
+  await expect.poll(() => heard).toEqual(['hello', 'pay again', 'pay once'])
+})

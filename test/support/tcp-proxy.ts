@@ -13,6 +13,13 @@ interface Pair {
   readonly near: Socket
   readonly far: Socket
   isForgotten: boolean
+  /** What is held back while only this connection is stalled. */
+  held?: (() => void)[] | undefined
+}
+
+interface Trap {
+  readonly text: string
+  spring(release: () => void): void
 }
 
 export class TcpProxy implements AsyncDisposable {
@@ -24,6 +31,7 @@ export class TcpProxy implements AsyncDisposable {
   readonly #pairs = new Set<Pair>()
   /** What the proxy has held back, in its order. It is undefined unless the proxy is stalled. */
   #held: (() => void)[] | undefined
+  readonly #traps = new Set<Trap>()
   #isCut = false
   #accepted = 0
 
@@ -52,6 +60,15 @@ export class TcpProxy implements AsyncDisposable {
   /** Passes nothing on until {@link restore}, and loses nothing, like a server that is paused. */
   stall(): void {
     this.#held ??= []
+  }
+
+  /**
+   * Stalls the next connection on which a client sends this text, beginning with those bytes. The
+   * other connections go on, so a request can arrive after its own repetition.
+   * @returns The function that ends this stall. The bytes arrive even if their sender has gone.
+   */
+  stallNext(text = ''): Promise<() => void> {
+    return new Promise((spring) => this.#traps.add({ text, spring }))
   }
 
   /** Resets all connections, and also each new one until {@link restore}. */
@@ -95,8 +112,22 @@ export class TcpProxy implements AsyncDisposable {
     const far = connect({ host, port: Number(port), allowHalfOpen: true }).on('error', () => {})
     const pair = { near, far, isForgotten: false }
     this.peak = Math.max(this.peak, this.#pairs.add(pair).size)
+    near.on('data', (bytes: Buffer) => this.#springTrap(pair, bytes))
     this.#forward(pair, near, far)
     this.#forward(pair, far, near)
+  }
+
+  #springTrap(pair: Pair, bytes: Buffer): void {
+    if (pair.held !== undefined) return
+    const trap = this.#traps.values().find(({ text }) => bytes.includes(text))
+    if (trap === undefined) return
+    this.#traps.delete(trap)
+    const held: (() => void)[] = []
+    pair.held = held
+    trap.spring(() => {
+      pair.held = undefined
+      for (const act of held.splice(0)) this.#pass(pair, act)
+    })
   }
 
   #forward(pair: Pair, from: Socket, to: Socket): void {
@@ -111,6 +142,7 @@ export class TcpProxy implements AsyncDisposable {
 
   #pass(pair: Pair, act: () => void): void {
     if (pair.isForgotten) return
+    if (pair.held !== undefined) return void pair.held.push(act)
     const { delayMs = 0 } = this.#options
     const pass = delayMs === 0 ? act : () => void setTimeout(act, delayMs)
     if (this.#held === undefined) pass()

@@ -31,6 +31,16 @@ export function startReplica<Event>(
   return {
     pid: child.pid as number,
     ready: ready.promise,
+    /**
+     * Stops the replica as a service manager does, which kills it after a time of grace.
+     * @returns Whether it has stopped within that time.
+     */
+    async stop(graceMs: number): Promise<boolean> {
+      expect(child.kill('SIGTERM'), `a replica ended by itself:\n${log}`).toBe(true)
+      const timer = setTimeout(() => child.kill('SIGKILL'), graceMs)
+      const [, signal] = await ended.finally(() => clearTimeout(timer))
+      return signal !== 'SIGKILL'
+    },
     async kill(): Promise<void> {
       child.kill('SIGKILL')
       const [, signal] = await ended
