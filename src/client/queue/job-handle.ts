@@ -16,7 +16,7 @@ import {
 } from '../../wire/browser.ts'
 import { checkName, checkOptions } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
-import { RequestTimeoutError } from '../errors.ts'
+import { OperationRefusedError, RequestTimeoutError } from '../errors.ts'
 import type { OutputEvent, OutputOptions } from '../output/output-api.ts'
 import { readOutput } from '../output/read-output.ts'
 import type {
@@ -28,7 +28,7 @@ import type {
   SubmitOptions,
 } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
-import { type CallForJobs, JobFollowers } from './job-followers.ts'
+import { type CallForJobs, JobFollowers, lacksJobs } from './job-followers.ts'
 import { JobSubmitter, type SubmitAnswer } from './job-submitter.ts'
 import { progressIn } from './progress-text.ts'
 import { messageOptionsOf, type SendToQueue } from './queue-sender.ts'
@@ -141,7 +141,13 @@ export class Jobs {
     for (let tries = 1; clock.monotonic() < endMs; tries++) {
       const answer = await onceMoved(this.env, () =>
         this.call(request, 'queue_job_start_or_signal'),
-      )
+      ).catch((cause: unknown) => {
+        if (!lacksJobs(cause)) throw cause
+        throw new OperationRefusedError(
+          `startOrSignal needs nodes of release 0.6.0 or later that have ${queue_name}: upgrade them, or use start and signal`,
+          { cause },
+        )
+      })
       if (!(answer as { is_ending?: true }).is_ending) return answer as SubmitAnswer
       const delayMs = backoffMs(ENDING_POLLS, tries, random.next())
       await new Promise<void>((resolve) => timers.after(delayMs, resolve))
