@@ -1,24 +1,16 @@
 /** Workflows while nodes and workers of earlier releases are replaced. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { readFileSync } from 'node:fs'
 import { Client } from 'pg'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import type * as Mpreg from '../../src/index.ts'
 import * as present from '../../src/index.ts'
-import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
 import { suspended } from '../workflows/flows.ts'
+import { STORAGES, startNode } from './nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const old: typeof Mpreg = await import(buildRelease('0.4.0').module('index.js'))
 const last: typeof Mpreg = await import(buildRelease('0.5.0').module('index.js'))
-const QUIET = {
-  host: '127.0.0.1',
-  port: 0,
-  logLevel: 'CRITICAL',
-  monitoringEnabled: false,
-} as const
 const RESULT = ['booked', 'no truck', 'page', 'on']
 
 /** It uses each kind of step of release 0.4.0, and is suspended five times. */
@@ -39,31 +31,6 @@ const order = (ran: string[]) => async (run: Mpreg.WorkflowRun) => {
   }
   return [booked, failure, page, signal]
 }
-
-async function startNode(release: typeof Mpreg, settings: Mpreg.SettingsInput = {}) {
-  const node = await release.createNode({ ...QUIET, ...settings })
-  onTestFinished(() => node.stop())
-  await node.start()
-  return node
-}
-
-async function inSqlite(): Promise<Mpreg.SettingsInput> {
-  const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-workflows-'))
-  onTestFinished(() => rmSync(dataDir, { recursive: true }))
-  return { name: 'oak', persistenceConfig: { mode: 'sqlite', dataDir } }
-}
-
-async function inPostgres(): Promise<Mpreg.SettingsInput> {
-  const server = await createPostgresServer()
-  onTestFinished(() => server.dispose())
-  await server.start()
-  return { databaseUrl: server.url }
-}
-
-const STORAGES = [
-  ['SQLite', inSqlite] as const,
-  ...(isPostgresNeeded ? [['PostgreSQL', inPostgres] as const] : []),
-]
 
 describe.each(STORAGES)('on %s', (_, storage) => {
   it.each([

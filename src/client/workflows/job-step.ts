@@ -29,7 +29,7 @@ import { withOwner } from '../queue/job-owner.ts'
 import { refusedSend } from '../queue/refused-send.ts'
 import { watchAwaits } from './await-watch.ts'
 import type { PlacedSignal } from './history.ts'
-import { ancestryHeaders, Lending, type Offer } from './lending.ts'
+import { Lending, type Offer } from './lending.ts'
 import {
   type Move,
   NEVER,
@@ -141,8 +141,7 @@ export class JobStep extends OpenStep {
     if (mustCancel && refusals !== undefined)
       return { to: 'act', act: () => this.#persist(planned, () => this.#cancel(planned)) }
     if (isSubmitted === true) return { to: 'pause', until: NEVER, wantsSignal: true }
-    const submit = () => (planned.is_resumed ? this.#resume(planned) : this.#submit(planned))
-    return { to: 'act', act: () => this.#persist(planned, submit) }
+    return { to: 'act', act: () => this.#begin(planned) }
   }
 
   protected resultOf({ job, signal = 0 }: StepRecord): unknown {
@@ -177,6 +176,17 @@ export class JobStep extends OpenStep {
   }
 
   /**
+   * The first offer belongs to the same move as the submission. A worker that stopped between the two
+   * could leave the run to one of release 0.5.0, which would never make it.
+   */
+  async #begin(planned: PlannedRecord): Promise<StepChange | undefined> {
+    const submit = () => (planned.is_resumed ? this.#resume(planned) : this.#submit(planned))
+    const change = await this.#persist(planned, submit)
+    const offer = change && this.#dueOffer(change)
+    return change && offer ? this.#lend(change, offer) : change
+  }
+
+  /**
    * A child continues from its failed step, because a new one would repeat its completed steps
    * under other idempotency keys. It starts anew if it may have undone them, or has been pruned.
    */
@@ -202,22 +212,20 @@ export class JobStep extends OpenStep {
     const { queue_name, job_id: messageId } = planned.job
     const { options, payload } = this.#init
     const waiter = jobWaiterHeaders({ queue_name: workflowQueue(workflow), job_id: planned.relay })
-    const ancestry = this.#lending && ancestryHeaders(this.host.store)
-    const headers = { ...options.headers, ...waiter, ...ancestry }
+    const headers = { ...options.headers, ...waiter, ...this.#lending?.headers() }
     const { id } = await client.submit(queue_name, payload, { ...options, headers, messageId })
     return this.#relay(planned, { queue_name, job_id: id })
   }
 
   /** A cancelled child keeps its lenders, because the run waits for its cleanup. */
-  #dueOffer(): Offer | undefined {
-    const record = this.latest?.record
+  #dueOffer(record: StepChange | undefined = this.latest?.record): Offer | undefined {
     if (record?.state !== 'waiting' || !record.is_submitted || record.refusals) return undefined
     const isGivenUp = this.isLeft || (this.cancellation !== undefined && this.#init.isDetached)
     return this.#lending?.dueOffer(record, !isGivenUp)
   }
 
-  async #lend(planned: PlannedRecord, { lenders, lent }: Offer): Promise<StepChange> {
-    const { is_tied, job, relay, started_at } = planned
+  async #lend(planned: StepChange, { lenders, lent }: Offer): Promise<StepChange> {
+    const { is_tied, job, relay, started_at } = planned as PlannedRecord
     await this.host.store.lend(job, { relay, lenders }, this.#init.options.fairKey)
     return { state: 'waiting', started_at, job, relay, is_tied, is_submitted: true, lent }
   }

@@ -36,11 +36,27 @@ export class Lending {
   }
 
   /** Returns the offer that must replace the one in the step's record, if there is one. */
-  dueOffer({ lent }: StepRecord, isStillWanted: boolean): Offer | undefined {
+  dueOffer({ lent }: Pick<StepRecord, 'lent'>, isStillWanted: boolean): Offer | undefined {
     this.isAwaited ||= lent !== undefined
     this.isFirm ||= lent?.is_firm === true
     const offer = isStillWanted && this.isAwaited ? this.#offer() : WITHDRAWAL
     return offer.lent?.hash === lent?.hash ? undefined : offer
+  }
+
+  /**
+   * Returns the headers of the child. With the first offer among them, the child can pass it on at
+   * once. If it had to wait for the signal, a worker of release 0.5.0 might get that and ignore it.
+   */
+  headers(): Record<string, string> {
+    const { fairKey, message } = this.#store
+    const slots = new Set(message.headers[RUN_ANCESTORS_HEADER]?.split('\n'))
+    if (fairKey) slots.add(JSON.stringify([message.queue, fairKey.toWellFormed()]))
+    if (slots.size === 0) return {}
+    const ancestors = { [RUN_ANCESTORS_HEADER]: [...slots].slice(-LENDERS_MAX).join('\n') }
+    // A node of release 0.5.0 gives no token, and may not let this worker signal later lenders.
+    if (message.token === undefined) return ancestors
+    const { lenders } = this.isAwaited ? this.#offer() : WITHDRAWAL
+    return { ...ancestors, [RUN_LENT_HEADER]: JSON.stringify(lenders) }
   }
 
   #offer(): Offer {
@@ -59,21 +75,13 @@ export class Lending {
   }
 }
 
-/** Returns the headers for a child of this run. Only workers of release 0.5.0 need the ancestors. */
-export function ancestryHeaders({ fairKey, message }: RunStore): Record<string, string> {
-  const slots = new Set(message.headers[RUN_ANCESTORS_HEADER]?.split('\n'))
-  if (fairKey) slots.add(JSON.stringify([message.queue, fairKey.toWellFormed()]))
-  if (slots.size === 0) return {}
-  return {
-    [RUN_ANCESTORS_HEADER]: [...slots].slice(-LENDERS_MAX).join('\n'),
-    [RUN_LENT_HEADER]: '1',
-  }
-}
-
 /** Only the latest run in a slot can lend it, so the run replaces the lenders of its own key. */
 function lendersOf({ fairKey, history, message }: RunStore): Lender[] {
   const lenders = new Map<string, Lender>()
-  for (const one of [...unnamedAncestors(message.headers), ...history.lenders()]) {
+  // A later generation cannot tell whether the first offer was withdrawn, and has the other signals.
+  const hasOnlyHeader = history.lendersPlace < 0 && !history.start?.generation
+  const named = hasOnlyHeader ? firstLenders(message.headers) : history.lenders()
+  for (const one of [...unnamedAncestors(message.headers), ...named]) {
     const name = JSON.stringify([one.queue_name, one.fair_key, one.job_id])
     const isReplaced = one.queue_name === message.queue && one.fair_key === fairKey
     if (!isReplaced && lenders.get(name)?.is_firm !== true) lenders.set(name, one)
@@ -81,6 +89,17 @@ function lendersOf({ fairKey, history, message }: RunStore): Lender[] {
   const own = { queue_name: message.queue, job_id: message.messageId, is_firm: true }
   const all = [...lenders.values(), ...(fairKey ? [{ ...own, fair_key: fairKey }] : [])]
   return all.slice(-LENDERS_MAX)
+}
+
+/** Any sender can set this header. The queue checks the lenders when they are offered. */
+function firstLenders(headers: Readonly<Record<string, string>>): Lender[] {
+  try {
+    return (JSON.parse(headers[RUN_LENT_HEADER] ?? '[]') as Lender[]).filter(
+      (one) => one?.queue_name,
+    )
+  } catch {
+    return []
+  }
 }
 
 /** A worker of release 0.5.0 names only the queues and keys. Any sender can set that header. */

@@ -10,7 +10,10 @@ export const RUN_NESTED_HEADER = 'x-mpreg-run-nested'
 /** The queues and fair keys of a run's ancestors, which workers of release 0.5.0 need. */
 export const RUN_ANCESTORS_HEADER = 'x-mpreg-run-ancestors'
 
-/** Marks a child whose parent names its lenders, so that it need not rely on its ancestors. */
+/**
+ * The lenders that a child has at its start, as JSON. It also shows that the parent will name later
+ * ones, so that the child need not rely on its ancestors.
+ */
 export const RUN_LENT_HEADER = 'x-mpreg-run-lent'
 
 /** An open run that waits for another one, directly or through its children. */
