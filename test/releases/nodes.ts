@@ -1,4 +1,6 @@
-/** Starts nodes of any release in the test's process, on a storage that lasts as long as the test. */
+/**
+ * Starts nodes of any release in the test's process, on a storage that lasts as long as the test.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

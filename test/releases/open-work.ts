@@ -158,7 +158,8 @@ export async function leaveWorkOpen(name: string, before: Scene, consumer: Mpreg
     const promised = await Promise.all(finishes.map((finish) => finish(after)))
     const ends = promised.flatMap((one) => one.ends)
     const found: unknown[] = []
-    // A child exists only once its parent has come that far, so the runs are awaited in their order.
+    // A child exists only once its parent has come that far, so the runs are awaited in their
+    // order.
     const deadlineMs = Date.now() + PATIENCE_MS
     for (const [workflow, id] of ends) found.push(await endOf(after, workflow, id, deadlineMs))
     expect(
@@ -227,7 +228,9 @@ async function openSleeper(scene: Scene, id: string): Promise<Finish> {
   return async () => ({ ends: [['sleeper', id, true]], effects: [`${id} wake`] })
 }
 
-/** The run continues as new after each deposit. The last one before the change is not waited for. */
+/**
+ * The run continues as new after each deposit. The last one before the change is not waited for.
+ */
 async function openAccount(scene: Scene, id: string): Promise<Finish> {
   const run = await scene.client.workflows.start('account', 0, { id })
   for (const cents of [1, 2]) await run.signal('deposit', cents)

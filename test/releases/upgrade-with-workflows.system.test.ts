@@ -1,4 +1,7 @@
-/** Open runs, children, slots and jobs while release 0.5.0 and this one take turns, or work together. */
+/**
+ * Open runs, children, slots and jobs while release 0.5.0 and this one take turns, or work
+ * together.
+ */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import type * as Mpreg from '../../src/index.ts'
@@ -23,8 +26,8 @@ async function clientOf(release: Release, url: string, authToken?: string) {
 
 /**
  * Starts nodes of 0.5.0, each with its workers, and replaces one after another: with this release,
- * with 0.5.0 again, and with this release. The work that is begun at one stage is finished at the next.
- * Where all nodes have one release, further work is left open for one rollout and for two.
+ * with 0.5.0 again, and with this release. The work that is begun at one stage is finished at the
+ * next. Where all nodes have one release, further work is left open for one rollout and for two.
  */
 async function upgradeRollBackAndUpgrade(settings: Mpreg.SettingsInput, size: number) {
   const ports = await freePorts(size)
@@ -48,7 +51,8 @@ async function upgradeRollBackAndUpgrade(settings: Mpreg.SettingsInput, size: nu
     // The consumers are connected to the node that is replaced next.
     const consumer = await clientOf(release, nodes[stage % size]?.url ?? '')
     await using client = await release.connect(nodes[at]?.url ?? '')
-    // A node of 0.5.0 cannot lend a slot. On PostgreSQL, the functions of this release stay and do so.
+    // A node of 0.5.0 cannot lend a slot. On PostgreSQL, the functions of this release stay and do
+    // so.
     const admitsTwins = databaseUrl === undefined && release === old
     const scene = { client, effects, databaseUrl, admitsTwins }
     await Promise.all(open[stage]?.map((finish) => finish(scene)) ?? [])

@@ -100,7 +100,8 @@ export class JobStep extends OpenStep {
   override beforeEndlessWait(): void {
     const lending = this.#lending
     if (lending === undefined || lending.isFirm) return
-    // A branch that has ended waits for all steps of its cleanup, also for those that it left behind.
+    // A branch that has ended waits for all steps of its cleanup, also for those that it left
+    // behind.
     lending.isAwaited ||= this.branch.hasEnded
     lending.isFirm = lending.isAwaited
     if (this.#dueOffer() !== undefined) this.host.reconsider(this)
@@ -176,8 +177,8 @@ export class JobStep extends OpenStep {
   }
 
   /**
-   * The first offer belongs to the same move as the submission. A worker that stopped between the two
-   * could leave the run to one of release 0.5.0, which would never make it.
+   * The first offer belongs to the same move as the submission. A worker that stopped between the
+   * two could leave the run to one of release 0.5.0, which would never make it.
    */
   async #begin(planned: PlannedRecord): Promise<StepChange | undefined> {
     const submit = () => (planned.is_resumed ? this.#resume(planned) : this.#submit(planned))

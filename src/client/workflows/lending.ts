@@ -78,7 +78,8 @@ export class Lending {
 /** Only the latest run in a slot can lend it, so the run replaces the lenders of its own key. */
 function lendersOf({ fairKey, history, message }: RunStore): Lender[] {
   const lenders = new Map<string, Lender>()
-  // A later generation cannot tell whether the first offer was withdrawn, and has the other signals.
+  // A later generation cannot tell whether the first offer was withdrawn, and has the other
+  // signals.
   const hasOnlyHeader = history.lendersPlace < 0 && !history.start?.generation
   const named = hasOnlyHeader ? firstLenders(message.headers) : history.lenders()
   for (const one of [...unnamedAncestors(message.headers), ...named]) {

@@ -1,6 +1,6 @@
 /**
- * The replica that rollouts.ts runs. Version 2 changes the way of paying behind `patched`. It reports
- * each event before it goes on, so a kill loses none.
+ * The replica that rollouts.ts runs. Version 2 changes the way of paying behind `patched`. It
+ * reports each event before it goes on, so a kill loses none.
  */
 import { randomUUID } from 'node:crypto'
 import { flushCompileCache } from 'node:module'

@@ -1,4 +1,6 @@
-/** Three replicas of billing-program.ts. Each process reaches the database through its own proxy. */
+/**
+ * Three replicas of billing-program.ts. Each process reaches the database through its own proxy.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TcpProxy } from '../../support/tcp-proxy.ts'
 import { startReplica } from '../replica-process.ts'

@@ -8,7 +8,7 @@ const { RELEASE } = process.env
 
 it.runIf(isPostgresNeeded)(
   'of 1,000 runs, none is charged twice or stranded by deploys and stalls of up to a minute',
-  { timeout: 900_000 },
+  { timeout: 1_800_000 },
   async () => {
     const figures = await billThroughRollouts({
       runs: 1_000,

@@ -1,6 +1,6 @@
 /**
- * Three replicas on PostgreSQL bill subscriptions. A change behind `patched` is deployed, rolled back
- * and deployed again, while their connections to the database stall.
+ * Three replicas on PostgreSQL bill subscriptions. A change behind `patched` is deployed, rolled
+ * back and deployed again, while their connections to the database stall.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, vi } from 'vitest'
@@ -31,8 +31,8 @@ const LAST_MONTH = 2
  */
 const STALL_SHARES = [1, 0.1, 0.6, 0.25, 0.55, 0.03, 0.8]
 /**
- * For each text, one connection at a time is stalled as it sends that text. They catch the start of a
- * generation, a suspension, and the records of the steps that pay.
+ * For each text, one connection at a time is stalled as it sends that text. They catch the start of
+ * a generation, a suspension, and the records of the steps that pay.
  */
 const STALLED_TEXTS = ['generation', 'sinceMs', 'charge', 'authorize', 'capture']
 
