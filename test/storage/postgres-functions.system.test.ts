@@ -13,7 +13,7 @@ import { createPostgresServer, isPostgresNeeded, type PostgresServer } from './p
 it('defines the functions under a new number whenever they change after a release', () => {
   const { number, sql } = MIGRATIONS.at(-1) ?? {}
   const hash = createHash('sha256').update(FUNCTIONS).digest('hex').slice(0, 12)
-  expect([number, sql === FUNCTIONS, hash]).toEqual([111, true, 'ea8155a8b585'])
+  expect([number, sql === FUNCTIONS, hash]).toEqual([111, true, 'a5c5a76f3864'])
 })
 
 describe.runIf(isPostgresNeeded)('the schema', () => {

@@ -9,19 +9,14 @@ type Look = (run: WorkflowRun, step: string) => Promise<unknown>
 
 const LOOKS: Record<string, Look> = {
   'a wait without time': (run, step) => run.waitFor('event', { step, timeoutMs: 0 }),
-  'an idle timeout': (run, step) => run.waitFor('event', { step, timeoutMs: 20 }),
+  'an idle timeout and a last look': async (run, step) =>
+    (await run.waitFor('event', { step, timeoutMs: 20 })) ??
+    run.waitFor('event', { step: `${step} last`, timeoutMs: 0 }),
   'a wait for several signals': async (run, step) =>
     (await run.waitFor(['event', 'other'], { step, timeoutMs: 0 }))?.value,
-  'a race with a sleep': async (run, step) => {
-    const { value } = await run.race({
-      event: (own) => own.waitFor('event', { step }),
-      idle: (own) => own.sleep(`idle ${step}`, 20),
-    })
-    return value
-  },
 }
 
-async function drain(run: WorkflowRun, look: Look = LOOKS['an idle timeout'] as Look) {
+async function drain(run: WorkflowRun, look: Look) {
   const events = [await run.waitFor('event')]
   for (;;) {
     const event = await look(run, `event-${events.length}`)
@@ -35,7 +30,7 @@ export function endingPromises(): void {
     const lastAnswers = new Map<string, Promise<boolean>>()
     const name = uniqueName('digest')
     const digest = async (run: WorkflowRun) => {
-      const events = await drain(run, LOOKS[kind])
+      const events = await drain(run, LOOKS[kind] as Look)
       // This stands for a sender whose signal comes at the worst moment.
       if (!lastAnswers.has(run.id))
         lastAnswers.set(run.id, worker.workflows.get(name, run.id).signal('event', 'last'))
@@ -114,7 +109,7 @@ export function endingPromises(): void {
   it('lose none of many startOrSignal calls, although each run ends with a step', async () => {
     const sent: unknown[] = []
     const { name } = await define(async (run) => {
-      const events = await drain(run, LOOKS['a wait without time'])
+      const events = await drain(run, LOOKS['a wait without time'] as Look)
       await run.step('send', () => sent.push(...events))
     })
     const values = Array.from({ length: 60 }, (_, at) => at)
@@ -190,6 +185,37 @@ export function endingPromises(): void {
     await run.cancel()
     expect(await (await send('next')).result()).toBe('next')
     expect(events).toEqual(['begin', 'cleaned', 'hook', 'begin'])
+  })
+
+  it('cancel each run that startOrSignal has begun under one id', async () => {
+    const { name } = await define((run) => run.waitFor('event').then(() => run.waitFor('never')), {
+      cancellation: 'unwind',
+      onCancelled() {},
+    })
+    for (const value of [1, 2]) {
+      const run = await sender.workflows.startOrSignal(name, null, {
+        id: 'a',
+        signal: 'event',
+        value,
+      })
+      await until(async () => (await sender.jobs.details(run.queue, run.id))?.step_count === 2)
+      await run.cancel()
+      await expect(run.result()).rejects.toMatchObject({ name: 'JobCancelledError' })
+    }
+  })
+
+  it('refuse a startOrSignal for whose run its key has no room', async () => {
+    const { name } = await define((run) => run.waitFor('go'), {
+      queue: { maxOpenPerKey: 1, maxSizePerKey: 1 },
+    })
+    const start = (id: string) => sender.workflows.start(name, null, { id, fairKey: 'k' })
+    await suspended(await start('open'))
+    await until(async () => (await sender.jobs.details(`workflow.${name}`, 'open'))?.step_count)
+    await start('held')
+    const send = (id: string) =>
+      sender.workflows.startOrSignal(name, null, { id, fairKey: 'k', signal: 'other', value: 1 })
+    await expect(send('third')).rejects.toMatchObject({ errorCode: 'key_full' })
+    expect((await send('held')).isNew).toBe(false)
   })
 
   it('put a run of startOrSignal at the end of its line, under the id of its user', async () => {

@@ -188,7 +188,52 @@ describe('a run that was interrupted inside a step', () => {
   })
 })
 
+describe('a signal after the last timeout', () => {
+  it.each([
+    ['wins within a second', 500, 'second'],
+    ['loses after that', 1_500, 'expired'],
+  ])('%s, if the run has had one before', async (_, lateMs, result) => {
+    const { fabric, node, start } = await setUp()
+    const approve = async (run: WorkflowRun) => {
+      await run.waitFor('approval')
+      return (await run.waitFor('approval', { step: 'second', timeoutMs: 10_000 })) ?? 'expired'
+    }
+    const worker = node.workflow('pay', approve)
+    const run = await start('pay')
+    await fabric.settle(run.signal('approval', 'first'))
+    await fabric.advance(1_000)
+    await fabric.settle(worker.stop())
+    await fabric.advance(9_000 + lateMs)
+    await fabric.settle(run.signal('approval', 'second'))
+    node.workflow('pay', approve)
+    expect(await fabric.settle(run.result())).toBe(result)
+  })
+
+  it('leaves no wait behind that makes a new run look old', async () => {
+    const { fabric, node, start } = await setUp()
+    let sending: Promise<unknown> | undefined
+    node.workflow('poll', async (run) => {
+      if (await run.waitFor('a', { timeoutMs: 0 })) return run.patched('new')
+      await run.waitFor('b', { timeoutMs: 0 })
+      sending ??= node.workflows.get('poll', run.id).signal('a', true)
+      return 'none'
+    })
+    expect(await fabric.settle((await start('poll')).result())).toBe(true)
+  })
+})
+
 describe('a run that ends with a signal that it has not used', () => {
+  it('is named in a warning when startOrSignal replaces it', async () => {
+    const { fabric, node, warnings } = await setUp(STORED)
+    node.workflow('digest', () => Promise.reject(new Error('broken')), { onError() {} })
+    for (const value of [1, 2]) {
+      const options = { id: 'ada', signal: 'event', value }
+      await fabric.settle(node.workflows.startOrSignal('digest', null, options))
+      await fabric.advance(1_000)
+    }
+    expect(warnings().filter((line) => line.includes('signals are dropped'))).toHaveLength(1)
+  })
+
   it('is named in a warning', async () => {
     const { fabric, node, start, warnings } = await setUp(STORED)
     node.workflow('order', (run) => run.waitFor('paid'))

@@ -27,6 +27,27 @@ describe('workflows in SQLite', () => {
 
   it('give slots as the model does', () => checkSlots(inSqlite, 2))
 
+  it('stay closed for signals while their node restarts', async () => {
+    let node = await startQueueNode('Di', stored('closed'))
+    onTestFinished(() => node.stop())
+    const port = Number(new URL(node.url).port)
+    await using client = await connect(node.url)
+    await node.declareQueue('workflow.closing')
+    const { id, queue } = await client.workflows.start('closing', null)
+    const ask = (fun: string, more: object) =>
+      client.callWith({ kwargs: { queue_name: queue, subscriber_id: 'one', ...more } }, fun)
+    const [{ attempt, token }] = (await ask('queue_receive', { wait_seconds: 20 })) as [
+      { attempt: number; token: string },
+    ]
+    const closing = await ask('queue_job_close', { job_id: id, attempt, token, signals: 0 })
+    expect(closing).toEqual({ outcome: 'closed' })
+    await node.stop()
+    node = await startQueueNode('Di', { ...stored('closed'), port })
+    const run = node.workflows.get('closing', id)
+    await vi.waitUntil(async () => (await run.status()).state === 'running', { timeout: 20_000 })
+    expect(await run.signal('late', null)).toBe(false)
+  })
+
   it('stay with the worker that is in a step while their node restarts', async () => {
     let node = await startQueueNode('Cy', stored('restarted'))
     onTestFinished(() => node.stop())

@@ -413,3 +413,47 @@ describe('a deploy without patched', () => {
     expect([effects, logged('order')]).toEqual([['reserve', 'charge-old', 'check'], []])
   })
 })
+
+describe('a change that concerns the work of a step', () => {
+  const retried = (run: WorkflowRun, work: () => Promise<unknown>) =>
+    run.step(
+      'pay',
+      async ({ attempt }) => {
+        await work()
+        if (attempt === 1) throw new Error('once')
+      },
+      { retryDelayMs: 5_000 },
+    )
+  const pairs: Record<string, readonly [old: Version, changed: Version]> = {
+    'is first asked for inside a step': [
+      (run, effect) => run.step('quote', () => 1).then(() => effect('old')),
+      async (run, effect) => {
+        await run.step('quote', () => run.patched('v2'))
+        await effect(run.patched('v2') ? 'new' : 'old')
+        await run.sleep('rest', 5_000)
+      },
+    ],
+    'chooses an inner step': [
+      (run, effect) => retried(run, () => effect('old')),
+      (run, effect) => {
+        const name = run.patched('v2') ? 'new' : 'old'
+        return retried(run, () => effect(name))
+      },
+    ],
+    'is asked for directly before an inner step': [
+      (run, effect) => retried(run, () => effect('old')),
+      (run, effect) => retried(run, () => effect(run.patched('v2') ? 'new' : 'old')),
+    ],
+  }
+
+  it.each(Object.entries(pairs))('survives a rollback if it %s', async (_, [old, changed]) => {
+    const { begin, deploy, effects, fabric } = await deployment()
+    const { result, state } = await begin(changed)
+    await deploy(old)
+    await fabric.advance(60_000)
+    expect([await state(), effects]).toEqual(['suspended', ['new']])
+    await deploy(changed)
+    await result()
+    expect(effects).toEqual(['new'])
+  })
+})

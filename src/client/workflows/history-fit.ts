@@ -4,11 +4,12 @@
  * A change is *foreign* if the run has a note of it and this worker's code has never asked for it.
  * That code is either older than the change, or so new that the call has been removed. Only the
  * steps tell the two apart: only code that is on the run's side of the change comes to all that
- * were stored after the note. Until one of them differs, both may go on. They mark their steps as
- * `unasked`, because they may thereby take the run to the other side. See patch-answers.ts.
+ * were stored after the note. As long as the code comes to all of those, it may go on. It marks its steps as
+ * `unasked`, because it may thereby take the run to the other side. See patch-answers.ts.
  *
  * Compare `patched` and `deprecatePatch` of Temporal, which needs one more deploy instead.
  */
+import type { StepRecord } from '../../wire/browser.ts'
 import type { History, PlacedRecord } from './history.ts'
 import type { OpenStep, RunDeps } from './open-step.ts'
 import { type Asking, PatchAnswers, type Reading } from './patch-answers.ts'
@@ -40,6 +41,8 @@ export class HistoryFit {
   readonly #history: History
   readonly answers: PatchAnswers
   readonly #unreached = new UnreachedSteps()
+  /** The same for inner steps, by name. They count only when their outer step is tried again. */
+  readonly #unreachedInside = new Map<string, PlacedRecord>()
   /** The number of records that `#unreached` knows of. */
   #readLength = 0
   /** The first step with an effect that was inserted at each value of `after`. */
@@ -69,15 +72,22 @@ export class HistoryFit {
     if (this.#isOnTrial || this.answers.unconfirmed.size > 0) return true
     if (unasked.size > 0 && this.#unreached.size > 0) return true
     for (const change of changes.keys()) if (this.#isForeign(change)) return true
-    return false
+    if (this.#history.answers.size === 0) return false
+    return [...this.#unreachedInside.values()].some(
+      ({ record }) => this.#isOpen(record.inside) && this.#otherSideOf(record) !== undefined,
+    )
   }
 
   /** Takes note of the records that other executions have stored. */
   catchUp(begun: { has(name: string): boolean }): void {
     for (const placed of this.#history.records.slice(this.#readLength)) {
-      const { followed_by, inside, name, note } = placed.record
+      const { followed_by, inside, name, note, reopened_for } = placed.record
+      // Once a reopened wait has its signal, the function may pass by the waits that had followed it.
+      if (reopened_for !== undefined) this.#unreached.drop(name)
+      else if (inside !== undefined && note === undefined && !begun.has(name))
+        this.#unreachedInside.set(name, placed)
       // A replay does not ask for the steps inside a step that has ended.
-      if ((note ?? followed_by ?? inside) === undefined && !begun.has(name))
+      if ((note ?? followed_by ?? inside ?? reopened_for) === undefined && !begun.has(name))
         this.#unreached.add(placed)
     }
     this.#readLength = this.#history.length
@@ -87,6 +97,7 @@ export class HistoryFit {
   reach(step: OpenStep): void {
     const stored = this.#history.lastRecord(step.name)
     if (stored !== undefined) this.#unreached.reach(stored)
+    this.#unreachedInside.delete(step.name)
     step.isInserted = stored === undefined ? this.nextStored !== undefined : !!stored.is_inserted
     step.unasked = stored?.unasked
     step.storesBeginning = step.after === this.#patchedAfter
@@ -123,8 +134,35 @@ export class HistoryFit {
    * Returns why the run must be left to another worker. Ask only when the function has received
    * all stored outcomes, because it has then come to all the stored steps that it has.
    */
-  misfit(open: Iterable<OpenStep>): Misfit | undefined {
-    return this.#isOnTrial ? this.#misreading() : (this.#misfitOfCode(open) ?? this.#misreading())
+  misfit(steps: Iterable<OpenStep>): Misfit | undefined {
+    if (this.#isOnTrial) return this.#misreading()
+    const open = [...steps]
+    return this.#misfitInside(open) ?? this.#misfitOfCode(open) ?? this.#misreading()
+  }
+
+  /** Finds a new inner step in an attempt that has passed by a stored one of another version. */
+  #misfitInside(open: readonly OpenStep[]): Misfit | undefined {
+    for (const { record } of this.#unreachedInside.values()) {
+      const isPassed = open.some(({ inside, latest }) => !latest && inside === record.inside)
+      const change = isPassed ? this.#otherSideOf(record) : undefined
+      const reason = `this code has not come to its stored step '${record.name}'`
+      if (change !== undefined) return { change, reason, kind: 'certain' }
+    }
+    return undefined
+  }
+
+  /** Returns a change for which either this code or that of the record has asked, but not both. */
+  #otherSideOf({ inside, unasked }: StepRecord): string | undefined {
+    const history = this.#history
+    const applies = (change: string) =>
+      history.changes.has(change) || history.note('patch', change)?.record.inside === inside
+    return [...history.answers.keys()]
+      .filter(applies)
+      .find((change) => this.#isForeign(change) !== (unasked?.includes(change) === true))
+  }
+
+  #isOpen(step = ''): boolean {
+    return (this.#history.latest(step)?.record.state ?? 'waiting') === 'waiting'
   }
 
   /** Checks the answers that are not noted yet. */
@@ -142,9 +180,9 @@ export class HistoryFit {
       : undefined
   }
 
-  #misfitOfCode(open: Iterable<OpenStep>): Misfit | undefined {
+  #misfitOfCode(open: readonly OpenStep[]): Misfit | undefined {
     const { changes, handedBackAt, interruptedAt } = this.#history
-    const repeated = [...open].find(({ after, latest }) => !latest && after <= interruptedAt)
+    const repeated = open.find(({ after, latest }) => !latest && after <= interruptedAt)
     const found = [...changes].flatMap(
       ([change, note]) => this.#misfitFor(change, note, repeated) ?? [],
     )

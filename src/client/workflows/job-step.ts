@@ -60,6 +60,7 @@ const NO_LONGER_NEEDED = 'the run that was waiting for it no longer needs it'
 const REFUSAL_DELAYS = { initialMs: 1_000, maxMs: 30_000 }
 /** `run.job` waits this long for its queue, whose service may be deployed later. */
 const MISSING_QUEUE_SECONDS = 86_400
+const MISSING_QUEUE_PAUSE_SHARE = 0.02
 /** A workflow that another process is just declaring gets this many tries, in about ten seconds. */
 const UNCERTAIN_TRIES = 5
 const LASTING_REFUSALS: readonly unknown[] = [
@@ -283,7 +284,10 @@ export class JobStep extends OpenStep {
         !this.#hasAskedToCancel &&
         store.now() - started_at < MISSING_QUEUE_SECONDS
       if (waitsForQueue || refusals < triesAfter(cause)) {
-        const delayMs = backoffMs(REFUSAL_DELAYS, refusals, deps.env.random.next())
+        // Each try adds a record, so a step that has waited long for its queue asks less often.
+        const waitedMs = waitsForQueue ? 1000 * (store.now() - started_at) : 0
+        const maxMs = Math.max(REFUSAL_DELAYS.maxMs, waitedMs * MISSING_QUEUE_PAUSE_SHARE)
+        const delayMs = backoffMs({ ...REFUSAL_DELAYS, maxMs }, refusals, deps.env.random.next())
         const wake_at = (await store.readTime()) + delayMs / 1000
         return {
           state: 'waiting',

@@ -7,9 +7,11 @@ import type { History, PlacedRecord, PlacedSignal } from './history.ts'
 import { NEVER } from './open-step.ts'
 import type { RunStore } from './run-store.ts'
 
+/** An application may rely on a timeout as a deadline, so it is never extended by more than this. */
+const LATE_SECONDS_MAX = 1
+
 /** The members of `WaitStep` that are needed here. */
 interface Wait {
-  readonly after: number
   readonly signalNames: readonly string[]
   readonly latest: PlacedRecord | undefined
 }
@@ -62,6 +64,11 @@ export class LastWaits {
     for (const timeout of this.#lastTimeouts(tail)) {
       const signal = this.#wantedNames(timeout)
         .flatMap((name) => this.#history.unusedSignal(name) ?? [])
+        .filter(
+          ({ at }) =>
+            this.#isPoll(timeout.record) ||
+            at <= this.#deadlineOf(timeout.record) + LATE_SECONDS_MAX,
+        )
         .find(({ place }) => !tail.some(({ record }) => record.reopened_for === place))
       if (signal === undefined) continue
       for (const waiting of this.#waitingRecordsFrom(timeout.place)) {
@@ -75,7 +82,8 @@ export class LastWaits {
 
   /**
    * Returns a signal of `startOrSignal` that would have begun a new run if it had come a little
-   * later. One that a generation has begun with and has no use for does not begin another.
+   * later. A signal that was there from the beginning counts only if the function has taken others
+   * of its name. Otherwise a function that ignores it would begin again for ever.
    */
   startingSignal(): PlacedSignal | undefined {
     const { generation } = this.#history.start ?? {}
@@ -91,8 +99,9 @@ export class LastWaits {
   /** Returns the records since the run last did anything but wait in vain, latest first. */
   #tail(): PlacedRecord[] {
     const { records } = this.#history
-    const isActive = ({ record: { kind, note, signal } }: PlacedRecord) =>
-      note === undefined && (signal !== undefined || (kind !== 'wait' && kind !== 'sleep'))
+    const isActive = ({ record: { kind, note, signal, state } }: PlacedRecord) =>
+      note === undefined &&
+      (signal !== undefined || (kind !== 'wait' && (kind !== 'sleep' || state === 'completed')))
     return records
       .slice(records.findLastIndex(isActive) + 1)
       .filter(({ record }) => record.note === undefined)
@@ -103,8 +112,7 @@ export class LastWaits {
   #lastTimeouts(tail: readonly PlacedRecord[]): PlacedRecord[] {
     const timeouts = tail.filter(
       (placed) =>
-        placed === this.#history.latest(placed.record.name) &&
-        (placed.record.state === 'timed_out' || placed.record.state === 'completed'),
+        placed === this.#history.latest(placed.record.name) && placed.record.state === 'timed_out',
     )
     const end = timeouts.findIndex(({ record }) => !this.#isPoll(record))
     return timeouts.slice(0, end === -1 ? undefined : Math.max(1, end)).reverse()
@@ -112,15 +120,14 @@ export class LastWaits {
 
   /** Returns the names of the signals for which this timeout would be extended. */
   #wantedNames(timeout: PlacedRecord): string[] {
-    const isPoll = this.#isPoll(timeout.record)
-    const wasOpen = ({ after, latest }: Wait) =>
-      after <= timeout.place &&
-      (latest === undefined || latest.place >= timeout.place || latest.record.state === 'waiting')
-    // A time that counts from the previous signal tells when the run is idle. Any other time is a
-    // deadline, on which the application may rely.
-    const isWanted = (name: string) =>
-      isPoll || (this.#received.get(name) ?? NEVER) < timeout.record.after
-    return this.#empty.filter(wasOpen).flatMap(({ signalNames }) => signalNames.filter(isWanted))
+    const { signalNames = [] } = this.#empty.findLast(({ latest }) => latest === timeout) ?? {}
+    // A time that counts from the previous signal tells when the run is idle.
+    const isIdle = (name: string) => (this.#received.get(name) ?? NEVER) < timeout.record.after
+    return signalNames.filter((name) => this.#isPoll(timeout.record) || isIdle(name))
+  }
+
+  #deadlineOf({ name }: StepRecord): number {
+    return this.#history.records.find(({ record }) => record.name === name)?.record.wake_at ?? 0
   }
 
   #isPoll({ name, started_at }: StepRecord): boolean {

@@ -48,8 +48,15 @@ export class PatchAnswers {
 
   answer(change: string, { inside, mayHavePassed, mayNote }: Asking): boolean {
     const known = this.#given.get(change)
-    if (known !== undefined) return known
     const { history } = this.#store
+    // A note from inside a step binds no other code, because a replay does not enter that step.
+    const isOnlyInside = history.answers.get(change) === true && !history.changes.has(change)
+    if (isOnlyInside && inside === undefined && mayNote && this.reading.is !== 'trial') {
+      this.#given.set(change, true)
+      this.#note(change, undefined)
+      return true
+    }
+    if (known !== undefined) return known
     const { reading } = this
     const noted = history.answers.get(change)
     const isOpen =

@@ -39,9 +39,13 @@ export class UnreachedSteps {
     this.#ahead.set(placed.record.name, placed)
   }
 
-  reach({ after, inside, is_inserted: isInserted, name }: StepRecord): void {
+  drop(name: string): void {
     this.#ahead.delete(name)
     this.#passed.delete(name)
+  }
+
+  reach({ after, inside, is_inserted: isInserted, name }: StepRecord): void {
+    this.drop(name)
     if (isInserted !== true && inside === undefined)
       this.#passedPlace = Math.max(this.#passedPlace, after)
   }

@@ -43,9 +43,10 @@ export class DrivenJob {
   async stage(): Promise<JobStage> {
     const { jobs } = this.#subject.queue
     const [report] = await jobs.reports([ID])
-    if (report?.state !== 'running') return report?.state as JobStage
+    const state = report?.state as JobStage
+    if (state !== 'running' && state !== 'waiting') return state
     const { outcome } = await jobs.signals.add(ID, this.signal(), 'sender')
-    return outcome === 'ending' ? 'closed' : 'running'
+    return outcome === 'ending' ? 'closed' : state
   }
 
   /** Returns what the writes of the life cycle change. It hands the job to a failure handler. */

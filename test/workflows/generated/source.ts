@@ -138,6 +138,12 @@ function composite(part: Extract<Part, { parts: unknown }>, suffix: string, dept
         `for (let ${counter} = 1; ; ${counter}++) {`,
         `  await ${first}`,
         `  const event = await run.waitFor('${EVENT}', { step: ${name}${within}, timeoutMs: ${part.timeoutMs} })`,
+        // A signal that comes long after a deadline loses, so such a drain looks once more.
+        ...(part.timeoutMs === 0
+          ? []
+          : [
+              `    ?? await run.waitFor('${EVENT}', { step: ${name}${within} + '-0', timeoutMs: 0 })`,
+            ]),
         '  if (event === undefined) return events',
         '  events.push(event)',
         '}',

@@ -104,8 +104,8 @@ DECLARE
 BEGIN
   IF NEW.attempt < OLD.attempt THEN
     -- The message was given back before a handler saw it.
-    UPDATE mpreg.job SET started = NULL
-    WHERE queue = OLD.queue AND name = OLD.name AND started IS NOT NULL;
+    UPDATE mpreg.job SET started = NULL, is_closed = false
+    WHERE queue = OLD.queue AND name = OLD.name AND (started IS NOT NULL OR is_closed);
   ELSIF NEW.attempt = OLD.attempt AND NEW.consumers IS NOT NULL AND NEW.died IS NULL THEN
     UPDATE mpreg.job SET started = delivered
     WHERE queue = OLD.queue AND name = OLD.name AND state = 'queued' AND started IS NULL;

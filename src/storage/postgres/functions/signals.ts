@@ -40,7 +40,8 @@ BEGIN
 END $$;
 
 -- Called when a run starts over. A key is forgotten the second time after its arrival, unless it is one
--- of the latest that clients have generated. Those make a request harmless that arrives very late.
+-- of the latest that clients have generated. Those stay, so that a delayed copy of a request does not
+-- send its signal a second time.
 CREATE OR REPLACE FUNCTION mpreg.age_signal_keys(of_queue integer, job_id text) RETURNS void
   LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN
@@ -83,7 +84,8 @@ BEGIN
     coalesce(pg_sequence_last_value('mpreg.message_id_seq'), 0))
   ON CONFLICT (queue, name) DO UPDATE
   SET state = 'blocked', message = job_message, after = '[]', key = job_key, trace = job_trace,
-      slot_order = excluded.slot_order, slot_stage = NULL, submitted = now(), ended = NULL, attempts = 0,
+      slot_order = excluded.slot_order, slot_stage = NULL, slot_key = NULL, slot_id = NULL,
+      slot_depth = 0, submitted = now(), ended = NULL, attempts = 0,
       attempt_log = '[]', started = NULL, result = NULL, results = '{}', error = NULL, reason = NULL,
       cause = NULL, failure_due = NULL, progress = '{}', progress_count = 0, children = NULL,
       parent = NULL, signals = 0, is_closed = false

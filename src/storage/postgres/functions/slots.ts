@@ -191,6 +191,7 @@ DECLARE
   begun integer := 0;
   t record;
   borrower_id text;
+  was_passed_over boolean := false;
 BEGIN
   IF earliest IS NULL THEN
     RETURN 0;
@@ -218,12 +219,14 @@ BEGIN
     WHERE b.state = 'suspended' AND b.slot_stage = 'waiting' AND b.slot_key = of_key
       AND (is_firm OR NOT t.is_inherited OR b.slot_order = earliest) AND NOT ${hasRival('b')}
     LIMIT 1;
+    was_passed_over := was_passed_over OR t.is_inherited AND NOT FOUND;
     CONTINUE WHEN NOT FOUND;
     chosen := chosen + 1;
     begun := begun + mpreg.begin_in_slot(of_queue, borrower_id, t.slot, t.depth + 1)::integer;
   END LOOP;
 
-  IF begun < chosen OR chosen >= most THEN
+  -- Another run may now be the earliest, which lets it borrow an inherited slot.
+  IF begun < chosen OR chosen >= most OR begun > 0 AND was_passed_over THEN
     INSERT INTO mpreg.slot_change (queue, key) VALUES (of_queue, of_key);
   END IF;
   RETURN begun;

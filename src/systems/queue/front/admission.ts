@@ -102,6 +102,12 @@ export class Admission {
     return this.#decide(send, NOTHING_FOUND, blocking) as QueueSendResult
   }
 
+  /** Returns why a send would be refused for its content or for lack of room. It stores nothing. */
+  async refusalOf(send: Send): Promise<QueueRefusal | undefined> {
+    const [found = NOTHING_FOUND] = this.#needsLookUp(send) ? await this.#intake.lookUp([send]) : []
+    return this.#state.contentRefusal(send) ?? this.#roomRefusal(send, found)
+  }
+
   /** Sends messages that have nothing but a payload. If all fit, they are added together. */
   sendAll(payloads: readonly RawJson[]): MaybePromise<readonly QueueSendResult[]> {
     const { arrivals, config, isClosed, name } = this.#state

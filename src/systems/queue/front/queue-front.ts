@@ -7,6 +7,7 @@ import type {
   HeldByKey,
   QueueConfig,
   QueueProgress,
+  QueueRefusal,
   QueueSendResult,
   QueueStatistics,
   ReceivedQueueMessage,
@@ -81,6 +82,10 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
 
   enqueue(message: OutgoingMessage): MaybePromise<QueueSendResult> {
     return this.#admission.send(this.#admission.prepare(message))
+  }
+
+  refusalOf(message: OutgoingMessage): Promise<QueueRefusal | undefined> {
+    return this.#admission.refusalOf(this.#admission.prepare(message))
   }
 
   // --- consume ---

@@ -6,6 +6,7 @@ import type {
   HeldByKey,
   QueueConfig,
   QueueProgress,
+  QueueRefusal,
   QueueRefusalCode,
   QueueSendOptions,
   QueueSendResult,
@@ -191,6 +192,11 @@ export interface Queue {
    * @internal
    */
   enqueue(message: OutgoingMessage): QueueSendResult | Promise<QueueSendResult>
+  /**
+   * Returns why such a message would be refused now for its content or for lack of room.
+   * @internal
+   */
+  refusalOf(message: OutgoingMessage): Promise<QueueRefusal | undefined>
   /**
    * Whether a message sent with this key would be a repeat. This is always false for a shared
    * queue, where the database decides.

@@ -92,10 +92,12 @@ function startOrSignalFunction(
       const kwargs = { name, value: new RawJson(value), signal_id: key, payload, options }
       return jobs.at(input, call, kwargs, async (queue) => {
         if (access.isMerging(queue)) throw new JobMovingError(queueName, id)
+        const ofRun = parsed(options) ?? {}
+        jobs.priorities.check(queue, ofRun)
         const answer = await startOrSignal(deps.host.env, queue, id, {
           signal: { key: key ?? jobs.newId(), name: name.toWellFormed(), value },
           payload,
-          options: parsed(options) ?? {},
+          options: ofRun,
         })
         if (answer.is_new) deps.meters?.runs.started(queueName, id, originOf(call))
         return answer

@@ -9,6 +9,7 @@ import {
   isOpenJob,
   JOB_RETRY_HEADER,
   type JobState,
+  RUN_INSTANCE_HEADER,
 } from '../../../wire/index.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
@@ -26,8 +27,11 @@ export async function cancelJob(
   if (force || config.unwind_cancelled_jobs !== true) return jobs.cancel(id, reason)
   const job = await jobs.stored(id)
   if (job === undefined || !isOpenJob(job.state as JobState)) return false
-  const request: CancelRequest = { reason, retry: job.message?.options.headers?.[JOB_RETRY_HEADER] }
-  const key = `${CANCEL_SIGNAL} ${request.retry ?? ''}`
+  const { [JOB_RETRY_HEADER]: retry, [RUN_INSTANCE_HEADER]: instance } =
+    job.message?.options.headers ?? {}
+  const request: CancelRequest = { reason, retry }
+  // The keys of signals outlive a run that `startOrSignal` replaces.
+  const key = `${CANCEL_SIGNAL} ${retry ?? instance ?? ''}`
   const signal = { key, name: CANCEL_SIGNAL, value: JSON.stringify(request) }
   const signalled = await jobs.signals.add(id, signal, 'node')
   if (!isAccepted(signalled) || !isOpenJob(signalled.state)) return false

@@ -6,6 +6,7 @@ import {
   JOB_FAILURE_LEASE_SECONDS,
   JOB_STEPS_MAX,
   type JobState,
+  type QueueRefusalCode,
   type QueueSendOptions,
   type RawJson,
   RUN_INSTANCE_HEADER,
@@ -14,6 +15,7 @@ import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import { jobOptions, type StoredJob } from '../front/jobs/job-store.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
+import { unusedSignalsOf, withoutUsing } from './unused-signals.ts'
 
 export interface StartingSignal {
   readonly signal: NewJobSignal
@@ -25,6 +27,7 @@ export interface StartingSignal {
 export interface StartOrSignalAnswer {
   readonly job_id: string
   readonly error_message: string | null
+  readonly error_code?: QueueRefusalCode
   readonly is_new: boolean
   /** Set if nothing was stored because the earlier run is still ending. The caller asks again. */
   readonly is_ending?: true
@@ -35,7 +38,7 @@ const HOOK_POLL_MS = 3_000
 
 /** Rejects with `JobArgumentError`, `QueueOptionError` or `StorageError`. */
 export async function startOrSignal(
-  env: Pick<Env, 'clock' | 'random'>,
+  env: Pick<Env, 'clock' | 'log' | 'random'>,
   queue: Queue,
   id: string,
   { options, payload, signal: given }: StartingSignal,
@@ -55,9 +58,19 @@ export async function startOrSignal(
   const repeatKey = env.random.ulid()
   const headers = { ...options.headers, [RUN_INSTANCE_HEADER]: repeatKey }
   const all = jobOptions({ ...options, headers })
+  const refusal = await queue.refusalOf({ topic: name, payload, options: all, id, repeatKey })
+  if (refusal !== undefined)
+    return { ...answer, error_message: refusal.text, error_code: refusal.code }
+  const unused = ended && ended.state !== 'completed' ? await unusedSignalsOf(jobs, id) : []
   const job = { topic: name, payload: payload.text, options: all, repeatKey, after: [] }
   const { isNew, problem } = await jobs.signals.start(id, job, signal, ended)
   if (problem !== undefined) return { ...answer, error_message: problem }
+  if (isNew && unused.length > 0)
+    env.log
+      .scope('queue')
+      .warn(
+        `run ${id} of queue ${name} had ended as ${ended?.state} ${withoutUsing(unused)}. startOrSignal has replaced it, so these signals are dropped`,
+      )
   if (isNew) return { ...answer, is_new: true }
   // Most often, another sender has just begun the run.
   return isAccepted(await jobs.signals.add(id, signal, 'sender'))

@@ -28,14 +28,13 @@ export function reportUnusedSignals(env: Pick<Env, 'clock' | 'log'>, { jobs, nam
       unused.length > 0 ? await jobs.reports([id]) : []
     // A retry or a new run under the same id may have begun meanwhile.
     if (state === 'unknown' || isOpenJob(state)) return
-    const names = [...new Set(unused)].slice(0, NAMES_LISTED).map((one) => JSON.stringify(one))
     const remedy =
       state === 'completed'
         ? 'Look for signals as the last thing that the function does, or send them with startOrSignal'
         : 'A retry of the run would get them'
     warnings.log(name, (more) =>
       log.warn(
-        `run ${id} of workflow ${workflow} has ended as ${state} without using ${unused.length} of its signals (${names.join(', ')}). ${remedy}${more}`,
+        `run ${id} of workflow ${workflow} has ended as ${state} ${withoutUsing(unused)}. ${remedy}${more}`,
       ),
     )
   }
@@ -46,8 +45,13 @@ export function reportUnusedSignals(env: Pick<Env, 'clock' | 'log'>, { jobs, nam
   )
 }
 
+export function withoutUsing(unused: readonly string[]): string {
+  const names = [...new Set(unused)].slice(0, NAMES_LISTED).map((one) => JSON.stringify(one))
+  return `without using ${unused.length} of its signals (${names.join(', ')})`
+}
+
 /** Returns the name of each signal of a sender that no step has used. */
-async function unusedSignalsOf(jobs: JobStore, id: string): Promise<string[]> {
+export async function unusedSignalsOf(jobs: JobStore, id: string): Promise<string[]> {
   const unused = new Map<number | undefined, string>()
   let place = 0
   for await (const text of numberedParts(jobs, id, JOB_PARTS.signal, 0)) {

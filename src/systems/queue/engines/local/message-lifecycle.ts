@@ -126,6 +126,7 @@ export class MessageLifecycle {
     stored.attempt--
     stored.token = delivery.token
     this.#handOut(stored, { subscriberId: delivery.consumer, isRemote: true }, delivery.startedMs)
+    if (delivery.isClosed) this.#state.jobs.attempts.noteClosed(stored.message.message_id)
     this.#setTimeout(stored, stored.deliveredMs + Math.min(stored.timeoutMs, RETURN_MS))
   }
 

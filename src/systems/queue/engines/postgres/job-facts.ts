@@ -1,4 +1,4 @@
-/** Reads the facts from the headers of a job that PostgreSQL keeps in columns. */
+/** PostgreSQL keeps some facts of a job in columns. A client states them in the job's headers. */
 import { type SharedJobFacts, storableText } from '../../../../storage/index.ts'
 import {
   JOB_WAITER_HEADER,

@@ -65,7 +65,6 @@ export class LocalSignals implements SignalStore {
     })
   }
 
-  /** Nothing is stored, because after a crash the run looks at its signals again anyway. */
   close(claim: StepClaim, signalsSeen: number): Promise<Closing> {
     return this.#turns.inTurn(claim.id, async () => {
       const count = await this.#turns.signalCount(claim.id)
@@ -73,6 +72,8 @@ export class LocalSignals implements SignalStore {
       if (job === undefined) return 'lost'
       if (count > signalsSeen) return 'signalled'
       this.#records.apply('close', job)
+      // The delivery of a remote worker outlives a restart of the node.
+      await this.#state.journal?.written()
       return 'closed'
     })
   }
@@ -128,7 +129,8 @@ export class LocalSignals implements SignalStore {
 
 /**
  * Called when a run starts over. A key is forgotten the second time after its arrival, unless it is
- * one of the latest that clients have generated. Those make a request harmless that arrives very late.
+ * one of the latest that clients have generated. Those stay, so that a delayed copy of a request does
+ * not send its signal a second time.
  * @param keys All keys of the run, in the order of their names.
  */
 export function ageSignalKeys(archive: JobArchive, id: string, keys: readonly JobPart[]): void {

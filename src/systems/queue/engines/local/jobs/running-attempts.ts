@@ -26,6 +26,7 @@ export interface StoredDelivery {
   readonly attempt: number
   readonly token: string
   readonly startedMs: number
+  readonly isClosed: boolean
 }
 
 interface Running {
@@ -84,7 +85,10 @@ export class RunningAttempts {
 
   noteClosed(id: string): void {
     const running = this.#running.get(id)
-    if (running !== undefined) running.isClosed = true
+    if (running === undefined) return
+    running.isClosed = true
+    if (running.isRemote && running.isWritten)
+      this.#archive.write(['jobPart', id, JOB_PARTS.delivery, deliveryText(running)])
   }
 
   /** The attempt will end with this error. */
@@ -143,9 +147,15 @@ export class RunningAttempts {
   }
 }
 
-function deliveryText({ attempt, startedMs, stored }: Running): string {
+function deliveryText({ attempt, isClosed, startedMs, stored }: Running): string {
   const consumer = stored.deliveries[0]?.subscriber ?? ''
-  const delivery: StoredDelivery = { consumer, attempt, token: stored.token ?? '', startedMs }
+  const delivery: StoredDelivery = {
+    consumer,
+    attempt,
+    token: stored.token ?? '',
+    startedMs,
+    isClosed,
+  }
   return JSON.stringify(delivery)
 }
 
