@@ -174,7 +174,6 @@ export {
   type LendersSignal,
   RUN_ANCESTORS_HEADER,
   RUN_LENT_HEADER,
-  RUN_NESTED_HEADER,
 } from './systems/run-slots.ts'
 export {
   CLEANUP_LANE,

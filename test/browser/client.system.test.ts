@@ -20,8 +20,8 @@ declare global {
 }
 
 /**
- * The size limits that docs/build/client.md promises, with some margin. They are for all that a page
- * loads unless it runs a worker. An application that imports only `connect` gets less.
+ * The size limits that docs/build/client.md promises, with some margin. They are for all that a
+ * page loads unless it runs a worker. An application that imports only `connect` gets less.
  */
 const LIMITS = {
   connect: { names: '{ connect }', bytesMax: 162_000, gzipBytesMax: 58_000 },

@@ -10,6 +10,8 @@ import { JOB_WAITER_HEADER, RUN_NESTED_HEADER } from '../../src/wire/index.ts'
 import { startQueueNode } from '../queue/start-queue-node.ts'
 import { createPostgresServer, isPostgresNeeded, type PostgresServer } from './postgres-server.ts'
 
+type Explained = { 'QUERY PLAN': [{ Plan: Record<string, number> }] }
+
 it('defines the functions under a new number whenever they change after a release', () => {
   const { number, sql } = MIGRATIONS.at(-1) ?? {}
   const hash = createHash('sha256').update(FUNCTIONS).digest('hex').slice(0, 12)
@@ -104,7 +106,7 @@ describe.runIf(isPostgresNeeded)('the schema', () => {
       const queue = `(SELECT number FROM mpreg.queue WHERE name = 'workflow.${name}')`
       const isQuiet = `SELECT FROM mpreg.job WHERE queue = ${queue} AND state = 'queued'
         HAVING count(*) = ${keys} AND NOT EXISTS (SELECT FROM mpreg.slot_change)`
-      await vi.waitUntil(async () => (await pool.query(isQuiet)).rowCount, 60_000)
+      await vi.waitUntil(async () => (await pool.query(isQuiet)).rows.length, 60_000)
       await pool.query('VACUUM ANALYZE')
       const client = await pool.connect()
       let pages = 0
@@ -112,11 +114,11 @@ describe.runIf(isPostgresNeeded)('the schema', () => {
       for (const key of [0, 1]) {
         await client.query(`BEGIN; UPDATE mpreg.job SET state = 'completed', ended = now()
           WHERE queue = ${queue} AND name = '${key}-1'`)
-        const { rows } = await client.query(
+        const { rows } = await client.query<Explained>(
           `EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) SELECT * FROM mpreg.advance_slots(${queue}, 200)`,
         )
-        const { Plan: plan } = rows[0]['QUERY PLAN'][0]
-        pages = plan['Shared Hit Blocks'] + plan['Shared Read Blocks']
+        const plan = rows[0]?.['QUERY PLAN'][0].Plan
+        pages = Number(plan?.['Shared Hit Blocks']) + Number(plan?.['Shared Read Blocks'])
         const next = `SELECT slot_stage FROM mpreg.job WHERE queue = ${queue} AND name = '${key}-2'`
         expect((await client.query(next)).rows).toEqual([{ slot_stage: 'begun' }])
         await client.query('ROLLBACK')

@@ -1,4 +1,6 @@
-/** Tests the signals that come as a run ends, and `startOrSignal`, for every kind of queue storage. */
+/**
+ * Tests the signals that come as a run ends, and `startOrSignal`, for every kind of queue storage.
+ */
 import { expect, it, vi } from 'vitest'
 import { InvalidOptionError, WorkflowNotFoundError, type WorkflowRun } from '../../src/index.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from './flows.ts'

@@ -211,11 +211,10 @@ describe('a signal after the last timeout', () => {
 
   it('leaves no wait behind that makes a new run look old', async () => {
     const { fabric, node, start } = await setUp()
-    let sending: Promise<unknown> | undefined
     node.workflow('poll', async (run) => {
       if (await run.waitFor('a', { timeoutMs: 0 })) return run.patched('new')
       await run.waitFor('b', { timeoutMs: 0 })
-      sending ??= node.workflows.get('poll', run.id).signal('a', true)
+      void node.workflows.get('poll', run.id).signal('a', true)
       return 'none'
     })
     expect(await fabric.settle((await start('poll')).result())).toBe(true)

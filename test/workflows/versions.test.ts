@@ -415,10 +415,12 @@ describe('a deploy without patched', () => {
 })
 
 describe('a change that concerns the work of a step', () => {
+  let outerAttempts = 0
   const retried = (run: WorkflowRun, work: () => Promise<unknown>) =>
     run.step(
       'pay',
       async ({ attempt }) => {
+        outerAttempts++
         await work()
         if (attempt === 1) throw new Error('once')
       },
@@ -450,8 +452,10 @@ describe('a change that concerns the work of a step', () => {
     const { begin, deploy, effects, fabric } = await deployment()
     const { result, state } = await begin(changed)
     await deploy(old)
+    outerAttempts = 0
     await fabric.advance(60_000)
     expect([await state(), effects]).toEqual(['suspended', ['new']])
+    expect(outerAttempts).toBeLessThanOrEqual(1)
     await deploy(changed)
     await result()
     expect(effects).toEqual(['new'])

@@ -1,9 +1,10 @@
 /**
  * Notices when a promise is awaited for the first time, without changing when it settles.
  *
- * `await`, `then` and the combinators of `Promise` all read the promise's `constructor` (ECMAScript,
- * PromiseResolve and SpeciesConstructor). A watched promise answers with `Promise`, so it is treated
- * as a native one. A subclass with its own `then` would settle later, and lose races that it has won.
+ * `await`, `then` and the combinators of `Promise` all read the promise's `constructor`
+ * (ECMAScript, PromiseResolve and SpeciesConstructor). A watched promise answers with `Promise`, so
+ * it is treated as a native one. A subclass with its own `then` would settle later, and lose races
+ * that it has won.
  */
 
 const watchers = new WeakMap<object, () => void>()
@@ -27,7 +28,9 @@ const WATCHED: object = Object.create(Promise.prototype, {
   },
 })
 
-/** Returns the same promise. From now on, `onAwait` is called whenever code waits for its result. */
+/**
+ * Returns the same promise. From now on, `onAwait` is called whenever code waits for its result.
+ */
 export function watchAwaits<T>(promise: Promise<T>, onAwait: () => void): Promise<T> {
   watchers.set(promise, onAwait)
   return Object.setPrototypeOf(promise, WATCHED)

@@ -150,8 +150,9 @@ export class Group implements Member {
   }
 
   /**
-   * Whether the cleanup of all branches is over. Ask only while the function is idle. The inner steps
-   * of its steps do not count, because a replay does not begin those of a step that has ended.
+   * Whether the cleanup of all branches is over. Ask only while the function is idle. The inner
+   * steps of its steps do not count, because a replay does not begin those of a step that has
+   * ended.
    */
   get isOver(): boolean {
     return this.#branches.every(({ cancellation, members }) => {

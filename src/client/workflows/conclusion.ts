@@ -26,7 +26,9 @@ export async function conclude(execution: Execution, end: RunEnd): Promise<Verdi
   return 'result' in end && execution.lastWaits.takesSignals ? close(execution, end) : end
 }
 
-/** Lets the run complete once it refuses signals, unless one that it has accepted makes it go on. */
+/**
+ * Lets the run complete once it refuses signals, unless one that it has accepted makes it go on.
+ */
 async function close(execution: Execution, end: RunEnd): Promise<Verdict> {
   const { deps, lastWaits, store } = execution
   for (let tries = 1; ; ) {

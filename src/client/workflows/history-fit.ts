@@ -4,8 +4,8 @@
  * A change is *foreign* if the run has a note of it and this worker's code has never asked for it.
  * That code is either older than the change, or so new that the call has been removed. Only the
  * steps tell the two apart: only code that is on the run's side of the change comes to all that
- * were stored after the note. As long as the code comes to all of those, it may go on. It marks its steps as
- * `unasked`, because it may thereby take the run to the other side. See patch-answers.ts.
+ * were stored after the note. As long as the code comes to all of those, it may go on. It marks its
+ * steps as `unasked`, because it may thereby take the run to the other side. See patch-answers.ts.
  *
  * Compare `patched` and `deprecatePatch` of Temporal, which needs one more deploy instead.
  */
@@ -82,7 +82,8 @@ export class HistoryFit {
   catchUp(begun: { has(name: string): boolean }): void {
     for (const placed of this.#history.records.slice(this.#readLength)) {
       const { followed_by, inside, name, note, reopened_for } = placed.record
-      // Once a reopened wait has its signal, the function may pass by the waits that had followed it.
+      // Once a reopened wait has its signal, the function may pass by the waits that had followed
+      // it.
       if (reopened_for !== undefined) this.#unreached.drop(name)
       else if (inside !== undefined && note === undefined && !begun.has(name))
         this.#unreachedInside.set(name, placed)
@@ -142,11 +143,17 @@ export class HistoryFit {
 
   /** Finds a new inner step in an attempt that has passed by a stored one of another version. */
   #misfitInside(open: readonly OpenStep[]): Misfit | undefined {
+    const { missedInside } = this.#deps
     for (const { record } of this.#unreachedInside.values()) {
-      const isPassed = open.some(({ inside, latest }) => !latest && inside === record.inside)
-      const change = isPassed ? this.#otherSideOf(record) : undefined
+      const key = `${this.#store.message.messageId} ${record.name}`
+      const isPassed = ({ inside, latest, name }: OpenStep) =>
+        name === record.inside ? missedInside.has(key) : !latest && inside === record.inside
+      const change = open.some(isPassed) ? this.#otherSideOf(record) : undefined
+      if (change === undefined) continue
+      if (missedInside.size >= KNOWN_CHANGES_MAX) missedInside.clear()
+      missedInside.add(key)
       const reason = `this code has not come to its stored step '${record.name}'`
-      if (change !== undefined) return { change, reason, kind: 'certain' }
+      return { change, reason, kind: 'certain' }
     }
     return undefined
   }
@@ -181,8 +188,8 @@ export class HistoryFit {
   }
 
   #misfitOfCode(open: readonly OpenStep[]): Misfit | undefined {
-    const { changes, handedBackAt, interruptedAt } = this.#history
-    const repeated = open.find(({ after, latest }) => !latest && after <= interruptedAt)
+    const { changes, handedBackAt } = this.#history
+    const repeated = open.find((step) => this.#mayHideLostStep(step))
     const found = [...changes].flatMap(
       ([change, note]) => this.#misfitFor(change, note, repeated) ?? [],
     )
@@ -196,6 +203,19 @@ export class HistoryFit {
       `run ${this.#store.message.messageId} depends on the change '${doubt.change}', and goes on here although ${doubt.reason}. If this code is on the other side of that change, it may repeat an effect`,
     )
     return undefined
+  }
+
+  /**
+   * Whether an interrupted worker may have been in another step than this one. For inner steps,
+   * that is asked before their outer step begins, because handing the run back later would repeat
+   * it.
+   */
+  #mayHideLostStep({ after, inside, latest, name }: OpenStep): boolean {
+    const { interruptedAt } = this.#history
+    if (inside !== undefined || (latest?.place ?? after) > interruptedAt) return false
+    return (
+      !latest || [...this.#unreachedInside.values()].some(({ record }) => record.inside === name)
+    )
   }
 
   /** Warns if a step stands where the run has another one, which is how a renamed step looks. */
@@ -213,7 +233,7 @@ export class HistoryFit {
     }
   }
 
-  /** @param repeated A step without a record, at a place where a delivery was interrupted. */
+  /** @param repeated A step that is open at a place where a delivery was interrupted. */
   #misfitFor(
     change: string,
     note: PlacedRecord,

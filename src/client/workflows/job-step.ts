@@ -5,7 +5,7 @@
  * step then submits a *relay* to the run's own queue. That is a blocked job which waits for the
  * other one, and which the node turns into a signal with its outcome.
  */
-import { backoffMs, describeThrown } from '../../base/index.ts'
+import { backoffMs, defined, describeThrown } from '../../base/index.ts'
 import {
   JOB_RELAY_HEADER,
   JOB_RELAY_PREFIX,
@@ -60,7 +60,6 @@ const NO_LONGER_NEEDED = 'the run that was waiting for it no longer needs it'
 const REFUSAL_DELAYS = { initialMs: 1_000, maxMs: 30_000 }
 /** `run.job` waits this long for its queue, whose service may be deployed later. */
 const MISSING_QUEUE_SECONDS = 86_400
-const MISSING_QUEUE_PAUSE_SHARE = 0.02
 /** A workflow that another process is just declaring gets this many tries, in about ten seconds. */
 const UNCERTAIN_TRIES = 5
 const LASTING_REFUSALS: readonly unknown[] = [
@@ -276,7 +275,7 @@ export class JobStep extends OpenStep {
       const { deps, store } = this.host
       const { error: before, is_resumed, is_submitted, is_tied, job, relay, started_at } = planned
       const { name, message, code } = storedError(cause)
-      const error = { name, message, ...(code !== undefined && { code }) }
+      const error = defined({ name, message, code })
       const refusals = before?.message === message ? (planned.refusals ?? 0) + 1 : 1
       const waitsForQueue =
         isMissingQueue(cause) &&
@@ -284,10 +283,9 @@ export class JobStep extends OpenStep {
         !this.#hasAskedToCancel &&
         store.now() - started_at < MISSING_QUEUE_SECONDS
       if (waitsForQueue || refusals < triesAfter(cause)) {
-        // Each try adds a record, so a step that has waited long for its queue asks less often.
-        const waitedMs = waitsForQueue ? 1000 * (store.now() - started_at) : 0
-        const maxMs = Math.max(REFUSAL_DELAYS.maxMs, waitedMs * MISSING_QUEUE_PAUSE_SHARE)
-        const delayMs = backoffMs({ ...REFUSAL_DELAYS, maxMs }, refusals, deps.env.random.next())
+        const waitedSeconds = store.now() - started_at
+        const delays = delaysAfter(cause, waitedSeconds)
+        const delayMs = backoffMs(delays, refusals, deps.env.random.next())
         const wake_at = (await store.readTime()) + delayMs / 1000
         return {
           state: 'waiting',
@@ -340,6 +338,13 @@ export async function cancelTiedJob(
 
 export function isMissingQueue(error: unknown): boolean {
   return thrownClassOf(error) === 'QueueNotFoundError'
+}
+
+/**
+ * Each try adds a record, so the pause grows to a fiftieth of the time that the step has waited.
+ */
+function missingQueueDelays(waitedSeconds: number): typeof REFUSAL_DELAYS {
+  return { ...REFUSAL_DELAYS, maxMs: Math.max(REFUSAL_DELAYS.maxMs, (1000 * waitedSeconds) / 50) }
 }
 
 /** Returns how often in all a request is sent that meets this error each time. */

@@ -7,7 +7,9 @@ import type { History, PlacedRecord, PlacedSignal } from './history.ts'
 import { NEVER } from './open-step.ts'
 import type { RunStore } from './run-store.ts'
 
-/** An application may rely on a timeout as a deadline, so it is never extended by more than this. */
+/**
+ * An application may rely on a timeout as a deadline, so it is never extended by more than this.
+ */
 const LATE_SECONDS_MAX = 1
 
 /** The members of `WaitStep` that are needed here. */

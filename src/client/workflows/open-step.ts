@@ -35,6 +35,8 @@ export interface RunDeps {
   readonly scopes: WeakMap<object, WorkScope | undefined>
   /** The changes for which the code of this worker has asked in any run. */
   readonly knownChanges: Set<string>
+  /** The runs and inner steps that its code has passed by. It does not repeat their outer steps. */
+  readonly missedInside: Set<string>
   report(error: unknown, runId: string): void
   /** Logs a piece of advice, unless this worker has already given advice on that topic. */
   adviseOnce(topic: string, text: string): void

@@ -55,6 +55,7 @@ export class RunDriver {
       attempts: new RunningAttempts(deps.env.timers),
       scopes: new WeakMap(),
       knownChanges: new Set(),
+      missedInside: new Set(),
     }
     this.#define = define
     this.#options = options

@@ -53,7 +53,9 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
     return outcome === 'suspended'
   }
 
-  /** Resolves with whether the same write has ended the delivery, which an older node leaves open. */
+  /**
+   * Resolves with whether the same write has ended the delivery, which an older node leaves open.
+   */
   async restart(records: string, dropped: readonly number[]): Promise<boolean> {
     const { is_over: isOver = false } = await this.confirming(async () => {
       try {

@@ -195,8 +195,8 @@ export interface SignalRecord {
 export const GENERATED_SIGNAL_ID = '~'
 
 /**
- * Identifies a run that `startOrSignal` has begun, because an earlier run may have had its id. It is
- * a part of the idempotency keys of its steps.
+ * Identifies a run that `startOrSignal` has begun, because an earlier run may have had its id. It
+ * is a part of the idempotency keys of its steps.
  */
 export const RUN_INSTANCE_HEADER = 'x-mpreg-run-instance'
 

@@ -2,9 +2,10 @@
  * The present definition of every function and trigger of the schema. The released migrations still
  * contain earlier bodies, which these replace in the same transaction.
  *
- * Nodes of earlier releases keep calling the functions that they know, so those keep their parameters
- * and their results. A function must not have the row type of `mpreg.job` or `mpreg.message` in its
- * signature unless release 0.4.0 had it, because that release's dumps could not drop the table.
+ * Nodes of earlier releases keep calling the functions that they know, so those keep their
+ * parameters and their results. A function must not have the row type of `mpreg.job` or
+ * `mpreg.message` in its signature unless release 0.4.0 had it, because that release's dumps could
+ * not drop the table.
  */
 import { COORDINATION_FUNCTIONS } from './coordination.ts'
 import { EPOCH_FUNCTIONS } from './epochs.ts'

@@ -14,6 +14,8 @@ export const ENVELOPE = `'topic', m.topic, 'rank', m.rank, 'key', m.key, 'fair_k
         'job_facts', m.job_facts, 'deliveries_max', m.deliveries_max, 'pulled_for', m.pulled_for,
         'pushed_for', m.pushed_for`
 
-/** The condition of the indexes of slots. The columns of a slot count only while its job is open. */
+/**
+ * The condition of the indexes of slots. The columns of a slot count only while its job is open.
+ */
 export const HAS_TICKET =
   "CASE WHEN slot_stage IS NOT NULL THEN state IN ('queued', 'suspended') END"

@@ -1,7 +1,8 @@
 /**
  * The triggers that change a job in the same transaction as its message, whichever statement or
- * release changes that message. They follow the table in `job-life-cycle.ts` of the queues. The body
- * of a job's message starts with `[ `, so other messages cost only the conditions of the triggers.
+ * release changes that message. They follow the table in `job-life-cycle.ts` of the queues. The
+ * body of a job's message starts with `[ `, so other messages cost only the conditions of the
+ * triggers.
  */
 export const JOB_FUNCTIONS = String.raw`
 -- A message has no column for the start of its delivery, but its first deadline reveals it.

@@ -1,7 +1,7 @@
 /**
- * The functions that let runs wait for a slot, by the rules in `slot-store.ts` of the queues. Triggers
- * note in `mpreg.slot_change` which keys may have a run that can begin, so that the cost of a run does
- * not depend on the other keys.
+ * The functions that let runs wait for a slot, by the rules in `slot-store.ts` of the queues.
+ * Triggers note in `mpreg.slot_change` which keys may have a run that can begin, so that the cost
+ * of a run does not depend on the other keys.
  */
 import { ENVELOPE, HAS_TICKET } from './fragments.ts'
 

@@ -1,7 +1,7 @@
 /**
- * The functions that suspend, resume, restart and close a run. Each locks the message before the job,
- * as the triggers do. Signalling also locks the job, so either these functions see a signal, or the
- * signal sees what they have done.
+ * The functions that suspend, resume, restart and close a run. Each locks the message before the
+ * job, as the triggers do. Signalling also locks the job, so either these functions see a signal,
+ * or the signal sees what they have done.
  */
 import { ENVELOPE, isClaimed } from './fragments.ts'
 

@@ -19,9 +19,9 @@ const CONSTRAINTS = Object.entries({
 )
 
 /**
- * Gives each delivery a token, puts the facts of a job into columns, and lets runs lend their slots.
- * The constraints hold for what earlier releases write too. They are not checked for the existing
- * rows, because that would keep the table locked for a time that grows with its size.
+ * Gives each delivery a token, puts the facts of a job into columns, and lets runs lend their
+ * slots. The constraints hold for what earlier releases write too. They are not checked for the
+ * existing rows, because that would keep the table locked for a time that grows with its size.
  */
 export const jobLifeCycle: Migration = {
   number: 110,

@@ -27,8 +27,8 @@ import type { Migration } from './migration.ts'
 
 /**
  * Defines all functions and triggers, and comes last. To change one after a release, give this
- * migration a higher number. Keep its former number in the list as a migration without SQL, or a node
- * of that release would apply its own bodies to a newer database.
+ * migration a higher number. Keep its former number in the list as a migration without SQL, or a
+ * node of that release would apply its own bodies to a newer database.
  */
 const functions: Migration = {
   number: 111,

@@ -131,7 +131,9 @@ export class StoredMessage implements Ordered {
     return this.place === 'gone'
   }
 
-  /** Whether the subscriber has the message, in that attempt and with that token if they are given. */
+  /**
+   * Whether the subscriber has the message, in that attempt and with that token if they are given.
+   */
   isWith(subscriberId: string, attempt: number | undefined, token?: string): boolean {
     return (
       (attempt === undefined || attempt === this.attempt) &&

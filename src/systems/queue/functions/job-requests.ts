@@ -20,7 +20,9 @@ import {
 /** The part of a call's timeout that is reserved for the reply to reach the caller. */
 const ANSWER_MS = 1_000
 
-/** How long a queue that must exist may take to appear, because another node has just declared it. */
+/**
+ * How long a queue that must exist may take to appear, because another node has just declared it.
+ */
 export const APPEARING_MS = 2_000
 
 export async function isMissing(

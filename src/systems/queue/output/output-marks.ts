@@ -21,7 +21,10 @@ const LANE_SIZE = 5_000_000
 const LANES = 2_000
 export const RANGE_SIZE = LANES * LANE_SIZE
 
-/** Identifies an entry in the job's log of attempts. Only the token tells two in one millisecond apart. */
+/**
+ * Identifies an entry in the job's log of attempts. Only the token tells two in one millisecond
+ * apart.
+ */
 export interface Delivery extends Pick<JobAttempt, 'attempt' | 'started_at' | 'worker'> {
   readonly token?: string | undefined
 }

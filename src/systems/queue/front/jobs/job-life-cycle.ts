@@ -1,6 +1,6 @@
 /**
- * The life cycle of a job: its stages, the events that can happen to it, and what each event writes.
- * An event that a stage does not list changes nothing.
+ * The life cycle of a job: its stages, the events that can happen to it, and what each event
+ * writes. An event that a stage does not list changes nothing.
  *
  * The local engine runs this table (`JobRecords.apply`). PostgreSQL has statements and triggers for
  * the same pairs, and `test/queue/life-cycle` holds every pair on every storage against the table.
@@ -121,8 +121,8 @@ export const LIFE_CYCLE: Readonly<Record<JobStage, Transitions>> = {
 
 /**
  * A `sender` is an application or an operator. The `node` sends the outcomes of a run's jobs, its
- * cancellation and its lenders. PostgreSQL also has `transaction`, for a signal that it has accepted
- * before and therefore always stores.
+ * cancellation and its lenders. PostgreSQL also has `transaction`, for a signal that it has
+ * accepted before and therefore always stores.
  */
 export type SignalOrigin = 'sender' | 'node'
 
@@ -149,7 +149,9 @@ export const SIGNAL_OUTCOMES: Readonly<Record<JobStage, Record<SignalOrigin, Sig
   removed: FROM_NONE,
 }
 
-/** A run that has all the signals that it may have must still learn of its jobs and be cancelled. */
+/**
+ * A run that has all the signals that it may have must still learn of its jobs and be cancelled.
+ */
 export const SIGNALS_MAX: Readonly<Record<SignalOrigin, number>> = {
   sender: JOB_STEPS_MAX,
   node: 10 * JOB_STEPS_MAX,

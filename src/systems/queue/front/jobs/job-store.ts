@@ -12,9 +12,7 @@
 import type { Cancel } from '../../../../base/index.ts'
 import type { JobPart, JobPartSize, JobScan, ScannedJob } from '../../../../storage/index.ts'
 import {
-  type DependencyFailurePolicy,
   JOB_HEADER,
-  type JobAttempt,
   type JobReference,
   type JobReport,
   type JobState,
@@ -27,6 +25,9 @@ import {
 import type { SignalStore } from './signal-store.ts'
 import type { SlotStore } from './slot-store.ts'
 import type { StepClaim, StepStore } from './step-store.ts'
+import type { BlockAnswer, BlockedJob, StoredJob } from './stored-job.ts'
+
+export type { BlockAnswer, BlockedJob, JobMessage, StoredJob } from './stored-job.ts'
 
 /** The asynchronous methods reject with `StorageError` if the storage fails. */
 export interface JobStore {
@@ -129,41 +130,9 @@ export interface JobStore {
   summary(): JobsSummary
 }
 
-export interface BlockAnswer {
-  readonly isNew: boolean
-  /** Why the queue does not take the job. */
-  readonly problem?: string
-}
-
 export type BlockedListener = (id: string, isBlocked: boolean) => void
 
 export type JobWatcher = (report?: JobReport) => void
-
-/** The message that a job sends to its queue. */
-export interface JobMessage {
-  readonly topic: string
-  /** The payload, as JSON text. */
-  readonly payload: string
-  readonly options: QueueSendOptions
-  readonly onDependencyFailure?: DependencyFailurePolicy | undefined
-}
-
-export interface BlockedJob extends JobMessage {
-  /** The queue accepts the message once under this key, however many nodes or runs send it. */
-  readonly repeatKey: string
-  readonly after: readonly JobReference[]
-}
-
-export interface StoredJob extends ScannedJob {
-  readonly attemptLog: readonly JobAttempt[]
-  readonly children: readonly JobReference[]
-  /** It is undefined once the job has completed or was removed. */
-  readonly message: JobMessage | undefined
-  /** The token of the running delivery. */
-  readonly token: string | undefined
-  /** Set while a failure handler has yet to take the job, or to finish with it. */
-  readonly failure: { readonly isLeased: boolean } | undefined
-}
 
 /** Keeps a job from being pruned. See job-holds.ts. */
 export interface JobHold {

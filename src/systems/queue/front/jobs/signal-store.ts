@@ -5,8 +5,8 @@
 import type { NewJobSignal } from '../../../../storage/index.ts'
 import type { Closing, JobState } from '../../../../wire/index.ts'
 import type { SignalOrigin, SignalOutcome } from './job-life-cycle.ts'
-import type { BlockAnswer, BlockedJob, StoredJob } from './job-store.ts'
 import type { StepClaim } from './step-store.ts'
+import type { BlockAnswer, BlockedJob, StoredJob } from './stored-job.ts'
 
 export interface Signalled {
   readonly outcome: SignalOutcome
@@ -24,8 +24,9 @@ export interface SignalStore {
   /** Refuses signals until the attempt ends, unless the job has more than `signalsSeen`. */
   close(claim: StepClaim, signalsSeen: number): Promise<Closing>
   /**
-   * Stores a new run together with its first signal. Of a job that it replaces, only the keys of the
-   * signals stay. It is not new if the id has changed hands, or if that job's handler still runs.
+   * Stores a new run together with its first signal. Of a job that it replaces, only the keys of
+   * the signals stay. It is not new if the id has changed hands, or if that job's handler still
+   * runs.
    */
   start(id: string, job: BlockedJob, signal: NewJobSignal, ended?: StoredJob): Promise<BlockAnswer>
   /** Calls the listener with each ended job that may have signals. A store has one listener. */

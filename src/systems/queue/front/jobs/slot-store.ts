@@ -8,8 +8,8 @@
  *    key uses fewer slots than the limit allows. The earliest start goes first. A run that was
  *    started without a limit or a replace key counts as earlier than all others.
  * 3. If no slot is free, a held run can *borrow* that of a run which waits for it. Only the latest
- *    open run in a slot can lend it, and it lends to the earliest start, so siblings take turns. The
- *    slot is in use until all of its runs have ended.
+ *   open run in a slot can lend it, and it lends to the earliest start, so siblings take turns. The
+ *   slot is in use until all of its runs have ended.
  * 4. Once the first run of a slot has ended, the others lend it ahead of the line only if they
  *    cannot go on otherwise. A chain of detached runs therefore starves no other run.
  * 5. An open run is cancelled if an open run with a later start has its replace key and its owner.

@@ -47,9 +47,9 @@ export interface StepStore {
   append(claim: StepClaim, place: number, records: string): Promise<Appended | undefined>
   /**
    * Replaces all steps with one list, deletes the signals at the places `dropped`, and numbers the
-   * others from 0. The keys of signals age as `ageSignalKeys` describes.
-   * With a token, the same write ends the attempt and puts the job back into its queue. Without one,
-   * repeating a restart changes nothing. Returns false if the attempt is over.
+   * others from 0. The keys of signals age as `ageSignalKeys` describes. With a token, the same
+   * write ends the attempt and puts the job back into its queue. Without one, repeating a restart
+   * changes nothing. Returns false if the attempt is over.
    */
   restart(claim: StepClaim, records: string, dropped: readonly number[]): Promise<boolean>
   /**

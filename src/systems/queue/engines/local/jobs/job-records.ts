@@ -492,7 +492,9 @@ export class JobRecords {
   }
 }
 
-/** Returns undefined if the event changes only the job's message, which has the rest of its stage. */
+/**
+ * Returns undefined if the event changes only the job's message, which has the rest of its stage.
+ */
 function storedStateOf(
   event: JobEvent,
   to: JobStage,

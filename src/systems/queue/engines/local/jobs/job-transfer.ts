@@ -27,7 +27,7 @@ const READ_AT_ONCE = 20
 const BYTES_PER_CHARACTER = 4
 
 /** A job with such an outcome never runs again, unless a caller retries it. */
-export function isFinal(job: Pick<JobRow, 'state'> | null | undefined): boolean {
+function isFinal(job: Pick<JobRow, 'state'> | null | undefined): boolean {
   return job?.state === 'cancelled' || job?.state === 'completed'
 }
 

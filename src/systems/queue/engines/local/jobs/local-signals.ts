@@ -129,8 +129,8 @@ export class LocalSignals implements SignalStore {
 
 /**
  * Called when a run starts over. A key is forgotten the second time after its arrival, unless it is
- * one of the latest that clients have generated. Those stay, so that a delayed copy of a request does
- * not send its signal a second time.
+ * one of the latest that clients have generated. Those stay, so that a delayed copy of a request
+ * does not send its signal a second time.
  * @param keys All keys of the run, in the order of their names.
  */
 export function ageSignalKeys(archive: JobArchive, id: string, keys: readonly JobPart[]): void {

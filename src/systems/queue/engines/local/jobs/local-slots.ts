@@ -246,7 +246,8 @@ export class LocalSlots implements SlotStore, JobSlots {
 
   #earlierOrder({ message_id: id, options }: QueueMessage): number | undefined {
     const { sinceMs, submittedMs } = this.#records.queued.get(id) as JobRow
-    // A run of `startOrSignal` is stored a moment before its message, but it is as new as any other.
+    // A run of `startOrSignal` is stored a moment before its message, but it is as new as any
+    // other.
     const isOlder = submittedMs < sinceMs && !(RUN_INSTANCE_HEADER in options.headers)
     return this.#storedTicket(id)?.order ?? (isOlder ? submittedMs : undefined)
   }
