@@ -341,10 +341,12 @@ export function isMissingQueue(error: unknown): boolean {
 }
 
 /**
- * Each try adds a record, so the pause grows to a fiftieth of the time that the step has waited.
+ * Each try adds a record, so the pause for a missing queue grows to a fiftieth of the time that the
+ * step has waited.
  */
-function missingQueueDelays(waitedSeconds: number): typeof REFUSAL_DELAYS {
-  return { ...REFUSAL_DELAYS, maxMs: Math.max(REFUSAL_DELAYS.maxMs, (1000 * waitedSeconds) / 50) }
+function delaysAfter(error: unknown, waitedSeconds: number): typeof REFUSAL_DELAYS {
+  const longestMs = isMissingQueue(error) ? (1000 * waitedSeconds) / 50 : 0
+  return { ...REFUSAL_DELAYS, maxMs: Math.max(REFUSAL_DELAYS.maxMs, longestMs) }
 }
 
 /** Returns how often in all a request is sent that meets this error each time. */
