@@ -46,7 +46,7 @@ describe("one of the application's users", () => {
     const forbidden = { code: 'forbidden' }
     await expect(own.signal('approval', 'by myself')).rejects.toMatchObject(forbidden)
     await expect(own.cancel('now', { force: true })).rejects.toMatchObject(forbidden)
-    const signal = { id, signal: 'approval', value: 'by myself' }
+    const signal = { id: 'a', signal: 'approval', value: 'by myself' }
     await expect(ada.workflows.startOrSignal('document', null, signal)).rejects.toMatchObject(
       forbidden,
     )

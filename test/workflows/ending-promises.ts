@@ -150,6 +150,18 @@ export function endingPromises(): void {
     expect(await run.result()).toBe('deaf')
   })
 
+  it('repeat no run for a startOrSignal whose name its function does not wait for', async () => {
+    let charges = 0
+    const { name, start } = await define(async (run) => {
+      await run.step('charge', () => ++charges)
+      return run.waitFor('shipped')
+    })
+    const run = await start(null, 'a')
+    await sender.workflows.startOrSignal(name, null, { id: 'a', signal: 'shiped', value: 1 })
+    await run.signal('shipped', 'done')
+    expect([await run.result(), charges]).toEqual(['done', 1])
+  })
+
   it('take a repeated startOrSignal once, even after the run has ended', async () => {
     const { name } = await define((run) => run.waitFor('event'))
     const send = (value: number) =>

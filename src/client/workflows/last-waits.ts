@@ -84,8 +84,9 @@ export class LastWaits {
 
   /**
    * Returns a signal of `startOrSignal` that would have begun a new run if it had come a little
-   * later. A signal that was there from the beginning counts only if the function has taken others
-   * of its name. Otherwise a function that ignores it would begin again for ever.
+   * later. The function must have waited for its name, or a misspelt one would repeat all steps. A
+   * signal that was there from the beginning counts only if the function has taken another of that
+   * name, because a function that passes it by would otherwise begin again for ever.
    */
   startingSignal(): PlacedSignal | undefined {
     const { generation } = this.#history.start ?? {}
@@ -93,9 +94,14 @@ export class LastWaits {
       generation === undefined
         ? place > 0 || !this.#isFromStartOrSignal
         : at > (this.#history.note('start') as PlacedRecord).record.at
+    const asked = new Set(this.#empty.flatMap(({ signalNames }) => signalNames))
     return this.#history
       .unusedSignals()
-      .find((one) => one.start !== undefined && (this.#received.has(one.name) || cameLater(one)))
+      .find(
+        (one) =>
+          one.start !== undefined &&
+          (this.#received.has(one.name) || (asked.has(one.name) && cameLater(one))),
+      )
   }
 
   /** Returns the records since the run last did anything but wait in vain, latest first. */

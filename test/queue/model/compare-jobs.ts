@@ -311,14 +311,24 @@ class JobComparison {
   async settle(): Promise<void> {
     this.#model.settle()
     const jobs = [...this.#model.jobs.values()]
-    const expected = jobs.map(expectedStatus)
+    const expectedFor = (actual: readonly { readonly thrown: string | undefined }[]) =>
+      jobs.map((job, at) => {
+        if (job.state !== 'failed' || job.failure !== 'dependency') return expectedStatus(job)
+        const thrown = actual[at]?.thrown
+        return expectedStatus({
+          ...job,
+          thrown: job.inherited.includes(thrown) ? thrown : job.inherited[0],
+        })
+      })
     const read = () => Promise.all(jobs.map(({ id }) => this.#statusOf(id)))
     await this.#subject.advance(0.001)
     for (let seconds = 0; seconds < SETTLING_SECONDS_MAX; seconds++) {
-      if (isDeepStrictEqual(await read(), expected)) return
+      const actual = await read()
+      if (isDeepStrictEqual(actual, expectedFor(actual))) return
       await this.#subject.advance(1)
     }
-    deepStrictEqual(await read(), expected)
+    const actual = await read()
+    deepStrictEqual(actual, expectedFor(actual))
   }
 
   async #statusOf(id: string): Promise<ReturnType<typeof expectedStatus>> {

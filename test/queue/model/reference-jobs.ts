@@ -53,6 +53,8 @@ export interface Job extends Submission {
   readonly outcomes: Map<number, Outcome>
   /** Why it has failed. Only a job that failed by its own attempts is a dead letter. */
   failure: 'attempts' | 'dependency' | undefined
+  /** After a failure by its dependencies, it has the error of any one of those that have failed. */
+  inherited: (string | undefined)[]
   /** The chunks of the attempt that runs, has completed the job, or was cancelled. */
   output: number[]
   readonly steps: string[]
@@ -90,7 +92,7 @@ export class ReferenceJobs {
     this.jobs.set(submission.id, {
       ...submission,
       ...{ state: 'blocked', attempts: 0, result: null, queuedAt: 0, dueAt: 0 },
-      ...{ thrown: undefined, consumer: undefined, failure: undefined },
+      ...{ thrown: undefined, consumer: undefined, failure: undefined, inherited: [] },
       ...{ outcomes: new Map(), output: [], steps: [], signals: [] },
     })
     return 'new'
@@ -223,12 +225,16 @@ export class ReferenceJobs {
   }
 
   #followDependencies(job: Job): void {
+    job.inherited = []
     for (const [place, id] of job.after.entries()) {
-      const { result, state } = this.jobs.get(id) as Job
+      const { failure, inherited, result, state, thrown } = this.jobs.get(id) as Job
       if (job.outcomes.has(place) || isOpenJob(state)) continue
       if (state === 'completed' || job.policy === 'run') job.outcomes.set(place, { state, result })
-      else if (job.policy === 'fail' || !isRetryableJob(state))
+      else if (job.policy === 'fail' || !isRetryableJob(state)) {
         Object.assign(job, { state: 'failed', failure: 'dependency' })
+        const errors = failure === 'dependency' ? inherited : [thrown]
+        job.inherited.push(...(state === 'failed' ? errors : [undefined]))
+      }
     }
     if (job.outcomes.size === job.after.length) this.#enqueue(job)
   }

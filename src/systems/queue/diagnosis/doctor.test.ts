@@ -184,6 +184,26 @@ describe('the doctor on queues', () => {
   })
 
   it.each([
+    {
+      reason: "a worker whose code has the change 'v2'",
+      finds: ['warning runs_need_other_code order/v2'],
+    },
+    {
+      reason: "queue 'mails', which does not exist",
+      finds: ['warning runs_need_queue order/mails'],
+    },
+    { reason: "signal 'approval'", finds: [] },
+  ])('judges runs that wait for $reason', ({ finds, reason }) => {
+    const blocked_runs = [{ workflow: 'order', reason, count: 2, since: 0, run: 'r1' }]
+    const findings = queueDoctor.examine(
+      examination([{ node_id: 'a', cluster_id: 'c', wall_clock: 20, blocked_runs }]),
+    )
+    expect(findings.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
+      finds,
+    )
+  })
+
+  it.each([
     { seconds: 899, finds: ['info limit_stalled model'] },
     { seconds: 900, finds: ['warning limit_stalled model'] },
   ])('names the holder of a limit that is stalled for $seconds s', ({ finds, seconds }) => {

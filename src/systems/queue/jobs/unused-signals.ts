@@ -6,6 +6,7 @@ import {
   errorLine,
   isOpenJob,
   JOB_RELAY_PREFIX,
+  type JobState,
   type SignalRecord,
   type StepRecord,
   workflowOfQueue,
@@ -16,6 +17,11 @@ import type { Queue } from '../front/queue.ts'
 
 const LOG_INTERVAL_MS = 10_000
 const NAMES_LISTED = 5
+const REMEDIES: Partial<Record<JobState, string>> = {
+  completed:
+    '. Check their names, and let the function look for signals as the last thing that it does',
+  failed: '. A retry of the run would get them',
+}
 
 export function reportUnusedSignals(env: Pick<Env, 'clock' | 'log'>, { jobs, name }: Queue): void {
   const workflow = workflowOfQueue(name)
@@ -28,13 +34,10 @@ export function reportUnusedSignals(env: Pick<Env, 'clock' | 'log'>, { jobs, nam
       unused.length > 0 ? await jobs.reports([id]) : []
     // A retry or a new run under the same id may have begun meanwhile.
     if (state === 'unknown' || isOpenJob(state)) return
-    const remedy =
-      state === 'completed'
-        ? 'Look for signals as the last thing that the function does, or send them with startOrSignal'
-        : 'A retry of the run would get them'
+    const remedy = REMEDIES[state] ?? ''
     warnings.log(name, (more) =>
       log.warn(
-        `run ${id} of workflow ${workflow} has ended as ${state} ${withoutUsing(unused)}. ${remedy}${more}`,
+        `run ${id} of workflow ${workflow} has ended as ${state} ${withoutUsing(unused)}${remedy}${more}`,
       ),
     )
   }
