@@ -96,6 +96,8 @@ async function happen({ fabric, publish }: World, event: Event): Promise<void> {
       await fabric.stop(event.node)
       return fabric.start(event.node)
     case 'partition':
+      // No node can know of a process that ends before it has ever had a link.
+      await fabric.until(() => fabric.node(event.node).listPeers().length > 0, 60_000)
       fabric.partition(
         [event.node],
         [0, 1, 2].filter((other) => other !== event.node),
