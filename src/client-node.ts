@@ -4,7 +4,7 @@
  */
 import './platform/node-version.ts'
 import { createRealEnv, isOpenTelemetryRegistered, silentLog } from './base/index.ts'
-import { connectOptions, linkDriver, type WhereNamed } from './client/for-nodes.ts'
+import { connectOptions, type WhereNamed } from './client/for-nodes.ts'
 import {
   type Api,
   type Client,
@@ -104,7 +104,6 @@ async function withTracer<O extends Pick<ClientOptions, 'env' | 'tracer'>>(optio
 }
 
 function dialer(): Dial {
-  linkDriver()
   network ??= createSocketNetwork({ env: createRealEnv({ log: silentLog }) })
   return network.dial
 }

@@ -18,7 +18,6 @@ import {
 } from './errors.ts'
 import type { Consumer } from './queue/consumer-api.ts'
 import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
-import { linkDriver } from './workflows/link-driver.ts'
 
 /** The node, as its own client sees it. */
 export interface OwnNode {
@@ -84,7 +83,6 @@ export class InProcessClient extends QueueClient {
 
   constructor(env: Env, options: ProgramOptions, node: OwnNode) {
     super(env, options)
-    linkDriver()
     this.#env = env
     this.#node = node
     this.#deadlines = new DeadlineQueue<OpenCall>({

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import path from 'node:path'
 import { gzipSync } from 'node:zlib'
 import type { Browser, Page } from 'playwright-core'
-import { type OutputChunk, rolldown } from 'rolldown'
+import { rolldown } from 'rolldown'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import type * as Mpreg from '../../src/client/index.ts'
@@ -20,17 +20,14 @@ declare global {
 }
 
 /**
- * The size limits that docs/build/client.md promises, with some margin. They are for all that a
- * page loads unless it runs a worker. An application that imports only `connect` gets less.
+ * The size limits that docs/build/client.md promises, with some margin. An application that imports
+ * only `connect` gets only the code that it needs.
  */
 const LIMITS = {
-  connect: { names: '{ connect }', bytesMax: 162_000, gzipBytesMax: 58_000 },
-  everything: { names: '*', bytesMax: 200_000, gzipBytesMax: 71_000 },
+  connect: { names: '{ connect }', bytesMax: 206_000, gzipBytesMax: 70_000 },
+  everything: { names: '*', bytesMax: 244_000, gzipBytesMax: 83_000 },
 }
-/** What the first worker of a workflow loads in addition. */
-const DRIVER_LIMITS = { bytesMax: 75_000, gzipBytesMax: 25_000 }
 
-/** Returns the chunks, with the entry first. */
 async function bundle(names = '*') {
   const source = `export ${names} from '${path.join(root, 'src/client/index.ts')}'`
   const entry = {
@@ -41,43 +38,26 @@ async function bundle(names = '*') {
   const build = await rolldown({ input: 'entry', platform: 'browser', plugins: [entry] })
   const { output } = await build.generate({ format: 'esm', minify: true })
   await build.close()
-  return output.filter((file) => file.type === 'chunk')
-}
-
-function expectSize(what: string, chunks: readonly OutputChunk[], limits: typeof DRIVER_LIMITS) {
-  const sum = (sizeOf: (code: string) => number) =>
-    chunks.reduce((total, { code }) => total + sizeOf(code), 0)
-  const sizes = { bytes: sum((code) => code.length), gzip: sum((code) => gzipSync(code).length) }
-  console.info(`browser client (${what}): ${sizes.bytes} bytes minified, ${sizes.gzip} compressed`)
-  expect(sizes.bytes).toBeLessThan(limits.bytesMax)
-  expect(sizes.gzip).toBeLessThan(limits.gzipBytesMax)
+  expect(output).toHaveLength(1)
+  return output[0]
 }
 
 describe('the browser bundle', () => {
   it.each(Object.entries(LIMITS))(
     'has no Node.js dependencies, includes no validators, and is small: %s',
     async (what, limits) => {
-      const chunks = await bundle(limits.names)
-      const imported = chunks.flatMap(({ dynamicImports, imports }) => [
-        ...imports,
-        ...dynamicImports,
-      ])
-      expect(imported.filter((name) => !chunks.some(({ fileName }) => fileName === name))).toEqual(
-        [],
-      )
-      expect(chunks.flatMap(({ code }) => code.match(/node:\w+|require\(/g) ?? [])).toEqual([])
-      const ids = chunks.flatMap(({ moduleIds }) => moduleIds).filter((id) => id !== 'entry')
-      const files = ids.map((id) => path.relative(root, id))
+      const { code, imports, dynamicImports, moduleIds } = await bundle(limits.names)
+      expect([...imports, ...dynamicImports]).toEqual([])
+      expect(code.match(/node:\w+|require\(/g)).toBeNull()
+      const files = moduleIds.filter((id) => id !== 'entry').map((id) => path.relative(root, id))
       expect(files).toContain(path.join('src', 'client', 'client.ts'))
       expect(files.filter((file) => !file.startsWith(`src${path.sep}`))).toEqual([])
-      const later = chunks.filter(({ isDynamicEntry }) => isDynamicEntry)
-      expect(later.map(({ name }) => name)).toEqual(['run-driver'])
-      expectSize(
-        what,
-        chunks.filter((chunk) => !later.includes(chunk)),
-        limits,
+      const sizes = { bytes: code.length, gzip: gzipSync(code).length }
+      console.info(
+        `browser client (${what}): ${sizes.bytes} bytes minified, ${sizes.gzip} compressed`,
       )
-      expectSize('for workers', later, DRIVER_LIMITS)
+      expect(sizes.bytes).toBeLessThan(limits.bytesMax)
+      expect(sizes.gzip).toBeLessThan(limits.gzipBytesMax)
     },
   )
 })
@@ -87,7 +67,6 @@ describe.skipIf(skipBrowser)('in a browser', () => {
   let site: Server
   let page: Page
   let node: Node
-  const requested: string[] = []
 
   async function startNode(settings: SettingsInput = {}): Promise<Node> {
     const started = await createNode({
@@ -101,14 +80,14 @@ describe.skipIf(skipBrowser)('in a browser', () => {
   }
 
   beforeAll(async () => {
-    const chunks = await bundle()
-    site = createServer(({ url = '' }, response) => {
-      const script = chunks.find(({ fileName }) => url === `/${fileName}`)?.code
-      requested.push(url)
+    const { code } = await bundle()
+    site = createServer((request, response) => {
+      const script = request.url === '/client.js'
       response.setHeader('content-type', script ? 'text/javascript' : 'text/html')
       response.end(
-        script ??
-          '<script type="module">import * as mpreg from "/entry.js"; window.mpreg = mpreg</script>',
+        script
+          ? code
+          : '<script type="module">import * as mpreg from "/client.js"; window.mpreg = mpreg</script>',
       )
     })
     await new Promise<void>((resolve) => site.listen(0, '127.0.0.1', resolve))
@@ -125,9 +104,7 @@ describe.skipIf(skipBrowser)('in a browser', () => {
     site?.close()
   })
 
-  it('loads the code for workflows when it first runs one', async () => {
-    const hasDriver = () => requested.some((url) => url.includes('run-driver'))
-    expect(hasDriver()).toBe(false)
+  it('works on a workflow', async () => {
     const result = await page.evaluate(async (url) => {
       const client = await globalThis.mpreg.connect(url)
       client.workflow('double', (run, value: number) => run.step('double', () => 2 * value))
@@ -135,7 +112,7 @@ describe.skipIf(skipBrowser)('in a browser', () => {
       await client.close()
       return doubled
     }, node.url)
-    expect([result, hasDriver()]).toEqual([42, true])
+    expect(result).toBe(42)
   })
 
   it('calls functions, runs dependency graphs, and gets typed errors', async () => {

@@ -152,7 +152,7 @@ async function bundledClient(): Promise<string> {
     input: path.join(root, 'src/client/index.ts'),
     platform: 'browser',
   })
-  const { output } = await build.generate({ format: 'esm', codeSplitting: false })
+  const { output } = await build.generate({ format: 'esm' })
   await build.close()
   return output[0].code
 }

@@ -7,9 +7,8 @@ import type { ConsumeOptions, Consumer } from '../queue/consumer-api.ts'
 import type { QueueOptions } from '../queue/management-api.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
 import { SPARE_RECEIVES, SpareReceives } from '../queue/spare-receives.ts'
-import { loadDriver } from './driver-loader.ts'
 import type { RunClient } from './open-step.ts'
-import type { Definition, DriverDeps, RunDriver } from './run-driver.ts'
+import { type Definition, type DriverDeps, RunDriver } from './run-driver.ts'
 import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
 
 export interface WorkerClient extends RunClient {
@@ -35,7 +34,7 @@ export class Worker implements WorkflowWorker {
   readonly #deps: WorkerDeps
   readonly #options: WorkflowOptions
   readonly #stopping = new AbortController()
-  #driver: RunDriver | undefined
+  readonly #driver: RunDriver
   #consumer: Consumer | undefined
   /** It takes cancelled runs while the consumer is full. */
   #spare: Consumer | undefined
@@ -45,9 +44,15 @@ export class Worker implements WorkflowWorker {
   constructor(deps: WorkerDeps, define: Definition, options: WorkflowOptions) {
     this.#deps = deps
     this.#options = options
+    const driverDeps: DriverDeps = {
+      ...deps,
+      report: (error, runId) => this.#report(error, runId),
+      adviseOnce: (topic, text) => this.#adviseOnce(topic, text),
+    }
+    this.#driver = new RunDriver(driverDeps, define, options)
     if (options.queue?.maxInFlightPerKey && options.queue.maxOpenPerKey === undefined)
       this.#adviseOnce('open runs', ONLY_ON_WORKERS)
-    this.ready = this.#declare().finally(() => this.#begin(define))
+    this.ready = this.#declare().finally(() => this.#consume())
     this.ready.catch((error: unknown) => {
       if (!(error instanceof ClientClosedError || this.#stopping.signal.aborted))
         this.#report(error)
@@ -57,7 +62,7 @@ export class Worker implements WorkflowWorker {
   async stop(): Promise<void> {
     this.#stopping.abort()
     await Promise.all([this.#consumer?.stop(), this.#spare?.stop()])
-    this.#driver?.close()
+    this.#driver.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -91,19 +96,9 @@ export class Worker implements WorkflowWorker {
   }
 
   /** A worker that may not declare the queue may still be allowed to consume it. */
-  async #begin(define: Definition): Promise<void> {
-    const Driver = await loadDriver()
+  #consume(): void {
     if (this.#stopping.signal.aborted) return
-    const deps: DriverDeps = {
-      ...this.#deps,
-      report: (error, runId) => this.#report(error, runId),
-      adviseOnce: (topic, text) => this.#adviseOnce(topic, text),
-    }
-    this.#driver = new Driver(deps, define, this.#options)
-    this.#consume(this.#driver)
-  }
-
-  #consume(driver: RunDriver): void {
+    const driver = this.#driver
     const { client, workflow } = this.#deps
     const { concurrency = CONCURRENCY, onCancelled, onFailed } = this.#options
     const unwinds = this.#unwinds
