@@ -30,9 +30,10 @@ describe.runIf(isPostgresNeeded)('the slots of runs in PostgreSQL', () => {
     await database.open()
     await store.define('q', '{"max_open_per_key":1}')
     await query(`
-      INSERT INTO mpreg.job (queue, name, state, slot_stage, slot_key, slot_order, slot_rivals)
-      SELECT 1, k || '-' || place, 'suspended', CASE place WHEN 0 THEN 'begun' ELSE 'waiting' END,
-        k, place, k || '-' || place
+      INSERT INTO mpreg.job
+        (queue, name, state, message, envelope, slot_stage, slot_key, slot_order, slot_rivals)
+      SELECT 1, k || '-' || place, 'suspended', '', '{}',
+        CASE place WHEN 0 THEN 'begun' ELSE 'waiting' END, k, place, k || '-' || place
       FROM generate_series(1, ${KEYS + BYSTANDERS}) k,
         generate_series(0, CASE WHEN k <= ${KEYS} THEN ${LINE} ELSE 0 END) place`)
   })
@@ -48,6 +49,12 @@ describe.runIf(isPostgresNeeded)('the slots of runs in PostgreSQL', () => {
     return row?.read ?? 0
   }
 
+  /** A call looks only at the keys that have changed. */
+  async function advanceAll() {
+    await query(`INSERT INTO mpreg.slot_change (queue, key) SELECT 1, generate_series(1, ${KEYS})`)
+    return slots.advance(1, 200)
+  }
+
   describe.each([
     ['without statistics', 'SELECT'],
     ['with statistics', 'ANALYZE mpreg.job'],
@@ -55,7 +62,8 @@ describe.runIf(isPostgresNeeded)('the slots of runs in PostgreSQL', () => {
     beforeAll(async () => void (await query(sql)))
 
     it.each<[string, number, () => Promise<unknown>, object]>([
-      ['advance', 25 * KEYS, () => slots.advance(1, 200), { begun: 0 }],
+      ['advance all keys that have a line', 25 * KEYS, advanceAll, { begun: 0 }],
+      ['advance no key', 60, () => slots.advance(1, 200), { begun: 0 }],
       [
         'count a line',
         60,
