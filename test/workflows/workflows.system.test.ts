@@ -56,6 +56,18 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
 
   it('give slots as the model does', () => checkSlots(inPostgres(server.url), 1))
 
+  it('have a place of their own in the line, also if startOrSignal has begun them', async () => {
+    const [ada] = nodes
+    await ada.declareQueue('workflow.line', { maxOpenPerKey: 1 })
+    const options = { fairKey: 'k', signal: 'go', value: null }
+    await ada.workflows.start('line', null, { id: 'a', fairKey: 'k' })
+    for (const id of ['b', 'c']) await ada.workflows.startOrSignal('line', null, { ...options, id })
+    const { rows } = await (await openDatabase()).query<{ ids: string }>(`
+      SELECT string_agg(j.name, '') AS ids FROM mpreg.job j JOIN mpreg.queue q ON q.number = j.queue
+      WHERE q.name = 'workflow.line' GROUP BY slot_order ORDER BY slot_order`)
+    expect(rows.map(({ ids }) => ids)).toEqual(['a', 'b', 'c'])
+  })
+
   it('take a slot and supersede only once their transaction commits', async () => {
     const [ada, bob] = nodes
     const transaction = await openDatabase()

@@ -79,9 +79,9 @@ BEGIN
     PERFORM mpreg.age_signal_keys(of_queue, job_id);
   END IF;
   -- The run takes its place in the line for a slot now, although its message comes a moment later.
+  -- Other runs have the id of their message as their place, so it draws one that no message will have.
   INSERT INTO mpreg.job AS j (queue, name, state, message, after, key, trace, slot_order)
-  VALUES (of_queue, job_id, 'blocked', job_message, '[]', job_key, job_trace,
-    coalesce(pg_sequence_last_value('mpreg.message_id_seq'), 0))
+  VALUES (of_queue, job_id, 'blocked', job_message, '[]', job_key, job_trace, nextval('mpreg.message_id_seq'))
   ON CONFLICT (queue, name) DO UPDATE
   SET state = 'blocked', message = job_message, after = '[]', key = job_key, trace = job_trace,
       slot_order = excluded.slot_order, slot_stage = NULL, slot_key = NULL, slot_id = NULL,
