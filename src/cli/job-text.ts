@@ -37,7 +37,7 @@ export function jobText(
     ['Key', given(key)],
     ['Release', job.releases ?? []],
     ['Progress', job.progress],
-    ['Waits for', [...linkLines(awaited), ...slotLines(job)]],
+    ['Waits for', [...linkLines(awaited), ...obstacleLines(job)]],
     ['Children', linkLines(children.filter(({ is_awaited }) => !is_awaited))],
     ['Parents', linkLines(parents)],
     ['Trace', given(trace_id)],
@@ -88,10 +88,13 @@ function given(text: string | null): string[] {
   return text === null ? [] : [text]
 }
 
-function slotLines({ slot_holders: holders }: JobDetail): string[] {
-  if (holders === undefined) return []
-  if (holders.length === 0) return ['a slot of its key, after its delay if it has one']
-  return ['a slot of its key, behind these runs:', ...holders]
+function obstacleLines(job: JobDetail): string[] {
+  const { delayed_until: until, slot_holders: holders = [] } = job
+  // A node of release 0.5.0 reports only the runs that are in the way.
+  const reason = job.wait_reason ?? (job.slot_holders && 'its turn to begin')
+  if (reason === undefined) return []
+  if (until !== undefined) return [`${reason} at ${localTime(until)}`]
+  return holders.length === 0 ? [reason] : [`${reason}, behind these runs:`, ...holders]
 }
 
 function linkLines(links: readonly JobLink[]): string[] {

@@ -50,6 +50,8 @@ export function shownJob(job: JobDetails): Omit<JobDetail, 'commands' | 'withhel
     steps: shownSteps(job.steps),
     step_count: job.step_count,
     signals: job.signals,
+    ...(job.wait_reason !== undefined && { wait_reason: job.wait_reason }),
+    ...(job.delayed_until !== undefined && { delayed_until: job.delayed_until }),
     ...(job.slot_holders && { slot_holders: job.slot_holders }),
     can_retry: job.can_retry,
     can_cancel: isOpenJob(job.state),

@@ -41,6 +41,11 @@ export function versionPromises(): void {
         await expect
           .poll(() => runs.every(({ id }) => (replays.get(id) ?? 0) > 2), { timeout: 30_000 })
           .toBe(true)
+        await expect
+          .poll(async () => (await sender.jobs.details(flow.queue, 'a'))?.wait_reason, {
+            timeout: 30_000,
+          })
+          .toBe("a worker whose code has the change 'provider'")
 
         await using _ = sender.workflow(flow.name, order(true, effects), options)
         const ends = await Promise.all(runs.map((run) => run.result().catch(({ code }) => code)))

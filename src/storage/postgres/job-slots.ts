@@ -61,12 +61,15 @@ const readLines = statement<
 const firstNames = (jobs: string) => `(
     SELECT json_agg(name)::text FROM (SELECT name FROM ${jobs} ORDER BY slot_order LIMIT @max) first)`
 
-const readHolders = statement<{ queue: number; id: string; max: number }, { ids: string }>(`
-  SELECT coalesce(
-    ${firstNames(`${rivals('j.queue', 'j.slot_rivals')} AND name <> j.name`)},
+const readHold = statement<
+  { queue: number; id: string; max: number },
+  { rivals: string | null; holders: string | null; dueMs: number | null }
+>(`
+  SELECT
+    ${firstNames(`${rivals('j.queue', 'j.slot_rivals')} AND name <> j.name`)} AS rivals,
     ${firstNames(`${inSlotStages('j.queue', "'begun', 'cancelling'", '= j.slot_key')}
-      WHERE j.slot_key <> '' AND j.slot_stage = 'waiting'`)},
-    '[]') AS ids
+      WHERE j.slot_key <> '' AND j.slot_stage = 'waiting'`)} AS holders,
+    CASE WHEN slot_stage = 'delayed' THEN 1000 * date_part('epoch', slot_due) END AS "dueMs"
   FROM mpreg.job j
   WHERE queue = @queue AND name = @id AND ended IS NULL AND slot_stage IN (${HELD})`)
 
@@ -113,8 +116,10 @@ export class PostgresJobSlots {
     })
   }
 
-  async holdersFor(queue: number, id: string, max: number): Promise<string[] | undefined> {
-    const [row] = await readHolders(this.#query, { queue, id, max })
-    return row && JSON.parse(row.ids)
+  async holdOf(queue: number, id: string, max: number) {
+    const [row] = await readHold(this.#query, { queue, id, max })
+    if (row === undefined) return undefined
+    const holders: string[] = JSON.parse(row.rivals ?? row.holders ?? '[]')
+    return { holders, hasRivals: row.rivals !== null, dueMs: row.dueMs }
   }
 }

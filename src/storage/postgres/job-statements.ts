@@ -42,6 +42,8 @@ export interface SharedStoredJob extends SharedScannedJob {
   readonly token: string | null
   /** Null unless a failure handler has yet to finish with the job. */
   readonly isFailureLeased: boolean | null
+  /** What a suspended job waits for, if its worker has said so. */
+  readonly waitReason: string | null
 }
 
 export interface SharedJobCounts {
@@ -125,6 +127,7 @@ export const readJobs = statement<
 export const readStoredJob = statement<OneJob, SharedStoredJob>(`
   SELECT ${SCANNED}, coalesce(j.after, j.children) AS children, m.token,
          j.failure_due > now() AS "isFailureLeased",
+         CASE WHEN j.state = 'suspended' THEN j.envelope->'wait'->>'reason' END AS "waitReason",
          coalesce(j.message, (
            SELECT body FROM mpreg.message
            WHERE queue = j.queue AND name = j.name AND j.state IN ('queued', 'failed'))) AS message,

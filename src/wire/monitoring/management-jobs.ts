@@ -118,7 +118,17 @@ export const jobDetail = record({
   releases: optional(list(text)),
   /** When the run was last asked to clean up and end. */
   cancel_asked_at: optional(time),
-  /** Set while the run waits for a slot. It has the ids of up to 20 runs that are in its way. */
+  /**
+   * What a suspended run waits for, in words that fit after "waits for". It is set for a start
+   * delay, a slot, a run with the same `replaceKey`, other code and a queue that does not exist.
+   */
+  wait_reason: optional(text),
+  /** When the start delay of a suspended run ends. */
+  delayed_until: optional(time),
+  /**
+   * Set while `maxOpenPerKey` or a `replaceKey` keeps a run from beginning, also during its start
+   * delay. It has the ids of up to 20 runs that are in its way.
+   */
   slot_holders: optional(list(text)),
   /** It is absent if the job has never written output. */
   has_output: optional(flag),

@@ -219,7 +219,17 @@ export interface JobDetails<Value = RawJson | null> extends ListedJob {
   readonly children: readonly JobReference[]
   /** For a blocked job, the children that it still waits for. */
   readonly waits_for: readonly JobReference[]
-  /** Set while a run waits for a slot. It has the ids of up to 20 runs that are in its way. */
+  /**
+   * What a suspended run waits for, in words that fit after "waits for". It is set for a start
+   * delay, a slot, a run with the same `replaceKey`, other code and a queue that does not exist.
+   */
+  readonly wait_reason?: string
+  /** When the start delay of a suspended run ends, in Unix seconds. */
+  readonly delayed_until?: number
+  /**
+   * Set while `maxOpenPerKey` or a `replaceKey` keeps a run from beginning, also during its start
+   * delay. It has the ids of up to 20 runs that are in its way.
+   */
   readonly slot_holders?: readonly string[]
   /** For a run of a workflow, its latest 1,000 steps in the order in which they began. */
   readonly steps: readonly JobStep[]

@@ -1,6 +1,12 @@
 /** Tests the limits on open runs, for every kind of queue storage. compare.ts has the model. */
 import { describe, expect, it, vi } from 'vitest'
-import { type Job, JobCancelledError, type Node, type WorkflowRun } from '../../../src/index.ts'
+import {
+  type Job,
+  JobCancelledError,
+  type Node,
+  type StartOptions,
+  type WorkflowRun,
+} from '../../../src/index.ts'
 import { WAIT_FOR_SLOT } from '../../../src/wire/index.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from '../flows.ts'
 import { lendingPromises } from './lending-promises.ts'
@@ -23,6 +29,35 @@ export function slotPromises(nodes: () => readonly Node[]): void {
 }
 
 function limitPromises(nodes: () => readonly Node[]): void {
+  it('say whether a run waits for a slot, for its delay or for the run that it supersedes', async () => {
+    const cleaning = async (run: WorkflowRun) => {
+      try {
+        await run.waitFor('go')
+      } finally {
+        await run.shield((run) => run.waitFor('clean'))
+      }
+    }
+    const { name, queue } = await define(cleaning, { ...ONE, cancellation: 'unwind' })
+    const start = (options: StartOptions) => sender.workflows.start(name, null, options)
+    const details = ({ id }: Job) => sender.jobs.details(queue, id)
+    const first = await start({ ...NORTH, replaceKey: 'chat' })
+    await until(async () => (await details(first))?.steps.length === 1)
+    await suspended(first)
+    expect(await details(first)).not.toHaveProperty('wait_reason')
+    expect(await details(await start(NORTH))).toMatchObject({
+      wait_reason: 'a slot of its key',
+      slot_holders: [first.id],
+    })
+    expect(await details(await start({ fairKey: 'south', delaySeconds: 3_600 }))).toMatchObject({
+      wait_reason: 'the end of its start delay',
+      delayed_until: expect.closeTo(Date.now() / 1000 + 3_600, -3),
+    })
+    expect(await details(await start({ replaceKey: 'chat' }))).toMatchObject({
+      wait_reason: 'the end of the other runs with its replaceKey',
+      slot_holders: [first.id],
+    })
+  })
+
   it('let one visitor after another use a fitting room, although each waits in it', async () => {
     const door: string[] = []
     const { name } = await define(async (run, visitor: number) => {

@@ -86,17 +86,23 @@ export function OneJob({ id, ...queue }: QueueProps & { readonly id: string }) {
 function sentenceOf({
   attempts,
   children,
+  delayed_until: until,
   ended_at: ended,
   error,
   slot_holders: holders,
   state,
+  wait_reason: given,
 }: JobDetail): string {
   const awaited = children.filter(({ is_awaited }) => is_awaited).length
   if (awaited > 0) return `This job is blocked: it waits for ${counted(awaited, 'other job')}.`
-  if (holders?.length === 0)
-    return 'This run waits for a slot of its key, after its delay if it has one.'
-  if (holders !== undefined)
-    return `This run waits for a slot of its key, behind ${holders.map((id) => named(id)).join(', ')}.`
+  // A node of release 0.5.0 reports only the runs that are in the way.
+  const reason = given ?? (holders && 'its turn to begin')
+  if (reason !== undefined) {
+    const waits = `This run waits for ${visible(reason)}`
+    if (until !== undefined) return `${waits} at ${clock(until, now.value, true)}.`
+    if (holders === undefined || holders.length === 0) return `${waits}.`
+    return `${waits}, behind ${holders.map((id) => named(id)).join(', ')}.`
+  }
   if (state === 'suspended') return 'This run sleeps or waits, and holds no worker meanwhile.'
   if (ended === null) return `This job is ${named(state)}.`
   const tried = attempts === 0 ? '' : ` after ${counted(attempts, 'attempt')}`

@@ -22,6 +22,7 @@ import {
   placeOf,
 } from '../front/jobs/job-parts.ts'
 import { errorOfJob, type JobStore, type StoredJob } from '../front/jobs/job-store.ts'
+import { lackIn } from '../front/jobs/run-waits.ts'
 import { type DescribeOptions, describeSteps, retryRefusalOf } from './step-history.ts'
 
 /** The number of jobs that one request examines. It bounds the time of a search for a text. */
@@ -112,7 +113,6 @@ export async function describeJob(
   ])
   if (job === undefined || report === undefined) return null
   const { attemptLog, children, message } = job
-  const holders = job.state === 'suspended' ? await store.slots.holdersFor(id) : undefined
   return {
     ...listed(job),
     ...steps,
@@ -122,7 +122,7 @@ export async function describeJob(
     parents,
     children,
     waits_for: report.waits_for,
-    ...(holders && { slot_holders: holders }),
+    ...(job.state === 'suspended' && (await obstacleOf(store, job))),
     can_retry:
       isRetryableJob(job.state as JobState) &&
       message !== undefined &&
@@ -130,6 +130,23 @@ export async function describeJob(
     payload: withData && message !== undefined ? new RawJson(message.payload) : null,
     result: withData ? report.result : null,
   }
+}
+
+/** Returns what a suspended run waits for, unless that is an ordinary wait of one of its steps. */
+async function obstacleOf(
+  store: JobStore,
+  { id, waitReason }: StoredJob,
+): Promise<Pick<JobDetails, 'delayed_until' | 'slot_holders' | 'wait_reason'>> {
+  const hold = await store.slots.holdOf(id)
+  if (hold === undefined)
+    return waitReason !== null && lackIn(waitReason) ? { wait_reason: waitReason } : {}
+  const { dueMs, hasRivals, holders: slot_holders } = hold
+  if (dueMs !== null)
+    return { slot_holders, wait_reason: 'the end of its start delay', delayed_until: dueMs / 1000 }
+  const wait_reason = hasRivals
+    ? 'the end of the other runs with its replaceKey'
+    : 'a slot of its key'
+  return { slot_holders, wait_reason }
 }
 
 /**

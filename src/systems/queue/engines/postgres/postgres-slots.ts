@@ -1,7 +1,12 @@
 /** The slots of a queue that nodes share. The database applies the rules. */
 import type { SharedQueueState, SharedQueueStore } from '../../../../storage/index.ts'
 import { type Lender, type QueueMessage, RUN_REPLACES_HEADER } from '../../../../wire/index.ts'
-import { ADVANCED_AT_ONCE, HOLDERS_LISTED, type SlotStore } from '../../front/jobs/slot-store.ts'
+import {
+  ADVANCED_AT_ONCE,
+  HOLDERS_LISTED,
+  type Hold,
+  type SlotStore,
+} from '../../front/jobs/slot-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 import type { SharedStepsQueue } from './postgres-steps.ts'
 
@@ -52,8 +57,8 @@ export class SharedSlots implements SlotStore {
     this.#queue.changed()
   }
 
-  holdersFor(id: string): Promise<string[] | undefined> {
-    return this.#store.holdersFor(this.#queue.number, id, HOLDERS_LISTED)
+  holdOf(id: string): Promise<Hold | undefined> {
+    return this.#store.holdOf(this.#queue.number, id, HOLDERS_LISTED)
   }
 
   // --- events from the queue ---

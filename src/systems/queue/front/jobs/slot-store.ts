@@ -40,11 +40,17 @@ export interface SlotStore {
    * Marks an open run as being cancelled. It is then delivered first, whatever the limits.
    */
   expedite(id: string): Promise<void>
-  /**
-   * Returns the first runs that have the slots for which a run waits, or undefined if it is not
-   * held.
-   */
-  holdersFor(id: string): Promise<readonly string[] | undefined>
+  /** Returns undefined if the run is not held. */
+  holdOf(id: string): Promise<Hold | undefined>
+}
+
+/** Why a run is held. */
+export interface Hold {
+  /** The first other runs with its replace key, or else the first runs that have its slots. */
+  readonly holders: readonly string[]
+  readonly hasRivals: boolean
+  /** When the delay of the run ends, in Unix milliseconds. It is null once the delay is over. */
+  readonly dueMs: number | null
 }
 
 export const HOLDERS_LISTED = 20

@@ -35,6 +35,8 @@ export interface StoredJob extends ScannedJob {
   readonly message: JobMessage | undefined
   /** The token of the running delivery. */
   readonly token: string | undefined
+  /** What a suspended job waits for, if its worker has said so. */
+  readonly waitReason: string | null
   /** Set while a failure handler has yet to take the job, or to finish with it. */
   readonly failure: { readonly isLeased: boolean } | undefined
 }

@@ -8,6 +8,7 @@ import {
   type JobRow,
   type JobScan,
   type ScannedJob,
+  waitOf,
 } from '../../../../../storage/index.ts'
 import {
   JOB_FAILURE_LEASE_SECONDS,
@@ -272,11 +273,12 @@ export class LocalJobs implements JobStore, JobMessages {
     const { defaults, name } = this.#state
     this.#endLost([id])
     this.#records.attempts.writeAll()
-    const [[row], attempts, children, kept] = await Promise.all([
+    const [[row], attempts, children, kept, wait] = await Promise.all([
       this.#table().then((table) => table.readJobs(name, [id])),
       this.parts(id, JOB_PARTS.attempt, ''),
       this.#part(id, JOB_PARTS.children),
       this.#part(id, JOB_PARTS.message),
+      this.#part(id, JOB_PARTS.wait),
     ])
     if (row === undefined) return undefined
     const isLeased = (this.#leasesMs.get(id) ?? 0) > this.#records.nowMs()
@@ -287,6 +289,7 @@ export class LocalJobs implements JobStore, JobMessages {
       children: JSON.parse(children ?? '[]'),
       message: text === undefined ? undefined : jobMessageIn(text, defaults),
       token: this.#state.messages.get(id)?.token,
+      waitReason: waitOf(row, wait)?.reason ?? null,
       failure: row.isUnhandled ? { isLeased } : undefined,
     }
   }

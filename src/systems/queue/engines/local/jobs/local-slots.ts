@@ -18,7 +18,12 @@ import {
   RUN_REPLACES_HEADER,
   WAIT_FOR_SLOT,
 } from '../../../../../wire/index.ts'
-import { ADVANCED_AT_ONCE, HOLDERS_LISTED, type SlotStore } from '../../../front/jobs/slot-store.ts'
+import {
+  ADVANCED_AT_ONCE,
+  HOLDERS_LISTED,
+  type Hold,
+  type SlotStore,
+} from '../../../front/jobs/slot-store.ts'
 import { NO_KEY } from '../../../front/key-options.ts'
 import { type SlotClaim, type SlotLine, slotNeedOf } from '../../../front/slot-claim.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
@@ -149,10 +154,18 @@ export class LocalSlots implements SlotStore, JobSlots {
     return this.#lines.get(id) !== undefined && !this.#isHeld(id)
   }
 
-  async holdersFor(id: string): Promise<string[] | undefined> {
-    if (!this.#isHeld(id)) return undefined
-    const holders = this.#lines.holdersFor(this.#lines.get(id) as Ticket)
-    return holders.slice(0, HOLDERS_LISTED).map((holder) => holder.id)
+  holdOf(id: string): Promise<Hold | undefined> {
+    return this.#turns.inTurn(id, async () => {
+      const job = await this.#turns.row(id)
+      const ticket = this.#lines.get(id)
+      if (ticket === undefined || !isHeld(ticket)) return undefined
+      const { hasRivals, holders } = this.#lines.holdersFor(ticket)
+      return {
+        holders: holders.slice(0, HOLDERS_LISTED).map((holder) => holder.id),
+        hasRivals,
+        dueMs: ticket.stage === 'delayed' ? (job?.wakeMs ?? null) : null,
+      }
+    })
   }
 
   /** The runs that are open when a queue gets a limit go on, and count. It blocks the process. */

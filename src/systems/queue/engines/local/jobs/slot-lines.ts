@@ -178,11 +178,14 @@ export class SlotLines {
     return this.#rivalsOf({ replaceKey }).at(-1)?.fairKey === fairKey
   }
 
-  holdersFor(ticket: Ticket): Ticket[] {
+  holdersFor(ticket: Ticket): { holders: Ticket[]; hasRivals: boolean } {
     const { fairKey, stage } = ticket
     const rivals = this.#rivalsOf(ticket).filter((other) => other !== ticket)
-    if (rivals.length > 0 || fairKey === NO_KEY || stage === 'delayed') return rivals
-    return [...(this.#lines.get(fairKey) as Line).holders].sort(earliestFirst)
+    const hasRivals = rivals.length > 0
+    if (hasRivals || fairKey === NO_KEY || stage === 'delayed')
+      return { holders: rivals, hasRivals }
+    const { holders } = this.#lines.get(fairKey) as Line
+    return { holders: [...holders].sort(earliestFirst), hasRivals }
   }
 
   #rivalsOf({ replaceKey }: Pick<Ticket, 'replaceKey'>): Ticket[] {
