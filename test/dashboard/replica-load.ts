@@ -81,6 +81,8 @@ export async function startBalancer(replicas: readonly Node[]) {
     answer.on('close', () => forwarded.destroy())
     asked.pipe(forwarded.on('error', () => answer.destroy()))
   })
+  // Playwright reuses an idle connection without retrying, so closing one can reset a request.
+  server.keepAliveTimeout = 0
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,

@@ -114,13 +114,13 @@ export class NodeRecords {
   *#ownNumbers(): Scopes {
     const { host, nodeId } = this.#running
     this.work.look()
-    yield ['fabric', { ...together(this.table.rows()) }]
+    yield ['fabric', { ...together(this.table.rows(), nodeId) }]
     yield [`node:${nodeId}`, { ...this.#vitals(), ...this.#systemNumbers.look() }]
     yield* this.queues.collect((queue) => `queue:${host.settings.clusterId}/${queue}`)
   }
 
   *#numbersOfClusters(): Scopes {
-    for (const row of clusterRows(this.table.rows())) {
+    for (const row of clusterRows(this.table.rows(), this.#running.nodeId)) {
       const { calls_per_second, failed_percent, messages_waiting, p95_ms } = row
       const numbers = { calls_per_second, failed_percent, messages_waiting, p95_ms }
       yield [`cluster:${row.cluster_id}`, numbers]

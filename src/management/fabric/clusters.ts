@@ -6,9 +6,10 @@ import { together } from '../nodes/vitals.ts'
 
 /**
  * @param nodes The nodes, sorted by id.
+ * @param self The id of this node.
  * @returns The clusters, sorted by id.
  */
-export function clusterRows(nodes: readonly NodeRow[]): ClusterRow[] {
+export function clusterRows(nodes: readonly NodeRow[], self: string): ClusterRow[] {
   return [...Map.groupBy(nodes, ({ cluster_id }) => cluster_id)]
     .map(([cluster_id, members]): ClusterRow => {
       const counts: Partial<Record<ManagedStatus, number>> = {}
@@ -19,7 +20,7 @@ export function clusterRows(nodes: readonly NodeRow[]): ClusterRow[] {
         ...statusOf(counts, members.length),
         nodes: members.length,
         nodes_by_status: counts as Record<string, number>,
-        ...together(members),
+        ...together(members, self),
       }
     })
     .sort((a, b) => (a.cluster_id < b.cluster_id ? -1 : 1))

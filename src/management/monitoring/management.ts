@@ -154,7 +154,7 @@ export class NodeManagement {
       silences: () => (systems.of(silencesSystem).api as Silences).running(),
       clients: (filter) => clients.view(filter),
       nodes: () => table.rows(),
-      clusters: () => clusterRows(table.rows()),
+      clusters: () => clusterRows(table.rows(), nodeId),
       edges,
       linkState: () => linkStateOf(fabric.routing.linkState),
       changes: (since, until) => this.#changesBetween(since, until),

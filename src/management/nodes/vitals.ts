@@ -50,9 +50,11 @@ export function ownVitals(
 /**
  * Combines the vitals of several nodes. A value that none of them reports is null. Percentages and
  * durations are weighted by call rate.
+ * @param self The id of this node.
  */
 export function together(
   all: readonly NodeRow[],
+  self: string,
 ): Pick<Vitals, 'calls_per_second' | 'failed_percent' | 'p95_ms' | 'messages_waiting'> {
   let calls: number | null = null
   let failed = 0
@@ -71,17 +73,21 @@ export function together(
     calls_per_second: calls && threeDigits(calls),
     failed_percent: judged === 0 ? null : threeDigits(failed / judged),
     p95_ms: judged === 0 ? null : threeDigits(p95 / judged),
-    messages_waiting: waitingOn(all),
+    messages_waiting: waitingOn(all, self),
   }
 }
 
-/** Nodes that share their queues all report the same messages, so only the latest report counts. */
-function waitingOn(all: readonly NodeRow[]): number | null {
+/**
+ * Nodes that share their queues all report the same messages, so only the latest report counts.
+ * That is this node's own, if it has one: a report that has just arrived may be seconds old.
+ */
+function waitingOn(all: readonly NodeRow[], self: string): number | null {
+  const timeOf = (row: NodeRow) => (row.node_id === self ? Number.MAX_VALUE : (row.observed_at ?? 0))
   const reporting = all.filter(({ messages_waiting }) => messages_waiting !== null)
   if (reporting.length === 0) return null
   const sharing = reporting
     .filter((row) => row.shares_queues)
-    .sort((a, b) => (a.observed_at ?? 0) - (b.observed_at ?? 0))
+    .sort((a, b) => timeOf(a) - timeOf(b))
   const latest = new Map(sharing.map((row) => [row.cluster_id, row]))
   const counted = [...latest.values(), ...reporting.filter((row) => !row.shares_queues)]
   return counted.reduce((sum, row) => sum + (row.messages_waiting ?? 0), 0)
