@@ -167,6 +167,7 @@ export {
   type QueueRefusalCode,
   readQueueRefusal,
 } from './systems/queue-refusals.ts'
+export { carriedPause, retryAfterMs } from './systems/retry-after.ts'
 export {
   LENDERS_MAX,
   LENDERS_SIGNAL,

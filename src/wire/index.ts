@@ -111,6 +111,7 @@ export {
 } from './systems/queue-parameters.ts'
 export * from './systems/queue-payloads.ts'
 export * from './systems/queue-refusals.ts'
+export * from './systems/retry-after.ts'
 export * from './systems/run-slots.ts'
 export * from './systems/step-limits.ts'
 export * from './systems/stored-error.ts'

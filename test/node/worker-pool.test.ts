@@ -12,7 +12,7 @@ import {
   runBefore,
 } from '../../src/host/sessions/publish-middleware.ts'
 import { describeFunction } from '../../src/rpc/index.ts'
-import { encodeMessage, RPC_CODES, RpcError } from '../../src/wire/index.ts'
+import { encodeMessage, RPC_CODES, RpcError, retryAfterMs } from '../../src/wire/index.ts'
 
 const module = new URL('./fixtures/cpu.ts', import.meta.url)
 const never = new AbortController().signal
@@ -119,6 +119,11 @@ describe('what a worker function throws', () => {
     expect(error).not.toBeInstanceOf(RpcError)
     const ofRpc = await failure(pool, 'failWith', { rpcCode: 77 }, inner)
     expect(ofRpc).toMatchObject({ rpcCode: 77, cause })
+  })
+
+  it('keeps the pause that its Retry-After asks for', async () => {
+    const refusal = { status: 429, headers: { 'retry-after': '3' } }
+    expect(retryAfterMs(await failure(open(), 'failWith', {}, refusal), 0)).toBe(3_000)
   })
 
   it('stays an RpcError if it was one', async () => {

@@ -10,10 +10,11 @@ import {
   type RawJson,
   RPC_CODES,
   RpcError,
+  retryAfterMs,
   storedError,
 } from '../../wire/browser.ts'
 import { ClientClosedError } from '../errors.ts'
-import { POSTPONED_MAX, retryAfterMs, spreadOut } from '../retry-after.ts'
+import { POSTPONED_MAX, spreadOut } from '../retry-after.ts'
 import { retryOf } from './backoff.ts'
 import type { ConsumeOptions } from './consumer-api.ts'
 import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'

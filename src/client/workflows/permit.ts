@@ -5,10 +5,10 @@ import {
   type LimitRequest,
   type LimitWaiter,
   PERMIT_LEASE_MS,
+  retryAfterMs,
   type StepLimit,
 } from '../../wire/browser.ts'
 import { mayPass } from '../queue/delivery-requests.ts'
-import { retryAfterMs } from '../retry-after.ts'
 import type { RunClient, RunDeps } from './open-step.ts'
 
 /** An attempt reports its beginning this late, so that its request has reached the provider. */

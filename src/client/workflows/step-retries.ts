@@ -1,8 +1,8 @@
 /** Decides whether and when a step is tried again after an attempt has thrown. */
 import { backoffMs, describeThrown, type Env } from '../../base/index.ts'
-import { type StepRecord, type StoredError, storedError } from '../../wire/browser.ts'
+import { retryAfterMs, type StepRecord, type StoredError, storedError } from '../../wire/browser.ts'
 import { isNonRetryable } from '../non-retryable.ts'
-import { POSTPONED_MAX, retryAfterMs, spreadOut } from '../retry-after.ts'
+import { POSTPONED_MAX, spreadOut } from '../retry-after.ts'
 import type { StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 

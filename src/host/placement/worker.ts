@@ -59,7 +59,7 @@ async function outcomeOf(task: WorkerTask): Promise<Outcome> {
 
 async function failureOf(error: unknown): Promise<WorkerFailure> {
   // A thread whose functions never throw starts faster without this module.
-  const { storedError } = await import('../../wire/browser.ts')
+  const { carriedPause, storedError } = await import('../../wire/browser.ts')
   const rpc = rpcObjectOf(error)
   const { message, name } = describeThrown(error)
   return {
@@ -67,7 +67,7 @@ async function failureOf(error: unknown): Promise<WorkerFailure> {
     name,
     message: rpc?.message ?? message,
     stack: stackOf(error),
-    stored: storedError(error),
+    stored: { ...storedError(error), ...carriedPause(error, Date.now()) },
     isAnswer: isAnswered(error),
     ...(rpc && { rpc }),
   }

@@ -1,5 +1,6 @@
 /** Builds the error object with which a failed request is answered. */
 import {
+  carriedPause,
   encodeJson,
   errorLine,
   MpregError,
@@ -52,15 +53,17 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
 /**
  * Adds what the function threw, if a caller can decide by more than its name. A function that
  * passes on the error of a call passes on its cause.
+ * @param nowMs Unix milliseconds.
  */
-export function withCause(object: RpcErrorObject, error: unknown): RpcErrorObject {
+export function withCause(object: RpcErrorObject, error: unknown, nowMs: number): RpcErrorObject {
   if (object.code !== RPC_CODES.executionFailed) return object
-  const stored = plainError(storedError(error))
+  const pause = carriedPause(error, nowMs)
+  const stored: Record<string, unknown> = { ...plainError(storedError(error)), ...pause }
   const { message: _, name: __, ...facts } = stored
   // The node's own refusals keep the form that all implementations share.
   const isOwn = error instanceof MpregError || error instanceof ArgumentError
   if (isOwn && stored.cause === undefined && stored.code !== 'non_retryable') return object
-  const cause = error instanceof RpcError ? stored.cause : stored
+  const cause = error instanceof RpcError ? stored.cause && { ...stored.cause, ...pause } : stored
   return Object.keys(facts).length === 0 ? object : { ...object, cause }
 }
 

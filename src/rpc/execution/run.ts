@@ -362,7 +362,9 @@ export abstract class Run {
     if (!this.#deniesHavingRun(object))
       return this.failAs(
         readableThrown(error),
-        hasCause ? withCause(object, readableThrown(error)) : object,
+        hasCause
+          ? withCause(object, readableThrown(error), this.host.deps.env.clock.wall() * 1000)
+          : object,
       )
     const nested = new NestedCallError({ message: messageWithCause(object) })
     this.failAs(nested, failureObject(nested, detailsWithStack))
