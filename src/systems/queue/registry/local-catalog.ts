@@ -28,7 +28,7 @@ import { changesBetween, isUnchanged, updatedConfig } from './option-changes.ts'
 import type { OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
 import { QueueDefinitions, type QueueSources } from './queue-definitions.ts'
 import { sendOnce } from './scheduled-once.ts'
-import { type ScheduleInit, Schedules, type SchedulesDeps } from './schedules.ts'
+import { movesOnFirst, type ScheduleInit, Schedules, type SchedulesDeps } from './schedules.ts'
 import { createStoreClock, type StoreClock } from './store-clock.ts'
 
 export interface LocalCatalogDeps extends QueuesDeps {
@@ -201,8 +201,10 @@ export class LocalCatalog implements QueueCatalog {
   ): QueueSendResult | Promise<QueueSendResult> {
     const coordination = this.#deps.arbiter?.coordination()
     const { delivery_guarantee: guarantee, payload, topic } = schedule
-    const enqueue = () =>
-      this.open.send(name, { topic, payload: new RawJson(payload), guarantee, options, id })
+    const enqueue = () => {
+      if (movesOnFirst(schedule)) this.#schedules.moveOn(name, schedule, nextMs)
+      return this.open.send(name, { topic, payload: new RawJson(payload), guarantee, options, id })
+    }
     if (coordination === undefined) return enqueue()
     const { env } = this.#deps
     const isClosed = () => this.open.isClosed

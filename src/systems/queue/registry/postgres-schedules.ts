@@ -19,6 +19,7 @@ import { joinUser, splitUser, tickId } from './scheduled-owner.ts'
 import {
   endsTick,
   hasSameTimes,
+  movesOnFirst,
   type ScheduleInit,
   Schedules,
   type SchedulesDeps,
@@ -125,6 +126,8 @@ export class SharedSchedules {
     const queue = this.#deps.queues.get(name)
     if (queue === undefined) return sendResult(clock, id, queueRefusal('queue_not_found', name))
     if (!(await store.isDue(queue.number, schedule.name, dueMs))) return sendResult(clock, id, null)
+    const advance = () => store.advance(queue.number, schedule.name, dueMs, nextMs)
+    if (movesOnFirst(schedule)) await advance()
     const result = await queue.enqueue({
       topic,
       payload: new RawJson(payload),
@@ -133,7 +136,7 @@ export class SharedSchedules {
       id,
     })
     // Otherwise the tick stays due. If it was stored after all, its id makes the next try a repeat.
-    if (endsTick(result)) await store.advance(queue.number, schedule.name, dueMs, nextMs)
+    if (endsTick(result) && !movesOnFirst(schedule)) await advance()
     return result
   }
 

@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv, type HeldLease } from '../../../base/index.ts'
+import type { QueueMessageGuarantee } from '../../../wire/index.ts'
 import { sendResult } from '../front/send-result.ts'
 import { type ScheduledOnceDeps, sendOnce } from './scheduled-once.ts'
 
 const MINUTE = 60_000
 
 /** A group that several nodes ask, and what they have sent. */
-function startGroup() {
+function startGroup(guarantee: QueueMessageGuarantee = 'at_least_once') {
   const env = createVirtualEnv({ seed: 1 })
   const values = new Map<string, unknown>()
   let revision = 0
@@ -38,7 +39,7 @@ function startGroup() {
     return sendOnce(
       { env, coordination, isClosed: () => false, notesAhead: ahead },
       'jobs',
-      { name: 'nightly', dueMs: startMs + minute * MINUTE },
+      { name: 'nightly', dueMs: startMs + minute * MINUTE, delivery_guarantee: guarantee },
       startMs + minute * MINUTE + periodMs,
       () => {
         sent.push(`${node} ${minute}`)
@@ -58,6 +59,15 @@ describe('a recurring message that several nodes have', () => {
     const { due, sent } = startGroup()
     for (const minute of [1, 2]) await Promise.all(['a', 'b', 'c'].map((node) => due(node, minute)))
     expect(sent).toEqual(['a 1', 'a 2'])
+  })
+
+  it('is not repeated as fire_and_forget if its sender is cut off during the delivery', async () => {
+    const { cut, due, env, sent } = startGroup('fire_and_forget')
+    void due('a', 1, () => cut(true))
+    await env.advance(10)
+    cut(false)
+    await due('b', 1)
+    expect(sent).toEqual(['a 1'])
   })
 
   it('waits for a majority, and is not enqueued again when only the note of it was lost', async () => {

@@ -1,12 +1,13 @@
 /**
  * Enqueues each recurring message once when several nodes of a coordination group have a queue with
  * the same schedule. The sending node records the due time only after the message is stored, so
- * that another node enqueues the message if this one fails first.
+ * that another node enqueues the message if this one fails first. For `fire_and_forget`, the order
+ * is the reverse.
  */
 import type { Coordination, Env, SharedValue } from '../../../base/index.ts'
 import { errorLine, type QueueSendResult } from '../../../wire/index.ts'
 import { sendResult } from '../front/send-result.ts'
-import { CATCH_UP_MS, type StoredSchedule } from './schedules.ts'
+import { CATCH_UP_MS, movesOnFirst, type StoredSchedule } from './schedules.ts'
 
 /**
  * The lease on the schedule's lock, which determines how soon another node takes over after a
@@ -36,10 +37,11 @@ export interface ScheduledOnceDeps {
 export async function sendOnce(
   { coordination, env: { clock, timers }, isClosed, notesAhead }: ScheduledOnceDeps,
   queue: string,
-  { dueMs, name }: Pick<StoredSchedule, 'dueMs' | 'name'>,
+  schedule: Pick<StoredSchedule, 'delivery_guarantee' | 'dueMs' | 'name'>,
   nextMs: number | undefined,
   send: () => QueueSendResult | Promise<QueueSendResult>,
 ): Promise<QueueSendResult> {
+  const { dueMs, name } = schedule
   const key = `mpreg/schedules/${queue}/${name}`
   const id = `${key}/${dueMs}`
   let sent: QueueSendResult | undefined
@@ -68,6 +70,10 @@ export async function sendOnce(
       try {
         const last = await coordination.get<number>(key)
         if (isNoted(last)) return sent ?? sendResult(clock, id, null)
+        if (movesOnFirst(schedule)) {
+          await coordination.set(key, dueMs)
+          return await send()
+        }
         sent ??= await send()
         if (sent.success) await coordination.set(key, dueMs)
         return sent

@@ -3,7 +3,8 @@
  * schedule are sent one at a time. After a short delay each is still sent, but the ticks of a
  * longer outage become one message. A schedule moves on only when its message is stored, or when
  * the queue has declined it. A tick has the same id in each attempt, also after a restart, so the
- * queue takes it only once.
+ * queue takes it only once. A `fire_and_forget` message leaves no id behind, so its schedule moves
+ * on first. See {@link movesOnFirst}.
  *
  * Due times follow the wall clock, even when the clock is changed. See {@link dueAfterSetBack}.
  */
@@ -203,6 +204,20 @@ export class Schedules {
     return this.stored(queue).map(shown)
   }
 
+  /**
+   * Moves a schedule on from a tick whose message is about to be sent.
+   * @throws {StorageError} If that cannot be stored. The tick then stays due.
+   */
+  moveOn(queue: string, tick: StoredSchedule, nextMs: number | undefined): void {
+    const schedules = this.#queues.get(queue)
+    const schedule = schedules?.get(tick.name)
+    if (schedules === undefined || !isAtTick(schedule, tick)) return
+    const moved = new Map(schedules)
+    this.#advance(moved, schedule, nextMs)
+    this.#deps.store(queue, [...moved.values()])
+    this.#advance(schedules, schedule, nextMs)
+  }
+
   /** Stops all schedules of a queue that is being removed. */
   removeAll(queue: string): void {
     this.#queues.delete(queue)
@@ -304,16 +319,15 @@ export class Schedules {
     nextMs: number | undefined,
     result: QueueSendResult,
   ): void {
-    const { clock, timers } = this.#deps.env
-    const { dueMs, name } = tick
+    const { timers } = this.#deps.env
+    const { name } = tick
     const key = keyOf(queue, name)
     const schedules = this.#queues.get(queue)
     this.#busy.delete(key)
     if (!result.success) this.#logFailure(queue, tick, nextMs, result)
     // The schedule may have been replaced meanwhile, or have been moved on by another node.
     const schedule = schedules?.get(name)
-    if (schedules === undefined || schedule?.dueMs !== dueMs || !hasSameTimes(tick, schedule))
-      return
+    if (schedules === undefined || !isAtTick(schedule, tick)) return
     if (!endsTick(result)) {
       const retry = (): void => {
         this.#busy.delete(key)
@@ -321,13 +335,19 @@ export class Schedules {
       }
       return void this.#busy.set(key, timers.after(RETRY_MS, retry))
     }
-    if (nextMs === undefined) schedules.delete(name)
-    else {
-      const next = { ...schedule, dueMs: nextMs }
-      schedules.set(name, next)
-      this.#sentMs.set(next, clock.monotonic())
-    }
+    this.#advance(schedules, schedule, nextMs)
     this.#store(queue, schedules)
+  }
+
+  #advance(
+    schedules: Map<string, StoredSchedule>,
+    schedule: StoredSchedule,
+    nextMs: number | undefined,
+  ): void {
+    if (nextMs === undefined) return void schedules.delete(schedule.name)
+    const next = { ...schedule, dueMs: nextMs }
+    schedules.set(schedule.name, next)
+    this.#sentMs.set(next, this.#deps.env.clock.monotonic())
   }
 
   #logFailure(
@@ -391,6 +411,21 @@ export function idOfTick(queue: string, schedule: StoredSchedule): string {
 /** Returns whether a schedule may move on after this result. Otherwise its tick stays due. */
 export function endsTick({ error_code: code, success }: QueueSendResult): boolean {
   return success || SKIPS.includes(code)
+}
+
+/**
+ * Returns whether a tick is recorded before its message is sent. A crash between the two then loses
+ * the message, which its guarantee allows, instead of repeating it.
+ */
+export function movesOnFirst(schedule: Pick<ScheduleInit, 'delivery_guarantee'>): boolean {
+  return schedule.delivery_guarantee === 'fire_and_forget'
+}
+
+function isAtTick(
+  schedule: StoredSchedule | undefined,
+  tick: StoredSchedule,
+): schedule is StoredSchedule {
+  return schedule?.dueMs === tick.dueMs && hasSameTimes(tick, schedule)
 }
 
 /** Returns whether two schedules have the same ticks. */

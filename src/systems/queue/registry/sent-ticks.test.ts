@@ -3,12 +3,13 @@ import { createQueues } from '../../../../test/support/queues.ts'
 import { createVirtualEnv } from '../../../base/index.ts'
 import { TopicExchange } from '../../../pubsub/index.ts'
 import { openMemoryStorage } from '../../../storage/index.ts'
+import type { QueueMessageGuarantee } from '../../../wire/index.ts'
 import { QUEUES_PRESETS } from '../front/config.ts'
 
 const MINUTE_MS = 60_000
 
 /** A stored queue with a schedule, whose node can be started again. */
-function setUp(cron: string, user?: string) {
+function setUp(cron: string, user?: string, guarantee: QueueMessageGuarantee = 'at_least_once') {
   const env = createVirtualEnv({ seed: 1 })
   const storage = openMemoryStorage()
   onTestFinished(() => storage.close())
@@ -27,7 +28,7 @@ function setUp(cron: string, user?: string) {
     time_zone: 'UTC',
     topic: 'q',
     payload: 'null',
-    delivery_guarantee: 'at_least_once',
+    delivery_guarantee: guarantee,
     options: {},
   })
   const firstInMs = ((tick?.due_at ?? 0) - env.clock.wall()) * 1000
@@ -69,4 +70,21 @@ it('a due time that recurs after the clock was set back gets another message', a
   env.shiftWall(-120)
   await env.advance(2 * MINUTE_MS)
   expect(sizeOf(queues)).toBe(5)
+})
+
+it('a fire_and_forget tick is not repeated if its node ends during the delivery', async () => {
+  const { env, firstInMs, keys, queues, start } = setUp('0 * * * *', undefined, 'fire_and_forget')
+  const storedAtDelivery: string[] = []
+  const deliver = () => void storedAtDelivery.push(keys.get('queue.schedules', 'q', 0) as string)
+  queues.get('q')?.subscribe({ subscriberId: 'a', topicPattern: '#', deliver })
+  await env.advance(firstInMs + 100)
+  expect(storedAtDelivery).toHaveLength(1)
+  queues.close()
+  keys.put('queue.schedules', 'q', storedAtDelivery[0] as string, null)
+  const restarted = start()
+  restarted.get('q')?.subscribe({ subscriberId: 'a', topicPattern: '#', deliver })
+  await env.advance(1_000)
+  expect(storedAtDelivery).toHaveLength(1)
+  await env.advance(60 * MINUTE_MS)
+  expect(storedAtDelivery).toHaveLength(2)
 })
