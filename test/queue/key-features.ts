@@ -186,6 +186,6 @@ export function keyFeatures(nodes: () => readonly [Node, Node]): void {
     const { ask, send } = await queueAt(nodes())
     await expect(send(1, { fairKey: 'a' })).rejects.toThrow('create it with fair_share')
     const schedule = { schedule_name: 'daily', cron: '0 0 * * *', options: { fair_key: 'a' } }
-    await expect(ask('queue_schedule', schedule)).rejects.toThrow('a queue with fair_share')
+    await expect(ask('queue_schedule', schedule)).rejects.toThrow('create it with fair_share')
   })
 }

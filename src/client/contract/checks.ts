@@ -16,6 +16,7 @@ import {
   type Conforming,
   conformReceived,
   encodeJson,
+  InvalidOptionError,
   RawJson,
   SchemaError,
   workflowQueue,
@@ -70,6 +71,8 @@ export class ContractChecks {
   /** The topic keys that contain wildcards, with their schemas, in contract order. */
   readonly #patterns: readonly (readonly [string, StandardSchema])[]
   readonly #outgoing = new InOrder()
+  /** The workflows for which an undeclared signal has been logged. */
+  readonly #warnedOfSignal = new Set<string>()
   #eventsSkipped = 0
   #quietUntilMs = Number.NEGATIVE_INFINITY
 
@@ -117,15 +120,26 @@ export class ContractChecks {
 
   /**
    * Calls `send` with the stripped value of a signal if it fits its workflow.
-   * @throws SchemaError, EncodingError
+   * @param undeclared What to do with a name that is missing from the workflow's `signals`. A run
+   *   without types can wait for such a signal.
+   * @throws SchemaError, EncodingError, InvalidOptionError
    */
   signalling<T>(
     workflow: string,
     name: string,
     value: unknown,
     send: (value: unknown) => T,
+    undeclared: 'refuse' | 'warn' = 'warn',
   ): T | Promise<T> {
     const schema = this.#signalSchema(workflow, name)
+    const declared = this.#workflows[workflow]?.signals
+    if (declared !== undefined && schema === undefined) {
+      const problem = `the contract has no signal '${name}' for workflow '${workflow}': use one of [${Object.keys(declared).join(', ')}], or add it to the contract`
+      if (undeclared === 'refuse') throw new InvalidOptionError(problem)
+      if (!this.#warnedOfSignal.has(workflow))
+        this.#log.warn(`${problem}. It is sent unchecked. Further such cases are not reported`)
+      this.#warnedOfSignal.add(workflow)
+    }
     if (schema === undefined) return send(this.encodeFor(workflowQueue(workflow), value))
     return this.#checkOutgoing(schema, value, `signal ${name} of workflow ${workflow}`, send)
   }
@@ -225,6 +239,21 @@ export class ContractChecks {
   stripMessage(queue: string, payload: unknown): unknown {
     const schema = this.#queues.get(queue)
     return schema === undefined ? payload : this.#leaving(schema, payload)
+  }
+
+  /**
+   * Strips the payload of a schedule. One that does not fit is only logged, because the consumer
+   * may have another version of the contract.
+   */
+  async stripScheduled(queue: string, schedule: string, payload: unknown): Promise<unknown> {
+    try {
+      await this.sending(queue, payload ?? null, () => {})
+    } catch (error) {
+      this.#log.warn(
+        `schedule '${schedule}' does not fit the contract, so a worker with this contract will fail at each tick. Correct the schedule: ${describeThrown(error).message}`,
+      )
+    }
+    return this.stripMessage(queue, payload)
   }
 
   /**

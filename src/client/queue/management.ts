@@ -137,7 +137,7 @@ function sources(
         cron,
         topic,
         time_zone: timeZone,
-        payload: checks ? await checks.stripMessage(queue_name, payload) : payload,
+        payload: checks ? await checks.stripScheduled(queue_name, schedule_name, payload) : payload,
         options: snakeCased(ofMessage),
       })
       return { dueAt: dueAt as number }

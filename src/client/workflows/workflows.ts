@@ -6,6 +6,7 @@ import {
   JOB_HEADER,
   JOB_STEPS_MAX,
   type JobState,
+  thrownClassOf,
   workflowQueue,
 } from '../../wire/browser.ts'
 import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
@@ -80,7 +81,9 @@ export class ClientWorkflows implements WorkflowClient {
     } = options
     const { checks } = this.#client
     checkName('the option signal of startOrSignal', signal)
-    const value = await (checks ? checks.signalling(name, signal, given, (kept) => kept) : given)
+    const value = await (checks
+      ? checks.signalling(name, signal, given, (kept) => kept, 'refuse')
+      : given)
     const first = { name: signal, value: value ?? null, signal_id: signalId }
     return this.#submit(name, input, {
       ...others,
@@ -118,10 +121,12 @@ export class ClientWorkflows implements WorkflowClient {
       schedule_name: schedule,
       cron,
       time_zone: timeZone,
-      payload: checks ? await checks.stripMessage(queue, input) : input,
+      payload: checks ? await checks.stripScheduled(queue, schedule, input) : input,
       options: { ...messageOptionsOf(ofRun), ...(user !== undefined && { user }) },
     }
-    const answer = await this.#client.callWith({ kwargs }, 'queue_schedule')
+    const answer = await this.#client.callWith({ kwargs }, 'queue_schedule').catch((error) => {
+      throw thrownClassOf(error) === 'QueueNotFoundError' ? new WorkflowNotFoundError(name) : error
+    })
     return { dueAt: (answer as { readonly due_at: number }).due_at }
   }
 

@@ -3,10 +3,19 @@
  * this file turns a code into text. Released clients match some of the texts, so those must stay.
  */
 
+import { workflowOfQueue } from './job-steps.ts'
+
 export const DUPLICATE_TEXT = 'Duplicate message within deduplication window'
 
 export function idTakenText(queue: string, id: string): string {
   return `Queue ${queue} still has a message with the id ${id}: choose another messageId`
+}
+
+function fairKeyAdvice(queue: string): string {
+  const workflow = workflowOfQueue(queue)
+  return workflow === undefined
+    ? ': create it with fair_share, or send without fair_key'
+    : `, so workflow '${workflow}' cannot take a fairKey. Define the workflow with the option queue: { maxOpenPerKey: N } to limit the open runs of each key, or with queue: { fairShare: true } to let the keys take turns. Otherwise leave out fairKey`
 }
 
 /** Clients use only the two texts above and {@link CODES}, so their bundle does without this. */
@@ -18,7 +27,7 @@ const TEXTS = {
   message_too_large: (bytesMax: number) =>
     `Message has more bytes than could leave its node again (${bytesMax})`,
   queue_not_fair: (queue: string) =>
-    `Queue ${queue} does not serve keys in turn: create it with fair_share, or send without fair_key`,
+    `Queue ${queue} does not serve keys in turn${fairKeyAdvice(queue)}`,
   queue_paused: () => 'Queue is paused, and stores no fire_and_forget messages',
   queue_closed: () => 'Queue is closed',
   queue_not_found: (queue: string) => `Queue ${queue} does not exist`,

@@ -1,6 +1,7 @@
 /** The defaults of queues, and the checks of their options. */
 
 import { type OptionRule, optionRules } from '../../../base/index.ts'
+import { camelCase } from '../../../settings/index.ts'
 import {
   type ConcreteQueueOptions,
   QUEUE_MESSAGE_GUARANTEES,
@@ -97,6 +98,10 @@ const orNull = ({ holds, wanted }: OptionRule): OptionRule => ({
   holds: (value) => value === null || holds(value),
   wanted: `${wanted}, or null`,
 })
+const orNoLimit = (rule: OptionRule): OptionRule => ({
+  ...orNull(rule),
+  wanted: `${rule.wanted}, or null for no limit`,
+})
 const anyInteger: OptionRule = {
   holds: (value) => Number.isSafeInteger(value),
   wanted: 'a whole number',
@@ -136,15 +141,17 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   max_in_flight: countFrom(1),
   max_deliveries_per_second: orNull(rate),
   fair_share: flag,
-  max_size_per_key: orNull(countFrom(1)),
-  max_in_flight_per_key: orNull(countFrom(1)),
-  max_open_per_key: orNull(countFrom(1)),
-  max_deliveries_per_second_per_key: orNull(rate),
+  max_size_per_key: orNoLimit(countFrom(1)),
+  max_in_flight_per_key: orNoLimit(countFrom(1)),
+  max_open_per_key: orNoLimit(countFrom(1)),
+  max_deliveries_per_second_per_key: orNoLimit(rate),
   keep_jobs_seconds: orNull(positiveSeconds),
   keep_jobs_max: orNull(countFrom(1)),
   unwind_cancelled_jobs: flag,
   report_cancelled_jobs: flag,
 }
+
+const IN_DEFINITION = 'correct it in the option queue of the workflow'
 
 const KEY_CHARACTERS_MAX = 255
 const key: OptionRule = {
@@ -166,8 +173,14 @@ const OPTION_RULES: { readonly [K in keyof ConcreteQueueOptions]-?: OptionRule }
 }
 
 /** @throws {QueueOptionError} If the value breaks the rule. */
-function check(where: string, option: string, value: unknown, { holds, wanted }: OptionRule): void {
-  if (!holds(value)) throw new QueueOptionError(where, option, value, wanted)
+function check(
+  where: string,
+  option: string,
+  value: unknown,
+  { holds, wanted }: OptionRule,
+  remedy?: string,
+): void {
+  if (!holds(value)) throw QueueOptionError.ofValue(where, option, value, wanted, remedy)
 }
 
 /** @throws {UnknownQueueOptionError} If there is no such option. */
@@ -192,19 +205,21 @@ export function queueConfig(
   defaults: QueueConfig,
 ): QueueConfig {
   const where = `queue ${name}`
+  const workflow = workflowOfQueue(name)
   const config: Record<string, unknown> = { ...defaults }
   for (const [option, value] of Object.entries(given)) {
     const rule = ruleOf(where, option, CONFIG_RULES)
     // If null has no meaning for an option, it selects the default, as it does everywhere else.
     if (value === undefined || (value === null && !rule.holds(null))) continue
-    check(where, option, value, rule)
+    if (workflow === undefined) check(where, option, value, rule)
+    else check(`workflow '${workflow}'`, camelCase(option), value, rule, IN_DEFINITION)
     config[option] = value
   }
   const { max_open_per_key: openMax = null } = config
-  if (openMax !== null && workflowOfQueue(name) === undefined) {
-    const wanted = 'for the queue of a workflow (other queues have max_in_flight_per_key)'
-    throw new QueueOptionError(where, 'max_open_per_key', openMax, wanted)
-  }
+  if (openMax !== null && workflow === undefined)
+    throw new QueueOptionError(
+      `${where}: max_open_per_key is only for the queue of a workflow; to limit the messages of a key in this queue, set max_in_flight_per_key`,
+    )
   // The flag is stored, so that the queue still takes its held runs once the limit is removed.
   if (openMax !== null) config.fair_share = true
   config.dead_letters_max = given.dead_letters_max ?? defaultLettersMax(config, defaults)
@@ -333,7 +348,7 @@ const PROGRESS_CHARACTERS_MAX = 1_000
 export function checkProgress(name: string, given: unknown): void {
   if (typeof given === 'string' && given.length <= PROGRESS_CHARACTERS_MAX) return
   const shown = typeof given === 'string' ? `${given.slice(0, 20)}…` : given
-  throw new QueueOptionError(
+  throw QueueOptionError.ofValue(
     `progress in queue ${name}`,
     'progress',
     shown,

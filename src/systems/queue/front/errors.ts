@@ -9,10 +9,15 @@ export class QueueOptionError extends MpregError {
   override readonly name = 'QueueOptionError'
   readonly code = 'invalid_queue_option'
 
-  constructor(where: string, option: string, value: unknown, wanted: string) {
-    super(
-      `${where}: ${option} must be ${wanted}, got ${JSON.stringify(value)}; leave it out for the default`,
-    )
+  static ofValue(
+    where: string,
+    option: string,
+    value: unknown,
+    wanted: string,
+    remedy = 'leave it out for the default',
+  ): QueueOptionError {
+    const given = JSON.stringify(value)
+    return new QueueOptionError(`${where}: ${option} must be ${wanted}, got ${given}; ${remedy}`)
   }
 }
 

@@ -58,12 +58,7 @@ export function announcesKey(entry: QueueEntry | undefined, option: KeyOption): 
 export function checkFairKey(queue: string, config: QueueConfig, options: QueueSendOptions): void {
   const { fair_key: key = null } = options
   if (key === null || isFair(config)) return
-  throw new QueueOptionError(
-    `message for queue ${queue}`,
-    'fair_key',
-    key,
-    'for a queue with fair_share',
-  )
+  throw new QueueOptionError(queueRefusal('queue_not_fair', queue).text)
 }
 
 /**

@@ -16,7 +16,7 @@ export function checkCount(
 ): void {
   if (given === null || given === undefined || (given >= least && Number.isInteger(given))) return
   const expected = `a whole number from ${least}`
-  throw new QueueOptionError(`request to queue ${queue}`, what, given, expected)
+  throw QueueOptionError.ofValue(`request to queue ${queue}`, what, given, expected)
 }
 
 /**
@@ -26,5 +26,5 @@ export function checkCount(
 export function checkSeconds(queue: string, what: string, given: number | null | undefined): void {
   if (given === null || given === undefined || given >= 0) return
   const expected = 'a number of seconds, 0 or more'
-  throw new QueueOptionError(`request to queue ${queue}`, what, given, expected)
+  throw QueueOptionError.ofValue(`request to queue ${queue}`, what, given, expected)
 }

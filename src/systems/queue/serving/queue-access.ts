@@ -5,7 +5,13 @@
 
 import type { Call, Caller } from '../../../rpc/index.ts'
 import { nearestName } from '../../../telemetry/index.ts'
-import { MISSING_FUNCTION_TEXT, MpregError, type QueueEntry, RawJson } from '../../../wire/index.ts'
+import {
+  MISSING_FUNCTION_TEXT,
+  MpregError,
+  type QueueEntry,
+  RawJson,
+  workflowOfQueue,
+} from '../../../wire/index.ts'
 import type { SystemHost } from '../../contract/index.ts'
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
@@ -324,6 +330,14 @@ export class QueueAccess {
     }
     const names = anywhere.discover().map(({ queue_name }) => queue_name)
     const nearest = nearestName(queueName, names, (other) => visibility.shows(other, caller))
+    const workflow = workflowOfQueue(queueName)
+    if (workflow !== undefined) {
+      const similar = nearest && workflowOfQueue(nearest)
+      const guess = similar === undefined ? '.' : `; did you mean '${similar}'?`
+      return new QueueNotFoundError(
+        `Queue ${queueName} does not exist, because no worker has declared workflow '${workflow}'${guess} If a worker defines it, look in its log for an option that was refused`,
+      )
+    }
     const hint =
       nearest === undefined
         ? 'create it with declareQueue() or mpreg queue declare'

@@ -66,7 +66,7 @@ export function checkClusterSend(queue: string, given: ClusterSendInit) {
   const named = given.clusters ?? (weighed.length > 0 ? weighed : undefined)
   const check: Check = (holds, option, value, wanted) => {
     const where = `message for queue ${queue} in several clusters`
-    if (!holds) throw new QueueOptionError(where, option, value, wanted)
+    if (!holds) throw QueueOptionError.ofValue(where, option, value, wanted)
   }
   checkVoters(check, named, given)
   checkNumbers(check, { ...given, timeoutSeconds })
