@@ -82,12 +82,11 @@ export function together(
  * That is this node's own, if it has one: a report that has just arrived may be seconds old.
  */
 function waitingOn(all: readonly NodeRow[], self: string): number | null {
-  const timeOf = (row: NodeRow) => (row.node_id === self ? Number.MAX_VALUE : (row.observed_at ?? 0))
+  const timeOf = (row: NodeRow) =>
+    row.node_id === self ? Number.MAX_VALUE : (row.observed_at ?? 0)
   const reporting = all.filter(({ messages_waiting }) => messages_waiting !== null)
   if (reporting.length === 0) return null
-  const sharing = reporting
-    .filter((row) => row.shares_queues)
-    .sort((a, b) => timeOf(a) - timeOf(b))
+  const sharing = reporting.filter((row) => row.shares_queues).sort((a, b) => timeOf(a) - timeOf(b))
   const latest = new Map(sharing.map((row) => [row.cluster_id, row]))
   const counted = [...latest.values(), ...reporting.filter((row) => !row.shares_queues)]
   return counted.reduce((sum, row) => sum + (row.messages_waiting ?? 0), 0)
