@@ -179,7 +179,6 @@ export {
 export {
   CLEANUP_LANE,
   LANE_CHARACTERS,
-  LIMIT_PAUSE_MS_MAX,
   type LimitAnswer,
   type LimitRequest,
   type LimitWaiter,
