@@ -8,7 +8,10 @@
  */
 
 export interface RejectionOwner {
-  unhandled(promise: Promise<unknown>, reason: unknown): void
+  /** Without it, the owner only marks its async context, and rejections take their usual way. */
+  unhandled?(promise: Promise<unknown>, reason: unknown): void
+  /** For the hook of a workflow, the queue and the id of its run, with a space between them. */
+  hookOf?: string | undefined
   /** A promise that was reported as unhandled has now got a handler. */
   handled?(promise: Promise<unknown>): void
 }
@@ -65,7 +68,7 @@ function intercept(target: NodeProcess, storage: OwnerStorage): OwnerStorage {
       return reported.delete(promise)
     }
     const owner = event === 'unhandledRejection' ? storage.getStore() : undefined
-    if (owner === undefined || typeof second !== 'object' || second === null) return false
+    if (!owner?.unhandled || typeof second !== 'object' || second === null) return false
     reported.set(second, owner)
     owner.unhandled(second as Promise<unknown>, first)
     return true

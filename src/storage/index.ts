@@ -19,7 +19,6 @@ export {
 export { isNothingToReplace, StorageError, type StorageErrorCode } from './errors.ts'
 export { intactEntries, readIntact } from './intact.ts'
 export {
-  GENERATED_KEYS_KEPT,
   hasEnded,
   JOB_HOLD_SECONDS,
   JOB_PARTS,
@@ -29,12 +28,14 @@ export {
   type JobRow,
   type JobScan,
   type JobTable,
+  LASTING_KEYS_KEPT,
   needsNoInput,
   numberedPart,
   PART_CHARACTERS_MAX,
   type PrunedJobs,
   type PruningLimits,
   type ScannedJob,
+  SIGNAL_KEY_AGES,
   type StoredWait,
   type WaitPart,
   waitOf,

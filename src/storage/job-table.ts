@@ -208,8 +208,21 @@ export function numberedPart(prefix: string, place: number): string {
   return prefix + String(place).padStart(8, '0')
 }
 
-/** How many of the signal keys that clients have generated a run keeps when it starts over. */
-export const GENERATED_KEYS_KEPT = 1_000
+/**
+ * The values of the parts {@link JOB_PARTS.signalKey}. A key that was chosen for a plain signal is
+ * `fresh`, becomes `old` when its run starts over, and is forgotten the next time. The key of a
+ * `startOrSignal`, and one that a client has generated, must outlast any number of rounds. It is
+ * `lasting` at first, and then gets the number of its round, as in `round 00000007`.
+ */
+export const SIGNAL_KEY_AGES = {
+  fresh: '',
+  old: 'old',
+  lasting: 'lasting',
+  round: 'round ',
+} as const
+
+/** A lasting key is forgotten once later rounds have brought this many others. */
+export const LASTING_KEYS_KEPT = 1_000
 
 export const PART_CHARACTERS_MAX = 4_000_000
 /** How long after the end of a job its holds count. It bounds the cost of waiters that vanish. */

@@ -174,6 +174,51 @@ export function endingPromises(): void {
     expect(await (await send(1)).result()).toBe(1)
     const again = await send(2)
     expect([again.isNew, await again.result()]).toEqual([false, 1])
+    for (const value of [3, 4, 5]) {
+      const options = { id: 'ada', signal: 'event', value, signalId: `id-${value}` }
+      await (await sender.workflows.startOrSignal(name, null, options)).result()
+    }
+    const late = await send(6)
+    expect([late.isNew, await late.result()]).toEqual([false, 5])
+  })
+
+  it.each([
+    ['failed', ['second', 'third', 'next']],
+    ['cancelled', ['next']],
+  ])('of startOrSignal that a %s run has not taken leave the next with %j', async (end, seen) => {
+    const { name } = await define(
+      async (run, input) => {
+        if (input === 'next') return drain(run, LOOKS['a wait without time'] as Look)
+        await run.waitFor('event')
+        await run.waitFor('go')
+        return fail('broken')
+      },
+      { onFailed() {} },
+    )
+    const send = (value: string) =>
+      sender.workflows.startOrSignal(name, value, { id: 'ada', signal: 'event', value })
+    const run = await send('poison')
+    await send('second')
+    await run.signal('event', 'only for this run')
+    await send('third')
+    await (end === 'failed' ? run.signal('go', null) : run.cancel())
+    await expect(run.result()).rejects.toThrow()
+    expect(await (await send('next')).result()).toEqual(seen)
+  })
+
+  it('start the next run from the hook of the one that has failed, and call its hook too', async () => {
+    const started: unknown[] = []
+    const name = uniqueName('again')
+    const send = (value: number) =>
+      sender.workflows.startOrSignal(name, value, { id: 'ada', signal: 'event', value })
+    await define(
+      async (run) => ((await run.waitFor('event')) === 3 ? 'done' : fail('broken')),
+      { onFailed: async ({ input }) => started.push((await send(Number(input) + 1)).isNew) },
+      name,
+    )
+    const run = await send(1)
+    await vi.waitUntil(() => started.length === 2, { timeout: 20_000 })
+    expect([started, await run.result()]).toEqual([[true, true], 'done'])
   })
 
   it('replace a cancelled run with startOrSignal only after its cleanup and its hook', async () => {

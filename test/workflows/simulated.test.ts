@@ -222,15 +222,22 @@ describe('a signal after the last timeout', () => {
 })
 
 describe('a run that ends with a signal that it has not used', () => {
-  it('is named in a warning when startOrSignal replaces it', async () => {
+  it('is named in a warning when the next run of startOrSignal has no room for it', async () => {
     const { fabric, node, warnings } = await setUp(STORED)
-    node.workflow('digest', () => Promise.reject(new Error('broken')), { onError() {} })
-    for (const value of [1, 2]) {
-      const options = { id: 'ada', signal: 'event', value }
-      await fabric.settle(node.workflows.startOrSignal('digest', null, options))
-      await fabric.advance(1_000)
-    }
-    expect(warnings().filter((line) => line.includes('signals are dropped'))).toHaveLength(1)
+    const fails = (run: WorkflowRun) =>
+      run.waitFor('go').then(() => Promise.reject(new Error('no')))
+    node.workflow('digest', fails, { onError() {} })
+    const send = (signal: string, value = '') =>
+      fabric.settle(node.workflows.startOrSignal('digest', null, { id: 'ada', signal, value }))
+    await send('small')
+    await send('small')
+    for (let count = 0; count < 66; count++) await send('large', 'x'.repeat(245_000))
+    await send('go')
+    await fabric.advance(5_000)
+    await send('next')
+    expect(warnings().filter((line) => line.includes('signals are dropped'))).toEqual([
+      expect.stringContaining('without using 3 of its signals ("small", "large")'),
+    ])
   })
 
   it('is named in a warning', async () => {

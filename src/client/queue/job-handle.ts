@@ -3,6 +3,7 @@ import {
   backOff,
   backoffMs,
   type Cancel,
+  currentOwner,
   type Env,
   inCurrentScope,
   unlessAborted,
@@ -133,8 +134,9 @@ export class Jobs {
     signal: object,
   ): Promise<SubmitAnswer> {
     const { clock, random, timers } = this.env
+    const is_from_hook = currentOwner()?.hookOf === `${queue_name} ${job_id}`
     const request = {
-      kwargs: { queue_name, job_id, payload, options, ...signal },
+      kwargs: { queue_name, job_id, payload, options, is_from_hook, ...signal },
       idempotent: true,
     }
     const endMs = clock.monotonic() + ENDING_MS_MAX

@@ -2,6 +2,7 @@
  * Handles the runs that have failed or were cancelled. Their queue hands each one out until a
  * worker has finished with it, so this also happens if the run's own worker has crashed.
  */
+import { runOwningRejections } from '../../base/index.ts'
 import {
   JOB_PLACE_MAX,
   type JobHistoryPage,
@@ -41,11 +42,17 @@ export async function handleEndedRun(
     }
   if (hook === undefined) return
   const input = await storedInputOf(deps, history, job.payload)
+  const context = { hookOf: `${job.queue} ${id}` }
   try {
-    await hook({ id, input, user: ownerOfJob(id), error: error as EndedRun['error'] })
+    await runOwningRejections(context, () =>
+      hook({ id, input, user: ownerOfJob(id), error: error as EndedRun['error'] }),
+    )
   } catch (cause) {
     const why = storedErrorText(storedError(cause))
     throw new Error(`the hook for run ${id} has failed, and is called again: ${why}`, { cause })
+  } finally {
+    // A timer of the hook may outlive it.
+    context.hookOf = ''
   }
 }
 

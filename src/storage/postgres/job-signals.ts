@@ -40,6 +40,8 @@ interface NewRun extends Pick<SharedBlockedJob, 'message'> {
   readonly traceId: string | null
   /** When the job ended that the run replaces, if there is one. */
   readonly endedMs: number | undefined
+  /** The records of the signals that it takes over from that job. */
+  readonly inherited: readonly string[]
 }
 
 const addSignal = statement<Signalling & Rules, Signalled>(`
@@ -47,7 +49,7 @@ const addSignal = statement<Signalling & Rules, Signalled>(`
 
 const beginJob = statement<Signalling & NewRun, { isBegun: boolean }>(`
   SELECT mpreg.begin_job(@queue, @id, ${timeAt('@endedMs')}, @message, @jobKey, @traceId,
-    @key, @name, @value, @start) AS "isBegun"`)
+    @key, @name, @value, @start, @inherited::text[]) AS "isBegun"`)
 
 export class PostgresJobSignals {
   readonly #query: Query

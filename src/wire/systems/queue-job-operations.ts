@@ -384,6 +384,7 @@ export const JOB_OPERATIONS = {
       ...signal,
       payload: optional<unknown>('Any', 'the input of a new run', null),
       options,
+      is_from_hook: optional<boolean>('bool', 'whether the hook of the ended run calls', false),
     },
     output: output<object>(),
   },

@@ -116,7 +116,7 @@ export class DrivenJob {
       }
       case 'start': {
         const job = await jobs.stored(ID)
-        const ended = job && !isOpenJob(job.state as JobState) ? job : undefined
+        const ended = job && !isOpenJob(job.state as JobState) ? { job, signals: [] } : undefined
         const { isNew } = await jobs.signals.start(ID, this.#blocked([]), this.signal(), ended)
         return isNew && this.#release()
       }

@@ -171,6 +171,20 @@ export function keepsTheLifeCycle(open: OpenSubject): void {
       expect([await send('~01'), await send('chosen')]).toEqual(['repeated', 'stored'])
     }))
 
+  it('remembers the id of a startOrSignal until later rounds have brought 1,000 others', () =>
+    withJob(async (job, { queue: { jobs } }) => {
+      const send = async (key: string) =>
+        (await jobs.signals.add(ID, { ...job.signal(), key, start: '{}' }, 'sender')).outcome
+      await job.happen('enqueue')
+      await send('first')
+      await job.happen('deliver', 'restart', 'deliver', 'restart')
+      for (let count = 1; count < 1_000; count++) await send(`later-${count}`)
+      await job.happen('deliver', 'restart', 'deliver', 'restart')
+      expect([await send('first'), await send('last')]).toEqual(['repeated', 'stored'])
+      await job.happen('deliver', 'restart')
+      expect([await send('first'), await send('later-1')]).toEqual(['stored', 'repeated'])
+    }))
+
   it.each([
     { retries: 1, deliveries: 5 },
     { retries: 0, deliveries: 1 },

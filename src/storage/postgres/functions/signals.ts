@@ -1,5 +1,9 @@
 /** The functions that give signals to runs, also from the transactions of applications. */
-import { GENERATED_KEYS_KEPT } from '../../job-table.ts'
+import { GENERATED_SIGNAL_ID } from '../../../wire/index.ts'
+import { SIGNAL_KEY_AGES as AGES, JOB_PARTS, LASTING_KEYS_KEPT } from '../../job-table.ts'
+
+const IS_KEY = `queue = of_queue AND job = job_id AND starts_with(name, '${JOB_PARTS.signalKey}')`
+const KEYS_OF_ROUNDS = `mpreg.job_part WHERE ${IS_KEY} AND starts_with(value, '${AGES.round}')`
 
 export const SIGNAL_FUNCTIONS = `
 -- Adds a signal to a job, and resumes the job if it is suspended. "origin" is a SignalOrigin, and "start"
@@ -28,7 +32,9 @@ BEGIN
     RETURN;
   END IF;
   INSERT INTO mpreg.job_part (queue, job, name, value) VALUES
-    (of_queue, job_id, signal_key, ''),
+    (of_queue, job_id, signal_key, CASE
+      WHEN start IS NOT NULL OR starts_with(signal_key, '${JOB_PARTS.signalKey}${GENERATED_SIGNAL_ID}')
+      THEN '${AGES.lasting}' ELSE '${AGES.fresh}' END),
     (of_queue, job_id, 'signal/' || lpad(j.signals::text, 8, '0'), format(
       '{"name":%s,"at":%s,"value":%s%s}',
       signal_name, extract(epoch FROM clock_timestamp()), payload, ',"start":' || start));
@@ -39,28 +45,28 @@ BEGIN
   END IF;
 END $$;
 
--- Called when a run starts over. A key is forgotten the second time after its arrival, unless it is one
--- of the latest that clients have generated. Those stay, so that a delayed copy of a request does not
--- send its signal a second time.
+-- Called when a run starts over. SIGNAL_KEY_AGES in job-table.ts has the rules.
 CREATE OR REPLACE FUNCTION mpreg.age_signal_keys(of_queue integer, job_id text) RETURNS void
   LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+  latest integer := (SELECT max(substr(value, ${AGES.round.length + 1})::integer) FROM ${KEYS_OF_ROUNDS});
 BEGIN
-  DELETE FROM mpreg.job_part
-  WHERE queue = of_queue AND job = job_id AND starts_with(name, 'signalled/') AND value <> ''
-    AND name NOT IN (
-      SELECT name FROM mpreg.job_part
-      WHERE queue = of_queue AND job = job_id AND name > 'signalled/~' AND name < 'signalled0'
-      ORDER BY name DESC LIMIT ${GENERATED_KEYS_KEPT});
-  UPDATE mpreg.job_part SET value = 'old'
-  WHERE queue = of_queue AND job = job_id AND starts_with(name, 'signalled/') AND value = '';
+  DELETE FROM mpreg.job_part WHERE ${IS_KEY} AND value = '${AGES.old}';
+  UPDATE mpreg.job_part
+  SET value = CASE value WHEN '${AGES.fresh}' THEN '${AGES.old}'
+    ELSE '${AGES.round}' || lpad((coalesce(latest, 0) + 1)::text, 8, '0') END
+  WHERE ${IS_KEY} AND value IN ('${AGES.fresh}', '${AGES.lasting}');
+  DELETE FROM ${KEYS_OF_ROUNDS} AND value < (
+    SELECT value FROM ${KEYS_OF_ROUNDS} ORDER BY value DESC OFFSET ${LASTING_KEYS_KEPT - 1} LIMIT 1);
 END $$;
 
--- Stores a new run as a blocked job with nothing to wait for, together with its first signal. It
--- replaces the job that ended at "ended_at", or requires that there is none if that is null. It
--- returns false if that is no longer so, or if the handler of the ended job still holds its key.
+-- Stores a new run as a blocked job with nothing to wait for, together with its signal, which follows
+-- the records of the "inherited" ones. It replaces the job that ended at "ended_at", or requires that there
+-- is none if that is null. It returns false if that is no longer so, or if the handler of the ended job
+-- still holds its key.
 CREATE OR REPLACE FUNCTION mpreg.begin_job(
   of_queue integer, job_id text, ended_at timestamptz, job_message text, job_key text, job_trace text,
-  signal_key text, signal_name text, payload text, start text
+  signal_key text, signal_name text, payload text, start text, inherited text[]
 ) RETURNS boolean LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN
   IF ended_at IS NOT NULL THEN
@@ -80,20 +86,25 @@ BEGIN
   END IF;
   -- The run takes its place in the line for a slot now, although its message comes a moment later.
   -- Other runs have the id of their message as their place, so it draws one that no message will have.
-  INSERT INTO mpreg.job AS j (queue, name, state, message, after, key, trace, slot_order)
-  VALUES (of_queue, job_id, 'blocked', job_message, '[]', job_key, job_trace, nextval('mpreg.message_id_seq'))
+  INSERT INTO mpreg.job AS j (queue, name, state, message, after, key, trace, signals, slot_order)
+  VALUES (of_queue, job_id, 'blocked', job_message, '[]', job_key, job_trace, cardinality(inherited),
+    nextval('mpreg.message_id_seq'))
   ON CONFLICT (queue, name) DO UPDATE
   SET state = 'blocked', message = job_message, after = '[]', key = job_key, trace = job_trace,
       slot_order = excluded.slot_order, slot_stage = NULL, slot_key = NULL, slot_id = NULL,
       slot_depth = 0, submitted = now(), ended = NULL, attempts = 0,
       attempt_log = '[]', started = NULL, result = NULL, results = '{}', error = NULL, reason = NULL,
       cause = NULL, failure_due = NULL, progress = '{}', progress_count = 0, children = NULL,
-      parent = NULL, signals = 0, is_closed = false
+      parent = NULL, signals = cardinality(inherited), is_closed = false
   WHERE j.ended = ended_at;
   IF NOT FOUND THEN
     RETURN false;
   END IF;
-  PERFORM mpreg.add_signal(of_queue, job_id, signal_key, signal_name, payload, start, 'sender', 1);
+  INSERT INTO mpreg.job_part (queue, job, name, value)
+  SELECT of_queue, job_id, 'signal/' || lpad((place - 1)::text, 8, '0'), value
+  FROM unnest(inherited) WITH ORDINALITY AS signal (value, place);
+  PERFORM mpreg.add_signal(
+    of_queue, job_id, signal_key, signal_name, payload, start, 'sender', cardinality(inherited) + 1);
   RETURN true;
 END $$;
 

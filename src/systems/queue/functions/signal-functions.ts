@@ -89,7 +89,14 @@ function startOrSignalFunction(
       const isKnown = deps.queues.get(queueName) !== undefined
       if (!isKnown && (await isMissing(access, deps, queueName, APPEARING_MS)))
         return notFound(queueName)
-      const kwargs = { name, value: new RawJson(value), signal_id: key, payload, options }
+      const kwargs = {
+        name,
+        value: new RawJson(value),
+        signal_id: key,
+        payload,
+        options,
+        is_from_hook: input.is_from_hook,
+      }
       return jobs.at(input, call, kwargs, async (queue) => {
         if (access.isMerging(queue)) throw new JobMovingError(queueName, id)
         const ofRun = parsed(options) ?? {}
@@ -98,6 +105,7 @@ function startOrSignalFunction(
           signal: { key: key ?? jobs.newId(), name: name.toWellFormed(), value },
           payload,
           options: ofRun,
+          isFromHook: input.is_from_hook,
         })
         if (answer.is_new) deps.meters?.runs.started(queueName, id, originOf(call))
         return answer

@@ -1,6 +1,6 @@
 /** Signals the open run of an id, or begins a new run under that id with the signal. */
 import type { Env } from '../../../base/index.ts'
-import type { NewJobSignal } from '../../../storage/index.ts'
+import { JOB_PARTS, type NewJobSignal } from '../../../storage/index.ts'
 import {
   isOpenJob,
   JOB_FAILURE_LEASE_SECONDS,
@@ -12,16 +12,19 @@ import {
   RUN_INSTANCE_HEADER,
 } from '../../../wire/index.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
-import { jobOptions, type StoredJob } from '../front/jobs/job-store.ts'
+import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-store.ts'
+import { numberedParts } from '../front/jobs/numbered-parts.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
-import { unusedSignalsOf, withoutUsing } from './unused-signals.ts'
+import { type UnusedSignal, unusedSignalsOf, withoutUsing } from './unused-signals.ts'
 
 export interface StartingSignal {
   readonly signal: NewJobSignal
   /** The input and the options of a new run. */
   readonly payload: RawJson
   readonly options: QueueSendOptions
+  /** Whether the caller is the hook of the ended run, which must not wait for itself. */
+  readonly isFromHook: boolean
 }
 
 export interface StartOrSignalAnswer {
@@ -35,13 +38,18 @@ export interface StartOrSignalAnswer {
 
 /** A hook that is going to take a failure does so within this time, if a worker is running. */
 const HOOK_POLL_MS = 3_000
+/**
+ * These are half of the limits of a run. A new run that reached those limits with its inheritance
+ * alone would fail, and so would each run after it.
+ */
+const INHERITED_MAX = { count: JOB_STEPS_MAX / 2, characters: 16_000_000 }
 
 /** Rejects with `JobArgumentError`, `QueueOptionError` or `StorageError`. */
 export async function startOrSignal(
   env: Pick<Env, 'clock' | 'log' | 'random'>,
   queue: Queue,
   id: string,
-  { options, payload, signal: given }: StartingSignal,
+  { isFromHook, options, payload, signal: given }: StartingSignal,
 ): Promise<StartOrSignalAnswer> {
   const { jobs, name } = queue
   const signal = { ...given, start: `{"input":${payload.text}}` }
@@ -53,7 +61,10 @@ export async function startOrSignal(
   if (signalled.outcome === 'ending') return { ...answer, is_ending: true }
 
   const ended = signalled.state === 'unknown' ? undefined : await jobs.stored(id)
-  if (ended && (isOpenJob(ended.state as JobState) || awaitsHook(env, queue, ended)))
+  if (
+    ended &&
+    (isOpenJob(ended.state as JobState) || awaitsHook(env, queue, ended, { isFromHook }))
+  )
     return { ...answer, is_ending: true }
   const repeatKey = env.random.ulid()
   const headers = { ...options.headers, [RUN_INSTANCE_HEADER]: repeatKey }
@@ -61,15 +72,20 @@ export async function startOrSignal(
   const refusal = await queue.refusalOf({ topic: name, payload, options: all, id, repeatKey })
   if (refusal !== undefined)
     return { ...answer, error_message: refusal.text, error_code: refusal.code }
-  const unused = ended && ended.state !== 'completed' ? await unusedSignalsOf(jobs, id) : []
+  const { dropped, signals } = await inheritanceFrom(jobs, ended)
   const job = { topic: name, payload: payload.text, options: all, repeatKey, after: [] }
-  const { isNew, problem } = await jobs.signals.start(id, job, signal, ended)
+  const { isNew, problem } = await jobs.signals.start(
+    id,
+    job,
+    signal,
+    ended && { job: ended, signals },
+  )
   if (problem !== undefined) return { ...answer, error_message: problem }
-  if (isNew && unused.length > 0)
+  if (isNew && dropped.length > 0)
     env.log
       .scope('queue')
       .warn(
-        `run ${id} of queue ${name} had ended as ${ended?.state} ${withoutUsing(unused)}. startOrSignal has replaced it, so these signals are dropped`,
+        `run ${id} of queue ${name} had ended as ${ended?.state} ${withoutUsing(dropped)}. startOrSignal has replaced it, so these signals are dropped`,
       )
   if (isNew) return { ...answer, is_new: true }
   // Most often, another sender has just begun the run.
@@ -79,12 +95,44 @@ export async function startOrSignal(
 }
 
 /**
+ * Divides the unused signals of an ended run. Those of `startOrSignal` go to the next run, unless
+ * the run was cancelled or removed, which discards its work on purpose. A signal that has made the
+ * run fail was taken by a step, so it does not come back.
+ */
+async function inheritanceFrom(
+  jobs: JobStore,
+  ended: StoredJob | undefined,
+): Promise<{ signals: string[]; dropped: UnusedSignal[] }> {
+  if (ended === undefined || ended.state === 'completed') return { signals: [], dropped: [] }
+  const unused = await unusedSignalsOf(jobs, ended.id)
+  const hasFailed = ended.state === 'failed' || ended.state === 'expired'
+  const kept = new Set<number>()
+  let characters = 0
+  for (const one of unused.filter(({ isStarting }) => hasFailed && isStarting).reverse()) {
+    characters += one.characters
+    if (kept.size === INHERITED_MAX.count || characters > INHERITED_MAX.characters) break
+    kept.add(one.place)
+  }
+  const signals: string[] = []
+  let place = 0
+  if (kept.size > 0)
+    for await (const text of numberedParts(jobs, ended.id, JOB_PARTS.signal, 0))
+      if (kept.has(place++)) signals.push(text)
+  return { signals, dropped: unused.filter((one) => !kept.has(one.place)) }
+}
+
+/**
  * The new run replaces the ended one, whose `onFailed` or `onCancelled` must come first. The queue
  * cannot tell whether there is such a hook, so the wait for one is bounded.
  */
-function awaitsHook({ clock }: Pick<Env, 'clock'>, { config }: Queue, job: StoredJob): boolean {
+function awaitsHook(
+  { clock }: Pick<Env, 'clock'>,
+  { config }: Queue,
+  job: StoredJob,
+  { isFromHook }: Pick<StartingSignal, 'isFromHook'>,
+): boolean {
   if (job.failure === undefined) return false
-  if (job.failure.isLeased) return true
+  if (job.failure.isLeased) return !isFromHook
   const waitMs = config.report_cancelled_jobs ? 1000 * JOB_FAILURE_LEASE_SECONDS : HOOK_POLL_MS
   return clock.wall() * 1000 < job.sinceMs + waitMs
 }

@@ -15,6 +15,14 @@ import type { JobStore } from '../front/jobs/job-store.ts'
 import { numberedParts } from '../front/jobs/numbered-parts.ts'
 import type { Queue } from '../front/queue.ts'
 
+export interface UnusedSignal {
+  readonly name: string
+  readonly place: number
+  /** Whether `startOrSignal` has sent it, so that any run with this id may take it. */
+  readonly isStarting: boolean
+  readonly characters: number
+}
+
 const LOG_INTERVAL_MS = 10_000
 const NAMES_LISTED = 5
 const REMEDIES: Partial<Record<JobState, string>> = {
@@ -48,18 +56,19 @@ export function reportUnusedSignals(env: Pick<Env, 'clock' | 'log'>, { jobs, nam
   )
 }
 
-export function withoutUsing(unused: readonly string[]): string {
-  const names = [...new Set(unused)].slice(0, NAMES_LISTED).map((one) => JSON.stringify(one))
+export function withoutUsing(unused: readonly UnusedSignal[]): string {
+  const names = [...new Set(unused.map(({ name }) => JSON.stringify(name)))].slice(0, NAMES_LISTED)
   return `without using ${unused.length} of its signals (${names.join(', ')})`
 }
 
-/** Returns the name of each signal of a sender that no step has used. */
-export async function unusedSignalsOf(jobs: JobStore, id: string): Promise<string[]> {
-  const unused = new Map<number | undefined, string>()
+/** Returns the signals of senders that no step has used, oldest first. */
+export async function unusedSignalsOf(jobs: JobStore, id: string): Promise<UnusedSignal[]> {
+  const unused = new Map<number | undefined, UnusedSignal>()
   let place = 0
   for await (const text of numberedParts(jobs, id, JOB_PARTS.signal, 0)) {
-    const { name } = JSON.parse(text) as SignalRecord
-    if (!name.startsWith(JOB_RELAY_PREFIX)) unused.set(place, name)
+    const { name, start } = JSON.parse(text) as SignalRecord
+    if (!name.startsWith(JOB_RELAY_PREFIX))
+      unused.set(place, { name, place, isStarting: start !== undefined, characters: text.length })
     place++
   }
   if (unused.size > 0)

@@ -8,8 +8,8 @@ import {
   type SignalOutcome,
 } from '../../front/jobs/job-life-cycle.ts'
 import { keyOf, traceIdOf } from '../../front/jobs/job-parts.ts'
-import type { BlockAnswer, BlockedJob, StoredJob } from '../../front/jobs/job-store.ts'
-import type { Signalled, SignalStore } from '../../front/jobs/signal-store.ts'
+import type { BlockAnswer, BlockedJob } from '../../front/jobs/job-store.ts'
+import type { Predecessor, Signalled, SignalStore } from '../../front/jobs/signal-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 import type { SharedStepsQueue } from './postgres-steps.ts'
@@ -67,7 +67,7 @@ export class SharedSignals implements SignalStore {
     id: string,
     job: BlockedJob,
     signal: NewJobSignal,
-    ended?: StoredJob,
+    ended?: Predecessor,
   ): Promise<BlockAnswer> {
     const problem = this.#jobs.blockProblem(job)
     if (problem !== undefined) return { isNew: false, problem }
@@ -78,7 +78,8 @@ export class SharedSignals implements SignalStore {
         message: JSON.stringify(message),
         jobKey: keyOf(job.options),
         traceId: traceIdOf(job.options),
-        endedMs: ended?.sinceMs,
+        endedMs: ended?.job.sinceMs,
+        inherited: ended?.signals ?? [],
       },
     )
     if (isNew) this.#jobs.blockedAgain(id)

@@ -14,6 +14,13 @@ export interface Signalled {
   readonly state: JobState
 }
 
+/** The ended job that a new run replaces. */
+export interface Predecessor {
+  readonly job: StoredJob
+  /** The stored records of the signals that the new run gets ahead of its own. */
+  readonly signals: readonly string[]
+}
+
 /** Promises reject with StorageError, and resolve once their change is durable. */
 export interface SignalStore {
   /**
@@ -24,11 +31,15 @@ export interface SignalStore {
   /** Refuses signals until the attempt ends, unless the job has more than `signalsSeen`. */
   close(claim: StepClaim, signalsSeen: number): Promise<Closing>
   /**
-   * Stores a new run together with its first signal. Of a job that it replaces, only the keys of
-   * the signals stay. It is not new if the id has changed hands, or if that job's handler still
-   * runs.
+   * Stores a new run together with its signal. Of a job that it replaces, the keys of the signals
+   * stay. It is not new if the id has changed hands, or if that job's handler still runs.
    */
-  start(id: string, job: BlockedJob, signal: NewJobSignal, ended?: StoredJob): Promise<BlockAnswer>
+  start(
+    id: string,
+    job: BlockedJob,
+    signal: NewJobSignal,
+    ended?: Predecessor,
+  ): Promise<BlockAnswer>
   /** Calls the listener with each ended job that may have signals. A store has one listener. */
   followEnded(listener: (id: string) => void): void
 }

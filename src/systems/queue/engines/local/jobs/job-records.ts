@@ -118,6 +118,8 @@ export class JobRecords {
   suspended = 0
   /** The number of signals of each queued job that has been signalled since it was queued. */
   readonly signalCounts = new Map<string, number>()
+  /** When the leases of failure handlers end. A restart ends them all. */
+  readonly failureLeasesMs = new Map<string, number>()
   /** The queued jobs whose worker has read a signal. */
   readonly #signalled = new Set<string>()
   /** The further deliveries of the queued jobs that have been told to wait. */
@@ -405,6 +407,7 @@ export class JobRecords {
       job.state !== 'completed' || this.#signalled.has(id) || this.signalCounts.has(id)
     this.suspended += Number(job.state === 'suspended') - Number(before.state === 'suspended')
     if (hasEnded(before) && before.state !== 'unknown') this.archive.kept--
+    if (hasEnded(before)) this.failureLeasesMs.delete(id)
     // A count from before a restart of the node is only in the storage.
     if (this.#postponements.delete(id) || isRetryableJob(job.state as JobState))
       this.archive.write(['jobPart', id, JOB_PARTS.postponements, null])

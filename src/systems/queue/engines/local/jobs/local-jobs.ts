@@ -61,8 +61,6 @@ export class LocalJobs implements JobStore, JobMessages {
   readonly #backlog: Backlog | undefined
   /** The dependencies that each blocked job still waits for, by their index in `after`. */
   readonly #waits = new Map<string, Map<number, JobReference>>()
-  /** When the leases of failure handlers end. A restart ends them all. */
-  readonly #leasesMs = new Map<string, number>()
   #onFailedParent: (() => void) | undefined
 
   constructor(
@@ -202,7 +200,6 @@ export class LocalJobs implements JobStore, JobMessages {
     if (!isSame || isOpen || deadLetters.isReserved(id)) return false
     const fresh = { ...newRow(id, 'blocked', this.#records.nowMs()), key, traceId, submittedMs }
     if (!this.#records.apply('retry', row, { row: fresh, parts: blockedParts(job) })) return false
-    this.#leasesMs.delete(id)
     await journal?.written()
     return true
   }
@@ -281,7 +278,7 @@ export class LocalJobs implements JobStore, JobMessages {
       this.#part(id, JOB_PARTS.wait),
     ])
     if (row === undefined) return undefined
-    const isLeased = (this.#leasesMs.get(id) ?? 0) > this.#records.nowMs()
+    const isLeased = (this.#records.failureLeasesMs.get(id) ?? 0) > this.#records.nowMs()
     const text = kept ?? (await this.#messageText(row))
     return {
       ...this.#withDelivery(row),
@@ -333,7 +330,7 @@ export class LocalJobs implements JobStore, JobMessages {
   }
 
   async leaseFailure(): Promise<string | undefined> {
-    const leases = this.#leasesMs
+    const leases = this.#records.failureLeasesMs
     const table = await this.#table()
     const nowMs = this.#records.nowMs()
     for (const [id, endsMs] of leases) if (endsMs <= nowMs) leases.delete(id)
@@ -346,11 +343,11 @@ export class LocalJobs implements JobStore, JobMessages {
   async settleFailure(id: string, endedMs: number, status: 'busy' | 'handled'): Promise<void> {
     const [row] = await this.#rows([id])
     if (row?.isUnhandled !== true || row.sinceMs !== endedMs) return
-    this.#leasesMs.set(id, this.#records.nowMs() + JOB_FAILURE_LEASE_SECONDS * 1000)
+    this.#records.failureLeasesMs.set(id, this.#records.nowMs() + JOB_FAILURE_LEASE_SECONDS * 1000)
     if (status === 'busy') return
     this.#records.set({ ...row, isUnhandled: false })
     await this.#state.journal?.written()
-    this.#leasesMs.delete(id)
+    this.#records.failureLeasesMs.delete(id)
   }
 
   summary(): JobsSummary {

@@ -1,11 +1,12 @@
 /** The signals of jobs in a queue that one node has. */
 import { copiedText } from '../../../../../base/index.ts'
 import {
-  GENERATED_KEYS_KEPT,
   JOB_PARTS,
   type JobPart,
+  LASTING_KEYS_KEPT,
   type NewJobSignal,
   numberedPart,
+  SIGNAL_KEY_AGES,
   waitOf,
 } from '../../../../../storage/index.ts'
 import { type Closing, GENERATED_SIGNAL_ID, type JobState } from '../../../../../wire/index.ts'
@@ -17,8 +18,8 @@ import {
   type SignalOrigin,
 } from '../../../front/jobs/job-life-cycle.ts'
 import { keyOf, traceIdOf } from '../../../front/jobs/job-parts.ts'
-import type { BlockAnswer, BlockedJob, StoredJob } from '../../../front/jobs/job-store.ts'
-import type { Signalled, SignalStore } from '../../../front/jobs/signal-store.ts'
+import type { BlockAnswer, BlockedJob } from '../../../front/jobs/job-store.ts'
+import type { Predecessor, Signalled, SignalStore } from '../../../front/jobs/signal-store.ts'
 import type { StepClaim } from '../../../front/jobs/step-store.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { JobArchive } from './job-archive.ts'
@@ -82,7 +83,7 @@ export class LocalSignals implements SignalStore {
     id: string,
     job: BlockedJob,
     signal: NewJobSignal,
-    ended?: StoredJob,
+    ended?: Predecessor,
   ): Promise<BlockAnswer> {
     const { deadLetters, journal, messages, name } = this.#state
     const [records, turns] = [this.#records, this.#turns]
@@ -91,7 +92,7 @@ export class LocalSignals implements SignalStore {
       const parts = await records.archive.table.jobPartSizes(name, id, '')
       const known = await turns.row(id)
       if (turns.isMoving(known)) throw new JobMovingError(name, id)
-      const isSame = known?.state === ended?.state && known?.sinceMs === ended?.sinceMs
+      const isSame = known?.state === ended?.job.state && known?.sinceMs === ended?.job.sinceMs
       if (!isSame || messages.get(id) !== undefined || deadLetters.isReserved(id))
         return { isNew: false }
       const problem = this.#state.blockProblem(records.blocked.size, job)
@@ -101,10 +102,14 @@ export class LocalSignals implements SignalStore {
           records.archive.write(['jobPart', id, part.name, null])
       ageSignalKeys(records.archive, id, keys)
       const { options } = job
+      const inherited = (ended?.signals ?? []).map((value, place) => ({
+        name: numberedPart(JOB_PARTS.signal, place),
+        value,
+      }))
       const fresh = newRow(id, 'blocked', records.nowMs())
       records.apply('start', known ?? { ...fresh, state: 'unknown' }, {
         row: { ...fresh, key: keyOf(options), traceId: traceIdOf(options), wakeMs: 0 },
-        parts: [...blockedParts(job), ...this.#partsOf(signal, 0)],
+        parts: [...blockedParts(job), ...inherited, ...this.#partsOf(signal, inherited.length)],
       })
       await journal?.written()
       return { isNew: true }
@@ -116,31 +121,34 @@ export class LocalSignals implements SignalStore {
   }
 
   #partsOf(signal: NewJobSignal, place: number): JobPart[] {
-    const { name, start, value } = signal
+    const { key, name, start, value } = signal
+    const isLasting = start !== undefined || key.startsWith(GENERATED_SIGNAL_ID)
     const more = start === undefined ? '' : `,"start":${start}`
     const text = `{"name":${JSON.stringify(name)},"at":${this.#state.env.clock.wall()},"value":${value}${more}}`
     return [
       { name: numberedPart(JOB_PARTS.signal, place), value: copiedText(text) },
-      { name: keyPart(signal), value: '' },
+      { name: keyPart(signal), value: isLasting ? SIGNAL_KEY_AGES.lasting : SIGNAL_KEY_AGES.fresh },
       { name: JOB_PARTS.signalCount, value: String(place + 1) },
     ]
   }
 }
 
 /**
- * Called when a run starts over. A key is forgotten the second time after its arrival, unless it is
- * one of the latest that clients have generated. Those stay, so that a delayed copy of a request
- * does not send its signal a second time.
- * @param keys All keys of the run, in the order of their names.
+ * Called when a run starts over. `SIGNAL_KEY_AGES` has the rules.
+ * @param keys All keys of the run.
  */
 export function ageSignalKeys(archive: JobArchive, id: string, keys: readonly JobPart[]): void {
-  const generated = keys.filter(({ name }) =>
-    name.startsWith(JOB_PARTS.signalKey + GENERATED_SIGNAL_ID),
-  )
-  const kept = new Set(generated.slice(-GENERATED_KEYS_KEPT))
-  for (const key of keys)
-    if (key.value === '') archive.write(['jobPart', id, key.name, 'old'])
-    else if (!kept.has(key)) archive.write(['jobPart', id, key.name, null])
+  const { fresh, lasting, old, round } = SIGNAL_KEY_AGES
+  const write = (name: string, value: string | null) => archive.write(['jobPart', id, name, value])
+  const rounds = keys.map(({ value }) => value).filter((value) => value.startsWith(round))
+  const latest = Number(rounds.sort().at(-1)?.slice(round.length) ?? 0)
+  const ending = numberedPart(round, latest + 1)
+  for (const { value } of keys) if (value === lasting) rounds.push(ending)
+  const oldestKept = rounds.at(-LASTING_KEYS_KEPT) ?? round
+  for (const { name, value } of keys)
+    if (value === fresh) write(name, old)
+    else if (value === lasting) write(name, ending)
+    else if (value === old || value < oldestKept) write(name, null)
 }
 
 /** The space keeps one key from being the prefix of another. */
