@@ -20,8 +20,10 @@ export { isNothingToReplace, StorageError, type StorageErrorCode } from './error
 export { intactEntries, readIntact } from './intact.ts'
 export {
   hasEnded,
+  INTERRUPTED_NOTE,
   JOB_HOLD_SECONDS,
   JOB_PARTS,
+  JOB_POSTPONED_SECONDS,
   type JobChange,
   type JobPart,
   type JobPartSize,

@@ -190,7 +190,7 @@ export const JOB_PARTS = {
   loans: 'input/loans',
   /** The running delivery, if its consumer can outlive the node. PostgreSQL has the message. */
   delivery: 'input/delivery',
-  /** How many further deliveries the job has got by being told to wait. */
+  /** How many further deliveries the job has got by being told to wait, and since when. */
   postponements: 'input/postponements',
   /** The parts with these two prefixes are numbered from 0, without gaps. */
   step: 'step/',
@@ -223,6 +223,20 @@ export const SIGNAL_KEY_AGES = {
 
 /** A lasting key is forgotten once later rounds have brought this many others. */
 export const LASTING_KEYS_KEPT = 1_000
+
+/** For this long after a job was first told to wait, each such wait gives it one more delivery. */
+export const JOB_POSTPONED_SECONDS = 3_600
+
+/**
+ * A redrive resets the count of a run's attempts, from which its worker would learn that a delivery
+ * was lost, perhaps inside a step. So the redrive adds this record, which lacks only its times and
+ * the `generation` that the run's first record begins with.
+ */
+export const INTERRUPTED_NOTE = {
+  members:
+    '"name":"(interrupted)","note":"interrupted","kind":"step","state":"completed","after":-1',
+  generation: /^\[\{("generation":[0-9]+,)/,
+} as const
 
 export const PART_CHARACTERS_MAX = 4_000_000
 /** How long after the end of a job its holds count. It bounds the cost of waiters that vanish. */

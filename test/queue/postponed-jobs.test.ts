@@ -3,7 +3,12 @@ import { expect, it, onTestFinished } from 'vitest'
 import { createTestFabric } from '../../src/testing.ts'
 
 /** Submits jobs that are always told to wait. Returns the seconds at which their attempts began. */
-async function attemptsOf(jobs: number, seconds: number, forMs: number): Promise<number[]> {
+async function attemptsOf(
+  jobs: number,
+  seconds: number,
+  forMs: number,
+  delaySeconds = 0,
+): Promise<number[]> {
   const fabric = await createTestFabric({ nodes: 1, seed: 1 })
   onTestFinished(() => fabric.close())
   const node = fabric.node(0)
@@ -17,7 +22,7 @@ async function attemptsOf(jobs: number, seconds: number, forMs: number): Promise
     )
   }
   node.consume('q', refuse, { onError() {} })
-  for (let at = 0; at < jobs; at++) await fabric.settle(node.submit('q', at))
+  for (let at = 0; at < jobs; at++) await fabric.settle(node.submit('q', at, { delaySeconds }))
   await fabric.advance(forMs)
   return begun
 }
@@ -25,6 +30,10 @@ async function attemptsOf(jobs: number, seconds: number, forMs: number): Promise
 it('a job waits for at most 15 minutes at a time, and uses its attempts after an hour', async () => {
   const begun = await attemptsOf(1, 86_400, 6_000_000)
   expect(begun.map((seconds) => Math.floor(seconds / 900))).toEqual([0, 1, 2, 3, 4, 5])
+})
+
+it('the hour of a delayed job begins with its first wait', async () => {
+  expect(await attemptsOf(1, 86_400, 14_000_000, 7_200)).toHaveLength(6)
 })
 
 it('jobs that are told to wait together come back one after another', async () => {

@@ -74,6 +74,21 @@ export function endingPromises(): void {
     },
   )
 
+  it('do not keep a run from completing that has no use for them', async () => {
+    const { name, start } = await define((run) => run.waitFor('go'))
+    const run = await start(null)
+    const answers: boolean[] = []
+    const ask = worker.callWith.bind(worker)
+    // This stands for senders who are always ahead of the worker.
+    vi.spyOn(worker, 'callWith').mockImplementation(async (...call) => {
+      if (call[1] === 'queue_job_close' && answers.length < 20)
+        answers.push(await sender.workflows.get(name, run.id).signal('other', null))
+      return ask(...call)
+    })
+    await run.signal('go', 'done')
+    expect([await run.result(), answers]).toEqual(['done', [true, true, false]])
+  })
+
   it('are marked in the details of a run that has not used them', async () => {
     const { queue, start } = await define((run) => run.waitFor('go'))
     const run = await start(null)
@@ -259,7 +274,9 @@ export function endingPromises(): void {
       })
       await until(async () => (await sender.jobs.details(run.queue, run.id))?.step_count === 2)
       await run.cancel()
-      await expect(run.result()).rejects.toMatchObject({ name: 'JobCancelledError' })
+      // A node that took this end for that of the earlier run would report it only after 20 s.
+      const result = run.result({ timeoutMs: 15_000 })
+      await expect(result).rejects.toMatchObject({ name: 'JobCancelledError' })
     }
   })
 

@@ -22,6 +22,7 @@ import {
   worker,
 } from './flows.ts'
 import { limitPromises } from './limit-promises.ts'
+import { plainConsumerPromises } from './plain-consumer-promises.ts'
 import { slotPromises } from './slots/promises.ts'
 import { treePromises } from './tree-promises.ts'
 import { versionPromises } from './version-promises.ts'
@@ -37,6 +38,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('the jobs of steps', prunedJobPromises)
   describe('waiting', waitPromises)
   versionPromises()
+  describe('runs in the hands of a plain consumer', plainConsumerPromises)
   describe('signals', signalPromises)
   describe('signals at the end of a run', endingPromises)
   describe('handles', handlePromises)

@@ -120,7 +120,7 @@ export class Settler<T> {
     const askedMs = retryAfterMs(error, nowMs)
     const report: JobFailureReport = {
       ...storedError(error),
-      ...(askedMs > 0 && mayBePostponed(message, nowMs) && { is_postponed: true }),
+      ...(askedMs > 0 && message.attempt <= POSTPONED_MAX.count && { is_postponed: true }),
     }
     if (askedMs > 0) {
       const seconds = spreadOut(askedMs, random.next()) / 1000
@@ -312,11 +312,6 @@ export class Settler<T> {
       `it is unknown whether queue ${this.#calls.queue} received the acknowledgement of message ${messageId}, which may be delivered again`,
     )
   }
-}
-
-/** Returns whether a job that is told to wait still uses no attempt for that. */
-function mayBePostponed({ attempt, createdAt }: HandledMessage<unknown>, nowMs: number): boolean {
-  return attempt <= POSTPONED_MAX.count && nowMs < createdAt * 1000 + POSTPONED_MAX.ms
 }
 
 function withToken(entry: unknown[], { token }: Claim): unknown[] {

@@ -78,7 +78,8 @@ const WITH_MESSAGE = `LEFT JOIN LATERAL (
 const STATE = `CASE WHEN j.state <> 'queued' THEN j.state
   WHEN m.consumers IS NULL THEN 'waiting' ELSE 'running' END`
 const ATTEMPTS = 'coalesce(m.attempt, j.attempts)'
-const VERSION = `concat_ws(' ', ${STATE}, ${ATTEMPTS}, j.progress_count, j.signals)`
+/** The time tells an end from an equal one before a retry, or of an earlier run with this id. */
+const VERSION = `concat_ws(' ', ${STATE}, ${ATTEMPTS}, j.progress_count, j.signals, j.ended)`
 const STARTED = `coalesce(j.started,
   mpreg.delivered_at(m.due, m.consumers, m.pulled_for, m.pushed_for))`
 /**

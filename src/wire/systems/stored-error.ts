@@ -25,7 +25,10 @@ export interface StoredError {
 
 /** The argument `error` of `queue_job_fail`. A node ignores the members that it does not know. */
 export interface JobFailureReport extends StoredError {
-  /** The job was told to wait. It gets one more delivery for that, unless it may have only one. */
+  /**
+   * The job was told to wait. It gets one more delivery for that, unless it may have only one or
+   * was first told so more than an hour ago.
+   */
   readonly is_postponed?: true
 }
 

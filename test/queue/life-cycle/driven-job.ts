@@ -63,6 +63,13 @@ export class DrivenJob {
     }
   }
 
+  /** Delivers the job to a handler that is told to wait. */
+  async postpone(): Promise<void> {
+    await this.happen('deliver')
+    const rejection = { ...this.claim, isPostponed: true, delaySeconds: 0 }
+    await this.#subject.queue.durably.reject(ID, this.claim.consumer, rejection)
+  }
+
   signal() {
     return { key: `key-${++this.#count}`, name: 'go', value: '1' }
   }

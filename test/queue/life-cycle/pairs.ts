@@ -210,6 +210,35 @@ export function keepsTheLifeCycle(open: OpenSubject): void {
       ),
   )
 
+  it.each(['suspension', 'restart'])('forgets the waits of a job at a %s', (start) =>
+    withJob(
+      async (job, subject) => {
+        await job.happen('enqueue')
+        await job.postpone()
+        await subject.restart?.()
+        await job.happen('deliver', ...(FRESH_STARTS[start] as JobEvent[]))
+        await job.happen('deliver', 'requeue', 'deliver', 'requeue')
+        expect(await job.stage()).toBe('failed')
+      },
+      { max_retries: 1 },
+    ),
+  )
+
+  it('lets a job wait without using a retry for an hour from its first wait', () =>
+    withJob(
+      async (job, subject) => {
+        await job.happen('enqueue')
+        const stages: JobStage[] = []
+        for (const seconds of [7_200, 3_500, 200, 0]) {
+          await subject.advance(seconds)
+          await job.postpone()
+          stages.push(await job.stage())
+        }
+        expect(stages).toEqual(['waiting', 'waiting', 'waiting', 'failed'])
+      },
+      { max_retries: 1, message_ttl_seconds: null },
+    ))
+
   it('forgets the waits of a job that has ended, also after a restart', () =>
     withJob(
       async (job, subject) => {

@@ -19,7 +19,8 @@ import type { OpenSubject, Subject } from './compare.ts'
 const MOVE_CLOCKS = `
   WITH fingerprints AS (UPDATE mpreg.fingerprint SET ends = ends - $1::interval),
     jobs AS (UPDATE mpreg.job SET wake = wake - $1::interval WHERE state = 'suspended')
-  UPDATE mpreg.message SET sent = sent - $1::interval, due = due - $1::interval`
+  UPDATE mpreg.message
+  SET sent = sent - $1::interval, due = due - $1::interval, postponed = postponed - $1::interval`
 
 export async function startPostgres(): Promise<{ open: OpenSubject; stop(): Promise<void> }> {
   const server = await createPostgresServer()

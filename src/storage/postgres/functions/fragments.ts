@@ -9,6 +9,14 @@ export function isClaimed(consumer: string, attempt: string, token: string): str
     AND (${token} IS NULL OR m.token = ${token}) AND m.deliveries_max > 0`
 }
 
+/** The deliveries that the message `m` may have, without those that it has got by waiting. */
+export const OWN_DELIVERIES_MAX = `(
+        SELECT coalesce(
+          (config::json->>'dead_letter_max_receives')::integer,
+          mpreg.message_option(m.body, 'max_retries') + 1,
+          (coalesce(first_config, config)::json->>'max_retries')::integer + 1)
+        FROM mpreg.queue WHERE number = m.queue)`
+
 /** The members of a suspended job's `envelope`, which are the columns of its message `m`. */
 export const ENVELOPE = `'topic', m.topic, 'rank', m.rank, 'key', m.key, 'fair_key', m.fair_key,
         'job_facts', m.job_facts, 'deliveries_max', m.deliveries_max, 'pulled_for', m.pulled_for,

@@ -4,6 +4,9 @@
  * body of a job's message starts with `[ `, so other messages cost only the conditions of the
  * triggers.
  */
+import { workflowQueue } from '../../../wire/index.ts'
+import { INTERRUPTED_NOTE } from '../../job-table.ts'
+
 export const JOB_FUNCTIONS = String.raw`
 -- A message has no column for the start of its delivery, but its first deadline reveals it.
 CREATE OR REPLACE FUNCTION mpreg.delivered_at(
@@ -150,6 +153,17 @@ BEGIN
   WHERE j.state NOT IN ('cancelled', 'completed');
   IF NOT FOUND THEN
     DELETE FROM mpreg.message WHERE id = NEW.id;
+  ELSIF OLD.reason = 'Max retries exceeded'
+    AND starts_with((SELECT name FROM mpreg.queue WHERE number = NEW.queue), '${workflowQueue('')}')
+  THEN
+    -- INTERRUPTED_NOTE in job-table.ts says why a run gets this record.
+    INSERT INTO mpreg.job_part (queue, job, name, value)
+    SELECT NEW.queue, NEW.name, 'step/' || lpad(count(*)::text, 8, '0'), format(
+      '[{%1$s${INTERRUPTED_NOTE.members},"started_at":%2$s,"at":%2$s}]',
+      max(substring(value FROM $re$${INTERRUPTED_NOTE.generation.source}$re$)) FILTER (WHERE name = 'step/00000000'),
+      extract(epoch FROM now()))
+    FROM mpreg.job_part WHERE queue = NEW.queue AND job = NEW.name AND starts_with(name, 'step/')
+    ON CONFLICT DO NOTHING;
   END IF;
   RETURN NULL;
 END $$;

@@ -3,7 +3,7 @@
  * job, as the triggers do. Signalling also locks the job, so either these functions see a signal,
  * or the signal sees what they have done.
  */
-import { ENVELOPE, isClaimed } from './fragments.ts'
+import { ENVELOPE, isClaimed, OWN_DELIVERIES_MAX } from './fragments.ts'
 
 const CLAIMED = `mpreg.message m
   WHERE m.queue = of_queue AND m.name = job_id AND ${isClaimed('consumer', 'claimed', 'of_token')}`
@@ -22,6 +22,10 @@ BEGIN
   IF NOT FOUND THEN
     outcome := 'lost';
     RETURN;
+  END IF;
+  -- The count of attempts starts again, so the job loses the deliveries that it has got by waiting.
+  IF found_message.postponed IS NOT NULL THEN
+    SELECT ${OWN_DELIVERIES_MAX} INTO found_message.deliveries_max FROM (SELECT found_message.*) m;
   END IF;
   UPDATE mpreg.job j
   SET state = 'suspended', wake = to_timestamp(wake_at), message = m.body, started = NULL, is_closed = false,

@@ -29,8 +29,9 @@ export const jobLifeCycle: Migration = {
   locks: { message: 'ACCESS EXCLUSIVE', job: 'ACCESS EXCLUSIVE' },
   sql: `
 ALTER TABLE mpreg.message
-  ADD COLUMN IF NOT EXISTS token     text,  -- It identifies the latest delivery, and never repeats.
-  ADD COLUMN IF NOT EXISTS job_facts jsonb; -- The values for the columns of its job.
+  ADD COLUMN IF NOT EXISTS token     text,        -- It identifies the latest delivery, and never repeats.
+  ADD COLUMN IF NOT EXISTS job_facts jsonb,       -- The values for the columns of its job.
+  ADD COLUMN IF NOT EXISTS postponed timestamptz; -- When its job was first told to wait.
 
 ALTER TABLE mpreg.job
   ADD COLUMN IF NOT EXISTS parent     text,                           -- The job that will wait for it.

@@ -2,6 +2,8 @@
  * Statements about dead letters. A move reserves a dead letter by writing its name to `reporter`,
  * and the end of the reservation to `reported`.
  */
+
+import { OWN_DELIVERIES_MAX } from '../functions/fragments.ts'
 import type { SharedLetter, SharedLetterNote, SharedMessage } from '../shared-queue-store.ts'
 import { statement } from '../statement.ts'
 import type { MovedIds } from './backlog.ts'
@@ -97,18 +99,12 @@ export const redriveLetters = statement<Selection>(`
   back AS MATERIALIZED (SELECT id, nextval('mpreg.message_id_seq') AS new_id FROM chosen)
   UPDATE mpreg.message m
   SET id = back.new_id, first_id = coalesce(m.first_id, m.id), sent = now(), attempt = 0,
-      died = NULL, reason = NULL, detail = NULL, consumers = NULL,
+      died = NULL, reason = NULL, detail = NULL, consumers = NULL, postponed = NULL,
       rank = CASE (SELECT config::json->>'queue_type' FROM mpreg.queue WHERE number = @queue)
         WHEN 'priority' THEN coalesce(mpreg.message_option(m.body, 'priority'), 0)
         ELSE 0
       END,
-      deliveries_max = CASE WHEN NOT starts_with(m.body, '[ ') THEN m.deliveries_max ELSE (
-        SELECT coalesce(
-          (config::json->>'dead_letter_max_receives')::integer,
-          mpreg.message_option(m.body, 'max_retries') + 1,
-          (coalesce(first_config, config)::json->>'max_retries')::integer + 1)
-        FROM mpreg.queue WHERE number = @queue)
-      END
+      deliveries_max = CASE WHEN NOT starts_with(m.body, '[ ') THEN m.deliveries_max ELSE ${OWN_DELIVERIES_MAX} END
   FROM back
   WHERE m.id = back.id
   RETURNING m.id`)

@@ -1,6 +1,6 @@
 /** Statements about messages that are in flight, and about deadlines that have passed. */
 import { JOB_PROGRESS_KEPT } from '../../../wire/index.ts'
-import { JOB_PARTS } from '../../job-table.ts'
+import { JOB_PARTS, JOB_POSTPONED_SECONDS } from '../../job-table.ts'
 import { REPLACED_GRACE } from '../key-schema.ts'
 import type {
   Claim,
@@ -152,6 +152,7 @@ const APPLY_FAILURES = `
     UPDATE mpreg.message m
     SET owner = NULL,
         deliveries_max = f.deliveries_max,
+        postponed = coalesce(m.postponed, CASE WHEN f.deliveries_max > m.deliveries_max THEN now() END),
         died = CASE WHEN f.dies THEN now() END,
         reason = CASE WHEN f.dies THEN f.reason END,
         detail = coalesce(f.detail, CASE WHEN NOT f.dies THEN f.reason END),
@@ -181,6 +182,7 @@ export const failDelivery = statement<Claimed & SharedFailure, SharedOutcome & L
     FROM mpreg.message m
     JOIN mpreg.queue q ON q.number = m.queue,
     LATERAL (SELECT m.deliveries_max + (@isPostponed::boolean IS TRUE
+      AND coalesce(m.postponed, now()) > now() - interval '${JOB_POSTPONED_SECONDS} s'
       AND m.deliveries_max > 1 AND starts_with(m.body, '[ '))::integer AS allowed) postponement
     WHERE ${CLAIMED}
     FOR UPDATE OF m),

@@ -15,6 +15,7 @@ import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../front/and-then.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkCount } from '../front/request-checks.ts'
+import type { MessageAttempt } from '../front/stored-message.ts'
 import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
 import { createReceivedText } from './received-text.ts'
@@ -40,9 +41,12 @@ export function consumerFunctions(access: QueueAccess, deps: QueueFunctionsDeps)
       ),
     ),
     operationAtQueue(access, 'queue_ack_many', (queue, { messages, subscriber_id }) =>
-      andThen(queue.durably.acknowledgeMany(messages, subscriber_id), (late) => ({
-        not_acknowledged: late,
-      })),
+      andThen(
+        queue.durably.acknowledgeMany(messages.map(withoutNullToken), subscriber_id),
+        (late) => ({
+          not_acknowledged: late,
+        }),
+      ),
     ),
     operationAtQueue(access, 'queue_nack', (queue, input) => reject(queue, input)),
     operationAtQueue(access, 'queue_job_fail', (queue, input) => reject(queue, input, input.error)),
@@ -112,6 +116,11 @@ function receiveFunction(
       return queue.receive(request).then(receivedText)
     })
   })
+}
+
+/** A null token means that there is none, as it does in the other functions. */
+function withoutNullToken(message: MessageAttempt): MessageAttempt {
+  return message[2] === null ? [message[0], message[1]] : message
 }
 
 function reject(queue: Queue, input: QueueInput<'queue_nack'>, thrown?: unknown) {

@@ -66,7 +66,7 @@ export function jobFunctions(
     statusFunction(access, jobs, deps),
     ...outputFunctions(access, jobs, deps),
     ...jobRepairFunctions(access, jobs),
-    ...stepFunctions(access, jobs, deps.meters),
+    ...stepFunctions(access, jobs, deps.meters, deps.host.env.clock),
     ...signalFunctions(access, jobs, deps),
     operation('queue_job_cancel', (input, call) => {
       const reason = (input.reason || 'no reason was given').slice(0, REASON_CHARACTERS_MAX)

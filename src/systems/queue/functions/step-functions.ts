@@ -1,6 +1,8 @@
 /** The functions with which workers store the steps of jobs. */
+import { type Clock, RecentSet } from '../../../base/index.ts'
 import {
   CANCEL_SIGNAL,
+  JOB_PLACE_MAX,
   type JobHistoryPage,
   RpcError,
   type StepRecord,
@@ -23,6 +25,7 @@ export function stepFunctions(
   access: QueueAccess,
   jobs: NodeJobs,
   meters: MessageMeters | undefined,
+  clock: Clock,
 ): SystemFunction[] {
   return [
     historyFunction(access, jobs),
@@ -50,11 +53,7 @@ export function stepFunctions(
       const stored = await queue.jobs.steps.restart(claimOf(input), records, dropped)
       return stored && input.token !== null ? { stored, is_over: true } : { stored }
     }),
-    operationAtQueue(access, 'queue_job_close', async (queue, input) => {
-      const { attempt, job_id: id, signals } = input
-      checkPlaces(queue.name, id, { attempt, signals })
-      return { outcome: await queue.jobs.signals.close(claimOf(input), signals) }
-    }),
+    closeFunction(access, clock),
     operationAtQueue(access, 'queue_job_unwound', async (queue, input) => {
       const { attempt, job_id: id, reason } = input
       checkPlaces(queue.name, id, { attempt })
@@ -76,6 +75,23 @@ export function stepFunctions(
       })
     }),
   ]
+}
+
+/**
+ * A worker that asks twice in one delivery has found nothing to do about the signals that kept it
+ * from closing. Busy senders could repeat that without end, so the second miss closes the run all
+ * the same. The worker still hears of the signals, and has a last look at them.
+ */
+function closeFunction(access: QueueAccess, clock: Clock): SystemFunction {
+  const missed = new RecentSet(clock, { windowMs: 60_000, keysMax: 10_000 })
+  return operationAtQueue(access, 'queue_job_close', async ({ jobs, name }, input) => {
+    const { attempt, job_id: id, signals, token } = input
+    checkPlaces(name, id, { attempt, signals })
+    const outcome = await jobs.signals.close(claimOf(input), signals)
+    if (outcome === 'signalled' && token !== null && !missed.add(`${name} ${id} ${token}`))
+      await jobs.signals.close(claimOf(input), JOB_PLACE_MAX)
+    return { outcome }
+  })
 }
 
 function suspendFunction(access: QueueAccess): SystemFunction {

@@ -186,6 +186,7 @@ export class Enqueuer implements Intake {
     let redriven = 0
     for (const letter of this.#deadLettersFor(messageId)) {
       const { message } = letter
+      this.#state.jobs.redriving(letter)
       const number = deadLetters.remove(message.message_id) ?? 0
       try {
         const added = this.#store?.redriveNow(number, message)
@@ -369,6 +370,7 @@ export class Enqueuer implements Intake {
   async #redrive(store: MessageStore, letter: DeadLetter): Promise<boolean> {
     const { arrivals, deadLetters } = this.#state
     const { message } = letter
+    this.#state.jobs.redriving(letter)
     const number = deadLetters.remove(message.message_id) ?? 0
     arrivals.begin(letter)
     try {

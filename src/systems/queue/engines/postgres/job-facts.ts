@@ -2,6 +2,7 @@
 import { type SharedJobFacts, storableText } from '../../../../storage/index.ts'
 import {
   JOB_WAITER_HEADER,
+  ownerOfJob,
   type QueueMessage,
   RUN_NESTED_HEADER,
   RUN_REPLACES_HEADER,
@@ -10,7 +11,6 @@ import { traceIdOf } from '../../front/jobs/job-parts.ts'
 
 /** An index holds the replace key, so its size is bounded. */
 const REPLACES_CHARACTERS_MAX = 2_300
-const OWNER = /^mpreg-user\/([^/]+)\//
 
 /** For the messages of older nodes, `mpreg.facts_in_headers` finds the same values. */
 export function jobFactsOf({ message_id: id, options }: QueueMessage): SharedJobFacts {
@@ -23,9 +23,9 @@ export function jobFactsOf({ message_id: id, options }: QueueMessage): SharedJob
   }
 }
 
-/** Returns the replace key of a run together with its owner, who is named in its id. */
+/** Returns the replace key of a run together with its owner, encoded as in its id. */
 export function rivalsOf(id: string, replaces: string | undefined): string | undefined {
   if (!replaces) return undefined
   const key = storableText(replaces.slice(0, REPLACES_CHARACTERS_MAX).toWellFormed())
-  return `${key} ${OWNER.exec(id)?.[1] ?? ''}`
+  return `${key} ${encodeURIComponent(ownerOfJob(id)?.id ?? '')}`
 }

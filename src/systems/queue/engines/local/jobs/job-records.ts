@@ -9,19 +9,24 @@
 import { type Cancel, copiedText, type Env } from '../../../../../base/index.ts'
 import {
   hasEnded,
+  INTERRUPTED_NOTE,
   JOB_PARTS,
+  JOB_POSTPONED_SECONDS,
   type JobPart,
   type JobRow,
+  numberedPart,
   readIntact,
 } from '../../../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
+  type DeadLetter,
   isRetryableJob,
   JOB_PROGRESS_KEPT,
   type JobEnd,
   type JobState,
   type QueueMessage,
   type StoredError,
+  workflowOfQueue,
 } from '../../../../../wire/index.ts'
 import type { RunMeters } from '../../../front/counts/run-meters.ts'
 import type { KnownSlots } from '../../../front/intake.ts'
@@ -63,6 +68,12 @@ export interface EventDetails {
   readonly start?: AttemptStart
   /** Set if the caller knows the stage better, because the attempt ran before a restart. */
   readonly from?: JobStage | undefined
+}
+
+interface Postponements {
+  readonly count: number
+  /** When the job was first told to wait, in Unix milliseconds. */
+  readonly sinceMs: number
 }
 
 /** The writes that concern the rest of the queue. */
@@ -123,7 +134,7 @@ export class JobRecords {
   /** The queued jobs whose worker has read a signal. */
   readonly #signalled = new Set<string>()
   /** The further deliveries of the queued jobs that have been told to wait. */
-  readonly #postponements = new Map<string, number>()
+  readonly #postponements = new Map<string, Postponements>()
   #onEnded: ((id: string) => void) | undefined
   #blockedListener: BlockedListener | undefined
   #onMerged: ((entries: readonly JobEntry[]) => void) | undefined
@@ -250,22 +261,42 @@ export class JobRecords {
     this.#applyToQueued(event, message, {})
   }
 
-  /** Gives a job one more delivery. */
+  /** Gives a job one more delivery, unless it has been waiting for too long. */
   postponed(message: QueueMessage): void {
     const { message_id: id } = message
     if (!isJob(message) || !this.queued.has(id)) return
-    const count = this.postponementsOf(message) + 1
-    this.#postponements.set(id, count)
-    this.archive.write(['jobPart', id, JOB_PARTS.postponements, String(count)])
+    const { count = 0, sinceMs = this.nowMs() } = this.#postponementsOf(id) ?? {}
+    if (this.nowMs() - sinceMs >= 1000 * JOB_POSTPONED_SECONDS) return
+    const postponements = { count: count + 1, sinceMs }
+    this.#postponements.set(id, postponements)
+    this.archive.write(['jobPart', id, JOB_PARTS.postponements, JSON.stringify(postponements)])
   }
 
   /** It may block the process, so ask only before a job is given up. */
   postponementsOf(message: QueueMessage): number {
-    const { message_id: id } = message
-    if (!isJob(message)) return 0
+    return isJob(message) ? (this.#postponementsOf(message.message_id)?.count ?? 0) : 0
+  }
+
+  #postponementsOf(id: string): Postponements | null {
     return (
-      this.#postponements.get(id) ?? Number(this.archive.partNow(id, JOB_PARTS.postponements) ?? 0)
+      this.#postponements.get(id) ??
+      JSON.parse(this.archive.partNow(id, JOB_PARTS.postponements) ?? 'null')
     )
+  }
+
+  /** Adds {@link INTERRUPTED_NOTE} to a run that has used up its deliveries. It blocks the process. */
+  redriving({ message, reason }: DeadLetter): void {
+    const { env, journal, name } = this.#init
+    if (reason !== 'Max retries exceeded' || workflowOfQueue(name) === undefined) return
+    const { message_id: id } = message
+    journal?.writeNow()
+    if (!isJob(message) || this.getNow(id)?.state !== 'failed') return
+    const { length } = this.archive.now.jobPartSizes(name, id, JOB_PARTS.step)
+    const first = this.archive.partNow(id, numberedPart(JOB_PARTS.step, 0)) ?? ''
+    const generation = INTERRUPTED_NOTE.generation.exec(first)?.[1] ?? ''
+    const at = env.clock.wall()
+    const list = `[{${generation}${INTERRUPTED_NOTE.members},"started_at":${at},"at":${at}}]`
+    this.archive.write(['jobPart', id, numberedPart(JOB_PARTS.step, length), list])
   }
 
   /** Records a progress note in memory. Progress is stored only together with the outcome. */
@@ -409,7 +440,8 @@ export class JobRecords {
     if (hasEnded(before) && before.state !== 'unknown') this.archive.kept--
     if (hasEnded(before)) this.failureLeasesMs.delete(id)
     // A count from before a restart of the node is only in the storage.
-    if (this.#postponements.delete(id) || isRetryableJob(job.state as JobState))
+    const mayHaveCount = isRetryableJob(job.state as JobState) || (stored?.attempt ?? 0) > 1
+    if (this.#postponements.delete(id) || mayHaveCount)
       this.archive.write(['jobPart', id, JOB_PARTS.postponements, null])
     this.set(job, parts)
     if (!hasEnded(job)) return

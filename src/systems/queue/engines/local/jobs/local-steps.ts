@@ -140,6 +140,7 @@ export class LocalSteps implements StepStore {
         const parts = this.#messageParts(stored.message, after)
         this.#records.apply('restart', this.#records.queued.get(id) as JobRow, {
           row: { row: null },
+          stored,
           parts,
         })
         await this.#acknowledgements.acknowledge(id, claim.consumer, claim.attempt)
@@ -180,12 +181,13 @@ export class LocalSteps implements StepStore {
     const wakeMs = wakeAt === null ? null : Math.ceil(wakeAt * 1000)
     const job = this.#records.queued.get(message.message_id) as JobRow
     const sinceMs = this.#records.nowMs()
+    const stored = this.#state.messages.get(job.id)
     const parts = this.#messageParts(message, after)
     if (wait !== undefined) {
       const part: WaitPart = { ...wait, suspendedMs: sinceMs }
       parts.push({ name: JOB_PARTS.wait, value: JSON.stringify(part) })
     }
-    this.#records.apply(event, job, { row: { sinceMs, row: null, wakeMs }, parts })
+    this.#records.apply(event, job, { row: { sinceMs, row: null, wakeMs }, parts, stored })
     this.wakeBy(wakeMs)
   }
 
