@@ -38,9 +38,16 @@ export function endingPromises(): void {
         lastAnswers.set(run.id, worker.workflows.get(name, run.id).signal('event', 'last'))
       return events
     }
+    const ask = worker.callWith.bind(worker)
+    // The last signal of one run wins for certain. Those of the others race with their closing.
+    vi.spyOn(worker, 'callWith').mockImplementation(async (...call) => {
+      const [{ kwargs }, fun] = call
+      if (fun === 'queue_job_close' && kwargs?.job_id === 'run-0') await lastAnswers.get('run-0')
+      return ask(...call)
+    })
     await define(digest, {}, name)
     const rounds = Array.from({ length: 4 }, async (_, round) => {
-      const run = await sender.workflows.start(name, null)
+      const run = await sender.workflows.start(name, null, { id: `run-${round}` })
       const sent: unknown[] = []
       while (sent.length < 4 * round + 1 && (await run.signal('event', sent.length)))
         sent.push(sent.length)
