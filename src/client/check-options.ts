@@ -209,7 +209,10 @@ const RULES = {
     input: is.anything,
     ...EACH_RUN,
     replaceKey: is.text,
-  } satisfies OptionRules<WorkflowScheduleOptions>,
+    // Release 0.5.0 took these too, although its types lacked them.
+    topic: is.text,
+    orderKey: is.text,
+  } satisfies OptionRules<WorkflowScheduleOptions & Omit<ScheduleOptions, 'payload'>>,
   child: { ...START, detached: is.flag } satisfies OptionRules<ChildOptions>,
   step: {
     retries: {

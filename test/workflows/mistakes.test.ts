@@ -45,6 +45,12 @@ describe('a schedule', () => {
     expect(await client.workflows.unschedule('order', 'bad')).toBe(true)
   })
 
+  it('may have the options of a queue, as in release 0.5.0', async () => {
+    const { client } = await startClient()
+    const options = { ...YEARLY, input: null, orderKey: 'a', topic: 'b' }
+    expect(await client.workflows.schedule('open', 'yearly', options)).toHaveProperty('dueAt')
+  })
+
   it('of an unknown workflow is refused like a start', async () => {
     const { client } = await startClient()
     await expect(client.workflows.schedule('oder', 'yearly', YEARLY)).rejects.toMatchObject({

@@ -5,9 +5,13 @@ import { createTestFabric } from '../../src/testing.ts'
 
 const EVERY_SECOND = { cron: '* * * * * *' }
 
-async function startSync(define: (run: WorkflowRun) => unknown, options: WorkflowOptions = {}) {
+async function startSync(
+  define: (run: WorkflowRun) => unknown,
+  options: WorkflowOptions = {},
+  seed = 1,
+) {
   const settings = { enableDefaultQueue: true }
-  const fabric = await createTestFabric({ nodes: 1, seed: 1, settings })
+  const fabric = await createTestFabric({ nodes: 1, seed, settings })
   onTestFinished(() => fabric.close())
   const node = fabric.node(0)
   await fabric.settle(node.workflow('sync', define, options).ready)
@@ -17,6 +21,18 @@ async function startSync(define: (run: WorkflowRun) => unknown, options: Workflo
     fabric.records(0).filter((record) => text.test(JSON.stringify(record)))
   return { fabric, logged, node, schedule }
 }
+
+it('gives the runs of two installations different idempotency keys', async () => {
+  const keys = new Set<string>()
+  for (const seed of [1, 2]) {
+    const define = (run: WorkflowRun) =>
+      run.step('pay', (step) => void keys.add(step.idempotencyKey))
+    const { fabric, schedule } = await startSync(define, {}, seed)
+    await schedule({ cron: '* * * * *' })
+    await fabric.advance(61_000)
+  }
+  expect(keys.size).toBe(2)
+})
 
 it('runs with a fairKey neither overlap nor pile up, and no warning is logged', async () => {
   const events: string[] = []
@@ -68,7 +84,7 @@ it('gives its runs their headers and priority', async () => {
   expect([order[0], order.includes('started')]).toEqual(['scheduled', true])
 })
 
-it.each(['id', 'transaction', 'orderKey', 'payload'])('refuses the option %s', async (name) => {
+it.each(['id', 'transaction', 'payload'])('refuses the option %s', async (name) => {
   const { schedule } = await startSync(() => {})
   await expect(schedule({ [name]: 'a' })).rejects.toThrow(
     `workflows.schedule has no option '${name}'`,

@@ -14,7 +14,7 @@ import { OperationRefusedError } from '../errors.ts'
 import type { Job, SubmitOptions } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
 import { FIRST_SIGNAL, MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
-import type { QueueManagement } from '../queue/management-api.ts'
+import type { QueueManagement, ScheduleOptions } from '../queue/management-api.ts'
 import { IS_RUN, messageOptionsOf } from '../queue/queue-sender.ts'
 import { insertPrepared, withPinnedTransaction } from '../queue/transactional-send.ts'
 import type { Definition } from './run-driver.ts'
@@ -121,6 +121,7 @@ export class ClientWorkflows implements WorkflowClient {
       schedule_name: schedule,
       cron,
       time_zone: timeZone,
+      topic: (options as ScheduleOptions).topic,
       payload: checks ? await checks.stripScheduled(queue, schedule, input) : input,
       options: { ...messageOptionsOf(ofRun), ...(user !== undefined && { user }) },
     }

@@ -86,7 +86,11 @@ export class LocalCatalog implements QueueCatalog {
     const messages = stored.reduce((sum, queue) => sum + queue.messages, 0)
     this.#storeClock = createStoreClock(this.#deps.env, storage, messages === 0)
     for (const queue of stored) this.#restoreQueue(queue, definitions)
-    for (const { name } of stored) this.#schedules.restore(name, definitions.schedulesOf(name))
+    for (const { name } of stored)
+      this.#schedules.restore(
+        name,
+        definitions.schedulesOf(name).map((one) => this.#salted(one)),
+      )
     if (stored.length > 0)
       this.#log.info(`queues restored queues=${stored.length} messages=${messages}`)
   }
@@ -164,7 +168,7 @@ export class LocalCatalog implements QueueCatalog {
     checkGuarantee(name, init.delivery_guarantee)
     sendOptions(name, init.options, defaultOptions(queue.config))
     checkFairKey(name, queue.config, init.options)
-    return this.#schedules.add(name, init)
+    return this.#schedules.add(name, this.#salted(init))
   }
 
   unschedule(name: string, schedule: string): boolean {
@@ -173,6 +177,11 @@ export class LocalCatalog implements QueueCatalog {
 
   schedulesOf(name: string): QueueSchedule[] {
     return this.#schedules.of(name)
+  }
+
+  /** The schedules of release 0.5.0 have no salt yet. */
+  #salted<S extends ScheduleInit>(schedule: S): S {
+    return { ...schedule, salt: schedule.salt ?? this.#deps.env.random.ulid() }
   }
 
   /**
@@ -235,7 +244,10 @@ export class LocalCatalog implements QueueCatalog {
     for (const route of sources.routes)
       if (!known.has(route.pattern)) this.open.routes.add(name, route)
     if (sources.routes.length > 0) this.#storeRoutes(name)
-    this.#schedules.adopt(name, sources.schedules)
+    this.#schedules.adopt(
+      name,
+      sources.schedules.map((one) => this.#salted(one)),
+    )
   }
 
   /** Hides a queue from lookups. Its contents stay, and it reappears when the node restarts. */

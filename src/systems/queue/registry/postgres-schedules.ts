@@ -121,6 +121,7 @@ export class SharedSchedules {
   ): Promise<QueueSendResult> {
     const { clock } = this.#deps.env
     const { delivery_guarantee: guarantee, dueMs, payload, topic } = schedule
+    // Replicas of release 0.5.0 compute this id too.
     const id = tickId(schedule, [name, schedule.name, dueMs])
     const store = this.#deps.store()
     const queue = this.#deps.queues.get(name)

@@ -1,6 +1,7 @@
 /**
  * The user who owns the jobs of a schedule. It travels and lies in PostgreSQL as one of the options
- * of the message. Earlier releases refuse that option, so they start no job without its owner.
+ * of the message, which earlier releases refuse. In SQLite it is a member of the schedule, which
+ * they ignore.
  */
 import { InvalidOptionError, type QueueSendOptions, userJobId } from '../../../wire/index.ts'
 import { digestOf } from './publication-key.ts'

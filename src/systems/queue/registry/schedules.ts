@@ -41,6 +41,11 @@ export interface ScheduleInit extends OwnedOptions {
   /** The payload, as JSON text. */
   readonly payload: string
   readonly delivery_guarantee: QueueMessageGuarantee
+  /**
+   * A random part of the ids of its ticks. The idempotency keys of a run contain its id, so equal
+   * schedules of two installations must not give equal ids.
+   */
+  readonly salt?: string | undefined
 }
 
 /** A schedule in its stored form. */
@@ -158,7 +163,10 @@ export class Schedules {
         `queue ${queue} has reached its limit of ${SCHEDULES_MAX} schedules; remove some with queue_unschedule`,
       )
     }
-    this.#replace(queue, next.set(name, { ...init, dueMs, setBacks: known?.setBacks }))
+    this.#replace(
+      queue,
+      next.set(name, { ...init, dueMs, setBacks: known?.setBacks, salt: known?.salt ?? init.salt }),
+    )
     this.#logAbbreviation(init)
     return shown({ ...init, dueMs })
   }
@@ -405,7 +413,8 @@ export class Schedules {
 
 /** Returns the id of the message that is due next. */
 export function idOfTick(queue: string, schedule: StoredSchedule): string {
-  return tickId(schedule, [queue, schedule.name, schedule.dueMs, schedule.setBacks ?? 0])
+  const { dueMs, name, salt = '', setBacks = 0 } = schedule
+  return tickId(schedule, [queue, name, dueMs, setBacks, salt])
 }
 
 /** Returns whether a schedule may move on after this result. Otherwise its tick stays due. */
