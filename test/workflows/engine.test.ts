@@ -85,6 +85,21 @@ describe('a job that its queue refuses', () => {
     expect(fabric.problems(0)).toEqual([])
   })
 
+  it('finds its queue within 30 seconds after hours, and stores no record for each try', async () => {
+    const { fabric, node, start } = await setUp({ queuePreset: 'reliable' })
+    node.workflow('order', (run) => run.job('print', 'pages', 7))
+    const run = await start('order')
+    const history = () => fabric.settle(node.call('queue_job_history', 'workflow.order', run.id))
+    await fabric.advance(120_000)
+    const { steps } = (await history()) as { steps: string[] }
+    fabric.skew(0, 40_000)
+    await fabric.advance(300_000)
+    expect(await history()).toMatchObject({ steps })
+    await fabric.settle(node.declareQueue('pages'))
+    node.consume('pages', ({ payload }) => payload)
+    expect(await fabric.settle(run.result(), 31_000)).toBe(7)
+  })
+
   it('fails its step if its queue is still missing after a day', async () => {
     const { fabric, node, start } = await setUp({ queuePreset: 'reliable' })
     node.workflow('order', (run) => run.job('print', 'pages', 7).catch(({ message }) => message))

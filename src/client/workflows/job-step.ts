@@ -58,6 +58,8 @@ interface PlannedRecord extends StepRecord {
 const NO_LONGER_NEEDED = 'the run that was waiting for it no longer needs it'
 
 const REFUSAL_DELAYS = { initialMs: 1_000, maxMs: 30_000 }
+/** The pause has its full length by then, so further records of one refusal would add nothing. */
+const STORED_REFUSALS_MAX = 6
 /** `run.job` waits this long for its queue, whose service may be deployed later. */
 const MISSING_QUEUE_SECONDS = 86_400
 /** A workflow that another process is just declaring gets this many tries, in about ten seconds. */
@@ -75,6 +77,8 @@ export class JobStep extends OpenStep {
   /** Only a run can need a slot, so it is undefined for other jobs. */
   readonly #lending: Lending | undefined
   #hasAskedToCancel = false
+  /** When to repeat a request whose refusal may not have been stored. */
+  #askAgainAt = 0
 
   constructor(init: StepInit, job: JobInit) {
     super(init)
@@ -117,7 +121,8 @@ export class JobStep extends OpenStep {
     if (waiting === undefined)
       return { to: 'record', change: mustCancel ? this.cancelled(waiting) : this.#plan() }
     const planned = waiting as PlannedRecord
-    const { is_submitted: isSubmitted, refusals, relay, wake_at: until = 0 } = planned
+    const { is_submitted: isSubmitted, refusals, relay, wake_at = 0 } = planned
+    const until = Math.max(wake_at, this.#askAgainAt)
     const signal = history.unusedSignal(relay)
     if (signal !== undefined)
       return {
@@ -182,8 +187,11 @@ export class JobStep extends OpenStep {
    */
   async #begin(planned: PlannedRecord): Promise<StepChange | undefined> {
     const submit = () => (planned.is_resumed ? this.#resume(planned) : this.#submit(planned))
+    // The child gets this offer in its headers, so it must be withdrawn if the step is left
+    // meanwhile.
+    const lent = this.#lending?.dueOffer({}, true)?.lent
     const change = await this.#persist(planned, submit)
-    const offer = change && this.#dueOffer(change)
+    const offer = change && (this.#dueOffer(change) ?? this.#dueOffer({ ...change, lent }))
     return change && offer ? this.#lend(change, offer) : change
   }
 
@@ -226,18 +234,15 @@ export class JobStep extends OpenStep {
   }
 
   async #lend(planned: StepChange, { lenders, lent }: Offer): Promise<StepChange> {
-    const { is_tied, job, relay, started_at } = planned as PlannedRecord
+    const { job, relay } = planned as PlannedRecord
     await this.host.store.lend(job, { relay, lenders }, this.#init.options.fairKey)
-    return { state: 'waiting', started_at, job, relay, is_tied, is_submitted: true, lent }
+    return { ...waitingFor(planned), lent }
   }
 
-  async #relay(
-    { is_tied, relay, started_at }: PlannedRecord,
-    job: JobReference,
-  ): Promise<StepChange> {
+  async #relay(planned: PlannedRecord, job: JobReference): Promise<StepChange> {
     const { message } = this.host.store
     const answer = await message.ask('queue_job_submit', {
-      job_id: relay,
+      job_id: planned.relay,
       payload: null,
       options: { headers: { [JOB_RELAY_HEADER]: message.messageId } },
       after: [job],
@@ -245,7 +250,7 @@ export class JobStep extends OpenStep {
     })
     const { error_message: refusal } = answer as { readonly error_message: string | null }
     if (refusal !== null) throw refusedSend(refusal)
-    return { state: 'waiting', started_at, job, relay, is_tied, is_submitted: true }
+    return { ...waitingFor(planned), job, is_submitted: true }
   }
 
   /** The job may exist although its submission is not recorded. A child ends after its cleanup. */
@@ -272,34 +277,17 @@ export class JobStep extends OpenStep {
       return await request()
     } catch (cause) {
       if (cause instanceof ClientClosedError) throw cause
-      const { deps, store } = this.host
-      const { error: before, is_resumed, is_submitted, is_tied, job, relay, started_at } = planned
       const { name, message, code } = storedError(cause)
-      const error = defined({ name, message, code })
+      const { error: before, job, started_at } = planned
       const refusals = before?.message === message ? (planned.refusals ?? 0) + 1 : 1
       const waitsForQueue =
         isMissingQueue(cause) &&
         !this.#init.isChild &&
         !this.#hasAskedToCancel &&
-        store.now() - started_at < MISSING_QUEUE_SECONDS
+        this.host.store.now() - started_at < MISSING_QUEUE_SECONDS
       if (waitsForQueue || refusals < triesAfter(cause)) {
-        const waitedSeconds = store.now() - started_at
-        const delays = delaysAfter(cause, waitedSeconds)
-        const delayMs = backoffMs(delays, refusals, deps.env.random.next())
-        const wake_at = (await store.readTime()) + delayMs / 1000
-        return {
-          state: 'waiting',
-          started_at,
-          job,
-          relay,
-          is_resumed,
-          is_submitted,
-          is_tied,
-          error,
-          refusals,
-          lacks_queue: waitsForQueue || undefined,
-          wake_at,
-        }
+        const error = defined({ name, message, code })
+        return this.#postpone(planned, { error, refusals, lacks_queue: waitsForQueue || undefined })
       }
       if (cause instanceof SchemaError) throw this.#mistake('submit', cause, 'correct the payload')
       if (this.#hasAskedToCancel && isMissingQueue(cause)) return this.cancelled(planned)
@@ -307,6 +295,18 @@ export class JobStep extends OpenStep {
         throw this.#mistake('cancel', cause, "give the worker's token the right queue_job_cancel")
       return { state: 'failed', started_at, job, error: storedError(cause) }
     }
+  }
+
+  async #postpone(
+    planned: PlannedRecord,
+    refusal: Pick<StepChange, 'error' | 'lacks_queue'> & { readonly refusals: number },
+  ): Promise<StepChange | undefined> {
+    const { deps, store } = this.host
+    const delayMs = backoffMs(REFUSAL_DELAYS, refusal.refusals, deps.env.random.next())
+    const wake_at = (await store.readTime()) + delayMs / 1000
+    this.#askAgainAt = wake_at
+    if (refusal.refusals > STORED_REFUSALS_MAX) return undefined
+    return { ...waitingFor(planned), is_resumed: planned.is_resumed, ...refusal, wake_at }
   }
 
   #mistake(verb: string, cause: unknown, remedy: string): WorkflowDefinitionError {
@@ -327,6 +327,11 @@ export class JobStep extends OpenStep {
   }
 }
 
+/** What each record of a waiting step takes over from the previous one. */
+function waitingFor({ is_submitted, is_tied, job, relay, started_at }: StepChange): StepChange {
+  return { state: 'waiting', started_at, job, relay, is_tied, is_submitted }
+}
+
 /** Cancels a job of a run, and resolves with the state that the job then has. */
 export async function cancelTiedJob(
   ask: (fun: string, kwargs: Readonly<Record<string, unknown>>) => Promise<unknown>,
@@ -338,15 +343,6 @@ export async function cancelTiedJob(
 
 export function isMissingQueue(error: unknown): boolean {
   return thrownClassOf(error) === 'QueueNotFoundError'
-}
-
-/**
- * Each try adds a record, so the pause for a missing queue grows to a fiftieth of the time that the
- * step has waited.
- */
-function delaysAfter(error: unknown, waitedSeconds: number): typeof REFUSAL_DELAYS {
-  const longestMs = isMissingQueue(error) ? (1000 * waitedSeconds) / 50 : 0
-  return { ...REFUSAL_DELAYS, maxMs: Math.max(REFUSAL_DELAYS.maxMs, longestMs) }
 }
 
 /** Returns how often in all a request is sent that meets this error each time. */
