@@ -7,6 +7,7 @@
  * the owner of a timer must cancel it when closing.
  */
 
+import { IS_BROWSER_BUILD } from './build.ts'
 import { createSharedTicks, LONG_TICK_MS, TICK_MS } from './env/shared-ticks.ts'
 import type { Cancel, Clock, Env, LogScope, Random, Timers, UncaughtErrors } from './env.ts'
 import { createRandom } from './random.ts'
@@ -28,7 +29,7 @@ export interface RealEnvOptions {
  * `monotonic()` is never affected by one.
  */
 export function createRealEnv(options: RealEnvOptions): Env {
-  return { ...createLiteEnv(options), uncaught: UNCAUGHT }
+  return { ...createLiteEnv(options), uncaught: IS_BROWSER_BUILD ? undefined : UNCAUGHT }
 }
 
 /** Like {@link createRealEnv}, without what only workers need. It keeps `mpreg/lite` small. */
@@ -151,12 +152,15 @@ function createTimers({ bind = (run) => run, log }: RealEnvOptions, random: Rand
   const woken = (lateMs: number): void => {
     wakeUpLateMs = lateMs
   }
-  const sharedTick = createSharedTicks({
-    clock: realClock,
-    after,
-    phaseMs: random.next() * LONG_TICK_MS,
-    woken,
-  })
+  // A browser aligns the timers of its pages by itself.
+  const sharedTick =
+    !IS_BROWSER_BUILD &&
+    createSharedTicks({
+      clock: realClock,
+      after,
+      phaseMs: random.next() * LONG_TICK_MS,
+      woken,
+    })
 
   const every = (ms: number, fn: () => void): Cancel => {
     const run = (): void => {
@@ -166,7 +170,7 @@ function createTimers({ bind = (run) => run, log }: RealEnvOptions, random: Rand
         log.scope('tasks').error('A periodic callback failed; it stays scheduled', error)
       }
     }
-    if (ms >= TICK_MS) return sharedTick(ms, bind(run))
+    if (sharedTick && ms >= TICK_MS) return sharedTick(ms, bind(run))
     const handle = setInterval(run, Math.ceil(ms))
     return () => clearInterval(handle)
   }

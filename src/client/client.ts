@@ -9,6 +9,7 @@ import {
   createRealEnv,
   DeadlineQueue,
   type Env,
+  IS_BROWSER_BUILD,
   type LogScope,
   maskCredentials,
   TransientMap,
@@ -219,11 +220,12 @@ export class NodeClient extends ClientBase {
     const link: PublisherLink = {
       ask: (u, text) => this.#ask(u, text, 'ack', ACK_TIMEOUT_MS),
       takesBatch: (messages) =>
+        !IS_BROWSER_BUILD &&
         this.#takesBatches &&
         this.#machine?.isHolding !== true &&
         this.#waitingCount + messages <= (this.#options.pendingMax ?? PENDING_MAX),
       askBatch: (u, text, messages) => {
-        if (!this.#sendUntracked(text)) return undefined
+        if (IS_BROWSER_BUILD || !this.#sendUntracked(text)) return undefined
         this.#requestsSent += messages
         return this.#ask(u, undefined, 'batch', ACK_TIMEOUT_MS)
       },
@@ -342,7 +344,8 @@ export class NodeClient extends ClientBase {
     this.#lastHeard = this.#env.clock.wall()
     let frame: ResponseFrame
     try {
-      frame = scanPlainResult(text) ?? (parseJson(text) as ResponseFrame)
+      const plain = IS_BROWSER_BUILD ? undefined : scanPlainResult(text)
+      frame = plain ?? (parseJson(text) as ResponseFrame)
     } catch (error) {
       this.#badFrame(error)
       return
@@ -646,12 +649,12 @@ export class NodeClient extends ClientBase {
   }
 
   call(fun: string, ...args: unknown[]): Promise<unknown> {
-    this.valueWarnings.sampleCall(fun, args, undefined)
+    if (!IS_BROWSER_BUILD) this.valueWarnings?.sampleCall(fun, args, undefined)
     return this.#calls.call('value', NO_OPTIONS, fun, args)
   }
 
   callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
-    this.valueWarnings.sampleCall(fun, args, options?.kwargs)
+    if (!IS_BROWSER_BUILD) this.valueWarnings?.sampleCall(fun, args, options?.kwargs)
     return this.#calls.call('value', options, fun, args)
   }
 
@@ -704,7 +707,7 @@ export class NodeClient extends ClientBase {
     identity?: MessageIdentity,
   ): Promise<void> {
     this.flushSends()
-    this.valueWarnings.sample('an event on', topic, payload)
+    if (!IS_BROWSER_BUILD) this.valueWarnings?.sample('an event on', topic, payload)
     return this.#publisher.publish(topic, payload, headers, identity)
   }
 

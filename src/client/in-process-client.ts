@@ -18,6 +18,7 @@ import {
 } from './errors.ts'
 import type { Consumer } from './queue/consumer-api.ts'
 import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
+import type { ValueWarnings } from './value-warnings.ts'
 
 /** The node, as its own client sees it. */
 export interface OwnNode {
@@ -66,6 +67,8 @@ const TURN_MS = 4
 const TURN_CALLS = 1_000
 
 export class InProcessClient extends QueueClient {
+  /** Only browsers lack them. */
+  declare readonly valueWarnings: ValueWarnings
   readonly #env: Env
   readonly #node: OwnNode
   readonly #open = new Set<OpenCall>()

@@ -231,6 +231,6 @@ export function metadataOfTraces(traces: readonly BundledTrace[], more = ''): Ra
   return new RawJson(`${TRACES}${list.join()}]${more}}`)
 }
 
-const NO_METADATA = new RawJson('{}')
+const NO_METADATA = /* @__PURE__ */ new RawJson('{}')
 const TRACES = '{"traces":['
-const NO_TRACES: readonly BundledTrace[] = Object.freeze([])
+const NO_TRACES: readonly BundledTrace[] = /* @__PURE__ */ Object.freeze([])

@@ -115,6 +115,49 @@ describe.skipIf(skipBrowser)('in a browser', () => {
     expect(result).toBe(42)
   })
 
+  it('has the same results without the batches and the other shortcuts of servers', async () => {
+    const outcome = await page.evaluate(async (url) => {
+      const client = await globalThis.mpreg.connect(url)
+      const numbers = Array.from({ length: 50 }, (_, index) => index)
+      const [events, messages] = [[] as unknown[], [] as unknown[]]
+      await client.subscribe('burst', ({ payload }) => void events.push(payload))
+      await Promise.all(numbers.map((number) => client.publish('burst', number)))
+      await client.declareQueue('plain')
+      await Promise.all(numbers.map((number) => client.send('plain', number)))
+      client.consume('plain', ({ payload }) => void messages.push(payload), { concurrency: 10 })
+      await client.declareQueue('squares')
+      client.consume<number>('squares', ({ payload }) => payload ** 2, { concurrency: 10 })
+      const jobs = await Promise.all(numbers.map((number) => client.submit('squares', number)))
+      const squares = await Promise.all(jobs.map((job) => job.result()))
+      client.workflow('count', async (run) => {
+        for (const number of numbers)
+          await run.step(`${number}`, ({ output }) => output.write(number))
+        await run.sleep('rest', 200)
+        return [run.patched('change'), await run.waitFor('end')]
+      })
+      const run = await client.workflows.startOrSignal('count', null, {
+        id: 'a',
+        signal: 'end',
+        value: 7,
+      })
+      const chunks: unknown[] = []
+      for await (const event of run.output()) if (event.type === 'chunk') chunks.push(event.value)
+      const result = await run.result()
+      while (messages.length < numbers.length) await new Promise((next) => setTimeout(next, 10))
+      await client.close()
+      return { numbers, events, messages, squares, chunks, result }
+    }, node.url)
+    const { numbers } = outcome
+    expect(outcome).toEqual({
+      numbers,
+      events: numbers,
+      messages: numbers,
+      squares: numbers.map((number) => number ** 2),
+      chunks: numbers,
+      result: [true, 7],
+    })
+  })
+
   it('calls functions, runs dependency graphs, and gets typed errors', async () => {
     const outcome = await page.evaluate(async (url) => {
       const { CommandNotFoundError, connect } = globalThis.mpreg

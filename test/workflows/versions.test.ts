@@ -416,12 +416,12 @@ describe('a deploy without patched', () => {
 
 describe('a change that concerns the work of a step', () => {
   let outerAttempts = 0
-  const retried = (run: WorkflowRun, work: () => Promise<unknown>) =>
+  const retried = (run: WorkflowRun, work: (attempt: number) => Promise<unknown>) =>
     run.step(
       'pay',
       async ({ attempt }) => {
         outerAttempts++
-        await work()
+        await work(attempt)
         if (attempt === 1) throw new Error('once')
       },
       { retryDelayMs: 5_000 },
@@ -459,5 +459,105 @@ describe('a change that concerns the work of a step', () => {
     await deploy(changed)
     await result()
     expect(effects).toEqual(['new'])
+  })
+
+  it('warns of a cleanup inside a step that has been cancelled', async () => {
+    const { begin, effects, fabric, logged } = await deployment()
+    const { run, state } = await begin((run, effect) =>
+      run.step('pay', () => run.waitFor('go').catch(() => effect('refund'))),
+    )
+    await fabric.settle(run.cancel())
+    await fabric.advance(10_000)
+    expect([await state(), effects]).toEqual(['cancelled', []])
+    expect(logged("begin it outside of 'pay'")).toHaveLength(1)
+  })
+
+  /** Only the names of inner steps and of the cleanup tell the sides apart. */
+  const hidden =
+    (isNew?: boolean, suffix = (_attempt: number) => ''): Version =>
+    async (run, effect) => {
+      const side = (isNew ?? run.patched('v2')) ? 'new' : 'old'
+      await run.waitFor('go')
+      try {
+        await retried(run, (attempt) => effect(`charge-${side}${suffix(attempt)}`))
+        await run.waitFor('go', { step: 'again' })
+      } catch (error) {
+        await effect(`refund-${side}`)
+        throw error
+      }
+      await effect(`settle-${side}`)
+    }
+
+  it('stays on the side of an inner step that was stored during a rollback', async () => {
+    const { begin, deploy, effects, fabric, logged } = await deployment()
+    const { go, result } = await begin(hidden())
+    await deploy(hidden(false))
+    await go()
+    await deploy(hidden())
+    await fabric.advance(10_000)
+    await go()
+    await result()
+    expect([effects, logged('v2')]).toEqual([['charge-old', 'settle-old'], []])
+  })
+
+  it('ends a run whose inner steps fit neither side, because each attempt has its own', async () => {
+    const { begin, deploy, fabric, logged } = await deployment()
+    const { go, result } = await begin(hidden(undefined, String))
+    await deploy(hidden(true, String))
+    await go()
+    await deploy(hidden(undefined, String))
+    await fabric.advance(10_000)
+    await go()
+    await result()
+    expect(logged('may repeat an effect')).toHaveLength(1)
+  })
+
+  it('lets a new worker begin other inner steps on its way to the call', async () => {
+    const { begin, deploy, effects } = await deployment()
+    const version: Version = (run, effect) =>
+      retried(run, async (attempt) => {
+        await effect(`call-${attempt}`)
+        if (run.patched('v2')) await effect('audit')
+      })
+    const { result } = await begin(version)
+    await deploy(version)
+    await result(15_000)
+    expect(effects).toEqual(['call-1', 'audit', 'call-2'])
+  })
+
+  describe.each([
+    ['is cancelled before its outer step is tried again', 1_000, 'refund'],
+    ['is cancelled after its outer step', 10_000, 'refund'],
+    ['goes on after its outer step', 10_000, 'settle'],
+  ])('if a run %s', (_, ms, last) => {
+    async function meet(writer: Version, ...readers: Version[]) {
+      const world = await deployment()
+      const { go, run, state } = await world.begin(hidden())
+      await world.deploy(writer)
+      await go(ms)
+      await world.deploy(readers[0] as Version)
+      await (last === 'refund' ? world.fabric.settle(run.cancel()) : go(0))
+      await world.fabric.advance(1_000)
+      if (readers[1]) await world.deploy(readers[1])
+      await world.fabric.advance(10_000)
+      expect(await state()).toBe(last === 'refund' ? 'cancelled' : 'completed')
+      return [world.effects, world.logged('may repeat an effect').length]
+    }
+
+    it('a worker that cannot see the side first leaves it to the others', async () => {
+      expect(await meet(hidden(), hidden(false), hidden())).toEqual([
+        ['charge-new', `${last}-new`],
+        0,
+      ])
+      expect(await meet(hidden(false), hidden(), hidden(false))).toEqual([
+        ['charge-old', `${last}-old`],
+        0,
+      ])
+    })
+
+    it('such a worker warns if it has to go on', async () => {
+      expect(await meet(hidden(), hidden(true))).toEqual([['charge-new', `${last}-new`], 1])
+      expect(await meet(hidden(true), hidden())).toEqual([['charge-new', `${last}-new`], 1])
+    })
   })
 })

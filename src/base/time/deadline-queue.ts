@@ -11,6 +11,7 @@
  * One timer is set for the earliest deadline. Removals do not change the timer. If it fires and
  * finds nothing due, it is set again.
  */
+import { IS_BROWSER_BUILD } from '../build.ts'
 import type { Cancel, Clock, Timers } from '../env.ts'
 
 export interface DeadlineQueueDeps<T> {
@@ -58,10 +59,13 @@ export class DeadlineQueue<T> {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #timers: Timers
   readonly #onExpire: (item: T) => void
-  readonly #lanes: Lane<T>[] = Array.from({ length: LANES }, () => ({
-    head: undefined,
-    tail: undefined,
-  }))
+  /** A browser has few deadlines, and keeps them all in the heap. */
+  readonly #lanes: Lane<T>[] = IS_BROWSER_BUILD
+    ? []
+    : Array.from({ length: LANES }, () => ({
+        head: undefined,
+        tail: undefined,
+      }))
   readonly #heap: Entry<T>[] = []
   #size = 0
   #order = 0
@@ -93,8 +97,8 @@ export class DeadlineQueue<T> {
       next: undefined,
       heapIndex: 0,
     }
-    const lane = this.#laneFor(deadlineMs)
-    if (lane === IN_HEAP) this.#heapPush(entry)
+    const lane = IS_BROWSER_BUILD ? IN_HEAP : this.#laneFor(deadlineMs)
+    if (IS_BROWSER_BUILD || lane === IN_HEAP) this.#heapPush(entry)
     else this.#append(lane, entry)
     this.#size++
     if (deadlineMs < this.#armedForMs) this.#arm(deadlineMs)
@@ -107,7 +111,7 @@ export class DeadlineQueue<T> {
   remove(handle: DeadlineHandle<T>): boolean {
     const entry = handle as Entry<T>
     if (entry.place === GONE) return false
-    if (entry.place === IN_HEAP) this.#heapRemove(entry)
+    if (IS_BROWSER_BUILD || entry.place === IN_HEAP) this.#heapRemove(entry)
     else this.#unlink(entry)
     entry.place = GONE
     this.#size--
@@ -120,6 +124,7 @@ export class DeadlineQueue<T> {
    * deadlines, most of which are removed.
    */
   settle(): void {
+    if (IS_BROWSER_BUILD) return
     const first = this.#earliest()
     if ((first?.deadlineMs ?? Number.POSITIVE_INFINITY) <= this.#armedForMs) return
     if (first === undefined) this.#disarm()
@@ -132,14 +137,8 @@ export class DeadlineQueue<T> {
    * afterwards.
    */
   close(): void {
-    for (const lane of this.#lanes) {
-      for (let entry = lane.head; entry !== undefined; entry = entry.next) entry.place = GONE
-      lane.head = undefined
-      lane.tail = undefined
-    }
-    for (const entry of this.#heap) entry.place = GONE
-    this.#heap.length = 0
-    this.#size = 0
+    for (let first = this.#earliest(); first !== undefined; first = this.#earliest())
+      this.remove(first)
     this.#disarm()
   }
 
@@ -180,6 +179,7 @@ export class DeadlineQueue<T> {
 
   #earliest(): Entry<T> | undefined {
     let first = this.#heap[0]
+    if (IS_BROWSER_BUILD) return first
     for (const { head } of this.#lanes) {
       if (head !== undefined && (first === undefined || expiresBefore(head, first))) first = head
     }

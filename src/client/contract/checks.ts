@@ -6,6 +6,7 @@ import {
   type Clock,
   describeThrown,
   type Env,
+  IS_BROWSER_BUILD,
   isStandardSchema,
   isThenable,
   type LogScope,
@@ -246,6 +247,7 @@ export class ContractChecks {
    * may have another version of the contract.
    */
   async stripScheduled(queue: string, schedule: string, payload: unknown): Promise<unknown> {
+    if (IS_BROWSER_BUILD) return this.stripMessage(queue, payload)
     try {
       await this.sending(queue, payload ?? null, () => {})
     } catch (error) {

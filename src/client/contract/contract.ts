@@ -4,9 +4,9 @@
  */
 import {
   type Env,
+  optionRules as is,
   isStandardSchema,
   optionProblem,
-  optionRules,
   type StandardSchema,
 } from '../../base/index.ts'
 import { InvalidOptionError } from '../../wire/browser.ts'
@@ -30,10 +30,9 @@ const schemas = {
   holds: (value: unknown) => Array.isArray(value) && value.every(isStandardSchema),
   wanted: 'a list with a Standard Schema for each parameter',
 }
-const { flag, object } = optionRules
 const signals = {
   holds: (value: unknown) =>
-    object.holds(value) && Object.values(value as object).every(isStandardSchema),
+    is.object.holds(value) && Object.values(value as object).every(isStandardSchema),
   wanted: 'an object with a Standard Schema for each signal',
 }
 
@@ -64,11 +63,11 @@ export function defineContract<const S extends ContractSchemas>(
   given: S,
 ): S & Pick<Contract, 'createChecks'> {
   checkMembers('a contract', given, {
-    functions: object,
-    topics: object,
-    queues: object,
-    workflows: object,
-    richValues: flag,
+    functions: is.object,
+    topics: is.object,
+    queues: is.object,
+    workflows: is.object,
+    richValues: is.flag,
   })
   const { functions = {}, queues = {}, topics = {}, workflows = {} } = given as ContractSchemas
   for (const [name, entry] of Object.entries(functions))

@@ -6,6 +6,7 @@ import {
   callerLabel,
   closeScope,
   type Env,
+  IS_BROWSER_BUILD,
   isThenable,
   runInScope,
   type Tracer,
@@ -31,14 +32,13 @@ export interface HandlerScopesDeps {
 export class HandlerScopes {
   readonly #deps: HandlerScopesDeps
   readonly #queue: string
-  readonly #site: WorkSite
+  #site: WorkSite | undefined
   /** False once the node has turned out to be of a release that takes no reports. */
   #isReporting = true
 
   constructor(deps: HandlerScopesDeps, queue: string) {
     this.#deps = deps
     this.#queue = queue
-    this.#site = new WorkSite(callerLabel({ kind: 'message', name: queue }), deps.env)
   }
 
   single<T>(handle: (message: QueuedMessage<T>) => unknown): typeof handle {
@@ -51,12 +51,14 @@ export class HandlerScopes {
 
   #run(messages: readonly QueuedMessage[], handle: () => unknown): unknown {
     const { callGraph, tracer } = this.#deps
-    const work = callGraph ? () => this.#runInScope(messages, handle) : handle
+    const work = callGraph && !IS_BROWSER_BUILD ? () => this.#runInScope(messages, handle) : handle
     return tracer === undefined ? work() : processTraced(tracer, this.#queue, messages, work)
   }
 
   #runInScope(messages: readonly QueuedMessage[], handle: () => unknown): unknown {
-    const now = this.#deps.env.clock.monotonic
+    const { env } = this.#deps
+    this.#site ??= new WorkSite(callerLabel({ kind: 'message', name: this.#queue }), env)
+    const now = env.clock.monotonic
     const startedMs = now()
     const scope: WorkScope = {
       requestId: messages[0]?.messageId,

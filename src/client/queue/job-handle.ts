@@ -5,6 +5,7 @@ import {
   type Cancel,
   currentOwner,
   type Env,
+  IS_BROWSER_BUILD,
   inCurrentScope,
   unlessAborted,
 } from '../../base/index.ts'
@@ -134,7 +135,7 @@ export class Jobs {
     signal: object,
   ): Promise<SubmitAnswer> {
     const { clock, random, timers } = this.env
-    const is_from_hook = currentOwner()?.hookOf === `${queue_name} ${job_id}`
+    const is_from_hook = !IS_BROWSER_BUILD && currentOwner()?.hookOf === `${queue_name} ${job_id}`
     const request = {
       kwargs: { queue_name, job_id, payload, options, is_from_hook, ...signal },
       idempotent: true,

@@ -6,6 +6,7 @@
 import {
   currentScope,
   type Env,
+  IS_BROWSER_BUILD,
   inCurrentScope,
   macroTurn,
   type TraceSpan,
@@ -43,7 +44,7 @@ export type ProgramOptions = Pick<
   ClientOptions,
   'callGraph' | 'contract' | 'program' | 'release' | 'tracer'
 > & {
-  readonly [SHARED_WARNINGS]?: ValueWarnings
+  readonly [SHARED_WARNINGS]?: ValueWarnings | undefined
   /** Returns the 26 characters that make a consumer's id unique. By default they are a ULID. */
   readonly uniqueId?: (() => string) | undefined
 }
@@ -54,7 +55,7 @@ const HAND_OVER_MS = 2_000
 export abstract class QueueClient {
   /** The contract's validators, or undefined if the application has no contract. */
   readonly checks: ContractChecks | undefined
-  readonly valueWarnings: ValueWarnings
+  readonly valueWarnings: ValueWarnings | undefined
   readonly release: string | undefined
   readonly #env: Env
   readonly #program: ProgramName | undefined
@@ -81,12 +82,13 @@ export abstract class QueueClient {
   constructor(env: Env, options: ProgramOptions) {
     const { callGraph = true, contract, program, tracer } = options
     this.checks = contract?.createChecks(env)
-    this.valueWarnings =
-      options[SHARED_WARNINGS] ??
-      new ValueWarnings(
-        env.log.scope('client.api'),
-        (site, name) => this.checks?.covers(site, name) === true,
-      )
+    if (!IS_BROWSER_BUILD)
+      this.valueWarnings =
+        options[SHARED_WARNINGS] ??
+        new ValueWarnings(
+          env.log.scope('client.api'),
+          (site, name) => this.checks?.covers(site, name) === true,
+        )
     this.#env = env
     this.#program = program
     this.release = options.release
@@ -117,10 +119,11 @@ export abstract class QueueClient {
     checkCallback('the handler of messages', handle)
     checkOptions('consume', options)
     const own = new OwnHandler()
+    const tracked = own.track(handle)
     const consumer = this.#startConsumer(
       queue,
       new HandlerScopes(this.#scopeDeps, queue).single(
-        this.valueWarnings.handling(queue, own.track(handle)),
+        this.valueWarnings?.handling(queue, tracked) ?? tracked,
       ),
       options,
       own,
@@ -150,7 +153,7 @@ export abstract class QueueClient {
     checkName('the name of a queue', queue)
     if (asked !== undefined) checkOptions('send', asked)
     const options = asked && withPinnedTransaction(asked)
-    this.valueWarnings.sample('a message for queue', queue, payload)
+    if (!IS_BROWSER_BUILD) this.valueWarnings?.sample('a message for queue', queue, payload)
     const span = sendSpan(this.#scopeDeps.tracer, queue)
     if (span === undefined && currentScope() === undefined)
       return this.#send(queue, payload, options)
@@ -166,7 +169,7 @@ export abstract class QueueClient {
   async submit<R>(queue: string, payload: unknown, options: SubmitOptions = {}): Promise<Job<R>> {
     checkName('the name of a queue', queue)
     checkOptions('submit', options)
-    this.valueWarnings.sample('a message for queue', queue, payload)
+    if (!IS_BROWSER_BUILD) this.valueWarnings?.sample('a message for queue', queue, payload)
     const marked = MUST_EXIST in options ? { ...options, [IS_RUN]: true } : options
     const owned = withOwner(withPinnedTransaction(marked), this.#env.random)
     const span = sendSpan(this.#scopeDeps.tracer, queue)
@@ -289,7 +292,7 @@ export abstract class QueueClient {
       env: this.#env,
       program: this.#program,
       uniqueId: this.#uniqueId,
-      call: spare?.call.bind(spare, call) ?? call,
+      call: IS_BROWSER_BUILD || spare === undefined ? call : spare.call.bind(spare, call),
       isInOwnHandler: () => own.isRunning,
       checks: this.checks,
     }

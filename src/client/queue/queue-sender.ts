@@ -7,7 +7,7 @@
  * keep their order, and the client calls {@link QueueSender.flush} before any other request.
  */
 
-import { currentScope } from '../../base/index.ts'
+import { currentScope, defined } from '../../base/index.ts'
 import { encodeJson, encodeValidated, fitsInList, RawJson } from '../../wire/browser.ts'
 import { type InternalTarget, IS_PLAIN_SEND, WITHIN } from '../call-frame.ts'
 import { CommandNotFoundError } from '../errors.ts'
@@ -281,7 +281,7 @@ export function messageOptionsOf(options: SendOptions): Record<string, unknown> 
     fair_key: options.fairKey,
     headers,
   }
-  return Object.fromEntries(Object.entries(ofMessage).filter(([, value]) => value !== undefined))
+  return defined(ofMessage)
 }
 
 function settle({ reject, resolve }: PendingMessage, answer: SendAnswer): void {

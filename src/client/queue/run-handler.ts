@@ -3,7 +3,7 @@
  * of its callbacks has thrown outside its promise. Such a promise usually never settles, and the
  * consumer would extend the message for ever.
  */
-import { type Cancel, type Env, errorFrom, isThenable } from '../../base/index.ts'
+import { type Cancel, type Env, errorFrom, IS_BROWSER_BUILD, isThenable } from '../../base/index.ts'
 import { HandlerTimeoutError } from '../../wire/browser.ts'
 
 export interface HandlerRun {
@@ -48,7 +48,8 @@ export function runHandler({ timers, uncaught }: HandlerEnv, run: HandlerRun): u
       cancelGrace ??= timers.after(UNCAUGHT_GRACE_MS, () => giveUp(errorFrom(error)))
   }
 
-  const result = uncaught?.areSurvived() === true ? uncaught.trace(handle, onUncaught) : handle()
+  const isTraced = !IS_BROWSER_BUILD && uncaught?.areSurvived() === true
+  const result = isTraced ? uncaught.trace(handle, onUncaught) : handle()
   if (!isThenable(result)) return result
   const outcome = Promise.withResolvers()
   reject = outcome.reject

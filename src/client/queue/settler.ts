@@ -2,7 +2,7 @@
  * Tells the queue how each message of a consumer has ended. It acknowledges messages and completes
  * jobs in batches, gives failed ones back, and falls back to what older releases understand.
  */
-import { backOff, describeThrown } from '../../base/index.ts'
+import { backOff, describeThrown, IS_BROWSER_BUILD } from '../../base/index.ts'
 import { SendBufferFullError } from '../../transport/browser.ts'
 import {
   CONSUMER_STOPPED,
@@ -64,11 +64,13 @@ export class Settler<T> {
 
   /** Acknowledges a message, together with the others of this turn. */
   acknowledge(work: Work): void {
-    if (this.#handled.push(work) === 1) queueMicrotask(this.#acknowledge)
+    if (IS_BROWSER_BUILD) void this.#acknowledgeAlone(work).then(() => this.#end(work))
+    else if (this.#handled.push(work) === 1) queueMicrotask(() => this.#acknowledge())
   }
 
   /** Sends the acknowledgements and results that wait for the end of this turn. */
   flush(): void {
+    if (IS_BROWSER_BUILD) return
     this.#acknowledge()
     this.#sendCompletions()
   }
@@ -153,13 +155,14 @@ export class Settler<T> {
     const { result, work } = completion
     if (job.isOver)
       return void this.letGo(work, hasKey && job.fate === 'withdrawn').then(() => this.#end(work))
+    if (IS_BROWSER_BUILD) return void this.#completeAlone(completion).then(() => this.#end(work))
     const characters = COMPLETION_CHARACTERS + work.messageId.length + result.text.length
     if (this.#completedCharacters + characters > COMPLETION_CHARACTERS_MAX) this.#sendCompletions()
     this.#completedCharacters += characters
-    if (this.#completed.push(completion) === 1) queueMicrotask(this.#sendCompletions)
+    if (this.#completed.push(completion) === 1) queueMicrotask(() => this.#sendCompletions())
   }
 
-  readonly #sendCompletions = (): void => {
+  #sendCompletions(): void {
     const done = this.#completed
     if (done.length === 0) return
     this.#completed = []
@@ -172,15 +175,14 @@ export class Settler<T> {
     const isBatch = done.length > 1 && this.#canCompleteMany
     if (!isBatch || !(await this.#completeTogether(done))) {
       const isRepeated = isBatch && this.#canCompleteMany
-      const completeOne = ({ result, work: { attempt, messageId, token } }: Completion) =>
-        this.#settle(
-          'queue_job_complete',
-          { job_id: messageId, attempt, token, result },
-          isRepeated,
-        )
-      await Promise.all(done.map(completeOne))
+      await Promise.all(done.map((one) => this.#completeAlone(one, isRepeated)))
     }
     for (const { work } of done) this.#end(work)
+  }
+
+  #completeAlone({ result, work }: Completion, isRepeated = false): Promise<void> {
+    const { attempt, messageId: job_id, token } = work
+    return this.#settle('queue_job_complete', { job_id, attempt, token, result }, isRepeated)
   }
 
   /** Resolves with false if the jobs must be completed individually instead. */
@@ -208,7 +210,7 @@ export class Settler<T> {
    * Acknowledges the messages handled in this turn of the event loop. The consumer keeps receiving
    * in the meantime.
    */
-  readonly #acknowledge = (): void => {
+  #acknowledge(): void {
     const done = this.#handled
     if (done.length === 0) return
     this.#handled = []
@@ -221,13 +223,12 @@ export class Settler<T> {
     // If the node supports batch acknowledgements, the failed request may already have been
     // counted. If it does not, nothing was counted.
     const isRepeated = this.#canAcknowledgeMany
-    if (!areSettled)
-      await Promise.all(
-        done.map(({ attempt, messageId, token }) =>
-          this.#settle('queue_ack', { message_id: messageId, attempt, token }, isRepeated),
-        ),
-      )
+    if (!areSettled) await Promise.all(done.map((work) => this.#acknowledgeAlone(work, isRepeated)))
     for (const work of done) this.#end(work)
+  }
+
+  #acknowledgeAlone({ attempt, messageId, token }: Claim, isRepeated = false): Promise<void> {
+    return this.#settle('queue_ack', { message_id: messageId, attempt, token }, isRepeated)
   }
 
   /**

@@ -5,7 +5,13 @@
  * A lone publication is sent without delay. The client calls {@link Publisher.flush} before it
  * sends anything else, so its frames stay in order.
  */
-import { currentScope, type Env, type Tracer, TurnCounter } from '../../base/index.ts'
+import {
+  currentScope,
+  type Env,
+  IS_BROWSER_BUILD,
+  type Tracer,
+  TurnCounter,
+} from '../../base/index.ts'
 import {
   BATCH_CHARACTERS_MAX,
   encodeJson,
@@ -97,7 +103,7 @@ export class Publisher {
   readonly #tracer: Tracer | undefined
   #unsent: Publication[] = []
   #unsentCharacters = 0
-  readonly #turn = new TurnCounter(() => this.flush())
+  readonly #turn = IS_BROWSER_BUILD ? undefined : new TurnCounter(() => this.flush())
   /**
    * The number of messages in unacknowledged batches, minus one for each batch, which already
    * counts as a pending request.
@@ -130,7 +136,8 @@ export class Publisher {
       const span = publishSpan(this.#tracer, topic)
       const all = span === undefined ? headers : { ...traceHeaders(span.context), ...headers }
       const publication = new Publication(topic, payload, all, identity)
-      this.#add(publication)
+      if (IS_BROWSER_BUILD) this.#sendAlone(publication, false)
+      else this.#add(publication)
       return endedWith(span, publication.outcome.promise)
     } catch (error) {
       return Promise.reject(error)
@@ -140,7 +147,7 @@ export class Publisher {
   /** Sends the collected publications now. */
   flush(): void {
     const publications = this.#unsent
-    if (publications.length === 0) return
+    if (IS_BROWSER_BUILD || publications.length === 0) return
     this.#unsent = []
     this.#unsentCharacters = 0
     const areSeveral = publications.length > 1
@@ -155,7 +162,7 @@ export class Publisher {
 
   #add(publication: Publication): void {
     const { characters } = publication
-    const isLone = this.#turn.add()
+    const isLone = this.#turn?.add()
     const hasOtherCaller = this.#unsent[0]?.caller !== publication.caller
     if (hasOtherCaller || this.#unsentCharacters + characters > BATCH_CHARACTERS_MAX) this.flush()
     this.#unsent.push(publication)
@@ -169,7 +176,9 @@ export class Publisher {
     const { outcome, topic } = publication
     const u = this.#env.random.ulid()
     const frame = encodePublish(u, publication)
-    const text = withCaller(offersBatches ? offeringBatches(frame) : frame, publication.caller)
+    const text = IS_BROWSER_BUILD
+      ? frame
+      : withCaller(offersBatches ? offeringBatches(frame) : frame, publication.caller)
     this.#link.ask(u, text).then((isAccepted) => {
       if (isAccepted) outcome.resolve()
       else

@@ -3,6 +3,7 @@ import {
   currentContext,
   describeThrown,
   type InContext,
+  IS_BROWSER_BUILD,
   runOwningRejections,
 } from '../../base/index.ts'
 import {
@@ -51,7 +52,7 @@ export class CodeStep extends OpenStep {
     super(init)
     this.#work = work
     this.#options = options
-    this.#heldLimits = limitsHeldIn(this, options.limit)
+    this.#heldLimits = IS_BROWSER_BUILD ? [] : limitsHeldIn(this, options.limit)
     this.#gate = LimitGate.of(init.host, options)
   }
 
@@ -66,7 +67,8 @@ export class CodeStep extends OpenStep {
   }
 
   override open(): Promise<unknown> {
-    if (this.latest?.record.state !== 'completed') this.#inContext = currentContext()
+    if (!IS_BROWSER_BUILD && this.latest?.record.state !== 'completed')
+      this.#inContext = currentContext()
     return super.open()
   }
 
@@ -136,7 +138,7 @@ export class CodeStep extends OpenStep {
     permit: Permit | undefined,
   ): Promise<StepChange | undefined> {
     const { deps, store } = this.host
-    const delivery = deps.scopes.get(store.message)
+    const delivery = IS_BROWSER_BUILD ? undefined : deps.scopes.get(store.message)
     const scope = delivery && new StepScope(delivery)
     const started_at = store.now()
     const output = new AttemptOutput(store.message, store.storedLists)
@@ -191,11 +193,13 @@ export class CodeStep extends OpenStep {
         return attempt.signal
       },
     }
-    const owner = new OuterAttempt(host, {
-      step: this,
-      running: attempt,
-      heldLimits: this.#heldLimits,
-    })
+    const owner = IS_BROWSER_BUILD
+      ? undefined
+      : new OuterAttempt(host, {
+          step: this,
+          running: attempt,
+          heldLimits: this.#heldLimits,
+        })
     const owned = async () => runOwningRejections(owner, callStepWork.bind(null, this.#work, step))
     const work = () => scope?.run(deps.workflow, this.name, owned) ?? owned()
     const { promise, reject, resolve } = Promise.withResolvers()
@@ -253,12 +257,9 @@ export class CodeStep extends OpenStep {
     if (value === undefined) return undefined
     const { client, hasExactTypes, workflow } = this.host.deps
     if (Object.prototype.toString.call(value).endsWith('Generator]'))
-      this.host.deps.adviseOnce(
-        'generator',
-        `step '${this.name}' returned a generator, whose code never runs. To stream, use an async function that calls output.write(chunk)`,
-      )
-    else if (!hasExactTypes)
-      client.valueWarnings.sample('a step result of workflow', workflow, value)
+      this.host.deps.adviseOnce('returned a generator', { step: this.name })
+    else if (!IS_BROWSER_BUILD && !hasExactTypes)
+      client.valueWarnings?.sample('a step result of workflow', workflow, value)
     let text: string
     try {
       text = encodeValidated(

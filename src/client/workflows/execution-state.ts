@@ -10,7 +10,7 @@
  * A suspension is no state of its own, because a suspended execution can go on. See idling.ts.
  */
 import type { Ending } from './branches.ts'
-import type { Misfit } from './history-fit.ts'
+import type { Misfit } from './misfit.ts'
 
 /** How a run ends. */
 export type RunEnd = Ending | { readonly cancelled: string }

@@ -8,7 +8,8 @@
  * never learns of that: its promises just stay pending.
  */
 
-import { runOwningRejections } from '../../base/index.ts'
+import { IS_BROWSER_BUILD, runOwningRejections } from '../../base/index.ts'
+import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
 import { Agenda } from './agenda.ts'
 import {
   Branch,
@@ -33,7 +34,7 @@ import {
   type StepChange,
   type StepHost,
 } from './open-step.ts'
-import { OuterAttempt } from './outer-attempt.ts'
+import { outerAttemptOf } from './outer-attempt.ts'
 import type { Reading } from './patch-answers.ts'
 import { RunRejections } from './run-rejections.ts'
 import type { RunStore } from './run-store.ts'
@@ -67,7 +68,7 @@ export class Execution implements StepHost {
   readonly #agenda = new Agenda()
   readonly #idling: Idling
   readonly #names: StepNames
-  readonly #rejections: RunRejections
+  readonly #rejections: RunRejections | undefined
   readonly #fit: HistoryFit
   /** The races and shields that have not settled, oldest first, and whether each is closing. */
   readonly #groups = new Map<Group, boolean>()
@@ -87,7 +88,7 @@ export class Execution implements StepHost {
     this.lastWaits = new LastWaits(store)
     this.#idling = new Idling(deps, store)
     this.#names = new StepNames(store.history)
-    this.#rejections = new RunRejections(deps, store.message.messageId)
+    if (!IS_BROWSER_BUILD) this.#rejections = new RunRejections(deps, store.message.messageId)
     this.#fit = new HistoryFit(deps, store, reading)
     this.#fit.catchUp(this.#names)
     store.onChange = this.#storeChanged
@@ -103,7 +104,7 @@ export class Execution implements StepHost {
   }
 
   patched(change: string): boolean {
-    const inside = OuterAttempt.current(this)?.step.name
+    const inside = outerAttemptOf(this)?.step.name
     const mayNote = !this.hasHalted && !this.root.isClosed
     return this.#fit.patched(change, this.#seen, { mayNote, inside })
   }
@@ -120,7 +121,7 @@ export class Execution implements StepHost {
   /** Returns the step's promise. It stays pending if the step cannot begin. */
   begin(step: OpenStep): Promise<unknown> {
     if (step.branch.isClosed) return this.#refused(step.branch)
-    const earlier = this.#names.earlier(step)
+    const earlier = IS_BROWSER_BUILD ? undefined : this.#names.earlier(step)
     if (earlier !== undefined && this.#agenda.has(earlier)) {
       earlier.outer = step.outer
       return earlier.outcome
@@ -278,12 +279,7 @@ export class Execution implements StepHost {
     this.#state = { ...state, cancelReason: reason }
     this.root.cancel(cancellationOf(`the run was cancelled: ${reason}`))
     const missed = noted === undefined ? this.#fit.nextStored : undefined
-    if (missed !== undefined)
-      this.deps.env.log
-        .scope('client.api')
-        .warn(
-          `run ${this.store.message.messageId} was cancelled before its new code had come to the stored step '${missed}', so its cleanup may be incomplete. Put new steps behind run.patched`,
-        )
+    if (missed !== undefined) this.#warn('cancelled before a stored step', { stored: missed })
     return true
   }
 
@@ -295,13 +291,10 @@ export class Execution implements StepHost {
     if (step.isLeft && !step.isInsideAttempt) this.#close(step)
     else if (await this.#settle(step, outcome)) this.#close(step)
     else agenda.review(step)
-    if (!(step instanceof WaitStep && step.mayHaveWastedSignal)) return true
+    if (IS_BROWSER_BUILD || !(step instanceof WaitStep && step.mayHaveWastedSignal)) return true
     await this.#react()
     if (agenda.begun === begun && this.#state.is === 'running')
-      this.deps.adviseOnce(
-        'lost wait',
-        `the wait '${step.name}' of run ${this.store.message.messageId} has used a signal, although the function did not seem to await it. A wait that loses a Promise.race stays open, and uses up the next signal. Use run.race, a list of signals or timeoutMs instead`,
-      )
+      this.deps.adviseOnce('lost wait', { run: this.store.message.messageId, step: step.name })
     return true
   }
 
@@ -487,11 +480,7 @@ export class Execution implements StepHost {
     if (cancelled === undefined || this.#agenda.size > 0) return NEVER
     const leftMs = STUCK_MS - this.#idling.idleMs
     if (leftMs > 0 || (this.#fit.needsCheck && this.#haltIfUnfit())) return leftMs
-    this.deps.env.log
-      .scope('client.api')
-      .warn(
-        `run ${this.store.message.messageId} is cancelled without the rest of its cleanup, because its function has awaited something that is not a step for ${STUCK_MS / 1000} s. Move that work into run.step`,
-      )
+    this.#warn('cancelled while stuck', { seconds: STUCK_MS / 1000 })
     this.#haltWith({ cancelled })
     return 0
   }
@@ -503,7 +492,7 @@ export class Execution implements StepHost {
    */
   #haltIfStopping(): number {
     const agenda = this.#agenda
-    if (agenda.acting.size === 0 || !this.#names.hasInnerSteps) return NEVER
+    if (IS_BROWSER_BUILD || agenda.acting.size === 0 || !this.#names.hasInnerSteps) return NEVER
     const waiting = new Set<OpenStep>()
     for (const paused of agenda.pausedSteps)
       for (let { outer } = paused; outer !== undefined; outer = outer.step.outer)
@@ -520,7 +509,7 @@ export class Execution implements StepHost {
     await windDown(this, halt, this.#agenda.acting, this.#idling)
     this.#state = { is: 'over' }
     this.#idling.finish()
-    this.#rejections.end()
+    this.#rejections?.end()
     await this.store.flush()
     // What is a mistake in this code may be none in the code for which the run is meant.
     const misfit = 'error' in halt && this.#fit.needsCheck ? this.#fit.misfit([]) : undefined
@@ -543,11 +532,8 @@ export class Execution implements StepHost {
   }
 
   #leave(step: OpenStep): void {
-    if (this.#agenda.acting.has(step) && !this.#isFailing)
-      this.deps.adviseOnce(
-        'left step',
-        `run ${this.store.message.messageId} ends only when step '${step.name}' has, although its function no longer awaits that step. Use run.race to abort the losers of a race`,
-      )
+    if (!IS_BROWSER_BUILD && this.#agenda.acting.has(step) && !this.#isFailing)
+      this.deps.adviseOnce('left step', { run: this.store.message.messageId, step: step.name })
     step.isLeft = true
     this.#hasLeftSteps = true
     step.branch.members.delete(step)
@@ -568,11 +554,16 @@ export class Execution implements StepHost {
     this.root.isClosed = true
     this.#state = { is: 'over' }
     this.#fit.warnOfReplacedStep(cancelled === undefined && 'result' in ending)
-    const unhandled = this.#rejections.conclude()
+    const unhandled = this.#rejections?.conclude() ?? []
     if ('error' in ending && !(cancelled !== undefined && isCancellation(ending.error)))
       return ending
     for (const error of unhandled) return { error }
     return cancelled === undefined ? ending : { cancelled }
+  }
+
+  #warn(topic: AdviceTopic, facts: AdviceFacts): void {
+    const run = this.store.message.messageId
+    this.deps.env.log.scope('client.api').warn(adviceText(topic, { run, ...facts }))
   }
 
   #closing(group: Group): void {
@@ -587,14 +578,10 @@ export class Execution implements StepHost {
   #refused({ cancellation, isClosed }: Branch): Promise<never> {
     const { promise, reject } = Promise.withResolvers<never>()
     promise.catch(() => {})
-    if (this.root.isClosed && !this.hasHalted)
-      OuterAttempt.current(this)?.running.abort(ENDED.error)
+    if (this.root.isClosed && !this.hasHalted) outerAttemptOf(this)?.running.abort(ENDED.error)
     if (!isClosed || this.root.isClosed) return promise
     reject(cancellation?.error)
-    this.deps.adviseOnce(
-      'late branch',
-      `a branch of run ${this.store.message.messageId} has asked for a step after its race or shield had ended, so that step does not run. A branch should await only the steps that it has begun itself`,
-    )
+    this.deps.adviseOnce('late branch', { run: this.store.message.messageId })
     return promise
   }
 }

@@ -25,10 +25,7 @@ export async function handBack(
   const { change, kind, reason } = why
   const since = store.history.handedBackAt ?? store.note('unfit').record.at
   if (kind === 'certain')
-    deps.adviseOnce(
-      `misfit ${change}`,
-      `this worker hands run ${store.message.messageId} back, because the run depends on the change '${change}' and ${reason}. The run waits for a worker whose code calls run.patched('${change}')`,
-    )
+    deps.adviseOnce('code does not fit', { run: store.message.messageId, change, reason })
   const { max, min } = PAUSE_SECONDS
   const longest = Math.min(max, Math.max(min, PAUSE_SHARE * (store.now() - since)))
   const wakeAt = store.now() + longest * (1 - deps.env.random.next() / 4)

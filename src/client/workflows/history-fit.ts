@@ -9,8 +9,10 @@
  *
  * Compare `patched` and `deprecatePatch` of Temporal, which needs one more deploy instead.
  */
-import type { StepRecord } from '../../wire/browser.ts'
+import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import type { History, PlacedRecord } from './history.ts'
+import { type Changes, InnerFit } from './inner-fit.ts'
+import type { Misfit } from './misfit.ts'
 import type { OpenStep, RunDeps } from './open-step.ts'
 import { type Asking, PatchAnswers, type Reading } from './patch-answers.ts'
 import type { RunStore } from './run-store.ts'
@@ -24,25 +26,14 @@ const DOUBT_SECONDS = 3
 /** The names of changes may be computed, so a worker remembers only this many. */
 const KNOWN_CHANGES_MAX = 1_000
 
-export interface Misfit {
-  readonly change: string
-  /** Why the code does not fit, in words that follow "because". */
-  readonly reason: string
-  /**
-   * A `doubt` holds up the run only for a while. With `reading`, it is only the execution's reading
-   * of the open answers that does not fit.
-   */
-  readonly kind: 'certain' | 'doubt' | 'reading'
-}
-
-export class HistoryFit {
+export class HistoryFit implements Changes {
   readonly #deps: RunDeps
   readonly #store: RunStore
   readonly #history: History
   readonly answers: PatchAnswers
   readonly #unreached = new UnreachedSteps()
-  /** The same for inner steps, by name. They count only when their outer step is tried again. */
-  readonly #unreachedInside = new Map<string, PlacedRecord>()
+  /** Browsers cannot tell that a step has begun inside another one. */
+  readonly #inner: InnerFit | undefined
   /** The number of records that `#unreached` knows of. */
   #readLength = 0
   /** The first step with an effect that was inserted at each value of `after`. */
@@ -59,6 +50,7 @@ export class HistoryFit {
     this.#history = store.history
     this.answers = new PatchAnswers(store, reading)
     this.#isOnTrial = reading.is === 'trial'
+    if (!IS_BROWSER_BUILD) this.#inner = new InnerFit(deps, store, this)
   }
 
   /** The name of a stored step that the function may still come to. */
@@ -71,11 +63,8 @@ export class HistoryFit {
     const { changes, unasked } = this.#history
     if (this.#isOnTrial || this.answers.unconfirmed.size > 0) return true
     if (unasked.size > 0 && this.#unreached.size > 0) return true
-    for (const change of changes.keys()) if (this.#isForeign(change)) return true
-    if (this.#history.answers.size === 0) return false
-    return [...this.#unreachedInside.values()].some(
-      ({ record }) => this.#isOpen(record.inside) && this.#otherSideOf(record) !== undefined,
-    )
+    for (const change of changes.keys()) if (this.isForeign(change)) return true
+    return this.#inner?.hasOtherSteps === true
   }
 
   /** Takes note of the records that other executions have stored. */
@@ -86,7 +75,7 @@ export class HistoryFit {
       // it.
       if (reopened_for !== undefined) this.#unreached.drop(name)
       else if (inside !== undefined && note === undefined && !begun.has(name))
-        this.#unreachedInside.set(name, placed)
+        this.#inner?.add(placed)
       // A replay does not ask for the steps inside a step that has ended.
       if ((note ?? followed_by ?? inside ?? reopened_for) === undefined && !begun.has(name))
         this.#unreached.add(placed)
@@ -98,7 +87,7 @@ export class HistoryFit {
   reach(step: OpenStep): void {
     const stored = this.#history.lastRecord(step.name)
     if (stored !== undefined) this.#unreached.reach(stored)
-    this.#unreachedInside.delete(step.name)
+    this.#inner?.reach(step.name)
     step.isInserted = stored === undefined ? this.nextStored !== undefined : !!stored.is_inserted
     step.unasked = stored?.unasked
     step.storesBeginning = step.after === this.#patchedAfter
@@ -110,7 +99,7 @@ export class HistoryFit {
   /** Marks a step that is about to get its first record, if the run has foreign changes. */
   mark(step: OpenStep): void {
     const unasked = [...this.#history.changes]
-      .filter(([change, note]) => this.#isForeign(change) && !this.#isBefore(note))
+      .filter(([change, note]) => this.isForeign(change) && !this.#isBefore(note))
       .map(([change]) => change)
     if (unasked.length === 0) return
     step.unasked = unasked
@@ -127,6 +116,7 @@ export class HistoryFit {
 
   /** Call it when {@link misfit} has found nothing, and the run goes on with these answers. */
   confirm(): void {
+    if (this.#isOnTrial && this.#inner?.awaitsAttempt) return
     this.#isOnTrial = false
     this.answers.confirm()
   }
@@ -136,40 +126,15 @@ export class HistoryFit {
    * all stored outcomes, because it has then come to all the stored steps that it has.
    */
   misfit(steps: Iterable<OpenStep>): Misfit | undefined {
-    if (this.#isOnTrial) return this.#misreading()
     const open = [...steps]
-    return this.#misfitInside(open) ?? this.#misfitOfCode(open) ?? this.#misreading()
-  }
-
-  /** Finds a new inner step in an attempt that has passed by a stored one of another version. */
-  #misfitInside(open: readonly OpenStep[]): Misfit | undefined {
-    const { missedInside } = this.#deps
-    for (const { record } of this.#unreachedInside.values()) {
-      const key = `${this.#store.message.messageId} ${record.name}`
-      const isPassed = ({ inside, latest, name }: OpenStep) =>
-        name === record.inside ? missedInside.has(key) : !latest && inside === record.inside
-      const change = open.some(isPassed) ? this.#otherSideOf(record) : undefined
-      if (change === undefined) continue
-      if (missedInside.size >= KNOWN_CHANGES_MAX) missedInside.clear()
-      missedInside.add(key)
-      const reason = `this code has not come to its stored step '${record.name}'`
-      return { change, reason, kind: 'certain' }
-    }
-    return undefined
-  }
-
-  /** Returns a change for which either this code or that of the record has asked, but not both. */
-  #otherSideOf({ inside, unasked }: StepRecord): string | undefined {
-    const history = this.#history
-    const applies = (change: string) =>
-      history.changes.has(change) || history.note('patch', change)?.record.inside === inside
-    return [...history.answers.keys()]
-      .filter(applies)
-      .find((change) => this.#isForeign(change) !== (unasked?.includes(change) === true))
-  }
-
-  #isOpen(step = ''): boolean {
-    return (this.#history.latest(step)?.record.state ?? 'waiting') === 'waiting'
+    const passed = this.#inner?.passedStep(open)
+    if (this.#isOnTrial) return this.#misreading() ?? passed
+    return (
+      this.#unlessOverruled(passed) ??
+      this.#unlessOverruled(this.#misfitOfCode(open)) ??
+      this.#misreading() ??
+      this.#unlessOverruled(this.#inner?.hiddenStep())
+    )
   }
 
   /** Checks the answers that are not noted yet. */
@@ -188,20 +153,26 @@ export class HistoryFit {
   }
 
   #misfitOfCode(open: readonly OpenStep[]): Misfit | undefined {
-    const { changes, handedBackAt } = this.#history
     const repeated = open.find((step) => this.#mayHideLostStep(step))
-    const found = [...changes].flatMap(
+    const found = [...this.#history.changes].flatMap(
       ([change, note]) => this.#misfitFor(change, note, repeated) ?? [],
     )
-    const [doubt] = found
-    const certain = found.find(({ kind }) => kind === 'certain')
-    if (certain !== undefined || doubt === undefined || this.#ignoresDoubts) return certain
-    if (handedBackAt === undefined || this.#store.now() < handedBackAt + DOUBT_SECONDS) return doubt
-    this.#ignoresDoubts = true
-    this.#deps.adviseOnce(
-      `doubt ${doubt.change}`,
-      `run ${this.#store.message.messageId} depends on the change '${doubt.change}', and goes on here although ${doubt.reason}. If this code is on the other side of that change, it may repeat an effect`,
-    )
+    return found.find(({ kind }) => kind === 'certain') ?? found[0]
+  }
+
+  /** The run goes on with a warning once no other worker or reading has removed a doubt. */
+  #unlessOverruled(misfit: Misfit | undefined): Misfit | undefined {
+    if (misfit === undefined || misfit.kind === 'certain') return misfit
+    const { change, kind, reason } = misfit
+    const { handedBackAt = Number.POSITIVE_INFINITY } = this.#history
+    if (kind === 'reading') {
+      if (this.answers.reading.is !== 'final') return misfit
+    } else {
+      this.#ignoresDoubts ||= this.#store.now() >= handedBackAt + DOUBT_SECONDS
+      if (!this.#ignoresDoubts) return misfit
+    }
+    const run = this.#store.message.messageId
+    this.#deps.adviseOnce('code may not fit', { run, change, reason })
     return undefined
   }
 
@@ -213,9 +184,7 @@ export class HistoryFit {
   #mayHideLostStep({ after, inside, latest, name }: OpenStep): boolean {
     const { interruptedAt } = this.#history
     if (inside !== undefined || (latest?.place ?? after) > interruptedAt) return false
-    return (
-      !latest || [...this.#unreachedInside.values()].some(({ record }) => record.inside === name)
-    )
+    return !latest || this.#inner?.hasUnreachedIn(name) === true
   }
 
   /** Warns if a step stands where the run has another one, which is how a renamed step looks. */
@@ -226,10 +195,11 @@ export class HistoryFit {
       const inserted = this.#inserted.get(after)
       const isSkipped = hasEnded || !this.#unreached.isAhead(placed)
       if (inserted === undefined || !isSkipped || kind === 'sleep' || kind === 'wait') continue
-      this.#deps.adviseOnce(
-        'replaced step',
-        `run ${this.#store.message.messageId} has executed step '${inserted}' in place of the stored step '${name}', which may have repeated an effect. Put such a change behind run.patched`,
-      )
+      this.#deps.adviseOnce('replaced step', {
+        run: this.#store.message.messageId,
+        step: inserted,
+        stored: name,
+      })
     }
   }
 
@@ -239,7 +209,7 @@ export class HistoryFit {
     note: PlacedRecord,
     repeated: OpenStep | undefined,
   ): Misfit | undefined {
-    const isForeign = this.#isForeign(change)
+    const isForeign = this.isForeign(change)
     const missed = this.#unreached
       .all()
       .filter(({ place, record }) =>
@@ -277,7 +247,7 @@ export class HistoryFit {
     return seen <= Math.max(reached, interruptedAt) || this.nextStored !== undefined
   }
 
-  #isForeign(change: string): boolean {
+  isForeign(change: string): boolean {
     return !this.answers.has(change) && !this.#deps.knownChanges.has(change)
   }
 }

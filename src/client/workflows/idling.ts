@@ -160,10 +160,7 @@ export class Idling {
     const { message } = this.#store
     const id = message.messageId
     this.#state = 'resuming'
-    adviseOnce(
-      'busy',
-      `run ${id} has awaited something that is not a step, and was suspended meanwhile. It is resumed, but each replay repeats that work, and a crash can leave the run suspended. Move the work into run.step`,
-    )
+    adviseOnce('awaited no step', { run: id })
     const value = Math.ceil(2 * idleMs + SUSPENDED_MS_MIN)
     message
       .ask('queue_job_signal', { job_id: id, name: BUSY_SIGNAL, value })

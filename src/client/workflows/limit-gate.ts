@@ -130,7 +130,8 @@ export class LimitGate {
       const problem = `limit '${this.#limit.name}' cannot be used (${describeThrown(cause).message})`
       const remedy = isUnknownToNode(cause) ? ': limits need nodes of release 0.5.0 or later' : ''
       if (!mayPass(cause)) throw new WorkflowDefinitionError(problem + remedy, { cause })
-      deps.adviseOnce('limit', `${problem}, so its steps wait until it can${remedy}`)
+      const reason = `${problem}, so its steps wait until it can${remedy}`
+      deps.adviseOnce('limit is unavailable', { reason })
       return undefined
     }
   }

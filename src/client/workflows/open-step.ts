@@ -5,6 +5,7 @@ import type { CallOptions } from '../api.ts'
 import type { ContractChecks } from '../contract/checks.ts'
 import type { Job, SubmitOptions } from '../queue/job-api.ts'
 import type { ValueWarnings } from '../value-warnings.ts'
+import type { AdviceFacts, AdviceTopic } from './advice.ts'
 import type { Branch, Cancellation, Member } from './branches.ts'
 import type { PlacedRecord } from './history.ts'
 import type { RunStore } from './run-store.ts'
@@ -16,7 +17,7 @@ import { StepFailedError } from './workflow-errors.ts'
 export interface RunClient {
   readonly release?: string | undefined
   readonly checks: ContractChecks | undefined
-  readonly valueWarnings: ValueWarnings
+  readonly valueWarnings: ValueWarnings | undefined
   callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
   callWith(options: CallOptions, fun: string): Promise<unknown>
   submit(queue: string, payload: unknown, options: SubmitOptions): Promise<Job>
@@ -38,8 +39,10 @@ export interface RunDeps {
   /** The runs and inner steps that its code has passed by. It does not repeat their outer steps. */
   readonly missedInside: Set<string>
   report(error: unknown, runId: string): void
-  /** Logs a piece of advice, unless this worker has already given advice on that topic. */
-  adviseOnce(topic: string, text: string): void
+  /**
+   * Logs a piece of advice, unless this worker has already given advice on that topic and change.
+   */
+  adviseOnce(topic: AdviceTopic, facts?: AdviceFacts): void
 }
 
 /** What a step needs of its execution. */

@@ -2,12 +2,19 @@
  * An attempt of a step, as the steps see it that its work begins. Such *inner* steps are stored
  * like any other, so a later attempt of the outer step gets their outcomes as a replay would.
  */
-import { currentOwner, type RejectionOwner } from '../../base/index.ts'
+import { currentOwner, IS_BROWSER_BUILD, type RejectionOwner } from '../../base/index.ts'
 import type { OpenStep, StepHost } from './open-step.ts'
 import type { RunningAttempt } from './running-attempts.ts'
 
+/** Returns the attempt of this execution whose work is calling, if any. */
+export function outerAttemptOf(host: StepHost): OuterAttempt | undefined {
+  if (IS_BROWSER_BUILD) return undefined
+  const owner = currentOwner()
+  return owner instanceof OuterAttempt && owner.host === host ? owner : undefined
+}
+
 export class OuterAttempt implements RejectionOwner {
-  readonly #host: StepHost
+  readonly host: StepHost
   readonly step: OpenStep
   readonly running: RunningAttempt
   /** The names of the limits of this step, and of the steps inside which it has begun. */
@@ -16,17 +23,11 @@ export class OuterAttempt implements RejectionOwner {
   #names: Set<string> | undefined
   #aborted: Promise<never> | undefined
 
-  /** Returns the attempt of this execution whose work is calling, if any. */
-  static current(host: StepHost): OuterAttempt | undefined {
-    const owner = currentOwner()
-    return owner instanceof OuterAttempt && owner.#host === host ? owner : undefined
-  }
-
   constructor(
     host: StepHost,
     { heldLimits, running, step }: Pick<OuterAttempt, 'heldLimits' | 'running' | 'step'>,
   ) {
-    this.#host = host
+    this.host = host
     this.step = step
     this.running = running
     this.heldLimits = heldLimits
@@ -34,7 +35,7 @@ export class OuterAttempt implements RejectionOwner {
 
   /** The work may leave promises behind, and its result must count although one of them fails. */
   unhandled(_: Promise<unknown>, error: unknown): void {
-    const { deps, store } = this.#host
+    const { deps, store } = this.host
     if (this.#aborted === undefined || error !== this.running.signal.reason)
       deps.report(error, store.message.messageId)
   }
@@ -59,7 +60,13 @@ export class OuterAttempt implements RejectionOwner {
       else signal.addEventListener('abort', () => reject(signal.reason))
     })
     this.#aborted.catch(() => {})
-    this.#host.watchRun()
+    const { deps, store } = this.host
+    if (signal.aborted && this.step.cancellation !== undefined)
+      deps.adviseOnce('inner step is too late', {
+        run: store.message.messageId,
+        step: this.step.name,
+      })
+    this.host.watchRun()
     const promise = signal.aborted ? this.#aborted : Promise.race([this.#aborted, begin()])
     promise.catch(() => {})
     return promise

@@ -1,5 +1,5 @@
 /** Gives each delivery of one worker to an {@link Execution}, and stores how it has ended. */
-import { currentScope } from '../../base/index.ts'
+import { currentScope, IS_BROWSER_BUILD } from '../../base/index.ts'
 import { InvalidOptionError, SchemaError } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
 import type { FailedJob } from '../queue/job-api.ts'
@@ -12,7 +12,7 @@ import { Execution, type Verdict } from './execution.ts'
 import type { HandBack } from './execution-state.ts'
 import { handBack } from './hand-back.ts'
 import { HISTORY_CHARACTERS_MAX } from './history.ts'
-import type { Misfit } from './history-fit.ts'
+import type { Misfit } from './misfit.ts'
 import type { RunDeps } from './open-step.ts'
 import type { Reading } from './patch-answers.ts'
 import { Run, type RunState, UNRETURNED } from './run.ts'
@@ -75,7 +75,7 @@ export class RunDriver {
   async handle(message: QueuedMessage): Promise<unknown> {
     if (!(message instanceof JobMessage))
       throw new InvalidOptionError('this message is not a run; use workflows.start instead of send')
-    this.#deps.scopes.set(message, currentScope())
+    if (!IS_BROWSER_BUILD) this.#deps.scopes.set(message, currentScope())
     let verdict: Verdict
     try {
       verdict = await this.#execute(message)
@@ -83,7 +83,7 @@ export class RunDriver {
       if (error instanceof DeliveryEndedError) message.seal('withdrawn')
       if (FINAL_ERRORS.some((kind) => error instanceof kind)) message.seal('hopeless')
       if (error instanceof JobCancelledError && !this.#deps.unwinds)
-        this.#deps.adviseOnce('cancel', NO_CLEANUP)
+        this.#deps.adviseOnce('cancelled without cleanup')
       throw error
     }
     if (verdict === 'suspended') message.seal('settled')
@@ -99,16 +99,17 @@ export class RunDriver {
 
   async #execute(message: JobMessage<unknown>): Promise<Verdict> {
     const { messageId: id } = message
-    const candidate = this.#kept.get(id)
+    const candidate = IS_BROWSER_BUILD ? undefined : this.#kept.get(id)
     this.#kept.delete(id)
     const kept = (await candidate?.store.continueWith(message)) ? candidate : undefined
     const store = kept?.store ?? (await this.#load(message))
     return this.#deps.trials.run(store, async () => {
       const execution = kept ?? (await this.#start(store, { is: 'first' }))
       const end = await execution.proceed()
-      if (end === 'suspended') this.#keep(id, execution)
+      if (end === 'suspended' && !IS_BROWSER_BUILD) this.#keep(id, execution)
       const misfit = misfitIn(end)
-      return misfit === undefined ? this.#finish(execution, end) : this.#reread(execution, misfit)
+      if (misfit === undefined || misfit.kind === 'blind') return this.#finish(execution, end)
+      return this.#reread(execution, misfit)
     })
   }
 
@@ -168,6 +169,3 @@ function misfitIn(end: Verdict | HandBack): Misfit | undefined {
   const why = end !== 'suspended' && 'handBack' in end ? end.handBack : undefined
   return why === 'stopping' ? undefined : why
 }
-
-const NO_CLEANUP =
-  "a run was cancelled, and its catch and finally blocks did not run. Pass cancellation: 'unwind' to workflow() if it must clean up"

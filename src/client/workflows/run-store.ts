@@ -2,7 +2,7 @@
  * Keeps a worker's {@link History} of a run equal to the stored one. Reads and writes go on in the
  * background, and the execution looks at their results whenever `onChange` is called.
  */
-import { defined, describeThrown, type Env } from '../../base/index.ts'
+import { defined, describeThrown, type Env, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   type Closing,
   encodeJson,
@@ -127,6 +127,7 @@ export class RunStore {
    * run has been retried or has started over, or its id now belongs to another run.
    */
   async continueWith(message: JobMessage<unknown>): Promise<boolean> {
+    if (IS_BROWSER_BUILD) return false
     if (message.retryKey !== this.history.retryKey || this.failure !== undefined) return false
     await this.#reading
     this.#requests = this.#requestsFor(message)

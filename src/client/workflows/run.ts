@@ -11,7 +11,7 @@ import { JobStep } from './job-step.ts'
 import { laneHeaders } from './lanes.ts'
 import type { GateOptions } from './limit-gate.ts'
 import { NEVER, type OpenStep, type StepInit } from './open-step.ts'
-import { OuterAttempt } from './outer-attempt.ts'
+import { outerAttemptOf } from './outer-attempt.ts'
 import { NowStep, SleepStep, UuidStep } from './time-steps.ts'
 import { WaitStep } from './wait-step.ts'
 import type {
@@ -128,11 +128,7 @@ export class Run {
     checkOptions('child', given)
     const { detached: isDetached = false, id: messageId, ...others } = given
     const { adviseOnce, unwinds } = this.#execution.deps
-    if (!unwinds && !isDetached)
-      adviseOnce(
-        'child',
-        `cancelling a run does not reach its child '${name}'. Pass cancellation: 'unwind' to workflow()`,
-      )
+    if (!unwinds && !isDetached) adviseOnce('child is not cancelled', { step: name })
     const headers = { ...others.headers, ...laneHeaders(this.#execution.store) }
     const options = { ...others, headers, messageId, [MUST_EXIST]: true }
     const job = { queue: workflowQueue(workflow), payload, options, isDetached, isChild: true }
@@ -151,11 +147,7 @@ export class Run {
 
   readonly shield = (define: Define) => {
     checkCallback('the argument of shield', define)
-    if (define.length === 0)
-      this.#execution.deps.adviseOnce(
-        'shield',
-        'a shield protects only the steps that begin through its own argument, as in run.shield((run) => run.step(…))',
-      )
+    if (define.length === 0) this.#execution.deps.adviseOnce('shield ignores its argument')
     return this.#beginGroup([['shield', define]], true)
   }
 
@@ -181,7 +173,7 @@ export class Run {
 
   #begin(name: string, kind: StepKind, create: (init: StepInit) => OpenStep): Promise<unknown> {
     const host = this.#execution
-    const outer = OuterAttempt.current(host)
+    const outer = outerAttemptOf(host)
     const begin = () => {
       if (typeof name === 'string' && name !== '' && name.length <= NAME_CHARACTERS_MAX)
         return host.begin(create({ host, branch: this.#branch, name, kind, outer }))
@@ -198,7 +190,7 @@ export class Run {
       ([name, define]) =>
         [name, (branch: Branch) => define(new Run(this.#execution, branch, this.#state))] as const,
     )
-    const outer = OuterAttempt.current(this.#execution)
+    const outer = outerAttemptOf(this.#execution)
     const init = { parent: this.#branch, inside: outer?.step.name, defines, isShield }
     const begin = () => this.#execution.beginGroup(init)
     return outer?.guard(begin) ?? begin()

@@ -69,7 +69,8 @@ export interface StartOrSignalOptions<Name = string, Value = unknown>
 export interface WorkflowClient<A = unknown> extends Workflows<A> {
   /**
    * Signals the open run with this id. If there is none, it starts one with that signal, in place
-   * of any that has ended. A run that would complete without having used the signal begins again.
+   * of any that has ended. A run that has waited for signals of this name, and would complete
+   * without having used this one, begins again.
    * @returns The handle of the run. Its `isNew` says whether this call has started it.
    */
   startOrSignal<W extends WorkflowName<A>, S extends SignalName<A, W>>(

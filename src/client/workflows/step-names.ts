@@ -1,4 +1,5 @@
 /** The names of the steps that one execution has begun, and the rules for another one. */
+import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import { JOB_STEPS_MAX, type StepKind } from '../../wire/browser.ts'
 import { HISTORY_CHARACTERS_MAX, type History } from './history.ts'
 import type { OpenStep } from './open-step.ts'
@@ -23,7 +24,7 @@ export class StepNames {
 
   /** Returns the same step as it was begun by an earlier attempt of its outer step. */
   earlier({ name, outer }: OpenStep): OpenStep | undefined {
-    if (outer === undefined || !outer.take(name)) return undefined
+    if (IS_BROWSER_BUILD || outer === undefined || !outer.take(name)) return undefined
     const earlier = this.#inner.get(name)
     return earlier?.outer?.step.name === outer.step.name ? earlier : undefined
   }
@@ -41,7 +42,7 @@ export class StepNames {
     if (stored === undefined && isFull)
       return `step '${name}' exceeds the limit of ${JOB_STEPS_MAX} steps or ${HISTORY_CHARACTERS_MAX} stored characters for one run: continue with run.continueAsNew before that`
     this.#names.add(name)
-    if (step.outer !== undefined) this.#inner.set(name, step)
+    if (!IS_BROWSER_BUILD && step.outer !== undefined) this.#inner.set(name, step)
     return undefined
   }
 }

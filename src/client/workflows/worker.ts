@@ -1,5 +1,5 @@
 /** Declares and consumes the queue of one workflow. A {@link RunDriver} handles the deliveries. */
-import { backOff, describeThrown, isTransientError } from '../../base/index.ts'
+import { backOff, describeThrown, IS_BROWSER_BUILD, isTransientError } from '../../base/index.ts'
 import { thrownClassOf, workflowQueue } from '../../wire/browser.ts'
 import { CHECKS_OWN_PAYLOAD } from '../contract/own-payload.ts'
 import { ClientClosedError } from '../errors.ts'
@@ -7,6 +7,7 @@ import type { ConsumeOptions, Consumer } from '../queue/consumer-api.ts'
 import type { QueueOptions } from '../queue/management-api.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
 import { SPARE_RECEIVES, SpareReceives } from '../queue/spare-receives.ts'
+import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
 import type { RunClient } from './open-step.ts'
 import { type Definition, type DriverDeps, RunDriver } from './run-driver.ts'
 import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
@@ -47,11 +48,11 @@ export class Worker implements WorkflowWorker {
     const driverDeps: DriverDeps = {
       ...deps,
       report: (error, runId) => this.#report(error, runId),
-      adviseOnce: (topic, text) => this.#adviseOnce(topic, text),
+      adviseOnce: (topic, facts) => this.#adviseOnce(topic, facts),
     }
     this.#driver = new RunDriver(driverDeps, define, options)
     if (options.queue?.maxInFlightPerKey && options.queue.maxOpenPerKey === undefined)
-      this.#adviseOnce('open runs', ONLY_ON_WORKERS)
+      this.#adviseOnce('open runs are not limited')
     this.ready = this.#declare().finally(() => this.#consume())
     this.ready.catch((error: unknown) => {
       if (!(error instanceof ClientClosedError || this.#stopping.signal.aborted))
@@ -88,7 +89,7 @@ export class Worker implements WorkflowWorker {
       } catch (error) {
         if (cancellation !== undefined && thrownClassOf(error) === 'UnknownQueueOptionError') {
           cancellation = undefined
-          this.#adviseOnce('old node', OLD_NODE)
+          this.#adviseOnce('old node')
         } else if (!isTransientError(error, false)) throw error
         else await backOff(env, failures, this.#stopping.signal)
       }
@@ -110,25 +111,28 @@ export class Worker implements WorkflowWorker {
       ...CHECKS_OWN_PAYLOAD,
     }
     const isFull = () => (this.#consumer?.running ?? 0) >= concurrency
-    const spare = new SpareReceives(this.#deps.env.timers, isFull)
+    const spare = IS_BROWSER_BUILD ? undefined : new SpareReceives(this.#deps.env.timers, isFull)
     const handle = (message: QueuedMessage) => {
-      spare.check()
+      spare?.check()
       return driver.handle(message)
     }
     const consume = (more: object) =>
       client.consume(workflowQueue(workflow), handle, { ...options, ...more })
     this.#consumer = consume({})
-    if (unwinds && !this.#advised.has('old node'))
+    if (spare && unwinds && !this.#advised.has('old node'))
       this.#spare = consume({ onFailed: undefined, [SPARE_RECEIVES]: spare })
   }
 
-  #adviseOnce(topic: string, text: string): void {
+  #adviseOnce(topic: AdviceTopic, facts: AdviceFacts = {}): void {
     const { env, workflow } = this.#deps
-    if (this.#advised.has(topic)) return
-    this.#advised.add(topic)
+    const subject = topic + (facts.change ?? '')
+    if (this.#advised.has(subject)) return
+    this.#advised.add(subject)
     env.log
       .scope('client.api')
-      .warn(`workflow ${workflow}: ${text}. Further such cases are not reported`)
+      .warn(
+        `workflow ${workflow}: ${adviceText(topic, facts)}. Further such cases are not reported`,
+      )
   }
 
   /** Never throws, because it is also called for a rejection that no code has handled. */
@@ -144,8 +148,3 @@ export class Worker implements WorkflowWorker {
     else log.error(`workflow ${workflow}: ${describeThrown(error).message}`)
   }
 }
-
-const OLD_NODE =
-  'its queue is on a node of an earlier release, which cancels runs without their cleanup and without onCancelled. Upgrade that node, and then restart a worker'
-const ONLY_ON_WORKERS =
-  'maxInFlightPerKey counts only the runs that are on a worker, so any number of runs of one key can be open while they sleep or wait. Set maxOpenPerKey to limit the open runs, or set it to null if that is intended'

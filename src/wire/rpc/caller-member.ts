@@ -3,13 +3,15 @@
  * of the frame: `,"within":["message:orders"]}`. Nodes that do not know the member ignore it. A
  * node that knows it cuts it off first, so that the rest of the frame keeps its fast path.
  */
+import { IS_BROWSER_BUILD } from '../../base/index.ts'
+
 const START = ',"within":["'
 const END = '"]}'
 const LABEL_CHARACTERS_MAX = 200
 const UNSAFE = /[^ !#-[\]-\uffff]/g
 
 export function withCaller(frame: string, label: string | undefined): string {
-  if (label === undefined) return frame
+  if (IS_BROWSER_BUILD || label === undefined) return frame
   const safe = label.slice(0, LABEL_CHARACTERS_MAX).toWellFormed().replace(UNSAFE, '_')
   return `${frame.slice(0, -1)}${START}${safe}${END}`
 }

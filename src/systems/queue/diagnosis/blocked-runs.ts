@@ -114,7 +114,7 @@ export const blockedRunRules = [
     'code',
     'runs_need_other_code',
     (change, cancel) =>
-      `Deploy the code that calls run.patched('${change}') again. If you have inserted a step directly before that call, put the step behind a run.patched of its own. To end a run without its cleanup, run ${cancel} --force`,
+      `Deploy the code that has stored the steps of these runs again. After a rollback, that is the code that calls run.patched('${change}'). If you have inserted a step directly before that call, put the step behind a run.patched of its own. To end a run without its cleanup, run ${cancel} --force`,
   ),
   ruleFor(
     'queue',
