@@ -1,5 +1,5 @@
 /** Tests what the retry of a run does with a child that has failed. */
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import type { WorkflowRun } from '../../src/index.ts'
 import { JobNotRetryableError } from '../../src/systems/queue/front/jobs/job-errors.ts'
 import { setUp } from './sim-world.ts'
@@ -58,6 +58,39 @@ describe('the retry of a parent', () => {
     expect(await retry()).toBe('shipped')
     expect(asked).toBe(3)
     expect(ran).toEqual(['charge', 'ship', 'ship'])
+  })
+
+  it.each([
+    ['queue_job_cancel', 'suspended'],
+    ['queue_job_retry', 'cancelled'],
+  ])('is not undone by a late %s, also at another node', async (late, state) => {
+    const { fabric, node, start } = await setUp({}, 2)
+    const client = await fabric.client(0)
+    const spy = vi.spyOn(client, 'callWith')
+    await fabric.settle(node.workflow('order', (run) => run.waitFor('never')).ready)
+    const parent = (run: WorkflowRun) =>
+      Promise.all([run.child('order', 'order', null), run.step('fail', () => failsOnCue())])
+    let cue = Promise.withResolvers<never>()
+    const failsOnCue = () => cue.promise
+    const fail = async () => {
+      await fabric.advance(5_000)
+      cue.reject(new Error('no van'))
+      cue = Promise.withResolvers()
+      await expect(fabric.settle(run.result())).rejects.toThrow('no van')
+    }
+    await fabric.settle(client.workflow('parent', parent, OPTIONS).ready)
+    const run = await start('parent')
+    await fail()
+    await fabric.settle(run.retry())
+    await (state === 'cancelled' ? fail() : fabric.advance(5_000))
+    const [{ kwargs = {} } = {}] = spy.mock.calls.find(([, fun]) => fun === late) ?? []
+    for (const entry of [0, 1]) {
+      const again = fabric.node(entry).callWith({ kwargs }, late)
+      await expect(fabric.settle(again)).rejects.toThrow('that has ended')
+    }
+    const child = node.workflows.get('order', String(kwargs.job_id))
+    expect(await fabric.settle(child.status())).toMatchObject({ state })
+    cue.resolve(undefined as never)
   })
 
   it('takes the result of a child that was retried by itself', async () => {

@@ -203,7 +203,7 @@ export class JobStep extends OpenStep {
     const { message } = this.host.store
     const { job_id, queue_name } = planned.job
     try {
-      await message.ask('queue_job_retry', { queue_name, job_id })
+      await this.#askAsParent('queue_job_retry', { queue_name, job_id })
     } catch (error) {
       const isRefused = thrownClassOf(error) === 'JobNotRetryableError'
       if (isRefused && !isTemporary(error)) return this.#newPlan()
@@ -255,17 +255,25 @@ export class JobStep extends OpenStep {
 
   /** The job may exist although its submission is not recorded. A child ends after its cleanup. */
   async #cancel(planned: PlannedRecord): Promise<StepChange | undefined> {
-    const { deps, store } = this.host
+    const { deps } = this.host
     const { is_submitted: isSubmitted, job: given, refusals } = planned
     const options = { messageId: given.job_id, user: this.#init.options.user }
     const hasFullId = isSubmitted ?? planned.is_resumed
     const id = hasFullId ? given.job_id : (withOwner(options, deps.env.random).messageId as string)
     const job = { ...given, job_id: id }
     this.#hasAskedToCancel = true
-    const state = await cancelTiedJob((fun, kwargs) => store.message.ask(fun, kwargs), job)
+    const state = await cancelTiedJob((fun, kwargs) => this.#askAsParent(fun, kwargs), job)
     // Any other outcome is stored, so that a retry of the run does not repeat a job that completed.
     if (state === 'cancelled' || state === 'unknown') return this.cancelled({ ...planned, job })
     return isSubmitted === true && refusals === undefined ? undefined : this.#relay(planned, job)
+  }
+
+  /** The node refuses the request if it arrives after the end of this delivery. */
+  #askAsParent(fun: string, kwargs: object): Promise<unknown> {
+    const { message } = this.host.store
+    const { attempt, consumerId, messageId, queue, token } = message
+    const delivery = token && JSON.stringify([queue, messageId, consumerId, attempt, token])
+    return message.ask(fun, { ...kwargs, token: delivery })
   }
 
   /** Turns a refusal into a record: either the step has failed, or it tries again later. */

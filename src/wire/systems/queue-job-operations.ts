@@ -52,6 +52,7 @@ const atLimits = {
   queue_name: optional<string>('str', 'only nodes pass it', LIMITS_QUEUE),
   local_only,
 }
+const parentToken = nullable<string>('str', 'the delivery of the parent run that asks, as JSON')
 const signal = {
   queue_name,
   job_id,
@@ -125,6 +126,7 @@ export const JOB_OPERATIONS = {
         'end a run of a workflow at once, without its cleanup',
         false,
       ),
+      token: parentToken,
     },
     output: output<object>(),
   },
@@ -199,6 +201,7 @@ export const JOB_OPERATIONS = {
       job_id,
       cause: nullable<object>('dict', 'retry only if the job failed because of this dependency'),
       local_only,
+      token: parentToken,
     },
     output: output<{ readonly retried: boolean }>(),
   },

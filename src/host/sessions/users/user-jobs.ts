@@ -57,6 +57,7 @@ export function decideOnJobs(
   if (fun === 'queue_job_cancel') {
     demandOwn(kwargs.job_id, login)
     if (kwargs.force !== undefined) throw forbidden('a user may not skip the cleanup of a run')
+    if (kwargs.token !== undefined) throw forbidden('a user may not act for the parent of a job')
     return { request, fun }
   }
   checkSubmission(kwargs, login)

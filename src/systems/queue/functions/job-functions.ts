@@ -20,6 +20,7 @@ import { jobReport } from '../front/jobs/job-store.ts'
 import { rawOf } from '../front/raw-payload.ts'
 import { checkCount, checkSeconds } from '../front/request-checks.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
+import { checkParentDelivery } from '../jobs/parent-delivery.ts'
 import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
 import { jobRepairFunctions } from './job-repair-functions.ts'
 import { APPEARING_MS, isMissing, notFound, waitMsOf, whyMissing } from './job-requests.ts'
@@ -65,10 +66,11 @@ export function jobFunctions(
     }),
     statusFunction(access, jobs, deps),
     ...outputFunctions(access, jobs, deps),
-    ...jobRepairFunctions(access, jobs),
+    ...jobRepairFunctions(access, jobs, deps.host.env),
     ...stepFunctions(access, jobs, deps.meters, deps.host.env.clock),
     ...signalFunctions(access, jobs, deps),
-    operation('queue_job_cancel', (input, call) => {
+    operation('queue_job_cancel', async (input, call) => {
+      await checkParentDelivery(deps.host.env, access, input)
       const reason = (input.reason || 'no reason was given').slice(0, REASON_CHARACTERS_MAX)
       return jobs.cancel(input, call, reason, input.force)
     }),

@@ -1,5 +1,6 @@
 /** The functions that find, describe and retry jobs, and that hand out their failures. */
 
+import type { Env } from '../../../base/index.ts'
 import {
   JOB_STATES,
   type JobFailure,
@@ -21,6 +22,7 @@ import {
   listJobs,
 } from '../jobs/job-inspection.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
+import { checkParentDelivery } from '../jobs/parent-delivery.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
 
@@ -44,7 +46,11 @@ const FILTERS: Readonly<Record<keyof JobQuery, Rule>> = {
   cursor: [isJobCursor, 'the cursor of an earlier page'],
 }
 
-export function jobRepairFunctions(access: QueueAccess, jobs: NodeJobs): SystemFunction[] {
+export function jobRepairFunctions(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  env: Env,
+): SystemFunction[] {
   return [
     operationAtQueue(access, 'queue_job_list', (queue, { query }) =>
       listJobs(queue.jobs, queryIn(queue.name, query)),
@@ -55,7 +61,8 @@ export function jobRepairFunctions(access: QueueAccess, jobs: NodeJobs): SystemF
         describeJob(queue.jobs, id, { withData }),
       )
     }),
-    operation('queue_job_retry', (input, call) => {
+    operation('queue_job_retry', async (input, call) => {
+      await checkParentDelivery(env, access, input)
       const { cause, job_id: id, queue_name: name } = input
       return jobs.at(input, call, { cause }, (queue) =>
         jobs.retry(queue, id, cause === null ? undefined : referenceIn(name, cause)),
