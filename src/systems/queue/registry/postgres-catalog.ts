@@ -280,6 +280,7 @@ export class PostgresCatalog implements QueueCatalog {
     if (this.#nextLook !== undefined) return this.#nextLook
     this.#nextLook = this.#reloading.then(async () => {
       this.#nextLook = undefined
+      for (const { engine } of this.#queues.values()) engine.beginPoll()
       this.#apply(await this.#store.list())
     })
     this.#reloading = this.#nextLook.catch(() => {})

@@ -264,6 +264,10 @@ export class PostgresEngine implements QueueEngine {
 
   // --- poll results ---
 
+  beginPoll(): void {
+    this.#rows.counts.beginPoll()
+  }
+
   /** Applies the polled state of the queue. Resolves after the upkeep, and never rejects. */
   async polled(found: SharedQueueState): Promise<void> {
     const { counts, state } = this.#rows
@@ -316,6 +320,7 @@ export class PostgresEngine implements QueueEngine {
 
   async #refresh(): Promise<void> {
     const { counts, number, store } = this.#rows
+    counts.beginPoll()
     const [states, notes] = await Promise.all([
       store.list(number),
       store.listProgress(number, NOTES_LISTED),

@@ -26,6 +26,8 @@ type RowState = 'waiting' | 'held' | 'inFlight' | 'dead'
 export class RowCounts implements MessageCounts {
   #counts: Record<RowState, number> = { waiting: 0, held: 0, inFlight: 0, dead: 0 }
   #delayed = 0
+  /** The deliveries of this node since the latest poll began, which that poll may not have seen. */
+  #deliveredInPoll = 0
 
   get waiting(): number {
     return Math.max(0, this.#counts.waiting)
@@ -48,13 +50,21 @@ export class RowCounts implements MessageCounts {
     return Math.max(0, this.#counts.dead)
   }
 
+  beginPoll(): void {
+    this.#deliveredInPoll = 0
+  }
+
   /**
    * @param arriving The number of messages that this node is storing, and will count when they are
    *   confirmed. The poll may have seen any number of them already. Within that range the present
    *   count is kept, so that no message counts twice and makes the queue seem full.
    */
   polled(found: SharedQueueState, arriving: number): void {
-    const { dead, delayed, inFlight } = found
+    const { dead, delayed } = found
+    const inFlight = Math.max(
+      found.inFlight,
+      Math.min(this.#counts.inFlight, this.#deliveredInPoll),
+    )
     const confirmed = (state: 'waiting' | 'held') =>
       Math.min(found[state], Math.max(found[state] - arriving, this.#counts[state]))
     this.#counts = { waiting: confirmed('waiting'), held: confirmed('held'), inFlight, dead }
@@ -68,6 +78,7 @@ export class RowCounts implements MessageCounts {
   move(from: RowState, to: RowState, count = 1): void {
     this.#counts[from] -= count
     this.#counts[to] += count
+    if (to === 'inFlight') this.#deliveredInPoll += count
   }
 }
 
