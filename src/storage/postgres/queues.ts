@@ -162,7 +162,8 @@ export class PostgresQueueTables {
   }
 
   /**
-   * Records that the message of a tick was sent, unless another node has already done so.
+   * Records that the message of a tick was sent. Resolves with false if another node has already
+   * done so.
    * @param nextMs The time of the next tick, or undefined if this was the last one.
    */
   async advance(
@@ -170,9 +171,11 @@ export class PostgresQueueTables {
     name: string,
     dueMs: number,
     nextMs: number | undefined,
-  ): Promise<void> {
-    if (nextMs === undefined) await queues.finishSchedule(this.#query, { queue, name, dueMs })
-    else await queues.advanceSchedule(this.#query, { queue, name, dueMs, nextMs })
+  ): Promise<boolean> {
+    const rows = await (nextMs === undefined
+      ? queues.finishSchedule(this.#query, { queue, name, dueMs })
+      : queues.advanceSchedule(this.#query, { queue, name, dueMs, nextMs }))
+    return rows.length > 0
   }
 
   /**

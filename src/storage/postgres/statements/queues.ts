@@ -115,13 +115,15 @@ export const findTick = statement<Tick>(`
   SELECT name FROM mpreg.schedule
   WHERE queue = @queue AND name = @name AND due = @dueMs AND NOT mpreg.is_paused_copy(@queue)`)
 
-export const advanceSchedule = statement<Tick & { nextMs: number }>(`
+export const advanceSchedule = statement<Tick & { nextMs: number }, { name: string }>(`
   UPDATE mpreg.schedule SET due = @nextMs
-  WHERE queue = @queue AND name = @name AND due = @dueMs`)
+  WHERE queue = @queue AND name = @name AND due = @dueMs
+  RETURNING name`)
 
-export const finishSchedule = statement<Tick>(`
+export const finishSchedule = statement<Tick, { name: string }>(`
   DELETE FROM mpreg.schedule
-  WHERE queue = @queue AND name = @name AND due = @dueMs`)
+  WHERE queue = @queue AND name = @name AND due = @dueMs
+  RETURNING name`)
 
 export const countDeliveries = statement<{
   node: string

@@ -86,11 +86,14 @@ export class LocalCatalog implements QueueCatalog {
     const messages = stored.reduce((sum, queue) => sum + queue.messages, 0)
     this.#storeClock = createStoreClock(this.#deps.env, storage, messages === 0)
     for (const queue of stored) this.#restoreQueue(queue, definitions)
-    for (const { name } of stored)
+    for (const { name } of stored) {
+      const found = definitions.schedulesOf(name)
       this.#schedules.restore(
         name,
-        definitions.schedulesOf(name).map((one) => this.#salted(one)),
+        found.map((one) => this.#salted(one)),
       )
+      if (found.some(({ salt }) => salt === undefined)) this.#schedules.save(name)
+    }
     if (stored.length > 0)
       this.#log.info(`queues restored queues=${stored.length} messages=${messages}`)
   }
@@ -214,7 +217,9 @@ export class LocalCatalog implements QueueCatalog {
       if (movesOnFirst(schedule)) this.#schedules.moveOn(name, schedule, nextMs)
       return this.open.send(name, { topic, payload: new RawJson(payload), guarantee, options, id })
     }
-    if (coordination === undefined) return enqueue()
+    // A paused queue declines such a message, and must leave the tick to the other members.
+    const isDeclined = movesOnFirst(schedule) && this.get(name)?.isPaused === true
+    if (coordination === undefined || isDeclined) return enqueue()
     const { env } = this.#deps
     const isClosed = () => this.open.isClosed
     const notesAhead = this.#notesAhead

@@ -6,13 +6,14 @@ import { sendResult } from '../front/send-result.ts'
 import { SharedSchedules } from './postgres-schedules.ts'
 
 it.each([
-  ['at_least_once', ['send', 'advance']],
-  ['fire_and_forget', ['advance', 'send']],
-])('a crash cannot repeat a tick of a shared schedule with %s', async (guarantee, order) => {
+  ['at_least_once', true, ['send', 'advance']],
+  ['fire_and_forget', true, ['advance', 'send']],
+  ['fire_and_forget', false, ['advance']],
+])('no tick with %s is repeated, if this node is first: %s', async (guarantee, isFirst, order) => {
   const env = createVirtualEnv({ seed: 1 })
   const events: string[] = []
   const enqueue = () => events.push('send') && sendResult(env.clock, 'id', null)
-  const store = { isDue: async () => true, advance: async () => events.push('advance') }
+  const store = { isDue: async () => true, advance: async () => events.push('advance') && isFirst }
   const schedules = new SharedSchedules({
     env,
     queues: new Map([['q', { number: 1, enqueue } as unknown as SharedQueue]]),

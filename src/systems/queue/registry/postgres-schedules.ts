@@ -128,7 +128,7 @@ export class SharedSchedules {
     if (queue === undefined) return sendResult(clock, id, queueRefusal('queue_not_found', name))
     if (!(await store.isDue(queue.number, schedule.name, dueMs))) return sendResult(clock, id, null)
     const advance = () => store.advance(queue.number, schedule.name, dueMs, nextMs)
-    if (movesOnFirst(schedule)) await advance()
+    if (movesOnFirst(schedule) && !(await advance())) return sendResult(clock, id, null)
     const result = await queue.enqueue({
       topic,
       payload: new RawJson(payload),

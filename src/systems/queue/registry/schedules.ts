@@ -297,7 +297,7 @@ export class Schedules {
       )
       onSetBack?.(queue, schedule, dueMs)
     }
-    if (isChanged) this.#store(queue, schedules)
+    if (isChanged) this.save(queue)
   }
 
   #send(queue: string, schedule: StoredSchedule): void {
@@ -344,7 +344,7 @@ export class Schedules {
       return void this.#busy.set(key, timers.after(RETRY_MS, retry))
     }
     this.#advance(schedules, schedule, nextMs)
-    this.#store(queue, schedules)
+    this.save(queue)
   }
 
   #advance(
@@ -369,9 +369,11 @@ export class Schedules {
     const dueAt = new Date(tick.dueMs).toISOString()
     const line = `message not enqueued queue=${queue} schedule=${tick.name} due_at=${dueAt}`
     const reason = `reason=${result.error_message}`
-    const next = endsTick(result)
-      ? afterSkip(nextMs, this.#nowMs())
-      : 'it stays due, and is sent as soon as that is possible'
+    const isGone = !isAtTick(this.#queues.get(queue)?.get(tick.name), tick) && movesOnFirst(tick)
+    const next =
+      endsTick(result) || isGone
+        ? afterSkip(nextMs, this.#nowMs())
+        : 'it stays due, and is sent as soon as that is possible'
     // A limit for each key is how an application keeps the runs of a schedule from piling up.
     const isExpected = result.error_code === 'key_full' || !this.#queues.has(queue)
     this.#log[isExpected ? 'info' : 'warn'](`${line}: ${next}; ${reason}`)
@@ -402,9 +404,9 @@ export class Schedules {
   }
 
   /** Stores the schedules. If that fails, they are stored with the next change. */
-  #store(queue: string, schedules: ReadonlyMap<string, StoredSchedule>): void {
+  save(queue: string): void {
     try {
-      this.#deps.store(queue, [...schedules.values()])
+      this.#deps.store(queue, this.stored(queue))
     } catch (error) {
       this.#log.warn(`schedules not stored queue=${queue} reason=${errorLine(error)}`)
     }
