@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import {
   NonRetryableError,
+  RpcError,
   type StepLimit,
   type StepOptions,
   type WorkflowRun,
@@ -52,21 +53,31 @@ describe.each([undefined, MODEL])('Retry-After in a step with the limit %j', (li
     expect([end, ...gapsMs.map((ms) => ms >= 1_000)]).toEqual(['answered', true, true, true])
   })
 
-  it.each(['ask', 'relay'])('reaches the step from a call of %s on another node', async (fun) => {
-    const { fabric, node, start } = await setUp({}, 2)
-    const begunMs: number[] = []
-    const other = fabric.node(1)
-    other.register('ask', () => {
-      if (begunMs.push(fabric.nowMs) < 4) throw new Error('wrapped', { cause: refusal(12) })
-      return 'answered'
-    })
-    other.register('relay', () => other.call('ask'))
-    await fabric.advance(5_000)
-    node.workflow('a', (run) => run.callWith({ limit, retries: 1 }, 'ask', fun), { onError() {} })
-    expect(await fabric.settle((await start('a')).result(), 100_000)).toBe('answered')
-    const gapsMs = begunMs.slice(1).map((ms, at) => ms - (begunMs[at] as number))
-    expect(gapsMs.map((ms) => ms >= 12_000 && ms < 15_500)).toEqual([true, true, true])
-  })
+  it.each(['ask', 'relay', 'own code'])(
+    'reaches the step from a call of %s on another node',
+    async (fun) => {
+      const { fabric, node, start } = await setUp({}, 2)
+      const begunMs: number[] = []
+      const other = fabric.node(1)
+      other.register('ask', () => {
+        if (begunMs.push(fabric.nowMs) < 4) throw new Error('wrapped', { cause: refusal(12) })
+        return 'answered'
+      })
+      other.register('relay', () => other.call('ask'))
+      other.register('own code', () =>
+        other.call('ask').catch((cause: unknown) => {
+          throw Object.assign(new RpcError({ code: 4029, message: 'limited', details: null }), {
+            cause,
+          })
+        }),
+      )
+      await fabric.advance(5_000)
+      node.workflow('a', (run) => run.callWith({ limit, retries: 1 }, 'ask', fun), { onError() {} })
+      expect(await fabric.settle((await start('a')).result(), 100_000)).toBe('answered')
+      const gapsMs = begunMs.slice(1).map((ms, at) => ms - (begunMs[at] as number))
+      expect(gapsMs.map((ms) => ms >= 12_000 && ms < 15_500)).toEqual([true, true, true])
+    },
+  )
 
   it('uses retries after an hour of such waits, or after 100 of them', async () => {
     const options = { limit, retries: 1, retryDelayMs: 0 }

@@ -56,8 +56,9 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
  * @param nowMs Unix milliseconds.
  */
 export function withCause(object: RpcErrorObject, error: unknown, nowMs: number): RpcErrorObject {
-  if (object.code !== RPC_CODES.executionFailed) return object
   const pause = carriedPause(error, nowMs)
+  if (object.code !== RPC_CODES.executionFailed)
+    return pause.providerPauseMs === undefined ? object : { ...object, cause: pause }
   const stored: Record<string, unknown> = { ...plainError(storedError(error)), ...pause }
   const { message: _, name: __, ...facts } = stored
   // The node's own refusals keep the form that all implementations share.

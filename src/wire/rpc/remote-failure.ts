@@ -51,7 +51,7 @@ export function remoteFailure(value: unknown): RpcErrorObject | undefined {
     code !== RPC_CODES.commandNotFound &&
     typeof message === 'string'
   ) {
-    return { code: code as number, message, details }
+    return { code: code as number, message, details, cause }
   }
   return { code: RPC_CODES.executionFailed, message: 'RPC execution failed', details: value, cause }
 }
