@@ -54,6 +54,15 @@ export function jobRetryPromises(nodes: () => readonly [Node, Node]): void {
       expect((begunMs[1] as number) - (begunMs[0] as number)).toBeGreaterThanOrEqual(295)
     })
 
+    it('a job keeps the attempts that it has waited for if the options change', async () => {
+      const begunMs = consume([refusal(1), refusal(1), refusal(1_000), new Error('no')])
+      const job = await client.submit(queue, 1)
+      await expect.poll(() => begunMs.length, { timeout: 20_000 }).toBeGreaterThan(2)
+      await client.declareQueue(queue, { deadLetterMaxReceives: 2 })
+      await job.result()
+      expect(begunMs).toHaveLength(5)
+    })
+
     it('a job that must not run twice fails with the message of its refusal', async () => {
       const backoff = (_: number, __: unknown, { payload }: QueuedMessage) =>
         payload === 'declined' ? false : undefined

@@ -166,6 +166,18 @@ describe('the packed package', () => {
 
   describeCheckoutTools(() => project.folder)
 
+  it('leaves the code for servers out of the copy for browsers, and of no other', () => {
+    const dist = path.join(project.folder, 'node_modules', 'mpreg', 'dist')
+    const advice = ['Use run.race to abort the losers', 'A worker on Node.js explains']
+    const found = (pattern: string) => {
+      const files = globSync(pattern, { cwd: dist })
+      const code = files.map((file) => readFileSync(path.join(dist, file), 'utf8')).join()
+      return advice.map((text) => code.includes(text))
+    }
+    expect(found('{client,parts}/*.js')).toEqual([false, true])
+    expect(found('parts/*.cjs')[0]).toBe(true)
+  })
+
   it('includes the help text of each setting for editors', () => {
     const types = readFileSync(
       path.join(project.folder, 'node_modules/mpreg/dist/settings/schema.d.ts'),

@@ -61,11 +61,16 @@ describe('the retry of a parent', () => {
   })
 
   it.each([
-    ['queue_job_cancel', 'suspended'],
-    ['queue_job_retry', 'cancelled'],
-  ])('is not undone by a late %s, also at another node', async (late, state) => {
-    const { fabric, node, start } = await setUp({}, 2)
-    const client = await fabric.client(0)
+    ['queue_job_cancel', 0, 'suspended'],
+    ['queue_job_cancel', 1, 'suspended'],
+    ['queue_job_retry', 0, 'cancelled'],
+    ['queue_job_retry', 1, 'cancelled'],
+  ])('is not undone by a late %s of a parent on node %i', async (late, home, state) => {
+    const { fabric, node, start } = await setUp({ enableDefaultQueue: true }, 2)
+    const client = await fabric.client(home)
+    await fabric.settle(node.declareQueue('workflow.order'))
+    await fabric.settle(client.queues.create('workflow.parent'))
+    await fabric.advance(5_000)
     const spy = vi.spyOn(client, 'callWith')
     await fabric.settle(node.workflow('order', (run) => run.waitFor('never')).ready)
     const parent = (run: WorkflowRun) =>

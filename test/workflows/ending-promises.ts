@@ -268,6 +268,27 @@ export function endingPromises(): void {
     expect(events).toEqual(['begin', 'cleaned', 'hook', 'begin'])
   })
 
+  it('do not pass from a cancelled run to the next, even if its cleanup fails', async () => {
+    const seen: unknown[] = []
+    const { name } = await define(
+      async (run) => {
+        const event = await run.waitFor('event')
+        await run.step('see', () => seen.push(event))
+        if (event === 'stay') await run.waitFor('never').finally(() => fail('no cleanup'))
+      },
+      { cancellation: 'unwind' },
+    )
+    const send = (value: string) =>
+      sender.workflows.startOrSignal(name, null, { id: 'ada', signal: 'event', value })
+    const run = await send('stay')
+    await suspended(run)
+    await send('unwanted')
+    await run.cancel()
+    await expect(run.result()).rejects.toThrow('no cleanup')
+    await (await send('next')).result()
+    expect(seen).toEqual(['stay', 'next'])
+  })
+
   it('cancel each run that startOrSignal has begun under one id', async () => {
     const { name } = await define((run) => run.waitFor('event').then(() => run.waitFor('never')), {
       cancellation: 'unwind',

@@ -525,6 +525,20 @@ describe('a change that concerns the work of a step', () => {
     expect(effects).toEqual(['call-1', 'audit', 'call-2'])
   })
 
+  it('holds up no new worker once the step that has asked for it has ended', async () => {
+    const { begin, deploy, logged } = await deployment()
+    const version: Version = async (run, effect) => {
+      await run.step('outer', () => run.patched('v2') && effect('inner'))
+      await run.waitFor('go')
+      await effect('last')
+    }
+    const { go, state } = await begin(version)
+    await deploy(version)
+    await go()
+    expect(await state()).toBe('completed')
+    expect(logged('v2')).toEqual([expect.stringContaining('Call it before the step too')])
+  })
+
   describe.each([
     ['is cancelled before its outer step is tried again', 1_000, 'refund'],
     ['is cancelled after its outer step', 10_000, 'refund'],

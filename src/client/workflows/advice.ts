@@ -26,7 +26,7 @@ const TEXTS = {
   'code does not fit': ({ change, reason, run }) =>
     `this worker hands run ${run} back, because the run depends on the change '${change}' and ${reason}. The run waits for a worker whose code has that step. After a rollback, that is the code that calls run.patched('${change}')`,
   'code may not fit': ({ change, reason, run }) =>
-    `run ${run} depends on the change '${change}', and goes on here although ${reason}. If this code is on the other side of that change, it may repeat an effect`,
+    `run ${run} depends on the change '${change}', and goes on here although ${reason}. If this code is on the other side of that change, it may repeat an effect, or run the steps and the cleanup of the wrong path`,
   'inner step is too late': ({ run, step }) =>
     `run ${run} has asked for a step inside step '${step}' after that was aborted, so the inner step does not run. If it is a cleanup, begin it outside of '${step}'`,
   'late branch': ({ run }) =>
@@ -40,6 +40,8 @@ const TEXTS = {
     'its queue is on a node of an earlier release, which cancels runs without their cleanup and without onCancelled. Upgrade that node, and then restart a worker',
   'open runs are not limited': () =>
     'maxInFlightPerKey counts only the runs that are on a worker, so any number of runs of one key can be open while they sleep or wait. Set maxOpenPerKey to limit the open runs, or set it to null if that is intended',
+  'patched inside a step': ({ change, step }) =>
+    `run.patched('${change}') is first called inside step '${step}'. A replay does not enter a step that has ended, so a run that has passed that step on the old code would get true from a later call. Call it before the step too`,
   'replaced step': ({ run, step, stored }) =>
     `run ${run} has executed step '${step}' in place of the stored step '${stored}', which may have repeated an effect. Put such a change behind run.patched`,
   'returned a generator': ({ step }) =>

@@ -1,5 +1,6 @@
 /** Stores what the history must say about the end of a run. */
 import { backOff } from '../../base/index.ts'
+import { JOB_PLACE_MAX } from '../../wire/browser.ts'
 import type { Execution, Verdict } from './execution.ts'
 import type { RunEnd } from './execution-state.ts'
 import { NextGeneration } from './run.ts'
@@ -42,6 +43,8 @@ async function close(execution: Execution, end: RunEnd): Promise<Verdict> {
       if (tries > PENDING_TRIES) return replayAt(store, store.now() + PENDING_PAUSE_SECONDS)
       await backOff(deps.env, tries++)
     }
+    // Busy senders must not hold up a run that does not drain. It closes first, and then looks.
+    else if (!lastWaits.isDraining) await store.close(JOB_PLACE_MAX)
     await store.readTime()
     await store.flush()
   }

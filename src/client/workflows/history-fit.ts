@@ -110,6 +110,8 @@ export class HistoryFit implements Changes {
   patched(change: string, seen: number, asking: Omit<Asking, 'mayHavePassed'>): boolean {
     const { knownChanges } = this.#deps
     if (knownChanges.size < KNOWN_CHANGES_MAX) knownChanges.add(change)
+    if (asking.inside !== undefined && !IS_BROWSER_BUILD && !this.answers.has(change))
+      this.#deps.adviseOnce('patched inside a step', { change, step: asking.inside })
     this.#patchedAfter = seen
     return this.answers.answer(change, { ...asking, mayHavePassed: this.#mayHavePassed(seen) })
   }

@@ -81,7 +81,10 @@ export class InnerFit {
    * like this one has begun a later step, because the side has then been chosen.
    */
   hiddenStep(): Misfit | undefined {
-    const hidden = this.#otherSteps().findLast((step) => !this.#isTriedAgain(step))
+    // A change that was asked for only inside a step says nothing about the code after that step.
+    const hidden = this.#otherSteps().findLast(
+      (step) => this.#history.changes.has(step.change) && !this.#isTriedAgain(step),
+    )
     if (hidden === undefined) return undefined
     const { change, place, record } = hidden
     const isChosen = this.#history

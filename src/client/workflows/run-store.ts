@@ -205,8 +205,8 @@ export class RunStore {
   }
 
   /** Call it when all records are stored. See `queue_job_close`. */
-  close(): Promise<Exclude<Closing, 'lost'>> {
-    return this.#requests.close(this.history.signalCount)
+  close(signalsSeen = this.history.signalCount): Promise<Exclude<Closing, 'lost'>> {
+    return this.#requests.close(signalsSeen)
   }
 
   lend(job: JobReference, offer: LendersSignal, fairKey: string | undefined): Promise<void> {

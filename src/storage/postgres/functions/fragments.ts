@@ -9,12 +9,17 @@ export function isClaimed(consumer: string, attempt: string, token: string): str
     AND (${token} IS NULL OR m.token = ${token}) AND m.deliveries_max > 0`
 }
 
+/** The deliveries that the message `m` may have under these options of its queue. */
+export function deliveriesMax(config: string, firstConfig: string): string {
+  return `coalesce(
+          (${config}::json->>'dead_letter_max_receives')::integer,
+          mpreg.message_option(m.body, 'max_retries') + 1,
+          (${firstConfig}::json->>'max_retries')::integer + 1)`
+}
+
 /** The deliveries that the message `m` may have, without those that it has got by waiting. */
 export const OWN_DELIVERIES_MAX = `(
-        SELECT coalesce(
-          (config::json->>'dead_letter_max_receives')::integer,
-          mpreg.message_option(m.body, 'max_retries') + 1,
-          (coalesce(first_config, config)::json->>'max_retries')::integer + 1)
+        SELECT ${deliveriesMax('config', 'coalesce(first_config, config)')}
         FROM mpreg.queue WHERE number = m.queue)`
 
 /** The members of a suspended job's `envelope`, which are the columns of its message `m`. */

@@ -1,4 +1,6 @@
 /** The functions that send and fetch messages, and that follow the options of their queue. */
+import { deliveriesMax } from './fragments.ts'
+
 export const MESSAGE_FUNCTIONS = `
 -- An application calls this function to add a message inside its own transaction. It runs with the
 -- rights of its owner, so the application's user needs no rights on the tables. Replacing it keeps
@@ -298,11 +300,11 @@ DECLARE
 BEGIN
   NEW.first_config := coalesce(OLD.first_config, OLD.config);
   IF before->>'dead_letter_max_receives' IS DISTINCT FROM after->>'dead_letter_max_receives' THEN
-    UPDATE mpreg.message
-    SET deliveries_max = coalesce(
-      (after->>'dead_letter_max_receives')::integer,
-      mpreg.message_option(body, 'max_retries') + 1,
-      (NEW.first_config::json->>'max_retries')::integer + 1)
+    -- A message keeps the deliveries that it has got by waiting.
+    UPDATE mpreg.message m
+    SET deliveries_max = ${deliveriesMax('NEW.config', 'NEW.first_config')} + CASE
+      WHEN postponed IS NULL THEN 0
+      ELSE greatest(0, deliveries_max - ${deliveriesMax('OLD.config', 'NEW.first_config')}) END
     WHERE queue = NEW.number AND deliveries_max > 0;
   END IF;
   IF after->>'fair_share' = 'true' OR coalesce(after->>'max_size_per_key',

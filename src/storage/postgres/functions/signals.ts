@@ -62,8 +62,8 @@ END $$;
 
 -- Stores a new run as a blocked job with nothing to wait for, together with its signal, which follows
 -- the records of the "inherited" ones. It replaces the job that ended at "ended_at", or requires that there
--- is none if that is null. It returns false if that is no longer so, or if the handler of the ended job
--- still holds its key.
+-- is none if that is null. It returns false if that is no longer so, if the handler of the ended job
+-- still holds its key, or if that job has had the signal.
 CREATE OR REPLACE FUNCTION mpreg.begin_job(
   of_queue integer, job_id text, ended_at timestamptz, job_message text, job_key text, job_trace text,
   signal_key text, signal_name text, payload text, start text, inherited text[]
@@ -77,6 +77,9 @@ BEGIN
       AND NOT EXISTS (SELECT FROM mpreg.message WHERE queue = of_queue AND name = job_id AND died IS NULL)
     FOR NO KEY UPDATE;
     IF NOT FOUND THEN
+      RETURN false;
+    END IF;
+    IF EXISTS (SELECT FROM mpreg.job_part WHERE queue = of_queue AND job = job_id AND name = signal_key) THEN
       RETURN false;
     END IF;
     DELETE FROM mpreg.message WHERE queue = of_queue AND name = job_id;

@@ -67,7 +67,7 @@ export function jobFunctions(
     statusFunction(access, jobs, deps),
     ...outputFunctions(access, jobs, deps),
     ...jobRepairFunctions(access, jobs, deps.host.env),
-    ...stepFunctions(access, jobs, deps.meters, deps.host.env.clock),
+    ...stepFunctions(access, jobs, deps.meters),
     ...signalFunctions(access, jobs, deps),
     operation('queue_job_cancel', async (input, call) => {
       await checkParentDelivery(deps.host.env, access, input)

@@ -53,7 +53,12 @@ export function checkPlaces(
   id: string,
   places: Readonly<Record<string, number>>,
 ): void {
-  if (!isMessageId(id)) throw new JobArgumentError(queue, 'job_id', 'the id of a job')
+  if (!isMessageId(id))
+    throw new JobArgumentError(
+      queue,
+      'job_id',
+      'the id of a job, which has 1 to 128 visible ASCII characters',
+    )
   for (const [argument, place] of Object.entries(places))
     if (!(Number.isInteger(place) && place >= 0 && place <= JOB_PLACE_MAX))
       throw new JobArgumentError(queue, argument, `a number from 0 to ${JOB_PLACE_MAX}`)

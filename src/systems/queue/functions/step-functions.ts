@@ -1,8 +1,6 @@
 /** The functions with which workers store the steps of jobs. */
-import { type Clock, RecentSet } from '../../../base/index.ts'
 import {
   CANCEL_SIGNAL,
-  JOB_PLACE_MAX,
   type JobHistoryPage,
   RpcError,
   type StepRecord,
@@ -25,7 +23,6 @@ export function stepFunctions(
   access: QueueAccess,
   jobs: NodeJobs,
   meters: MessageMeters | undefined,
-  clock: Clock,
 ): SystemFunction[] {
   return [
     historyFunction(access, jobs),
@@ -53,7 +50,7 @@ export function stepFunctions(
       const stored = await queue.jobs.steps.restart(claimOf(input), records, dropped)
       return stored && input.token !== null ? { stored, is_over: true } : { stored }
     }),
-    closeFunction(access, clock),
+    closeFunction(access),
     operationAtQueue(access, 'queue_job_unwound', async (queue, input) => {
       const { attempt, job_id: id, reason } = input
       checkPlaces(queue.name, id, { attempt })
@@ -77,20 +74,11 @@ export function stepFunctions(
   ]
 }
 
-/**
- * A worker that asks twice in one delivery has found nothing to do about the signals that kept it
- * from closing. Busy senders could repeat that without end, so the second miss closes the run all
- * the same. The worker still hears of the signals, and has a last look at them.
- */
-function closeFunction(access: QueueAccess, clock: Clock): SystemFunction {
-  const missed = new RecentSet(clock, { windowMs: 60_000, keysMax: 10_000 })
+function closeFunction(access: QueueAccess): SystemFunction {
   return operationAtQueue(access, 'queue_job_close', async ({ jobs, name }, input) => {
-    const { attempt, job_id: id, signals, token } = input
+    const { attempt, job_id: id, signals } = input
     checkPlaces(name, id, { attempt, signals })
-    const outcome = await jobs.signals.close(claimOf(input), signals)
-    if (outcome === 'signalled' && token !== null && !missed.add(`${name} ${id} ${token}`))
-      await jobs.signals.close(claimOf(input), JOB_PLACE_MAX)
-    return { outcome }
+    return { outcome: await jobs.signals.close(claimOf(input), signals) }
   })
 }
 

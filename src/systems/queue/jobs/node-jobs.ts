@@ -262,7 +262,12 @@ export class NodeJobs {
     kwargs: Readonly<Record<string, unknown>>,
     run: (queue: Queue) => Promise<T>,
   ): Promise<unknown> {
-    if (!isMessageId(id)) throw new JobArgumentError(queueName, 'job_id', 'the id of a job')
+    if (!isMessageId(id))
+      throw new JobArgumentError(
+        queueName,
+        'job_id',
+        'the id of a job, which has 1 to 128 visible ASCII characters',
+      )
     const holder = await this.search.holderOf(queueName, isLocal, call, id)
     if ('queue' in holder) return run(holder.queue)
     return this.search.askNode(holder.entry, call, { job_id: id, ...kwargs })

@@ -4,7 +4,7 @@
  */
 import type { Env } from '../../../base/index.ts'
 import { ownCall, ownCaller } from '../../../rpc/index.ts'
-import { JOB_PLACE_MAX, type JobHistoryPage, MpregError } from '../../../wire/index.ts'
+import { JOB_PLACE_MAX, type JobHistoryPage, MpregError, RawJson } from '../../../wire/index.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 
@@ -34,10 +34,12 @@ export async function checkParentDelivery(
   const call = ownCall(env, ownCaller(access.clusterId), 'queue_job_read', ANSWER_MS, signal)
   const claim = { job_id: id, subscriber_id: consumer, attempt, token }
   const kwargs = () => ({ ...claim, steps: JOB_PLACE_MAX, signals: JOB_PLACE_MAX })
-  const read = async () =>
-    (await access.at(queue, false, call, kwargs, ({ jobs }) =>
+  const read = async () => {
+    const answer = await access.at(queue, false, call, kwargs, ({ jobs }) =>
       jobs.steps.history(id, JOB_PLACE_MAX, JOB_PLACE_MAX, { id, consumer, attempt, token }),
-    )) as JobHistoryPage
+    )
+    return (answer instanceof RawJson ? answer.parse() : answer) as JobHistoryPage
+  }
   if ((await read().catch(() => undefined))?.is_held === false)
     throw new ParentDeliveryEndedError(
       `job ${request.job_id} of queue ${request.queue_name} was not changed, because the request comes from a delivery of run ${id} that has ended`,

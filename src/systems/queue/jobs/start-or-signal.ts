@@ -10,6 +10,7 @@ import {
   type QueueSendOptions,
   type RawJson,
   RUN_INSTANCE_HEADER,
+  type StepRecord,
 } from '../../../wire/index.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-store.ts'
@@ -71,7 +72,10 @@ export async function startOrSignal(
   const all = jobOptions({ ...options, headers })
   const refusal = await queue.refusalOf({ topic: name, payload, options: all, id, repeatKey })
   if (refusal !== undefined)
-    return { ...answer, error_message: refusal.text, error_code: refusal.code }
+    // The key may be full because another sender has just begun this very run.
+    return isAccepted(await jobs.signals.add(id, signal, 'sender'))
+      ? answer
+      : { ...answer, error_message: refusal.text, error_code: refusal.code }
   const { dropped, signals } = await inheritanceFrom(jobs, ended)
   const job = { topic: name, payload: payload.text, options: all, repeatKey, after: [] }
   const { isNew, problem } = await jobs.signals.start(
@@ -81,17 +85,29 @@ export async function startOrSignal(
     ended && { job: ended, signals },
   )
   if (problem !== undefined) return { ...answer, error_message: problem }
-  if (isNew && dropped.length > 0)
-    env.log
-      .scope('queue')
-      .warn(
-        `run ${id} of queue ${name} had ended as ${ended?.state} ${withoutUsing(dropped)}. startOrSignal has replaced it, so these signals are dropped`,
-      )
+  if (isNew && ended !== undefined) logReplaced(env, name, ended, dropped)
   if (isNew) return { ...answer, is_new: true }
   // Most often, another sender has just begun the run.
   return isAccepted(await jobs.signals.add(id, signal, 'sender'))
     ? answer
     : { ...answer, is_ending: true }
+}
+
+function logReplaced(
+  env: Pick<Env, 'log'>,
+  queue: string,
+  { id, state }: StoredJob,
+  dropped: readonly UnusedSignal[],
+): void {
+  const log = env.log.scope('queue')
+  if (dropped.length > 0)
+    log.warn(
+      `run ${id} of queue ${queue} had ended as ${state} ${withoutUsing(dropped)}. startOrSignal has replaced it, so these signals are dropped`,
+    )
+  if (state === 'failed')
+    log.warn(
+      `startOrSignal has replaced the failed run ${id} of queue ${queue}, which can no longer be retried. The signals that its waits had received are not sent again, so give its steps more retries if their work must not be lost`,
+    )
 }
 
 /**
@@ -105,7 +121,8 @@ async function inheritanceFrom(
 ): Promise<{ signals: string[]; dropped: UnusedSignal[] }> {
   if (ended === undefined || ended.state === 'completed') return { signals: [], dropped: [] }
   const unused = await unusedSignalsOf(jobs, ended.id)
-  const hasFailed = ended.state === 'failed' || ended.state === 'expired'
+  const hasFailed =
+    (ended.state === 'failed' || ended.state === 'expired') && !(await wasCancelled(jobs, ended.id))
   const kept = new Set<number>()
   let characters = 0
   for (const one of unused.filter(({ isStarting }) => hasFailed && isStarting).reverse()) {
@@ -119,6 +136,13 @@ async function inheritanceFrom(
     for await (const text of numberedParts(jobs, ended.id, JOB_PARTS.signal, 0))
       if (kept.has(place++)) signals.push(text)
   return { signals, dropped: unused.filter((one) => !kept.has(one.place)) }
+}
+
+/** A cancelled run ends as failed if its cleanup throws. */
+async function wasCancelled(jobs: JobStore, id: string): Promise<boolean> {
+  for await (const list of numberedParts(jobs, id, JOB_PARTS.step, 0))
+    if ((JSON.parse(list) as StepRecord[]).some(({ note }) => note === 'cancellation')) return true
+  return false
 }
 
 /**

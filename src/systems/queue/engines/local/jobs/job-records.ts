@@ -284,7 +284,9 @@ export class JobRecords {
     )
   }
 
-  /** Adds {@link INTERRUPTED_NOTE} to a run that has used up its deliveries. It blocks the process. */
+  /**
+   * Adds {@link INTERRUPTED_NOTE} to a run that has used up its deliveries. It blocks the process.
+   */
   redriving({ message, reason }: DeadLetter): void {
     const { env, journal, name } = this.#init
     if (reason !== 'Max retries exceeded' || workflowOfQueue(name) === undefined) return

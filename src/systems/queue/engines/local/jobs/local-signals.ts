@@ -93,7 +93,8 @@ export class LocalSignals implements SignalStore {
       const known = await turns.row(id)
       if (turns.isMoving(known)) throw new JobMovingError(name, id)
       const isSame = known?.state === ended?.job.state && known?.sinceMs === ended?.job.sinceMs
-      if (!isSame || messages.get(id) !== undefined || deadLetters.isReserved(id))
+      const isRepeated = keys.some((key) => key.name === keyPart(signal))
+      if (!isSame || isRepeated || messages.get(id) !== undefined || deadLetters.isReserved(id))
         return { isNew: false }
       const problem = this.#state.blockProblem(records.blocked.size, job)
       if (problem !== undefined) return { isNew: false, problem }
