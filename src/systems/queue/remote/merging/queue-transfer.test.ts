@@ -1,13 +1,14 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { createQueues, type Queue } from '../../../../../test/support/queues.ts'
 import { createVirtualEnv } from '../../../../base/index.ts'
 import { TopicExchange } from '../../../../pubsub/index.ts'
+import { RawJson } from '../../../../wire/index.ts'
 import { QUEUES_PRESETS } from '../../front/config.ts'
 import { Claims } from './claims.ts'
 import { QueueTransfer } from './queue-transfer.ts'
 
-/** A queue with one message that moves to a node which answers as it is told. */
-async function setUp(answer: (kind: string, tries: number) => unknown) {
+/** A queue with one message, or none, that moves to a node which answers as it is told. */
+async function setUp(answer: (kind: string, tries: number) => unknown, isEmpty = false) {
   const env = createVirtualEnv({ seed: 1 })
   const exchange = new TopicExchange(env, {
     backlog: { bytesMax: 1_000, retentionSeconds: 10, messagesPerTopicMax: 10 },
@@ -17,7 +18,7 @@ async function setUp(answer: (kind: string, tries: number) => unknown) {
   const claims = new Claims(env, () => undefined)
   queues.create('jobs')
   await claims.claim('jobs')
-  queues.send('jobs', 't', 1)
+  if (!isEmpty) queues.send('jobs', 't', 1)
   const asked: string[] = []
   const move = new QueueTransfer(
     {
@@ -52,6 +53,27 @@ describe('a queue that moves to another node', () => {
     await move.done
     expect(asked).toEqual(['begin', 'begin', 'messages', 'messages', 'end'])
     expect(queues.get('jobs')).toBeUndefined()
+  })
+
+  it('loses no message that it accepts while its last jobs leave', async () => {
+    const { asked, env, move, queues } = await setUp(() => 'done', true)
+    const queue = queues.get('jobs') as Queue
+    const summary = queue.jobs.summary()
+    let isHidden: boolean | undefined
+    // This stands for a sender that has found the queue a moment earlier.
+    vi.spyOn(queue.jobs, 'summary').mockImplementationOnce(() => {
+      isHidden = queues.get('jobs') === undefined
+      void queue.enqueue({
+        topic: 't',
+        payload: new RawJson('1'),
+        guarantee: 'at_least_once',
+        options: {},
+      })
+      return summary
+    })
+    await env.advance(1_000)
+    await move.done
+    expect([isHidden, asked]).toEqual([true, ['begin', 'messages', 'end']])
   })
 
   it('delivers again after two minutes without an answer', async () => {

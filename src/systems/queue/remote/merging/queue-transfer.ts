@@ -195,14 +195,13 @@ export class QueueTransfer {
       await this.#sendKeys()
     }
     const isPossible = begun === 'done' || (this.#isUndecided && !this.#isForced)
-    const isMoved = isPossible && (await this.#sendMessages()) && (await this.#sendRemainingJobs())
+    const isMoved = isPossible && (await this.#sendContents())
     if (this.#stopping.aborted) return
     if (this.#isDeleted) {
       await this.#deps.ask(this.target, this.#about('end'))
       return
     }
     if (!isMoved || begun !== 'done') return this.#stay()
-    queues.release(name)
     this.#moves.followWith(this.#deps.follow(name))
     queues.end(this.#queue)
     await claims.drop(name)
@@ -217,6 +216,19 @@ export class QueueTransfer {
         ...this.#about('keys'),
         keys: keys.slice(at, at + KEYS_AT_ONCE),
       }))
+  }
+
+  /**
+   * Returns false if the target does not accept the contents. The queue is hidden before its last
+   * jobs leave, but a sender that has already found it may still add a message meanwhile.
+   */
+  async #sendContents(): Promise<boolean> {
+    do {
+      if (!(await this.#sendMessages())) return false
+      this.#deps.queues.release(this.#queue.name)
+      if (!(await this.#sendRemainingJobs())) return false
+    } while (!this.#moves.isEmpty)
+    return true
   }
 
   /** Sends all messages. Returns false if the target does not accept them. */
