@@ -121,6 +121,35 @@ describe('a job that its queue refuses', () => {
   })
 })
 
+describe('a worker', () => {
+  it('continues a run with many steps without a replay after each sleep', async () => {
+    const { fabric, node, start } = await setUp()
+    let calls = 0
+    node.workflow('order', async (run) => {
+      calls++
+      for (let round = 0; round < 60; round++) await run.sleep(`rest ${round}`, 1_000)
+    })
+    await fabric.settle((await start('order')).result(), 120_000)
+    expect(calls).toBe(32)
+  })
+
+  it('gives a signal to its wait while another step of the run is at work', async () => {
+    const { fabric, node, pause, start } = await setUp()
+    const events: string[] = []
+    node.workflow('order', (run) =>
+      Promise.all([
+        run.step('long', () => pause(20_000)),
+        run.waitFor('go').then(() => run.step('next', () => events.push('next'))),
+      ]),
+    )
+    const run = await start('order')
+    await fabric.advance(1_000)
+    await fabric.settle(run.signal('go', null))
+    await fabric.advance(500)
+    expect(events).toEqual(['next'])
+  })
+})
+
 describe('the limits of a run', () => {
   it('count the results of its jobs', async () => {
     const { fabric, node, start } = await setUp(STORED)

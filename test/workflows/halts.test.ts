@@ -49,9 +49,47 @@ describe('a run that halts', () => {
     })
     expect(warnings()).toContainEqual(expect.stringContaining('without the rest of its cleanup'))
   })
+
+  it('has 30 seconds for a cleanup that awaits something else, however old its worker is', async () => {
+    const { fabric, node, pause, start } = await setUp()
+    await fabric.advance(60_000)
+    const cleaned: string[] = []
+    const clean = (run: WorkflowRun) =>
+      pause(20_000).then(() => run.step('clean', () => cleaned.push('clean')))
+    node.workflow('order', (run) => run.waitFor('never').finally(() => clean(run)), {
+      cancellation: 'unwind',
+    })
+    const run = await start('order')
+    await fabric.advance(1_000)
+    await fabric.settle(run.cancel())
+    await expect(fabric.settle(run.result())).rejects.toMatchObject({ code: 'job_cancelled' })
+    expect(cleaned).toEqual(['clean'])
+  })
 })
 
 describe('a step inside a step', () => {
+  it('may act for the next attempt of its outer step while the worker stops', async () => {
+    const { fabric, node, start } = await setUp()
+    const attempts: string[] = []
+    const inner = ({ attempt }: Step) =>
+      attempts.push(`inner ${attempt}`) && attempt === 1 && Promise.reject(new Error('once'))
+    const worker = node.workflow('order', (run) =>
+      run.step(
+        'outer',
+        ({ attempt }) => {
+          attempts.push(`outer ${attempt}`)
+          const outcome = run.step('inner', inner, { retryDelayMs: 3_000 })
+          return attempt === 1 ? Promise.reject(new Error('once')) : outcome
+        },
+        { retryDelayMs: 0 },
+      ),
+    )
+    await start('order')
+    await fabric.advance(1_000)
+    await fabric.settle(worker.stop(), 10_000)
+    expect(attempts.toSorted()).toEqual(['inner 1', 'inner 2', 'outer 1', 'outer 2'])
+  })
+
   const inners: Record<string, (run: WorkflowRun, effect: () => number) => Promise<unknown>> = {
     step: (run, effect) => run.step('inner', effect),
     'step two levels down': (run, effect) => run.step('middle', () => run.step('inner', effect)),

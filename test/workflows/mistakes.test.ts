@@ -10,6 +10,7 @@ const contract = defineContract({
   workflows: {
     order: { input: z.object({ no: z.number() }), signals: { paid: z.boolean() } },
     open: { input: z.null() },
+    slow: { input: z.null(), signals: { no: z.number().refine(async (no) => no > 0) } },
   },
 })
 
@@ -60,6 +61,15 @@ describe('a schedule', () => {
       "no worker has declared workflow 'oder'; did you mean 'order'?",
     )
   })
+})
+
+it('startOrSignal waits for an asynchronous schema', async () => {
+  const { client } = await startClient()
+  await client.workflow('slow', (run) => run.waitFor('no')).ready
+  const send = (value: number) =>
+    client.workflows.startOrSignal('slow', null, { id: 'a', signal: 'no', value })
+  await expect(send(-1)).rejects.toMatchObject({ code: 'schema_mismatch' })
+  expect(await (await send(7)).result()).toBe(7)
 })
 
 describe('a signal that the contract does not declare', () => {

@@ -47,6 +47,19 @@ describe.each([undefined, MODEL])('Retry-After in a step with the limit %j', (li
     ])
   })
 
+  it('is waited for if it is a date', async () => {
+    const { fabric, node, start } = await setUp()
+    const begunMs: number[] = []
+    const ask = () => {
+      const date = new Date(1000 * (fabric.env(0).clock.wall() + 21)).toUTCString()
+      if (begunMs.push(fabric.nowMs) === 1)
+        throw Object.assign(refusal(0), { headers: { 'retry-after': date } })
+    }
+    node.workflow('a', (run) => run.step('ask', ask, { limit }))
+    await fabric.settle((await start('a')).result(), 28_000)
+    expect((begunMs[1] as number) - (begunMs[0] as number)).toBeGreaterThanOrEqual(20_000)
+  })
+
   it('uses no retry if it asks for no wait, and still waits for a second', async () => {
     const options = { limit, retries: 1, retryDelayMs: 0 }
     const { end, gapsMs } = await attemptsOf(Array(3).fill(refusal(0)), options)
