@@ -7,8 +7,21 @@ import { QUEUES_PRESETS } from '../../front/config.ts'
 import { Claims } from './claims.ts'
 import { QueueTransfer } from './queue-transfer.ts'
 
+const YEARLY = {
+  name: 'yearly',
+  cron: '0 0 1 6 *',
+  time_zone: 'UTC',
+  topic: 't',
+  payload: 'null',
+  delivery_guarantee: 'at_least_once',
+  options: {},
+} as const
+
 /** A queue with one message, or none, that moves to a node which answers as it is told. */
-async function setUp(answer: (kind: string, tries: number) => unknown, isEmpty = false) {
+async function setUp(
+  answer: (kind: string, tries: number) => unknown,
+  { isEmpty = false, isResumed = false } = {},
+) {
   const env = createVirtualEnv({ seed: 1 })
   const exchange = new TopicExchange(env, {
     backlog: { bytesMax: 1_000, retentionSeconds: 10, messagesPerTopicMax: 10 },
@@ -19,6 +32,7 @@ async function setUp(answer: (kind: string, tries: number) => unknown, isEmpty =
   queues.create('jobs')
   await claims.claim('jobs')
   if (!isEmpty) queues.send('jobs', 't', 1)
+  queues.local.schedule('jobs', YEARLY)
   const asked: string[] = []
   const move = new QueueTransfer(
     {
@@ -37,7 +51,7 @@ async function setUp(answer: (kind: string, tries: number) => unknown, isEmpty =
     queues.get('jobs') as Queue,
     'a',
     true,
-    false,
+    isResumed,
     new AbortController().signal,
   )
   return { asked, env, move, queues }
@@ -56,7 +70,7 @@ describe('a queue that moves to another node', () => {
   })
 
   it('loses no message that it accepts while its last jobs leave', async () => {
-    const { asked, env, move, queues } = await setUp(() => 'done', true)
+    const { asked, env, move, queues } = await setUp(() => 'done', { isEmpty: true })
     const queue = queues.get('jobs') as Queue
     const summary = queue.jobs.summary()
     let isHidden: boolean | undefined
@@ -75,6 +89,16 @@ describe('a queue that moves to another node', () => {
     await move.done
     expect([isHidden, asked]).toEqual([true, ['begin', 'messages', 'end']])
   })
+
+  it.each([true, false])(
+    'keeps its schedules if a resumed move is refused (empty: %s)',
+    async (isEmpty) => {
+      const { env, move, queues } = await setUp(() => 'no_queue', { isEmpty, isResumed: true })
+      await env.advance(1_000)
+      await move.done
+      expect(queues.local.schedulesOf('jobs')).toMatchObject([{ name: 'yearly' }])
+    },
+  )
 
   it('delivers again after two minutes without an answer', async () => {
     const { env, move, queues } = await setUp(() => undefined)

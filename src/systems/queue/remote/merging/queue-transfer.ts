@@ -100,7 +100,8 @@ export class QueueTransfer {
   readonly #moves: MessageTransfer
   readonly #source: string
   readonly #isLasting: boolean
-  #sources: QueueSources = { routes: [], schedules: [] }
+  /** The routes and schedules, once they have been taken from the queue. */
+  #sources: QueueSources | undefined
   /** Whether messages have been sent whose arrival is not confirmed. */
   #isUndecided: boolean
   /** If true, the transfer does not wait for an unreachable target. */
@@ -225,15 +226,22 @@ export class QueueTransfer {
   async #sendContents(): Promise<boolean> {
     do {
       if (!(await this.#sendMessages())) return false
-      this.#deps.queues.release(this.#queue.name)
+      this.#hide()
       if (!(await this.#sendRemainingJobs())) return false
     } while (!this.#moves.isEmpty)
     return true
   }
 
+  /** A hidden queue has no routes and schedules, and needs them back if it stays after all. */
+  #hide(): void {
+    const { queues } = this.#deps
+    this.#sources ??= queues.takeSources(this.#queue.name)
+    queues.release(this.#queue.name)
+  }
+
   /** Sends all messages. Returns false if the target does not accept them. */
   async #sendMessages(): Promise<boolean> {
-    const { bytesMax, queues } = this.#deps
+    const { bytesMax } = this.#deps
     while (!this.#stopping.aborted && !this.#isDeleted) {
       await this.#followRunningJobs()
       const batch = await this.#moves.next(MESSAGES_AT_ONCE, bytesMax)
@@ -247,7 +255,7 @@ export class QueueTransfer {
       }
       // Hide the queue before the last batch, so that local senders use the target queue. Otherwise
       // this one might never become empty.
-      if (this.#moves.isEmptyBut(batch.length)) queues.release(this.#queue.name)
+      if (this.#moves.isEmptyBut(batch.length)) this.#hide()
       if (this.#mayTakeJobs && !(await this.#sendJobs(this.#moves.queuedJobs(bytesMax, batch))))
         return false
       const request = { ...this.#about('messages'), messages: batch.map(withoutPayload) }
@@ -362,7 +370,7 @@ export class QueueTransfer {
     const { name } = this.#queue
     await claims.setTarget(name, undefined)
     queues.takeBack(this.#queue)
-    queues.addSources(name, this.#sources)
+    if (this.#sources !== undefined) queues.addSources(name, this.#sources)
     this.#moves.cancel()
     announce(this.#queue)
     this.#log.info(`queue stays name=${name}`)
