@@ -280,8 +280,8 @@ export class PostgresCatalog implements QueueCatalog {
     if (this.#nextLook !== undefined) return this.#nextLook
     this.#nextLook = this.#reloading.then(async () => {
       this.#nextLook = undefined
-      for (const { engine } of this.#queues.values()) engine.beginPoll()
-      this.#apply(await this.#store.list())
+      const before = new Map([...this.#queues.values()].map((one) => [one, one.engine.delivered]))
+      this.#apply(await this.#store.list(), before)
     })
     this.#reloading = this.#nextLook.catch(() => {})
     return this.#nextLook
@@ -293,7 +293,10 @@ export class PostgresCatalog implements QueueCatalog {
       : this.#sought.waitFor(name, this.#reload())
   }
 
-  #apply(found: readonly SharedQueueState[]): void {
+  #apply(
+    found: readonly SharedQueueState[],
+    deliveredBefore?: ReadonlyMap<SharedQueue, number>,
+  ): void {
     if (this.open.isClosed) return
     // After a restore of the database, a number may mean another queue.
     const ids = new Set(found.map(({ id }) => id))
@@ -304,7 +307,7 @@ export class PostgresCatalog implements QueueCatalog {
       if (this.#appliedConfigs.get(name) !== state.config)
         this.open.reconfigure(queue, this.#configOf(state))
       this.#appliedConfigs.set(name, state.config)
-      void queue.engine.polled(state)
+      void queue.engine.polled(state, deliveredBefore?.get(queue))
       if (this.#appliedRoutes.get(name) !== routes + shares) this.#applyRoutes(state)
       this.#schedules.polled(state)
     }

@@ -264,16 +264,17 @@ export class PostgresEngine implements QueueEngine {
 
   // --- poll results ---
 
-  beginPoll(): void {
-    this.#rows.counts.beginPoll()
+  /** Read it when a poll begins, and pass it to {@link polled}. */
+  get delivered(): number {
+    return this.#rows.counts.delivered
   }
 
   /** Applies the polled state of the queue. Resolves after the upkeep, and never rejects. */
-  async polled(found: SharedQueueState): Promise<void> {
+  async polled(found: SharedQueueState, deliveredBefore = this.delivered): Promise<void> {
     const { counts, state } = this.#rows
     const ready = found.waiting - found.delayed
     this.#pollFailure = undefined
-    counts.polled(found, state.arrivals.size)
+    counts.polled(found, state.arrivals.size, deliveredBefore)
     this.intake.polled()
     this.#rows.slots.polled(found)
     if (found.firstConfig !== this.#firstConfig && found.firstConfig !== null)
@@ -320,13 +321,13 @@ export class PostgresEngine implements QueueEngine {
 
   async #refresh(): Promise<void> {
     const { counts, number, store } = this.#rows
-    counts.beginPoll()
+    const { delivered } = counts
     const [states, notes] = await Promise.all([
       store.list(number),
       store.listProgress(number, NOTES_LISTED),
       this.jobs.refresh(),
     ])
-    for (const found of states) await this.polled(found)
+    for (const found of states) await this.polled(found, delivered)
     await this.#fairShare?.look(counts.waiting - counts.delayed)
     this.#progress = notes.map(({ attempt, consumer, id, progress, reportedAt }) => ({
       message_id: id,

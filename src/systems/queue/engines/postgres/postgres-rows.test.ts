@@ -4,14 +4,14 @@ import { RowCounts } from './postgres-rows.ts'
 
 const EMPTY = { waiting: 0, held: 0, delayed: 0, inFlight: 0, dead: 0 } as SharedQueueState
 
-it('keeps a delivery in flight that a poll has missed, until the next poll', () => {
+it.each([0, 2])('keeps a delivery that a poll has missed, beside %i older ones', (older) => {
   const counts = new RowCounts()
-  counts.beginPoll()
+  counts.move('waiting', 'inFlight', older)
+  const { delivered } = counts
   counts.move('waiting', 'inFlight', 2)
   counts.add('inFlight', -1)
-  counts.polled(EMPTY, 0)
-  expect(counts.inFlight).toBe(1)
-  counts.beginPoll()
-  counts.polled(EMPTY, 0)
+  counts.polled({ ...EMPTY, inFlight: older }, 0, delivered)
+  expect(counts.inFlight).toBe(older + 1)
+  counts.polled(EMPTY, 0, counts.delivered)
   expect(counts.inFlight).toBe(0)
 })

@@ -26,8 +26,7 @@ type RowState = 'waiting' | 'held' | 'inFlight' | 'dead'
 export class RowCounts implements MessageCounts {
   #counts: Record<RowState, number> = { waiting: 0, held: 0, inFlight: 0, dead: 0 }
   #delayed = 0
-  /** The deliveries of this node since the latest poll began, which that poll may not have seen. */
-  #deliveredInPoll = 0
+  #delivered = 0
 
   get waiting(): number {
     return Math.max(0, this.#counts.waiting)
@@ -50,20 +49,23 @@ export class RowCounts implements MessageCounts {
     return Math.max(0, this.#counts.dead)
   }
 
-  beginPoll(): void {
-    this.#deliveredInPoll = 0
+  /** The number of deliveries that this node has ever made. */
+  get delivered(): number {
+    return this.#delivered
   }
 
   /**
    * @param arriving The number of messages that this node is storing, and will count when they are
    *   confirmed. The poll may have seen any number of them already. Within that range the present
    *   count is kept, so that no message counts twice and makes the queue seem full.
+   * @param deliveredBefore The value of {@link delivered} when the poll began. The poll may have
+   *   missed the later deliveries.
    */
-  polled(found: SharedQueueState, arriving: number): void {
+  polled(found: SharedQueueState, arriving: number, deliveredBefore: number): void {
     const { dead, delayed } = found
     const inFlight = Math.max(
       found.inFlight,
-      Math.min(this.#counts.inFlight, this.#deliveredInPoll),
+      Math.min(this.#counts.inFlight, found.inFlight + this.#delivered - deliveredBefore),
     )
     const confirmed = (state: 'waiting' | 'held') =>
       Math.min(found[state], Math.max(found[state] - arriving, this.#counts[state]))
@@ -78,7 +80,7 @@ export class RowCounts implements MessageCounts {
   move(from: RowState, to: RowState, count = 1): void {
     this.#counts[from] -= count
     this.#counts[to] += count
-    if (to === 'inFlight') this.#deliveredInPoll += count
+    if (to === 'inFlight') this.#delivered += count
   }
 }
 
