@@ -81,8 +81,15 @@ export function endingPromises(): void {
     },
   )
 
-  it('do not keep a run from completing that has no use for them', async () => {
-    const { name, start } = await define((run) => run.waitFor('go'))
+  it.each([
+    ['does not drain', 2],
+    ['drains another name', 5],
+  ])('do not keep a run from completing that %s', async (_, accepted) => {
+    const { name, start } = await define(async (run) => {
+      const value = await run.waitFor('go')
+      if (accepted > 2) await run.waitFor('event', { timeoutMs: 0 })
+      return value
+    })
     const run = await start(null)
     const answers: boolean[] = []
     const ask = worker.callWith.bind(worker)
@@ -93,7 +100,7 @@ export function endingPromises(): void {
       return ask(...call)
     })
     await run.signal('go', 'done')
-    expect([await run.result(), answers]).toEqual(['done', [true, true, false]])
+    expect([await run.result(), answers]).toEqual(['done', [...Array(accepted).fill(true), false]])
   })
 
   it('are marked in the details of a run that has not used them', async () => {

@@ -43,8 +43,9 @@ async function close(execution: Execution, end: RunEnd): Promise<Verdict> {
       if (tries > PENDING_TRIES) return replayAt(store, store.now() + PENDING_PAUSE_SECONDS)
       await backOff(deps.env, tries++)
     }
-    // Busy senders must not hold up a run that does not drain. It closes first, and then looks.
-    else if (!lastWaits.isDraining) await store.close(JOB_PLACE_MAX)
+    // Busy senders must not hold up a run that has no use for their signals. It closes first, and
+    // then looks. A run that drains does that only after several useless looks.
+    else if (!lastWaits.isDraining || tries++ > PENDING_TRIES) await store.close(JOB_PLACE_MAX)
     await store.readTime()
     await store.flush()
   }

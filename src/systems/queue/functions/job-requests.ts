@@ -6,8 +6,8 @@ import {
   type QueueInput,
   queueRefusal,
 } from '../../../wire/index.ts'
-import { isMessageId } from '../front/config.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
+import { checkJobId } from '../front/jobs/job-id.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { NodeJobs, SubmitAnswer } from '../jobs/node-jobs.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
@@ -53,12 +53,7 @@ export function checkPlaces(
   id: string,
   places: Readonly<Record<string, number>>,
 ): void {
-  if (!isMessageId(id))
-    throw new JobArgumentError(
-      queue,
-      'job_id',
-      'the id of a job, which has 1 to 128 visible ASCII characters',
-    )
+  checkJobId(queue, id)
   for (const [argument, place] of Object.entries(places))
     if (!(Number.isInteger(place) && place >= 0 && place <= JOB_PLACE_MAX))
       throw new JobArgumentError(queue, argument, `a number from 0 to ${JOB_PLACE_MAX}`)

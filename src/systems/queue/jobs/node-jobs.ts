@@ -20,13 +20,12 @@ import {
   RETRY_LATER,
   referenceText,
 } from '../../../wire/index.ts'
-import { isMessageId } from '../front/config.ts'
 import {
-  JobArgumentError,
   JobMovingError,
   JobNotRetryableError,
   JobNotYetRetryableError,
 } from '../front/jobs/job-errors.ts'
+import { checkJobId } from '../front/jobs/job-id.ts'
 import { announcedHolds, holdPart, parentPart } from '../front/jobs/job-parts.ts'
 import { type JobHold, jobOptions } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
@@ -262,12 +261,7 @@ export class NodeJobs {
     kwargs: Readonly<Record<string, unknown>>,
     run: (queue: Queue) => Promise<T>,
   ): Promise<unknown> {
-    if (!isMessageId(id))
-      throw new JobArgumentError(
-        queueName,
-        'job_id',
-        'the id of a job, which has 1 to 128 visible ASCII characters',
-      )
+    checkJobId(queueName, id)
     const holder = await this.search.holderOf(queueName, isLocal, call, id)
     if ('queue' in holder) return run(holder.queue)
     return this.search.askNode(holder.entry, call, { job_id: id, ...kwargs })

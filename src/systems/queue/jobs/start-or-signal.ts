@@ -37,6 +37,13 @@ export interface StartOrSignalAnswer {
   readonly is_ending?: true
 }
 
+interface Inheritance {
+  readonly signals: string[]
+  readonly dropped: readonly UnusedSignal[]
+  /** Whether the run has failed or expired without having been cancelled. */
+  readonly hasFailed: boolean
+}
+
 /** A hook that is going to take a failure does so within this time, if a worker is running. */
 const HOOK_POLL_MS = 3_000
 /**
@@ -71,21 +78,23 @@ export async function startOrSignal(
   const headers = { ...options.headers, [RUN_INSTANCE_HEADER]: repeatKey }
   const all = jobOptions({ ...options, headers })
   const refusal = await queue.refusalOf({ topic: name, payload, options: all, id, repeatKey })
-  if (refusal !== undefined)
+  if (refusal !== undefined) {
     // The key may be full because another sender has just begun this very run.
-    return isAccepted(await jobs.signals.add(id, signal, 'sender'))
-      ? answer
-      : { ...answer, error_message: refusal.text, error_code: refusal.code }
-  const { dropped, signals } = await inheritanceFrom(jobs, ended)
+    const again = await jobs.signals.add(id, signal, 'sender')
+    if (isAccepted(again)) return answer
+    if (again.outcome === 'ending') return { ...answer, is_ending: true }
+    return { ...answer, error_message: refusal.text, error_code: refusal.code }
+  }
+  const inheritance = await inheritanceFrom(jobs, ended)
   const job = { topic: name, payload: payload.text, options: all, repeatKey, after: [] }
   const { isNew, problem } = await jobs.signals.start(
     id,
     job,
     signal,
-    ended && { job: ended, signals },
+    ended && { job: ended, signals: inheritance.signals },
   )
   if (problem !== undefined) return { ...answer, error_message: problem }
-  if (isNew && ended !== undefined) logReplaced(env, name, ended, dropped)
+  if (isNew && ended !== undefined) logReplaced(env, name, ended, inheritance)
   if (isNew) return { ...answer, is_new: true }
   // Most often, another sender has just begun the run.
   return isAccepted(await jobs.signals.add(id, signal, 'sender'))
@@ -97,14 +106,14 @@ function logReplaced(
   env: Pick<Env, 'log'>,
   queue: string,
   { id, state }: StoredJob,
-  dropped: readonly UnusedSignal[],
+  { dropped, hasFailed }: Inheritance,
 ): void {
   const log = env.log.scope('queue')
   if (dropped.length > 0)
     log.warn(
       `run ${id} of queue ${queue} had ended as ${state} ${withoutUsing(dropped)}. startOrSignal has replaced it, so these signals are dropped`,
     )
-  if (state === 'failed')
+  if (hasFailed && state === 'failed')
     log.warn(
       `startOrSignal has replaced the failed run ${id} of queue ${queue}, which can no longer be retried. The signals that its waits had received are not sent again, so give its steps more retries if their work must not be lost`,
     )
@@ -115,11 +124,9 @@ function logReplaced(
  * the run was cancelled or removed, which discards its work on purpose. A signal that has made the
  * run fail was taken by a step, so it does not come back.
  */
-async function inheritanceFrom(
-  jobs: JobStore,
-  ended: StoredJob | undefined,
-): Promise<{ signals: string[]; dropped: UnusedSignal[] }> {
-  if (ended === undefined || ended.state === 'completed') return { signals: [], dropped: [] }
+async function inheritanceFrom(jobs: JobStore, ended: StoredJob | undefined): Promise<Inheritance> {
+  if (ended === undefined || ended.state === 'completed')
+    return { signals: [], dropped: [], hasFailed: false }
   const unused = await unusedSignalsOf(jobs, ended.id)
   const hasFailed =
     (ended.state === 'failed' || ended.state === 'expired') && !(await wasCancelled(jobs, ended.id))
@@ -135,7 +142,7 @@ async function inheritanceFrom(
   if (kept.size > 0)
     for await (const text of numberedParts(jobs, ended.id, JOB_PARTS.signal, 0))
       if (kept.has(place++)) signals.push(text)
-  return { signals, dropped: unused.filter((one) => !kept.has(one.place)) }
+  return { signals, hasFailed, dropped: unused.filter((one) => !kept.has(one.place)) }
 }
 
 /** A cancelled run ends as failed if its cleanup throws. */
