@@ -30,18 +30,20 @@ export async function heldAfter(
   for (let time = 0; time < TIMES_MAX && held >= REQUEST_CHARACTERS; time++) {
     const before = await border.heapBytes()
     await send(ways.length * requestsAWay)
-    held = await growthSince(before, border)
+    held = Math.min(held, await growthSince(before, border))
   }
   return held
 }
 
 /**
  * Polls the memory growth, because pending work such as closing a connection takes a while on a
- * busy machine.
+ * busy machine. The lowest figure counts, because the node's history of measurements grows while
+ * the test waits, whereas a retained request is in every figure.
  */
 async function growthSince(before: number, border: Border): Promise<number> {
+  let held = Number.POSITIVE_INFINITY
   for (let look = 1; ; look++) {
-    const held = (await border.heapBytes()) - before
+    held = Math.min(held, (await border.heapBytes()) - before)
     if (held < REQUEST_CHARACTERS || look === LOOKS_MAX) return held
     await sleep(PAUSE_MS)
   }
