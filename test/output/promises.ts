@@ -91,7 +91,11 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
       await aborted(signal)
     })
     await stored.promise
-    await job.cancel()
+    // Each look at the clock gives another millisecond, as it does now and then on its own.
+    const { now } = Date
+    let looks = 0
+    const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + looks++)
+    await job.cancel().finally(() => clock.mockRestore())
     expect(await all(job)).toEqual([long, long, '(cancelled)'])
     await job.retry()
     expect(await all(job)).toEqual(['(completed)'])

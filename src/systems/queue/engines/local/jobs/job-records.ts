@@ -386,17 +386,16 @@ export class JobRecords {
     const error = details.error === undefined ? null : shortened(details.error)
     const isReported =
       writes.includes('report') && (to !== 'cancelled' || this.#init.reportsCancelled())
+    // An attempt that ends with its job must not seem to have ended before it. See
+    // stored-output.ts.
+    const sinceMs = this.nowMs()
     for (const write of writes) this.#write(write, job, details, error)
     if (to === 'closed') this.attempts.noteClosed(job.id)
     const stored = storedStateOf(event, to)
     if (stored === undefined) this.watchers.notify(job.id)
     else {
       const end = hasEnded(stored) && { error, isUnhandled: isReported, row: null }
-      this.#change(
-        job,
-        { ...job, sinceMs: this.nowMs(), ...stored, ...end, ...details.row },
-        details,
-      )
+      this.#change(job, { ...job, sinceMs, ...stored, ...end, ...details.row }, details)
     }
     // The job must have its outcome first, or the loss of its message would end it as removed.
     if (writes.includes('withdrawMessage')) this.messages?.withdrawMessage(job)
