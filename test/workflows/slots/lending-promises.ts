@@ -94,6 +94,8 @@ export function lendingPromises(): void {
     }
     await define(spawn, limitOf(1), name)
     const parent = await sender.workflows.start(name, false, NORTH)
+    // The parent is also suspended before it has begun, while it gets its slot.
+    await until(() => isHeld(name, 'child'))
     await suspended(parent)
     expect(await isHeld(name, 'child')).toBe(true)
     await parent.signal('go', null)
