@@ -113,10 +113,12 @@ function logReplaced(
     log.warn(
       `run ${id} of queue ${queue} had ended as ${state} ${withoutUsing(dropped)}. startOrSignal has replaced it, so these signals are dropped`,
     )
-  if (hasFailed && state === 'failed')
-    log.warn(
-      `startOrSignal has replaced the failed run ${id} of queue ${queue}, which can no longer be retried. The signals that its waits had received are not sent again, so give its steps more retries if their work must not be lost`,
-    )
+  if (state !== 'failed') return
+  log.warn(
+    hasFailed
+      ? `startOrSignal has replaced the failed run ${id} of queue ${queue}, which can no longer be retried. The signals that its waits had received are not sent again, so give its steps more retries if their work must not be lost`
+      : `startOrSignal has replaced the cancelled run ${id} of queue ${queue}, whose cleanup had failed and can no longer be retried`,
+  )
 }
 
 /**
