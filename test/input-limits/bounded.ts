@@ -17,6 +17,7 @@ export async function heldAfter(
   border: Border,
   ways: readonly WayIn[],
   requestsAWay: number,
+  pauseMs = PAUSE_MS,
 ): Promise<number> {
   let sent = 0
   const send = async (count: number): Promise<void> => {
@@ -30,7 +31,7 @@ export async function heldAfter(
   for (let time = 0; time < TIMES_MAX && held >= REQUEST_CHARACTERS; time++) {
     const before = await border.heapBytes()
     await send(ways.length * requestsAWay)
-    held = Math.min(held, await growthSince(before, border))
+    held = await growthSince(before, border, pauseMs)
   }
   return held
 }
@@ -40,12 +41,12 @@ export async function heldAfter(
  * busy machine. The lowest figure counts, because the node's history of measurements grows while
  * the test waits, whereas a retained request is in every figure.
  */
-async function growthSince(before: number, border: Border): Promise<number> {
+async function growthSince(before: number, border: Border, pauseMs: number): Promise<number> {
   let held = Number.POSITIVE_INFINITY
   for (let look = 1; ; look++) {
     held = Math.min(held, (await border.heapBytes()) - before)
     if (held < REQUEST_CHARACTERS || look === LOOKS_MAX) return held
-    await sleep(PAUSE_MS)
+    await sleep(pauseMs)
   }
 }
 
