@@ -88,13 +88,22 @@ describe('queues that were created during a partition', () => {
         60_000,
       ),
     ).toBe(true)
+    // The application on the node that gives up its queue can still change that queue.
+    const daily = { time_zone: 'UTC', topic: 't', payload: 'null', options: {} }
+    for (const name of ['daily', 'late'])
+      queues(1).schedule('jobs', {
+        ...daily,
+        name,
+        cron: '0 7 * * *',
+        delivery_guarantee: 'at_least_once',
+      })
     // The consumer may acknowledge the message on any node.
     expect(await call(0, 'queue_ack', 'jobs', held?.message_id)).toEqual({ acknowledged: true })
     expect(await fabric.until(() => holders('jobs').length === 1, 10_000)).toBe(true)
     expect(queues(0).info('jobs')).toMatchObject({
       paused: true,
       topic_routes: ['print.#'],
-      schedules: [{ name: 'daily' }],
+      schedules: ['daily', 'late'].map((name) => ({ name, cron: '0 7 * * *' })),
       statistics: { dead_letters: 1, current_queue_size: 499 },
     })
     await call(1, 'queue_resume', 'jobs')

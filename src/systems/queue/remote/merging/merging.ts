@@ -292,7 +292,7 @@ export class QueueMerging {
   }
 
   async #answer(request: MoveRequest, payloads: readonly unknown[]): Promise<MoveAnswer> {
-    const { claims, fabric, queues } = this.#deps
+    const { claims, queues } = this.#deps
     const { queue: name, source } = request
     const queue = queues.get(name)
     if (request.kind === 'end') {
@@ -325,15 +325,25 @@ export class QueueMerging {
       if (running !== undefined) this.#holds.outcomesArrived(queue, source, running)
       return 'done'
     }
+    return this.#begin(queue, request)
+  }
+
+  async #begin(queue: Queue, request: MoveRequest & { readonly kind: 'begin' }): Promise<'done'> {
+    const { fabric, queues } = this.#deps
+    const { queue: name, source } = request
     this.#holds.expect(queue, source)
     const parts = this.#parts.get(name) ?? new Map<string, string>()
     this.#parts.set(name, parts.set(source, request.node))
+    if (request.is_update) {
+      for (const { pattern } of request.sources.routes) queues.unroute(name, pattern)
+      for (const schedule of request.sources.schedules) queues.unschedule(name, schedule.name)
+    }
     queues.addSources(name, request.sources)
     // The other queue drops its topic routes after this reply, so publishers must know by then that
     // this queue has them.
     await fabric.synced()
     if (request.is_paused) await queue.pause()
-    this.#log.info(`queue merged name=${name} from=${request.node}`)
+    if (!request.is_update) this.#log.info(`queue merged name=${name} from=${request.node}`)
     return 'done'
   }
 

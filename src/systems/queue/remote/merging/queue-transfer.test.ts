@@ -5,7 +5,7 @@ import { TopicExchange } from '../../../../pubsub/index.ts'
 import { RawJson } from '../../../../wire/index.ts'
 import { QUEUES_PRESETS } from '../../front/config.ts'
 import { Claims } from './claims.ts'
-import { QueueTransfer } from './queue-transfer.ts'
+import { type MoveRequest, QueueTransfer } from './queue-transfer.ts'
 
 const YEARLY = {
   name: 'yearly',
@@ -34,13 +34,16 @@ async function setUp(
   if (!isEmpty) queues.send('jobs', 't', 1)
   queues.local.schedule('jobs', YEARLY)
   const asked: string[] = []
+  const requests: MoveRequest[] = []
   const move = new QueueTransfer(
     {
       env,
       fabric: { catalog: { functionsNamed: () => [] }, nodeId: 'b', nodeProblem: () => undefined },
       queues: queues.local,
       claims,
-      ask(_node, { kind }) {
+      ask(_node, request) {
+        const { kind } = request
+        requests.push(request as MoveRequest)
         asked.push(kind)
         return Promise.resolve(answer(kind, asked.filter((one) => one === kind).length))
       },
@@ -54,7 +57,7 @@ async function setUp(
     isResumed,
     new AbortController().signal,
   )
-  return { asked, env, move, queues }
+  return { asked, env, move, queues, requests }
 }
 
 describe('a queue that moves to another node', () => {
@@ -97,6 +100,55 @@ describe('a queue that moves to another node', () => {
       await env.advance(1_000)
       await move.done
       expect(queues.local.schedulesOf('jobs')).toMatchObject([{ name: 'yearly' }])
+    },
+  )
+
+  describe.each(['during', 'after'])(
+    'with a schedule and a route added %s its first request',
+    (when) => {
+      async function moveWith(answerToMessages: string) {
+        const ready = Promise.withResolvers<void>()
+        const addLate = () => {
+          queues.local.schedule('jobs', { ...YEARLY, name: 'late' })
+          queues.local.schedule('jobs', { ...YEARLY, topic: 'changed' })
+          queues.local.route('jobs', { pattern: 'late.#' })
+        }
+        const { env, move, queues, requests } = await setUp(async (kind, tries) => {
+          await ready.promise
+          if (when === 'during' && kind === 'begin' && tries === 1) addLate()
+          return kind === 'messages' ? answerToMessages : 'done'
+        })
+        const moves = queues.get('jobs')?.moves as NonNullable<Queue['moves']>
+        if (when === 'after')
+          vi.spyOn(moves, 'senderKeys').mockImplementationOnce(() => {
+            addLate()
+            return []
+          })
+        ready.resolve()
+        await env.advance(1_000)
+        await move.done
+        return { queues, requests }
+      }
+
+      it('keeps them if the move is refused', async () => {
+        const { routes, schedules } = (await moveWith('no_queue')).queues.local.sourcesOf('jobs')
+        expect(routes).toMatchObject([{ pattern: 'late.#' }])
+        expect(schedules.map(({ name, topic }) => `${name} ${topic}`).sort()).toEqual([
+          'late t',
+          'yearly changed',
+        ])
+      })
+
+      it('hands them over if the move succeeds', async () => {
+        const { requests } = await moveWith('done')
+        expect(requests.map(({ kind }) => kind)).toEqual(['begin', 'begin', 'messages', 'end'])
+        const { routes, schedules } = (requests[1] as MoveRequest & { kind: 'begin' }).sources
+        expect([requests[1], routes]).toMatchObject([{ is_update: true }, [{ pattern: 'late.#' }]])
+        expect(schedules.map(({ name, topic }) => `${name} ${topic}`).sort()).toEqual([
+          'late t',
+          'yearly changed',
+        ])
+      })
     },
   )
 

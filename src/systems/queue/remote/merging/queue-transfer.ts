@@ -18,6 +18,7 @@ import type { QueueSources } from '../../registry/queue-definitions.ts'
 import type { Claims } from './claims.ts'
 import type { AskNode } from './node-questions.ts'
 import { AWAY_MS_MAX, claimOf } from './ownership.ts'
+import { SentSources } from './sent-sources.ts'
 
 /**
  * A request from the source node to the target node. Message payloads are sent alongside it,
@@ -33,6 +34,11 @@ export type MoveRequest = {
       readonly node: string
       readonly sources: QueueSources
       readonly is_paused: boolean
+      /**
+       * Set if `sources` were added or changed after the first request, so that they replace those
+       * of the target. Release 0.5.0 ignores this field, and takes only the new ones.
+       */
+      readonly is_update?: true
     }
   /** The keys by which repeats of messages that the source queue accepted are recognised. */
   | { readonly kind: 'keys'; readonly keys: readonly string[] }
@@ -100,8 +106,10 @@ export class QueueTransfer {
   readonly #moves: MessageTransfer
   readonly #source: string
   readonly #isLasting: boolean
-  /** The routes and schedules, once they have been taken from the queue. */
-  #sources: QueueSources | undefined
+  /** The routes and schedules that have been taken from the queue, latest first. */
+  readonly #taken: QueueSources[] = []
+  /** The routes and schedules that the target has. It is undefined until the target has agreed. */
+  #sent: SentSources | undefined
   /** Whether messages have been sent whose arrival is not confirmed. */
   #isUndecided: boolean
   /** If true, the transfer does not wait for an unreachable target. */
@@ -182,16 +190,17 @@ export class QueueTransfer {
     await claims.setTarget(name, this.target)
     announce(this.#queue)
     this.#log.info(`queue leaves name=${name} to=${this.target}`)
-    const begun = await this.#answerTo(() => ({
-      ...this.#about('begin'),
-      node: fabric.nodeId,
-      sources: queues.sourcesOf(name),
-      is_paused: this.#moves.isPaused,
-    }))
+    let sources = queues.sourcesOf(name)
+    const begun = await this.#answerTo(() => {
+      sources = queues.sourcesOf(name)
+      const { isPaused } = this.#moves
+      return { ...this.#about('begin'), node: fabric.nodeId, sources, is_paused: isPaused }
+    })
     if (begun === 'done') {
       // Drop the routes and schedules only now. Any earlier, publications would reach neither queue
       // for a moment.
-      this.#sources = queues.takeSources(name)
+      this.#sent = new SentSources(sources)
+      await this.#giveUpSources({ hidesQueue: false })
       if (this.#mayTakeJobs) await this.#sendOutcomes()
       await this.#sendKeys()
     }
@@ -226,17 +235,33 @@ export class QueueTransfer {
   async #sendContents(): Promise<boolean> {
     do {
       if (!(await this.#sendMessages())) return false
-      this.#hide()
+      if (!(await this.#giveUpSources({ hidesQueue: true }))) return false
       if (!(await this.#sendRemainingJobs())) return false
     } while (!this.#moves.isEmpty)
     return true
   }
 
-  /** A hidden queue has no routes and schedules, and needs them back if it stays after all. */
-  #hide(): void {
-    const { queues } = this.#deps
-    this.#sources ??= queues.takeSources(this.#queue.name)
-    queues.release(this.#queue.name)
+  /**
+   * Takes the routes and schedules from the queue, which needs them back if it stays after all. The
+   * queue accepts new ones until it is hidden, so those go to the target first.
+   * @returns False if the target does not accept them. They then stay with the queue.
+   */
+  async #giveUpSources({ hidesQueue }: { readonly hidesQueue: boolean }): Promise<boolean> {
+    const { fabric, queues } = this.#deps
+    const { name } = this.#queue
+    for (;;) {
+      const sources = this.#sent?.missing(queues.sourcesOf(name))
+      if (sources === undefined) break
+      const begin = { ...this.#about('begin'), node: fabric.nodeId, sources, is_paused: false }
+      if ((await this.#answerTo(() => ({ ...begin, is_update: true }))) !== 'done') return false
+      this.#sent?.add(sources)
+    }
+    // If the queue has been deleted, its name may belong to a new one.
+    if (this.#isDeleted) return false
+    const taken = queues.takeSources(name)
+    if (taken.routes.length + taken.schedules.length > 0) this.#taken.unshift(taken)
+    if (hidesQueue) queues.release(name)
+    return true
   }
 
   /** Sends all messages. Returns false if the target does not accept them. */
@@ -253,18 +278,26 @@ export class QueueTransfer {
         await this.#pause(POLL_MS)
         continue
       }
-      // Hide the queue before the last batch, so that local senders use the target queue. Otherwise
-      // this one might never become empty.
-      if (this.#moves.isEmptyBut(batch.length)) this.#hide()
-      if (this.#mayTakeJobs && !(await this.#sendJobs(this.#moves.queuedJobs(bytesMax, batch))))
-        return false
-      const request = { ...this.#about('messages'), messages: batch.map(withoutPayload) }
-      const payloads = batch.map(({ message }) => message.payload)
-      if ((await this.#answerTo(() => request, payloads)) !== 'done') return false
-      // If the removal cannot be written now, it is retried later.
-      await this.#moves.moved(batch).catch(() => {})
+      if (!(await this.#sendBatch(batch))) return false
     }
     return false
+  }
+
+  /** Returns false if the target does not accept the messages. */
+  async #sendBatch(batch: readonly LeavingMessage[]): Promise<boolean> {
+    const { bytesMax } = this.#deps
+    // Hide the queue before the last batch, so that local senders use the target queue. Otherwise
+    // this one might never become empty.
+    const isLast = this.#moves.isEmptyBut(batch.length)
+    if (isLast && !(await this.#giveUpSources({ hidesQueue: true }))) return false
+    if (this.#mayTakeJobs && !(await this.#sendJobs(this.#moves.queuedJobs(bytesMax, batch))))
+      return false
+    const request = { ...this.#about('messages'), messages: batch.map(withoutPayload) }
+    const payloads = batch.map(({ message }) => message.payload)
+    if ((await this.#answerTo(() => request, payloads)) !== 'done') return false
+    // If the removal cannot be written now, it is retried later.
+    await this.#moves.moved(batch).catch(() => {})
+    return true
   }
 
   /**
@@ -370,7 +403,7 @@ export class QueueTransfer {
     const { name } = this.#queue
     await claims.setTarget(name, undefined)
     queues.takeBack(this.#queue)
-    if (this.#sources !== undefined) queues.addSources(name, this.#sources)
+    for (const sources of this.#taken) queues.addSources(name, sources)
     this.#moves.cancel()
     announce(this.#queue)
     this.#log.info(`queue stays name=${name}`)
