@@ -1,8 +1,15 @@
 /**
  * Tests the signals that come as a run ends, and `startOrSignal`, for every kind of queue storage.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
-import { InvalidOptionError, WorkflowNotFoundError, type WorkflowRun } from '../../src/index.ts'
+import {
+  InvalidOptionError,
+  type WorkflowHandle,
+  WorkflowNotFoundError,
+  type WorkflowRun,
+} from '../../src/index.ts'
+import { JOB_PLACE_MAX } from '../../src/wire/index.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from './flows.ts'
 
 const until = (holds: () => unknown) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
@@ -25,6 +32,33 @@ async function drain(run: WorkflowRun, look: Look) {
     if (event === undefined) return events
     events.push(event)
   }
+}
+
+const isClosing = (answer: unknown) => (answer as { outcome: string }).outcome === 'closed'
+
+/** Completes after `go`, unless an `event` makes it wait for `end`. */
+export async function reopening(run: WorkflowRun) {
+  await run.waitFor('go')
+  return (await run.waitFor('event', { timeoutMs: 0 })) && run.waitFor('end')
+}
+
+/** Makes a run of {@link reopening} close with an unread event, and then calls `send`. */
+export async function signalWhileClosed<T>(run: WorkflowHandle, send: () => Promise<T>) {
+  const answer = Promise.withResolvers<T>()
+  const ask = worker.callWith.bind(worker)
+  const spy = vi.spyOn(worker, 'callWith').mockImplementation(async (...call) => {
+    if (call[1] !== 'queue_job_close') return ask(...call)
+    await run.signal(call[0].kwargs?.signals === JOB_PLACE_MAX ? 'event' : 'other', true)
+    const closing = await ask(...call)
+    if (!isClosing(closing)) return closing
+    spy.mockRestore()
+    answer.resolve(send())
+    // A correct sender gets no answer yet, so this only gives a wrong one the time to arrive.
+    await Promise.race([answer.promise.catch(() => {}), sleep(200)])
+    return closing
+  })
+  await run.signal('go', null)
+  return answer.promise
 }
 
 export function endingPromises(): void {
@@ -91,16 +125,28 @@ export function endingPromises(): void {
       return value
     })
     const run = await start(null)
-    const answers: boolean[] = []
+    const answers: Promise<boolean>[] = []
+    let isClosed = false
     const ask = worker.callWith.bind(worker)
     // This stands for senders who are always ahead of the worker.
     vi.spyOn(worker, 'callWith').mockImplementation(async (...call) => {
-      if (call[1] === 'queue_job_close' && answers.length < 20)
-        answers.push(await sender.workflows.get(name, run.id).signal('other', null))
-      return ask(...call)
+      if (call[1] !== 'queue_job_close' || answers.length === 20) return ask(...call)
+      answers.push(sender.workflows.get(name, run.id).signal('other', null))
+      if (!isClosed) await answers.at(-1)
+      const answer = await ask(...call)
+      isClosed = isClosing(answer)
+      return answer
     })
     await run.signal('go', 'done')
-    expect([await run.result(), answers]).toEqual(['done', [...Array(accepted).fill(true), false]])
+    expect(await run.result()).toBe('done')
+    expect(await Promise.all(answers)).toEqual([...Array(accepted).fill(true), false])
+  })
+
+  it('are not refused by a run that has closed, and then goes on', async () => {
+    const { start } = await define(reopening)
+    const run = await start(null)
+    expect(await signalWhileClosed(run, () => run.signal('end', 'meanwhile'))).toBe(true)
+    expect(await run.result()).toBe('meanwhile')
   })
 
   it('are marked in the details of a run that has not used them', async () => {

@@ -1,5 +1,5 @@
 /** Tests workflows in virtual time: long waits, long runs, contracts, merges and diagnosis. */
-import { describe, expect, expectTypeOf, it } from 'vitest'
+import { describe, expect, expectTypeOf, it, vi } from 'vitest'
 import { z } from 'zod'
 import { defineContract, type WorkflowHandle, type WorkflowRun } from '../../src/index.ts'
 import { createTestFabric } from '../../src/testing.ts'
@@ -218,6 +218,44 @@ describe('a signal after the last timeout', () => {
       return 'none'
     })
     expect(await fabric.settle((await start('poll')).result())).toBe(true)
+  })
+})
+
+describe('a run that has closed for signals', () => {
+  it('takes a signal once the delivery of its lost worker has ended', async () => {
+    const { fabric, node, start } = await setUp()
+    await fabric.settle(node.declareQueue('workflow.lost', { defaultVisibilityTimeoutSeconds: 15 }))
+    const run = await start('lost')
+    const ask = (fun: string, more: object) =>
+      fabric.settle(
+        node.callWith({ kwargs: { queue_name: run.queue, subscriber_id: 'one', ...more } }, fun),
+      )
+    const [{ attempt }] = (await ask('queue_receive', { wait_seconds: 5 })) as [{ attempt: number }]
+    await ask('queue_job_close', { job_id: run.id, attempt, signals: 0 })
+    await expect(fabric.settle(run.signal('go', 'early'))).rejects.toThrow('was not stored')
+    expect(await fabric.settle(run.signal('go', 'later'))).toBe(true)
+    node.workflow('lost', (again) => again.waitFor('go'))
+    expect(await fabric.settle(run.result())).toBe('later')
+  })
+
+  it('completes although it has signalled itself', async () => {
+    const { fabric, node, start } = await setUp()
+    const client = await fabric.client(0)
+    let answer: Promise<boolean> | undefined
+    const ask = client.callWith.bind(client)
+    vi.spyOn(client, 'callWith').mockImplementation(async (...call) => {
+      const result = await ask(...call)
+      if (call[1] === 'queue_job_close')
+        answer = client.workflows.get('own', run.id).signal('go', 2)
+      return result
+    })
+    await fabric.settle(client.workflow('own', (own) => own.waitFor('go')).ready)
+    const run = await start('own')
+    const startedMs = fabric.nowMs
+    await fabric.settle(node.workflows.get('own', run.id).signal('go', 1))
+    expect(await fabric.settle(run.result())).toBe(1)
+    expect(await fabric.settle(Promise.resolve(answer))).toBe(false)
+    expect(fabric.nowMs - startedMs).toBeLessThan(1_000)
   })
 })
 

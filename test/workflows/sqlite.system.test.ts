@@ -45,7 +45,7 @@ describe('workflows in SQLite', () => {
     node = await startQueueNode('Di', { ...stored('closed'), port })
     const run = node.workflows.get('closing', id)
     await vi.waitUntil(async () => (await run.status()).state === 'running', { timeout: 20_000 })
-    expect(await run.signal('late', null)).toBe(false)
+    await expect(run.signal('late', null)).rejects.toThrow('was not stored')
   })
 
   it('stay with the worker that is in a step while their node restarts', async () => {

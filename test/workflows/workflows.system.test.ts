@@ -8,7 +8,8 @@ import {
   isPostgresNeeded,
   type PostgresServer,
 } from '../storage/postgres-server.ts'
-import { suspended } from './flows.ts'
+import { reopening, signalWhileClosed } from './ending-promises.ts'
+import { connectForEachTest, define, suspended } from './flows.ts'
 import { inPostgres } from './generated/worlds.ts'
 import { workflowPromises } from './promises.ts'
 import { checkSlots } from './slots/compare.ts'
@@ -167,6 +168,26 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
       await transaction.query(end)
       expect(await run.result()).toBe(end === 'COMMIT' ? 'late' : 'none')
     }
+  })
+
+  describe('that have closed, and then go on', () => {
+    connectForEachTest(() => nodes)
+
+    it.each([
+      ['READ COMMITTED', true],
+      ['REPEATABLE READ', '40001'],
+    ])('do not refuse the signal of a transaction in %s', async (level, expected) => {
+      const transaction = await openDatabase()
+      const run = await (await define(reopening)).start()
+      const send = async () => {
+        await transaction.query(`BEGIN ISOLATION LEVEL ${level}`)
+        return run.signal('end', 'meanwhile', { transaction }).catch(({ code }) => code)
+      }
+      expect(await signalWhileClosed(run, send)).toBe(expected)
+      await transaction.query('COMMIT')
+      if (expected !== true) await run.signal('end', 'meanwhile')
+      expect(await run.result()).toBe('meanwhile')
+    })
   })
 
   it('do not count a suspension as time in the backlog', async () => {

@@ -124,19 +124,30 @@ DECLARE
   to_queue integer := (SELECT number FROM mpreg.queue WHERE id = queue_id);
   job_id text := prepared->>'id';
   j record;
+  deadline timestamptz := clock_timestamp() + interval '10 seconds';
 BEGIN
   IF to_queue IS NULL THEN
     RETURN NULL;
   END IF;
   PERFORM FROM mpreg.job WHERE queue = to_queue AND name = job_id FOR KEY SHARE;
-  SELECT state, ended, is_closed, signals INTO j FROM mpreg.job WHERE queue = to_queue AND name = job_id;
-  IF NOT FOUND THEN
-    RETURN '"unknown"';
-  ELSIF EXISTS (SELECT FROM mpreg.job_part WHERE queue = to_queue AND job = job_id AND name = prepared->>'key') THEN
-    RETURN '"queued"';
-  ELSIF j.ended IS NOT NULL OR j.is_closed THEN
-    RETURN to_json(CASE WHEN j.ended IS NULL THEN 'completed'
-      WHEN j.state IN ('failed', 'expired') THEN 'removed' ELSE j.state END);
+  LOOP
+    SELECT state, ended, is_closed, signals INTO j FROM mpreg.job WHERE queue = to_queue AND name = job_id;
+    IF NOT FOUND THEN
+      RETURN '"unknown"';
+    ELSIF EXISTS (SELECT FROM mpreg.job_part WHERE queue = to_queue AND job = job_id AND name = prepared->>'key') THEN
+      RETURN '"queued"';
+    END IF;
+    EXIT WHEN j.ended IS NOT NULL OR NOT j.is_closed;
+    -- A closed run may still go on, so the answer waits for the end of its delivery. A transaction
+    -- that keeps one snapshot would never see that end.
+    IF clock_timestamp() > deadline OR current_setting('transaction_isolation') IN ('repeatable read', 'serializable') THEN
+      RAISE serialization_failure USING MESSAGE = format(
+        'the signal was not stored, because run %s is about to complete; repeat the transaction', job_id);
+    END IF;
+    PERFORM pg_sleep(0.01);
+  END LOOP;
+  IF j.ended IS NOT NULL THEN
+    RETURN to_json(CASE WHEN j.state IN ('failed', 'expired') THEN 'removed' ELSE j.state END);
   ELSIF j.signals >= (prepared->>'max')::integer THEN
     RETURN '"full"';
   END IF;

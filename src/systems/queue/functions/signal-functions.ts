@@ -1,5 +1,6 @@
 /** The functions with which runs are signalled. */
 
+import { backoffMs, type Env } from '../../../base/index.ts'
 import { originOf } from '../../../rpc/index.ts'
 import { JOB_PARTS } from '../../../storage/index.ts'
 import {
@@ -14,8 +15,9 @@ import {
 } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { isMessageId } from '../front/config.ts'
-import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
-import type { Signalled } from '../front/jobs/signal-store.ts'
+import { JobArgumentError, JobMovingError, RunClosingError } from '../front/jobs/job-errors.ts'
+import type { SignalOutcome } from '../front/jobs/job-life-cycle.ts'
+import type { Queue } from '../front/queue.ts'
 import { rawOf } from '../front/raw-payload.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { startOrSignal } from '../jobs/start-or-signal.ts'
@@ -24,6 +26,9 @@ import { APPEARING_MS, checkPlaces, isMissing, notFound } from './job-requests.t
 import { operation, operationAtQueue, parsed } from './queue-operation.ts'
 
 const NAME_CHARACTERS_MAX = 255
+/** How long a signal waits for the delivery of a closed run to end. */
+const CLOSED_MS_MAX = 10_000
+const CLOSED_POLLS = { initialMs: 5, maxMs: 250 }
 
 export function signalFunctions(
   access: QueueAccess,
@@ -31,7 +36,7 @@ export function signalFunctions(
   deps: QueueFunctionsDeps,
 ): SystemFunction[] {
   return [
-    signalFunction(access, jobs),
+    signalFunction(access, jobs, deps.host.env),
     startOrSignalFunction(access, jobs, deps),
     operationAtQueue(
       access,
@@ -55,20 +60,37 @@ export function signalFunctions(
   ]
 }
 
-function signalFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
+/**
+ * A closed run usually completes. But it goes on if its worker then finds a signal that it wants, or
+ * if that worker is lost. So the sender gets its answer only once that delivery has ended.
+ */
+function signalFunction(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  { clock, random, timers }: Pick<Env, 'clock' | 'random' | 'timers'>,
+): SystemFunction {
   return operation(
     'queue_job_signal',
-    (input, call) => {
+    async (input, call) => {
       const { job_id: id, name, queue_name: queueName, signal_id: key } = input
       const value = checkedSignal(input)
       const kwargs = { name, value: new RawJson(value), signal_id: key }
-      return jobs.at(input, call, kwargs, async (queue) => {
+      const add = async (queue: Queue) => {
         const signal = { key: key ?? jobs.newId(), name: name.toWellFormed(), value }
-        const signalled = await queue.jobs.signals.add(id, signal, 'sender')
-        if (signalled.state === 'unknown' && access.isMerging(queue))
-          throw new JobMovingError(queueName, id)
-        return { state: stateForSender(queueName, signalled) }
-      })
+        const { outcome, state } = await queue.jobs.signals.add(id, signal, 'sender')
+        if (state === 'unknown' && access.isMerging(queue)) throw new JobMovingError(queueName, id)
+        return outcome === 'ending' ? outcome : { state: stateForSender(queueName, outcome, state) }
+      }
+      const endMs = Math.min(clock.monotonic() + CLOSED_MS_MAX, call.deadlineMs)
+      for (let tries = 1; ; tries++) {
+        // The run is looked up each time, because its queue may move meanwhile.
+        const answer = await jobs.at(input, call, kwargs, add)
+        if (answer !== 'ending') return answer
+        const delayMs = backoffMs(CLOSED_POLLS, tries, random.next())
+        if (clock.monotonic() + delayMs >= endMs) throw new RunClosingError(queueName, id)
+        await new Promise<void>((resolve) => timers.after(delayMs, resolve))
+        call.signal.throwIfAborted()
+      }
     },
     { raw: true },
   )
@@ -120,14 +142,16 @@ function startOrSignalFunction(
  * `removed`, so every refusal is reported as one of those.
  * @throws JobArgumentError
  */
-function stateForSender(queue: string, { outcome, state }: Signalled): JobState {
+function stateForSender(
+  queue: string,
+  outcome: Exclude<SignalOutcome, 'ending'>,
+  state: JobState,
+): JobState {
   switch (outcome) {
     case 'stored':
       return state
     case 'repeated':
       return 'waiting'
-    case 'ending':
-      return 'completed'
     case 'refused':
       return state === 'failed' || state === 'expired' ? 'removed' : state
     case 'full':

@@ -16,6 +16,18 @@ export class JobMovingError extends MpregError {
   }
 }
 
+/** A run has closed for signals, and it is still unknown whether it completes or goes on. */
+export class RunClosingError extends MpregError {
+  override readonly name = 'RunClosingError'
+  readonly code = 'run_closing'
+
+  constructor(queue: string, id: string) {
+    super(
+      `the signal was not stored, because run ${id} of queue ${queue} is about to complete and its worker has not finished that; send the signal again in a moment`,
+    )
+  }
+}
+
 /** A job has ended without a result, but cannot be retried. */
 export class JobNotRetryableError extends MpregError {
   override readonly name = 'JobNotRetryableError'
