@@ -1,5 +1,5 @@
 /** The statements about the slots of runs. Their functions are in `functions/slots.ts`. */
-import type { Lender } from '../../wire/index.ts'
+import { JOB_WAIT_PATTERN, type Lender } from '../../wire/index.ts'
 import { HAS_TICKET } from './functions/fragments.ts'
 import type { Query } from './query.ts'
 import { statement } from './statement.ts'
@@ -73,6 +73,48 @@ const readHold = statement<
   FROM mpreg.job j
   WHERE queue = @queue AND name = @id AND ended IS NULL AND slot_stage IN (${HELD})`)
 
+/** A row in `slot_change` means that `advance_slots` has yet to look at the run's key. */
+const readBlockers = statement<{ queue: number; id: string }, { ids: string | null }>(`
+  SELECT CASE
+    WHEN rival.ids IS NOT NULL THEN CASE WHEN rival.are_cancelling THEN rival.ids END
+    WHEN j.slot_key <> '' THEN (
+      SELECT json_agg(name ORDER BY name)::text
+      FROM ${inSlotStages('j.queue', "'begun', 'cancelling'", '= j.slot_key')})
+    END AS ids
+  FROM mpreg.job j, LATERAL (
+    SELECT json_agg(name ORDER BY name)::text AS ids,
+      bool_and(slot_stage = 'cancelling') AS are_cancelling
+    FROM ${rivals('j.queue', 'j.slot_rivals')} AND name <> j.name) rival
+  WHERE j.queue = @queue AND j.name = @id AND j.state = 'suspended' AND j.slot_stage = 'waiting'
+    AND NOT EXISTS (
+      SELECT FROM mpreg.slot_change change WHERE change.queue = @queue
+        AND (change.key IS NULL OR change.key = j.slot_key OR change.rivals = j.slot_rivals))`)
+
+const SUSPECT_FACTS = `name, slot_key,
+      state = 'suspended' AND wake IS NULL AND envelope->'wait'->>'reason' ~ @pattern AS is_waiting`
+
+/** A deadlock has all holders of a key, so one of them is enough. */
+const readSuspects = statement<
+  { queue: number; after: string; max: number; pattern: string },
+  { ids: string; nextKey: string }
+>(`
+  WITH page AS MATERIALIZED (
+    SELECT ${SUSPECT_FACTS} FROM mpreg.job
+    WHERE queue * 1 = @queue AND slot_stage = 'begun' AND slot_key > @after AND ${HAS_TICKET}
+    ORDER BY slot_key LIMIT @max
+  ), cancelling AS MATERIALIZED (
+    SELECT ${SUSPECT_FACTS} FROM mpreg.job
+    WHERE queue * 1 = @queue AND slot_stage = 'cancelling' AND slot_key >= '' AND ${HAS_TICKET}
+    ORDER BY random() LIMIT @max)
+  SELECT
+    to_json(ARRAY(
+      SELECT min(page.name) FROM page GROUP BY page.slot_key
+      HAVING bool_and(is_waiting)
+        AND EXISTS (SELECT FROM ${inSlotStages('@queue', "'waiting'", '= page.slot_key')})
+      UNION ALL
+      SELECT name FROM cancelling WHERE is_waiting))::text AS ids,
+    (SELECT CASE WHEN count(*) < @max THEN '' ELSE max(slot_key) END FROM page) AS "nextKey"`)
+
 export class PostgresJobSlots {
   readonly #query: Query
 
@@ -114,6 +156,21 @@ export class PostgresJobSlots {
       rivals: all('rivals'),
       max,
     })
+  }
+
+  async blockersOf(queue: number, id: string): Promise<string[]> {
+    const [row] = await readBlockers(this.#query, { queue, id })
+    return JSON.parse(row?.ids ?? '[]')
+  }
+
+  /** @returns With `nextKey`, the `after` of the next page. */
+  async suspects(
+    queue: number,
+    after: string,
+    max: number,
+  ): Promise<{ ids: string[]; nextKey: string }> {
+    const [row] = await readSuspects(this.#query, { queue, after, max, pattern: JOB_WAIT_PATTERN })
+    return { ids: JSON.parse(row?.ids ?? '[]'), nextKey: row?.nextKey ?? '' }
   }
 
   async holdOf(queue: number, id: string, max: number) {

@@ -55,6 +55,9 @@ export function jobWaitReason(queue: string): string {
   return child === undefined ? `job of queue '${queue}'` : `workflow '${child}'`
 }
 
+/** A regular expression for those labels, which PostgreSQL understands too. */
+export const JOB_WAIT_PATTERN = "^(job of queue|workflow) '"
+
 /** `step` runs code, `call` a function and `job` another job. `wait` waits for a signal. */
 export type StepKind = 'step' | 'call' | 'job' | 'sleep' | 'wait'
 

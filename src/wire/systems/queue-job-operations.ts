@@ -27,7 +27,7 @@ import {
   token,
   topic,
 } from './queue-parameters.ts'
-import type { Lender } from './run-slots.ts'
+import type { JobObstacles, Lender } from './run-slots.ts'
 import {
   LIMITS_QUEUE,
   type LimitAnswer,
@@ -379,6 +379,12 @@ export const JOB_OPERATIONS = {
       local_only,
     },
     output: output<object>(),
+  },
+  queue_job_obstacles: {
+    summary:
+      'Names the jobs of which one must go on before this one can. Nodes call this to find deadlocks.',
+    input: { queue_name, job_id, local_only },
+    output: output<{ readonly wait: JobObstacles | null }>(),
   },
   queue_job_start_or_signal: {
     summary:

@@ -37,3 +37,21 @@ export interface LendersSignal {
   /** They replace those of earlier signals with the same relay. */
   readonly lenders: readonly Lender[]
 }
+
+/** A job that another one waits for. */
+export interface Obstacle {
+  readonly queue_name: string
+  readonly job_id: string
+  /** Set for a detached job that the waiting run is not known to await. */
+  readonly is_aside?: true
+}
+
+/** A job that cannot go on until one of its obstacles has. The times are Unix seconds. */
+export interface JobObstacles {
+  readonly obstacles: readonly Obstacle[]
+  /** Whether it is a run that waits for its turn to begin. */
+  readonly is_held: boolean
+  readonly submitted_at: number
+  /** When it entered its present state. */
+  readonly since: number
+}

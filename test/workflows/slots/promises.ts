@@ -9,6 +9,7 @@ import {
 } from '../../../src/index.ts'
 import { WAIT_FOR_SLOT } from '../../../src/wire/index.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from '../flows.ts'
+import { deadlockPromises } from './deadlock-promises.ts'
 import { lendingPromises } from './lending-promises.ts'
 
 const ONE = { queue: { maxOpenPerKey: 1 } }
@@ -25,6 +26,7 @@ export function slotPromises(nodes: () => readonly Node[]): void {
   describe('slots and the size of a queue', () => sizePromises(nodes))
   describe('slots of children', childPromises)
   describe('lent slots', lendingPromises)
+  describe('deadlocks', deadlockPromises)
   describe('slots and cancellations', cancellationPromises)
 }
 

@@ -71,6 +71,7 @@ export function stepFunctions(
         return {}
       })
     }),
+    operation('queue_job_obstacles', (input, call) => jobs.obstacles(input, call)),
   ]
 }
 

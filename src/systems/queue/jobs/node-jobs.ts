@@ -11,12 +11,13 @@ import {
   isOpenJob,
   isRetryableJob,
   JOB_RETRY_HEADER,
+  type JobObstacles,
   type JobReference,
   type JobReport,
   type JobState,
   type QueueRefusalCode,
   type QueueSendOptions,
-  type RawJson,
+  RawJson,
   RETRY_LATER,
   referenceText,
 } from '../../../wire/index.ts'
@@ -34,12 +35,14 @@ import { NodeOutputs } from '../output/node-outputs.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { cancelJob } from './cancel-job.ts'
+import { DeadlockFinder } from './deadlocks.ts'
 import { IgnoredPriorities } from './ignored-priority.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { JobHolds, type Waiter } from './job-holds.ts'
 import { parentsOf } from './job-inspection.ts'
 import { JobReports } from './job-reports.ts'
 import { JobSearch } from './job-search.ts'
+import { obstaclesOf } from './obstacles.ts'
 import { SlotKeeper } from './slot-keeper.ts'
 import { retryRefusalOf } from './step-history.ts'
 import { reportUnusedSignals } from './unused-signals.ts'
@@ -150,7 +153,10 @@ export class NodeJobs {
   #add(queue: Queue): void {
     this.#dependencies.add(queue)
     if (this.#slotKeepers.has(queue)) return
-    this.#slotKeepers.set(queue, new SlotKeeper(this.#env, queue, this.#access))
+    const deadlocks = new DeadlockFinder(this.#env, queue, {
+      obstaclesOf: (job) => this.#obstaclesAnywhere(job),
+    })
+    this.#slotKeepers.set(queue, new SlotKeeper(this.#env, queue, this.#access, deadlocks))
     reportUnusedSignals(this.#env, queue)
   }
 
@@ -308,6 +314,20 @@ export class NodeJobs {
     const parents = await parentsOf(queue.jobs, id)
     await Promise.allSettled(parents.map((parent) => this.#resume(parent, self)))
     return { retried: true }
+  }
+
+  /** Resolves with `{wait}`. A queue that is being merged may be about to get other runs. */
+  obstacles(address: JobAddress, call: Call): Promise<unknown> {
+    return this.at(address, call, {}, async (queue) => ({
+      wait: this.#access.isMerging(queue) ? null : await obstaclesOf(queue, address.job_id),
+    }))
+  }
+
+  async #obstaclesAnywhere(job: JobReference): Promise<JobObstacles | null> {
+    const call = this.#ownCall('queue_job_obstacles')
+    const answer = await this.obstacles({ ...job, local_only: false }, call)
+    const parsed = answer instanceof RawJson ? answer.parse() : answer
+    return (parsed as { readonly wait: JobObstacles | null }).wait
   }
 
   /** Records that `parent` waits for these jobs. */

@@ -14,7 +14,7 @@ function setUp(begun: number, isMerging = () => false) {
     rounds.push(env.clock.monotonic())
     return new Promise((resolve) => env.timers.after(10, () => resolve({ begun, superseded: [] })))
   })
-  new SlotKeeper(env, queue, { isMerging })
+  new SlotKeeper(env, queue, { isMerging }, { watch() {}, close() {} })
   return { change: () => follow.mock.lastCall?.[0](), env, rounds }
 }
 

@@ -7,6 +7,7 @@ import { errorLine } from '../../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { cancelJob } from './cancel-job.ts'
+import type { DeadlockFinder } from './deadlocks.ts'
 
 const RETRY_MS = 500
 /**
@@ -20,6 +21,7 @@ export class SlotKeeper {
   readonly #env: Env
   readonly #queue: Queue
   readonly #access: Pick<QueueAccess, 'isMerging'>
+  readonly #deadlocks: Pick<DeadlockFinder, 'close' | 'watch'>
   /** Whether something may have changed since the latest round began. */
   #isStale = false
   #isBusy = false
@@ -27,11 +29,18 @@ export class SlotKeeper {
   #isClosed = false
   #cancelRest: Cancel | undefined
 
-  constructor(env: Env, queue: Queue, access: Pick<QueueAccess, 'isMerging'>) {
+  constructor(
+    env: Env,
+    queue: Queue,
+    access: Pick<QueueAccess, 'isMerging'>,
+    deadlocks: Pick<DeadlockFinder, 'close' | 'watch'>,
+  ) {
     this.#env = env
     this.#queue = queue
     this.#access = access
+    this.#deadlocks = deadlocks
     queue.jobs.slots.follow(() => {
+      deadlocks.watch()
       this.#isStale = true
       if (this.#isBusy) return
       this.#isBusy = true
@@ -43,6 +52,7 @@ export class SlotKeeper {
   close(): void {
     this.#isClosed = true
     this.#cancelRest?.()
+    this.#deadlocks.close()
   }
 
   async #work(): Promise<void> {

@@ -97,6 +97,18 @@ class LatestErrors {
   }
 }
 
+/** Returns the latest record of each step that has not ended. */
+export async function openSteps(store: JobStore, id: string): Promise<StepRecord[]> {
+  const open = new Map<string, StepRecord>()
+  for await (const text of numberedParts(store, id, JOB_PARTS.step))
+    for (const record of JSON.parse(text) as StepRecord[]) {
+      if (record.followed_by !== undefined || record.note !== undefined) continue
+      if (record.state === 'waiting') open.set(record.name, record)
+      else open.delete(record.name)
+    }
+  return [...open.values()]
+}
+
 /** Returns why a run must not be retried. Its worker has said so in the last record. */
 export async function retryRefusalOf(store: JobStore, id: string): Promise<string | undefined> {
   const last = (await store.partSizes(id, JOB_PARTS.step)).at(-1)

@@ -6,6 +6,7 @@ import {
   HOLDERS_LISTED,
   type Hold,
   type SlotStore,
+  SUSPECTS_AT_ONCE,
 } from '../../front/jobs/slot-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 import type { SharedStepsQueue } from './postgres-steps.ts'
@@ -21,6 +22,9 @@ export class SharedSlots implements SlotStore {
   readonly #queue: SlotsQueue
   /** Whether this node has ever known of a held run. Other queues cost no statement. */
   #isUsed = false
+  /** The key after which the next search for suspects begins. */
+  #suspectsAfter = ''
+  #hasHeld = false
   #listener: (() => void) | undefined
   /** Whether a run that is being cancelled may be ready. A fetch that finds none clears it. */
   hasCancelling = false
@@ -61,6 +65,22 @@ export class SharedSlots implements SlotStore {
     return this.#store.holdOf(this.#queue.number, id, HOLDERS_LISTED)
   }
 
+  blockersOf(id: string): Promise<readonly string[]> {
+    return this.#store.blockersOf(this.#queue.number, id)
+  }
+
+  async nextSuspects(): Promise<readonly string[] | undefined> {
+    if (!this.#hasHeld) return undefined
+    const { number } = this.#queue
+    const { ids, nextKey } = await this.#store.suspects(
+      number,
+      this.#suspectsAfter,
+      SUSPECTS_AT_ONCE,
+    )
+    this.#suspectsAfter = nextKey
+    return ids
+  }
+
   // --- events from the queue ---
 
   adding({ options }: QueueMessage): void {
@@ -74,6 +94,7 @@ export class SharedSlots implements SlotStore {
 
   polled({ hasCancelling, held }: SharedQueueState): void {
     this.hasCancelling ||= hasCancelling
+    this.#hasHeld = held > 0
     this.#isUsed ||= held > 0
     if (held > 0) this.look()
   }

@@ -2,6 +2,7 @@
 import type { StoredWait } from '../../../../storage/index.ts'
 import { foldIds } from '../../../../telemetry/index.ts'
 import {
+  JOB_WAIT_PATTERN,
   jobWaitReason,
   RUN_WAIT_NAMES_MAX,
   type RunWait,
@@ -50,6 +51,11 @@ export function lackIn(
       return { kind, name: reason.slice(before.length, -after.length) }
   }
   return undefined
+}
+
+/** Whether a reason is one of those that `jobWaitReason` returns. */
+export function isJobWait(reason: string | null): boolean {
+  return reason !== null && new RegExp(JOB_WAIT_PATTERN).test(reason)
 }
 
 function storable(name: string): string {

@@ -15,6 +15,8 @@
  * 5. An open run is cancelled if an open run with a later start has its replace key and its owner.
  * 6. A run that is being cancelled is not held, but it counts. The same goes for the children that
  *    workers of release 0.5.0 mark as nested or admit.
+ * 7. If runs can never go on because they wait for each other, a held one among them is cancelled.
+ *    See jobs/deadlocks.ts.
  *
  * No counter is stored. A slot is a mark on an open job, so it is free however that job ends.
  */
@@ -42,6 +44,16 @@ export interface SlotStore {
   expedite(id: string): Promise<void>
   /** Returns undefined if the run is not held. */
   holdOf(id: string): Promise<Hold | undefined>
+  /**
+   * Returns all runs of which one must go on before a held run can begin. The list is empty if the
+   * run is not held, or if its delay or a call of `advance` may still change something for it.
+   */
+  blockersOf(id: string): Promise<readonly string[]>
+  /**
+   * Returns runs that have begun, and behind which others may be held. Each call looks at the next
+   * {@link SUSPECTS_AT_ONCE} keys. It returns undefined if the queue has no held run.
+   */
+  nextSuspects(): Promise<readonly string[] | undefined>
 }
 
 /** Why a run is held. */
@@ -54,5 +66,6 @@ export interface Hold {
 }
 
 export const HOLDERS_LISTED = 20
+export const SUSPECTS_AT_ONCE = 500
 /** The most runs that one call of `advance` begins, and the most that it returns. */
 export const ADVANCED_AT_ONCE = 200

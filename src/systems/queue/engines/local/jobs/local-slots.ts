@@ -23,6 +23,7 @@ import {
   HOLDERS_LISTED,
   type Hold,
   type SlotStore,
+  SUSPECTS_AT_ONCE,
 } from '../../../front/jobs/slot-store.ts'
 import { NO_KEY } from '../../../front/key-options.ts'
 import { type SlotClaim, type SlotLine, slotNeedOf } from '../../../front/slot-claim.ts'
@@ -50,6 +51,7 @@ export class LocalSlots implements SlotStore, JobSlots {
   readonly #lines = new SlotLines()
   /** The tickets that a merge has brought ahead of their jobs. */
   readonly #arriving = new Map<string, Ticket>()
+  #suspects = this.#lines.suspects()
   #lastOrder = 0
   #listener: (() => void) | undefined
 
@@ -166,6 +168,24 @@ export class LocalSlots implements SlotStore, JobSlots {
         dueMs: ticket.stage === 'delayed' ? (job?.wakeMs ?? null) : null,
       }
     })
+  }
+
+  async blockersOf(id: string): Promise<readonly string[]> {
+    const ticket = this.#lines.get(id)
+    return ticket === undefined ? [] : this.#lines.blockersOf(ticket).map((holder) => holder.id)
+  }
+
+  async nextSuspects(): Promise<readonly string[] | undefined> {
+    const ids: string[] = []
+    for (let keys = 0; keys < SUSPECTS_AT_ONCE; keys++) {
+      const next = this.#suspects.next()
+      if (next.done) {
+        this.#suspects = this.#lines.suspects()
+        break
+      }
+      if (next.value !== undefined) ids.push(next.value.id)
+    }
+    return this.held === 0 ? undefined : ids
   }
 
   /** The runs that are open when a queue gets a limit go on, and count. It blocks the process. */

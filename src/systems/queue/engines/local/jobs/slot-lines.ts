@@ -188,6 +188,20 @@ export class SlotLines {
     return { holders: [...holders].sort(earliestFirst), hasRivals }
   }
 
+  /** See `SlotStore.blockersOf`. */
+  blockersOf(ticket: Ticket): Ticket[] {
+    if (ticket.stage !== 'waiting' || this.#changed.has(ticket.fairKey)) return []
+    const { hasRivals, holders } = this.holdersFor(ticket)
+    return hasRivals && holders.some(({ stage }) => stage !== 'cancelling') ? [] : holders
+  }
+
+  /** Yields a run that is in the way of others, or undefined, for each key that is in use. */
+  *suspects(): Generator<Ticket | undefined> {
+    for (const [first] of this.#contests) yield first
+    for (const [key, { holders, waiting }] of this.#lines)
+      yield key === NO_KEY || waiting.length === 0 ? undefined : holders.values().next().value
+  }
+
   #rivalsOf({ replaceKey }: Pick<Ticket, 'replaceKey'>): Ticket[] {
     return (replaceKey === undefined ? undefined : this.#rivals.get(replaceKey)) ?? []
   }
