@@ -1,56 +1,8 @@
 /** Tests in virtual time what happens when two versions of a workflow meet. */
 import { describe, expect, it } from 'vitest'
-import type { WorkflowOptions, WorkflowRun, WorkflowWorker } from '../../src/index.ts'
+import type { WorkflowRun } from '../../src/index.ts'
 import { createTestFabric } from '../../src/testing.ts'
-import { setUp } from './sim-world.ts'
-
-type Effect = (name: string) => Promise<unknown>
-type Version = (run: WorkflowRun, effect: Effect, input: unknown) => unknown
-
-/** Node 0 has the queue, and the workers run on node 1. A step in `hanging` hangs once. */
-async function deployment(options: WorkflowOptions = { cancellation: 'unwind' }) {
-  const world = await setUp((index) => ({ enableDefaultQueue: index === 0 }), 2, true)
-  const { fabric } = world
-  await fabric.settle(world.node.declareQueue('workflow.order'))
-  const effects: string[] = []
-  const hanging = new Set<string>()
-  let workers: WorkflowWorker[] = []
-  async function add(version: Version) {
-    const define = (run: WorkflowRun, input: unknown) => {
-      const work = (name: string) =>
-        effects.push(name) && hanging.delete(name) && new Promise(() => {})
-      return version(run, (name) => run.step(name, () => work(name)), input)
-    }
-    const queue = { defaultVisibilityTimeoutSeconds: 5 }
-    const worker = fabric.node(1).workflow('order', define, { queue, onError() {}, ...options })
-    workers.push(worker)
-    await fabric.settle(worker.ready)
-  }
-  async function deploy(version: Version) {
-    await fabric.settle(Promise.all(workers.splice(0).map((worker) => worker.stop())))
-    await add(version)
-  }
-  async function crashTo(version: Version) {
-    workers = []
-    await fabric.restart(1)
-    await fabric.until(() => fabric.converged(), 60_000)
-    await add(version)
-  }
-  async function begin(version: Version, ...hung: string[]) {
-    for (const name of hung) hanging.add(name)
-    await deploy(version)
-    const run = await world.start('order')
-    await fabric.advance(1_000)
-    const go = async (ms = 1_000) => {
-      await fabric.settle(run.signal('go', null))
-      await fabric.advance(ms)
-    }
-    const state = async () => (await fabric.settle(run.status())).state
-    return { go, run, state, result: (ms = 120_000) => fabric.settle(run.result(), ms) }
-  }
-  const logged = (text: string) => world.warnings(1).filter((line) => line.includes(text))
-  return { ...world, add, begin, crashTo, deploy, effects, hanging, logged }
-}
+import { deployment, type Effect, type Version } from './deployment.ts'
 
 /** Without `isNew`, the code asks `patched`. */
 const paying =

@@ -41,7 +41,7 @@ const TEXTS = {
   'open runs are not limited': () =>
     'maxInFlightPerKey counts only the runs that are on a worker, so any number of runs of one key can be open while they sleep or wait. Set maxOpenPerKey to limit the open runs, or set it to null if that is intended',
   'patched inside a step': ({ change, step }) =>
-    `run.patched('${change}') is first called inside step '${step}'. A replay does not enter a step that has ended, so a run that has passed that step on the old code would get true from a later call. Call it before the step too`,
+    `run.patched('${change}') is first called inside step '${step}'. A replay does not enter a step that has ended, so a later call may give a run that has passed that step on other code the cleanup of the wrong path. Call it before the step too`,
   'replaced step': ({ run, step, stored }) =>
     `run ${run} has executed step '${step}' in place of the stored step '${stored}', which may have repeated an effect. Put such a change behind run.patched`,
   'returned a generator': ({ step }) =>

@@ -51,6 +51,7 @@ export class CodeStep extends OpenStep {
   constructor(init: StepInit, work: (step: Step) => unknown, options: StepOptions & GateOptions) {
     super(init)
     this.#work = work
+    if (!IS_BROWSER_BUILD) this.work = work
     this.#options = options
     this.#heldLimits = IS_BROWSER_BUILD ? [] : limitsHeldIn(this, options.limit)
     this.#gate = LimitGate.of(init.host, options)

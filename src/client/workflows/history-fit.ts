@@ -17,6 +17,7 @@ import type { OpenStep, RunDeps } from './open-step.ts'
 import { type Asking, PatchAnswers, type Reading } from './patch-answers.ts'
 import type { RunStore } from './run-store.ts'
 import { UnreachedSteps } from './unreached-steps.ts'
+import { WorkFit } from './work-fit.ts'
 
 /**
  * If it is only possible that the code does not fit, other workers have this long to take the run.
@@ -34,6 +35,8 @@ export class HistoryFit implements Changes {
   readonly #unreached = new UnreachedSteps()
   /** Browsers cannot tell that a step has begun inside another one. */
   readonly #inner: InnerFit | undefined
+  /** The build for browsers has none. */
+  declare readonly work: WorkFit
   /** The number of records that `#unreached` knows of. */
   #readLength = 0
   /** The first step with an effect that was inserted at each value of `after`. */
@@ -50,7 +53,9 @@ export class HistoryFit implements Changes {
     this.#history = store.history
     this.answers = new PatchAnswers(store, reading)
     this.#isOnTrial = reading.is === 'trial'
-    if (!IS_BROWSER_BUILD) this.#inner = new InnerFit(deps, store, this)
+    if (IS_BROWSER_BUILD) return
+    this.#inner = new InnerFit(deps, store, this)
+    this.work = new WorkFit(deps, store.history, this)
   }
 
   /** The name of a stored step that the function may still come to. */
@@ -64,7 +69,7 @@ export class HistoryFit implements Changes {
     if (this.#isOnTrial || this.answers.unconfirmed.size > 0) return true
     if (unasked.size > 0 && this.#unreached.size > 0) return true
     for (const change of changes.keys()) if (this.isForeign(change)) return true
-    return this.#inner?.hasOtherSteps === true
+    return !IS_BROWSER_BUILD && (this.#inner?.hasOtherSteps === true || this.work.hasChangedSteps)
   }
 
   /** Takes note of the records that other executions have stored. */
@@ -88,6 +93,7 @@ export class HistoryFit implements Changes {
     const stored = this.#history.lastRecord(step.name)
     if (stored !== undefined) this.#unreached.reach(stored)
     this.#inner?.reach(step.name)
+    if (!IS_BROWSER_BUILD) this.work.reach(step)
     step.isInserted = stored === undefined ? this.nextStored !== undefined : !!stored.is_inserted
     step.unasked = stored?.unasked
     step.storesBeginning = step.after === this.#patchedAfter
@@ -110,10 +116,13 @@ export class HistoryFit implements Changes {
   patched(change: string, seen: number, asking: Omit<Asking, 'mayHavePassed'>): boolean {
     const { knownChanges } = this.#deps
     if (knownChanges.size < KNOWN_CHANGES_MAX) knownChanges.add(change)
-    if (asking.inside !== undefined && !IS_BROWSER_BUILD && !this.answers.has(change))
-      this.#deps.adviseOnce('patched inside a step', { change, step: asking.inside })
+    const passed = IS_BROWSER_BUILD ? undefined : this.work.passedStep(change)
+    const step = asking.inside ?? passed
+    if (!IS_BROWSER_BUILD && step !== undefined && !this.answers.has(change))
+      this.#deps.adviseOnce('patched inside a step', { change, step })
     this.#patchedAfter = seen
-    return this.answers.answer(change, { ...asking, mayHavePassed: this.#mayHavePassed(seen) })
+    const mayHavePassed = this.#mayHavePassed(seen) || passed !== undefined
+    return this.answers.answer(change, { ...asking, mayHavePassed })
   }
 
   /** Call it when {@link misfit} has found nothing, and the run goes on with these answers. */
@@ -129,13 +138,21 @@ export class HistoryFit implements Changes {
    */
   misfit(steps: Iterable<OpenStep>): Misfit | undefined {
     const open = [...steps]
+    if (IS_BROWSER_BUILD)
+      return (
+        (this.#isOnTrial ? undefined : this.#unlessOverruled(this.#misfitOfCode(open))) ??
+        this.#misreading()
+      )
     const passed = this.#inner?.passedStep(open)
-    if (this.#isOnTrial) return this.#misreading() ?? passed
+    if (this.#isOnTrial) return this.#misreading() ?? passed ?? this.work.unexplained(this.answers)
     return (
       this.#unlessOverruled(passed) ??
       this.#unlessOverruled(this.#misfitOfCode(open)) ??
       this.#misreading() ??
-      this.#unlessOverruled(this.#inner?.hiddenStep())
+      this.#unlessOverruled(this.#inner?.hiddenStep()) ??
+      this.#unlessOverruled(this.work.misreading()) ??
+      this.work.otherWork(this.answers) ??
+      this.work.doubt((misfit) => this.#unlessOverruled(misfit))
     )
   }
 

@@ -5,7 +5,7 @@
  * step then submits a *relay* to the run's own queue. That is a blocked job which waits for the
  * other one, and which the node turns into a signal with its outcome.
  */
-import { backoffMs, defined, describeThrown } from '../../base/index.ts'
+import { backoffMs, defined, describeThrown, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   JOB_RELAY_HEADER,
   JOB_RELAY_PREFIX,
@@ -83,6 +83,7 @@ export class JobStep extends OpenStep {
   constructor(init: StepInit, job: JobInit) {
     super(init)
     this.#init = job
+    if (!IS_BROWSER_BUILD) this.work = job.queue
     if (workflowOfQueue(job.queue) !== undefined)
       this.#lending = new Lending(init.host.store, job.isDetached)
   }

@@ -115,6 +115,8 @@ export abstract class OpenStep implements Member {
   /** The `is_inserted` and `unasked` of its records. history-fit.ts sets them. */
   isInserted = false
   unasked: readonly string[] | undefined
+  /** Its function, or the name of the function or queue that does its work. See work-fit.ts. */
+  declare work: string | ((step: never) => unknown) | undefined
   /** Whether other versions of the code must be able to see that its first attempt has begun. */
   storesBeginning = false
   /** Once it is set, the step ends as soon as it can, and rejects whatever its outcome is. */

@@ -15,7 +15,13 @@ export type Reading =
   /** It takes them as they are. With `final`, it keeps inferred ones even if steps do not fit. */
   | { readonly is: 'first' | 'final' }
   /** It gives this answer to all of them, or only to one, and must come to all stored steps. */
-  | { readonly is: 'trial'; readonly answer: boolean; readonly only?: string }
+  | {
+      readonly is: 'trial'
+      readonly answer: boolean
+      readonly only?: string
+      /** The steps whose work did not fit the first reading. See work-fit.ts. */
+      readonly changed?: readonly string[]
+    }
 
 /** Each trial costs a replay. */
 const SINGLE_TRIALS_MAX = 4

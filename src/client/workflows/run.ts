@@ -1,5 +1,5 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
-import { defined, type User } from '../../base/index.ts'
+import { defined, IS_BROWSER_BUILD, type User } from '../../base/index.ts'
 import { InvalidOptionError, ownerOfJob, type StepKind, workflowQueue } from '../../wire/browser.ts'
 import type { CallTarget } from '../call-frame.ts'
 import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
@@ -94,7 +94,11 @@ export class Run {
     const { client } = this.#execution.deps
     const call = ({ signal }: Step) =>
       client.callFunction({ signal, ...target, timeoutMs: options.timeoutMs }, fun, ...args)
-    return this.#begin(name, 'call', (init) => new CodeStep(init, call, options))
+    return this.#begin(name, 'call', (init) =>
+      IS_BROWSER_BUILD
+        ? new CodeStep(init, call, options)
+        : Object.assign(new CodeStep(init, call, options), { work: fun }),
+    )
   }
 
   readonly sleep = (name: string, until: number | Date) => {

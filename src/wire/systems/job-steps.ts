@@ -155,6 +155,10 @@ export interface StepRecord {
    * The changes that the run had taken, and for which the code that began this step did not ask.
    */
   readonly unasked?: readonly string[] | undefined
+  /**
+   * A fingerprint of the step's function, or of the name of the function or queue that it calls.
+   */
+  readonly work?: string | undefined
   /** The name of the step whose work has begun this step, or has asked for this change. */
   readonly inside?: string | undefined
   /** The attempts so far that were told to wait and have used no retry, and their total wait. */
