@@ -69,12 +69,13 @@ describe.each(Object.entries(CHARGES))('paths that differ only in %s', (_, charg
     const [charged, refunded] = effects.map((name) => name.split('-')[1])
     expect(effects).toHaveLength(2)
     const asksInside = charge === CHARGES['a branch inside a step']
-    // Code without the call has only one cleanup. A step that asks inside is the same on both
-    // sides.
-    if (releases[2] === 'patched' && !(asksInside && releases[1] === 'cleaned'))
+    // Code without the call has only one cleanup, and leaves no note that a run is on the new path.
+    const hasNote = releases[0] === 'patched' && !asksInside
+    if (releases[2] === 'patched' && (releases[1] !== 'cleaned' || hasNote))
       expect(refunded).toBe(charged)
     if (refunded !== charged) expect(warnings).not.toEqual([])
-    else if (!asksInside) expect(warnings).toEqual([])
+    else if (!asksInside && (releases[1] === 'patched' || !releases.includes('patched')))
+      expect(warnings).toEqual([])
   })
 
   it('leave the cleanup to a new worker while both kinds run', async () => {
@@ -125,11 +126,53 @@ describe('a deploy that adds a change and edits another step', () => {
   })
 })
 
+describe('an edit of a step that has ended', () => {
+  it('does not take an old run to the new path, which has inherited its source', async () => {
+    const { begin, deploy, effects } = await deployment()
+    const { go, result } = await begin(async (run) => {
+      await run.step('charge', () => 'provider')
+      await run.waitFor('go')
+    })
+    await deploy(async (run, effect) => {
+      const isNew = run.patched('provider')
+      await run.step('charge', isNew ? () => 'provider' : () => 'legacy')
+      await run.waitFor('go')
+      await effect(isNew ? 'new' : 'old')
+    })
+    await go()
+    await result()
+    expect(effects).toEqual(['old'])
+  })
+
+  it('leaves later steps to begin at once', async () => {
+    const { begin, deploy } = await deployment()
+    const paging =
+      (greet: () => string): Version =>
+      async (run) => {
+        run.patched('provider')
+        await run.step('greet', greet)
+        await run.waitFor('go')
+        let page = 0
+        const pages: unknown[] = []
+        for (; page < 3; page++) pages.push(run.step(`page-${page}`, () => page))
+        return Promise.all(pages)
+      }
+    const { go, result } = await begin(paging(() => 'hello'))
+    await deploy(paging(() => 'hi'))
+    await go()
+    expect(await result()).toEqual([0, 1, 2])
+  })
+})
+
 describe('a call of patched that a step does not always reach', () => {
-  it('is true later for a run that has begun on the new code', async () => {
-    const { begin, effects } = await deployment()
-    const { go, result } = await begin(async (run, effect, isRare) => {
+  it('is true later for a run that has begun on the new code, even after an edit', async () => {
+    const { begin, deploy, effects } = await deployment()
+    const { go, result } = await begin(async (run, _, isRare) => {
       await run.step('check', () => Boolean(isRare) && run.patched('provider'))
+      await run.waitFor('go')
+    })
+    await deploy(async (run, effect, isRare) => {
+      await run.step('check', () => isRare === true && run.patched('provider'))
       await run.waitFor('go')
       await effect(run.patched('provider') ? 'new' : 'old')
     })

@@ -149,6 +149,21 @@ export function endingPromises(): void {
     expect(await run.result()).toBe('meanwhile')
   })
 
+  it('keep their order while they wait for a run that has closed', async () => {
+    const numbers = [0, 1, 2, 3, 4, 5]
+    const { start } = await define(async (run) => {
+      const seen = [await reopening(run)]
+      if (seen[0] === undefined) return seen
+      for (const at of numbers.slice(1)) seen.push(await run.waitFor('end', { step: `end-${at}` }))
+      return seen
+    })
+    const run = await start(null)
+    await signalWhileClosed(run, () =>
+      Promise.all(numbers.map((at) => sleep(20 * at).then(() => run.signal('end', at)))),
+    )
+    expect(await run.result()).toEqual(numbers)
+  })
+
   it('are marked in the details of a run that has not used them', async () => {
     const { queue, start } = await define((run) => run.waitFor('go'))
     const run = await start(null)

@@ -41,7 +41,7 @@ import type { RunStore } from './run-store.ts'
 import { StepNames } from './step-names.ts'
 import { WaitStep } from './wait-step.ts'
 import { windDown } from './wind-down.ts'
-import { fingerprintOf } from './work-fit.ts'
+import { storedWorkOf } from './work-fit.ts'
 import { isCancellation, WorkflowDefinitionError } from './workflow-errors.ts'
 
 /**
@@ -435,7 +435,7 @@ export class Execution implements StepHost {
     if (this.#state.is === 'over') return
     const { after, inside, kind, name, unasked } = step
     const is_inserted = step.isInserted || undefined
-    if (!IS_BROWSER_BUILD && change) change = { ...change, work: fingerprintOf(step) }
+    if (!IS_BROWSER_BUILD && change) change = { ...change, ...storedWorkOf(step) }
     const placed =
       change && this.store.append({ ...change, name, kind, after, is_inserted, unasked, inside })
     if (placed !== undefined && step.latest !== placed)

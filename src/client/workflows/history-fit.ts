@@ -69,7 +69,7 @@ export class HistoryFit implements Changes {
     if (this.#isOnTrial || this.answers.unconfirmed.size > 0) return true
     if (unasked.size > 0 && this.#unreached.size > 0) return true
     for (const change of changes.keys()) if (this.isForeign(change)) return true
-    return !IS_BROWSER_BUILD && (this.#inner?.hasOtherSteps === true || this.work.hasChangedSteps)
+    return !IS_BROWSER_BUILD && (this.#inner?.hasOtherSteps === true || this.work.hasOtherSteps)
   }
 
   /** Takes note of the records that other executions have stored. */
@@ -144,7 +144,12 @@ export class HistoryFit implements Changes {
         this.#misreading()
       )
     const passed = this.#inner?.passedStep(open)
-    if (this.#isOnTrial) return this.#misreading() ?? passed ?? this.work.unexplained(this.answers)
+    if (this.#isOnTrial)
+      return (
+        this.#misreading() ??
+        passed ??
+        this.work.unexplained(this.answers, this.#store.message.messageId)
+      )
     return (
       this.#unlessOverruled(passed) ??
       this.#unlessOverruled(this.#misfitOfCode(open)) ??

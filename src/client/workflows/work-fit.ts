@@ -6,6 +6,7 @@
  * it too, so a different fingerprint is never more than a doubt.
  */
 import { hash64 } from '../../base/index.ts'
+import type { StepRecord } from '../../wire/browser.ts'
 import type { History, PlacedRecord } from './history.ts'
 import type { Changes } from './inner-fit.ts'
 import type { Misfit } from './misfit.ts'
@@ -29,6 +30,7 @@ export class WorkFit {
   readonly #named = new Set<string>()
   /** The steps that other code has ended, by the changes for which they would have asked. */
   readonly #passed = new Map<string, string>()
+  #hasUnasked = false
   #isMisread = false
 
   constructor(deps: RunDeps, history: History, changes: Changes) {
@@ -42,13 +44,15 @@ export class WorkFit {
     const { latest } = step
     if (latest === undefined || step.work === undefined) return
     const text = textOf(step)
-    const { state, work } = latest.record
-    const isSame = work !== undefined && work === fingerprint(text)
-    if (work !== undefined && !isSame) this.#changed.set(step.name, latest)
-    if (!text.includes('patched(')) return
-    for (const [, , change = ''] of text.matchAll(ASKING)) {
+    const { asks, state, unasked, work } = latest.record
+    // Earlier releases and browsers store no fingerprint.
+    const hasChanged = work !== undefined && work !== fingerprint(text)
+    if (hasChanged) this.#changed.set(step.name, latest)
+    this.#hasUnasked ||= hasChanged && unasked !== undefined
+    for (const change of changesIn(text) ?? []) {
       this.#named.add(change)
-      if (!isSame && state !== 'waiting') this.#passed.set(change, step.name)
+      if (hasChanged && state !== 'waiting' && !asks?.includes(change))
+        this.#passed.set(change, step.name)
     }
   }
 
@@ -57,8 +61,10 @@ export class WorkFit {
     return this.#passed.get(change)
   }
 
-  get hasChangedSteps(): boolean {
-    return this.#changed.size > 0 && this.#history.answers.size > 0
+  /** Whether code on another side of a change may have stored a step whose work differs. */
+  get hasOtherSteps(): boolean {
+    if (this.#changed.size === 0) return false
+    return this.#hasUnasked || this.#history.answers.keys().some((one) => this.#isForeign(one))
   }
 
   /** Finds a step that code without the call has stored, perhaps on the other side. */
@@ -83,13 +89,20 @@ export class WorkFit {
     return { change, reason: reasonFor(step), kind: 'reading' }
   }
 
-  /** A trial must explain some of the work that was in doubt, and put no other work in doubt. */
-  unexplained({ reading }: PatchAnswers): Misfit | undefined {
-    const before = reading.is === 'trial' ? reading.changed : undefined
-    if (before === undefined) return undefined
-    const now = [...this.#changed.keys()]
-    const isBetter = now.length < before.length && new Set(now).isSubsetOf(new Set(before))
-    return isBetter ? undefined : { change: '', reason: reasonFor(now[0] ?? ''), kind: 'reading' }
+  /**
+   * A trial must explain some of the work that was in doubt, and put no other work in doubt. Even
+   * then it may be wrong, because a path can inherit the source of the other one. So it comes with
+   * a warning, and never takes a run to a new path of which the run has no note.
+   */
+  unexplained({ reading, unconfirmed }: PatchAnswers, run: string): Misfit | undefined {
+    if (reading.is !== 'trial' || reading.changed === undefined) return undefined
+    const [change = ''] = unconfirmed
+    const before = new Set(reading.changed)
+    const [explained] = before.difference(this.#changed)
+    const misfit = { change, reason: reasonFor(explained ?? ''), kind: 'reading' } as const
+    if (explained === undefined || !before.isSupersetOf(this.#changed)) return misfit
+    this.#deps.adviseOnce('code may not fit', { run, change, reason: misfit.reason })
+    return unconfirmed.isSubsetOf(this.#history.answers) ? undefined : misfit
   }
 
   /** Tells the trials which work was in doubt, if nothing else was. */
@@ -109,10 +122,10 @@ export class WorkFit {
   doubt(unlessOverruled: (misfit: Misfit) => Misfit | undefined): Misfit | undefined {
     const history = this.#history
     for (const [change, isNew] of history.answers) {
-      if (!this.#changes.isForeign(change) || this.#named.has(change)) continue
+      if (!this.#isForeign(change)) continue
       const first = (history.changes.get(change) ?? history.note('patch', change))?.place ?? 0
       for (const { place, record } of this.#changed.values()) {
-        const key = JSON.stringify([change, record.name])
+        const key = JSON.stringify([change, record.work])
         if (place < first || record.unasked?.includes(change) || this.#memory.has(key)) continue
         const misfit = unlessOverruled({ change, reason: reasonFor(record.name), kind: 'blind' })
         if (misfit !== undefined) return misfit
@@ -135,6 +148,10 @@ export class WorkFit {
       )
   }
 
+  #isForeign(change: string): boolean {
+    return this.#changes.isForeign(change) && !this.#named.has(change)
+  }
+
   get #memory(): Set<string> {
     const memory = remembered.get(this.#deps) ?? new Set()
     remembered.set(this.#deps, memory)
@@ -147,9 +164,16 @@ export class WorkFit {
   }
 }
 
-/** It is undefined for a step without work, such as a sleep. */
-export function fingerprintOf(step: OpenStep): string | undefined {
-  return step.work === undefined ? undefined : fingerprint(textOf(step))
+/** Returns what a record says of its step's work. A sleep or a wait has none. */
+export function storedWorkOf(step: OpenStep): Pick<StepRecord, 'asks' | 'work'> | undefined {
+  if (step.work === undefined) return undefined
+  const text = textOf(step)
+  return { work: fingerprint(text), asks: changesIn(text) }
+}
+
+function changesIn(text: string): string[] | undefined {
+  if (!text.includes('patched(')) return undefined
+  return Array.from(text.matchAll(ASKING), ([, , change = '']) => change)
 }
 
 function textOf({ work = '' }: OpenStep): string {

@@ -90,30 +90,39 @@ const readBlockers = statement<{ queue: number; id: string }, { ids: string | nu
       SELECT FROM mpreg.slot_change change WHERE change.queue = @queue
         AND (change.key IS NULL OR change.key = j.slot_key OR change.rivals = j.slot_rivals))`)
 
-const SUSPECT_FACTS = `name, slot_key,
-      state = 'suspended' AND wake IS NULL AND envelope->'wait'->>'reason' ~ @pattern AS is_waiting`
+const WAITS_FOR_JOB = `state = 'suspended' AND wake IS NULL
+      AND envelope->'wait'->>'reason' ~ @pattern`
 
-/** A deadlock has all holders of a key, so one of them is enough. */
+const inStage = (stage: string, key: string) =>
+  `mpreg.job WHERE queue * 1 = @queue AND slot_stage = '${stage}' AND ${key} AND ${HAS_TICKET}`
+
+const lastWaitingKey = (key: string) => `(
+      SELECT slot_key FROM ${inStage('waiting', key)} ORDER BY slot_key DESC LIMIT 1)`
+
+/**
+ * It skips from key to key. That goes downwards, so that keys which increase over time cannot keep
+ * a pass from ending. A deadlock has all holders of a key, so one of them is enough.
+ */
 const readSuspects = statement<
-  { queue: number; after: string; max: number; pattern: string },
-  { ids: string; nextKey: string }
+  { queue: number; before: string | null; max: number; pattern: string },
+  { ids: string; nextKey: string | null }
 >(`
-  WITH page AS MATERIALIZED (
-    SELECT ${SUSPECT_FACTS} FROM mpreg.job
-    WHERE queue * 1 = @queue AND slot_stage = 'begun' AND slot_key > @after AND ${HAS_TICKET}
-    ORDER BY slot_key LIMIT @max
-  ), cancelling AS MATERIALIZED (
-    SELECT ${SUSPECT_FACTS} FROM mpreg.job
-    WHERE queue * 1 = @queue AND slot_stage = 'cancelling' AND slot_key >= '' AND ${HAS_TICKET}
-    ORDER BY random() LIMIT @max)
+  WITH RECURSIVE line (fair_key, place) AS (
+    SELECT CASE WHEN @before::text IS NULL THEN ${lastWaitingKey("slot_key >= ''")}
+      ELSE ${lastWaitingKey('slot_key < @before')} END, 1
+    UNION ALL
+    SELECT ${lastWaitingKey('slot_key < line.fair_key')}, place + 1
+    FROM line WHERE fair_key IS NOT NULL AND place < @max)
   SELECT
     to_json(ARRAY(
-      SELECT min(page.name) FROM page GROUP BY page.slot_key
-      HAVING bool_and(is_waiting)
-        AND EXISTS (SELECT FROM ${inSlotStages('@queue', "'waiting'", '= page.slot_key')})
+      SELECT name FROM line, LATERAL (
+        SELECT * FROM ${inStage('begun', 'slot_key = line.fair_key')} ORDER BY slot_order LIMIT 1) holder
+      WHERE fair_key <> '' AND ${WAITS_FOR_JOB}
       UNION ALL
-      SELECT name FROM cancelling WHERE is_waiting))::text AS ids,
-    (SELECT CASE WHEN count(*) < @max THEN '' ELSE max(slot_key) END FROM page) AS "nextKey"`)
+      SELECT name FROM (
+        SELECT * FROM ${inStage('cancelling', "slot_key >= ''")} ORDER BY random() LIMIT @max) cancelling
+      WHERE ${WAITS_FOR_JOB}))::text AS ids,
+    (SELECT fair_key FROM line WHERE place = @max) AS "nextKey"`)
 
 export class PostgresJobSlots {
   readonly #query: Query
@@ -163,14 +172,14 @@ export class PostgresJobSlots {
     return JSON.parse(row?.ids ?? '[]')
   }
 
-  /** @returns With `nextKey`, the `after` of the next page. */
+  /** @returns With `nextKey`, the `before` of the next page. */
   async suspects(
     queue: number,
-    after: string,
+    before: string | null,
     max: number,
-  ): Promise<{ ids: string[]; nextKey: string }> {
-    const [row] = await readSuspects(this.#query, { queue, after, max, pattern: JOB_WAIT_PATTERN })
-    return { ids: JSON.parse(row?.ids ?? '[]'), nextKey: row?.nextKey ?? '' }
+  ): Promise<{ ids: string[]; nextKey: string | null }> {
+    const [row] = await readSuspects(this.#query, { queue, before, max, pattern: JOB_WAIT_PATTERN })
+    return { ids: JSON.parse(row?.ids ?? '[]'), nextKey: row?.nextKey ?? null }
   }
 
   async holdOf(queue: number, id: string, max: number) {

@@ -159,6 +159,8 @@ export interface StepRecord {
    * A fingerprint of the step's function, or of the name of the function or queue that it calls.
    */
   readonly work?: string | undefined
+  /** The changes that the source of the step's function passes to `patched`. */
+  readonly asks?: readonly string[] | undefined
   /** The name of the step whose work has begun this step, or has asked for this change. */
   readonly inside?: string | undefined
   /** The attempts so far that were told to wait and have used no retry, and their total wait. */

@@ -46,12 +46,11 @@ export interface Obstacle {
   readonly is_aside?: true
 }
 
-/** A job that cannot go on until one of its obstacles has. The times are Unix seconds. */
+/** A job that cannot go on until one of its obstacles has. */
 export interface JobObstacles {
   readonly obstacles: readonly Obstacle[]
   /** Whether it is a run that waits for its turn to begin. */
   readonly is_held: boolean
+  /** Unix seconds. */
   readonly submitted_at: number
-  /** When it entered its present state. */
-  readonly since: number
 }

@@ -129,6 +129,25 @@ describe('runs that wait for the slots of each other', () => {
     expect(deadlocks()).toHaveLength(1)
   })
 
+  it('are found among more keys than one search examines, while further keys come', async () => {
+    const { fabric, node } = await setUp()
+    const flow = async (run: WorkflowRun, other: string | null) => {
+      if (other === null) return run.waitFor('never')
+      await run.sleep('until the search is under way', 5_000)
+      return child(run, other)
+    }
+    for (const name of ['a', 'b']) node.workflow(name, flow, limitOf(1))
+    const crossing = [node.workflows.start('a', 'b', NORTH), node.workflows.start('b', 'a', NORTH)]
+    const runs = await fabric.settle(Promise.all(crossing))
+    for (let key = 0; key < 3_600; key++) {
+      const start = (name: string) => node.workflows.start(name, null, { fairKey: `${key}` })
+      for (const name of key === 0 ? 'aabb' : 'ab') void start(name)
+      if (key % 600 === 599) await fabric.advance(2_000)
+    }
+    const reports = await fabric.settle(Promise.all(runs.map((run) => run.status())))
+    expect(reports.map(({ state }) => state)).toContain('failed')
+  })
+
   it('do not lose a detached child that is only in the line', async () => {
     const { fabric, node, states } = await crossed(async (run, other) => {
       const awaited = child(run, other)

@@ -1,6 +1,6 @@
 /** The functions with which runs are signalled. */
 
-import { backoffMs, type Env } from '../../../base/index.ts'
+import { backoffMs, type Env, KeyedMutex } from '../../../base/index.ts'
 import { originOf } from '../../../rpc/index.ts'
 import { JOB_PARTS } from '../../../storage/index.ts'
 import {
@@ -61,14 +61,16 @@ export function signalFunctions(
 }
 
 /**
- * A closed run usually completes. But it goes on if its worker then finds a signal that it wants, or
- * if that worker is lost. So the sender gets its answer only once that delivery has ended.
+ * A closed run usually completes. But it goes on if its worker then finds a signal that it wants,
+ * or if that worker is lost. So the sender gets its answer only once that delivery has ended.
  */
 function signalFunction(
   access: QueueAccess,
   jobs: NodeJobs,
   { clock, random, timers }: Pick<Env, 'clock' | 'random' | 'timers'>,
 ): SystemFunction {
+  // The signals that wait for one run keep their order.
+  const lines = new KeyedMutex()
   return operation(
     'queue_job_signal',
     async (input, call) => {
@@ -82,15 +84,21 @@ function signalFunction(
         return outcome === 'ending' ? outcome : { state: stateForSender(queueName, outcome, state) }
       }
       const endMs = Math.min(clock.monotonic() + CLOSED_MS_MAX, call.deadlineMs)
-      for (let tries = 1; ; tries++) {
-        // The run is looked up each time, because its queue may move meanwhile.
-        const answer = await jobs.at(input, call, kwargs, add)
-        if (answer !== 'ending') return answer
-        const delayMs = backoffMs(CLOSED_POLLS, tries, random.next())
-        if (clock.monotonic() + delayMs >= endMs) throw new RunClosingError(queueName, id)
-        await new Promise<void>((resolve) => timers.after(delayMs, resolve))
-        call.signal.throwIfAborted()
-      }
+      const run = `${queueName}\n${id}`
+      // The run is looked up each time, because its queue may move meanwhile.
+      const attempt = () => jobs.at(input, call, kwargs, add)
+      const first = lines.latest(run) === undefined ? await attempt() : 'ending'
+      if (first !== 'ending') return first
+      return lines.run(run, async () => {
+        for (let tries = 1; ; tries++) {
+          call.signal.throwIfAborted()
+          const answer = await attempt()
+          if (answer !== 'ending') return answer
+          const delayMs = backoffMs(CLOSED_POLLS, tries, random.next())
+          if (clock.monotonic() + delayMs >= endMs) throw new RunClosingError(queueName, id)
+          await new Promise<void>((resolve) => timers.after(delayMs, resolve))
+        }
+      })
     },
     { raw: true },
   )

@@ -5,7 +5,7 @@
  * knot in that graph: jobs that all reach each other, and no job that can move by itself. That is
  * the OR model of Knapp, "Deadlock detection in distributed databases" (1987). The graph spans
  * queues and nodes, and is not read at one moment, so a knot counts only if a second reading finds
- * each job unchanged.
+ * each job in the same wait.
  *
  * Every queue in which a run of the knot is held finds it. They choose the same victim, and only
  * the queue of that victim acts.
@@ -25,6 +25,8 @@ const SWEEP_MS = 2_000
 /** A sweep is followed by a rest of this many times its duration, up to `REST_MS_MAX`. */
 const REST_FACTOR = 20
 const REST_MS_MAX = 30_000
+/** The pause between two checks of one run doubles up to this, because each reads its history. */
+const RECHECK_MS_MAX = 30_000
 const KNOT_JOBS_MAX = 20_000
 const ASKED_AT_ONCE = 10
 /** The stores shorten a longer reason. */
@@ -50,6 +52,8 @@ export class DeadlockFinder {
   /** Whether a run may have been held since the latest sweep began. */
   #isStale = false
   #cancelRest: Cancel | undefined
+  /** When each suspect was first and last checked, in monotonic milliseconds. */
+  readonly #checked = new Map<string, { readonly firstMs: number; readonly lastMs: number }>()
 
   constructor(env: Env, queue: Queue, source: ObstacleSource) {
     this.#env = env
@@ -80,12 +84,25 @@ export class DeadlockFinder {
     const startedMs = clock.monotonic()
     this.#isStale = false
     const suspects = await this.#queue.jobs.slots.nextSuspects().catch(() => [])
-    for (let at = 0; at < (suspects?.length ?? 0) && this.#state !== 'closed'; at += ASKED_AT_ONCE)
-      await Promise.all(suspects?.slice(at, at + ASKED_AT_ONCE).map((id) => this.#check(id)) ?? [])
+    const due = this.#due(suspects ?? [], startedMs)
+    while (due.length > 0 && this.#state !== 'closed')
+      await Promise.all(due.splice(0, ASKED_AT_ONCE).map((id) => this.#check(id)))
     if (this.#state === 'closed') return
     const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonic() - startedMs))
+    if (suspects === undefined) this.#checked.clear()
     if (suspects === undefined && !this.#isStale) this.#state = 'idle'
     else this.#rest(Math.max(SWEEP_MS, restMs))
+  }
+
+  #due(suspects: readonly string[], nowMs: number): string[] {
+    for (const [id, { lastMs }] of this.#checked)
+      if (nowMs - lastMs > 2 * RECHECK_MS_MAX) this.#checked.delete(id)
+    return suspects.filter((id) => {
+      const { firstMs = nowMs, lastMs = nowMs } = this.#checked.get(id) ?? {}
+      if (nowMs - lastMs < Math.min(RECHECK_MS_MAX, lastMs - firstMs)) return false
+      this.#checked.set(id, { firstMs, lastMs: nowMs })
+      return true
+    })
   }
 
   /** Never rejects. A job that cannot be asked, as on an earlier release, may be able to move. */
@@ -103,6 +120,8 @@ export class DeadlockFinder {
       // Another suspect of the same knot may have come first.
       if (await cancelJob(queue, victim.job.job_id, reason))
         log.warn(`${nameOf(victim)} was cancelled: ${reason}`)
+      // The parent may catch the error, and stay in a deadlock through another child.
+      this.#checked.delete(id)
     } catch (error) {
       log.debug(`no search for a deadlock queue=${queue.name} run=${id} ${errorLine(error)}`)
     }

@@ -15,7 +15,6 @@ export async function obstaclesOf({ jobs, name }: Queue, id: string): Promise<Jo
     obstacles,
     is_held: job.waitReason === WAIT_FOR_SLOT,
     submitted_at: job.submittedMs / 1000,
-    since: job.sinceMs / 1000,
   }
 }
 

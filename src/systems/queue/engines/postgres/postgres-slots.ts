@@ -22,8 +22,8 @@ export class SharedSlots implements SlotStore {
   readonly #queue: SlotsQueue
   /** Whether this node has ever known of a held run. Other queues cost no statement. */
   #isUsed = false
-  /** The key after which the next search for suspects begins. */
-  #suspectsAfter = ''
+  /** The key at which the latest search for suspects has stopped. */
+  #suspectsBefore: string | null = null
   #hasHeld = false
   #listener: (() => void) | undefined
   /** Whether a run that is being cancelled may be ready. A fetch that finds none clears it. */
@@ -74,10 +74,10 @@ export class SharedSlots implements SlotStore {
     const { number } = this.#queue
     const { ids, nextKey } = await this.#store.suspects(
       number,
-      this.#suspectsAfter,
+      this.#suspectsBefore,
       SUSPECTS_AT_ONCE,
     )
-    this.#suspectsAfter = nextKey
+    this.#suspectsBefore = nextKey
     return ids
   }
 

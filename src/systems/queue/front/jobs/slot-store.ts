@@ -51,7 +51,8 @@ export interface SlotStore {
   blockersOf(id: string): Promise<readonly string[]>
   /**
    * Returns runs that have begun, and behind which others may be held. Each call looks at the next
-   * {@link SUSPECTS_AT_ONCE} keys. It returns undefined if the queue has no held run.
+   * {@link SUSPECTS_AT_ONCE} keys with waiting runs. It returns undefined if the queue has no held
+   * run.
    */
   nextSuspects(): Promise<readonly string[] | undefined>
 }

@@ -51,7 +51,8 @@ export class LocalSlots implements SlotStore, JobSlots {
   readonly #lines = new SlotLines()
   /** The tickets that a merge has brought ahead of their jobs. */
   readonly #arriving = new Map<string, Ticket>()
-  #suspects = this.#lines.suspects()
+  /** The rest of the present pass over the suspects. */
+  #suspects: string[] = []
   #lastOrder = 0
   #listener: (() => void) | undefined
 
@@ -176,16 +177,9 @@ export class LocalSlots implements SlotStore, JobSlots {
   }
 
   async nextSuspects(): Promise<readonly string[] | undefined> {
-    const ids: string[] = []
-    for (let keys = 0; keys < SUSPECTS_AT_ONCE; keys++) {
-      const next = this.#suspects.next()
-      if (next.done) {
-        this.#suspects = this.#lines.suspects()
-        break
-      }
-      if (next.value !== undefined) ids.push(next.value.id)
-    }
-    return this.held === 0 ? undefined : ids
+    if (this.held === 0) return undefined
+    if (this.#suspects.length === 0) this.#suspects = this.#lines.suspects()
+    return this.#suspects.splice(0, SUSPECTS_AT_ONCE)
   }
 
   /** The runs that are open when a queue gets a limit go on, and count. It blocks the process. */

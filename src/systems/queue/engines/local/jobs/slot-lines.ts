@@ -195,11 +195,12 @@ export class SlotLines {
     return hasRivals && holders.some(({ stage }) => stage !== 'cancelling') ? [] : holders
   }
 
-  /** Yields a run that is in the way of others, or undefined, for each key that is in use. */
-  *suspects(): Generator<Ticket | undefined> {
-    for (const [first] of this.#contests) yield first
+  /** Returns one run for each key behind which others are waiting. */
+  suspects(): string[] {
+    const firsts = [...this.#contests].map(([first]) => first)
     for (const [key, { holders, waiting }] of this.#lines)
-      yield key === NO_KEY || waiting.length === 0 ? undefined : holders.values().next().value
+      if (key !== NO_KEY && waiting.length > 0) firsts.push(holders.values().next().value)
+    return firsts.flatMap((ticket) => ticket?.id ?? [])
   }
 
   #rivalsOf({ replaceKey }: Pick<Ticket, 'replaceKey'>): Ticket[] {
