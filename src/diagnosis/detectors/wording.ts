@@ -41,6 +41,7 @@ const OPERATIONS: Readonly<Record<string, (name: string) => string>> = {
   admission: (name) => name,
   database: (name) => `statements in ${name}`,
   resource: (name) => `readings of ${name}`,
+  route: (name) => `requests for '${name}'`,
 }
 
 const PREDICATES: Partial<Record<Symptom, string>> = {
@@ -66,6 +67,7 @@ const CALLER_NOUNS: Partial<Record<WorkKind, string>> = {
   message: 'the handler of ',
   publication: 'a subscriber of ',
   step: 'step ',
+  route: 'route ',
 }
 const REASONS: Readonly<Record<MissReason | typeof DUPLICATE_SEND, string>> = {
   duplicate: 'Most sends to it are dropped as duplicates of an earlier message.',

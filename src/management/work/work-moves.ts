@@ -26,6 +26,7 @@ const NOUNS: Readonly<Record<WorkKind, string>> = {
   admission: 'Admission',
   database: 'Database',
   resource: 'Resource',
+  route: 'Route',
 }
 
 interface Rule {

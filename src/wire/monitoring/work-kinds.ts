@@ -19,6 +19,7 @@ export const WORK_KINDS = [
   'admission',
   'database',
   'resource',
+  'route',
 ] as const
 export type WorkKind = (typeof WORK_KINDS)[number]
 

@@ -53,6 +53,7 @@ const KINDS: Readonly<Record<WorkKind, readonly [title: string, ...splits: WorkS
   step: ['Workflow steps', 'program', 'release', 'node'],
   run: ['Workflow runs', 'reason', 'release'],
   dependency: ['Dependencies', 'caller', 'node', 'release'],
+  route: ['Routes', 'node', 'release'],
   admission: ['Admission', 'reason', 'program', 'node'],
   database: ['Database', 'program', 'node'],
   resource: ['Resources', 'node', 'release'],
