@@ -17,6 +17,7 @@ import {
   type WorkTable,
 } from '../../telemetry/index.ts'
 import type { WorkLabels } from '../../wire/index.ts'
+import { watchNodeRedis } from './drivers/node-redis.ts'
 import {
   CANCELLED,
   type EndRequest,
@@ -45,6 +46,7 @@ export class DependencyMeters {
   readonly #labels = new Map<string | undefined, WorkLabels>()
   readonly #open = new LinkedList<OpenRequest>()
   #stopWatching: Cancel | undefined
+  #stopDrivers: Cancel | undefined
 
   constructor(env: Env, work: WorkTable, release: string | undefined) {
     this.env = env
@@ -59,10 +61,12 @@ export class DependencyMeters {
   /** Also records the requests that the process makes without {@link measure}. */
   watchProcess(): void {
     this.#stopWatching ??= watchOutgoingRequests(this)
+    this.#stopDrivers ??= watchNodeRedis(this)
   }
 
   close(): void {
     this.#stopWatching?.()
+    this.#stopDrivers?.()
   }
 
   async measure<T>(name: string, work: () => T): Promise<Awaited<T>> {

@@ -37,26 +37,14 @@ interface UndiciRequest {
   readonly upgrade: string | null
 }
 
-interface RedisCommand {
-  readonly command: string
-  readonly serverAddress: string
-  readonly serverPort?: number
-  readonly error?: unknown
-}
-
 /** Other statuses below 500 concern one request, and say nothing about the service. */
 const FAILURE_STATUSES: ReadonlySet<number> = new Set([401, 403, 429])
-const BLOCKING_COMMAND = /^(?:B[LRZ]|XREAD|WAIT)/i
 const IDENTIFIER = /^\w{1,48}$/
 
 /** The nodes of the process, in the order in which they started. */
 let recorders: readonly RequestRecorder[] = []
 const running = new WeakMap<object, EndRequest>()
 
-/**
- * The channels of ioredis are left out, because it hides the unhandled rejections of its commands
- * while they have a subscriber.
- */
 const LISTENERS = Object.entries({
   'undici:request:create': undiciBegan,
   'undici:request:headers': answered,
@@ -64,9 +52,6 @@ const LISTENERS = Object.entries({
   'http.client.request.created': httpBegan,
   'http.client.response.finish': answered,
   'http.client.request.error': failed,
-  'tracing:node-redis:command:start': redisBegan,
-  'tracing:node-redis:command:error': redisEnded,
-  'tracing:node-redis:command:asyncStart': redisEnded,
 }) as [string, ChannelListener][]
 
 export function watchOutgoingRequests(recorder: RequestRecorder): Cancel {
@@ -117,16 +102,6 @@ function failed({ error, request }: { readonly request: object; readonly error: 
   const { cause, name } = Object(error)
   const isCancelled = name === 'AbortError' && cause?.name !== 'TimeoutError'
   end(request, isCancelled ? CANCELLED : failureCode(error))
-}
-
-function redisBegan(request: RedisCommand): void {
-  const { command, serverAddress, serverPort } = request
-  if (BLOCKING_COMMAND.test(command)) return
-  begin(request, serverPort === undefined ? 'redis' : `${serverAddress}:${serverPort}`)
-}
-
-function redisEnded(request: RedisCommand): void {
-  end(request, 'error' in request ? failureCode(request.error) : undefined)
 }
 
 /** A request belongs to the node whose function or handler makes it, or else to the first node. */
