@@ -10,6 +10,7 @@ import { benchCacheCalls } from './cache-calls.ts'
 import { benchCacheMemory } from './cache-memory.ts'
 import { benchCacheWire } from './cache-wire.ts'
 import { benchCoordination } from './coordination.ts'
+import { benchDrivers } from './drivers.ts'
 import { benchFabric } from './fabric.ts'
 import { benchFrames } from './frames.ts'
 import { benchIdle } from './idle.ts'
@@ -123,6 +124,7 @@ const benches: Readonly<
     run: benchProcesses,
   },
   profiles: { about: 'calls while a profile is being taken', run: benchProfiles },
+  drivers: { about: 'a query and a Redis command, measured and not', run: benchDrivers },
   tracing: { about: 'calls with none, 1 % and all of them traced', run: benchTracing },
   versions: {
     about: 'processor time of a call and a publication beside the last release, or --beside DIR',

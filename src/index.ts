@@ -69,6 +69,7 @@ export {
   type Login,
   LoginRefusedError,
   LoginUnavailableError,
+  measureDriver,
   type Node,
   type NodeQueues,
   type NodeSnapshot,

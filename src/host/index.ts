@@ -77,5 +77,6 @@ export { type Declarations, declarationsOf, loadSystems } from './systems/declar
 export { ApplicationQueues, type NodeQueues, type SharedMethod } from './systems/node-queues.ts'
 export type { ListedTable, Systems } from './systems/systems.ts'
 export { createNodeTracing, type NodeTracing } from './tracing/node-tracing.ts'
+export { measureDriver } from './work/drivers/driver-classes.ts'
 export type { FunctionWindow } from './work/function-window.ts'
 export type { Meters, MetersDeps } from './work/meters.ts'

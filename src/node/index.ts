@@ -15,7 +15,7 @@ export type {
   RouteTrace,
   WorkerFunction,
 } from '../host/index.ts'
-export { isSupervisedProcess, loadSystems, ProcessesError } from '../host/index.ts'
+export { isSupervisedProcess, loadSystems, measureDriver, ProcessesError } from '../host/index.ts'
 export type {
   CacheOn,
   Flag,

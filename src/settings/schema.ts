@@ -781,7 +781,7 @@ const monitoring = {
   detectDependencies: setting(
     boolean(),
     true,
-    'Measure the requests that the process makes with `fetch`, `node:http` and node-redis, by host.',
+    'Measure the requests that the process makes with `fetch`, `node:http`, and database and Redis drivers, by host.',
   ),
   profiling: setting(
     boolean(),

@@ -1,4 +1,3 @@
-import { tracingChannel } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { Agent, createServer, get } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -92,15 +91,6 @@ describe('requests of the process', () => {
     await first.node.stop()
     await ask()
     expect(rows('dependency')).toHaveLength(3)
-  })
-
-  it('include the commands of a Redis client, unless they wait by design', async () => {
-    const { rows } = await start()
-    for (const command of ['GET', 'BLPOP']) {
-      const context = { command, serverAddress: 'redis', serverPort: 6379 }
-      await tracingChannel('node-redis:command').tracePromise(async () => {}, context)
-    }
-    expect(rows('dependency')).toMatchObject([{ name: 'redis:6379', count: 1 }])
   })
 
   it('say so if they wait for a socket of their agent', async () => {

@@ -22,3 +22,14 @@ export function isOwnRequest(host: string, path: string): boolean {
     if (url.host === host && url.pathname === path.split('?', 1)[0]) return true
   return false
 }
+
+const OWN_CONNECTION = 'mpreg.ownConnection'
+
+/** Marks a client of a driver that the application may use too. Other copies of MPREG see it. */
+export function markOwnConnection(client: object): void {
+  Object.defineProperty(client, OWN_CONNECTION, { value: true })
+}
+
+export function isOwnConnection(client: object): boolean {
+  return OWN_CONNECTION in client
+}

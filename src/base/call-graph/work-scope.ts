@@ -129,6 +129,18 @@ export function outsideScopes<T>(work: () => T): T {
   }
 }
 
+/** Runs a callback in the scope that passed it to a library, wherever the library calls it. */
+export function resumeScope<T>(scope: WorkScope | undefined, work: () => T): T {
+  if (scope === undefined) return outsideScopes(work)
+  const outer = running
+  running = scope
+  try {
+    return work()
+  } finally {
+    running = outer
+  }
+}
+
 function needsStorage(scope: WorkScope, site: WorkSite): boolean {
   if (storage === undefined || site.isAsync === false) return false
   // Without a context of its own, the function would continue in that of its caller.

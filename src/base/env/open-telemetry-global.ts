@@ -17,3 +17,9 @@ function registered(): { readonly trace?: unknown; readonly context?: unknown } 
 }
 
 const API_KEY: unique symbol = Symbol.for('opentelemetry.js.api.1') as never
+
+/** Returns the tracer provider of the application's SDK, if it has registered one. */
+export function registeredTracerProvider(): unknown {
+  const proxy = registered()?.trace as { getDelegate?(): unknown } | undefined
+  return proxy?.getDelegate?.() ?? proxy
+}

@@ -3,6 +3,7 @@ import type { DegradationCode, Finding } from '../../telemetry/index.ts'
 import {
   DUPLICATE_SEND,
   type ProblemWork,
+  WAIT_FOR_POOL,
   WAIT_FOR_SOCKET,
   type WorkSplit,
 } from '../../wire/index.ts'
@@ -25,7 +26,7 @@ const strained = (remedy: string): Advice => ({ code: 'database_strained', remed
 
 const SLOWER = acceptable(
   'work_slower',
-  'Find out what this work waits for. To see a database, a library or the download of a response as a dependency, wrap it in node.measure.',
+  'Find out what this work waits for. To see a client that is not measured yet as a dependency, wrap its requests in node.measure.',
 )
 const UNHEARD = acceptable(
   'topic_unheard',
@@ -96,6 +97,10 @@ const BY_KIND: Readonly<Record<string, Advice>> = {
     'work_failing',
     'Check that service, the network to it, and the credentials and quota that you use.',
   ),
+  'dependency hold': acceptable(
+    'work_slower',
+    'Check what that caller does while it holds the connection. Release it, or end the transaction, before waiting for anything else.',
+  ),
   'run time': acceptable(
     'work_slower',
     'Check what the runs have waited for, and which steps are slow.',
@@ -123,6 +128,8 @@ const UNSENT = acceptable(
   'work_stuck',
   'Read or discard the body of every response, because it keeps its socket until then. If the service is slow, raise maxSockets.',
 )
+const POOL_REMEDY =
+  'Find the caller that holds connections longest, and check that each one is released. If none is held for long, check that the server accepts connections, or enlarge the pool.'
 const DUPLICATED = acceptable(
   'work_stopped',
   'Check that the senders give each message an id of its own.',
@@ -137,10 +144,13 @@ export function adviceFor({
   symptom,
 }: Degradation): Advice {
   if (reading?.labels.reason === WAIT_FOR_SOCKET) return UNSENT
+  if (reading?.labels.reason === WAIT_FOR_POOL) return acceptable('work_stuck', POOL_REMEDY)
   if (reason === DUPLICATE_SEND) return DUPLICATED
   if (ignoredSignal !== undefined) return IGNORED
   if (flood !== undefined && series.kind === 'message') return FLOODED
   const { kind, operation } = series
+  if (kind === 'dependency' && operation === 'acquire')
+    return acceptable(BY_SYMPTOM[symptom].code, POOL_REMEDY)
   return BY_KIND[`${kind} ${operation}`] ?? BY_KIND[`${kind} ${symptom}`] ?? BY_SYMPTOM[symptom]
 }
 

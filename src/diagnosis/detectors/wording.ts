@@ -38,6 +38,8 @@ const OPERATIONS: Readonly<Record<string, (name: string) => string>> = {
   step: (name) => `attempts of ${stepText(name)}`,
   run: (name) => `runs of workflow '${name}'`,
   dependency: (name) => `requests to ${name}`,
+  'dependency acquire': (name) => `requests for a pooled connection to ${name}`,
+  'dependency hold': (name) => `uses of a pooled connection to ${name}`,
   admission: (name) => name,
   database: (name) => `statements in ${name}`,
   resource: (name) => `readings of ${name}`,

@@ -16,8 +16,7 @@ import {
   type WorkSeries,
   type WorkTable,
 } from '../../telemetry/index.ts'
-import type { WorkLabels } from '../../wire/index.ts'
-import { watchNodeRedis } from './drivers/node-redis.ts'
+import { WAIT_FOR_POOL, type WorkLabels } from '../../wire/index.ts'
 import {
   CANCELLED,
   type EndRequest,
@@ -29,6 +28,23 @@ import {
 /** Further requests are recorded when they end, but do not count as open. */
 const OPEN_MAX = 10_000
 const CALLERS_MAX = 2_000
+const HOSTS_MAX = 1_000
+
+/** Ends an operation without a row, because it was no request or is recorded elsewhere. */
+export const UNRECORDED = 'unrecorded'
+
+/**
+ * Only its first call counts.
+ * @param name The server, if it was not known for certain at the start.
+ */
+export type EndOperation = (failure?: string, name?: string) => void
+
+/** `acquire` is the wait for a pooled connection, and `hold` lasts from then until its release. */
+type PoolOperation = 'acquire' | 'hold'
+
+type CallerLabels = Readonly<Record<'request' | PoolOperation, WorkLabels>>
+
+const waitsForPool: RequestWait = () => WAIT_FOR_POOL
 
 interface OpenRequest extends OpenWork {
   readonly waitsFor: RequestWait | undefined
@@ -43,10 +59,10 @@ export class DependencyMeters {
   readonly #release: string | undefined
   readonly #examples: WorkTable['examples']
   readonly #series: WorkSeries
-  readonly #labels = new Map<string | undefined, WorkLabels>()
+  readonly #labels = new Map<string | undefined, CallerLabels>()
+  readonly #directHosts = new Set<string>()
   readonly #open = new LinkedList<OpenRequest>()
   #stopWatching: Cancel | undefined
-  #stopDrivers: Cancel | undefined
 
   constructor(env: Env, work: WorkTable, release: string | undefined) {
     this.env = env
@@ -61,12 +77,10 @@ export class DependencyMeters {
   /** Also records the requests that the process makes without {@link measure}. */
   watchProcess(): void {
     this.#stopWatching ??= watchOutgoingRequests(this)
-    this.#stopDrivers ??= watchNodeRedis(this)
   }
 
   close(): void {
     this.#stopWatching?.()
-    this.#stopDrivers?.()
   }
 
   async measure<T>(name: string, work: () => T): Promise<Awaited<T>> {
@@ -81,18 +95,53 @@ export class DependencyMeters {
     }
   }
 
-  begin(given: string, scope: WorkScope | undefined, waitsFor?: RequestWait): EndRequest {
-    const name = given.slice(0, NAME_CHARACTERS_MAX)
-    const labels = this.#labelsOf(scope?.site?.label)
+  begin(name: string, scope: WorkScope | undefined, waitsFor?: RequestWait): EndRequest {
+    return this.callerIn(scope).begin(name, undefined, waitsFor)
+  }
+
+  callerIn(scope: WorkScope | undefined): Caller {
+    return new Caller(this, scope, this.#labelsOf(scope?.site?.label))
+  }
+
+  /** Whether the node has seen requests to this server itself, so that spans would repeat them. */
+  measuresDirectly(name: string): boolean {
+    const hosts = this.#directHosts
+    if (hosts.has(name) || hosts.has(name.replace(/:(?:80|443)$/, ''))) return true
+    return !/:\d+$/.test(name) && hosts.values().some((host) => host.startsWith(`${name}:`))
+  }
+
+  noteDirectHost(name: string): void {
+    if (this.#directHosts.size >= HOSTS_MAX) this.#directHosts.clear()
+    this.#directHosts.add(name)
+  }
+
+  /** Applications may hold a connection for as long as they like, so a hold is never open work. */
+  open(
+    { labels: all, scope }: Caller,
+    name: string,
+    operation: PoolOperation | undefined,
+    waitsFor: RequestWait | undefined,
+  ): EndOperation {
+    const labels = all[operation ?? 'request']
     const sinceMs = this.env.clock.monotonic()
+    const isWaiting = operation !== 'hold'
     const open =
-      this.#open.size < OPEN_MAX ? this.#open.add({ name, labels, sinceMs, waitsFor }) : undefined
-    const endStep = scope && beginStep(scope, name, '')
-    return (failure) => {
+      isWaiting && this.#open.size < OPEN_MAX
+        ? this.#open.add({ name, labels: all.request, sinceMs, waitsFor })
+        : undefined
+    const endStep =
+      isWaiting && scope?.site !== undefined
+        ? beginStep(scope, operation === undefined ? name : `${name} (pool)`, '')
+        : undefined
+    let hasEnded = false
+    return (failure, finalName = name) => {
+      if (hasEnded) return
+      hasEnded = true
       if (open !== undefined) this.#open.remove(open)
-      endStep?.(failure)
+      endStep?.(failure === UNRECORDED ? undefined : failure)
+      if (failure === UNRECORDED) return
       const ms = this.env.clock.monotonic() - sinceMs
-      const meter = this.#series.meter(name, labels)
+      const meter = this.#series.meter(finalName, labels)
       if (failure === CANCELLED) meter.lost('abandoned')
       if (failure === undefined || failure === CANCELLED) meter.done(ms)
       else meter.failed(failure, ms)
@@ -101,13 +150,42 @@ export class DependencyMeters {
     }
   }
 
-  #labelsOf(caller: string | undefined): WorkLabels {
+  #labelsOf(caller: string | undefined): CallerLabels {
     let labels = this.#labels.get(caller)
     if (labels === undefined) {
       if (this.#labels.size >= CALLERS_MAX) this.#labels.clear()
-      labels = { caller, release: this.#release }
+      const request = { caller, release: this.#release }
+      labels = {
+        request,
+        acquire: { ...request, operation: 'acquire' },
+        hold: { ...request, operation: 'hold' },
+      }
       this.#labels.set(caller, labels)
     }
     return labels
+  }
+}
+
+/** The code that uses a dependency. It keeps its label even if its scope ends first. */
+export class Caller {
+  readonly node: DependencyMeters
+  readonly scope: WorkScope | undefined
+  readonly labels: CallerLabels
+
+  constructor(node: DependencyMeters, scope: WorkScope | undefined, labels: CallerLabels) {
+    this.node = node
+    this.scope = scope
+    this.labels = labels
+  }
+
+  begin(given: string, operation?: PoolOperation, waitsFor?: RequestWait): EndOperation {
+    const name = given.slice(0, NAME_CHARACTERS_MAX)
+    if (operation === undefined) this.node.noteDirectHost(name)
+    return this.node.open(this, name, operation, operation === 'acquire' ? waitsForPool : waitsFor)
+  }
+
+  /** Begins a request that the node knows only from a span. */
+  beginReported(name: string): EndOperation {
+    return this.node.open(this, name.slice(0, NAME_CHARACTERS_MAX), undefined, undefined)
   }
 }

@@ -98,6 +98,8 @@ export class Meters implements RequestObserver {
   readonly #delivered: WorkMeter
   readonly #subscribed: WorkMeter
   #stopDatabase: Cancel | undefined
+  #stopDrivers: Cancel | undefined
+  #isClosed = false
 
   constructor(deps: MetersDeps) {
     const { connections, env, release, settings, subscribers, waitingFunctions, work } = deps
@@ -280,7 +282,15 @@ export class Meters implements RequestObserver {
       this.federationDecisions[verdict] = (this.federationDecisions[verdict] ?? 0) + 1
   }
 
+  /** Records the requests that the process makes with database and Redis drivers. */
+  async watchDrivers(): Promise<void> {
+    const { watchDrivers } = await import('./drivers/watch-drivers.ts')
+    if (!this.#isClosed) this.#stopDrivers ??= watchDrivers(this.dependencies)
+  }
+
   close(): void {
+    this.#isClosed = true
+    this.#stopDrivers?.()
     this.dependencies.close()
     this.#stopDatabase?.()
   }

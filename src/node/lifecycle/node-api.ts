@@ -301,10 +301,10 @@ export interface Node extends NamedSystems, Presence {
   attach(server: Server, options?: AttachOptions): Attachment
   /**
    * Runs `work`, and records it as a request to the dependency with this name, such as a database.
-   * Resolves or rejects as `work` does. Requests with `fetch` and `node:http` are recorded without
-   * this.
+   * Resolves or rejects as `work` does. Requests with `fetch`, `node:http`, `pg`, Postgres.js,
+   * mysql2, ioredis and node-redis are recorded without this.
    * @example
-   * const { rows } = await node.measure('orders-db', () => pool.query(sql))
+   * const order = await node.measure('orders-db', () => orders.findOne({ id }))
    */
   measure<T>(name: string, work: () => T): Promise<Awaited<T>>
   /**

@@ -402,7 +402,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   async measure<T>(name: string, work: () => T): Promise<Awaited<T>> {
     if (typeof name !== 'string' || name === '' || typeof work !== 'function')
       throw new InvalidOptionError(
-        "measure needs a name and a function, as in measure('orders-db', () => pool.query(sql))",
+        "measure needs a name and a function, as in measure('orders-db', () => orders.findOne({ id }))",
       )
     return await (this.#host.meters?.dependencies.measure(name, work) ?? work())
   }
@@ -557,7 +557,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       const opening = this.#host.open()
       if (opening !== undefined) await opening
       const isReal = this.#init.network === undefined
-      if (isReal && this.settings.detectDependencies) this.#host.meters?.dependencies.watchProcess()
+      if (isReal && this.settings.detectDependencies) {
+        this.#host.meters?.dependencies.watchProcess()
+        await this.#host.meters?.watchDrivers()
+      }
       const running = new RunningFabric({
         host: this.#host,
         network: this.#fabricNetwork,

@@ -34,6 +34,7 @@ export const WAIT_FOR_RESUME = 'the queue to be resumed'
 
 /** The `reason` of a request that has not been sent yet. */
 export const WAIT_FOR_SOCKET = 'a free socket of their HTTP agent'
+export const WAIT_FOR_POOL = 'a connection of the pool'
 
 /** The `reason` of a send that added nothing, because its queue knew the id or the payload. */
 export const DUPLICATE_SEND = 'duplicate'

@@ -1,50 +1,39 @@
-/** Observes the commands of node-redis through its diagnostics channels. */
-import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { type Cancel, currentScope, type Env, type WorkScope } from '../../../base/index.ts'
-import { type EndRequest, failureCode } from '../outgoing-requests.ts'
+/** Measures node-redis through its diagnostics channels. */
+import type { EndOperation } from '../dependency-meters.ts'
+import { type DriverWatch, serverName } from './driver-watch.ts'
+import { redisFailure } from './failures.ts'
+import { isMeasuredCommand } from './redis-commands.ts'
 
-interface Recorder {
-  readonly env: Env
-  begin(host: string, scope: WorkScope | undefined): EndRequest
-}
+const END = Symbol('end')
 
-interface RedisCommand {
+interface Request {
   readonly command: string
+  readonly batchMode?: 'MULTI' | 'PIPELINE'
   readonly serverAddress: string
   readonly serverPort?: number
   readonly error?: unknown
+  [END]?: EndOperation
 }
 
-const BLOCKING_COMMAND = /^(?:B[LRZ]|XREAD|WAIT)/i
-const LISTENERS = Object.entries({
-  'tracing:node-redis:command:start': began,
-  'tracing:node-redis:command:error': ended,
-  'tracing:node-redis:command:asyncStart': ended,
-}) as [string, ChannelListener][]
+export function watchNodeRedis(watch: DriverWatch): void {
+  let last = { host: '', port: 0 as number | undefined, name: '' }
 
-let recorders: readonly Recorder[] = []
-const running = new WeakMap<object, EndRequest>()
-
-export function watchNodeRedis(recorder: Recorder): Cancel {
-  if (recorders.length === 0) for (const [name, listener] of LISTENERS) subscribe(name, listener)
-  recorders = [...recorders, recorder]
-  return () => {
-    recorders = recorders.filter((other) => other !== recorder)
-    if (recorders.length === 0)
-      for (const [name, listener] of LISTENERS) unsubscribe(name, listener)
+  function begin(request: Request): void {
+    const { serverAddress: host, serverPort: port } = request
+    if (host !== last.host || port !== last.port)
+      last = { host, port, name: serverName(host, port, 'redis') }
+    request[END] = watch.caller().begin(last.name)
   }
-}
 
-function began(request: RedisCommand): void {
-  const { command, serverAddress, serverPort } = request
-  if (BLOCKING_COMMAND.test(command)) return
-  const host = serverPort === undefined ? 'redis' : `${serverAddress}:${serverPort}`
-  const scope = currentScope()
-  const recorder = recorders.find(({ env }) => env === scope?.site?.env) ?? recorders[0]
-  if (recorder !== undefined) running.set(request, recorder.begin(host, scope))
-}
-
-function ended(request: RedisCommand): void {
-  running.get(request)?.('error' in request ? failureCode(request.error) : undefined)
-  running.delete(request)
+  watch.listen<Request>('tracing:node-redis:command:start', (request) => {
+    if (isMeasuredCommand(request.command)) begin(request)
+  })
+  // The commands of a pipeline are also published one by one, but those of a transaction are not.
+  watch.listen<Request>('tracing:node-redis:batch:start', (request) => {
+    if (request.batchMode === 'MULTI') begin(request)
+  })
+  for (const channel of ['tracing:node-redis:command', 'tracing:node-redis:batch']) {
+    watch.listen<Request>(`${channel}:error`, (one) => one[END]?.(redisFailure(one.error)))
+    watch.listen<Request>(`${channel}:asyncStart`, (one) => one[END]?.())
+  }
 }

@@ -5,6 +5,7 @@
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { Client, ClientConfig } from 'pg'
+import { markOwnConnection } from '../../../base/index.ts'
 import { ConnectError } from '../postgres-error.ts'
 import { DRIVER_TIMEOUTS, type Parameters } from './parameters.ts'
 import { passwordFor } from './password.ts'
@@ -39,6 +40,7 @@ export async function logIn(socket: Socket, login: Login): Promise<Client> {
     enableChannelBinding:
       socket instanceof TLSSocket && (parameters.get('channel_binding') ?? 'disable') !== 'disable',
   })
+  markOwnConnection(client)
   client.on('error', () => {})
   const guard = guardAuthentication(client, socket, parameters)
   const connected = client.connect()

@@ -1,0 +1,53 @@
+/** An application whose function makes requests with one driver, one after the other. */
+import { createNode } from '../../src/index.ts'
+import { roleInput, serveRole } from '../role.ts'
+
+export interface DriverUserInput {
+  readonly driver: keyof typeof DRIVERS
+  readonly url: string
+  readonly isMeasured: boolean
+}
+
+export type DriverUser = typeof operations
+
+const REQUESTS_PER_CALL = 10
+
+const DRIVERS = {
+  async pg(url: string) {
+    const pool = new (await import('pg')).Pool({ connectionString: url })
+    return () => pool.query('select $1::int', [1])
+  },
+  async postgres_js(url: string) {
+    const sql = (await import('postgres')).default(url)
+    return () => sql`select ${1}::int`
+  },
+  async ioredis(url: string) {
+    const redis = new (await import('ioredis')).Redis(url)
+    return () => redis.get('key')
+  },
+  async node_redis(url: string) {
+    const redis = await (await import('redis')).createClient({ url }).connect()
+    return () => redis.get('key')
+  },
+}
+
+const { driver, isMeasured, url } = roleInput<DriverUserInput>()
+const node = await createNode({ port: 0, logLevel: 'ERROR', detectDependencies: isMeasured })
+await node.start()
+const request = await DRIVERS[driver](url)
+node.register('work', async () => {
+  for (let index = 0; index < REQUESTS_PER_CALL; index++) await request()
+})
+
+const operations = {
+  /** Returns the processor time of this process for one request. */
+  async costUs(seconds: number): Promise<number> {
+    const before = process.cpuUsage()
+    const endMs = performance.now() + 1000 * seconds
+    let requests = 0
+    for (; performance.now() < endMs; requests += REQUESTS_PER_CALL) await node.call('work')
+    const { system, user } = process.cpuUsage(before)
+    return (system + user) / requests
+  },
+}
+serveRole(operations)

@@ -1,0 +1,96 @@
+/** The wrappers and listeners that measure the drivers of the process, and the nodes they serve. */
+import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { type Cancel, currentScope, hostForUrl } from '../../../base/index.ts'
+import type { Caller, DependencyMeters } from '../dependency-meters.ts'
+import { classesOf, type DriverClass } from './driver-classes.ts'
+
+export type Method<This> = (this: This, ...args: unknown[]) => unknown
+export type Wrapper<This> = (self: This, args: unknown[], original: Method<This>) => unknown
+export type WrapClass = (watch: DriverWatch, prototype: object) => void
+
+export class DriverWatch {
+  /** The nodes of the process, in the order in which they started. */
+  readonly nodes: DependencyMeters[] = []
+  readonly #wrappers: Readonly<Record<DriverClass, WrapClass>>
+  readonly #wrapped = new WeakSet<object>()
+  readonly #undo: Cancel[] = []
+  #isClosed = false
+
+  constructor(wrappers: Readonly<Record<DriverClass, WrapClass>>) {
+    this.#wrappers = wrappers
+  }
+
+  /**
+   * A request belongs to the node whose function or handler makes it, or else to the first node.
+   */
+  caller(): Caller {
+    const scope = currentScope()
+    const env = scope?.site?.env
+    const node = this.nodes.find((one) => one.env === env) ?? (this.nodes[0] as DependencyMeters)
+    return node.callerIn(scope)
+  }
+
+  /** Measures the class of this instance, or this class, if it belongs to a driver. */
+  adopt(value: unknown): void {
+    for (const [prototype, kind] of classesOf(value)) this.adoptPrototype(prototype, kind)
+  }
+
+  adoptPrototype(prototype: object, kind: DriverClass): void {
+    if (this.#isClosed || this.#wrapped.has(prototype)) return
+    this.#wrapped.add(prototype)
+    this.#wrappers[kind](this, prototype)
+  }
+
+  /**
+   * Replaces a method until the last node stops. If another library has wrapped it again by then,
+   * the wrapper stays in place, and only passes calls on.
+   */
+  wrap<This>(prototype: object, name: string, wrapper: Wrapper<This>): void {
+    const original: Method<This> = Reflect.get(prototype, name)
+    const isClosed = () => this.#isClosed
+    function measured(this: This, ...args: unknown[]): unknown {
+      return isClosed() ? original.apply(this, args) : wrapper(this, args, original)
+    }
+    Object.defineProperties(measured, {
+      name: { value: original.name },
+      length: { value: original.length },
+    })
+    Reflect.set(prototype, name, measured)
+    this.onClose(() => {
+      if (Reflect.get(prototype, name) === measured) Reflect.set(prototype, name, original)
+    })
+  }
+
+  listen<Message>(channel: string, listener: (message: Message) => void): void {
+    subscribe(channel, listener as ChannelListener)
+    this.onClose(() => void unsubscribe(channel, listener as ChannelListener))
+  }
+
+  onClose(undo: Cancel): void {
+    this.#undo.push(undo)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const undo of this.#undo.splice(0)) undo()
+  }
+}
+
+/** @param fallback The name of a server behind a Unix socket, whose path is not stored. */
+export function serverName(host: unknown, port: unknown, fallback: string): string {
+  const isHost = typeof host === 'string' && /^[^/\\@?\s]+$/.test(host)
+  return isHost && port ? `${hostForUrl(host)}:${port}` : fallback
+}
+
+/** Computes the name of a client's server once, because most clients make many requests. */
+export function namedOnce<Client extends object>(nameOf: (client: Client) => string) {
+  const names = new WeakMap<Client, string>()
+  return (client: Client): string => {
+    let name = names.get(client)
+    if (name === undefined) {
+      name = nameOf(client)
+      names.set(client, name)
+    }
+    return name
+  }
+}

@@ -1,0 +1,91 @@
+/**
+ * Measures mysql2 and its pool with wrappers. Its channels charge a pooled query to the wrong
+ * caller, and while they have a subscriber, the driver swallows the errors of some queries.
+ */
+import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import { observedCallback, type Settle } from './callbacks.ts'
+import { type DriverWatch, namedOnce, serverName, type Wrapper } from './driver-watch.ts'
+import { mysqlFailure } from './failures.ts'
+
+interface Config {
+  readonly host?: string
+  readonly port?: number
+  readonly socketPath?: string
+}
+
+interface Connection {
+  readonly config: Config
+}
+
+interface Pool {
+  readonly config: { readonly connectionConfig: Config }
+}
+
+/** A pool passes the query to its connection as an object that holds the callback. */
+interface Command {
+  onResult?: unknown
+}
+
+/**
+ * Marks the callback of a waiting caller, with which the pool asks again after a lost connection.
+ */
+const OBSERVED = Symbol('observed')
+
+const nameOf = namedOnce(({ host, port, socketPath }: Config) =>
+  serverName(socketPath ? undefined : host, port, 'mysql'),
+)
+
+export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void {
+  const measure: Wrapper<Connection> = (connection, args, send) => {
+    const command = args[0] as Command | undefined
+    const isCommand = typeof command?.onResult === 'function'
+    const at = args.findLastIndex((arg) => typeof arg === 'function')
+    // Without a callback, the rows are streamed at the pace of the application.
+    if (!isCommand && at < 1) return send.apply(connection, args)
+    const caller = watch.caller()
+    const end = caller.begin(nameOf(connection.config))
+    const settle: Settle = (error) => end(error ? mysqlFailure(error) : undefined)
+    if (isCommand) command.onResult = observedCallback(command.onResult, caller, settle)
+    else args[at] = observedCallback(args[at], caller, settle)
+    try {
+      return send.apply(connection, args)
+    } catch (error) {
+      end(UNRECORDED)
+      throw error
+    }
+  }
+  watch.wrap(prototype, 'query', measure)
+  watch.wrap(prototype, 'execute', measure)
+}
+
+export function wrapMysqlPool(watch: DriverWatch, prototype: object): void {
+  const holds = new WeakMap<Connection, EndOperation>()
+  let hasAdopted = false
+
+  watch.wrap<Pool>(prototype, 'getConnection', (pool, args, getConnection) => {
+    if (typeof args[0] !== 'function' || OBSERVED in args[0]) return getConnection.apply(pool, args)
+    const caller = watch.caller()
+    const name = nameOf(pool.config.connectionConfig)
+    const end = caller.begin(name, 'acquire')
+    const callback = observedCallback(args[0], caller, (error, connection) => {
+      end(error ? mysqlFailure(error) : undefined)
+      if (error) return
+      // In a bundle, the class of the connections is found only through their pool.
+      if (!hasAdopted) watch.adopt(connection)
+      hasAdopted = true
+      holds.set(connection as Connection, caller.begin(name, 'hold'))
+    })
+    try {
+      return getConnection.call(pool, Object.assign(callback, { [OBSERVED]: true }))
+    } catch (error) {
+      end(UNRECORDED)
+      throw error
+    }
+  })
+
+  watch.wrap<Pool>(prototype, 'releaseConnection', (pool, args, release) => {
+    holds.get(args[0] as Connection)?.()
+    holds.delete(args[0] as Connection)
+    return release.apply(pool, args)
+  })
+}
