@@ -24,6 +24,7 @@ import { benchPubsub } from './pubsub.ts'
 import { benchQueue } from './queue.ts'
 import { benchQueueCalls } from './queue-calls.ts'
 import { benchQueueWaiting } from './queue-waiting.ts'
+import { benchRoutes } from './routes.ts'
 import { benchRouting } from './routing.ts'
 import { benchRpc } from './rpc.ts'
 import { benchStartup } from './startup.ts'
@@ -126,6 +127,10 @@ const benches: Readonly<
   profiles: { about: 'calls while a profile is being taken', run: benchProfiles },
   drivers: { about: 'a query and a Redis command, measured and not', run: benchDrivers },
   tracing: { about: 'calls with none, 1 % and all of them traced', run: benchTracing },
+  routes: {
+    about: 'processor time per HTTP request, with and without the measuring of routes',
+    run: benchRoutes,
+  },
   versions: {
     about: 'processor time of a call and a publication beside the last release, or --beside DIR',
     run: benchVersions,

@@ -161,7 +161,7 @@ type Process = Pick<Role<Operations>, 'pid' | 'stop'>
  * @param perform Runs the load for the given number of seconds, and returns the operations per
  *   second.
  */
-function contender(
+export function contender(
   processes: readonly Process[],
   seconds: number,
   perform: (seconds: number) => Promise<number>,

@@ -14,7 +14,7 @@ import type { Duplex } from 'node:stream'
 import { setImmediate as afterPoll } from 'node:timers/promises'
 import type { Server as TlsServer } from 'node:tls'
 import type { FastifyInstance } from 'fastify'
-import type { Cancel, LogScope, Timers } from '../base/index.ts'
+import { asOwnTraffic, type Cancel, type LogScope, type Timers } from '../base/index.ts'
 import { errorLine } from '../wire/index.ts'
 
 // A regular import of node:http would also load the client behind `fetch`, which takes 20 ms.
@@ -118,6 +118,7 @@ export class WebServer {
       tls === undefined
         ? createServer(TIME_LIMITS)
         : createSecureServer({ ...TIME_LIMITS, ...tls.options })
+    asOwnTraffic(server)
     server.setTimeout(IDLE_TIMEOUT_MS)
     server.maxConnections = CONNECTIONS_MAX
     // At the connection limit, close idle keep-alive connections to make room.

@@ -783,6 +783,11 @@ const monitoring = {
     true,
     'Measure the requests that the process makes with `fetch`, `node:http`, and database and Redis drivers, by host.',
   ),
+  detectRoutes: setting(
+    boolean(),
+    true,
+    'Measure the requests that the HTTP servers of the process answer, by route.',
+  ),
   profiling: setting(
     boolean(),
     true,

@@ -268,6 +268,7 @@ export {
   givenName,
   JUDGE_LABEL,
   JUDGES_ALL_KINDS_LABEL,
+  JUDGES_ROUTES_LABEL,
   labelsOf,
   nodeName,
   reportIn,
@@ -304,7 +305,7 @@ export {
   mergeDurations,
   quantileMs,
 } from './work/durations.ts'
-export { type LevelReading, type OpenWork, openLevels } from './work/levels.ts'
+export { type LevelReading, OPEN_MS_MIN, type OpenWork, openLevels } from './work/levels.ts'
 export { errorKind, errorPattern, NAME_CHARACTERS_MAX } from './work/names.ts'
 export type { FailureSource } from './work/noted-failures.ts'
 export type { WorkOrigin, WorkOrigins } from './work/origins.ts'

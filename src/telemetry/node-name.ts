@@ -34,6 +34,7 @@ export function labelsOf(
     `${VERSION}${version}`,
     JUDGE_LABEL,
     JUDGES_ALL_KINDS_LABEL,
+    JUDGES_ROUTES_LABEL,
     ...(DEFAULTS.has(name.trim()) ? [] : [`${NAME}${name.slice(0, NAME_MAX)}`]),
     ...(release ? [`${RELEASE}${release.slice(0, NAME_MAX)}`] : []),
     ...(sharesQueues ? [SHARED_QUEUES] : []),
@@ -64,6 +65,8 @@ export function reportIn(labels: readonly string[]): Deployment & {
 export const JUDGE_LABEL = 'judge'
 /** Marks a judge that also takes the kinds of work that release 0.4.0 does not know. */
 export const JUDGES_ALL_KINDS_LABEL = 'judge-2'
+/** Marks a judge that also takes routes, which release 0.5.0 does not know. */
+export const JUDGES_ROUTES_LABEL = 'judge-3'
 export const DRAINED_LABEL = 'node-state=drained'
 const NAME = 'node-name='
 const VERSION = 'node-version='

@@ -67,6 +67,7 @@ export interface WorkScope {
 
 interface ScopeStorage {
   run<T>(scope: WorkScope | undefined, work: () => T): T
+  enterWith(scope: WorkScope): void
   getStore(): WorkScope | undefined
   disable(): void
 }
@@ -97,6 +98,16 @@ export function runInScope<T>(scope: WorkScope, site: WorkSite, work: () => T): 
   } finally {
     running = outer
   }
+}
+
+/**
+ * Makes an open scope that of the rest of the present callback, and of all that it starts. This is
+ * for work whose function cannot be wrapped. Call {@link closeScope} when the work has ended.
+ */
+export function enterScope(scope: WorkScope): void {
+  if (!scope.isFollowed) followedCount++
+  scope.isFollowed = true
+  storage?.enterWith(scope)
 }
 
 export function closeScope(scope: WorkScope): void {

@@ -36,7 +36,7 @@ export function declareWorkCommands(work: Command): void {
       print(flags, (ask) => ask.text('/work', { kind, last, node, program }, summariesText)),
     )
   asking(work, 'show', 'Show one function, queue or topic over time, with its usual range.', '1h')
-    .argument('<name>', 'the name of the function, queue, topic, workflow, host or resource')
+    .argument('<name>', 'the name of the function, queue, topic, workflow, route, host or resource')
     .addOption(allOption())
     .addOption(kindOption())
     .addOption(

@@ -61,7 +61,7 @@ export class WorkQuestions {
 
   async subject(question: SubjectQuestion): Promise<string> {
     const { last = SUBJECT_SECONDS, name } = question
-    const { work } = (await this.#ask('/work', { kind: question.kind, last })).body
+    const { work } = (await this.#ask('/work', { kind: question.kind, last }, true)).body
     const kinds = work.filter((one) => one.name === name).map((one) => one.kind)
     const kind = kinds.find((one) => isOriginalWork(one, undefined)) ?? kinds[0]
     if (kind === undefined) {
@@ -91,12 +91,15 @@ export class WorkQuestions {
     return this.text('/work/moment', { at: Math.floor(at), around }, momentText)
   }
 
-  async #ask<P extends WorkPath>(path: P, query: Query) {
+  async #ask<P extends WorkPath>(path: P, query: Query, withRoutes = this.#format === 'table') {
     const url = `/mgmt/v1${path}?${queryOf(query)}`
-    const all = this.#all && path !== '/work/changes' && path !== '/work/resources'
-    let answer = await this.#client.getJson(all ? `${url}&all=true` : url)
-    // A node of release 0.4.0 refuses the parameter.
-    if (all && answer.status === 400) answer = await this.#client.getJson(url)
+    const hasKinds = path !== '/work/changes' && path !== '/work/resources'
+    const newer = [hasKinds && this.#all && '&all=true', hasKinds && withRoutes && '&routes=true']
+    const parameters = newer.filter((one) => one !== false)
+    let answer = await this.#client.getJson(url + parameters.join(''))
+    // A node of an older release refuses the parameters that it does not know.
+    while (answer.status === 400 && parameters.pop() !== undefined)
+      answer = await this.#client.getJson(url + parameters.join(''))
     if (answer.status !== 200) throw answerFailure(answer)
     const body = answer.body as unknown as ManagementAnswer<P> & ManagementAnswer<'/work/resources'>
     return { body, text: answer.text }

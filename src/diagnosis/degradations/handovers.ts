@@ -3,7 +3,7 @@
  * successor now and then. When the judges change, every holder passes what it has to the new owner.
  */
 
-import { isOriginalWork, type WorkSubject } from '../../wire/index.ts'
+import { isOriginalWork, isRoute, type WorkSubject } from '../../wire/index.ts'
 import type { SavedWatch } from '../detectors/series-watch.ts'
 import { seriesKey, type WorkJudge } from '../detectors/work-judge.ts'
 import type { Judges } from './judges.ts'
@@ -105,9 +105,10 @@ export class Handovers {
 
   #packed(watches: readonly SavedWatch[], now: number): Handover[] {
     const parts: SavedWatch[][] = []
-    // Release 0.4.0 refuses a handover with a kind that it does not know, so those travel apart.
-    const isOriginal = ({ series }: SavedWatch) => isOriginalWork(series.kind, series.operation)
-    for (const alike of [watches.filter(isOriginal), watches.filter((one) => !isOriginal(one))]) {
+    // An older release refuses a handover with a kind that it does not know, so those travel apart.
+    const ageOf = ({ series }: SavedWatch) =>
+      Number(!isOriginalWork(series.kind, series.operation)) + Number(isRoute(series))
+    for (const alike of [0, 1, 2].map((age) => watches.filter((one) => ageOf(one) === age))) {
       let characters = Number.POSITIVE_INFINITY
       for (const saved of alike) {
         if (characters > HANDOVER_CHARACTERS_MAX) {

@@ -5,21 +5,31 @@
  * subjects move when a node comes or goes.
  */
 import { hash64, mixed32 } from '../../base/index.ts'
-import type { WorkSubject } from '../../wire/index.ts'
+import { isRoute, type WorkSubject } from '../../wire/index.ts'
 
 const JUDGES_MAX = 8
+
+interface Judge {
+  readonly id: string
+  readonly hash: number
+}
 
 export class Judges {
   /** Equal on two nodes if they have chosen the same judges. */
   readonly digest: number
-  readonly #judges: readonly { readonly id: string; readonly hash: number }[]
+  readonly ids: readonly string[]
+  readonly #judges: readonly Judge[]
+  /** These are the same, unless some nodes are too old to know routes. */
+  readonly #ofRoutes: readonly Judge[]
 
   /** @param candidates The ids of the cluster's reachable nodes that are able to judge. */
-  constructor(candidates: readonly string[]) {
-    this.#judges = candidates
+  constructor(candidates: readonly string[], knowsRoutes = (_id: string) => true) {
+    const ranked = candidates
       .map((id) => ({ id, hash: hash64(id)[0] }))
       .sort((a, b) => b.hash - a.hash || (a.id < b.id ? -1 : 1))
-      .slice(0, JUDGES_MAX)
+    this.#judges = ranked.slice(0, JUDGES_MAX)
+    this.#ofRoutes = ranked.filter(({ id }) => knowsRoutes(id)).slice(0, JUDGES_MAX)
+    this.ids = [...new Set([...this.#judges, ...this.#ofRoutes])].map(({ id }) => id)
     this.digest = this.#judges.reduce((digest, { hash }) => mixed32(digest ^ hash), 0)
   }
 
@@ -27,19 +37,21 @@ export class Judges {
     return this.#judges.length
   }
 
-  get ids(): string[] {
-    return this.#judges.map(({ id }) => id)
+  has(nodeId: string): boolean {
+    return this.ids.includes(nodeId)
   }
 
-  has(nodeId: string): boolean {
-    return this.#judges.some(({ id }) => id === nodeId)
+  /** Returns whether every subject has the same owner in both. */
+  equals(other: Judges | undefined): boolean {
+    const routesOf = (judges: Judges) => judges.#ofRoutes.map(({ id }) => id).join()
+    return this.digest === other?.digest && routesOf(this) === routesOf(other)
   }
 
   /** Returns the subject's owner, followed by the nodes that would succeed it. */
   of({ kind, name }: WorkSubject): string[] {
     // Every busy node reports its resources, so they share one owner and need only one batch.
     const [own] = hash64(kind === 'resource' ? kind : `${kind}:${name}`)
-    return this.#judges
+    return (isRoute({ kind }) ? this.#ofRoutes : this.#judges)
       .map(({ hash, id }) => ({ id, weight: mixed32(own ^ hash) }))
       .sort((a, b) => b.weight - a.weight)
       .map(({ id }) => id)

@@ -11,12 +11,14 @@ import {
   type Finding,
   JUDGE_LABEL,
   JUDGES_ALL_KINDS_LABEL,
+  JUDGES_ROUTES_LABEL,
   nodeName,
   reportIn,
   WORK_INTERVAL_SECONDS,
 } from '../../telemetry/index.ts'
 import {
   isOriginalWork,
+  isRoute,
   REPORT_FUNCTION,
   type WorkInterval,
   type WorkRow,
@@ -150,7 +152,7 @@ export class NodeDegradations {
     this.stop()
     if (!wasRunning || (this.#judge.isIdle && this.#handovers.isEmpty)) return undefined
     const now = clock.wall()
-    const successors = new Judges(this.#candidates().filter((id) => id !== nodeId))
+    const successors = this.#judgesAmong(this.#candidates().filter((id) => id !== nodeId))
     const sent = this.#send(this.#handovers.release(successors, now))
     const stored =
       this.#keys &&
@@ -198,12 +200,26 @@ export class NodeDegradations {
     this.#cancelJudging = timers.after(COLLECT_MS, () => this.#judgeInterval(interval, judges))
   }
 
-  /** A node of release 0.4.0 would refuse the whole batch because of one kind that is new. */
+  /** A node of an older release would refuse the whole batch because of one kind that is new. */
   #understoodBy(owner: string, rows: readonly WorkRow[]): readonly WorkRow[] {
-    const isOlder = this.#running.fabric.catalog
-      .functionsNamed(REPORT_FUNCTION)
-      .some(({ node_id, tags }) => node_id === owner && !tags.includes(JUDGES_ALL_KINDS_LABEL))
-    return isOlder ? rows.filter((row) => isOriginalWork(row.kind, row.labels.operation)) : rows
+    if (this.#lacking(JUDGES_ALL_KINDS_LABEL).has(owner))
+      return rows.filter((row) => isOriginalWork(row.kind, row.labels.operation))
+    return this.#lacking(JUDGES_ROUTES_LABEL).has(owner)
+      ? rows.filter((row) => !isRoute(row))
+      : rows
+  }
+
+  #judgesAmong(candidates: readonly string[]): Judges {
+    const older = this.#lacking(JUDGES_ROUTES_LABEL)
+    return new Judges(candidates, (id) => !older.has(id))
+  }
+
+  /** Returns the ids of the nodes whose release lacks what a label stands for. */
+  #lacking(label: string): Set<string> {
+    const reports = this.#running.fabric.catalog.functionsNamed(REPORT_FUNCTION)
+    return new Set(
+      reports.filter(({ tags }) => !tags.includes(label)).map(({ node_id }) => node_id),
+    )
   }
 
   #receive(batch: RowBatch): boolean {
@@ -262,13 +278,13 @@ export class NodeDegradations {
 
   #chooseJudges(now: number): Judges {
     const candidates = this.#candidates()
-    const judges = new Judges(candidates)
+    const judges = this.#judgesAmong(candidates)
     const epochs = candidates
       .filter((id) => judges.has(id))
       .map((id) => this.#running.fabric.catalog.reportOf(id)?.epoch)
       .sort()
       .join()
-    const isSame = judges.digest === this.#judges?.digest
+    const isSame = judges.equals(this.#judges)
     // A judge that restarted quickly has kept its place, but needs its baselines back.
     if (isSame && epochs === this.#epochs) return this.#judges as Judges
     // The first choice of a new cluster moves nothing, so there is nothing to settle.

@@ -81,3 +81,14 @@ it('refuses malformed messages', () => {
   expect(isRowBatch(null)).toBe(false)
   expect(isHandover(batch)).toBe(false)
 })
+
+it('gives routes only to nodes that know them, and leaves all other subjects where they are', () => {
+  const upgraded = nodes.filter((id) => !judges.has(id)).slice(0, 2)
+  const mixed = new Judges(nodes, (id) => upgraded.includes(id))
+  const routes = nodes.map((name): WorkRow => ({ ...rowOf(name), kind: 'route' }))
+  expect([...new RowSender().divide(routes, mixed, 0).keys()].sort()).toEqual(upgraded.sort())
+  expect(nodes.map((name) => mixed.of(rowOf(name)))).toEqual(
+    nodes.map((name) => judges.of(rowOf(name))),
+  )
+  expect([mixed.digest, mixed.equals(judges)]).toEqual([judges.digest, false])
+})

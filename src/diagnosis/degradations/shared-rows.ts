@@ -1,5 +1,5 @@
 /** Chooses the rows of an interval that their owners need, so that an idle node sends nothing. */
-import { OPEN_WORK, OTHER_WORK, type WorkRow } from '../../wire/index.ts'
+import { FIRST_BYTE, OPEN_WORK, OTHER_WORK, type WorkRow } from '../../wire/index.ts'
 import { isJudgedLocally } from './handovers.ts'
 
 /** A node without work reports its resources only if one of them has grown by this factor. */
@@ -29,6 +29,7 @@ function isJudged(row: WorkRow): boolean {
   const { cell, kind, labels, name } = row
   if (cell.level !== undefined && name === OTHER_WORK) return false
   if (labels.operation === OPEN_WORK) return cell.level !== 0
+  if (labels.operation === FIRST_BYTE) return false
   // A busy processor does harm only by delaying the event loop, which has a row of its own.
   if (kind === 'resource') return name !== 'cpu'
   // Forwarded calls would seem to stop whenever the node that runs them is upgraded.

@@ -216,7 +216,7 @@ function placeOf(degradation: Degradation): Scope | undefined {
   const sender = isTraffic ? soleSenderOf(degradation) : undefined
   if (sender !== undefined) return sender
   if (series.kind === 'step' || series.kind === 'run') return undefined
-  const isExecuted = series.kind === 'call' || series.kind === 'storage' || series.kind === 'cache'
+  const isExecuted = ['call', 'route', 'storage', 'cache'].includes(series.kind)
   const label = isExecuted ? 'node' : 'program'
   const [value, ...others] = affectedValues(degradation, label)
   return value === undefined || others.length > 0 ? undefined : { label, value }

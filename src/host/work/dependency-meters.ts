@@ -16,12 +16,14 @@ import {
   type WorkSeries,
   type WorkTable,
 } from '../../telemetry/index.ts'
-import { WAIT_FOR_POOL, type WorkLabels } from '../../wire/index.ts'
+import { FIRST_BYTE, WAIT_FOR_POOL, type WorkLabels } from '../../wire/index.ts'
 import {
   CANCELLED,
   type EndRequest,
   failureCode,
+  RECEIVING,
   type RequestWait,
+  type ResponseTimes,
   watchOutgoingRequests,
 } from './outgoing-requests.ts'
 
@@ -29,6 +31,8 @@ import {
 const OPEN_MAX = 10_000
 const CALLERS_MAX = 2_000
 const HOSTS_MAX = 1_000
+/** The time to the first byte is recorded only if the body has taken this much longer. */
+const BODY_MS_MIN = 10
 
 /** Ends an operation without a row, because it was no request or is recorded elsewhere. */
 export const UNRECORDED = 'unrecorded'
@@ -37,7 +41,7 @@ export const UNRECORDED = 'unrecorded'
  * Only its first call counts.
  * @param name The server, if it was not known for certain at the start.
  */
-export type EndOperation = (failure?: string, name?: string) => void
+export type EndOperation = (failure?: string, name?: string, response?: ResponseTimes) => void
 
 /** `acquire` is the wait for a pooled connection, and `hold` lasts from then until its release. */
 type PoolOperation = 'acquire' | 'hold'
@@ -50,8 +54,9 @@ interface OpenRequest extends OpenWork {
   readonly waitsFor: RequestWait | undefined
 }
 
-function withReason({ labels, name, sinceMs, waitsFor }: OpenRequest): OpenWork {
-  return { name, sinceMs, labels: { ...labels, reason: waitsFor?.() } }
+function withReason({ labels, name, sinceMs, waitsFor }: OpenRequest): OpenWork[] {
+  const reason = waitsFor?.()
+  return reason === RECEIVING ? [] : [{ name, sinceMs, labels: { ...labels, reason } }]
 }
 
 export class DependencyMeters {
@@ -59,6 +64,7 @@ export class DependencyMeters {
   readonly #release: string | undefined
   readonly #examples: WorkTable['examples']
   readonly #series: WorkSeries
+  readonly #firstBytes: WorkSeries
   readonly #labels = new Map<string | undefined, CallerLabels>()
   readonly #directHosts = new Set<string>()
   readonly #open = new LinkedList<OpenRequest>()
@@ -69,8 +75,9 @@ export class DependencyMeters {
     this.#release = release
     this.#examples = work.examples
     this.#series = work.series('dependency')
+    this.#firstBytes = work.series('dependency', { operation: FIRST_BYTE })
     work.addLevels(() =>
-      openLevels('dependency', this.#open.values().map(withReason), env.clock.monotonic()),
+      openLevels('dependency', this.#open.values().flatMap(withReason), env.clock.monotonic()),
     )
   }
 
@@ -96,7 +103,12 @@ export class DependencyMeters {
   }
 
   begin(name: string, scope: WorkScope | undefined, waitsFor?: RequestWait): EndRequest {
-    return this.callerIn(scope).begin(name, undefined, waitsFor)
+    const end = this.callerIn(scope).begin(name, undefined, waitsFor)
+    return (failure, response) => end(failure, undefined, response)
+  }
+
+  failedLater(name: string, caller: string | undefined, failure: string): void {
+    this.#series.meter(name, this.#labelsOf(caller).request).failedLater(failure)
   }
 
   callerIn(scope: WorkScope | undefined): Caller {
@@ -134,13 +146,15 @@ export class DependencyMeters {
         ? beginStep(scope, operation === undefined ? name : `${name} (pool)`, '')
         : undefined
     let hasEnded = false
-    return (failure, finalName = name) => {
+    return (failure, finalName = name, response = undefined) => {
       if (hasEnded) return
       hasEnded = true
       if (open !== undefined) this.#open.remove(open)
       endStep?.(failure === UNRECORDED ? undefined : failure)
       if (failure === UNRECORDED) return
-      const ms = this.env.clock.monotonic() - sinceMs
+      const ms = (response?.endedMs ?? this.env.clock.monotonic()) - sinceMs
+      if (response !== undefined && response.endedMs - response.firstByteMs >= BODY_MS_MIN)
+        this.#firstBytes.meter(finalName, labels).done(response.firstByteMs - sinceMs)
       const meter = this.#series.meter(finalName, labels)
       if (failure === CANCELLED) meter.lost('abandoned')
       if (failure === undefined || failure === CANCELLED) meter.done(ms)

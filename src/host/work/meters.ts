@@ -41,6 +41,7 @@ import { DependencyMeters } from './dependency-meters.ts'
 import { failureSourceOf } from './failure-source.ts'
 import { FunctionWindow } from './function-window.ts'
 import { measuredStorage } from './measured-storage.ts'
+import { RouteMeters } from './routes/route-meters.ts'
 
 export interface MetersDeps {
   readonly env: Env
@@ -86,6 +87,7 @@ export class Meters implements RequestObserver {
   readonly admissions: AdmissionMeters
   readonly connections: ConnectionMeters
   readonly dependencies: DependencyMeters
+  readonly routes: RouteMeters
   /** Returns the storage with its operations measured. */
   readonly measuredStorage: (storage: NodeStorage) => NodeStorage
   readonly #waitingFunctions: ReadonlySet<string>
@@ -110,6 +112,7 @@ export class Meters implements RequestObserver {
     this.admissions = new AdmissionMeters(work, release)
     this.connections = new ConnectionMeters(clock, work, this.admissions)
     this.dependencies = new DependencyMeters(env, work, release)
+    this.routes = new RouteMeters(env, work, { callGraph: settings.callGraph, release })
     work.addLevels(() => openCallLevels(deps))
     this.measuredStorage = (storage) => {
       if ('shared' in storage) this.#stopDatabase = measureDatabase(storage, env, work, release)
@@ -293,6 +296,7 @@ export class Meters implements RequestObserver {
     this.#stopDrivers?.()
     this.dependencies.close()
     this.#stopDatabase?.()
+    this.routes.close()
   }
 
   #failed(fun: string, ms: number, error: unknown): void {

@@ -150,6 +150,7 @@ export const workMetrics: readonly MetricSection<MetricSources>[] = [
     title: 'Workflows, dependencies and levels',
     metrics: [
       ...timed('run', 'workflow', 'workflow_run', 'Runs of workflows'),
+      ...timed('route', 'route', 'http_route_request', "Requests to the application's HTTP routes"),
       ...timed('dependency', 'dependency', 'dependency_request', 'Requests to dependencies'),
       ...timed('database', 'database', 'database_statement', 'Statements of this node'),
       counterBy(

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../base/index.ts'
 import type { Asking } from '../../host/index.ts'
-import type { TimeRange, WorkFilter, WorkViews } from '../../http-api/index.ts'
+import type { NewerWork, TimeRange, WorkFilter, WorkViews } from '../../http-api/index.ts'
 import { groupRows, mergeCells, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import type {
   NodeRow,
@@ -14,6 +14,7 @@ import type {
   WorkSplit,
   WorkSummary,
 } from '../../wire/index.ts'
+import { FIRST_BYTE } from '../../wire/index.ts'
 import { isPrivateChange, type OwnWork, type WorkAnswers } from '../work/own-work.ts'
 import { floorTo, resolutionAt } from '../work/work-history.ts'
 import { knownSeconds, operationsOf, type SteppedWork, timesOf } from '../work/work-lines.ts'
@@ -51,6 +52,7 @@ const GRAPH_KINDS: ReadonlySet<string> = new Set([
   'call',
   'message',
   'publication',
+  'route',
   ...OUTGOING_KINDS,
 ])
 
@@ -104,8 +106,8 @@ export class FabricWork implements WorkViews {
     return this.#steps({ kind: 'call', node }, range)
   }
 
-  async graph(range: TimeRange, all?: boolean) {
-    const query = { ...this.#aligned(range), all, labels: ['caller', 'program'] as const }
+  async graph(range: TimeRange, newer: NewerWork = {}) {
+    const query = { ...this.#aligned(range), ...newer, labels: ['caller', 'program'] as const }
     const { rows, seconds, ...coverage } = await this.#totals(query)
     const linked = rows.flatMap((row) => {
       const ends = endsOf(row)
@@ -142,12 +144,12 @@ export class FabricWork implements WorkViews {
     return { ...coverage, resources: resources.sort((a, b) => b.used / b.limit - a.used / a.limit) }
   }
 
-  async moment(range: TimeRange, withPrivate: boolean, all?: boolean) {
+  async moment(range: TimeRange, withPrivate: boolean, newer: NewerWork = {}) {
     const { problems } = this.#deps
     const { since, until } = this.#aligned(range)
     const [{ work, ...coverage }, before, { changes }] = await Promise.all([
-      this.summaries({ all }, { since, until }),
-      this.summaries({ all }, { since: since - BASELINE_SECONDS, until: since }),
+      this.summaries(newer, { since, until }),
+      this.summaries(newer, { since: since - BASELINE_SECONDS, until: since }),
       this.changes({ since: since - CHANGES_BEFORE_SECONDS, until: range.until }, withPrivate),
     ])
     return {
@@ -275,7 +277,9 @@ export class FabricWork implements WorkViews {
 function endsOf({ cell, kind, labels, name }: WorkRow): { from: string; to: string } | undefined {
   const isTurnedAway = kind === 'admission' && cell.losses !== undefined
   if (!(GRAPH_KINDS.has(kind) || isTurnedAway) || cell.level !== undefined) return undefined
+  if (labels.operation === FIRST_BYTE) return undefined
   const subject = `${kind}:${name}`
+  if (kind === 'route') return { from: 'program:(HTTP clients)', to: subject }
   const program = `program:${labels.program ?? (OUTGOING_KINDS.has(kind) ? '(nodes)' : '(unnamed)')}`
   if (RECEIVING.has(labels.operation)) return { from: subject, to: program }
   return { from: labels.caller ?? program, to: subject }

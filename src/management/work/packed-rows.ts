@@ -6,6 +6,7 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import {
   type Durations,
   isOriginalWork,
+  isRoute,
   type WorkCell,
   type WorkKind,
   type WorkLabels,
@@ -21,6 +22,8 @@ const ROWS_MAX = 600
 const UNPACKED_BYTES_MAX = 4_000_000
 /** Release 0.4.0 reads only lines that begin with a bracket, so this hides newer work from it. */
 const INDENT = ' '
+/** Release 0.5.0 skips blanks, so routes are hidden from it in another way. */
+const ROUTE_MARK = '~'
 
 /** Folds the lesser rows into "other" rows until the text is at most `charactersMax` long. */
 export function packRows(
@@ -30,9 +33,7 @@ export function packRows(
 ): string {
   for (let max = Math.min(rows.length, ROWS_MAX); ; ) {
     const lines = topRows(rows, max).map(
-      ({ cell, kind, labels, name }) =>
-        (isOriginalWork(kind, labels.operation) ? '' : INDENT) +
-        JSON.stringify([kind, name, labels, rounded(cell)]),
+      (row) => markOf(row) + JSON.stringify([row.kind, row.name, row.labels, rounded(row.cell)]),
     )
     const text = lines.sort().join('\n')
     const packed = encoding === 'plain' ? text : deflateRawSync(text).toString('base64')
@@ -49,14 +50,15 @@ export function unpackRows(packed: string, kind?: WorkKind, name?: string): Work
   const wanted = kind === undefined ? [] : [kind, ...(name === undefined ? [] : [name])]
   const prefix = JSON.stringify(wanted).slice(0, -1)
   // Base64 has no brackets, so the first character tells the encodings apart.
-  const text = packed.trimStart().startsWith('[')
+  const text = unmarked(packed).startsWith('[')
     ? packed
     : inflateRawSync(Buffer.from(packed, 'base64'), {
         maxOutputLength: UNPACKED_BYTES_MAX,
       }).toString()
   return text
     .split('\n')
-    .filter((line) => line.trimStart().startsWith(prefix))
+    .map(unmarked)
+    .filter((line) => line.startsWith(prefix))
     .map((line) => {
       const [kind, name, labels, cell] = JSON.parse(line) as Line
       return { kind, name, labels, cell }
@@ -64,6 +66,15 @@ export function unpackRows(packed: string, kind?: WorkKind, name?: string): Work
 }
 
 type Line = [WorkKind, string, WorkLabels, WorkCell]
+
+function markOf(row: WorkRow): string {
+  if (isRoute(row)) return ROUTE_MARK
+  return isOriginalWork(row.kind, row.labels.operation) ? '' : INDENT
+}
+
+function unmarked(line: string): string {
+  return line.startsWith(INDENT) || line.startsWith(ROUTE_MARK) ? line.slice(1) : line
+}
 
 /** Drops the digits of sums that are only noise, because they do not compress. */
 function rounded({ own, total, wait, ...counts }: WorkCell): WorkCell {

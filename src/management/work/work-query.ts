@@ -2,7 +2,13 @@
 import { setImmediate } from 'node:timers/promises'
 import type { WorkFilter } from '../../http-api/index.ts'
 import { groupRows } from '../../telemetry/index.ts'
-import { isOriginalWork, OTHER_WORK, type WorkRow, type WorkSplit } from '../../wire/index.ts'
+import {
+  isOriginalWork,
+  isRoute,
+  OTHER_WORK,
+  type WorkRow,
+  type WorkSplit,
+} from '../../wire/index.ts'
 import { unpackRows } from './packed-rows.ts'
 import { topKeys, topRows } from './top-rows.ts'
 import { floorTo, type Period } from './work-history.ts'
@@ -99,9 +105,14 @@ export function labelOf(
   return cell.level === undefined ? label : (label ?? labels.reason ?? labels.key ?? labels.program)
 }
 
-function rowsOf({ packed }: Period, { all, kind, name, node, program }: WorkFilter): WorkRow[] {
+function rowsOf({ packed }: Period, filter: WorkFilter): WorkRow[] {
+  const { all, kind, name, node, program, routes } = filter
   return unpackRows(packed, kind, name)
-    .filter((row) => all === true || isOriginalWork(row.kind, row.labels.operation))
+    .filter((row) =>
+      isRoute(row)
+        ? routes === true
+        : all === true || isOriginalWork(row.kind, row.labels.operation),
+    )
     .filter((row) => name === undefined || row.name === name)
     .filter(({ labels }) => node === undefined || labels.node === node)
     .filter((row) => program === undefined || programOf(row) === program)

@@ -13,7 +13,7 @@ const NAMES_MAX = 99
 const OTHER = 'other'
 /** Half of the places are kept for hosts with this many requests in an interval. */
 const BUSY_COUNT = 5
-const KINDS = ['call', 'message', 'run', 'dependency', 'admission', 'database'] as const
+const KINDS = ['call', 'message', 'run', 'dependency', 'admission', 'database', 'route'] as const
 
 type Total = { -readonly [K in keyof WorkTotal]: WorkTotal[K] } & { losses: Record<string, number> }
 

@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { Server as TlsServer } from 'node:tls'
-import type { LogScope } from '../../base/index.ts'
+import { asOwnTraffic, type LogScope } from '../../base/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import type { MountedDashboard } from '../../http-api/index.ts'
 import type { MonitoringServer } from '../../management/index.ts'
@@ -90,7 +90,7 @@ export class AttachedServer implements Attachment, Interceptor {
     if (serving === undefined) return this.#paths.handle(request, response)
     const owner = this.#paths.ownerOf(request)
     if (owner === undefined) return false
-    fillInHost(request)
+    fillInHost(asOwnTraffic(request))
     const part =
       owner === 'dashboard' ? this.#dashboardOf(serving) : this.#gatewayOf(serving, owner)
     void this.#pass(part, request, response)

@@ -1,6 +1,7 @@
 /** The paths of a web server that belong to one attachment. They refer to no node. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
+import { asOwnTraffic } from '../../base/index.ts'
 import { refusalResponse } from '../../transport/index.ts'
 import type { AttachOptions } from './attach-api.ts'
 import { GatewayError, sendError } from './gateway-answers.ts'
@@ -49,6 +50,7 @@ export class ServedPaths implements Interceptor {
 
   handle(request: IncomingMessage, response: ServerResponse): boolean {
     if (this.ownerOf(request) === undefined) return false
+    asOwnTraffic(request)
     sendError(response, new GatewayError(503, 'unavailable', NOT_SERVING))
     return true
   }

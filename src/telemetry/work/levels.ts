@@ -33,7 +33,7 @@ export interface OpenWork {
 }
 
 /** Younger work is left out, because a busy node always has some. */
-const OPEN_MS_MIN = 1_000
+export const OPEN_MS_MIN = 1_000
 /** An interval has this many rows for each kind. The lowest levels are added up as "other". */
 const ROWS_PER_KIND_MAX = 200
 

@@ -23,7 +23,7 @@ import {
   WebSocket,
   WebSocketServer,
 } from 'ws'
-import { hostForUrl } from '../../base/index.ts'
+import { asOwnTraffic, hostForUrl } from '../../base/index.ts'
 import { SIZE_LIMIT_TEXT } from '../../wire/index.ts'
 import {
   CLOSE_ABNORMAL,
@@ -388,7 +388,7 @@ export async function listenWebSocket(
   accept: (connection: Connection) => void,
 ): Promise<Listener> {
   const protocol = options.protocol === 'wss' ? 'wss' : 'ws'
-  const server = await createServer(protocol, options)
+  const server = asOwnTraffic(await createServer(protocol, options))
   const upgrades = acceptUpgrades(context, options, accept)
   server.on('upgrade', upgrades.upgrade)
   server.on('clientError', ({ code }: NodeJS.ErrnoException, socket: Duplex) => {

@@ -26,6 +26,9 @@ export type WorkKind = (typeof WORK_KINDS)[number]
 /** The operation of the rows that count a subject's unfinished work. */
 export const OPEN_WORK = 'open'
 
+/** The operation that has the time to the headers of responses whose body took longer. */
+export const FIRST_BYTE = 'first_byte'
+
 /** The values of the label `reason` for waits that the application or an operator asked for. */
 export const WAIT_FOR_TIMER = 'a timer'
 /** The SQL function `hold_job` stores the same words. */
@@ -49,4 +52,9 @@ export const OWN_DATABASE = 'PostgreSQL'
  */
 export function isOriginalWork(kind: string, operation: string | undefined): boolean {
   return operation !== OPEN_WORK && ORIGINAL_KINDS.some((known) => known === kind)
+}
+
+/** Returns whether release 0.5.0 lacks this kind. It is as strict about kinds as 0.4.0. */
+export function isRoute({ kind }: { readonly kind?: string | undefined }): boolean {
+  return kind === 'route'
 }

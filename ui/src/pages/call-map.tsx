@@ -20,12 +20,13 @@ const NOUNS: Readonly<Record<string, string>> = {
   message: 'queue',
   publication: 'topic',
   dependency: 'service',
+  route: 'HTTP route',
 }
 
 export function CallMap() {
   const state = useAnswer(
     '/work/graph',
-    { query: { ...wholeRangeQuery(), all: 'true' } },
+    { query: { ...wholeRangeQuery(), all: 'true', routes: 'true' } },
     WORK_EVERY_MS,
   )
   return (

@@ -85,7 +85,7 @@ function scopeOf({ subjects, work }: Problem): Parameters<typeof WorkCharts>[0][
 
 function Moves({ problem: { since, until } }: { readonly problem: Problem }) {
   const around = Math.ceil(Math.min(ONSET_SECONDS, (until ?? Number.POSITIVE_INFINITY) - since) / 2)
-  const query = { at: Math.floor(since + around), around, all: 'true' }
+  const query = { at: Math.floor(since + around), around, all: 'true', routes: 'true' }
   const { answer } = useAnswer('/work/moment', { query }, 3 * WORK_EVERY_MS).value
   if (answer === undefined) return null
   return (

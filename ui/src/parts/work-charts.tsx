@@ -72,13 +72,14 @@ const OPERATIONS: Readonly<Record<string, string>> = {
   start: 'Started',
   signal: 'Signals',
   open: 'Unfinished',
+  first_byte: 'Until the headers, where the body took longer',
   transactions: 'Long transactions',
 }
 
 /** In these operations a program receives the work, so it is not a caller. */
 const RECEIVING: ReadonlySet<string> = new Set(['handle', 'deliver'])
 /** The kinds of work that can start other work. */
-const CALLERS: ReadonlySet<WorkKind> = new Set(['call', 'message', 'step'])
+const CALLERS: ReadonlySet<WorkKind> = new Set(['call', 'message', 'step', 'route'])
 
 interface Measure extends Shown {
   readonly measure: keyof WorkLine['values']
@@ -121,7 +122,7 @@ export function WorkCharts(props: WorkChartsProps) {
     (one) => one !== 'node' || scope.node === undefined,
   )
   const by = splits.find((one) => one === (parameter('by') ?? split)) ?? splits[0]
-  const query = { ...scope, by, ...range, all: 'true' }
+  const query = { ...scope, by, ...range, all: 'true', routes: 'true' }
   const { answer, problem } = useAnswer('/work/series', { query }, everyMsOf(range)).value
   const changes = useChanges(range, scope)
   const operations = (answer?.operations ?? [])
@@ -200,7 +201,7 @@ export function WorkOfAllKinds({
 }: Pick<WorkChartsProps, 'gauges' | 'marked'> & { readonly scope: WorkScope }) {
   const { answer } = useAnswer(
     '/work',
-    { query: { ...scope, ...wholeRangeQuery(), all: 'true' } },
+    { query: { ...scope, ...wholeRangeQuery(), all: 'true', routes: 'true' } },
     3 * WORK_EVERY_MS,
   ).value
   const kinds = Object.keys(KINDS)

@@ -79,7 +79,7 @@ export function DependsOn({
   readonly caller: string
   readonly range: RangeQuery
 }) {
-  const query = { ...range, all: 'true' }
+  const query = { ...range, all: 'true', routes: 'true' }
   const { answer } = useAnswer('/work/graph', { query }, 3 * everyMsOf(range)).value
   const rows = (answer?.edges ?? [])
     .filter(({ from, to }) => from === caller && !to.startsWith('program:'))

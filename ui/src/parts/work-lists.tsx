@@ -11,17 +11,30 @@ const ROWS_MAX = 100
 
 /** Lists what was published, including topics that nobody subscribes to. */
 export function PublishedTopics() {
-  const query = { kind: 'publication', ...wholeRangeQuery() }
+  return <Subjects kind="publication" operation="publish" title="Published" head="Topic" />
+}
+
+export function HttpRoutes() {
+  return <Subjects kind="route" operation="" title="HTTP routes" head="Route" />
+}
+
+function Subjects({
+  head,
+  kind,
+  operation,
+  title,
+}: Readonly<Record<'head' | 'kind' | 'operation' | 'title', string>>) {
+  const query = { kind, ...wholeRangeQuery() }
   const { answer } = useAnswer('/work', { query }, WORK_EVERY_MS).value
   const rows = (answer?.work ?? [])
-    .filter(({ name, operation }) => operation === 'publish' && isFound(name))
+    .filter((one) => one.operation === operation && isFound(one.name))
     .slice(0, ROWS_MAX)
     .map((one) => ({ key: one.name, title: <WorkName {...one} />, numbers: one }))
   if (rows.length === 0) return null
   return (
     <section>
-      <h2>{`Published: ${rangeTitle().toLowerCase()}`}</h2>
-      <NumbersTable head="Topic" rows={rows} />
+      <h2>{`${title}: ${rangeTitle().toLowerCase()}`}</h2>
+      <NumbersTable head={head} rows={rows} />
     </section>
   )
 }

@@ -9,7 +9,7 @@ import {
   queryNumber,
   queryWords,
 } from '../route.ts'
-import type { TimeRange, WorkFilter } from '../work-views.ts'
+import type { NewerWork, TimeRange, WorkFilter } from '../work-views.ts'
 import { RANGE_QUERY, rangeOf } from './range.ts'
 
 const RECENT_SECONDS = 300
@@ -19,6 +19,7 @@ const AROUND_SECONDS = 120
 
 const ALL_QUERY = {
   all: 'With true, also open work, runs, dependencies, admissions, the database and resources',
+  routes: "With true, also the application's HTTP routes",
 }
 
 const WORK_QUERY = {
@@ -70,7 +71,7 @@ export function workRoutes({ views }: ManagementContext, now: () => number): Man
       '/work/graph',
       'Who calls, sends to and publishes on what; by default in the last five minutes',
       { ...ALL_QUERY, ...RANGE_QUERY },
-      (request) => views.work.graph(rangeOf(request, RECENT_SECONDS, now), wantsAll(request)),
+      (request) => views.work.graph(rangeOf(request, RECENT_SECONDS, now), newerWork(request)),
     ),
     get(
       '/work/changes',
@@ -90,16 +91,18 @@ export function workRoutes({ views }: ManagementContext, now: () => number): Man
         ...ALL_QUERY,
       },
       (request) =>
-        views.work.moment(momentOf(request, now()), mayReadChanges(request), wantsAll(request)),
+        views.work.moment(momentOf(request, now()), mayReadChanges(request), newerWork(request)),
     ),
   ]
 }
 
 function filterOf(request: ManagementRequest): WorkFilter {
   const [kind] = queryWords(request, 'kind', WORK_KINDS)
+  const { all, routes } = newerWork(request)
   return {
     kind,
-    all: wantsAll(request) || (kind !== undefined && !isOriginalWork(kind, undefined)),
+    all: all || (kind !== undefined && !isOriginalWork(kind, undefined)),
+    routes: routes || kind === 'route',
     name: queryText(request, 'name'),
     cluster: queryText(request, 'cluster'),
     node: queryText(request, 'node'),
@@ -107,8 +110,9 @@ function filterOf(request: ManagementRequest): WorkFilter {
   }
 }
 
-function wantsAll(request: ManagementRequest): boolean {
-  return queryWords(request, 'all', ['true', 'false'])[0] === 'true'
+function newerWork(request: ManagementRequest): NewerWork {
+  const isSet = (name: string) => queryWords(request, name, ['true', 'false'])[0] === 'true'
+  return { all: isSet('all'), routes: isSet('routes') }
 }
 
 function momentOf(request: ManagementRequest, now: number): TimeRange {

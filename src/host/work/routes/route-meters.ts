@@ -1,0 +1,99 @@
+/** Records the requests to the application's HTTP servers as work of the kind `route`. */
+import { type Cancel, callerLabel, copiedText, type Env, WorkSite } from '../../../base/index.ts'
+import {
+  EXAMPLE_MS_MIN,
+  type LevelReading,
+  NAME_CHARACTERS_MAX,
+  OPEN_MS_MIN,
+  openLevels,
+  type WorkSeries,
+  type WorkTable,
+} from '../../../telemetry/index.ts'
+import { errorLine, type WorkLabels } from '../../../wire/index.ts'
+import { unansweredRequests, watchIncomingRequests } from './incoming-requests.ts'
+import type { RouteRecorder, ServedRequest } from './served-request.ts'
+
+const SITES_MAX = 5_000
+
+export class RouteMeters implements RouteRecorder {
+  readonly env: Env
+  readonly callGraph: boolean
+  readonly #work: WorkTable
+  readonly #series: WorkSeries
+  readonly #labels: WorkLabels
+  readonly #sites = new Map<string, WorkSite>()
+  #stops: readonly Cancel[] = []
+
+  constructor(
+    env: Env,
+    work: WorkTable,
+    { callGraph, release }: { readonly callGraph: boolean; readonly release: string | undefined },
+  ) {
+    this.env = env
+    this.callGraph = callGraph
+    this.#work = work
+    this.#series = work.series('route')
+    this.#labels = { release }
+  }
+
+  watchProcess(): void {
+    if (this.#stops.length > 0) return
+    this.#stops = [watchIncomingRequests(this), this.#work.addLevels(() => this.#openLevels())]
+  }
+
+  close(): void {
+    for (const stop of this.#stops) stop()
+    this.#stops = []
+  }
+
+  siteOf(name: string): WorkSite {
+    let site = this.#sites.get(name)
+    if (site === undefined) {
+      if (this.#sites.size >= SITES_MAX) this.#sites.clear()
+      site = new WorkSite(callerLabel({ kind: 'route', name }), this.env)
+      this.#sites.set(name, site)
+    }
+    return site
+  }
+
+  answered(served: ServedRequest, status: number | undefined): void {
+    const name = served.nameAfter(status)
+    if (name === undefined) return
+    const { error, nested, startedMs } = served
+    const nowMs = served.now()
+    const ms = nowMs - startedMs
+    const nestedMs = nested?.unionMs(ms)
+    const meter = this.#series.meter(name, this.#labels)
+    const failure = status !== undefined && status >= 500 ? failureText(status, error) : ''
+    if (status === undefined) meter.lost('abandoned')
+    if (failure === '') meter.done(ms, nestedMs)
+    else meter.failed(failure, ms, nestedMs)
+
+    const { examples } = this.#work
+    const isNotable = failure !== '' || ms >= EXAMPLE_MS_MIN
+    if (!isNotable && (nested === undefined || !examples.takesOrdinary(nowMs))) return
+    const at = this.env.clock.wall() - ms / 1000
+    // A stream goes on adding steps.
+    const steps = [...(nested?.steps ?? [])]
+    const span = { id: served.requestId, name, at, ms, error: failure, steps }
+    if (examples.add(span)) meter.example(span)
+  }
+
+  brokeOff(served: ServedRequest): void {
+    const name = served.nameAfter(undefined) as string
+    this.#series.meter(name, this.#labels).failedLater(errorLine(served.error))
+  }
+
+  #openLevels(): LevelReading[] {
+    const nowMs = this.env.clock.monotonic()
+    const open = unansweredRequests(this)
+      .filter(({ startedMs }) => nowMs - startedMs > OPEN_MS_MIN)
+      .map((one) => ({ name: one.nameWhileOpen(), labels: this.#labels, sinceMs: one.startedMs }))
+    return openLevels('route', open, nowMs)
+  }
+}
+
+function failureText(status: number, error: unknown): string {
+  const cause = error === undefined ? '' : `: ${errorLine(error)}`
+  return copiedText(`HTTP ${status}${cause}`, NAME_CHARACTERS_MAX)
+}

@@ -1,0 +1,309 @@
+import 'reflect-metadata'
+import { once } from 'node:events'
+import { IncomingMessage, type Server, ServerResponse } from 'node:http'
+import { connect as dial, Socket } from 'node:net'
+import { createAdaptorServer } from '@hono/node-server'
+import { Controller, Get, Module } from '@nestjs/common'
+import { NestFactory } from '@nestjs/core'
+import express from 'express'
+import { fastify } from 'fastify'
+import { Hono } from 'hono'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createVirtualEnv } from '../../src/base/index.ts'
+import { RouteMeters } from '../../src/host/work/routes/route-meters.ts'
+import { connect, type SettingsInput } from '../../src/index.ts'
+import type { WorkTable } from '../../src/telemetry/index.ts'
+import type { WorkRow } from '../../src/wire/index.ts'
+import { serve } from '../support/http-server.ts'
+import { startMonitored } from '../support/monitored-node.ts'
+import { collectRows, observedTable } from '../support/observed-table.ts'
+import { reachableBytes } from '../support/reachable-bytes.ts'
+
+async function start(settings: SettingsInput = {}) {
+  const monitored = await startMonitored({ release: 'r1', ...settings })
+  const { node } = monitored
+  onTestFinished(() => node.stop())
+  const rows = collectRows(node)
+  const counts = () => Object.fromEntries(rows('route').map(({ count, name }) => [name, count]))
+  return { ...monitored, rows, counts }
+}
+
+/** Records real requests by a virtual clock. */
+function startVirtual() {
+  const env = createVirtualEnv({ seed: 1 })
+  const table = observedTable(env)
+  const meters = new RouteMeters(env, table, { callGraph: true, release: undefined })
+  meters.watchProcess()
+  onTestFinished(() => meters.close())
+  const open: WorkRow[] = []
+  table.onInterval(({ rows }) => {
+    open.splice(0, open.length, ...rows.filter(({ labels }) => labels.operation === 'open'))
+  })
+  return { env, open, rows: collectRows({ debugWork: () => table }) }
+}
+
+async function ask(url: string, ...paths: string[]): Promise<number[]> {
+  const statuses: number[] = []
+  for (const path of paths) {
+    const response = await fetch(url + path)
+    await response.arrayBuffer()
+    statuses.push(response.status)
+  }
+  return statuses
+}
+
+interface Application {
+  /** Runs in middleware, before the route. */
+  logIn(): Promise<unknown>
+  load(id: unknown): Promise<string>
+}
+
+/** Each serves `/shops/:shop/orders/:order` through its way of mounting. */
+const FRAMEWORKS: Record<string, (app: Application) => Promise<Server>> = {
+  async Express({ load, logIn }) {
+    const orders = express.Router()
+    orders.get('/:order', async ({ params }, response) => response.send(await load(params.order)))
+    const shop = express().use('/orders', orders)
+    const app = express().set('env', 'test')
+    app.use((_request, _response, next) => void logIn().then(() => next()))
+    return (await serve(app.use('/shops/:shop', shop))).server
+  },
+  async Fastify({ load, logIn }) {
+    const app = fastify().addHook('onRequest', async () => void (await logIn()))
+    app.register(
+      async (shop) =>
+        shop.get<{ Params: { order: string } }>('/orders/:order', ({ params }) =>
+          load(params.order),
+        ),
+      { prefix: '/shops/:shop' },
+    )
+    await app.ready()
+    return app.server
+  },
+  async Hono({ load, logIn }) {
+    const shop = new Hono().get('/orders/:order', async (c) =>
+      c.text(await load(c.req.param('order'))),
+    )
+    const app = new Hono().use((_context, next) => logIn().then(next)).route('/shops/:shop', shop)
+    app.onError((_error, c) => c.text('sorry', 500))
+    return createAdaptorServer({ fetch: app.fetch, overrideGlobalObjects: false }) as Server
+  },
+}
+
+describe.each(Object.entries(FRAMEWORKS))('a route of %s', (_name, create) => {
+  const NAME = 'GET /shops/:shop/orders/:order'
+
+  async function startShop() {
+    const started = await start()
+    const { node } = started
+    node.register('price', () => 7)
+    const { url } = await serve(
+      await create({
+        logIn: () => node.measure('sessions', () => 1),
+        async load(id) {
+          await node.measure('db', () => new Promise((resolve) => setTimeout(resolve, 15)))
+          if (id === 'broken') throw new RangeError('no such column')
+          return String(await node.call('price'))
+        },
+      }),
+    )
+    return { ...started, url }
+  }
+
+  it('is named by its pattern, and a request without a route has no name', async () => {
+    const { counts, rows, url } = await startShop()
+    const paths = [
+      '/shops/secret/orders/first?key=secret',
+      '/shops/b/orders/2',
+      '/.env',
+      '/shops/x',
+    ]
+    expect(await ask(url, ...paths)).toEqual([200, 200, 404, 404])
+    expect(counts()).toEqual({ [NAME]: 2 })
+    expect(JSON.stringify([rows('route'), rows('dependency')])).not.toMatch(/secret|env/)
+  })
+
+  it('is the caller of its work, also of that in middleware once the route is known', async () => {
+    const { rows, url } = await startShop()
+    await ask(url, '/shops/a/orders/1', '/shops/b/orders/2', '/shops/c/orders/3')
+    const linked = [...rows('dependency'), ...rows('call')]
+      .filter(({ caller }) => caller === `route:${NAME}`)
+      .map(({ count, name }) => [name, count])
+    expect(Object.fromEntries(linked)).toEqual({
+      sessions: expect.toBeOneOf([2, 3]),
+      db: 3,
+      price: 3,
+    })
+    const [{ own, release, total } = {}] = rows('route')
+    expect(release).toBe('r1')
+    expect((total?.sum_ms ?? 0) - (own?.sum_ms ?? Number.NaN)).toBeGreaterThan(40)
+  })
+
+  it('fails with the error that it throws, and keeps the trace', async () => {
+    const { node, rows, url } = await startShop()
+    expect(await ask(url, '/shops/a/orders/broken')).toEqual([500])
+    const [row] = rows('route')
+    expect(row).toMatchObject({ name: NAME, count: 1, failures: 1 })
+    const [span] = (node.debugWork() as WorkTable).examples.find([row?.failed_id ?? ''])
+    expect(span).toMatchObject({ name: NAME, error: 'HTTP 500: RangeError: no such column' })
+    expect(span?.steps.map(({ name }) => name)).toEqual(['sessions', 'db'])
+  })
+})
+
+it('names a route of NestJS by its pattern', async () => {
+  class Users {
+    one() {
+      return 'ada'
+    }
+  }
+  const { prototype } = Users
+  Get(':name')(prototype, 'one', Object.getOwnPropertyDescriptor(prototype, 'one') ?? {})
+  Controller('users')(Users)
+  class App {}
+  Module({ controllers: [Users] })(App)
+  const { counts } = await start()
+  const app = await NestFactory.create(App, { logger: false })
+  const { url } = await serve((await app.setGlobalPrefix('api').init()).getHttpServer() as Server)
+  expect(await ask(url, '/api/users/ada', '/api/nothing', '/admin')).toEqual([200, 404, 404])
+  expect(counts()).toEqual({ 'GET /api/users/:name': 1 })
+})
+
+describe('a server without a framework', () => {
+  it('has routes named by their paths without ids, but only by paths that it serves', async () => {
+    const { counts } = await start()
+    const { url } = await serve(({ url = '' }, response) => {
+      response.statusCode = Number(/status=(\d+)/.exec(url)?.[1] ?? 200)
+      response.end()
+    })
+    await ask(url, '/orders/17', '/orders/9b2f6c1e-7d3a-4c58-9e21-0a1b2c3d4e5f', '/orders/export')
+    await ask(url, '/orders/18?status=404', '/mail/ada@example.org', '/?a=b', '/pay?status=503')
+    await ask(url, '/wp-admin?status=404', '/.git/config?status=401', '/cgi-bin?status=400')
+    expect(counts()).toEqual({
+      'GET /': 1,
+      'GET /orders/:id': 3,
+      'GET /orders/export': 1,
+      'GET /mail/:id': 1,
+      'GET /pay': 1,
+    })
+  })
+
+  it('links the work that follows the body of a request', async () => {
+    const { node, rows } = await start()
+    const { server, url } = await serve((request, response) => {
+      request.resume().on('end', () => node.measure('db', () => 1).then(() => response.end()))
+    })
+    for (let round = 0; round < 2; round++) {
+      const { readable, writable } = new TransformStream()
+      const writer = writable.getWriter()
+      void writer.write(Buffer.from('a'))
+      server.once('request', () => setImmediate(() => writer.close()))
+      await fetch(`${url}/orders`, { method: 'POST', body: readable, duplex: 'half' })
+    }
+    const callers = rows('dependency').flatMap(({ caller }) => caller ?? [])
+    expect(callers).toEqual(['route:(other paths)', 'route:POST /orders'])
+  })
+
+  it('takes at most 20 MB for 100,000 different paths', async () => {
+    const { rows } = await start()
+    const { host } = await serve((request, response) => {
+      response.statusCode = request.url?.endsWith('a') ? 500 : 200
+      response.end()
+    })
+    const word = (n: number) => n.toString(26).replace(/\d/g, (digit) => 'qrstuvwxyz'[+digit] ?? '')
+    const bytes = () => reachableBytes() + process.memoryUsage().arrayBuffers
+    const before = bytes()
+    for (let first = 0; first < 100_000; first += 1_000) {
+      const lines = Array.from({ length: 1_000 }, (_, index) => {
+        const n = first + index
+        const last = index === 999 ? 'Connection: close\r\n' : ''
+        return `GET /${word(n % 41)}/${word(n % 13)}/${word(n)} HTTP/1.1\r\nHost: a\r\n${last}\r\n`
+      })
+      const socket = dial(Number(host.split(':')[1]), '127.0.0.1').resume()
+      socket.write(lines.join(''))
+      await once(socket, 'close')
+    }
+    expect(bytes() - before).toBeLessThan(20e6)
+    expect(rows('route').reduce((sum, { count }) => sum + count, 0)).toBe(100_000)
+    expect(rows('route').length).toBeLessThan(310)
+  }, 120_000)
+})
+
+describe('a long request', () => {
+  it('is open until its client leaves, and is then abandoned', async () => {
+    const { env, open, rows } = startVirtual()
+    const { server, url } = await serve(() => {})
+    const stop = new AbortController()
+    fetch(`${url}/reports/7`, { signal: stop.signal }).catch(() => {})
+    const [, response] = await once(server, 'request')
+    await env.advance(20_000)
+    expect(open).toMatchObject([{ kind: 'route', name: 'GET /reports/:id', cell: { level: 1 } }])
+    stop.abort()
+    await once(response, 'close')
+    await env.advance(10_000)
+    expect(open).toEqual([])
+    expect(rows('route').map(({ failures, losses, name }) => [name, losses, failures])).toEqual([
+      ['GET /reports/:id', { abandoned: 1 }, undefined],
+    ])
+  })
+
+  it('is neither slow, open nor abandoned if it is a stream of events', async () => {
+    const { env, open, rows } = startVirtual()
+    const { server, url } = await serve((_request, response) => {
+      response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders()
+    })
+    const arrived = once(server, 'request')
+    const stream = await fetch(`${url}/events`)
+    await env.advance(600_000)
+    expect(open).toEqual([])
+    await Promise.all([once((await arrived)[1], 'close'), stream.body?.cancel()])
+    const [row] = rows('route')
+    expect([row?.count, row?.total?.sum_ms, row?.losses]).toEqual([1, 0, undefined])
+  })
+
+  it('fails if its stream throws', async () => {
+    const { rows } = await start()
+    const app = express().set('env', 'test')
+    app.get('/export', (_request, response) => {
+      response.write('a')
+      throw new Error('the cursor is closed')
+    })
+    await expect(ask((await serve(app)).url, '/export')).rejects.toThrow()
+    await vi.waitFor(() => expect(rows('route')).toMatchObject([{ count: 1, failures: 1 }]))
+  })
+})
+
+it("leaves out the node's monitoring, gateway and WebSockets", async () => {
+  const { counts, get, node, rows } = await start()
+  node.register('price', () => 7)
+  const { server, url } = await serve((_request, response) => response.end())
+  node.attach(server, { gateway: { functions: ['price'] } })
+  await (await get('/health')).text()
+  await ask(node.url.replace('ws', 'http'), '/')
+  const headers = { 'content-type': 'application/json' }
+  const answer = await fetch(`${url}/api/price`, { method: 'POST', body: '[]', headers })
+  expect(await answer.text()).toContain('7')
+  await (await connect(`${url.replace('http', 'ws')}/mpreg`)).close()
+  await ask(url, '/home')
+  expect(counts()).toEqual({ 'GET /home': 1 })
+  expect(rows('call').map(({ caller }) => caller)).toEqual([undefined])
+})
+
+it('leaves the application all its listeners, and restores what it has wrapped', async () => {
+  const { node } = await start()
+  const allowances: number[] = []
+  const { url } = await serve((_request, response) => {
+    allowances.push(response.getMaxListeners() - response.listenerCount('close'))
+    response.end()
+  })
+  await ask(url, '/')
+  await node.stop()
+  await ask(url, '/')
+  expect(allowances).toEqual([10, 10])
+  expect(new ServerResponse(new IncomingMessage(new Socket())).end.name).toBe('end')
+})
+
+it('measures no route if the setting is off', async () => {
+  const { counts } = await start({ detectRoutes: false })
+  await ask((await serve((_request, response) => response.end())).url, '/')
+  expect(counts()).toEqual({})
+})
