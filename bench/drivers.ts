@@ -8,6 +8,9 @@ import { startRole } from './role.ts'
 import type { DriverUser, DriverUserInput } from './roles/driver-user.ts'
 
 const DRIVERS = ['pg', 'postgres_js', 'ioredis', 'node_redis'] as const
+/** Runs are counted in requests, so that both sides are equally warm on a busy machine. */
+const REQUESTS_PER_SECOND = 10_000
+const WARM_UP_REQUESTS = 3_000
 
 export async function benchDrivers({ only = '', runs, seconds }: BenchOptions): Promise<void> {
   const redis = await startRedis('never')
@@ -18,8 +21,11 @@ export async function benchDrivers({ only = '', runs, seconds }: BenchOptions): 
   async function start(input: DriverUserInput): Promise<Contender> {
     const file = new URL('./roles/driver-user.ts', import.meta.url)
     const role = await startRole<DriverUser>(file, input)
-    const measure = () => role.ask('costUs', seconds)
-    return { warmUp: measure, measure, stop: () => role.stop() }
+    return {
+      warmUp: () => role.ask('costUs', WARM_UP_REQUESTS),
+      measure: () => role.ask('costUs', seconds * REQUESTS_PER_SECOND),
+      stop: () => role.stop(),
+    }
   }
 
   try {

@@ -41,11 +41,10 @@ node.register('work', async () => {
 
 const operations = {
   /** Returns the processor time of this process for one request. */
-  async costUs(seconds: number): Promise<number> {
+  async costUs(count: number): Promise<number> {
     const before = process.cpuUsage()
-    const endMs = performance.now() + 1000 * seconds
     let requests = 0
-    for (; performance.now() < endMs; requests += REQUESTS_PER_CALL) await node.call('work')
+    for (; requests < count; requests += REQUESTS_PER_CALL) await node.call('work')
     const { system, user } = process.cpuUsage(before)
     return (system + user) / requests
   },

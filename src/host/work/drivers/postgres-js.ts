@@ -7,6 +7,7 @@ import { type DriverWatch, serverName } from './driver-watch.ts'
 import { postgresFailure } from './failures.ts'
 
 const END = Symbol('end')
+const FIELD = Symbol('field')
 const DATABASES_MAX = 1_000
 /** The driver refuses these queries by itself, so they never ask for a connection. */
 const MISUSES: ReadonlySet<unknown> = new Set([
@@ -75,14 +76,25 @@ export function watchPostgresJs(watch: DriverWatch): void {
     watch.listen<Operation>(`tracing:postgres:${channel}:asyncStart`, (one) => one[END]?.())
 }
 
+interface Observed {
+  [FIELD]: { value: unknown; readonly listener: () => void }
+}
+
+/** All operations share these accessors, because V8 is slow to install new ones on each object. */
+const OBSERVED_FIELD = {
+  get(this: Observed) {
+    return this[FIELD].value
+  },
+  set(this: Observed, value: unknown) {
+    const field = this[FIELD]
+    const isFirst = field.value === null
+    field.value = value
+    if (isFirst) field.listener()
+  },
+}
+
 function onceSet(operation: Operation, field: 'port' | 'sent', listener: () => void): void {
-  let value = operation[field]
-  Object.defineProperty(operation, field, {
-    get: () => value,
-    set(next) {
-      const isFirst = value === null
-      value = next
-      if (isFirst) listener()
-    },
-  })
+  const observed = operation as Operation & Observed
+  observed[FIELD] = { value: operation[field], listener }
+  Object.defineProperty(operation, field, OBSERVED_FIELD)
 }
