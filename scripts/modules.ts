@@ -252,6 +252,7 @@ export const layers: readonly Layer[] = [
     isReserved: true,
     folders: {
       rules: "The doctor's rules for the fabric, which make findings from facts",
+      accounts: 'Divides the time, the failures and the load of some work among their sources',
       detectors: 'Finds the work that has become worse, in the table of measurements',
       doctor: 'Runs all rules, and sorts the findings under their causes',
       problems: 'The list of problems over time',

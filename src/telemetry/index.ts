@@ -131,12 +131,13 @@ export {
   shapedFacts,
   type UnreachableNode,
 } from './doctor/facts/node-facts.ts'
-export { type Fault, faults, faultText, slowNodesIn, type WorkState } from './doctor/faults.ts'
+export { type Fault, faults, faultText, slowNodesIn } from './doctor/faults.ts'
 export {
   DETECTOR_CODES,
   FINDING_CODES,
   type Finding,
   type FindingCode,
+  type FindingPart,
   findingKey,
   inOrder,
   type ListedFinding,

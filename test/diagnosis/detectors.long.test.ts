@@ -1,5 +1,6 @@
 /** The measures of the detectors at full size. */
 import { expect, it } from 'vitest'
+import { totalsOf as plantedTotals, runPlanted } from './accounts/planted.ts'
 import { type CauseResult, totalsOf as causeTotals, runCause } from './causes.ts'
 import { type DegradationResult, runDegradation } from './degradation-seed.ts'
 import { totalsOf } from './generated.ts'
@@ -26,6 +27,13 @@ it('names nine in ten causes through deploys, and stays calm in the controls', L
   expect(first / faults).toBeGreaterThanOrEqual(0.9)
   expect(wrongBlame / results.length).toBeLessThanOrEqual(0.02)
   expect(controlsWarned / controls).toBeLessThanOrEqual(0.02)
+})
+
+it('names nine in ten faults beside an unrelated one, and rarely a false cause', LONG, () => {
+  const results = Array.from({ length: 500 }, (_, index) => runPlanted(1 + index))
+  const { falseCauses, first, seeds } = plantedTotals(results)
+  expect(first / seeds).toBeGreaterThanOrEqual(0.9)
+  expect(falseCauses / seeds).toBeLessThanOrEqual(0.01)
 })
 
 it('reports at most one false problem in 100 hours of healthy traffic', LONG, () => {

@@ -17,6 +17,8 @@ export const STEPS_MAX = 50
 
 export class NestedWork {
   readonly steps: NestedStep[] = []
+  /** The records of the steps that have failed. They learn if the run succeeds all the same. */
+  failures: { tolerated(): void }[] | undefined
   #openCount = 0
   #openSinceMs = 0
   #endedMs = 0

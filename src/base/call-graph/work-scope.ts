@@ -110,7 +110,9 @@ export function enterScope(scope: WorkScope): void {
   storage?.enterWith(scope)
 }
 
-export function closeScope(scope: WorkScope): void {
+export function closeScope(scope: WorkScope, hasSucceeded = false): void {
+  if (hasSucceeded && scope.nested?.failures !== undefined)
+    for (const failure of scope.nested.failures.splice(0)) failure.tolerated()
   scope.site = undefined
   if (!scope.isFollowed) return
   scope.isFollowed = false

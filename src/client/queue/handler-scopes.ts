@@ -79,20 +79,21 @@ export class HandlerScopes {
     // These run before the consumer continues, so the report precedes the acknowledgement.
     const promise = Promise.resolve(result)
     promise.then(
-      () => this.#ended(scope, messages, REPORTED_MS_MIN),
-      () => this.#ended(scope, messages, 0),
+      () => this.#ended(scope, messages, true),
+      () => this.#ended(scope, messages, false),
     )
     return promise
   }
 
-  #ended(scope: WorkScope, messages: readonly QueuedMessage[], reportedMsMin: number): void {
-    closeScope(scope)
+  #ended(scope: WorkScope, messages: readonly QueuedMessage[], hasSucceeded: boolean): void {
+    closeScope(scope, hasSucceeded)
     const { nested } = scope
     if (nested === undefined || !this.#isReporting) return
     const ms = scope.now() - scope.startedMs
     // A batch shares its calls among its messages, so none of them has an own time.
     const [message] = messages
-    if (ms < reportedMsMin || message === undefined || messages.length > 1) return
+    if ((hasSucceeded && ms < REPORTED_MS_MIN) || message === undefined || messages.length > 1)
+      return
     const kwargs = {
       queue_name: this.#queue,
       message_id: message.messageId,

@@ -166,7 +166,7 @@ export class CodeStep extends OpenStep {
       if (failure.state === 'failed') await this.#attempt?.over
       return { ...failure, started_at, attempt, nested_ms }
     }
-    const nested_ms = scope?.close()
+    const nested_ms = scope?.close(true)
     const result = this.#encoded(value)
     return { state: 'completed', started_at, attempt, nested_ms, result, output: output.id }
   }

@@ -35,8 +35,8 @@ export class StepScope implements WorkScope {
   }
 
   /** Returns the time that the attempt has waited for nested work, if it started any. */
-  close(): number | undefined {
-    closeScope(this)
+  close(hasSucceeded = false): number | undefined {
+    closeScope(this, hasSucceeded)
     return this.nested && Math.round(this.nested.unionMs(this.now() - this.startedMs))
   }
 }

@@ -1,6 +1,8 @@
 /** What nodes send to the judges of their work. Both messages are checked when they arrive. */
 import { factsOf } from '../../telemetry/index.ts'
 import { WORK_KINDS, type WorkChange, type WorkKind, type WorkRow } from '../../wire/index.ts'
+import { type Entry, NOTHING } from '../accounts/entries.ts'
+import type { SavedLedger } from '../accounts/ledger.ts'
 import type { SavedWatch } from '../detectors/series-watch.ts'
 
 /** One node's rows of one interval, for the subjects that the receiver owns. */
@@ -14,6 +16,8 @@ export interface RowBatch {
   readonly judges: number
   /** Empty if the sender's work has ended. It then sends nothing until there is more. */
   readonly rows: readonly WorkRow[]
+  /** What the children of those subjects have done there. Release 0.5.0 does not send it. */
+  readonly children?: readonly Entry[]
   readonly changes: readonly WorkChange[]
 }
 
@@ -45,6 +49,7 @@ const labels = mapOf(text)
 const cell = record({
   count: amount,
   failures: optional(amount),
+  tolerated: optional(amount),
   errors: optional(mapOf(record({ count: amount, example: text }))),
   wait: durations,
   total: durations,
@@ -78,12 +83,24 @@ const intervals = listOf(record({ at: time, rows: listOf(record({ labels, cell }
 const flood = record({ label: text, value: text, count: amount })
 const baselines = mapOf(listOf(amount))
 
+// A child may be of a kind that only a later release knows.
+const line = record({ kind: text, name: text, operation: optional(text), part: optional(text) })
+const sums = record(Object.fromEntries(Object.keys(NOTHING).map((field) => [field, amount])))
+const sheet = record({ seconds: amount, lines: listOf(record({ line, sums })) })
+const ledger = record<SavedLedger>({
+  intervals: amount,
+  usual: sheet,
+  latest: listOf(record({ at: time, sheet })),
+  onsets: listOf(record({ since: time, before: sheet, lately: sheet })),
+})
+
 const batch = record<RowBatch>({
   node_name: text,
   node_id: optional(text),
   sent_at: time,
   judges: number,
   rows: listOf(record({ kind, name: text, labels, cell })),
+  children: optional(listOf(record({ of: text, line, sums }))),
   changes: listOf(change),
 })
 
@@ -110,6 +127,7 @@ const handover = record<Handover>({
       accepted: listOf(text),
       recent: intervals,
       workers: optional(intervals),
+      ledger: optional(ledger),
     }),
   ),
   changes: listOf(change),

@@ -23,6 +23,7 @@ import {
   type WorkInterval,
   type WorkRow,
 } from '../../wire/index.ts'
+import { childEntries } from '../accounts/entries.ts'
 import { findingsOfCrash, type ProcessCrash } from '../detectors/crash-finding.ts'
 import type { Degradation } from '../detectors/degradation.ts'
 import { findingsAbout } from '../detectors/degradation-findings.ts'
@@ -188,7 +189,12 @@ export class NodeDegradations {
     const now = clock.wall()
     const judges = this.#chooseJudges(now)
     const from = { node_name: this.#name, node_id: nodeId, sent_at: now, judges: judges.digest }
-    for (const [owner, contents] of this.#sender.divide(shared, judges, now)) {
+    for (const [owner, contents] of this.#sender.divide(
+      shared,
+      judges,
+      now,
+      childEntries(interval.rows),
+    )) {
       const batch = { ...from, ...contents, rows: this.#understoodBy(owner, contents.rows) }
       if (owner === nodeId) this.#receive(batch)
       else
@@ -235,7 +241,7 @@ export class NodeDegradations {
     this.#handovers.adoptOwn(judges, start)
     const { membership } = this.#running.fabric
     const hasLeft = (id: string): boolean => membership.stateOf(id) === 'left'
-    const { missingNodes, rows } = this.#inbox.take(judges.digest, hasLeft)
+    const { children, missingNodes, rows } = this.#inbox.take(judges.digest, hasLeft)
     const isSettled = ++this.#settledIntervals > UNSETTLED_INTERVALS
     let ids: ReadonlyMap<string, string> | undefined
     const nodeIdOf = (name: string): string | undefined => {
@@ -245,6 +251,7 @@ export class NodeDegradations {
     const found = this.#judge.judge({
       start,
       rows: [...rows, ...own.filter(isJudgedLocally)],
+      children,
       missingNodes,
       hasLeft: (name) => nodeIdOf(name) === undefined,
       isComplete: (subject) =>

@@ -3,6 +3,7 @@
  * interval in which they arrive, so a wrong clock does no harm.
  */
 import type { WorkRow } from '../../wire/index.ts'
+import type { Entry } from '../accounts/entries.ts'
 import type { RowBatch } from './messages.ts'
 
 const ROWS_MAX = 50_000
@@ -22,7 +23,7 @@ export class RowInbox {
   /** Returns false if there is no room. The sender's rows then count as missing. */
   add(batch: RowBatch): boolean {
     if (this.#rows >= ROWS_MAX) return false
-    this.#rows += batch.rows.length + 1
+    this.#rows += batch.rows.length + (batch.children?.length ?? 0) + 1
     this.#batches.push(batch)
     return true
   }
@@ -34,7 +35,7 @@ export class RowInbox {
   take(
     digest: number,
     hasLeft: (nodeId: string) => boolean,
-  ): { readonly rows: WorkRow[]; readonly missingNodes: Set<string> } {
+  ): { readonly rows: WorkRow[]; readonly children: Entry[]; readonly missingNodes: Set<string> } {
     const batches = this.#batches
     this.#batches = []
     this.#rows = 0
@@ -51,6 +52,7 @@ export class RowInbox {
     const missing = [...this.#expected].filter(([, { missed }]) => missed > 0)
     return {
       rows: batches.flatMap(({ rows }) => rows),
+      children: batches.flatMap(({ children = [] }) => children),
       missingNodes: new Set(missing.map(([name]) => name)),
     }
   }

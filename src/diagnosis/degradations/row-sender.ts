@@ -2,7 +2,9 @@
  * Divides a node's rows among their owners. A change goes to every judge, because it may affect
  * work that runs on other nodes. A node without work or changes sends nothing.
  */
-import { OTHER_WORK, type WorkChange, type WorkRow } from '../../wire/index.ts'
+import { callingWork } from '../../base/index.ts'
+import { OTHER_WORK, type WorkChange, type WorkRow, type WorkSubject } from '../../wire/index.ts'
+import type { Entry } from '../accounts/entries.ts'
 import type { Judges } from './judges.ts'
 import type { RowBatch } from './messages.ts'
 
@@ -33,7 +35,8 @@ export class RowSender {
     rows: readonly WorkRow[],
     judges: Judges,
     now: number,
-  ): Map<string, Pick<RowBatch, 'changes' | 'rows'>> {
+    children: readonly Entry[] = [],
+  ): Map<string, Pick<RowBatch, 'changes' | 'children' | 'rows'>> {
     if (judges.digest !== this.#digest) this.#told.clear()
     this.#digest = judges.digest
     this.#changes = this.#changes.filter(({ at }) => now - at < CHANGES_KEPT_SECONDS)
@@ -48,12 +51,21 @@ export class RowSender {
     const receivers = new Set([...byOwner.keys(), ...this.#expecting])
     if (folded.length === 0) this.#expecting = new Set(byOwner.keys())
     else this.#expecting = new Set([...receivers].filter((id) => judges.has(id)))
+    const childrenOf = Map.groupBy(
+      children,
+      ({ of }) => judges.of(callingWork(of) as WorkSubject)[0] as string,
+    )
+    for (const owner of childrenOf.keys()) receivers.add(owner)
     if (this.#hasNews) for (const id of judges.ids) receivers.add(id)
     this.#hasNews = false
     return new Map(
       [...receivers].map((owner) => [
         owner,
-        { rows: [...(byOwner.get(owner) ?? []), ...folded], changes: this.#newsFor(owner) },
+        {
+          rows: [...(byOwner.get(owner) ?? []), ...folded],
+          changes: this.#newsFor(owner),
+          ...(childrenOf.has(owner) && { children: childrenOf.get(owner) as Entry[] }),
+        },
       ]),
     )
   }

@@ -4,12 +4,13 @@ import { callerLabel, callingWork } from '../../base/index.ts'
 import type { Finding } from '../../telemetry/index.ts'
 import { commands, subjects } from '../../telemetry/index.ts'
 import { queueOfStep, type Subject, workflowQueue } from '../../wire/index.ts'
-import { causalLinks, subjectOf } from './causal-links.ts'
+import { accountWords } from './account-wording.ts'
 import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
-import { type Harm, harmOf, isUnconfirmed, mayLevelOff } from './harm.ts'
+import { type Harm, harmOf, isCompletion, isUnconfirmed, mayLevelOff } from './harm.ts'
 import { adviceFor, evidenceWork, profileFor } from './next-steps.ts'
 import { similarTopic } from './similar-topic.ts'
 import { isRequester } from './slices.ts'
+import { statedFaults } from './stated-faults.ts'
 import {
   changeText,
   coincidenceOf,
@@ -53,11 +54,11 @@ export function findingsAbout(
   names: FabricNames,
 ): Map<Finding, Degradation> {
   const findings = new Map<Finding, Degradation>()
-  const bySubject = Map.groupBy(degradations, subjectOf)
+  const bySubject = Map.groupBy(degradations, ({ series }) => callerLabel(series))
   let patterns: readonly string[] | undefined
   for (const degradation of degradations) {
     const { isNew, series, symptom } = degradation
-    const alike = bySubject.get(subjectOf(degradation)) ?? []
+    const alike = bySubject.get(callerLabel(series)) ?? []
     const harm = harmOf(degradation, alike)
     if (harm === 'none') continue
     let similar: string | undefined
@@ -113,6 +114,8 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
   const isAtNode = scope?.label === 'node' || scope?.label === 'entry'
   const blamed = isAtNode ? names.nodeIdOf(scope.value) : undefined
   const node = blamed ?? nodes[0] ?? entries[0] ?? nodeId
+  const account = accountWords(degradation)
+  const unexplained = ['The cause is unknown.', account.ruledOut].filter(Boolean).join(' ')
   const surge = [degradation, coinciding].find((one) => one?.symptom === 'surged')
   return {
     code,
@@ -134,20 +137,21 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     ...((harm === 'minor' || isUnconfirmed(degradation)) && { minor: true }),
     since,
     seenAt,
-    summary: fullSummaryOf(degradation, related),
+    ...(isCompletion(degradation) && { isCompletion: true }),
+    summary: [fullSummaryOf(degradation, related), account.cause].filter(Boolean).join(' '),
     ...(change && { afterChange: changeText(change) }),
-    ...(!isExplained(degradation) && { unexplained: 'The cause is unknown.' }),
+    ...(!isExplained(degradation) && !account.cause && { unexplained }),
     subjects: subjectsOf(degradation, names, related),
-    evidence: [...evidenceOf(degradation), ...(surge ? growthOf(surge) : [])],
+    evidence: [...evidenceOf(degradation), ...account.evidence, ...(surge ? growthOf(surge) : [])],
     remedy: remedyOf(degradation, related),
     command:
       code === 'topic_unheard' ? commands.explainTopic(series.name) : commands.workShow(work),
     work,
     ...(wantsProfile && { wantsProfile }),
-    ...causalLinks(degradation, {
+    ...statedFaults(degradation, {
       clusterId,
+      nodeIdOf: (name) => names.nodeIdOf(name),
       nodes,
-      entries,
       similarTopic: similar,
       hasSurged: coinciding?.symptom === 'surged',
     }),

@@ -1,6 +1,8 @@
 /** What the detectors found about one measure of one series, with its explanation. */
 
 import type { WorkChange, WorkLabels } from '../../wire/index.ts'
+import { endedLineOf } from '../accounts/children.ts'
+import type { Books } from '../accounts/sheet.ts'
 import type { Growth } from './growth.ts'
 import type { JudgedRow, MeasureName } from './measures.ts'
 import type { Scope, Series } from './slices.ts'
@@ -52,6 +54,8 @@ export interface Degradation {
   readonly contributions: readonly Contribution[]
   readonly spared: readonly Spared[]
   readonly levels: Levels
+  /** What the subject and its children did before the onset, and do now. */
+  readonly books?: Books | undefined
   /** The latest reading, if the series is a level and not work. */
   readonly reading?: JudgedRow
   readonly growth?: Growth
@@ -82,6 +86,49 @@ export interface Degradation {
   readonly change?: WorkChange | undefined
   /** Further changes that fit, but are less specific. */
   readonly otherChanges?: readonly WorkChange[]
+}
+
+/** What users meet. Each has its own account. */
+export type Effect =
+  | 'slow'
+  | 'waiting'
+  | 'failing'
+  | 'losing'
+  | 'larger'
+  | 'stopped'
+  | 'surged'
+  | 'other'
+
+const EFFECTS: Readonly<Record<Symptom, Effect>> = {
+  time: 'slow',
+  own_time: 'slow',
+  wait: 'waiting',
+  age: 'waiting',
+  turnover: 'waiting',
+  failures: 'failing',
+  expired: 'losing',
+  dropped: 'losing',
+  refused: 'losing',
+  abandoned: 'losing',
+  no_subscriber: 'losing',
+  unheard: 'losing',
+  bytes: 'larger',
+  stopped: 'stopped',
+  surged: 'surged',
+  loads: 'other',
+  amount: 'other',
+  memory: 'other',
+  full: 'other',
+}
+
+export function effectOf({ symptom }: Degradation): Effect {
+  return EFFECTS[symptom]
+}
+
+/** Returns the degraded operation. For open work, that is the operation with which it would end. */
+export function endedWorkOf({ reading, series }: Degradation): Series {
+  const { kind, name, operation } = endedLineOf({ ...series, part: reading?.labels.reason })
+  return { kind, name, operation }
 }
 
 /** Returns the values of a label that together account for the excess, the largest first. */

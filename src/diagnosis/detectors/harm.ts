@@ -1,8 +1,11 @@
 /** Decides how much a degradation matters by itself, before its consequences are known. */
 import { USER_IDENTITY } from '../../base/index.ts'
 import { PROFILE_SECONDS, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
-import { OPEN_WORK } from '../../wire/index.ts'
-import { affectedValues, type Degradation } from './degradation.ts'
+import { NOTICEABLE_MS, OPEN_WORK } from '../../wire/index.ts'
+import { rateOf, stagesOf } from '../accounts/load.ts'
+import { per } from '../accounts/sheet.ts'
+import { changeOf, growthOf } from '../accounts/time.ts'
+import { affectedValues, type Degradation, effectOf } from './degradation.ts'
 import { isReconnecting } from './slices.ts'
 
 /**
@@ -16,8 +19,13 @@ export type Harm = 'none' | 'minor' | 'info' | 'warning'
 const HARMFUL_STORAGE_MS = 1_000
 /** A delay of the event loop is added to all work of the process, and no measurement has it. */
 const HARMFUL_LOOP_MS = 50
-/** A smaller delay matters only if it shows in the work that waits for it. */
-const HARMFUL_DEPENDENCY_MS = 100
+/** A failure costs its user as much as this wait. Work that was not even asked for costs less. */
+const FAILURE_SECONDS = 10
+const MISSING_SECONDS = 1
+/** A failure after which its caller has succeeded counts for this much of one. */
+const TOLERATED_WEIGHT = 0.001
+/** No user waits for these kinds of work themselves, but only for the work that needs them. */
+const UNDERLYING: ReadonlySet<string> = new Set(['database', 'resource', 'storage'])
 /** A smaller share of refusals may be strangers, while all real users get in. */
 const HARMFUL_REFUSED_SHARE = 0.5
 /** Growth becomes a warning when the limit is this near, or when it has lasted this long. */
@@ -59,6 +67,8 @@ function harmOfSymptom(degradation: Degradation): Harm {
   const { kind } = series
   // A host that has never worked, such as a customer's webhook, matters only if work fails with it.
   if (kind === 'dependency' && symptom === 'failures' && levels.usual === undefined) return 'minor'
+  // Holding a connection does harm only if other work has to wait for one.
+  if (kind === 'dependency' && series.operation === 'hold') return 'minor'
   if (symptom === 'stopped' || symptom === 'surged') return harmOfTraffic(degradation)
   if (kind === 'admission' && levels.now < HARMFUL_REFUSED_SHARE) return 'info'
   if (symptom === 'bytes')
@@ -86,11 +96,54 @@ export function delayMsOf({ levels, symptom }: Degradation): number | undefined 
   return levels.beyond ?? levels.now - (levels.usual ?? levels.others ?? 0)
 }
 
+/** Returns how many seconds the users of the work lose in each second, if that is known. */
+export function lostSecondsOf(degradation: Degradation): number | undefined {
+  const { books, levels, reading, series, symptom } = degradation
+  if (books === undefined || UNDERLYING.has(series.kind)) return undefined
+  const { operation } = series
+  const rate = rateOf(books, operation).now
+  const each = (field: 'failures' | 'ms') =>
+    growthOf(
+      changeOf(books, (sheet) => per(sheet.own(operation)[field], sheet.own(operation).count)),
+    )
+  const affectedShare = per(degradation.affected, degradation.operations)
+  switch (effectOf(degradation)) {
+    case 'slow':
+      return (rate * (each('ms') > 0 ? each('ms') : (delayMsOf(degradation) ?? 0))) / 1000
+    case 'waiting':
+      return reading?.cell.level ?? (rate * (delayMsOf(degradation) ?? 0)) / 1000
+    case 'failing': {
+      const { failures, tolerated } = books.now.own(operation)
+      const fatal = Math.max(TOLERATED_WEIGHT, 1 - per(tolerated, failures))
+      return (
+        rate * (each('failures') > 0 ? each('failures') : affectedShare) * fatal * FAILURE_SECONDS
+      )
+    }
+    case 'losing':
+      return rate === 0 || symptom === 'unheard'
+        ? undefined
+        : rate * affectedShare * FAILURE_SECONDS
+    case 'stopped':
+      return ((levels.usual ?? 0) - levels.now) * MISSING_SECONDS
+    default:
+      return undefined
+  }
+}
+
+/** Whether consumers have stopped because they have worked off a batch, and nothing is left. */
+export function isCompletion({ books, series, symptom }: Degradation): boolean {
+  const { arrival, service } = stagesOf(series.kind, series.operation)
+  const isServed = series.kind === 'message' || series.kind === 'run'
+  if (symptom !== 'stopped' || !isServed || series.operation !== service || !books) return false
+  const [arrivals, served] = [rateOf(books, arrival), rateOf(books, service)]
+  return books.now.own(OPEN_WORK).openMs === 0 && arrivals.now <= served.now
+}
+
 function harmOfTraffic(degradation: Degradation): Harm {
   const { levels, series, symptom } = degradation
   if (symptom === 'surged') return isReconnecting(series) ? 'warning' : 'info'
   // A new release or a cache may simply no longer need the dependency.
-  if (series.kind === 'dependency') return 'minor'
+  if (series.kind === 'dependency' || isCompletion(degradation)) return 'minor'
   const programs =
     series.kind === 'connection' ? [series.name] : affectedValues(degradation, 'program')
   const isOfUsers = programs.length === 1 && programs[0] === USER_IDENTITY
@@ -107,12 +160,10 @@ function harmOfDelay(degradation: Degradation): Harm {
       return delayMs < HARMFUL_STORAGE_MS ? 'minor' : 'warning'
     case 'resource':
       return delayMs < HARMFUL_LOOP_MS ? 'minor' : 'warning'
-    case 'dependency':
-      return delayMs < HARMFUL_DEPENDENCY_MS ? 'info' : 'warning'
     case 'run':
       // The time of a run includes its waits for people and timers.
       return 'info'
     default:
-      return 'warning'
+      return delayMs < NOTICEABLE_MS ? 'info' : 'warning'
   }
 }

@@ -8,7 +8,7 @@ import {
   type WorkSplit,
 } from '../../wire/index.ts'
 import type { Degradation, Symptom } from './degradation.ts'
-import { delayMsOf } from './harm.ts'
+import { delayMsOf, lostSecondsOf } from './harm.ts'
 import { TABLE_AMOUNTS_MIN } from './levels.ts'
 
 interface Advice {
@@ -158,12 +158,14 @@ export function adviceFor({
 export function evidenceWork(degradation: Degradation): ProblemWork {
   const { kind, name, operation } = degradation.series
   const delayMs = delayMsOf(degradation)
+  const harm = lostSecondsOf(degradation)
   return {
     kind,
     name,
     ...(operation && { operation }),
     by: splitOf(degradation),
     ...(delayMs && { delay_ms: Math.max(0, Math.round(delayMs)) }),
+    ...(harm !== undefined && { harm: Number(harm.toPrecision(2)) }),
   }
 }
 

@@ -5,6 +5,7 @@
 
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import { DUPLICATE_SEND, OPEN_WORK, type WorkChange } from '../../wire/index.ts'
+import type { SavedLedger } from '../accounts/ledger.ts'
 import { explainDeviation, explainTraffic, type SliceDeviation } from './attribution.ts'
 import type { Degradation, Flood, Symptom } from './degradation.ts'
 import { explainLevel, isOfLevel, NOTHING_OPEN } from './levels.ts'
@@ -46,6 +47,8 @@ export interface SavedWatch extends SavedSlices {
   readonly accepted: readonly string[]
   /** The latest intervals, if a deviation has been found or is suspected. */
   readonly recent: readonly IntervalRows[]
+  /** The account of the subject. One of its series has it. */
+  readonly ledger?: SavedLedger
 }
 
 const DAY_SECONDS = 86_400

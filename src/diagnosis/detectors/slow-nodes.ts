@@ -15,7 +15,7 @@ const TOGETHER_SECONDS = 30
 export function slowNodes(findings: readonly Finding[]): Finding[] {
   const byNodes = Map.groupBy(
     findings.filter(({ code, minor }) => code === 'work_slower' && !minor),
-    ({ effects }) => slowNodesIn(effects).join(),
+    ({ parts }) => slowNodesIn(parts).join(),
   )
   return [...byNodes].flatMap(([nodeIds, slower]): Finding | [] => {
     if (nodeIds === '') return []
@@ -25,7 +25,7 @@ export function slowNodes(findings: readonly Finding[]): Finding[] {
     const names = [...new Set(together.map(({ subject }) => subject))].sort()
     const [first] = together
     if (first === undefined || names.length < SUBJECTS_MIN) return []
-    const nodes = slowNodesIn(first.effects)
+    const nodes = slowNodesIn(first.parts)
     const named = together.flatMap((one) => one.subjects).find(({ id }) => id === nodes[0])
     const where = nodes.length === 1 && named ? named.text : `the same ${nodes.length} nodes`
     const change = together.every((one) => one.afterChange) ? first.afterChange : undefined

@@ -119,7 +119,7 @@ export function growthOf({ levels: { now, usual = 0 } }: Degradation): string[] 
 }
 
 export function evidenceOf(degradation: Degradation): string[] {
-  const { affected, isNested, operations, otherChanges = [], series, since } = degradation
+  const { affected, operations, otherChanges = [], series, since } = degradation
   const counted =
     operations === 0
       ? ''
@@ -130,7 +130,6 @@ export function evidenceOf(degradation: Degradation): string[] {
       const values = affectedValues(degradation, label)
       return values.length === 0 ? [] : `affected ${labelNoun(label, series)}: ${listed(values)}`
     }),
-    ...(isNested ? ['most of the additional time is spent in nested calls or dependencies'] : []),
     ...otherChanges
       .slice(0, OTHER_CHANGES_MAX)
       .map(({ at, summary }) => `another change at ${clockTime(at)}: ${summary}`),
@@ -273,14 +272,18 @@ function scopeText({ label, value }: Scope, series: Series): string {
       return `with ${series.kind === 'call' ? 'credential' : 'key'} '${value}'`
     case 'program':
       return `${isRequester(label, series) ? 'from' : 'at'} ${value === USER_IDENTITY ? 'users' : value}`
-    case 'caller': {
-      const { kind, name } = callingWork(value)
-      return `from ${CALLER_NOUNS[kind as WorkKind] ?? ''}'${name}'`
-    }
+    case 'caller':
+      return `from ${callerText(value)}`
   }
 }
 
-function operationsOf({ kind, name, operation }: Series): string {
+/** @param label The label `caller`, or the name of a program. */
+export function callerText(label: string): string {
+  const { kind, name } = callingWork(label)
+  return `${CALLER_NOUNS[kind as WorkKind] ?? ''}'${name}'`
+}
+
+export function operationsOf({ kind, name, operation }: Series): string {
   const named = OPERATIONS[`${kind} ${operation}`] ?? OPERATIONS[kind]
   return named?.(name) ?? `operations of ${kind} '${name}'`
 }

@@ -199,17 +199,23 @@ describe('multiplied traffic', () => {
   const nested = (count: number) => quote(timed(count, 9), { caller: 'call:checkout' })
 
   it('names the function that makes the calls, and its new version once it does harm', () => {
-    const checkout = (ms: number) => row('call', 'checkout', timed(20, ms))
-    const bench = afterHealthyMinute([nested(20), checkout(10)])
-    bench.changed({
-      kind: 'version',
-      summary: 'checkout 2.0.0 started',
-      subjects: [{ kind: 'call', name: 'checkout' }],
-      labels: { node: 'api-7', version: '2.0.0' },
-    })
-    expect(bench.run(5, [nested(240), checkout(10)])[0]).not.toContain('2.0.0')
-    expect(bench.run(5, [nested(240), checkout(200)])).toEqual([
-      expect.stringMatching(/^Calls of 'quote' from 'checkout' have risen .* checkout 2.0.0/),
+    const afterDeploy = (ms: number) => {
+      const checkout = (version: string, each: number) =>
+        row('call', 'checkout', timed(20, each), { node: 'api-7', version })
+      const bench = afterHealthyMinute([nested(20), checkout('1.0.0', 10)])
+      bench.changed({
+        kind: 'version',
+        summary: 'checkout 2.0.0 started',
+        subjects: [{ kind: 'call', name: 'checkout' }],
+        labels: { node: 'api-7', version: '2.0.0' },
+      })
+      return bench.run(6, [nested(240), checkout('2.0.0', ms)])
+    }
+    expect(afterDeploy(10)).toEqual([expect.not.stringContaining('2.0.0')])
+    expect(afterDeploy(120)).toEqual([
+      expect.stringMatching(
+        /checkout 2.0.0 started.* more calls of 'quote': each has 12, up from 1/,
+      ),
     ])
   })
 

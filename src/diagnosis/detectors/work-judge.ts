@@ -9,6 +9,7 @@
  * bounded resources.
  */
 
+import { callerLabel } from '../../base/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import {
   OPEN_WORK,
@@ -18,6 +19,8 @@ import {
   type WorkRow,
   type WorkSubject,
 } from '../../wire/index.ts'
+import { childEntries, type Entry, ownEntry } from '../accounts/entries.ts'
+import { Ledger } from '../accounts/ledger.ts'
 import type { Degradation } from './degradation.ts'
 import { judgedLevels, NOTHING_OPEN, waitOf } from './levels.ts'
 import type { JudgedRow } from './measures.ts'
@@ -30,6 +33,8 @@ export interface JudgedInterval {
   /** Unix seconds. */
   readonly start: number
   readonly rows: readonly WorkRow[]
+  /** What the children of the subjects have done. By default, they are among the rows. */
+  readonly children?: readonly Entry[]
   /** The names of the nodes whose rows are missing. Their work is unknown, not absent. */
   readonly missingNodes?: ReadonlySet<string>
   /** Returns false if rows of the subject may be missing for another reason. */
@@ -69,6 +74,8 @@ export class WorkJudge {
   readonly #watches = new Map<string, SeriesWatch>()
   /** The number of waits with a series of their own, by the key of the subject's open work. */
   readonly #waits = new Map<string, number>()
+  /** The accounts of the watched subjects, by `KIND:NAME`. */
+  readonly #ledgers = new Map<string, Ledger>()
   #changes: WorkChange[] = []
   #watchedSince: number
   #intervals = 0
@@ -119,6 +126,7 @@ export class WorkJudge {
     } = interval
     if (++this.#intervals % PRUNE_INTERVALS === 0) this.#prune(start)
     const { folded, rowsOf } = this.#divide(interval)
+    this.#keepBooks(interval)
     const watchedIntervals = Math.max(1, (start - this.#watchedSince) / WORK_INTERVAL_SECONDS)
     const needed = evidenceNeeded(this.#slices * TESTS_PER_SLICE * judges, watchedIntervals)
     const starts = this.#changes.filter(
@@ -157,7 +165,25 @@ export class WorkJudge {
       this.#countWait(watch.series)
       this.#hasBursts ||= watch.hasBursts
     }
-    return found
+    return found.map((one) => {
+      const ledger = this.#ledgers.get(callerLabel(one.series))
+      return { ...one, books: ledger?.booksSince(one.since, one.series.operation) }
+    })
+  }
+
+  #keepBooks({ children, rows, start }: JudgedInterval): void {
+    const all = [...rows.map(ownEntry), ...(children ?? childEntries(rows))]
+    const entries = Map.groupBy(all, ({ of }) => of)
+    const watched = new Set<string>()
+    for (const { series } of this.#watches.values())
+      if (hasAccount(series)) watched.add(callerLabel(series))
+    for (const subject of this.#ledgers.keys())
+      if (!watched.has(subject)) this.#ledgers.delete(subject)
+    for (const subject of watched) {
+      const ledger = this.#ledgers.get(subject) ?? new Ledger()
+      this.#ledgers.set(subject, ledger)
+      ledger.observe(start, entries.get(subject) ?? [])
+    }
   }
 
   /** Takes the present level as the usual one, unless the degradation is an outage. */
@@ -167,9 +193,20 @@ export class WorkJudge {
 
   /** Returns the state of the chosen series, for {@link adopt} on another node. */
   save(isChosen: (series: Series, lastAt: number) => boolean): SavedWatch[] {
-    return [...this.#watches.values()]
+    const chosen = [...this.#watches.values()]
       .filter(({ lastAt, series }) => isChosen(series, lastAt))
       .map((watch) => watch.save())
+    // All series of a subject have one owner, so one of them carries the ledger.
+    return [...Map.groupBy(chosen, ({ series }) => callerLabel(series))].flatMap(
+      ([subject, all]) => {
+        const isSuspicious = all.some(
+          ({ episodes, recent }) =>
+            recent.length > 0 || episodes.some(({ until }) => until === undefined),
+        )
+        const ledger = this.#ledgers.get(subject)?.save(isSuspicious)
+        return all.map((saved, index) => (index === 0 && ledger ? { ...saved, ledger } : saved))
+      },
+    )
   }
 
   forget(series: Series): void {
@@ -180,6 +217,9 @@ export class WorkJudge {
   adopt(saved: SavedWatch, now: number): void {
     const key = seriesKey(saved.series)
     const known = this.#watches.get(key)
+    const subject = callerLabel(saved.series)
+    if (saved.ledger && saved.ledger.intervals > (this.#ledgers.get(subject)?.intervals ?? 0))
+      this.#ledgers.set(subject, new Ledger(saved.ledger))
     if (known === undefined ? this.#reserve(saved.series) : known.intervals < saved.intervals)
       this.#watches.set(key, new SeriesWatch(saved.series, now, saved))
   }
@@ -306,6 +346,10 @@ export class WorkJudge {
     }
     this.#changes = this.#changes.filter(({ at }) => now - at < CHANGES_KEPT_SECONDS)
   }
+}
+
+function hasAccount({ kind }: Series): boolean {
+  return kind !== 'resource' && kind !== 'database' && kind !== 'storage'
 }
 
 function isStart({ kind }: WorkChange): boolean {

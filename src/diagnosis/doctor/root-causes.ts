@@ -18,6 +18,7 @@ import {
   SEVERITIES,
   type Severity,
 } from '../../telemetry/index.ts'
+import { quietPrograms } from '../detectors/quiet-programs.ts'
 import { slowNodes } from '../detectors/slow-nodes.ts'
 import { leadsAmong, leadText } from './leads.ts'
 
@@ -58,7 +59,7 @@ export function listed({ consequences, finding }: RootCause): ListedFinding {
  */
 export function rootCauses(findings: readonly Finding[]): RootCause[] {
   const merged = new Map<string, Finding>()
-  for (const finding of [...findings, ...slowNodes(findings)]) {
+  for (const finding of [...findings, ...slowNodes(findings), ...quietPrograms(findings)]) {
     const key = findingKey(finding)
     const known = merged.get(key)
     merged.set(key, known === undefined ? finding : joined(known, finding))
@@ -88,13 +89,22 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
       ]
         .filter(Boolean)
         .join(' ')
-      return { finding: { ...finding, severity, summary }, consequences: sorted }
+      return { finding: withHarm({ ...finding, severity, summary }, sorted), consequences: sorted }
     })
-    .filter(
-      ({ consequences: explained, finding }) =>
-        finding.minor !== true || explained.some((one) => !(one.minor && isDegradation(one))),
-    )
+    .filter(isListed)
     .sort((a, b) => inOrder({ ...a.finding, ...a }, { ...b.finding, ...b }))
+}
+
+function isListed({ consequences, finding }: RootCause): boolean {
+  if (finding.isCompletion) return consequences.some(({ code }) => code !== finding.code)
+  return finding.minor !== true || consequences.some((one) => !(one.minor && isDegradation(one)))
+}
+
+/** A caller loses the same time as its child, so the largest harm counts, and not the sum. */
+function withHarm(finding: Finding, consequences: readonly Finding[]): Finding {
+  const harms = [finding, ...consequences].flatMap(({ work }) => work?.harm ?? [])
+  if (finding.work === undefined || harms.length === 0) return finding
+  return { ...finding, work: { ...finding.work, harm: Math.max(...harms) } }
 }
 
 /** A measurement that is harmless by itself is stated together with the worst harm that it does. */

@@ -132,6 +132,7 @@ const check = record<ProblemsAnswer>({
             operation: optional(text),
             by: optional(text),
             delay_ms: optional(number),
+            harm: optional(number),
           }),
         ),
         wantsProfile: optional(text),
@@ -141,6 +142,7 @@ const check = record<ProblemsAnswer>({
         nodes: optional(listOf(text)),
         many: optional(text),
         minor: optional(flag),
+        isCompletion: optional(flag),
         unexplained: optional(text),
         detail: optional(text),
         afterChange: optional(text),
@@ -153,7 +155,11 @@ const check = record<ProblemsAnswer>({
         withdrawnAt: optional(time),
         causes: optional(listOf(text)),
         effects: optional(listOf(text)),
-        parts: optional(listOf(record({ effect: text, share: number }))),
+        parts: optional(
+          listOf(
+            record({ effect: text, share: number, of: optional(text), isJoint: optional(flag) }),
+          ),
+        ),
         delayMs: optional(number),
         explainsMs: optional(number),
         acted: optional(listOf(record({ from: time, until: time }))),

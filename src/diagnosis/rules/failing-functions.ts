@@ -54,9 +54,7 @@ export const failingFunctions = rule({
   causes: ({ failing }) => [faults.callsFailing(failing.name)],
   effects: ({ failing: { because, name } }) => [
     ...(because === undefined ? [] : [faults.callsFailing(because)]),
-    faults.nested('failing', { kind: 'call', name }),
     faults.callsTraced('failing', name),
-    faults.nested('stuck', { kind: 'call', name }),
   ],
 })
 
@@ -153,7 +151,6 @@ export const hangingFunctions = rule({
   effects: ({ by, name }) => [
     faults.loopStalled(by.node_id),
     faults.deadlineTooShort(name),
-    faults.nested('slow', { kind: 'call', name }),
     faults.callsTraced('slow', name),
   ],
   seenAt: ({ expired }) => expired && timesOf(expired),

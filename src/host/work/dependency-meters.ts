@@ -13,6 +13,7 @@ import {
   NAME_CHARACTERS_MAX,
   type OpenWork,
   openLevels,
+  type WorkMeter,
   type WorkSeries,
   type WorkTable,
 } from '../../telemetry/index.ts'
@@ -33,6 +34,8 @@ const CALLERS_MAX = 2_000
 const HOSTS_MAX = 1_000
 /** The time to the first byte is recorded only if the body has taken this much longer. */
 const BODY_MS_MIN = 10
+/** Further failures within one caller count as if they had made it fail. */
+const FAILURES_MAX = 1_000
 
 /** Ends an operation without a row, because it was no request or is recorded elsewhere. */
 export const UNRECORDED = 'unrecorded'
@@ -57,6 +60,13 @@ interface OpenRequest extends OpenWork {
 function withReason({ labels, name, sinceMs, waitsFor }: OpenRequest): OpenWork[] {
   const reason = waitsFor?.()
   return reason === RECEIVING ? [] : [{ name, sinceMs, labels: { ...labels, reason } }]
+}
+
+/** Lets the caller say, when it ends, whether it has succeeded despite this failure. */
+function noteFailure({ nested }: WorkScope, meter: WorkMeter): void {
+  if (nested === undefined) return
+  nested.failures ??= []
+  if (nested.failures.length < FAILURES_MAX) nested.failures.push(meter)
 }
 
 export class DependencyMeters {
@@ -159,6 +169,7 @@ export class DependencyMeters {
       if (failure === CANCELLED) meter.lost('abandoned')
       if (failure === undefined || failure === CANCELLED) meter.done(ms)
       else meter.failed(failure, ms)
+      if (failure !== undefined && endStep !== undefined) noteFailure(scope as WorkScope, meter)
       const id = (scope?.outer ?? scope)?.requestId
       if (id !== undefined) this.#examples.addPart(meter, id, ms, failure)
     }

@@ -314,10 +314,9 @@ export class Meters implements RequestObserver {
 }
 
 function openCallLevels({ env, openCalls, release }: MetersDeps) {
-  const labels = { release }
-  const open = openCalls().map(({ fn, startedMs }) => ({
+  const open = openCalls().map(({ caller, fn, startedMs }) => ({
     name: fn.name,
-    labels,
+    labels: { caller, release },
     sinceMs: startedMs,
   }))
   return openLevels('call', open, env.clock.monotonic())

@@ -110,7 +110,7 @@ export class CallMeters {
     if (forwardedTo !== undefined && !this.#hasTable(forwardedTo) && this.#options.isMeasured(fun))
       call.meter ??= this.#forwards.meter(fun, origin)
     const { meter } = call
-    closeScope(call)
+    closeScope(call, error === undefined)
     const totalMs = firstPartMs - startedMs
     const nestedMs = nested?.unionMs(totalMs)
     const failure = error === undefined ? '' : failureText(error)

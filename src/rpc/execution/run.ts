@@ -66,6 +66,8 @@ export interface OpenCall {
   readonly fn: RegisteredFunction
   /** When the call started, in monotonic milliseconds. */
   readonly startedMs: number
+  /** The work that is waiting for it, as `KIND:NAME`. */
+  readonly caller?: string | undefined
 }
 
 /** Provides the reporter that receives each command's partial results and progress. */
@@ -430,7 +432,8 @@ export abstract class Run {
 
   /** Returns the calls of local functions that have not ended. */
   openCalls(): readonly OpenCall[] {
-    return this.begun === undefined ? [] : [{ fn: this.begun, startedMs: this.startedMs }]
+    const { begun: fn, startedMs } = this
+    return fn === undefined ? [] : [{ fn, startedMs, caller: this.#call?.origin?.caller }]
   }
 
   /** Whether the request has sent a part of a stream. From then on, it may stay open for long. */

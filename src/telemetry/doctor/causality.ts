@@ -7,20 +7,24 @@
  * observation times (`seenAt`) all fall within its active periods. No finding explains something
  * that ended before it began.
  *
- * A cause must also be large and wide enough. It explains no delay beyond its `explainsMs`. A
- * metric that consists of `parts` is explained by the root cause behind at least half of it, and
- * work on several nodes is explained only if at least half of them have the fault.
+ * A metric or a degradation consists of `parts`, which come from its account. A cause must have at
+ * least half of one division of those, so it is on the path of the affected work. It must also have
+ * begun no later, and it explains no delay beyond its `explainsMs`.
  */
 
 import { isDegradation, isFigure } from '../../wire/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import { type Fault, faultText } from './faults.ts'
-import { type Finding, type Period, vagueness } from './finding.ts'
+import { type Finding, type FindingPart, type Period, vagueness } from './finding.ts'
 
 /** The effect of a finding may be noticed up to this much later, by a timer or by another node. */
 const NOTICED_LATER_SECONDS = 2
 /** A finding may have begun this long before it was noticed. */
 const BEGAN_EARLIER_SECONDS = 15
+/** Onsets are estimated from intervals, so a cause can seem to have begun this much later. */
+const ONSET_ERROR_SECONDS = 30
+/** Work that went well for longer than this after a fault of its node is not harmed by that. */
+const LEAD_SECONDS_MAX = 120
 /** The minimum share of a metric that a cause must account for to explain it. */
 const SHARE_MIN = 0.5
 
@@ -35,54 +39,81 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
     }
   }
   const causeOf = new Map<string, string>()
-  const causeBy: CauseBy = (effects, key, finding) =>
-    effects
-      .flatMap((effect) => byEffect.get(faultText(effect)) ?? [])
-      .find(
-        (one) =>
-          // Avoid cycles: if two findings would explain each other, only one becomes the cause.
-          rootOf(one, causeOf) !== key &&
-          hasActedOn(findings.get(one) as Finding, finding) &&
-          (finding.delayMs ?? 0) <= (findings.get(one)?.explainsMs ?? Number.POSITIVE_INFINITY),
+  const causeBy: CauseBy = (effect, key, finding, fits) =>
+    byEffect.get(faultText(effect))?.find((one) => {
+      const cause = findings.get(one) as Finding
+      return (
+        // If two findings would explain each other, only one becomes the cause.
+        rootOf(one, causeOf) !== key &&
+        hasActedOn(cause, finding) &&
+        (finding.delayMs ?? 0) <= (cause.explainsMs ?? Number.POSITIVE_INFINITY) &&
+        fits(cause)
       )
+    })
   // A rule's finding accepts a detector's finding as its cause only if the latter is more
   // informative. Rule findings pick their causes first, so that such a detector finding remains the
   // root whichever node reported it.
-  for (const [key, finding] of [...findings].sort(([, a], [, b]) => vagueness(a) - vagueness(b))) {
-    const cause = causeBy(finding.effects ?? [], key, finding)
+  const sorted = [...findings].sort(([, a], [, b]) => vagueness(a) - vagueness(b))
+  for (const [key, finding] of sorted) {
+    const causes = (finding.effects ?? [])
+      .values()
+      .map((one) => causeBy(one, key, finding, () => true))
+    const cause = causes.find((one) => one !== undefined)
     if (cause !== undefined) causeOf.set(key, cause)
   }
-  // This needs a second pass, because the root cause of each component is known only now.
-  for (const [key, finding] of findings) {
-    const cause = causeOf.has(key) ? undefined : causeOfMost(key, finding, causeBy, causeOf)
-    if (cause !== undefined) causeOf.set(key, cause)
+  // Small parts may turn out to have one root, once their own causes are known.
+  for (let known = -1; known < causeOf.size; ) {
+    known = causeOf.size
+    for (const [key, finding] of sorted) {
+      const cause = causeOf.has(key) ? undefined : causeOfMost(key, finding, causeBy, causeOf)
+      if (cause !== undefined) causeOf.set(key, cause)
+    }
   }
   return causeOf
 }
 
-/**
- * Returns the key of the first finding that causes one of these effects and whose timing fits this
- * finding.
- */
-type CauseBy = (effects: readonly Fault[], key: string, finding: Finding) => string | undefined
+/** Returns the key of the first finding that causes this effect, and that fits this finding. */
+type CauseBy = (
+  effect: Fault,
+  key: string,
+  finding: Finding,
+  fits: (cause: Finding) => boolean,
+) => string | undefined
 
-/** Returns the root cause that accounts for at least half of a metric, if there is one. */
+/** Returns the largest cause of those with one root that account for half of a division. */
 function causeOfMost(
   key: string,
   finding: Finding,
   causeBy: CauseBy,
   causeOf: ReadonlyMap<string, string>,
 ): string | undefined {
-  const shares = new Map<string, number>()
-  for (const { effect, share } of finding.parts ?? []) {
-    const cause = causeBy([effect], key, finding)
-    if (cause === undefined) continue
-    // Each node reports its own stalls, so those of several nodes count as one cause.
-    const [first] = isFigure(finding) ? [] : shares.keys()
-    const root = first ?? rootOf(cause, causeOf)
-    shares.set(root, (shares.get(root) ?? 0) + share)
+  for (const parts of Map.groupBy(finding.parts ?? [], ({ of }) => of).values()) {
+    const explained = parts
+      .toSorted((a, b) => b.share - a.share)
+      .flatMap((part) => {
+        const cause = causeBy(part.effect, key, finding, (one) => isTimely(one, finding, part))
+        return cause === undefined ? [] : { ...part, cause }
+      })
+    // The degradations of release 0.5.0 have only the stalls of their nodes, and do not mark them.
+    const byRoot = Map.groupBy(explained, ({ cause, isJoint, of }) =>
+      (isJoint ?? (of === undefined && !isFigure(finding))) ? '' : rootOf(cause, causeOf),
+    )
+    for (const alike of byRoot.values())
+      if (alike.reduce((sum, { share }) => sum + share, 0) >= SHARE_MIN) return alike[0]?.cause
   }
-  return [...shares].find(([, share]) => share >= SHARE_MIN)?.[0]
+  return undefined
+}
+
+/** Whether a cause has begun at a time that fits the onset of a degradation. */
+function isTimely(cause: Finding, effect: Finding, { isJoint }: FindingPart): boolean {
+  const { acted, explainsMs, since } = cause
+  if (!isDegradation(effect) || acted !== undefined) return true
+  // Open work is noticed only once it has piled up, which can be long after it began to.
+  if (since === undefined || effect.since === undefined || cause.code === 'work_stuck') return true
+  // Without a size, the fault of a node is tied to the work by nothing but the place and the time.
+  const isUnmeasured = isJoint === true && explainsMs === undefined
+  const leadSeconds = effect.since - since
+  return leadSeconds >= -ONSET_ERROR_SECONDS && (!isUnmeasured || leadSeconds <= LEAD_SECONDS_MAX)
 }
 
 /** Returns the key of a finding's root cause, or its own key if no other finding explains it. */

@@ -7,23 +7,21 @@ import { callerLabel } from '../../base/index.ts'
 import type { WorkSubject } from '../../wire/index.ts'
 import { pair } from './pair.ts'
 
-/** The ways in which the work of one subject can get worse. */
-export type WorkState =
-  | 'failing'
-  | 'slow'
-  | 'larger'
-  | 'surged'
-  | 'stopped'
-  | 'waiting'
-  | 'stuck'
-  | 'losing'
-  | 'loading'
-
 /** A subject of the table of measurements, or the value of a row's label `caller`. */
-type MeasuredWork = WorkSubject | { readonly caller: string }
+type MeasuredWork =
+  | (WorkSubject & { readonly operation?: string | undefined })
+  | { readonly caller: string }
 
 function labelOf(work: MeasuredWork): string {
   return 'caller' in work ? work.caller : callerLabel(work)
+}
+
+/** A caller waits for a message to be sent, but not for it to be handled, so operations differ. */
+function ofWork<const Name extends string>(fault: Name) {
+  return (work: MeasuredWork) => {
+    const operation = 'caller' in work ? undefined : work.operation
+    return { fault, subject: `${operation ?? ''} ${labelOf(work)}` }
+  }
 }
 
 function about<const Name extends string>(fault: Name) {
@@ -99,15 +97,23 @@ export const faults = {
   /** A detector has found that calls of the function got worse. */
   callsDegraded: about('degraded'),
   /** A detector has also found the caller, release or change behind that. */
-  callsTraced: (state: WorkState, name: string) => about(`traced-${state}`)(name),
+  callsTraced: (state: 'failing' | 'slow', name: string) => about(`traced-${state}`)(name),
   deadlineTooShort: about('deadline'),
 
+  /** A rule knows what is wrong with the consumers. */
   consumersFailing: ofQueue('consumers'),
+  /** A detector has found that they got worse, or that they get more messages. */
+  consumersDegraded: ofQueue('consumers-degraded'),
+  /** A detector has also found the child, release or change behind that. */
+  handlerTraced: (state: 'failing' | 'slow', clusterId: string, queue: string) =>
+    ofQueue(`handler-${state}`)(clusterId, queue),
   backlog: ofQueue('backlog'),
   queueDivided: ofQueue('divided'),
 
   // The subject of these faults is the name of a program.
   consumerLost: about('consumer-lost'),
+  /** It no longer asks for several kinds of work. */
+  quiet: about('quiet'),
   connectionsUnsteady: about('unsteady'),
   /** Its logins, connections or requests are refused before any work begins. */
   turnedAway: about('turned-away'),
@@ -121,14 +127,21 @@ export const faults = {
   /** The subject is the label `reason` of open runs, and what they wait for is in trouble. */
   awaited: about('awaited'),
 
+  /** The subject is the name of a lock, which its holder does not release. */
+  lockKept: about('lock-kept'),
+
   // The subject of these faults is measured work.
-  work: (state: WorkState, work: MeasuredWork) => about(state)(labelOf(work)),
-  /** The senders have changed the traffic, which also changes that of the receivers. */
-  supply: (state: 'stopped' | 'surged', work: MeasuredWork) =>
-    about(`supply-${state}`)(labelOf(work)),
-  /** Something that the work calls has got worse. */
-  nested: (state: 'slow' | 'stuck' | 'failing' | 'larger', work: MeasuredWork) =>
-    about(`nested-${state}`)(labelOf(work)),
+  /** It takes longer, waits longer or does not end. */
+  delayed: ofWork('delayed'),
+  failing: ofWork('failed'),
+  larger: ofWork('grown'),
+  /** It starts more children than it used to. No other finding explains that. */
+  repeated: ofWork('repeated'),
+  missed: ofWork('missed'),
+  unheard: ofWork('unheard'),
+  traffic: (change: string, work: MeasuredWork) => ofWork(`traffic-${change}`)(work),
+  /** It starts much less or much more other work than it used to. */
+  output: (change: string, work: MeasuredWork) => about(`output-${change}`)(labelOf(work)),
 } as const
 
 export type Fault =
@@ -137,8 +150,8 @@ export type Fault =
   | { readonly fault: string & { readonly isForeign: true }; readonly subject: string | undefined }
 
 /** Reverses `faults.nodesSlow`. */
-export function slowNodesIn(effects: readonly Fault[] = []): string[] {
-  const { subject } = effects.find(({ fault }) => fault === 'slow-nodes') ?? {}
+export function slowNodesIn(parts: readonly { readonly effect: Fault }[] = []): string[] {
+  const { subject } = parts.find(({ effect }) => effect.fault === 'slow-nodes')?.effect ?? {}
   return subject ? subject.split(' ') : []
 }
 

@@ -70,6 +70,8 @@ export interface Finding {
    * another fault.
    */
   readonly minor?: boolean
+  /** Marks work that has stopped because it is all done. The stops that follow are no problem. */
+  readonly isCompletion?: boolean
   /** A sentence that is added to the summary if no other fault explains this one. */
   readonly unexplained?: string
   /** A sentence that only this node can contribute. It is added to whichever summary is chosen. */
@@ -89,13 +91,10 @@ export interface Finding {
   readonly causes?: readonly Fault[]
   /** The faults of which this finding would be an effect, most likely first. */
   readonly effects?: readonly Fault[]
-  /**
-   * The components of a metric, or the nodes of some work, each with the fault that would explain
-   * it and its share from 0 to 1.
-   */
-  readonly parts?: readonly { readonly effect: Fault; readonly share: number }[]
+  /** The parts of a metric or of a degradation. A cause must account for at least half of them. */
+  readonly parts?: readonly FindingPart[]
   /** By how much the affected work has become slower. */
-  readonly delayMs?: number
+  readonly delayMs?: number | undefined
   /** The largest `delayMs` that this fault can explain. If it is absent, there is no limit. */
   readonly explainsMs?: number
   /**
@@ -107,6 +106,17 @@ export interface Finding {
    * The last few times that the fault was observed, in Unix seconds. Absent for an ongoing fault.
    */
   readonly seenAt?: readonly number[]
+}
+
+export interface FindingPart {
+  /** The fault that would explain this part. */
+  readonly effect: Fault
+  /** Its share of the whole, from 0 to 1. */
+  readonly share: number
+  /** Names the division to which it belongs. The shares of different ones are not added up. */
+  readonly of?: string | undefined
+  /** Set for a fault that each node reports by itself, so that several findings are one cause. */
+  readonly isJoint?: boolean | undefined
 }
 
 /** A finding as `mpreg doctor` prints it. Its evidence includes its consequences. */

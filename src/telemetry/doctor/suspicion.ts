@@ -3,12 +3,12 @@
  * findings to each other in this form, and the systems of applications may return it.
  */
 import { type Fault, faultText, readFault } from './faults.ts'
-import type { Finding } from './finding.ts'
+import type { Finding, FindingPart } from './finding.ts'
 
 export interface Suspicion extends Omit<Finding, 'causes' | 'effects' | 'parts'> {
   readonly causes?: readonly (Fault | string)[]
   readonly effects?: readonly (Fault | string)[]
-  readonly parts?: readonly { readonly effect: Fault | string; readonly share: number }[]
+  readonly parts?: readonly (Omit<FindingPart, 'effect'> & { readonly effect: Fault | string })[]
 }
 
 export function asSuspicion({ causes, effects, parts, ...finding }: Finding): Suspicion {
@@ -17,7 +17,7 @@ export function asSuspicion({ causes, effects, parts, ...finding }: Finding): Su
     ...(causes && { causes: causes.map(faultText) }),
     ...(effects && { effects: effects.map(faultText) }),
     ...(parts && {
-      parts: parts.map(({ effect, share }) => ({ effect: faultText(effect), share })),
+      parts: parts.map((part) => ({ ...part, effect: faultText(part.effect) })),
     }),
   }
 }
@@ -28,6 +28,6 @@ export function readSuspicion({ causes, effects, parts, ...finding }: Suspicion)
     ...finding,
     ...(causes && { causes: causes.map(read) }),
     ...(effects && { effects: effects.map(read) }),
-    ...(parts && { parts: parts.map(({ effect, share }) => ({ effect: read(effect), share })) }),
+    ...(parts && { parts: parts.map((part) => ({ ...part, effect: read(part.effect) })) }),
   }
 }

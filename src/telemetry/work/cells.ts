@@ -25,6 +25,7 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
     sum((cell) => cell.losses?.[reason]),
   ]).filter(([, count]) => count !== 0)
   const failures = sum((cell) => cell.failures)
+  const tolerated = sum((cell) => cell.tolerated)
   const bytes = sum((cell) => cell.bytes)
   const wait = merged((cell) => cell.wait)
   const total = merged((cell) => cell.total)
@@ -35,6 +36,7 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
   return {
     count: sum((cell) => cell.count),
     ...(failures > 0 && { failures }),
+    ...(tolerated > 0 && { tolerated }),
     ...(cells.some((cell) => cell.errors) && { errors: mergeErrors(cells) }),
     ...(wait && { wait }),
     ...(total && { total }),

@@ -22,6 +22,7 @@ export class Tally {
   unreportedIntervals = Number.POSITIVE_INFINITY
   #count = 0
   #failures = 0
+  #tolerated = 0
   #bytes = 0
   readonly #total = new DurationRecorder()
   #own: DurationRecorder | undefined
@@ -64,6 +65,10 @@ export class Tally {
       )
   }
 
+  tolerated(): void {
+    this.#tolerated++
+  }
+
   get operations(): number {
     return this.#count
   }
@@ -82,13 +87,15 @@ export class Tally {
   /** Returns the cell so far, or undefined if nothing was recorded. */
   peek(): WorkCell | undefined {
     const wait = this.#wait?.peek()
-    const isEmpty = this.#count + this.#failures === 0 && this.#losses === undefined
+    const isEmpty =
+      this.#count + this.#failures + this.#tolerated === 0 && this.#losses === undefined
     if (isEmpty && wait === undefined) return undefined
     const total = this.#total.peek()
     const own = this.#own?.peek()
     return {
       count: this.#count,
       ...(this.#failures > 0 && { failures: this.#failures }),
+      ...(this.#tolerated > 0 && { tolerated: this.#tolerated }),
       ...(this.#errors && { errors: mostFrequent(this.#errors) }),
       ...(wait && { wait }),
       ...(total && { total }),
@@ -108,6 +115,7 @@ export class Tally {
     this.#total.reset()
     this.#count = 0
     this.#failures = 0
+    this.#tolerated = 0
     this.#bytes = 0
     this.#slowest = undefined
     this.#failedId = undefined

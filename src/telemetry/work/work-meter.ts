@@ -73,6 +73,11 @@ export class WorkMeter {
     this.#current(true).failed(error)
   }
 
+  /** Notes that the caller of a failed operation has succeeded all the same. */
+  tolerated(): void {
+    this.#current(true).tolerated()
+  }
+
   /** Notes the time and the cause of a failure. {@link failed} must follow, and counts it. */
   note(failure: NotedFailure): void {
     this.#rows.note(this.name, this.#current(true), failure)

@@ -216,6 +216,11 @@ const problemWork = record({
   by: optional(text),
   /** By how much the work has become slower, if that is what is wrong. */
   delay_ms: optional(amount),
+  /**
+   * The seconds that users lose in each second, through this work or its consequences. A failure
+   * counts as ten seconds. Problems of one severity are listed by it.
+   */
+  harm: optional(amount),
 })
 export type ProblemWork = ReadOnly<typeof problemWork>
 

@@ -48,24 +48,35 @@ const OUTAGE_CODES: ReadonlySet<string> = new Set<DegradationCode>([
   'work_stuck',
 ])
 
-const NOTICEABLE_MS = 100
+/** A smaller delay is listed, but is no warning. */
+export const NOTICEABLE_MS = 100
+
+/** Each rank stands for half the harm of the one before it. The first begins at `HARM_MAX`. */
+const HARM_RANKS = 22
+const HARM_MAX = 2 ** 13
+const SEVERITY_RANKS = 30
 
 interface Ranked extends Coded {
   readonly severity: (typeof SEVERITIES)[number]
-  readonly work?: { readonly delay_ms?: number }
+  readonly work?: { readonly delay_ms?: number; readonly harm?: number }
   readonly consequences?: readonly Coded[]
 }
 
 /**
  * Returns a number below 100 by which problems are listed, the lowest first. Within a severity,
- * known causes come first, then work that is not done, then other symptoms, and last slight delays.
- * A metric alert says nothing about its cause, so even a critical one follows all warnings.
+ * known causes come first, and then the symptoms by their harm. A metric alert says nothing about
+ * its cause, so even a critical one follows all warnings.
  */
 export function rankOf(one: Ranked): number {
   const severity = SEVERITIES.indexOf(one.severity)
-  if (isFigure(one)) return 10 * Math.max(1, severity) + 4 + severity
-  if (!isDegradation(one)) return 10 * severity
-  const isOutage = [one, ...(one.consequences ?? [])].some(({ code }) => OUTAGE_CODES.has(code))
-  if (isOutage) return 10 * severity + 1
-  return 10 * severity + ((one.work?.delay_ms ?? NOTICEABLE_MS) < NOTICEABLE_MS ? 3 : 2)
+  if (isFigure(one)) return SEVERITY_RANKS * Math.max(1, severity) + HARM_RANKS + 1 + severity
+  if (!isDegradation(one)) return SEVERITY_RANKS * severity
+  const halvings = Math.ceil(Math.log2(HARM_MAX / (one.work?.harm ?? assumedHarmOf(one))))
+  return SEVERITY_RANKS * severity + Math.min(HARM_RANKS, Math.max(1, halvings))
+}
+
+/** A growing resource has done no harm yet, and earlier releases state none. */
+function assumedHarmOf(one: Ranked): number {
+  if ([one, ...(one.consequences ?? [])].some(({ code }) => OUTAGE_CODES.has(code))) return 10
+  return (one.work?.delay_ms ?? NOTICEABLE_MS) < NOTICEABLE_MS ? 0.1 : 1
 }

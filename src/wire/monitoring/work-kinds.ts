@@ -35,6 +35,10 @@ export const WAIT_FOR_TIMER = 'a timer'
 export const WAIT_FOR_SLOT = 'a slot of their key'
 export const WAIT_FOR_RESUME = 'the queue to be resumed'
 
+/** The values of `reason` for messages and runs that are being executed. */
+export const WAIT_FOR_HANDLER = 'their handler'
+export const WAIT_FOR_STEP = 'a running step'
+
 /** The `reason` of a request that has not been sent yet. */
 export const WAIT_FOR_SOCKET = 'a free socket of their HTTP agent'
 export const WAIT_FOR_POOL = 'a connection of the pool'

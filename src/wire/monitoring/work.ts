@@ -74,6 +74,8 @@ export interface WorkCell {
   /** The operations that ended, including those that failed. Losses are not part of it. */
   readonly count: number
   readonly failures?: number
+  /** The failures of a dependency after which the work that had asked for it has succeeded. */
+  readonly tolerated?: number
   /** The most frequent failures, by a fingerprint that leaves out ids and numbers. */
   readonly errors?: Readonly<Record<string, ErrorCount>>
   /** The time before the work began, such as the time that a message spent in its queue. */

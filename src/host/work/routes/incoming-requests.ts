@@ -122,7 +122,7 @@ function answered(served: ServedRequest, status: number | undefined): void {
 
 function forget(request: IncomingMessage, served: ServedRequest): void {
   requests.delete(request)
-  closeScope(served)
+  closeScope(served, served.state === 'sending' && served.error === undefined)
   served.memo = undefined
 }
 

@@ -144,10 +144,14 @@ export class LockMeters {
     return [...Map.groupBy(this.#places.values(), ({ name }) => name)].flatMap(([name, places]) => {
       const holder =
         places.findLast(({ isHeld }) => isHeld)?.labels.program ?? this.otherHolders.get(name)
-      const labels = { reason: holder ? `its holder ${holder}` : 'its holder' }
+      const reason = holder ? `its holder ${holder}` : 'its holder'
       return places
         .filter(({ isHeld }) => !isHeld)
-        .map(({ sinceMs }) => ({ name: foldIds(name), labels, sinceMs }))
+        .map(({ labels: { caller }, sinceMs }) => ({
+          name: foldIds(name),
+          labels: { caller, reason },
+          sinceMs,
+        }))
     })
   }
 }

@@ -130,16 +130,18 @@ const about = {
   effects: ({ cluster, isCause, nodes, queue }: Case) =>
     // A root cause may itself be due to a node that cannot read or store messages, and so delivers
     // none.
-    isCause ? nodes.map(faults.deliveriesStopped) : [faults.consumersFailing(cluster, queue.name)],
+    isCause
+      ? nodes.map(faults.deliveriesStopped)
+      : [
+          faults.consumersFailing(cluster, queue.name),
+          faults.consumersDegraded(cluster, queue.name),
+        ],
   command: ({ node, queue }: Case) => commands.queueInfo(queue.name, node),
 } as const
 
-/** The fault may also lie in something that the queue's handler calls. */
+/** A detector may have traced the fault to a release, or to something that the handler calls. */
 function orInHandler(state: 'slow' | 'failing'): (one: Case) => Fault[] {
-  return (one) => [
-    ...about.effects(one),
-    faults.nested(state, { kind: 'message', name: one.queue.name }),
-  ]
+  return (one) => [...about.effects(one), faults.handlerTraced(state, one.cluster, one.queue.name)]
 }
 
 /**

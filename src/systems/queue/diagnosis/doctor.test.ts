@@ -261,22 +261,25 @@ describe('the doctor on queues', () => {
   })
 
   it('explains a queue that is full, or fills, by what keeps its consumers from working', () => {
+    const ofConsumers = [faults.consumersFailing, faults.consumersDegraded].map((fault) =>
+      fault('oak', 'orders'),
+    )
     const full = findingsOf({ ...hanging, waiting: 10 })
     expect(full.map(({ causes, code, effects }) => [code, causes, effects])).toEqual([
       [
         'queue_unacknowledged',
         [faults.consumersFailing('oak', 'orders')],
-        [faults.deliveriesStopped('a'), faults.nested('slow', { kind: 'message', name: 'orders' })],
+        [faults.deliveriesStopped('a'), faults.handlerTraced('slow', 'oak', 'orders')],
       ],
-      ['queue_full', [faults.backlog('oak', 'orders')], [faults.consumersFailing('oak', 'orders')]],
+      ['queue_full', [faults.backlog('oak', 'orders')], ofConsumers],
     ])
     const filling = findingsOf({ ...hanging, waiting: 5, full_in_seconds: 600 })
     expect(filling.map(({ code, effects }) => [code, effects])).toEqual([
       [
         'queue_unacknowledged',
-        [faults.deliveriesStopped('a'), faults.nested('slow', { kind: 'message', name: 'orders' })],
+        [faults.deliveriesStopped('a'), faults.handlerTraced('slow', 'oak', 'orders')],
       ],
-      ['queue_filling', [faults.consumersFailing('oak', 'orders')]],
+      ['queue_filling', ofConsumers],
     ])
   })
 

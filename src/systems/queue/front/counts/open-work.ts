@@ -1,5 +1,11 @@
 /** Says what the unfinished messages of a queue, or the runs of a workflow, wait for. */
-import { WAIT_FOR_RESUME, WAIT_FOR_TIMER, workflowOfQueue } from '../../../../wire/index.ts'
+import {
+  WAIT_FOR_HANDLER,
+  WAIT_FOR_RESUME,
+  WAIT_FOR_STEP,
+  WAIT_FOR_TIMER,
+  workflowOfQueue,
+} from '../../../../wire/index.ts'
 import type { Queue } from '../queue.ts'
 import { countIn, type OpenGroup } from './open-groups.ts'
 
@@ -13,7 +19,7 @@ const OF_MESSAGES = {
   ready: 'a consumer',
   rate_limited: 'the rate limit',
   behind_key: 'an earlier message with their order key',
-  in_flight: 'their handler',
+  in_flight: WAIT_FOR_HANDLER,
   retrying: 'a retry',
   delayed: undefined,
   blocked: 'other jobs',
@@ -24,7 +30,7 @@ const OF_RUNS = {
   ...OF_MESSAGES,
   ready: 'a worker',
   behind_key: 'an earlier run with their order key',
-  in_flight: 'a running step',
+  in_flight: WAIT_FOR_STEP,
   delayed: WAIT_FOR_TIMER,
 }
 

@@ -1,0 +1,94 @@
+/**
+ * Accounts for the load on something that work has to wait for: the consumers of a queue, a lock or
+ * a pool. By the utilisation law, load = arrivals × attempts × the time of each. A wait grows
+ * without bound as the load nears the capacity, so it is the factors of the load that are compared.
+ */
+import type { WorkKind } from '../../wire/index.ts'
+import { type Books, linesIn, per, type Sheet } from './sheet.ts'
+import { type Change, changeOf, growthOf } from './time.ts'
+
+/** The operations with which work arrives at a subject, and with which it is served. */
+export interface Stages {
+  readonly arrival: string | undefined
+  readonly service: string | undefined
+}
+
+export interface LoadAccount {
+  /** The largest comes first. It is empty if the load has not grown. */
+  readonly factors: readonly LoadFactor[]
+  /** Who accounts for most of the added time for which a lock or the connections are held. */
+  readonly holder: Holder | undefined
+}
+
+export interface LoadFactor {
+  /** Arrivals are counted in a second, the duration is in milliseconds, and the size in bytes. */
+  readonly is: 'arrivals' | 'attempts' | 'duration' | 'size'
+  readonly amount: Change
+  readonly share: number
+}
+
+export interface Holder {
+  readonly name: string
+  readonly eachMs: Change
+  readonly perSecond: Change
+  /** Its part of all the time that is held now. */
+  readonly share: number
+}
+
+const STAGES: Partial<Record<WorkKind, Stages>> = {
+  message: { arrival: 'send', service: 'handle' },
+  publication: { arrival: 'publish', service: 'deliver' },
+  run: { arrival: 'start', service: undefined },
+  lock: { arrival: 'acquire', service: 'hold' },
+  cache: { arrival: 'read', service: 'read' },
+  connection: { arrival: undefined, service: 'reconnect' },
+}
+const OF_POOL: Stages = { arrival: 'acquire', service: 'hold' }
+/** Less growth of the load than this is noise, and explains nothing. */
+const GROWTH_MIN = 1.4
+/** No factor counts for more than this, such as the attempts of work that always fails. */
+const RATIO_MAX = 100
+
+export function stagesOf(kind: WorkKind, operation: string | undefined): Stages {
+  if (operation === 'acquire' || operation === 'hold') return OF_POOL
+  return STAGES[kind] ?? { arrival: operation, service: operation }
+}
+
+export function accountOfLoad(books: Books, { arrival, service }: Stages): LoadAccount {
+  const each = (of: 'bytes' | 'failures' | 'ms', operation: string | undefined) => (sheet: Sheet) =>
+    per(sheet.own(operation)[of], sheet.own(operation).count)
+  const attempts = (sheet: Sheet) =>
+    1 / Math.max(1 / RATIO_MAX, 1 - each('failures', service)(sheet))
+  const amounts = [
+    ['arrivals', rateOf(books, arrival)],
+    ['attempts', changeOf(books, attempts)],
+    ['duration', changeOf(books, each('ms', service))],
+    ['size', changeOf(books, each('bytes', arrival))],
+  ] as const
+  const grown = amounts.filter(([, { before, now }]) => before > 0 && now > before)
+  const weightOf = ({ before, now }: Change) => Math.log(Math.min(RATIO_MAX, now / before))
+  const sum = grown.reduce((all, [, amount]) => all + weightOf(amount), 0)
+  const factors = grown
+    .map(([is, amount]) => ({ is, amount, share: weightOf(amount) / sum }))
+    .sort((a, b) => b.share - a.share)
+  return { factors: sum < Math.log(GROWTH_MIN) ? [] : factors, holder: holderIn(books) }
+}
+
+/** Returns how many operations end in a second. */
+export function rateOf(books: Books, operation: string | undefined): Change {
+  return changeOf(books, (sheet) => per(sheet.own(operation).count, sheet.seconds))
+}
+
+function holderIn(books: Books): Holder | undefined {
+  const all = changeOf(books, (sheet) => per(sheet.own('hold').ms, sheet.seconds))
+  for (const line of linesIn(books, ({ isChild, operation }) => !isChild && operation === 'hold')) {
+    const of = (field: 'count' | 'ms') =>
+      changeOf(books, (sheet) => per(sheet.sumsOf(line)[field], sheet.seconds))
+    const [held, perSecond] = [of('ms'), of('count')]
+    const isMost = all.now >= GROWTH_MIN * all.before && growthOf(held) >= growthOf(all) / 2
+    if (!isMost || line.part === undefined || held.now === 0) continue
+    const eachMs = { before: per(held.before, perSecond.before), now: held.now / perSecond.now }
+    return { name: line.part, eachMs, perSecond, share: held.now / all.now }
+  }
+  return undefined
+}

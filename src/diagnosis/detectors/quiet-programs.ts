@@ -1,0 +1,45 @@
+/**
+ * Recognises that several kinds of work have stopped because one application no longer asks for
+ * them. That is one problem. Each subject may have another judge, so this runs where all findings
+ * meet.
+ */
+import { USER_IDENTITY } from '../../base/index.ts'
+import { commands, type Finding, faults } from '../../telemetry/index.ts'
+import { listed } from './amounts.ts'
+
+const SUBJECTS_MIN = 2
+/** The onsets must lie within this time of the latest one. */
+const TOGETHER_SECONDS = 30
+
+export function quietPrograms(findings: readonly Finding[]): Finding[] {
+  const stops = findings.filter(({ minor }) => !minor)
+  return [...Map.groupBy(stops, senderOf)].flatMap(([program, all]): Finding | [] => {
+    const latest = Math.max(...all.map(({ since = 0 }) => since))
+    const together = all.filter(({ since = 0 }) => latest - since <= TOGETHER_SECONDS)
+    const names = [...new Set(together.map(({ subject }) => subject))].sort()
+    const [first] = together
+    if (program === undefined || first === undefined || names.length < SUBJECTS_MIN) return []
+    const sender = program === USER_IDENTITY ? 'users' : program
+    const change = together.every((one) => one.afterChange) ? ` ${first.afterChange}` : ''
+    return {
+      code: 'work_stopped',
+      severity: 'info',
+      minor: true,
+      node: first.node,
+      nodes: [],
+      subject: program,
+      place: 'program',
+      since: Math.min(...together.map(({ since = latest }) => since)),
+      summary: `The traffic from ${sender} has stopped, for all of ${listed(names)} at the same time.${change}`,
+      subjects: [],
+      evidence: [],
+      remedy: `Check that ${sender} is running, is connected, and gets requests of its own. If it was meant to end, acknowledge the problem.`,
+      command: commands.workList,
+      causes: [faults.quiet(program)],
+    }
+  })
+}
+
+function senderOf({ parts = [] }: Finding): string | undefined {
+  return parts.find(({ of, share }) => of === 'programs' && share >= 0.5)?.effect.subject
+}

@@ -1,0 +1,313 @@
+/**
+ * Divides a degradation into the parts that another finding could explain. Each division is
+ * complete in itself: by children, by the load, by senders or by nodes. causality.ts accepts a
+ * cause that has at least half of one of them.
+ */
+import { type Fault, type FindingPart, faults } from '../../telemetry/index.ts'
+import {
+  OPEN_WORK,
+  queueOfStep,
+  type WorkLabels,
+  type WorkSubject,
+  workflowOfQueue,
+  workflowQueue,
+} from '../../wire/index.ts'
+import {
+  accountOfFailures,
+  accountOfRunning,
+  accountOfSize,
+  type ChildAccount,
+} from '../accounts/children.ts'
+import { accountOfLoad, type LoadFactor, rateOf, stagesOf } from '../accounts/load.ts'
+import { type Books, per } from '../accounts/sheet.ts'
+import { accountOfTime, changeOf, growthOf, type TimeTerm } from '../accounts/time.ts'
+import { type Degradation, type Effect, effectOf, endedWorkOf } from './degradation.ts'
+import { isRequester } from './slices.ts'
+
+export interface Places {
+  readonly clusterId: string
+  nodeIdOf(name: string): string | undefined
+}
+
+/** Smaller parts are noise, and would only make the finding large. */
+const SHARE_MIN = 0.05
+/** These kinds of work wait for the node's storage. Its operations have no `caller`. */
+const STORED: ReadonlySet<string> = new Set(['storage', 'message', 'lock', 'run'])
+const TIMED_OUT = /time.?out|timed out|deadline/i
+
+export function sharesOf(degradation: Degradation, places: Places): FindingPart[] {
+  const effect = effectOf(degradation)
+  const { books, flood } = degradation
+  const all = [
+    ...(books === undefined ? [] : ACCOUNTS[effect](degradation, books)),
+    ...bySenders(degradation, effect),
+    // A flood is explained by its sender, and not by the load that it puts on the nodes.
+    ...(flood === undefined ? byNodes(degradation, effect, places) : []),
+  ]
+  return all.filter(({ share }) => share >= SHARE_MIN)
+}
+
+/** Returns the share of a slowdown or of failures that the largest child has. */
+export function shareOfChild(parts: readonly FindingPart[]): number {
+  return Math.max(0, ...parts.filter(({ of }) => of === 'children').map(({ share }) => share))
+}
+
+type Account = (degradation: Degradation, books: Books) => FindingPart[]
+
+const ACCOUNTS: Readonly<Record<Effect, Account>> = {
+  slow: (one, books) => [...ofTime(one, books), ...ofFailuresBeside(one, books)],
+  waiting: (one, books) => [...ofRunning(one, books), ...ofLoad(one, books)],
+  failing: (one, books) => [
+    ...ofChildren('children', accountOfFailures(books, one.series.operation), faults.failing),
+    ...(hasTimedOut(one) ? ofTimeouts(one, books) : []),
+  ],
+  losing: (one, books) => [
+    ...(one.symptom === 'abandoned' ? ofTimeouts(one, books) : ofBacklog(one, books)),
+    ...ofLoad(one, books),
+  ],
+  larger: (one, books) => [
+    ...ofChildren('children', accountOfSize(books, one.series.operation), faults.larger),
+    ...ofArrivals(one, books),
+  ],
+  stopped: (one, books) => [...ofArrivals(one, books), ...ofHang(one, books)],
+  surged: (one, books) => [...ofArrivals(one, books), ...ofRetries(one, books)],
+  other: () => [],
+}
+
+function part(of: string, effect: Fault, share: number): FindingPart {
+  return { of, effect, share: Math.min(1, share) }
+}
+
+function ofChildren(
+  of: string,
+  { terms }: ChildAccount,
+  fault: (work: WorkSubject) => Fault,
+  whole = 1,
+): FindingPart[] {
+  return terms.map(({ line, share }) => part(of, fault(line), whole * share))
+}
+
+function ofTime(one: Degradation, books: Books): FindingPart[] {
+  const { series } = one
+  if (series.operation === 'acquire') return ofLoad(one, books)
+  const terms = accountOfTime(books, series.operation)?.terms ?? []
+  const rest = terms.find(({ is }) => is === 'rest')?.share ?? 0
+  // The pauses between retries are a part of the rest.
+  const retried = terms.find((term) => term.is === 'child' && term.grewBy === 'retries')
+  const ofTerm = (term: TimeTerm): FindingPart[] => {
+    if (term.is === 'wait')
+      return [
+        part('children', faults.delayed(series), term.share),
+        part('awaited', faults.awaited(term.reason), term.share),
+      ]
+    if (term.is !== 'child') return []
+    if (term === retried)
+      return [part('children', faults.failing(term.line), term.share + Math.max(0, rest))]
+    // More children are the doing of this work itself.
+    if (term.grewBy !== 'duration') return [part('children', faults.repeated(series), term.share)]
+    return [
+      part('children', faults.delayed(term.line), term.share),
+      part('sizes', faults.larger(term.line), term.share),
+    ]
+  }
+  const arrivals = { ...series, operation: stagesOf(series.kind, series.operation).arrival }
+  // The work's own time is all that its own traffic, size or misses can explain.
+  return [
+    ...terms.flatMap(ofTerm),
+    part('arrivals', faults.traffic('surged', arrivals), rest),
+    part('size', faults.larger(arrivals), rest),
+    ...(series.kind === 'cache' ? [part('misses', faults.missed(series), rest)] : []),
+  ]
+}
+
+/** Work that fails more often from the same moment on has one problem, and not two. */
+function ofFailuresBeside({ series }: Degradation, books: Books): FindingPart[] {
+  const { amount } = accountOfFailures(books, series.operation)
+  return growthOf(amount) >= SHARE_MIN ? [part('failures', faults.failing(series), 1)] : []
+}
+
+function hasTimedOut({ error = '', isConsumerSilent, series }: Degradation): boolean {
+  return isConsumerSilent === true || series.operation === 'acquire' || TIMED_OUT.test(error)
+}
+
+/** Work runs out of time where it spends that time. */
+function ofTimeouts(one: Degradation, books: Books): FindingPart[] {
+  const { series } = one
+  if (series.operation === 'acquire') return [...ofLoad(one, books), ...ofBacklog(one, books)]
+  const { amount } = accountOfRunning(books, series.operation)
+  const isSlower = amount.now >= 2 * amount.before
+  return isSlower ? [...ofRunning(one, books), part('own', faults.delayed(series), 1)] : []
+}
+
+function ofRunning(one: Degradation, books: Books): FindingPart[] {
+  const { reading, series } = one
+  const reason = reading?.labels.reason
+  const work = endedWorkOf(one)
+  const running = accountOfRunning(books, work.operation)
+  const isBusier = running.amount.now >= 1.4 * running.amount.before
+  // Waiting messages are held up by the running ones. Suspended runs are not.
+  const isHeldUp = isBusier && (series.kind !== 'run' || isAtWorkers(reason))
+  return [
+    ...(reason === undefined ? [] : [part('awaited', faults.awaited(reason), 1)]),
+    ...(isHeldUp ? ofChildren('children', running, faults.delayed) : []),
+  ]
+}
+
+function isAtWorkers(reason: string | undefined): boolean {
+  return reason === undefined || /^a (worker|running step|retry)/.test(reason)
+}
+
+function ofLoad(one: Degradation, books: Books): FindingPart[] {
+  const { ignoredSignal, reading, series } = one
+  if (series.kind === 'run') {
+    const queue = {
+      kind: 'message',
+      name: workflowQueue(series.name),
+      operation: 'handle',
+    } as const
+    if (ignoredSignal !== undefined || !isAtWorkers(reading?.labels.reason)) return []
+    return [part('load', faults.delayed(queue), 1), part('attempts', faults.failing(queue), 1)]
+  }
+  const work = endedWorkOf(one)
+  const { factors } = accountOfLoad(books, stagesOf(work.kind, work.operation))
+  return factors.map((factor) => part('load', faultOf(factor, one), factor.share))
+}
+
+function faultOf({ is }: LoadFactor, one: Degradation): Fault {
+  const work = endedWorkOf(one)
+  const { arrival, service } = stagesOf(work.kind, work.operation)
+  switch (is) {
+    case 'arrivals':
+      return faults.traffic('surged', { ...work, operation: arrival })
+    case 'size':
+      return faults.larger({ ...work, operation: arrival })
+    case 'attempts':
+      return faults.failing({ ...work, operation: service })
+    case 'duration':
+      return faults.delayed({ ...work, operation: service })
+  }
+}
+
+/** Work is lost or refused behind the work that is open, if there is more of that. */
+function ofBacklog(one: Degradation, books: Books): FindingPart[] {
+  const open = changeOf(books, (sheet) => per(sheet.own(OPEN_WORK).openMs, sheet.seconds))
+  const backlog = endedWorkOf({ ...one, series: { ...one.series, operation: OPEN_WORK } })
+  const work = one.series.operation === 'acquire' ? one.series : backlog
+  return open.now > 2 * open.before ? [part('backlog', faults.delayed(work), 1)] : []
+}
+
+/** What is handled or delivered follows what is sent, as far as that has changed alike. */
+function ofArrivals(one: Degradation, books: Books): FindingPart[] {
+  const { series, symptom } = one
+  if (series.kind === 'step' && symptom !== 'bytes')
+    return [faults.output(symptom, { kind: 'message', name: queueOfStep(series.name) })].map(
+      (fault) => part('arrivals', fault, 1),
+    )
+  const { arrival, service } = stagesOf(series.kind, series.operation)
+  if (series.operation !== service || arrival === service) return []
+  const sent =
+    series.kind === 'run'
+      ? ({ kind: 'message', name: workflowQueue(series.name), operation: 'send' } as const)
+      : { ...series, operation: arrival }
+  const relative = (operation: string | undefined): number => {
+    const sizes = changeOf(books, (sheet) =>
+      per(sheet.own(operation).bytes, sheet.own(operation).count),
+    )
+    const change = symptom === 'bytes' ? sizes : rateOf(books, operation)
+    return change.before === 0 ? Math.sign(change.now) : growthOf(change) / change.before
+  }
+  const share = relative(arrival) / (relative(service) || Number.POSITIVE_INFINITY)
+  const fault = symptom === 'bytes' ? faults.larger(sent) : faults.traffic(symptom, sent)
+  return [part('arrivals', fault, share)]
+}
+
+/**
+ * If no less of the work is running or waiting than before, it is not the demand that has ended.
+ */
+function ofHang(one: Degradation, books: Books): FindingPart[] {
+  const { series } = one
+  if (series.operation === 'send' || series.operation === 'publish') return []
+  const running = accountOfRunning(books, series.operation)
+  const isRunning = running.amount.now > running.amount.before
+  const { arrival } = stagesOf(series.kind, series.operation)
+  const [arrived, ended] = [rateOf(books, arrival), rateOf(books, series.operation)]
+  // What arrives and does not end is piling up. The queue of a workflow leaves that to its runs.
+  const piling = per(arrived.now - ended.now, -growthOf(ended))
+  const workflow = series.kind === 'message' ? workflowOfQueue(series.name) : undefined
+  const open = workflow === undefined ? series : ({ kind: 'run', name: workflow } as const)
+  return [
+    part('piling', faults.delayed(open), piling),
+    ...ofBacklog(one, books),
+    ...(isRunning ? ofChildren('children', running, faults.delayed) : []),
+    ...(isRunning ? [part('own', faults.delayed(series), 1)] : []),
+  ]
+}
+
+/** Each failure may have been followed by another attempt. */
+function ofRetries({ series }: Degradation, books: Books): FindingPart[] {
+  const failures = changeOf(books, (sheet) =>
+    per(sheet.own(series.operation).failures, sheet.seconds),
+  )
+  const share = per(growthOf(failures), growthOf(rateOf(books, series.operation)))
+  return [part('retries', faults.failing(series), share)]
+}
+
+/** Traffic changes with its senders. */
+function bySenders(one: Degradation, effect: Effect): FindingPart[] {
+  if (effect !== 'stopped' && effect !== 'surged') return []
+  const { series } = one
+  const callers = weightsOf(one, 'caller').map(([caller, weight]) =>
+    part('callers', faults.output(effect, { caller }), weight),
+  )
+  if (effect === 'surged') return callers
+  const programs: [string, number][] =
+    series.kind === 'connection' ? [[series.name, 1]] : weightsOf(one, 'program')
+  const isAsked = isRequester('program', series)
+  return [
+    ...callers,
+    ...programs.flatMap(([program, weight]) => [
+      part('refusals', faults.turnedAway(program), weight),
+      part('connections', faults.connectionsUnsteady(program), weight),
+      ...(isAsked && callers.length === 0 ? [part('programs', faults.quiet(program), weight)] : []),
+    ]),
+  ]
+}
+
+/** A fault of a node explains the part of the work that ran on it or entered through it. */
+function byNodes(one: Degradation, effect: Effect, places: Places): FindingPart[] {
+  const { kind, operation } = one.series
+  if (effect === 'surged' || effect === 'larger' || effect === 'other') return []
+  const isStored = STORED.has(kind)
+  const waitsForStorage = isStored && (operation !== 'handle' || effect === 'waiting')
+  const ofNode = {
+    ...(isStored && { storage: faults.storageFailing }),
+    ...(waitsForStorage && kind !== 'storage' && { 'slow storage': faults.storageSlow }),
+    stalls: faults.loopStalled,
+    limits: faults.limitReached,
+    losses: faults.nodeUnavailable,
+    ...(effect === 'losing' && { peers: faults.waitingForPeers }),
+  }
+  const onNodes = Object.entries(ofNode).flatMap(([name, fault]) =>
+    (['node', 'entry'] as const).flatMap((label) =>
+      weightsOf(one, label).flatMap(([node, share]) => {
+        const id = places.nodeIdOf(node)
+        return id === undefined
+          ? []
+          : { ...part(`${name} by ${label}`, fault(id), share), isJoint: true }
+      }),
+    ),
+  )
+  // The row of a handler names the node of its queue, so only its release says where it runs.
+  const releases = operation === 'handle' && effect === 'slow' ? weightsOf(one, 'release') : []
+  return [
+    ...(waitsForStorage ? [part('database', faults.databaseSlow(places.clusterId), 1)] : []),
+    ...onNodes,
+    ...releases.map(([release, share]) => part('releases', faults.releaseBlocking(release), share)),
+  ]
+}
+
+function weightsOf({ contributions }: Degradation, label: keyof WorkLabels): [string, number][] {
+  return [...Map.groupBy(contributions, ({ labels }) => labels[label])].flatMap(([value, parts]) =>
+    value === undefined ? [] : [[value, parts.reduce((sum, { weight }) => sum + weight, 0)]],
+  )
+}
