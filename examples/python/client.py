@@ -10,12 +10,14 @@ Each message is one JSON object: see docs/reference/protocol.md.
 
 import base64
 import collections
+import contextlib
 import json
 import os
 import socket
 import ssl
 import struct
 import sys
+import threading
 import time
 import uuid
 from urllib.parse import urlsplit
@@ -23,6 +25,13 @@ from urllib.parse import urlsplit
 
 class NodeError(Exception):
     """The node rejected a request, or the function or job failed."""
+
+
+def describe(error):
+    """The message of an error is often general, and its details give the reason."""
+    if not isinstance(error, dict):
+        return error
+    return ": ".join(str(part) for part in (error["message"], error.get("details")) if part)
 
 
 class TcpConnection:
@@ -60,7 +69,8 @@ class WebSocketConnection(TcpConnection):
     """The part of RFC 6455 that a client of a node needs.
 
     It answers pings only while it reads, so the node drops a program that makes no request for
-    about 40 seconds. A library such as `websockets` has no such limit.
+    about 40 seconds. A library such as `websockets` has no such limit. While a handler of
+    `consume_one` runs, the client makes such requests by itself.
     """
 
     BINARY, CLOSE, PING, PONG = 2, 8, 9, 10
@@ -128,6 +138,7 @@ class Client:
         self._name = f"python-{uuid.uuid4().hex}"
         # Events that arrived while an answer was awaited. When it is full, the oldest is dropped.
         self._events = collections.deque(maxlen=1000)
+        self._turn = threading.Lock()
 
     def close(self):
         self._connection.close()
@@ -164,7 +175,8 @@ class Client:
     def next_event(self):
         """Returns the next message of any subscription, or times out after 35 seconds."""
         while not self._events:
-            self._read()
+            with self._turn:
+                self._read()
         return self._events.popleft()
 
     def send(self, queue, payload):
@@ -175,22 +187,49 @@ class Client:
     def consume_one(self, queue, handle):
         """Waits for a message. If `handle` raises, the queue delivers the message again.
 
-        If the message is a job, the value that `handle` returns is its result.
+        If the message is a job, the value that `handle` returns is its result. The handler may
+        take any time. Raises NodeError if the queue no longer accepts the outcome, for example
+        because the job was cancelled.
         """
         messages = []
         while not messages:
             messages = self.call("queue_receive", queue, wait_seconds=20, subscriber_id=self._name)
         message = messages[0]
+        message_id = message["message_id"]
         receipt = {"subscriber_id": self._name, "attempt": message["attempt"]}
+        if message.get("token"):
+            receipt["token"] = message["token"]
         try:
-            result = handle(message)
+            with self._extending(queue, message, receipt):
+                result = handle(message)
         except Exception as error:
-            self.call("queue_nack", queue, message["message_id"], detail=str(error), **receipt)
+            self.call("queue_nack", queue, message_id, detail=str(error), **receipt)
             return
         if "x-mpreg-job" in message["options"]["headers"]:
-            self.call("queue_job_complete", queue, message["message_id"], result=result, **receipt)
+            answer = self.call("queue_job_complete", queue, message_id, result=result, **receipt)
         else:
-            self.call("queue_ack", queue, message["message_id"], **receipt)
+            answer = self.call("queue_ack", queue, message_id, **receipt)
+        if not answer["acknowledged"]:
+            raise NodeError(f"{message_id} of {queue} was cancelled, or given to another consumer")
+
+    @contextlib.contextmanager
+    def _extending(self, queue, message, receipt):
+        """Keeps the message from being delivered again. Its requests also answer the pings."""
+        timeout = message["options"].get("visibility_timeout_seconds") or 30
+        done = threading.Event()
+
+        def extend():
+            while not done.wait(min(timeout / 3, 10)):
+                with contextlib.suppress(NodeError):  # The next extension may still be in time.
+                    self.call("queue_extend", queue, message["message_id"], **receipt)
+
+        thread = threading.Thread(target=extend, daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            done.set()
+            thread.join()
 
     def submit(self, queue, payload):
         """Submits a job, and returns its id."""
@@ -215,13 +254,13 @@ class Client:
 
     def _request(self, role, **members):
         request_id = uuid.uuid4().hex
-        self._connection.send(json.dumps({"role": role, "u": request_id, **members}).encode())
-        answer = self._read()
-        while answer.get("operation_id", answer.get("u")) != request_id:
+        with self._turn:
+            self._connection.send(json.dumps({"role": role, "u": request_id, **members}).encode())
             answer = self._read()
-        error = answer.get("error")
-        if error:
-            raise NodeError(error["message"] if isinstance(error, dict) else error)
+            while answer.get("operation_id", answer.get("u")) != request_id:
+                answer = self._read()
+        if answer.get("error"):
+            raise NodeError(describe(answer["error"]))
         return answer
 
     def _read(self):

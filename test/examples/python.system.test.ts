@@ -57,6 +57,31 @@ describe('the example in Python', () => {
       stderr: expect.stringContaining('the node refused the connection: HTTP/1.1 401'),
     })
   })
+
+  function script(url: string, lines: readonly string[]) {
+    const head = ['import sys, time', 'sys.path.insert(0, sys.argv[1])', 'from client import *']
+    const text = [...head, 'c = Client(sys.argv[2])', ...lines].join('\n')
+    const folder = path.join(root, 'examples/python')
+    return startCommand('python3', ['-I', '-S', '-B', '-c', text, folder, url]).finished
+  }
+
+  it('says why a call failed', async () => {
+    const node = await startNode({ logLevel: 'CRITICAL' })
+    node.register('price', () => Promise.reject(new Error('no such item')))
+    expect((await script(node.url, ["c.call('price')"])).stderr).toContain('no such item')
+  })
+
+  it('keeps a job that takes longer than its timeout, and reports a refused result', async () => {
+    const node = await startNode({})
+    await node.declareQueue('model', { defaultVisibilityTimeoutSeconds: 3 })
+    const [long, cancelled] = [await node.submit('model', 1), await node.submit('model', 2)]
+    const { stderr } = await script(node.url, [
+      "c.consume_one('model', lambda job: time.sleep(5) or job['attempt'])",
+      "c.consume_one('model', lambda job: c.cancel('model', job['message_id'], 'enough'))",
+    ])
+    expect(await long.status()).toMatchObject({ state: 'completed', result: 1 })
+    expect(stderr).toContain(`${cancelled.id} of model was cancelled`)
+  })
 })
 
 it('a launcher in tools/debug runs its tool', async () => {

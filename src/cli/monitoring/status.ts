@@ -12,8 +12,8 @@ import {
   monitoringOptions,
 } from '../options/monitoring-options.ts'
 import { type Format, type FormatFlags, formatOption, printBody } from '../output/body-output.ts'
-import { numberAt, objectAt, textAt } from '../output/json-value.ts'
-import { type Cell, coloredCell, localTime, printTable } from '../output/table.ts'
+import { listAt, numberAt, objectAt, textAt } from '../output/json-value.ts'
+import { type Cell, coloredCell, localTime, printTable, wrappedLines } from '../output/table.ts'
 import { type WatchFlags, watch, watchOptions } from '../terminal/watch.ts'
 import { answerFailure } from './answers.ts'
 import type { JsonAnswer, MonitorClient } from './client.ts'
@@ -72,24 +72,25 @@ async function showStatus(
     '/metrics/transport',
     '/metrics/unified',
     '/diagnosis',
+    '/mgmt/v1/problems',
   ]
-  const [health, persistence, transport, unified, diagnosis] = await Promise.all(
+  const [health, persistence, transport, unified, diagnosis, problems] = await Promise.all(
     paths.map((path) => client.getJson(path, { signal })),
   )
   const sections = { health, persistence, transport, unified } as Sections
-  print(sections, diagnosis?.body.diagnosis, cluster, format ?? output ?? 'table')
+  print(sections, { diagnosis: diagnosis?.body.diagnosis, problems: problems?.body }, cluster, format ?? output ?? 'table')
   // A failed health request is an error. Other failed sections are only marked in the table.
   if (sections.health.status !== 200) throw answerFailure(sections.health)
 }
 
 function print(
   sections: Sections,
-  diagnosis: unknown,
+  { diagnosis, problems }: { readonly diagnosis: unknown; readonly problems: unknown },
   cluster: string | undefined,
   format: Format,
 ): void {
   if (format === 'table') {
-    const rows = [...statusRows(sections, cluster), ...deadRows(diagnosis)]
+    const rows = [...statusRows(sections, cluster), ...problemRows(problems), ...deadRows(diagnosis)]
     printTable({ title: 'MPREG Monitoring Status', head: ['Section', 'Value'], rows })
     return
   }
@@ -112,6 +113,14 @@ function statusRows(
     ['Transport', unlessFailed(transport, transportText)],
     ['Unified', unlessFailed(unified, unifiedText)],
   ]
+}
+
+/** The problems decide the status, so the first of them is the reason for it. */
+function problemRows(body: unknown): (readonly [Cell, Cell])[] {
+  const open = listAt(body, 'problems').filter((one) => textAt(one, 'severity') !== 'info')
+  if (open.length === 0) return []
+  const more = open.length > 1 ? [`and ${open.length - 1} more`] : []
+  return [['Problems', [...wrappedLines(textAt(open[0], 'summary') ?? ''), ...more, '$ mpreg doctor']]]
 }
 
 /**
@@ -149,7 +158,7 @@ function healthText(body: JsonObject, cluster: string | undefined): Cell {
   if (cluster !== undefined)
     return statusCell(memberAt(body, 'cluster', 'status'), `(cluster=${cluster})`)
   const overall = objectAt(body, 'health_summary', 'overall')
-  return statusCell(overall.status, `score=${text(overall.health_score)}`)
+  return statusCell(overall.status, scoreText(overall))
 }
 
 function clustersText(body: JsonObject): string {
@@ -186,13 +195,18 @@ function transportText(body: JsonObject): string {
 
 function unifiedText(body: JsonObject): Cell {
   const overall = objectAt(body, 'unified_metrics', 'overall_health')
-  return statusCell(overall.status, `score=${text(overall.health_score)}`, 'health=')
+  return statusCell(overall.status, scoreText(overall), 'health=')
 }
 
 /** Returns a cell that shows a status and its surrounding text in the colour of the status. */
 function statusCell(value: unknown, after: string, before = ''): Cell {
   const status = typeof value === 'string' ? value : 'n/a'
   return coloredCell(status, `${before}${status} ${after}`)
+}
+
+function scoreText(overall: JsonObject): string {
+  const score = numberAt(overall, 'health_score')
+  return `score=${text(score === undefined ? score : Number(score.toFixed(4)))}`
 }
 
 function text(value: unknown): string {

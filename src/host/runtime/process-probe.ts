@@ -12,6 +12,7 @@ import {
   performance,
 } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
+import { resourceLimits } from 'node:worker_threads'
 import {
   HeapGrowth,
   HeapLevel,
@@ -19,14 +20,8 @@ import {
   type ProcessProbe,
 } from '../../telemetry/index.ts'
 import { cpuWaitMs } from './cpu-wait.ts'
+import { oldGenerationLimit } from './heap-limit.ts'
 import { loopDelaysMs } from './loop-delays.ts'
-
-/**
- * The heap limit that V8 reports includes the space reserved for the young generation: it is
- * --max-old-space-size plus 192 MB. Long-lived objects never use that space, so a process runs out
- * of memory well before it reaches the reported limit.
- */
-const YOUNG_BYTES = 192 * 2 ** 20
 
 type GcEntry = PerformanceEntry & { readonly detail: { readonly kind: number } }
 type IntervalHistogram = ReturnType<typeof monitorEventLoopDelay>
@@ -60,6 +55,15 @@ export function createProcessProbe(): ProcessProbe {
       // The next reading tries again.
     }
     return system
+  }
+
+  function heapLimit(): number {
+    return oldGenerationLimit({
+      reportedBytes: getHeapStatistics().heap_size_limit,
+      memoryBytes: systemMemory().memory_limit_bytes,
+      flags: [process.env.NODE_OPTIONS, ...process.execArgv].join(' '),
+      threadMegabytes: resourceLimits.maxOldGenerationSizeMb,
+    })
   }
 
   /** Returns user plus system CPU time, converted from microseconds to milliseconds. */
@@ -108,13 +112,13 @@ export function createProcessProbe(): ProcessProbe {
     interval: () => intervals?.read(),
     memory: () => ({
       heap_kept_bytes: heapKept,
-      heap_limit_bytes: getHeapStatistics().heap_size_limit - YOUNG_BYTES,
+      heap_limit_bytes: heapLimit(),
       ...systemMemory(),
     }),
     read() {
       const heap = getHeapStatistics()
       const usedMs = cpuUsedMs()
-      const limit = heap.heap_size_limit - YOUNG_BYTES
+      const limit = heapLimit()
       const reading = {
         cpu_usage_percent: cpuPercent(usedMs),
         cpu_seconds_total: usedMs / 1000,

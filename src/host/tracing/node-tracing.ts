@@ -41,6 +41,7 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
       nodeName: settings.name,
       nodeId: nodeId(),
       version: SOFTWARE_VERSION,
+      release: settings.release,
       environment: process.env,
     })
     recorder = otlp.recorder

@@ -40,7 +40,10 @@ export interface OtlpOptions {
   readonly clusterId: string
   readonly nodeName: string
   readonly nodeId: string
+  /** The version of MPREG. */
   readonly version: string
+  /** The release of the application, which OpenTelemetry calls the version of the service. */
+  readonly release?: string | null | undefined
   readonly environment: Readonly<Record<string, string | undefined>>
 }
 
@@ -150,12 +153,12 @@ function tracesUrl(endpoint: string): URL {
  * precedence.
  */
 function resourceOf(options: OtlpOptions): Readonly<Record<string, string>> {
-  const { clusterId, environment, nodeId, nodeName, version } = options
+  const { clusterId, environment, nodeId, nodeName, release, version } = options
   const { OTEL_RESOURCE_ATTRIBUTES: attributes = '', OTEL_SERVICE_NAME: service = '' } = environment
   return {
     'service.name': clusterId,
     'service.instance.id': nodeId,
-    'service.version': version,
+    'service.version': release || version,
     'mpreg.node.name': nodeName,
     ...resourceAttributes(attributes),
     ...(service !== '' && { 'service.name': service }),

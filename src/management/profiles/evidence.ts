@@ -13,6 +13,7 @@ import type { LogScope } from '../../base/index.ts'
 import type { EvidenceViews } from '../../http-api/index.ts'
 import { EvidenceRefusedError } from '../../telemetry/index.ts'
 import type { ProfileKind } from '../../wire/index.ts'
+import { sampleAllocations } from './heap-sampler.ts'
 
 interface Sampling {
   readonly kind: ProfileKind
@@ -21,9 +22,6 @@ interface Sampling {
   readonly everyUs?: number
   readonly signal: AbortSignal
 }
-
-/** The average distance between two sampled allocations. */
-const SAMPLE_EVERY_BYTES = 65_536
 
 /** The capture in progress and its start time. This state is shared by all nodes in the process. */
 let taking: { readonly what: string; readonly startedMs: number } | undefined
@@ -62,11 +60,11 @@ export async function sampleProcess(
   const release = claim(`a profile of ${seconds} s`)
   let session: Session | undefined
   try {
-    session = await profiling(sampling)
+    const begun = await profiling(sampling)
+    session = begun.session
     log.info(`${kind === 'cpu' ? 'processor' : 'allocation'} profile of ${seconds} s begins`)
     await pause(seconds * 1000, undefined, { signal, ref: false })
-    // V8 collects garbage first, so the profile has only the allocations that are still in use.
-    if (kind === 'heap') return (await session.post('HeapProfiler.stopSampling')).profile
+    if (kind === 'heap') return await begun.endAllocations()
     const { profile } = await session.post('Profiler.stop')
     log.info(`processor profile taken samples=${profile.samples?.length ?? 0}`)
     return profile
@@ -98,21 +96,21 @@ function claim(what: string): () => void {
  * Opens an inspector session and starts its profiler.
  * @throws {EvidenceRefusedError} If the runtime was built without the inspector.
  */
-async function profiling({ everyUs = 1_000, kind }: Sampling): Promise<Session> {
+async function profiling({ everyUs = 1_000, kind }: Sampling) {
   let session: Session | undefined
   try {
     const inspector = await import('node:inspector/promises')
     session = new inspector.Session()
     session.connect()
-    await session.post('HeapProfiler.startSampling', { samplingInterval: SAMPLE_EVERY_BYTES })
-    if (kind === 'heap') return session
+    const endAllocations = await sampleAllocations(session)
+    if (kind === 'heap') return { session, endAllocations }
     // The profiler cannot see a hot loop that V8 compiled earlier by on-stack replacement. This
     // call collects garbage at once, which drops such code, so V8 compiles it again in view.
-    await session.post('HeapProfiler.stopSampling')
+    await endAllocations()
     await session.post('Profiler.enable')
     await session.post('Profiler.setSamplingInterval', { interval: everyUs })
     await session.post('Profiler.start')
-    return session
+    return { session, endAllocations }
   } catch (cause) {
     session?.disconnect()
     const reason = cause instanceof Error ? cause.message : String(cause)

@@ -46,8 +46,8 @@ export function routeStatistics(counters: RouteCounters, tracked: readonly Track
       tracked.map(({ clusterId, liveRoutes }) => [clusterId, liveRoutes]),
     ),
     /**
-     * The convergence time runs from the first route to a destination until the last change of its
-     * best route.
+     * The convergence time is the length of the latest series of changes of a destination's best
+     * route.
      */
     convergence_seconds_avg:
       seconds.length === 0 ? 0 : seconds.reduce((sum, value) => sum + value, 0) / seconds.length,

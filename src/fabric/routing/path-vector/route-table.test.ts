@@ -208,6 +208,16 @@ describe('the convergence time', () => {
       convergence_seconds_max: 10,
     })
   })
+
+  it('does not include the time for which the route was stable', async () => {
+    const { table, announce, at } = setUp()
+    announce('oslo bergen', { ttl: 300 }, 50)
+    await at(200)
+    announce('voss bergen', { ttl: 300 }, 20)
+    await at(202)
+    announce('hamar bergen', { ttl: 300 }, 5)
+    expect(table.statistics().convergence_seconds_max).toBe(2)
+  })
 })
 
 describe('a withdrawal', () => {

@@ -79,11 +79,14 @@ interface Entry {
   best: Route | undefined
   /** The advertiser against whose quota the destination counts. */
   introducedBy: string
-  readonly firstSeenMs: number
+  /** When the latest series of changes of the best route began. */
+  changesBeganMs: number
   bestChangedMs: number
 }
 
 const NONE: readonly string[] = []
+/** A best route that has not changed for this long has converged. */
+const CONVERGED_MS = 15_000
 
 export class RouteTable {
   readonly #deps: RouteTableDeps
@@ -308,13 +311,13 @@ export class RouteTable {
   statistics(): RouteStatistics {
     const nowMs = this.#deps.clock.monotonic()
     const tracked: TrackedDestination[] = []
-    for (const { destination, routes, firstSeenMs, bestChangedMs } of this.#entries.values()) {
+    for (const { destination, routes, changesBeganMs, bestChangedMs } of this.#entries.values()) {
       const liveRoutes = routes.filter((route) => !isExpired(route, nowMs)).length
       if (liveRoutes > 0)
         tracked.push({
           clusterId: destination,
           liveRoutes,
-          convergenceMs: bestChangedMs - firstSeenMs,
+          convergenceMs: bestChangedMs - changesBeganMs,
         })
     }
     return routeStatistics(this.#counters, tracked)
@@ -375,7 +378,7 @@ export class RouteTable {
         earliestExpiryMs: Number.POSITIVE_INFINITY,
         best: undefined,
         introducedBy: peer,
-        firstSeenMs: nowMs,
+        changesBeganMs: nowMs,
         bestChangedMs: nowMs,
       }
       this.#entries.set(route.destination, entry)
@@ -462,6 +465,7 @@ export class RouteTable {
     if (previous === undefined)
       this.#deps.onBest?.({ kind: 'gained', destination, reason, best, previous })
     else if (!hasSameNextHop(previous, best)) {
+      if (nowMs - entry.bestChangedMs > CONVERGED_MS) entry.changesBeganMs = nowMs
       entry.bestChangedMs = nowMs
       this.#deps.onBest?.({ kind: 'changed', destination, reason, best, previous })
     }
