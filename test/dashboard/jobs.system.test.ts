@@ -66,6 +66,23 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
     expect(complaints).toEqual([])
   })
 
+  it('lists the latest runs, folds repeated steps, and shows the open wait first', async () => {
+    await client.workflow('import', async (run) => {
+      for (let row = 1; row <= 30; row++) await run.step(`validate-${row}`, () => row)
+      await run.waitFor('decision', { timeoutMs: 7 * 86_400_000 })
+    }).ready
+    await client.workflows.start('import', null, { id: 'import-1' })
+    const { complaints, page } = await visit(browser, `${ada.url}/ui/workflows/shop/import`, PHONE)
+    await page.locator('.latest-runs').getByRole('link', { name: 'import-1' }).click()
+    const steps = page.getByRole('list', { name: 'Steps' })
+    await steps.getByText(/^Waiting until \d+ \w+ .* \(in [67] d/).waitFor()
+    expect(await steps.innerText()).toMatch(/^decision.*validate-\* 30 steps[^v]*$/s)
+    await steps.getByText('validate-*').click()
+    await steps.getByText('validate-30').waitFor()
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
+    expect(complaints).toEqual([])
+  })
+
   it('shows an operator the stack traces of a job and of a step, on a phone', async () => {
     await failStep(client)
     const visitor = await visit(browser, `${ada.url}/ui/settings`)

@@ -22,6 +22,7 @@ describe('formatting of numbers and names in the dashboard', () => {
     const now = new Date(2027, 0, 14, 3, 12).getTime() / 1000
     expect(clock(now - 1_860, now)).toBe('02:41')
     expect(clock(now - 6 * 3_600, now)).toBe('Wed 21:12')
+    expect(clock(now + 7 * 86_400 - 1_000, now)).toBe('21 Jan 02:55')
     expect(clock(now - 20 * 86_400, now)).toBe('25 Dec 03:12')
     expect([8, 1_860, 12_000, 187_200].map(duration)).toEqual([
       '8 s',

@@ -16,7 +16,8 @@ const HUNDREDTHS = new Intl.NumberFormat('en-US', {
 const WEEKDAY = new Intl.DateTimeFormat('en-GB', { weekday: 'short' })
 const DAY = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })
 const NAME_CHARACTERS_MAX = 80
-const WEEK_SECONDS = 7 * 86_400
+/** Further away, a weekday could be taken for that of this week, or for today. */
+const WEEKDAY_SECONDS = 2 * 86_400
 
 type Known = number | null | undefined
 
@@ -87,7 +88,7 @@ export function clock(at: Known, now: number, withSeconds = false): string {
   const two = (value: number): string => String(value).padStart(2, '0')
   const time = `${two(date.getHours())}:${two(date.getMinutes())}${withSeconds ? `:${two(date.getSeconds())}` : ''}`
   if (date.toDateString() === new Date(now * 1000).toDateString()) return time
-  return `${(Math.abs(now - at) < WEEK_SECONDS ? WEEKDAY : DAY).format(date)} ${time}`
+  return `${(Math.abs(now - at) < WEEKDAY_SECONDS ? WEEKDAY : DAY).format(date)} ${time}`
 }
 
 /** Formats a duration, such as `8 s`, `31 min`, `3 h 20 min` or `2 d 4 h`. */

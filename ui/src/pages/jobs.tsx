@@ -1,6 +1,5 @@
 /** Which jobs does a queue have, and which of them have failed? */
 import type { ManagementAnswer } from '../../../src/wire/monitoring/management-answers.ts'
-import type { JobRow } from '../../../src/wire/monitoring/management-jobs.ts'
 import { go, link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'
@@ -9,22 +8,19 @@ import { JobErrors } from '../parts/job-errors.tsx'
 import {
   hasRuns,
   JobActions,
-  JobName,
   jobsPage,
   type QueueProps,
-  StateGlyph,
   WorkflowName,
 } from '../parts/job-parts.tsx'
+import { JobRows } from '../parts/job-rows.tsx'
 import { Name } from '../parts/links.tsx'
-import { Heads } from '../parts/listing.tsx'
 import { isRangeChosen, rangeName, rangeTitle, wholeRangeQuery } from '../range.ts'
-import { capitalized, clock, named, visible, whole } from '../words.ts'
+import { capitalized, visible } from '../words.ts'
 
 type JobList = ManagementAnswer<'/queues/{cluster}/{name}/jobs'>
 
 const EVERY_MS = 5_000
 const PAGE_SIZE = 50
-const ERROR_SHOWN_MAX = 160
 const RETRYABLE = ['failed', 'cancelled', 'expired']
 const STATES = ['blocked', 'waiting', 'running', 'suspended', 'completed', ...RETRYABLE, 'removed']
 
@@ -164,25 +160,7 @@ function JobTable({ list, queue }: { readonly list: JobList; readonly queue: Que
       {jobs.length === 0 && !isPartial && (
         <p class="nothing">No job matches. Messages that were sent without submit are not jobs.</p>
       )}
-      {jobs.length > 0 && (
-        <table class="jobs">
-          <Heads>
-            {[
-              ['Job', 'w-job'],
-              ['State', 'w-time'],
-              ['Submitted', 'w-short p2'],
-              ['Attempts', 'num w-figure p2'],
-              ['Key', 'why w-name p3'],
-              ['Error', 'p2'],
-            ]}
-          </Heads>
-          <tbody>
-            {jobs.map((job) => (
-              <Job key={job.job_id} job={job} queue={queue} />
-            ))}
-          </tbody>
-        </table>
-      )}
+      {jobs.length > 0 && <JobRows jobs={jobs} queue={queue} />}
       {isPartial && <p class="nothing">The search has not reached the older jobs yet.</p>}
       <nav class="filters" aria-label="Pages">
         {parameter('cursor') !== undefined && (
@@ -195,26 +173,5 @@ function JobTable({ list, queue }: { readonly list: JobList; readonly queue: Que
         )}
       </nav>
     </>
-  )
-}
-
-function Job({ job, queue }: { readonly job: JobRow; readonly queue: QueueProps }) {
-  const { attempts, job_id, key, state } = job
-  const submitted = clock(job.submitted_at, now.peek(), true)
-  const text = visible(job.error ?? '')
-  const error = text.length > ERROR_SHOWN_MAX ? `${text.slice(0, ERROR_SHOWN_MAX)}…` : text
-  return (
-    <tr class="go">
-      <td>
-        <StateGlyph state={state} />
-        <JobName cluster={queue.cluster} job={{ queue_name: queue.name, job_id }} />
-        <div class="below">{`${submitted} ${error}`}</div>
-      </td>
-      <td class={state === 'failed' ? 'crit' : ''}>{named(state)}</td>
-      <td class="p2">{submitted}</td>
-      <td class="num p2">{whole(attempts)}</td>
-      <td class="why p3">{key !== null && <bdi>{named(key)}</bdi>}</td>
-      <td class="p2">{error}</td>
-    </tr>
   )
 }

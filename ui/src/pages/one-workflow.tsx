@@ -12,6 +12,7 @@ import {
   type QueueProps,
   WORKFLOW_PREFIX,
 } from '../parts/job-parts.tsx'
+import { JobRows } from '../parts/job-rows.tsx'
 import { Name } from '../parts/links.tsx'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
@@ -31,6 +32,7 @@ interface CountsProps {
 }
 
 const EVERY_MS = 5_000
+const LATEST_RUNS = 10
 const OPEN_STATES = ['waiting', 'running', 'suspended']
 /** The other states are shown only if a run has them. */
 const USUAL_STATES = [...OPEN_STATES, 'completed', 'failed', 'cancelled']
@@ -60,6 +62,7 @@ export function OneWorkflow({ cluster, workflow }: WorkflowProps) {
             <States counts={counts} queue={queue} />
             <ProblemList problems={problems} detail="normal" />
             <Waits counts={counts} queue={queue} />
+            <LatestRuns {...queue} />
             <Steps cluster={cluster} workflow={workflow} />
             <JobErrors counts={counts} queue={queue} />
             <JobActions
@@ -68,7 +71,11 @@ export function OneWorkflow({ cluster, workflow }: WorkflowProps) {
             >
               <span class="quiet">All failed runs:</span>
             </JobActions>
-            <WorkCharts scope={{ kind: 'run', name: workflow, cluster }} marked={problems} />
+            <WorkCharts
+              scope={{ kind: 'run', name: workflow, cluster }}
+              marked={problems}
+              hidesEmpty
+            />
           </>
         )}
       </Asked>
@@ -118,6 +125,23 @@ function Waits({ counts, queue: { cluster, name } }: CountsProps) {
         </tr>
       ))}
     </Listing>
+  )
+}
+
+function LatestRuns(queue: QueueProps) {
+  const asked = { parts: { ...queue }, query: { limit: LATEST_RUNS } }
+  const { answer } = useAnswer('/queues/{cluster}/{name}/jobs', asked, EVERY_MS).value
+  if (!answer?.jobs.length) return null
+  return (
+    <section class="latest-runs">
+      <div class="head">
+        <h2>Latest runs</h2>
+        <a class="end" href={jobsPage(queue)}>
+          All runs
+        </a>
+      </div>
+      <JobRows jobs={answer.jobs} queue={queue} />
+    </section>
   )
 }
 

@@ -26,6 +26,9 @@ import { isPointed } from './still.ts'
 /** Metrics older than this are shown with their age. */
 const FRESH_SECONDS = 60
 
+/** The names of replicas differ in their port or their suffix, so a name is cut before its end. */
+const KEPT_END = 6
+
 interface Sortable {
   readonly by: (row: NodeRow) => number | string | null
   readonly title: string
@@ -201,11 +204,15 @@ function numberColumn(
 }
 
 function identityOf({ name, node_id: id, status }: NodeRow) {
+  const characters = [...named(name)]
   return (
-    <>
+    <span class="node-name" title={named(id)}>
       <StatusGlyph status={status} />
-      <bdi title={named(id)}>{named(name)}</bdi>
-    </>
+      <bdi>
+        <span>{characters.slice(0, -KEPT_END).join('')}</span>
+        {characters.slice(-KEPT_END).join('')}
+      </bdi>
+    </span>
   )
 }
 
@@ -247,7 +254,7 @@ function Uptime({ row }: { readonly row: Item }) {
 const COLUMNS: readonly Column<Item>[] = [
   {
     title: <SortLink name="name" />,
-    width: 'minmax(110px, 190px)',
+    width: 'minmax(130px, 190px)',
     cell: (row) => identityOf(row.value),
   },
   {
@@ -276,5 +283,5 @@ const COLUMNS: readonly Column<Item>[] = [
     priority: 3,
     cell: (row) => <Uptime row={row} />,
   },
-  { title: 'State', width: 'minmax(204px, 1fr)', priority: 2, cell: (row) => reasonOf(row.value) },
+  { title: 'State', width: 'minmax(184px, 1fr)', priority: 2, cell: (row) => reasonOf(row.value) },
 ]

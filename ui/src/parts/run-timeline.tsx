@@ -1,14 +1,17 @@
 /** Shows the run of a workflow as a timeline, with a lane for each step, wait and signal. */
 import type { JobDetail, RunStep } from '../../../src/wire/monitoring/management-jobs.ts'
 import { now } from '../data/fabric.ts'
-import { clock, counted, elapsed, named, visible, whole } from '../words.ts'
+import { clock, counted, duration, elapsed, named, visible, whole } from '../words.ts'
 import { JobName, Lines } from './job-parts.tsx'
+import { type RepeatedSteps, repeatedSteps } from './repeated-steps.ts'
 
 interface Axis {
   /** Unix seconds. */
   readonly start: number
   readonly end: number
 }
+
+const FAR_SECONDS = 3_600
 
 const KINDS: Readonly<Record<string, string>> = {
   call: 'call',
@@ -34,11 +37,20 @@ export function RunTimeline({
   const ends = steps.map((step) => step.ended_at ?? start)
   const axis = { start, end: Math.max(...starts, ...ends, job.ended_at ?? now.value) }
   const isOpen = job.ended_at === null
+  const repeats = repeatedSteps(steps)
+  const folded = new Set(repeats.flatMap((one) => one.steps))
   const lanes = [
-    ...steps.map((step) => ({
-      at: step.started_at,
-      lane: <Step key={`step ${step.name}`} {...{ axis, cluster, isOpen, step }} />,
+    ...repeats.map((one) => ({
+      at: one.steps[0]?.started_at ?? start,
+      lane: <Repeats key={`repeats ${one.pattern}`} {...{ axis, cluster, isOpen }} {...one} />,
     })),
+    ...steps
+      .filter((step) => !folded.has(step))
+      .map((step) => ({
+        // What the run is waiting for comes first.
+        at: isOpen && step.state === 'waiting' ? 0 : step.started_at,
+        lane: <Step key={`step ${step.name}`} {...{ axis, cluster, isOpen, step }} />,
+      })),
     ...signals.map(({ at, is_unused: isUnused, name }, place) => ({
       at,
       lane: (
@@ -77,6 +89,39 @@ interface StepProps {
   /** Whether the run has not ended yet. */
   readonly isOpen: boolean
   readonly step: RunStep
+}
+
+function Repeats({ pattern, steps, ...shared }: Omit<StepProps, 'step'> & RepeatedSteps) {
+  const spans = steps.map(({ ended_at, name, started_at: from }) => ({
+    name,
+    from,
+    to: ended_at ?? from,
+  }))
+  return (
+    <li class="repeats">
+      <details>
+        <summary class="lane timed">
+          <span>
+            <bdi>{named(pattern)}</bdi>
+            <span class="faint">{` ${counted(steps.length, 'step')}`}</span>
+          </span>
+          <span class="bar">
+            {spans.map(({ name, ...span }) => (
+              <Bar key={name} axis={shared.axis} tone="" {...span} />
+            ))}
+          </span>
+          <span class="num">
+            {elapsed(spans.reduce((sum, { from, to }) => sum + to - from, 0))}
+          </span>
+        </summary>
+        <ul aria-label={named(pattern)}>
+          {steps.map((step) => (
+            <Step key={step.name} {...shared} step={step} />
+          ))}
+        </ul>
+      </details>
+    </li>
+  )
 }
 
 function Step({ axis, cluster, isOpen, step }: StepProps) {
@@ -132,12 +177,15 @@ function Step({ axis, cluster, isOpen, step }: StepProps) {
   )
 }
 
-function waitText({ attempts, kind, limit, wake_at: wake }: RunStep): string {
+function waitText({ attempts, is_retry_after, kind, limit, wake_at: wake }: RunStep): string {
   if (limit !== undefined) return `Waiting for limit '${limit}'`
   if (wake === null) return kind === 'step' || kind === 'call' ? 'Begun' : 'Waiting'
+  const left = wake - now.peek()
   const when = clock(wake, now.peek(), true)
-  if (attempts.length > 0) return `Next attempt at ${when}`
-  return kind === 'sleep' ? `Sleeping until ${when}` : `Waiting until ${when} at the latest`
+  const far = left >= FAR_SECONDS ? ` (in ${duration(left)})` : ''
+  if (attempts.length > 0)
+    return `Next attempt at ${when}${far}${is_retry_after ? ', as Retry-After asks' : ''}`
+  return kind === 'sleep' ? `Sleeping until ${when}${far}` : `Waiting until ${when} at the latest${far}`
 }
 
 interface BarProps {

@@ -110,6 +110,8 @@ interface WorkChartsProps {
   readonly first?: string | undefined
   /** The charts of values that are not work, such as a backlog. They come first. */
   readonly gauges?: ComponentChildren
+  /** Whether to leave out a chart whose values are all zero. */
+  readonly hidesEmpty?: boolean
   /** Shown in place of the heading. */
   readonly children?: ComponentChildren
 }
@@ -159,6 +161,7 @@ export function WorkCharts(props: WorkChartsProps) {
           <Operation
             key={series.operation}
             {...{ answer, by, changes, marked, series }}
+            hidesEmpty={props.hidesEmpty === true}
             kind={scope.kind}
             name={scope.name}
             title={
@@ -245,6 +248,7 @@ function Coverage({
 }
 
 interface OperationProps {
+  readonly hidesEmpty: boolean
   readonly answer: WorkOverTime
   readonly series: OperationSeries
   readonly kind: WorkKind
@@ -278,13 +282,15 @@ function levelMeasures({ values }: WorkLine, kind: WorkKind, name?: string): [Me
   ]
 }
 
-function Operation({ answer, by, changes, kind, marked, name, series, title }: OperationProps) {
+function Operation(props: OperationProps) {
+  const { answer, by, changes, hidesEmpty, kind, marked, name, series, title } = props
   const { all, examples = [], operation, parts, usual } = series
   const colourOf = (index: number): string => `--series-${index % COLOURS}`
   const levels = all.numbers.level === undefined ? undefined : levelMeasures(all, kind, name)
   const isLarge = all.values.mean_bytes?.some((bytes) => (bytes ?? 0) >= CHARTED_BYTES_MIN)
   const measures = (levels ?? MEASURES)
     .filter(({ measure }) => typeof all.numbers[measure] === 'number')
+    .filter(({ measure }) => !hidesEmpty || all.values[measure]?.some(Boolean))
     .filter(({ measure }) => measure !== 'mean_bytes' || isLarge)
     // The event loop is sampled, so only its delay means anything.
     .filter(({ measure }) => kind !== 'resource' || levels || measure === 'p95_ms')
