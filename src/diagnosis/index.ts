@@ -24,7 +24,7 @@ export { type ComparedFindings, comparedFindings } from './problems/known-findin
 /** @internal Tests of other modules use this. */
 export { ProblemBook } from './problems/problem-book.ts'
 export { type SilencedThing, silenceOf } from './problems/silenced.ts'
-export { lossOf } from './rules/lost-nodes.ts'
+export { canBeMissed, lossOf } from './rules/lost-nodes.ts'
 export { keepAcknowledgements, keepIncidents } from './thresholds/kept-alerts.ts'
 export { QuietAlerts } from './thresholds/quiet-alerts.ts'
 export { NodeTelemetry } from './thresholds/telemetry.ts'

@@ -85,7 +85,7 @@ describe('the doctor', () => {
       await federation.fabric.stop(3)
       await federation.fabric.advance(1_000)
       await federation.fabric.start(3)
-      await federation.fabric.advance(6_000)
+      await federation.fabric.advance(45_000)
     }
     expect(findings(federation)).toEqual([])
   })
@@ -262,9 +262,8 @@ describe('the doctor', () => {
     const federation = await healthyFabric({ settings: { fabricRoutingMaxHops: 1 } })
     await federation.callFrom(0, 'gamma')
     const found = findings(federation)
-    // The finding comes from the node at which a call ran out of hops.
     expect(brief(found)).toEqual([
-      { code: 'hop_budget_exhausted', node: 'ws://n2:7000', subject: 'fabric_routing_max_hops' },
+      { code: 'hop_budget_exhausted', node: 'ws://n0:7000', subject: 'fabric_routing_max_hops' },
     ])
     expect(found[0]?.remedy).toContain('at least')
   })

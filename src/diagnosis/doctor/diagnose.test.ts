@@ -898,6 +898,23 @@ const CASES: Readonly<Record<string, Case>> = {
     ),
     finds: ['warning hop_budget_exhausted a fabric_routing_max_hops'],
   },
+  'a route that is suppressed': {
+    facts: [
+      sampleNode('a', destination({ suppressed: [{ advertiser: 'beta', remaining_seconds: 40 }] })),
+    ],
+    finds: ['warning route_suppressed a gamma'],
+  },
+  'a neighbour in another area': {
+    facts: [
+      sampleNode('a', {
+        routes: {
+          ...sampleNode('a').routes,
+          foreign_areas: [{ cluster_id: 'beta', area: 'west', allowed_areas: ['east'] }],
+        },
+      }),
+    ],
+    finds: ['warning link_state_areas_differ a clusters alpha and beta'],
+  },
   'a cluster no way leads to': {
     facts: [sampleNode('a', destination({}))],
     finds: ['warning cluster_unreachable a gamma'],

@@ -327,11 +327,17 @@ function routeFacts({ catalog, routing }: Fabric, own: string, wanted: FactsWant
     nodes.set(cluster_id, (nodes.get(cluster_id) ?? 0) + 1)
   const clusters = new Set([...nodes.keys(), ...Object.keys(statistics.routes_per_destination)])
   clusters.delete(own)
+  const foreignAreas = routing.foreignAreas()
   return {
+    ...(foreignAreas.length > 0 && { foreign_areas: foreignAreas }),
     routes_active: statistics.routes_active_total,
     rejection_reasons: statistics.rejection_reasons,
     destinations: [...clusters].sort().map((cluster): DestinationFacts => {
+      const suppressed = routing.routes.table
+        .dampened(cluster)
+        .filter(({ reason }) => reason === 'suppressed')
       const known = {
+        ...(suppressed.length > 0 && { suppressed }),
         cluster_id: cluster,
         nodes: nodes.get(cluster) ?? 0,
         routes: statistics.routes_per_destination[cluster] ?? 0,

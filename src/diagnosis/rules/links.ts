@@ -2,6 +2,7 @@
 
 import type { Examination, Finding } from '../../telemetry/index.ts'
 import { commands, FLAPS, faults, pair, plainError, subjects } from '../../telemetry/index.ts'
+import { refusesLinks } from './lost-nodes.ts'
 import { causesOfLinks, effectsOfWay } from './reachability.ts'
 
 interface Flapping {
@@ -68,9 +69,11 @@ function flappingLinks(exam: Examination): Flapping[] {
   const links = new Map<string, Flapping>()
   for (const node of exam.nodes) {
     const by = node.node_id
-    for (const { departed, link, node_id: nodeId } of node.peers) {
+    for (const peer of node.peers) {
+      const { departed, link, node_id: nodeId } = peer
       if (
         departed ||
+        refusesLinks(peer) ||
         link === null ||
         link.reconnects_10m < FLAPS ||
         !exam.isRecent(node, link.last_disconnect_at ?? node.wall_clock)

@@ -55,6 +55,7 @@ export function lossesIn(exam: Examination): readonly Loss[] {
   const losses = [...exam.sightings].flatMap(([nodeId, sightings]): Loss[] => {
     if (exam.node(nodeId) !== undefined || exam.isDeparted(nodeId)) return []
     if (sightings.some(({ peer }) => peer.linked && peer.liveness === 'alive')) return []
+    if (sightings.some(({ peer }) => refusesLinks(peer))) return []
     const unanswered = exam.unreachable.find((node) => node.node_id === nodeId)
     const gone = sightings.filter((sighting) => isGone(sighting, unanswered))
     return gone.length === 0 ? [] : [lossOfNode(exam, nodeId, gone, unanswered)]
@@ -115,7 +116,21 @@ function resourcesLostWith(exam: Examination, gone: readonly Sighting[]): Taken 
   }
 }
 
+/**
+ * Returns whether the peer itself closed its latest link because its settings forbid that link.
+ * Failure detection then finds it dead, although it runs.
+ */
+export function refusesLinks({ link, linked }: PeerFacts): boolean {
+  return !linked && link?.last_disconnect_reason === 'refused_by_federation'
+}
+
+/** A node that refuses its links was never a member, although failure detection has heard of it. */
+export function canBeMissed(peer: PeerFacts): boolean {
+  return peer.link === null ? peer.lost?.is_unannounced !== true : !refusesLinks(peer)
+}
+
 function isGone({ by, peer }: Sighting, unanswered: UnreachableNode | undefined): boolean {
+  if (!canBeMissed(peer)) return false
   if (peer.liveness === 'failed') return !wasJustSeen(by.wall_clock, peer)
   // Failure detection takes longer when many nodes go silent at once. An unresponsive address is a
   // second sign of failure.

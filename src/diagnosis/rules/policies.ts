@@ -1,8 +1,9 @@
 /** Rules for operator policies that block something that is being requested. */
 
-import type { Examination } from '../../telemetry/index.ts'
+import type { Examination, NodeFacts } from '../../telemetry/index.ts'
 import {
   commands,
+  duration,
   faults,
   pair,
   type Rule,
@@ -11,7 +12,9 @@ import {
   rule,
   subjects,
 } from '../../telemetry/index.ts'
+import { NODE_QUESTIONS } from '../../wire/index.ts'
 import { isCredentialRefused } from './credentials.ts'
+import { refusesLinks } from './lost-nodes.ts'
 
 const ROUTE_POLICY_REASONS: ReadonlySet<string> = new Set([
   'policy',
@@ -60,12 +63,20 @@ const unwantedSeeds = rule({
       by.peers.flatMap(({ cluster_id, dial, linked, node_id: peer }) => {
         if (linked || dial?.source !== 'seed' || isCredentialRefused(dial)) return []
         if (dial.reason !== 'foreign_cluster' && dial.reason !== 'refused') return []
-        return [{ by, cluster: cluster_id ?? exam.clusterOf(peer) ?? peer, dial, peer }]
+        return [
+          {
+            by,
+            cluster: cluster_id ?? exam.clusterOf(peer) ?? refusedClusterOf(by, peer),
+            dial,
+            peer,
+          },
+        ]
       }),
     ),
   severity: 'warning',
   node: ({ by }) => by.node_id,
-  subject: ({ by, cluster }) => `clusters ${pair(by.cluster_id, cluster)}`,
+  subject: ({ by, cluster, peer }) =>
+    cluster === undefined ? pair(by.node_id, peer) : `clusters ${pair(by.cluster_id, cluster)}`,
   summary: ({ by, peer }) =>
     `Node ${by.node_id} is configured to link to ${peer}, but a rule forbids it.`,
   subjects: ({ by, peer }) => [subjects.node(by.node_id), subjects.node(peer)],
@@ -77,13 +88,48 @@ const unwantedSeeds = rule({
   command: ({ peer }) => commands.explainPeer(peer),
 })
 
+/** A node keeps nothing about a peer whose cluster it has refused, apart from that refusal. */
+function refusedClusterOf({ refusals }: NodeFacts, peer: string): string | undefined {
+  return refusals.find(
+    ({ detail, kind, reason }) =>
+      kind === 'peer' && reason === 'federation' && detail.startsWith(`${peer}: `),
+  )?.subject
+}
+
+/** Reports a node that dials in, and closes the link once it has learnt who answers. */
+const refusingPeers = rule({
+  code: 'policy_blocks_peer',
+  find: (exam: Examination) =>
+    [...exam.sightings.values()].flat().flatMap(({ by, peer }) => {
+      const at = peer.link?.last_disconnect_at ?? 0
+      // A node that was asked reports its reason itself.
+      if (!refusesLinks(peer) || !exam.isRecent(by, at) || exam.node(peer.node_id)) return []
+      return [{ at, by, cluster: peer.cluster_id ?? by.cluster_id, node: peer.node_id }]
+    }),
+  severity: 'warning',
+  subject: ({ by, cluster }) => `clusters ${pair(by.cluster_id, cluster)}`,
+  summary: ({ by, cluster, node }) =>
+    `Node ${node} of cluster ${cluster} dials ${by.node_id} of cluster ${by.cluster_id}, and then refuses the link itself.`,
+  subjects: ({ by, node }) => [subjects.node(node), subjects.node(by.node_id)],
+  evidence: ({ at, by, node }) => [
+    `${by.node_id}: ${node} closed its latest link ${duration(by.wall_clock - at)} ago, because its settings forbid that link`,
+  ],
+  remedy: ({ by, cluster, node }) =>
+    cluster === by.cluster_id
+      ? `Read the reason in the log of ${node}.`
+      : `If ${node} belongs to cluster ${by.cluster_id}, correct its cluster_id. Otherwise allow ${by.cluster_id} in its federation_config.`,
+  command: ({ node }) => commands.explainPeer(node),
+})
+
 const refusedRequests = rule({
   ...refusalColumns,
   code: 'policy_blocks_function',
   find: (exam: Examination) =>
     exam.refusals('admission').flatMap((refused) => {
       const remedy = ADMISSION_REMEDIES[refused.refusal.reason]
-      return remedy === undefined ? [] : [{ ...refused, remedy }]
+      // Nodes ask each other these questions by themselves, so no application misses the answer.
+      const isOwn = NODE_QUESTIONS.has(refused.refusal.subject)
+      return remedy === undefined || isOwn ? [] : [{ ...refused, remedy }]
     }),
   summary: ({ by, refusal }) =>
     `Node ${by.node_id} rejects calls of other clusters for '${refusal.subject}': ${reasonWords(refusal.reason)}.`,
@@ -133,6 +179,7 @@ const refusedPublications = rule({
 export const policyRules: readonly Rule[] = [
   refusedClusters,
   unwantedSeeds,
+  refusingPeers,
   refusedRequests,
   refusedRoutes,
   refusedPublications,

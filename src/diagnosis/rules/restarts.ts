@@ -13,6 +13,8 @@ import {
   faults,
   GOODBYE_RESTARTS,
   GOODBYE_RESTARTS_SECONDS,
+  QUICK_RESTARTS,
+  QUICK_RESTARTS_SECONDS,
   RETURNS,
   rule,
   type Sighting,
@@ -139,7 +141,9 @@ function restartingIn(
     const times = (peer.link?.[counted] ?? []).filter((at) => now - at <= withinSeconds)
     const [first, last] = [times[0], times.at(-1)]
     if (first === undefined || last === undefined) return []
-    if (times.length < atLeast || !exam.isRecent(by, last)) return []
+    const isQuick =
+      last - (times.at(-QUICK_RESTARTS) ?? Number.NEGATIVE_INFINITY) <= QUICK_RESTARTS_SECONDS
+    if ((times.length < atLeast && !isQuick) || !exam.isRecent(by, last)) return []
     return [{ by: by.node_id, restarts: times.length, firstAgo: now - first, lastAgo: now - last }]
   }
   return [...exam.sightings].flatMap(([node, sightings]) => {

@@ -15,6 +15,7 @@ import {
   type Fault,
   faults,
   KEY_EXPIRY_NOTICE_SECONDS,
+  pair,
   particularsOf,
   type Refused,
   reasonWords,
@@ -32,9 +33,14 @@ const FORWARDED: ReadonlySet<string> = new Set(['ok', 'fallback_neighbor', 'alre
 export function routeFaults(exam: Examination): Finding[] {
   return [
     ...shortBudgets(exam),
-    ...[clusterUnreachable, keyExpired, keyExpiring, signatureRefused].flatMap((one) =>
-      one.examine(exam),
-    ),
+    ...[
+      routeSuppressed,
+      areasDiffer,
+      clusterUnreachable,
+      keyExpired,
+      keyExpiring,
+      signatureRefused,
+    ].flatMap((one) => one.examine(exam)),
   ]
 }
 
@@ -49,11 +55,18 @@ function shortBudgets(exam: Examination): Finding[] {
     node.routes.destinations.filter(isOverBudget).map((destination) => ({ node, destination })),
   )
   const needed = Math.max(0, ...tooFar.map(({ destination, node }) => hopsTo(node, destination)))
+  const neededBy = (node: NodeFacts): number =>
+    Math.max(0, ...node.routes.destinations.filter(isOverBudget).map((one) => hopsTo(node, one)))
   const outOfReach = new Set(tooFar.map(({ destination }) => destination.cluster_id))
   const refusals = exam
     .refusals('route')
     .filter(({ refusal }) => refusal.reason === 'hop_budget_exhausted')
-  const lost = refusals.filter(({ refusal }) => outOfReach.has(refusal.subject))
+  // A message carries the budget of its sender, so the node that drops it may not be at fault.
+  const lost = refusals.flatMap((refused) => {
+    const senders = tooFar.filter((one) => one.destination.cluster_id === refused.refusal.subject)
+    const sender = senders.find(({ node }) => node === refused.by) ?? senders[0]
+    return sender === undefined ? [] : [{ refused, sender: sender.node }]
+  })
   const strayed = refusals.filter(
     (refused) => !outOfReach.has(refused.refusal.subject) && keepsStraying(exam, refused),
   )
@@ -67,7 +80,7 @@ function shortBudgets(exam: Examination): Finding[] {
     code: 'hop_budget_exhausted',
     node: node.node_id,
     subject: 'fabric_routing_max_hops',
-    summary: `Messages run out of hops: fabric_routing_max_hops is ${node.settings.fabric_routing_max_hops} on ${node.node_id}, but a route takes ${needed}.`,
+    summary: `Messages run out of hops: fabric_routing_max_hops is ${node.settings.fabric_routing_max_hops} on ${node.node_id}, but a route takes ${neededBy(node)}.`,
     subjects: [subjects.node(node.node_id)],
     evidence: [evidence],
     remedy: `Set fabric_routing_max_hops to at least ${needed} on every node, or add a bridge that shortens the route.`,
@@ -85,8 +98,8 @@ function shortBudgets(exam: Examination): Finding[] {
         false,
       ),
     ),
-    ...lost.map((refused) =>
-      finding(refused.by, refused.refusal.subject, refusalLine(refused), true),
+    ...lost.map(({ refused, sender }) =>
+      finding(sender, refused.refusal.subject, refusalLine(refused), true),
     ),
     ...strayed.map((refused): Finding => {
       const { by, refusal } = refused
@@ -137,6 +150,49 @@ function hopsTo({ settings }: NodeFacts, { planned_path }: DestinationFacts): nu
 function isOverBudget({ plan_reason, planned_path }: DestinationFacts): boolean {
   return plan_reason === 'hop_budget_exhausted' && planned_path.length > 1
 }
+
+/** Calls may still arrive by a fallback, so nothing else shows that a route is not being used. */
+const routeSuppressed = rule({
+  code: 'route_suppressed',
+  find: (exam: Examination) =>
+    exam.nodes.flatMap((by) =>
+      by.routes.destinations.flatMap(({ cluster_id: cluster, suppressed = [] }) =>
+        suppressed.map((route) => ({ ...route, by, cluster, node: by.node_id })),
+      ),
+    ),
+  severity: 'warning',
+  subject: ({ cluster }) => cluster,
+  summary: ({ advertiser, cluster, node }) =>
+    `Node ${node} suppresses the route to cluster ${cluster}${advertiser === cluster ? '' : ` through ${advertiser}`}, because that route is unstable.`,
+  subjects: ({ cluster, node }) => [subjects.node(node), subjects.cluster(cluster)],
+  evidence: ({ advertiser, node, remaining_seconds: left }) => [
+    `${node}: lost the route of ${advertiser} as often as fabric_route_stability allows, and refuses it for another ${duration(left)}`,
+  ],
+  remedy: ({ cluster }) =>
+    `Find out why the nodes of ${cluster}, or the links to them, come and go. The route returns by itself when the suppression ends.`,
+  command: ({ cluster }) => commands.explainRoute(cluster),
+  causes: ({ cluster }) => [faults.routeMissing(cluster)],
+})
+
+const areasDiffer = rule({
+  code: 'link_state_areas_differ',
+  find: (exam: Examination) =>
+    exam.nodes.flatMap((by) =>
+      (by.routes.foreign_areas ?? []).map((one) => ({ ...one, by, node: by.node_id })),
+    ),
+  severity: 'warning',
+  subject: ({ by, cluster_id }) => `clusters ${pair(by.cluster_id, cluster_id)}`,
+  summary: ({ allowed_areas: allowed, area, cluster_id: cluster, node }) =>
+    `Node ${node} ignores the link-state updates of its neighbour ${cluster}: they are for ${area === null ? 'no area' : `area ${area}`}, and it accepts only ${allowed.join(', ')}.`,
+  subjects: ({ cluster_id, node }) => [subjects.node(node), subjects.cluster(cluster_id)],
+  evidence: ({ cluster_id: cluster, node }) => [
+    `${node}: is linked to ${cluster}, and has accepted none of its recent updates`,
+  ],
+  remedy:
+    'Give both clusters the same fabric_link_state_area, or let a border node join both areas with fabric_link_state_area_policy.',
+  command: ({ cluster_id }) => commands.explainRoute(cluster_id),
+  causes: ({ cluster_id }) => [faults.routeMissing(cluster_id)],
+})
 
 const clusterUnreachable = rule({
   code: 'cluster_unreachable',

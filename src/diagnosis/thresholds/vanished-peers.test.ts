@@ -21,7 +21,14 @@ function scene() {
       return () => true
     },
   }
-  watchVanishedPeers({ env, membership, thresholds, clusterOf: () => 'oak', nameOf: () => 'depot' })
+  watchVanishedPeers({
+    env,
+    membership,
+    thresholds,
+    hasJoined: () => true,
+    clusterOf: () => 'oak',
+    nameOf: () => 'depot',
+  })
   const becomes = (next: MemberState) => {
     const previous = state
     state = next

@@ -15,6 +15,8 @@ export interface VanishedPeersDeps {
   readonly env: Pick<Env, 'clock' | 'timers'>
   readonly membership: Pick<Membership, 'observe' | 'stateOf'>
   readonly thresholds: Pick<ThresholdWatch, 'set'>
+  /** Returns false for a node that never joined, such as one that refuses its links. */
+  hasJoined(nodeId: string): boolean
   clusterOf(nodeId: string): string
   /** Returns the node's display name. */
   nameOf(nodeId: string): string
@@ -30,6 +32,7 @@ interface VanishedPeer {
 export function watchVanishedPeers({
   clusterOf,
   env,
+  hasJoined,
   membership,
   nameOf,
   thresholds,
@@ -43,7 +46,7 @@ export function watchVanishedPeers({
 
   const stopObserving = membership.observe(({ event: { node_id: id }, previous, state }) => {
     if (state !== 'failed') end(id)
-    if (state !== 'failed' || previous === undefined || gone.has(id)) return
+    if (state !== 'failed' || previous === undefined || gone.has(id) || !hasJoined(id)) return
     gone.set(id, {
       sinceMs: env.clock.monotonic(),
       // Look these up now, because they may no longer be known when the alert is raised.

@@ -13,6 +13,7 @@ import type { Fabric } from './fabric.ts'
 import { nodeProblem } from './node-problem.ts'
 
 interface Taken {
+  readonly isAnnounced: boolean
   /** The node's region. Empty if it is the same as this node's, or unknown. */
   readonly region: string
   readonly functions: readonly { readonly name: string; readonly refusedBefore: number }[]
@@ -53,7 +54,8 @@ export class LostNodes {
   reader(): (nodeId: string) => LostNodeFacts {
     let refused: ReadonlyMap<string, number> | undefined
     return (nodeId) => {
-      const { functions, queues, region, services } = this.#taken.get(nodeId) ?? this.#note(nodeId)
+      const { functions, isAnnounced, queues, region, services } =
+        this.#taken.get(nodeId) ?? this.#note(nodeId)
       const { catalog } = this.#fabric
       const isMissing = (others: readonly { readonly node_id: string }[]): boolean =>
         !others.some(({ node_id }) => node_id !== nodeId && this.#isThere(node_id))
@@ -76,6 +78,7 @@ export class LostNodes {
           .map(({ name, namespace }) => (namespace === '' ? name : `${name}.${namespace}`))
           .slice(0, REPORTED_MAX),
         ...(region !== '' && { region }),
+        ...(!isAnnounced && { is_unannounced: true }),
       }
     }
   }
@@ -106,6 +109,7 @@ export class LostNodes {
     )
     const region = catalog.node(nodeId)?.region ?? ''
     const taken: Taken = {
+      isAnnounced: entries.length > 0,
       region: region === settings.cacheRegion ? '' : copiedText(region),
       functions: [...names]
         .slice(0, ENTRIES_MAX)

@@ -170,6 +170,11 @@ export class Routing {
     return this.#trust.keys()
   }
 
+  /** Returns the linked clusters that share no link-state area with this node. */
+  foreignAreas(): ReturnType<LinkState['foreignAreas']> {
+    return this.#linkState?.foreignAreas() ?? []
+  }
+
   /** Returns the route statistics for a STATUS message. */
   status(): RouteStatistics {
     const statistics = this.routes.table.statistics()

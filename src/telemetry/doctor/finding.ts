@@ -180,6 +180,8 @@ export const FINDING_CODES = [
   'publication_refused',
   // routes and keys
   'hop_budget_exhausted',
+  'route_suppressed',
+  'link_state_areas_differ',
   'cluster_unreachable',
   'cluster_lost',
   'route_key_expired',

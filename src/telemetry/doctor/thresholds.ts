@@ -120,6 +120,10 @@ export const CRASH_RESTARTS_SECONDS = 1_800
 export const GOODBYE_RESTARTS = 5
 export const GOODBYE_RESTARTS_SECONDS = 600
 
+/** Fewer graceful restarts are a loop if they follow each other faster than deploys do. */
+export const QUICK_RESTARTS = 3
+export const QUICK_RESTARTS_SECONDS = 60
+
 /**
  * The shortest stall that counts as a fault. Peers wait this long for a probe reply, directly and
  * through relays, before they suspect a node.

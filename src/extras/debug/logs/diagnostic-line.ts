@@ -5,7 +5,10 @@
  * Fields are looked up by name, so their order does not matter, and a tool ignores fields that it
  * does not know.
  */
+
 import { stripVTControlCharacters } from 'node:util'
+import { copiedText } from '../../../base/index.ts'
+import { givenName, nodeName } from '../../../telemetry/index.ts'
 
 export interface DiagnosticLine {
   /** The channel name, such as `PEER_DIAL` for `[DIAG_PEER_DIAL]`. */
@@ -117,4 +120,11 @@ function closingQuote(text: string, from: number): number {
     else if (text[at] === text[from]) return at
   }
   return text.length
+}
+
+/** Returns the name of the node that wrote a line, or its address if it has no name. */
+export function writerOf({ fields }: DiagnosticLine): string {
+  const name = fields.get('name') ?? ''
+  const isNamed = givenName(name.replaceAll('_', ' ')) !== ''
+  return copiedText(isNamed ? name : nodeName(undefined, fields.get('node') ?? name))
 }

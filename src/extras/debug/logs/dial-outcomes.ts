@@ -6,7 +6,7 @@ import { copiedText } from '../../../base/index.ts'
 import { pairs } from '../report.ts'
 import { defineTool } from '../tool.ts'
 import { analysed } from './analyser.ts'
-import { type DiagnosticLine, numberIn } from './diagnostic-line.ts'
+import { type DiagnosticLine, numberIn, writerOf } from './diagnostic-line.ts'
 import { createDurations, type DurationSummary } from './durations.ts'
 
 export const dialOutcomes = defineTool({
@@ -100,7 +100,7 @@ export function createDialOutcomes() {
 function nodeDiscovery(line: DiagnosticLine) {
   return {
     node: copiedText(line.fields.get('node') ?? ''),
-    name: copiedText(line.fields.get('name') ?? ''),
+    name: writerOf(line),
     connected_ratio: numberIn(line, 'connected_ratio'),
     function_catalog: numberIn(line, 'function_catalog_discovered'),
     node_catalog: numberIn(line, 'node_catalog_discovered'),

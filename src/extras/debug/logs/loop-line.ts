@@ -1,6 +1,6 @@
 /** The line that the dial scheduler writes for each of its rounds (`[DIAG_PEER_DIAL] … loop …`). */
 import { copiedText } from '../../../base/index.ts'
-import { type DiagnosticLine, numberIn } from './diagnostic-line.ts'
+import { type DiagnosticLine, numberIn, writerOf } from './diagnostic-line.ts'
 
 export interface LoopLine {
   readonly at: string
@@ -25,7 +25,7 @@ export function loopLine(line: DiagnosticLine): LoopLine | undefined {
   return {
     at: copiedText(line.at),
     node: copiedText(line.fields.get('node') ?? ''),
-    name: copiedText(line.fields.get('name') ?? ''),
+    name: writerOf(line),
     targets: numberIn(line, 'targets'),
     desired_connected: numberIn(line, 'desired_connected'),
     connected: numberIn(line, 'connected'),

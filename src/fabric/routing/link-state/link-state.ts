@@ -33,6 +33,7 @@ import {
 import { messageIdSuffix } from './creator.ts'
 import { areaOf, LinkStateDatabase, type StoreRefusal } from './database.ts'
 import { EqualCostPaths } from './equal-cost-paths.ts'
+import { ForeignAreas } from './foreign-areas.ts'
 import type { LinkStatePorts } from './ports.ts'
 import { Topology } from './topology.ts'
 
@@ -119,6 +120,7 @@ export class LinkState {
   readonly #topology = new Topology()
   readonly #graph = this.#topology.graph
   readonly #database: LinkStateDatabase
+  readonly #foreignAreas: ForeignAreas
   readonly #router: PathRouter
   readonly #paths: EqualCostPaths
   readonly #advertiser: LinkStateAdvertiser
@@ -134,6 +136,7 @@ export class LinkState {
     this.#log = env.log.scope('fabric.link_state')
     this.#areaPolicy = createAreaPolicy(options.areaPolicy, options.area)
     this.#database = new LinkStateDatabase(clock, this.#topology, ttlSeconds)
+    this.#foreignAreas = new ForeignAreas(clock, ttlSeconds)
     this.#router = new PathRouter(clock, this.#graph)
     this.map = {
       graph: this.#graph,
@@ -186,7 +189,11 @@ export class LinkState {
    */
   receive(update: LinkStateUpdate, source: UpdateSource): LinkStateRefusal | undefined {
     this.#purge()
-    if (!this.#areaPolicy.accepts(areaOf(update))) return this.#refuse('area', update, source)
+    if (!this.#areaPolicy.accepts(areaOf(update))) {
+      if (this.#ports.linkMetrics(update.origin) !== undefined)
+        this.#foreignAreas.note(update.origin, areaOf(update))
+      return this.#refuse('area', update, source)
+    }
     this.#counters.received++
     const refusal =
       this.#sourceFault(update.origin, source) ?? this.#database.store(update, source.creatorId)
@@ -260,6 +267,18 @@ export class LinkState {
         latency_ms: metrics.latencyMs,
       })),
     }))
+  }
+
+  /** Returns the linked clusters that share no area with this node. */
+  foreignAreas() {
+    this.#purge()
+    const linked = new Set(Array.from(this.#ports.connectedPeers(), ({ clusterId }) => clusterId))
+    return this.#foreignAreas
+      .list()
+      .filter(
+        ({ cluster_id }) => linked.has(cluster_id) && !this.#topology.hasAdvertised(cluster_id),
+      )
+      .map((one) => ({ ...one, allowed_areas: [...(this.#areaPolicy.accepted ?? [])] }))
   }
 
   /** Returns the link-state information that is included in a trace of path-vector routes. */

@@ -166,6 +166,8 @@ const lost = record({
   region: optional(text),
   /** The lost services, by their DNS names. */
   services: listOf(text),
+  /** Set if only failure detection knew the node, because it had not announced itself. */
+  is_unannounced: optional(flag),
 })
 export type LostNodeFacts = FactsOf<typeof lost>
 
@@ -216,6 +218,10 @@ const destination = record({
   plan_reason: text,
   /** If route planning failed, the path that could not be used. It may be empty. */
   planned_path: listOf(text),
+  /**
+   * The neighbours whose routes to the cluster are refused as unstable. Absent if there are none.
+   */
+  suppressed: optional(listOf(record({ advertiser: text, remaining_seconds: number }))),
 })
 export type DestinationFacts = FactsOf<typeof destination>
 
@@ -225,6 +231,10 @@ const routes = record({
   rejection_reasons: counts,
   /** Every other cluster that this node knows, and how a message to it would be routed now. */
   destinations: listOf(destination),
+  /** The linked clusters that share no link-state area with this node. Absent if there are none. */
+  foreign_areas: optional(
+    listOf(record({ cluster_id: text, area: orNull(text), allowed_areas: listOf(text) })),
+  ),
 })
 export type RouteFacts = FactsOf<typeof routes>
 
