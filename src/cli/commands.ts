@@ -70,6 +70,9 @@ export const mainCommands: readonly string[] = [
   'doctor',
   'dashboard',
   'work',
+  'trace',
+  'profile',
+  'what',
   'explain',
   'node',
   'act',
@@ -281,7 +284,7 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'what',
-    summary: 'Show what happened at a given time: problems, changes and metrics that moved.',
+    summary: "'what happened' shows the problems, changes and moved metrics of a given time.",
     declare: async (command) => (await import('./work/commands.ts')).declareWhatCommand(command),
     examples: { happened: 'mpreg what happened at 03:12' },
   },

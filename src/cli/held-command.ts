@@ -2,10 +2,12 @@
  * Runs the child command of `mpreg lock` and `mpreg lead`. When the command is stopped, the
  * processes that it started are stopped too, before another client can acquire the lock.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants as system } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { HeldLease } from '../client-node.ts'
+import { isJsonMode } from './output/json-mode.ts'
 import { CommandFailure } from './output/outcome.ts'
 import { notice } from './output/remark.ts'
 import { ENDING_SIGNALS } from './terminal/interrupt.ts'
@@ -113,7 +115,7 @@ class HeldCommand {
   ) {
     this.#table = table
     this.#child = spawn(program, args, {
-      stdio: 'inherit',
+      stdio: ['inherit', isJsonMode() ? 2 : 'inherit', 'inherit'],
       detached: table === undefined,
       env: { ...process.env, ...env },
     })

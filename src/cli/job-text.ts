@@ -34,6 +34,10 @@ export function jobText(
     ['Error', given(error)],
     ['Submitted', [localTime(job.submitted_at)]],
     ['Ended', ended_at === null ? [] : [localTime(ended_at)]],
+    [
+      'Cancel',
+      job.cancel_asked_at === undefined ? [] : [`asked for at ${localTime(job.cancel_asked_at)}`],
+    ],
     ['Key', given(key)],
     ['Release', job.releases ?? []],
     ['Progress', job.progress],

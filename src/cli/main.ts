@@ -8,6 +8,7 @@ import { Command, CommanderError } from 'commander'
 import { hiddenVariables } from '../base/index.ts'
 import { mainCommands, topCommands } from './commands.ts'
 import { examples } from './examples.ts'
+import { addJsonOption, applyJsonOption } from './output/json-mode.ts'
 import { printable } from './output/lines.ts'
 import {
   EXIT_FAILURE,
@@ -41,6 +42,7 @@ const program = new Command('mpreg')
     'after',
     '\nExample:\n  $ mpreg server start --port 10000\n  $ mpreg client call echo hello --url ws://127.0.0.1:10000',
   )
+  .hook('preAction', (_program, command) => applyJsonOption(command))
   .exitOverride()
 
 const declared = new Set<string>()
@@ -112,6 +114,7 @@ async function declare(wanted: (name: string) => boolean): Promise<Command> {
     if (command === undefined || declared.has(name) || !wanted(name)) continue
     declared.add(name)
     await declareInto(command, context)
+    addJsonOption(command)
   }
   return program
 }

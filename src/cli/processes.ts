@@ -7,6 +7,7 @@ import { availableParallelism } from 'node:os'
 import { isAbsolute, resolve } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { loadSupervisor, ProcessesError, type SuperviseOptions } from '../node/index.ts'
+import { isJsonMode } from './output/json-mode.ts'
 import { CommandFailure, UsageError } from './output/outcome.ts'
 
 const PROCESSES_MAX = 256
@@ -38,6 +39,8 @@ export function declareRunCommand(run: Command): void {
 
 export async function runProcesses(options: SuperviseOptions): Promise<void> {
   const { supervise } = await loadSupervisor()
+  // The processes cannot be made to print JSON, so their output goes to standard error.
+  if (isJsonMode()) (await import('node:cluster')).default.setupPrimary({ stdio: [0, 2, 2, 'ipc'] })
   try {
     await supervise(options)
   } catch (error) {

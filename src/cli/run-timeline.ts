@@ -48,7 +48,7 @@ export function timelineLines(job: JobDetail, now: number): string[] {
 }
 
 function notesOf(
-  { attempts, error, job, limit, result, wake_at }: RunStep,
+  { attempts, error, is_retry_after, job, limit, result, wake_at }: RunStep,
   isOpen: boolean,
 ): string[] {
   const failures = attempts.flatMap((one) =>
@@ -61,7 +61,9 @@ function notesOf(
     ...(job === null ? [] : [`${job.queue_name} ${job.job_id}`]),
     ...(failures.length === 0 && error !== null ? [error] : failures),
     ...(limit !== undefined && isOpen ? [`for limit '${limit}'`] : []),
-    ...(wake_at !== null && isOpen ? [`${next} ${localTime(wake_at)}`] : []),
+    ...(wake_at !== null && isOpen
+      ? [`${next} ${localTime(wake_at)}${is_retry_after ? ', as Retry-After asks' : ''}`]
+      : []),
     ...(result === null ? [] : [`result: ${result.json}${result.is_cut ? '…' : ''}`]),
   ]
 }

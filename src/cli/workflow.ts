@@ -141,14 +141,19 @@ function printRuns(name: string, page: JobPage): void {
 }
 
 function printRun(name: string, run: JobDetails<unknown>): void {
-  if (!process.stdout.isTTY) return print(encodeJson(run))
+  if (!process.stdout.isTTY) return print(encodeJson({ ...run, ...inputOf(run) }))
   const raw = (data: unknown) => (data === null ? null : new RawJson(encodeJson(data)))
   const shown = shownJob({ ...run, payload: raw(run.payload), result: raw(run.result) })
   const queue = workflowQueue(name)
   const title = `Run ${run.job_id} of workflow ${name}`
   const text = jobText(queue, { ...shown, withheld: null, commands: [] }, Date.now() / 1000, title)
-  const more = shellCommand('mpreg job show', queue, [run.job_id])
-  process.stdout.write(`${text}\nTo see its input and releases too, use: ${more}\n`)
+  process.stdout.write(`${text}\n`)
+}
+
+/** An input that was cut is no longer JSON, so it is shown only as `kept_input`. */
+function inputOf({ kept_input: kept, payload }: JobDetails<unknown>): { input?: unknown } {
+  if (kept === undefined) return { input: payload }
+  return kept.is_cut ? {} : { input: new RawJson(kept.json) }
 }
 
 function change(

@@ -55,7 +55,9 @@ export function shownJob(job: JobDetails): Omit<JobDetail, 'commands' | 'withhel
     ...(job.slot_holders && { slot_holders: job.slot_holders }),
     can_retry: job.can_retry,
     can_cancel: isOpenJob(job.state),
-    payload: shownValue(job.payload, LENGTH_MAX.value),
+    releases: job.releases ?? [],
+    ...(job.cancel_asked_at !== undefined && { cancel_asked_at: job.cancel_asked_at }),
+    payload: job.kept_input ?? shownValue(job.payload, LENGTH_MAX.value),
     result: shownValue(job.result, LENGTH_MAX.value),
   }
 }

@@ -53,6 +53,7 @@ beforeAll(async () => {
     coordinationMembers: [`ws://127.0.0.1:${port}`],
     persistenceConfig: { mode: 'sqlite', dataDir: path.join(folder, 'state') },
     logLevel: 'CRITICAL',
+    release: 'shop-1',
     enableDefaultQueue: true,
     enableDefaultCache: true,
     enableProposals: true,
@@ -89,14 +90,14 @@ function wordsOf(commands: readonly string[]): string[][] {
 
 async function run(
   words: readonly string[],
-): Promise<{ readonly code: number | null; readonly said: string }> {
+): Promise<{ readonly code: number | null; readonly said: string; readonly stdout: string }> {
   const env = {
     MPREG_URL: node.url,
     MPREG_MONITORING_URL: node.monitoringUrl ?? '',
     MPREG_REGISTRY: path.join(folder, 'registry.json'),
   }
   const { code, stderr, stdout } = await mpreg(words, env)
-  return { code, said: stdout + stderr }
+  return { code, said: stdout + stderr, stdout }
 }
 
 const shown = [...examples].filter(([name]) => !ELSEWHERE.test(name))
@@ -121,13 +122,14 @@ describe('the command-line examples', { shuffle: false }, () => {
     )
   })
 
-  it('are reached from a help that shows 15 commands, and the others with --all', async () => {
+  it('are reached from a help that shows 18 commands, and the others with --all', async () => {
     const listed = async (...words: string[]) =>
       (await mpreg(words)).stdout.match(/(?<=^ {2})[a-z][\w-]*/gm) ?? []
     const main = await listed('--help')
-    expect(main).toHaveLength(15)
+    expect(main).toHaveLength(18)
+    expect(main).toEqual(expect.arrayContaining(['trace', 'profile', 'what']))
     const all = await listed('--help', '--all')
-    expect(all.slice(0, 15)).toEqual(main)
+    expect(all.slice(0, 18)).toEqual(main)
     expect(new Set(all)).toEqual(new Set([...examples.keys()].map((name) => name.split(' ')[0])))
     expect((await mpreg(['ledgre'])).stderr).toContain('Did you mean ledger?')
   })
@@ -155,4 +157,44 @@ describe('the command-line examples', { shuffle: false }, () => {
         writeFileSync(template, readFileSync(template, 'utf8').replaceAll('<port>', '10000'))
     },
   )
+
+  it('all accept --json', async () => {
+    const { stdout } = await mpreg(['completion', 'fish'])
+    const lines = stdout.split('\n').filter((line) => /-l '?json\b/.test(line))
+    const lacking = [...examples.keys()].filter(
+      (name) => !lines.some((line) => line.includes(`__mpreg_at " ${name}"`)),
+    )
+    expect(lacking).toEqual([])
+  })
+
+  // Some fail in this second round, because their subject is gone. That must print no text either.
+  it.for(shown.map(([name], index) => [name, words[index] ?? []] as const))(
+    'print only JSON with --json: %s',
+    async ([, typed]) => {
+      const end = typed.includes('--') ? typed.indexOf('--') : typed.length
+      const { said, stdout } = await run(typed.toSpliced(end, 0, '--json'))
+      expect(said).not.toContain('Unknown option')
+      // A value ends at a line break that is not followed by an indented line or a closing bracket.
+      for (const value of stdout.split(/\n(?![ \]}])/).filter(Boolean))
+        expect(() => JSON.parse(value), value).not.toThrow()
+    },
+  )
+
+  it('show the input of a completed run, and a wait for Retry-After', async () => {
+    const busy = Object.assign(new Error('busy'), {
+      status: 429,
+      headers: { 'retry-after': '600' },
+    })
+    await node.workflow('quote', (run, input) =>
+      run.step('ask', () => (input === 'busy' ? Promise.reject(busy) : 1)),
+    ).ready
+    const shownRun = async (id: string) =>
+      JSON.parse((await run(['workflow', 'show', 'quote', id])).stdout)
+    await (await node.workflows.start('quote', { item: 7 }, { id: 'done' })).result()
+    expect(await shownRun('done')).toMatchObject({ input: { item: 7 }, releases: ['shop-1'] })
+    await node.workflows.start('quote', 'busy', { id: 'busy' })
+    await expect
+      .poll(() => shownRun('busy'), { timeout: 20_000 })
+      .toMatchObject({ steps: [{ is_retry_after: true }] })
+  })
 })

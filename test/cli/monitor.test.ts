@@ -127,7 +127,7 @@ describe('mpreg monitor', () => {
     expect(code).toBe(0)
     expect(stdout).toMatch(/MPREG Monitoring Status/)
     for (const line of [
-      /Health .*healthy score=0\.9907/,
+      /Health .*healthy score=0\.9907 /,
       /Clusters .*1 total/,
       /Persistence .*sqlite dir=/,
       /Snapshots .*saved=n\/a restored=2026-/,

@@ -203,7 +203,7 @@ describe('mpreg server start --otlp', () => {
         resource: {
           'service.name': 'shop',
           'service.instance.id': url,
-          'service.version': expect.any(String),
+          'service.version': 'shop-42',
           'mpreg.node.name': 'lone',
           'deployment.environment.name': 'test, too',
         },

@@ -4,7 +4,7 @@
  */
 import { type Command, Option } from 'commander'
 import { type JsonObject, memberAt } from '../../base/index.ts'
-import { lossOf } from '../../diagnosis/index.ts'
+import { canBeMissed, lossOf } from '../../diagnosis/index.ts'
 import { commands, shapedFacts } from '../../telemetry/index.ts'
 import {
   type MonitoringFlags,
@@ -78,7 +78,12 @@ async function showStatus(
     paths.map((path) => client.getJson(path, { signal })),
   )
   const sections = { health, persistence, transport, unified } as Sections
-  print(sections, { diagnosis: diagnosis?.body.diagnosis, problems: problems?.body }, cluster, format ?? output ?? 'table')
+  print(
+    sections,
+    { diagnosis: diagnosis?.body.diagnosis, problems: problems?.body },
+    cluster,
+    format ?? output ?? 'table',
+  )
   // A failed health request is an error. Other failed sections are only marked in the table.
   if (sections.health.status !== 200) throw answerFailure(sections.health)
 }
@@ -90,7 +95,11 @@ function print(
   format: Format,
 ): void {
   if (format === 'table') {
-    const rows = [...statusRows(sections, cluster), ...problemRows(problems), ...deadRows(diagnosis)]
+    const rows = [
+      ...statusRows(sections, cluster),
+      ...problemRows(problems),
+      ...deadRows(diagnosis),
+    ]
     printTable({ title: 'MPREG Monitoring Status', head: ['Section', 'Value'], rows })
     return
   }
@@ -120,7 +129,9 @@ function problemRows(body: unknown): (readonly [Cell, Cell])[] {
   const open = listAt(body, 'problems').filter((one) => textAt(one, 'severity') !== 'info')
   if (open.length === 0) return []
   const more = open.length > 1 ? [`and ${open.length - 1} more`] : []
-  return [['Problems', [...wrappedLines(textAt(open[0], 'summary') ?? ''), ...more, '$ mpreg doctor']]]
+  return [
+    ['Problems', [...wrappedLines(textAt(open[0], 'summary') ?? ''), ...more, '$ mpreg doctor']],
+  ]
 }
 
 /**
@@ -132,7 +143,7 @@ function deadRows(diagnosis: unknown): (readonly [Cell, Cell])[] {
   if ('missing' in shaped) return []
   const { peers, wall_clock: now } = shaped.facts
   return peers
-    .filter(({ departed, liveness }) => liveness === 'failed' && !departed)
+    .filter((peer) => peer.liveness === 'failed' && !peer.departed && canBeMissed(peer))
     .map((peer) => {
       const who = `${peer.node_id} (${peer.cluster_id ?? 'cluster unknown'}), last seen ${localTime(peer.last_seen_at, 'n/a')}`
       const lines = [

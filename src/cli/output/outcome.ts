@@ -3,6 +3,7 @@
  * and its stack trace is printed only on request.
  */
 import { maskCredentials } from '../../base/index.ts'
+import { isJsonMode } from './json-mode.ts'
 import { indentedLines, printable } from './lines.ts'
 
 export const EXIT_OK = 0
@@ -45,7 +46,7 @@ export function report(error: unknown, verbose: boolean): void {
   if (error instanceof CommandFailure)
     process.stderr.write(`${error.lines.map(printable).join('\n')}\n`)
   else
-    process.stdout.write(
+    process[isJsonMode() ? 'stderr' : 'stdout'].write(
       `${isDecorated(process.stdout) ? '❌ ' : ''}Unexpected error: ${printable(maskCredentials(firstLine(error)))}\n`,
     )
   if (!verbose || !(error instanceof Error)) return

@@ -4,6 +4,8 @@
  */
 import { createRequire } from 'node:module'
 import { createColors } from 'picocolors'
+import { isJsonMode } from './json-mode.ts'
+import { jsonLine } from './json-output.ts'
 import { printable } from './lines.ts'
 import { isDecorated } from './outcome.ts'
 
@@ -71,7 +73,16 @@ function linesOfRow(row: readonly Cell[]): string[][] {
 }
 
 export function printTable(content: TableContent): void {
-  process.stdout.write(`${tableText(content)}\n`)
+  process.stdout.write(`${isJsonMode() ? tableJson(content) : tableText(content)}\n`)
+}
+
+function tableJson({ head, rows, title }: TableContent): string {
+  const plain = (cell: Cell | undefined) =>
+    typeof cell === 'object' && 'paint' in cell ? cell.text : cell
+  const items = rows.map((row) =>
+    Object.fromEntries(head.map((name, at) => [name, plain(row[at])])),
+  )
+  return jsonLine({ title, rows: items })
 }
 
 function cellLines(cell: Cell): readonly string[] {

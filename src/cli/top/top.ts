@@ -1,4 +1,5 @@
 /** `mpreg top` shows a live view of all nodes of a fabric on one screen. */
+
 import type { Command } from 'commander'
 import { mapConcurrently } from '../../base/index.ts'
 import type { UnreachableNode } from '../../telemetry/index.ts'
@@ -8,6 +9,8 @@ import type { Marks } from '../doctor/marks.ts'
 import { bodyIfAny } from '../monitoring/answers.ts'
 import { monitoringUrls } from '../options/monitoring-options.ts'
 import { positiveSeconds } from '../options/option-values.ts'
+import { printJson } from '../output/body-output.ts'
+import { isJsonMode } from '../output/json-mode.ts'
 import { listAt, textAt } from '../output/json-value.ts'
 import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
@@ -27,14 +30,16 @@ export function declareTop(command: Command): void {
     .option('-i, --interval <seconds>', 'time between updates', positiveSeconds, 2)
     .action(async (flags: TopFlags) => {
       const urls = monitoringUrls(flags)
-      if (flags.once === true) {
+      if (flags.once === true || isJsonMode()) {
         const view = await collectView(urls, flags)
         // Without a terminal or `COLUMNS`, the width is unlimited.
         const width =
           process.stdout.columns || Number(process.env.COLUMNS) || Number.POSITIVE_INFINITY
-        process.stdout.write(
-          `${topFrame(view, { width, height: Number.POSITIVE_INFINITY }).join('\n')}\n`,
-        )
+        if (isJsonMode()) printJson(view)
+        else
+          process.stdout.write(
+            `${topFrame(view, { width, height: Number.POSITIVE_INFINITY }).join('\n')}\n`,
+          )
         if (view.nodes.length === 0) {
           const what = view.undiagnosed?.length ? 'gives a diagnosis' : 'answers'
           throw new CommandFailure(`Error: No node ${what} at ${urls.join(', ')}.`)

@@ -11,7 +11,7 @@ function figures(reading: object, ran = { calls: 0, ms: 0 }) {
   const sources = {
     reading: reading as UnifiedReading,
     callTimes: { total: () => ran },
-    forbidden: 0,
+    excused: 0,
   }
   return alertFigures({ cluster_id: 'oak' }, sources)
 }

@@ -26,9 +26,9 @@ export interface FigureSources {
   readonly callTimes: Pick<FunctionWindow, 'total'>
   /**
    * The number of failures due to unauthorized callers. They are not the node's fault, and any
-   * visitor with a browser can cause them.
+   * visitor with a browser can cause them. The polls of runs for a missing queue count too.
    */
-  readonly forbidden: number
+  readonly excused: number
 }
 
 /** A figure based on too few operations counts as healthy, so that its alert is resolved. */
@@ -56,11 +56,11 @@ function callLatencyMs({ callTimes, reading: { federation } }: FigureSources): n
   return forwarded < JUDGED_OPERATIONS_MIN ? 0 : (federation?.average_latency_ms ?? 0)
 }
 
-function worstErrorRate({ forbidden, reading }: FigureSources): number {
+function worstErrorRate({ excused, reading }: FigureSources): number {
   const rates = JUDGED_SYSTEMS.map((system) => {
-    const excused = system === 'rpc' ? forbidden : 0
-    const operations = (reading[system]?.outcomes_last_5_minutes ?? 0) - excused
-    const failures = (reading[system]?.failures_last_5_minutes ?? 0) - excused
+    const ignored = system === 'rpc' ? excused : 0
+    const operations = (reading[system]?.outcomes_last_5_minutes ?? 0) - ignored
+    const failures = (reading[system]?.failures_last_5_minutes ?? 0) - ignored
     const isJudged = operations >= JUDGED_OPERATIONS_MIN && failures >= JUDGED_FAILURES_MIN
     return isJudged ? (100 * failures) / operations : 0
   })

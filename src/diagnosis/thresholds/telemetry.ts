@@ -123,17 +123,16 @@ export class NodeTelemetry {
       fabric.catalog.node(id)?.cluster_id ?? host.settings.clusterId
     const reports = new AnnouncedReports(fabric.catalog)
     const nameOf = (id: string): string => reports.of(id)?.name ?? id
+    const hasJoined = (id: string): boolean => !this.#running.lost.reader()(id).is_unannounced
     const { alerts, monitor, performance, thresholds } = this
     const { membership } = fabric
     this.#stops.push(
-      watchVanishedPeers({ env: host.env, membership, thresholds, clusterOf, nameOf }),
+      watchVanishedPeers({ env: host.env, membership, thresholds, hasJoined, clusterOf, nameOf }),
     )
     const callTimes = this.#meters.functions
     performance.onMeasured((measured) => {
-      const { forbidden } = this.#meters
-      thresholds.check(
-        alertFigures(measured, { callTimes, forbidden, reading: monitor.measured() }),
-      )
+      const { excused } = this.#meters
+      thresholds.check(alertFigures(measured, { callTimes, excused, reading: monitor.measured() }))
     })
     alerts.subscribe('notifier', notify)
     alerts.subscribe('events', ({ alert, type }) => {

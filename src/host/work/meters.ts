@@ -34,6 +34,7 @@ import {
   RPC_CODES,
   RpcError,
   type RpcRequest,
+  workflowQueue,
 } from '../../wire/index.ts'
 import { ConnectionMeters } from './connection-meters.ts'
 import { measureDatabase } from './database-meters.ts'
@@ -67,6 +68,7 @@ const WAIT_MS = 50
 const NO_LABELS = {}
 /** The operation is the only label that a row keeps when the table folds it. */
 const FORBIDDEN = { operation: 'forbidden' } as const
+const MISSING_QUEUE = { operation: 'missing_queue' } as const
 
 export class Meters implements RequestObserver {
   readonly events: EventLog
@@ -150,11 +152,11 @@ export class Meters implements RequestObserver {
     this.federationDecisions = federationConfig.emitFederationMetrics ? {} : undefined
   }
 
-  /** The number of requests in the last five minutes that the caller was not authorized to make. */
-  get forbidden(): number {
-    return this.#work
-      .recent('request')
-      .total(({ labels }) => labels.operation === FORBIDDEN.operation).count
+  /** The number of failed requests in the last five minutes that say nothing about the node. */
+  get excused(): number {
+    const operations: unknown[] = [FORBIDDEN.operation, MISSING_QUEUE.operation]
+    return this.#work.recent('request').total(({ labels }) => operations.includes(labels.operation))
+      .count
   }
 
   /** Records that one dependency level of a request's commands has finished. */
@@ -301,8 +303,7 @@ export class Meters implements RequestObserver {
 
   #failed(fun: string, ms: number, error: unknown): void {
     const reason = error instanceof FailedElsewhere ? error.message : failureReason(error)
-    const isForbidden = error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden
-    const meter = this.#failedRequests.meter(fun, isForbidden ? FORBIDDEN : NO_LABELS)
+    const meter = this.#failedRequests.meter(fun, failureLabels(fun, error, reason))
     meter.note({
       error: reason,
       source: failureSourceOf(error),
@@ -311,6 +312,17 @@ export class Meters implements RequestObserver {
     })
     meter.failed(reason, ms)
   }
+}
+
+function failureLabels(fun: string, error: unknown, reason: string) {
+  if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) return FORBIDDEN
+  // A run asks again until the queue of its job exists, and `runs_need_queue` reports that wait.
+  // Nothing waits for a missing workflow, so that remains an ordinary failure.
+  const isPoll =
+    fun === 'queue_job_submit' &&
+    reason.includes('QueueNotFoundError') &&
+    !reason.includes(` ${workflowQueue('')}`)
+  return isPoll ? MISSING_QUEUE : NO_LABELS
 }
 
 function openCallLevels({ env, openCalls, release }: MetersDeps) {

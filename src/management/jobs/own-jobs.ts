@@ -17,7 +17,6 @@ import {
   type JobQuery,
 } from '../../wire/index.ts'
 import { countJobs } from './job-counts.ts'
-import { RunOrigin } from './run-origin.ts'
 
 /** The answer of a node that has the queue. A node without the queue answers undefined. */
 export type JobAnswer<T> =
@@ -105,25 +104,12 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
             : `Payloads, results and stack traces are not shown, because the queue's node ${settings.name} does not have the setting mgmt_enabled.`
           const withheld = ofCaller ?? ofNode
           const withData = withheld === null
-          const origin = new RunOrigin()
-          let cancelAskedAt: number | undefined
-          const job = await describeJob(jobs, id, {
-            withData,
-            onRecord: (one) => origin.add(one),
-            onCancel(at) {
-              cancelAskedAt = at
-            },
-          })
+          const job = await describeJob(jobs, id, { withData })
           if (job === null) return null
-          const shown = shownJob(job)
-          const payload = withData ? origin.input(shown.payload) : null
           const address = [`${settings.clusterId}/${queue}`, id] as const
           const isWritten = await hasOutput(jobs, id)
           return {
-            ...shown,
-            payload,
-            releases: [...origin.releases],
-            ...(cancelAskedAt !== undefined && { cancel_asked_at: cancelAskedAt }),
+            ...shownJob(job),
             withheld,
             ...(isWritten && { has_output: true }),
             commands: [

@@ -216,6 +216,7 @@ export class ServedQueues implements QueueApi {
       returned_queues: returnedQueues(queues, this.claims),
       ...this.#limits.facts,
       ...this.#blockedRuns.facts(),
+      ...this.#jobs.failingHooks.facts(),
     }
   }
 

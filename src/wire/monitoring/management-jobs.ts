@@ -83,6 +83,8 @@ const runStep = record({
   result: nullable(jobValue),
   /** The name of the limit for which the step is waiting. */
   limit: optional(text),
+  /** Set while the step waits because its latest attempt was answered with `Retry-After`. */
+  is_retry_after: optional(flag),
 })
 export type RunStep = ReadOnly<typeof runStep>
 

@@ -259,6 +259,8 @@ export interface JobStep<Value = unknown> {
   readonly ended_at: number | null
   /** For a waiting step, when its sleep ends, its wait times out, or its next attempt begins. */
   readonly wake_at: number | null
+  /** Set while the step waits because its latest attempt was answered with `Retry-After`. */
+  readonly is_retry_after?: boolean
   /** The name of the limit for which the step is waiting, if it is. */
   readonly limit?: string
   /** The error of the latest attempt, unless the step has completed. */

@@ -236,6 +236,15 @@ export interface JobDetails<Value = RawJson | null> extends ListedJob {
   readonly step_count: number
   /** The latest 1,000 signals that the run has received, oldest first. */
   readonly signals: readonly JobSignal[]
+  /** The releases of the workers that have stored steps of the run, the earliest first. */
+  readonly releases?: readonly string[]
+  /** When the run was last asked to clean up and end, in Unix seconds. */
+  readonly cancel_asked_at?: number
+  /**
+   * The input of a run that has completed or has continued as a new one, as JSON text that may be
+   * cut. It is set only if data was asked for.
+   */
+  readonly kept_input?: { readonly json: string; readonly is_cut: boolean }
   readonly can_retry: boolean
   /** It is null once the job has completed or was removed, and if no data was asked for. */
   readonly payload: Value

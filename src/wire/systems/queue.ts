@@ -81,6 +81,11 @@ export interface QueueConfig {
   readonly unwind_cancelled_jobs?: boolean | undefined
   /** If true, failure handlers also get cancelled jobs. `workflow()` sets this for its hooks. */
   readonly report_cancelled_jobs?: boolean | undefined
+  /**
+   * For a queue that is consumed in batches, or whose workers scale to zero, the longest time that
+   * messages are meant to wait for a consumer. The doctor reports a missing consumer only after it.
+   */
+  readonly consumer_interval_seconds?: number | null | undefined
 }
 
 export interface QueueSendResult {

@@ -11,7 +11,7 @@ import {
   subjects,
 } from '../../../telemetry/index.ts'
 import { jobWaitReason, workflowQueue } from '../../../wire/index.ts'
-import type { OpenWait } from '../front/counts/open-work.ts'
+import { isActive, type OpenWait } from '../front/counts/open-work.ts'
 import { lackIn } from '../front/jobs/run-waits.ts'
 
 const { listOf, number, optional, record, text, time } = factsOf
@@ -52,6 +52,11 @@ export class BlockedRuns {
 
   note(workflow: string, waits: readonly OpenWait[]): void {
     this.#forgetOld()
+    // If no run is on a worker, then those that no longer wait have ended or moved on.
+    if (!waits.some(({ reason }) => isActive(reason)))
+      for (const [key, { runs }] of this.#found)
+        if (runs.workflow === workflow && !waits.some(({ reason }) => reason === runs.reason))
+          this.#found.delete(key)
     for (const { count, id: run = '', oldestMs = 0, reason } of waits) {
       if (oldestMs < REPORTED_AFTER_MS || lackIn(reason) === undefined) continue
       const runs = { workflow, reason, count, run, since: this.#clock.wall() - oldestMs / 1000 }

@@ -12,6 +12,7 @@ import { extendsMessages, type QueueStatistics } from '../../../wire/index.ts'
 import type { Blocked, Failing, HoldingConsumer, QueueTrouble } from '../front/counts/fact-types.ts'
 import { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { Queue } from '../front/queue.ts'
+import { Absences } from './absences.ts'
 
 export interface ConsumerWatchDeps {
   readonly clock: Clock
@@ -28,6 +29,7 @@ export interface ConsumerWatchDeps {
 /** The state that is kept for a queue between samples. */
 class WatchedQueue {
   readonly consumers = new Map<string, KnownConsumer>()
+  readonly absences = new Absences()
   /** The number of waiting messages in each recent sample. */
   waiting: readonly number[] = []
   /** The time of the latest sample, in monotonic milliseconds. */
@@ -182,7 +184,7 @@ export class ConsumerWatch {
     known: WatchedQueue,
     nowMs: number,
     now: number,
-  ): Pick<QueueTrouble, 'lost_consumers' | 'unattended_seconds'> | undefined {
+  ): QueueTrouble | undefined {
     const { unattendedMs: sinceMs } = known
     const isUnattended =
       sinceMs !== undefined && unattendedSince(queue, queue.statistics(), nowMs) !== undefined
@@ -190,6 +192,8 @@ export class ConsumerWatch {
     const seconds = (nowMs - sinceMs) / 1000
     return {
       unattended_seconds: seconds,
+      grace_seconds: known.absences.graceSeconds(queue, [...known.consumers.values()], sinceMs),
+      consumer_interval_seconds: queue.config.consumer_interval_seconds ?? undefined,
       // Count from when the queue became unattended, so that a consumer stays listed as missing
       // however long ago that was.
       lost_consumers: this.#recent(known, now - seconds)
@@ -281,9 +285,16 @@ function sampleQueue(
   const isBlocked = !queue.isPaused && inFlight > 0 && isAwaited && done === known.done
   if (isBlocked) known.blockedMs ??= known.lookedMs ?? nowMs
   else known.blockedMs = undefined
+  // A consumer may have come and gone between two samples, or may be on another node.
+  const wasServed = done > known.done
   known.done = done
   const unattendedMs = unattendedSince(queue, counts, nowMs)
-  known.unattendedMs = unattendedMs && (known.unattendedMs ?? unattendedMs)
+  if (known.unattendedMs !== undefined && (unattendedMs === undefined || wasServed)) {
+    known.absences.ended(known.unattendedMs, nowMs)
+    known.unattendedMs = undefined
+  }
+  known.unattendedMs ??= unattendedMs
+  if (known.unattendedMs !== undefined) known.absences.lasts(queue, known.unattendedMs, nowMs)
   known.lookedMs = nowMs
 }
 

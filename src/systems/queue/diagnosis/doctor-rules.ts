@@ -99,6 +99,7 @@ function joined(one: QueueFacts, other: QueueFacts): QueueFacts {
       unattended === undefined || elsewhere === undefined
         ? undefined
         : Math.min(unattended, elsewhere),
+    grace_seconds: Math.max(one.grace_seconds ?? 0, other.grace_seconds ?? 0) || undefined,
     blocked: other.blocked && blocked,
     failing: other.failing && failing,
   }
@@ -161,9 +162,15 @@ export const queueRules = [
       const { dead_letters: dead, lost_consumers: [last] = [], name, waiting } = queue
       const where = `Queue '${name}' of ${whereOf(nodes)}`
       const wait = waitText(waiting)
+      const workflow = workflowOfQueue(name)
+      if (workflow !== undefined)
+        return `Workflow '${workflow}' has had no worker for ${duration(fault.seconds ?? 0)}: ${waiting === 1 ? '1 run waits' : `${waiting} runs wait`}.`
       if (fault.severity === 'critical' && last !== undefined)
         return `${where} has lost its last consumer, ${consumerName(last)}: ${wait}.`
-      const idle = duration(queue.idle_seconds)
+      // On a shared queue, a node does not see the deliveries of other nodes.
+      const idle = duration(
+        queue.shared_id === undefined ? queue.idle_seconds : (fault.seconds ?? 0),
+      )
       return dead > 0
         ? `${where} has no consumer: ${wait}, ${dead} are dead.`
         : `${where} has no consumer: ${wait}, and none has been received for ${idle}.`
@@ -179,7 +186,7 @@ export const queueRules = [
       ),
     ],
     remedy: ({ queue: { dead_letters: dead, name } }) =>
-      `Start the consumer of '${name}'${dead > 0 ? `, and then ${repairText(name, ' with')}` : ''}. Delete the queue if it is no longer needed.`,
+      `Start the consumer of '${name}'${dead > 0 ? `, and then ${repairText(name, ' with')}` : ''}. Delete the queue if it is no longer needed. If it is consumed in batches, set its option consumer_interval_seconds.`,
     command: whyMessagesDied,
     effects: (one) => [
       // The consumers may be taking messages from another queue with the same name.

@@ -170,6 +170,16 @@ describe('the doctor on queues', () => {
     ).toEqual(finds)
   })
 
+  it.each([{ finds: ['warning failure_hook_failing mails'] }])('judges a hook', ({ finds }) => {
+    const failing_hooks = [{ queue: 'mails', job: 'j1', times: 3, since: 0 }]
+    const found = queueDoctor.examine(
+      examination([{ node_id: 'a', cluster_id: 'c', wall_clock: 60, failing_hooks }]),
+    )
+    expect(found.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
+      finds,
+    )
+  })
+
   it.each([
     { until: 5, finds: ['info limit_paused model'] },
     { until: 30, finds: ['warning limit_paused model'] },

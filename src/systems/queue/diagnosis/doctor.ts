@@ -1,7 +1,8 @@
 /**
  * The doctor's rules for queues: problems within a queue (doctor-rules.ts), names that several
  * queues share (division-doctor.ts), queues whose nodes are down (absence-doctor.ts), paused
- * limits of steps (limit-doctor.ts), and runs that wait for a deploy (blocked-runs.ts).
+ * limits of steps (limit-doctor.ts), runs that wait for a deploy (blocked-runs.ts), and hooks that
+ * keep failing (failing-hooks.ts).
  */
 import { doctorOf, factsOf } from '../../../telemetry/index.ts'
 import { queueFactsCheck } from '../front/counts/fact-types.ts'
@@ -9,12 +10,14 @@ import { type AbsenceFacts, absenceFacts, absenceRules } from './absence-doctor.
 import { type BlockedRunFacts, blockedRunFacts, blockedRunRules } from './blocked-runs.ts'
 import { type DivisionFacts, divisionFacts, divisionRules } from './division-doctor.ts'
 import { type QueueListFacts, queueRules } from './doctor-rules.ts'
+import { type FailingHookFacts, failingHookFacts, hookFailing } from './failing-hooks.ts'
 import { type LimitFacts, limitFacts, limitPaused, limitStalled } from './limit-doctor.ts'
 
 export interface QueueNodeFacts
   extends AbsenceFacts,
     BlockedRunFacts,
     DivisionFacts,
+    FailingHookFacts,
     LimitFacts,
     QueueListFacts {}
 
@@ -25,8 +28,17 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     ...absenceFacts,
     ...blockedRunFacts,
     ...divisionFacts,
+    ...failingHookFacts,
     ...limitFacts,
     queues: optional(listOf(queueFactsCheck)),
   }),
-  [...queueRules, limitPaused, limitStalled, ...blockedRunRules, ...divisionRules, ...absenceRules],
+  [
+    ...queueRules,
+    limitPaused,
+    limitStalled,
+    ...blockedRunRules,
+    hookFailing,
+    ...divisionRules,
+    ...absenceRules,
+  ],
 )

@@ -4,6 +4,7 @@
  */
 import { programIn } from '../../../wire/index.ts'
 import type { HoldingConsumer, QueueFacts } from '../front/counts/fact-types.ts'
+import { DAILY_SECONDS, START_SECONDS } from './absences.ts'
 
 export interface QueueFault {
   readonly code:
@@ -64,10 +65,6 @@ const FAILED_SECONDS = 60
 const UNATTENDED_SECONDS = 5
 /** The time allowed for a consumer that was waiting for messages to restart. */
 const LOST_SECONDS = 10
-/** The grace period for a queue that has never had a consumer, since one may be about to start. */
-const UNUSED_SECONDS = 60
-/** The grace period for a consumer that runs only once a day. */
-const DAILY_SECONDS = 25 * 3_600
 /**
  * The number of dead letters within a few minutes that counts as a fault. One may be a bad message,
  * but many point to a bad consumer.
@@ -122,14 +119,18 @@ function unattendedFault(queue: QueueFacts): QueueFault | undefined {
   const { dead_letters: dead, delivered, lost_consumers: lost = [] } = queue
   const seconds = queue.unattended_seconds ?? 0
   const fault = { code: 'queue_unattended', seconds } as const
+  const { consumer_interval_seconds: interval } = queue
+  if (interval !== undefined && seconds < interval + START_SECONDS) return undefined
   if (lost.length > 0 && seconds >= LOST_SECONDS)
     return { ...fault, severity: 'critical', summary: 'its last consumer is gone' }
   // Messages may intentionally wait for a consumer that runs once a day, but dead letters are never
   // intended.
   if (dead > 0) return { ...fault, severity: 'warning', summary: 'no consumer is left' }
-  if (seconds < (delivered === 0 ? UNUSED_SECONDS : DAILY_SECONDS)) return undefined
+  // A node of an older release reports no grace period.
+  const grace = queue.grace_seconds ?? (delivered === 0 ? START_SECONDS : DAILY_SECONDS)
+  if (interval === undefined && seconds < grace) return undefined
   const summary =
-    delivered === 0 ? 'no consumer has taken a message yet' : 'no consumer has come for a day'
+    delivered === 0 ? 'no consumer has taken a message yet' : 'its consumers have not come back'
   return { ...fault, severity: 'warning', summary }
 }
 

@@ -149,6 +149,7 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   keep_jobs_max: orNull(countFrom(1)),
   unwind_cancelled_jobs: flag,
   report_cancelled_jobs: flag,
+  consumer_interval_seconds: orNull(positiveSeconds),
 }
 
 const IN_DEFINITION = 'correct it in the option queue of the workflow'

@@ -88,14 +88,17 @@ export function jobRepairFunctions(
       await jobs.setHolds(queue, holds, change)
       return {}
     }),
-    operationAtQueue(access, 'queue_job_take_failure', async (queue) => ({
-      failure: await takeFailure(queue),
-    })),
+    operationAtQueue(access, 'queue_job_take_failure', async (queue) => {
+      const failure = await takeFailure(queue)
+      if (failure) jobs.failingHooks.handedOut(queue.name, failure.job_id, failure.receipt)
+      return { failure }
+    }),
     operationAtQueue(access, 'queue_job_settle_failure', async (queue, input) => {
       const { is_handled: isHandled, job_id: id, receipt } = input
       if (!/^\d{1,15}(\.\d+)?$/.test(receipt))
         throw new JobArgumentError(queue.name, 'receipt', 'the receipt of a failure')
       await queue.jobs.settleFailure(id, Number(receipt), isHandled ? 'handled' : 'busy')
+      if (isHandled) jobs.failingHooks.handled(queue.name, id, receipt)
       return {}
     }),
   ]

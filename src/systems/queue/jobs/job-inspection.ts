@@ -23,6 +23,7 @@ import {
 } from '../front/jobs/job-parts.ts'
 import { errorOfJob, type JobStore, type StoredJob } from '../front/jobs/job-store.ts'
 import { lackIn } from '../front/jobs/run-waits.ts'
+import { RunOrigin } from './run-origin.ts'
 import { type DescribeOptions, describeSteps, retryRefusalOf } from './step-history.ts'
 
 /** The number of jobs that one request examines. It bounds the time of a search for a text. */
@@ -105,17 +106,21 @@ export async function describeJob(
   options: DescribeOptions,
 ): Promise<JobDetails | null> {
   const { withData } = options
+  const origin = new RunOrigin()
   const [job, [report], parents, steps] = await Promise.all([
     store.stored(id),
     store.reports([id]),
     parentsOf(store, id),
-    describeSteps(store, id, options),
+    describeSteps(store, id, options, origin),
   ])
   if (job === undefined || report === undefined) return null
   const { attemptLog, children, message } = job
+  const input = withData ? origin.input(message !== undefined) : undefined
   return {
     ...listed(job),
     ...steps,
+    ...(origin.releases.size > 0 && { releases: [...origin.releases] }),
+    ...(input && { kept_input: input }),
     attempt_log: attemptLog,
     ...(withData && (await errorDetailsOf(store, job))),
     progress: report.progress,

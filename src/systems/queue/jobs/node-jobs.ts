@@ -2,6 +2,7 @@
  * Handles the job calls of a node. It accepts jobs, reports on them and cancels them wherever they
  * are, and releases those that wait for other jobs.
  */
+
 import type { Env } from '../../../base/index.ts'
 import { type Call, ownCall, ownCaller } from '../../../rpc/index.ts'
 import { StorageError } from '../../../storage/index.ts'
@@ -21,6 +22,7 @@ import {
   RETRY_LATER,
   referenceText,
 } from '../../../wire/index.ts'
+import { FailingHooks } from '../diagnosis/failing-hooks.ts'
 import {
   JobMovingError,
   JobNotRetryableError,
@@ -89,6 +91,7 @@ export class NodeJobs {
   readonly search: JobSearch
   readonly outputs: NodeOutputs
   readonly priorities: IgnoredPriorities
+  readonly failingHooks: FailingHooks
   readonly #holds: JobHolds
   readonly #dependencies: JobDependencies
   readonly #slotKeepers = new Map<Queue, SlotKeeper>()
@@ -112,6 +115,7 @@ export class NodeJobs {
     this.#reports = new JobReports(env.timers, queues, access)
     this.search = new JobSearch(env, queues, access, this.#reports)
     this.priorities = new IgnoredPriorities(env.log)
+    this.failingHooks = new FailingHooks(env.clock)
     this.outputs = new NodeOutputs(env, access)
     this.#holds = new JobHolds(env, {
       setHolds: (name, holds, change) =>

@@ -5,7 +5,7 @@ import {
   RUN_INPUT_KEPT,
   type RunStart,
   type StepRecord,
-} from '../../wire/index.ts'
+} from '../../../wire/index.ts'
 
 const RELEASES_MAX = 20
 const RELEASE_LENGTH_MAX = 100
@@ -26,10 +26,11 @@ export class RunOrigin {
   }
 
   /**
-   * @param payload The job's payload, which is outdated once the run has continued as a new one.
+   * Returns undefined if the job's payload is the input. That payload is deleted when the run
+   * completes, and is outdated once the run has continued as a new one.
    */
-  input(payload: JobValue | null): JobValue | null {
-    if (this.#input === undefined || (payload !== null && !this.#isContinued)) return payload
+  input(hasPayload: boolean): JobValue | undefined {
+    if (this.#input === undefined || (hasPayload && !this.#isContinued)) return undefined
     return {
       json: this.#input.slice(0, RUN_INPUT_KEPT),
       is_cut: this.#input.length >= RUN_INPUT_KEPT,

@@ -14,6 +14,7 @@ import {
 } from '../../../wire/index.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
 import { numberedParts } from '../front/jobs/numbered-parts.ts'
+import type { RunOrigin } from './run-origin.ts'
 
 /** The details of a job must fit in one reply, so these limits cap what they include. */
 const LISTED_MAX = 1_000
@@ -26,26 +27,25 @@ const UNUSED = { is_unused: true } as const
 export interface DescribeOptions {
   /** Whether to include the payload, results and stack traces. */
   readonly withData: boolean
-  /** Called with each stored record of a run, oldest first. */
-  readonly onRecord?: (record: StepRecord) => void
-  /** Called with each request to cancel the run, also those from before a retry. */
-  readonly onCancel?: (at: number) => void
 }
 
 export async function describeSteps(
   store: JobStore,
   id: string,
-  { onCancel, onRecord, withData }: DescribeOptions,
-): Promise<Pick<JobDetails, 'signals' | 'step_count' | 'steps'>> {
+  { withData }: DescribeOptions,
+  origin: RunOrigin,
+): Promise<Pick<JobDetails, 'cancel_asked_at' | 'signals' | 'step_count' | 'steps'>> {
   const signals = await signalsOf(store, id)
-  for (const { at } of signals.filter(({ name }) => name === CANCEL_SIGNAL)) onCancel?.(at)
+  const cancel = signals.findLast(({ name }) => name === CANCEL_SIGNAL)
+  /** For each step, how many of its attempts were told to wait. */
+  const postponed = new Map<string, number>()
   const steps = new Map<string, JobStep>()
   const errors = new LatestErrors()
   const used = new Set<number | undefined>()
   let characters = 0
   for await (const text of numberedParts(store, id, JOB_PARTS.step))
     for (const record of parseJson(text) as StepRecord[]) {
-      onRecord?.(record)
+      origin.add(record)
       used.add(record.signal)
       if (record.followed_by !== undefined || record.note !== undefined) continue
       errors.add(record)
@@ -53,7 +53,11 @@ export async function describeSteps(
       characters += isSmall ? text.length : 0
       const isShown = withData && isSmall && characters <= RESULTS_CHARACTERS_MAX
       const result = record.kind === 'wait' ? signals[record.signal ?? -1]?.value : record.result
-      steps.set(record.name, stepOf(record, steps.get(record.name), isShown ? result : null))
+      const step = stepOf(record, steps.get(record.name), isShown ? result : null)
+      const count = record.postponed?.count ?? 0
+      const isPostponed = step.wake_at !== null && count > (postponed.get(record.name) ?? 0)
+      if (count > 0) postponed.set(record.name, count)
+      steps.set(record.name, isPostponed ? { ...step, is_retry_after: true } : step)
     }
   return {
     steps: [...steps.values()]
@@ -61,6 +65,7 @@ export async function describeSteps(
       .slice(-LISTED_MAX)
       .map((step) => ({ ...step, ...(withData && errors.of(step.name)) })),
     step_count: steps.size,
+    ...(cancel && { cancel_asked_at: cancel.at }),
     signals: signals
       .map(({ at, name }, place) => ({ name, at, ...(!used.has(place) && UNUSED) }))
       .filter(({ name }) => !name.startsWith(JOB_RELAY_PREFIX))

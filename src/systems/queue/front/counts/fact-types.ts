@@ -60,6 +60,10 @@ const trouble = {
    * no message is waiting.
    */
   unattended_seconds: optional(number),
+  /** How long the queue may be without a consumer, judging by how it has been consumed. */
+  grace_seconds: optional(number),
+  /** The queue's option of this name. It is set only while the queue has no consumer. */
+  consumer_interval_seconds: optional(number),
   /**
    * The consumers that used to take the queue's messages. It is set only while the queue has no
    * consumer.

@@ -34,6 +34,11 @@ const OF_RUNS = {
   delayed: WAIT_FOR_TIMER,
 }
 
+/** Whether runs with this reason are on a worker, or are about to be. */
+export function isActive(reason: string): boolean {
+  return reason === OF_RUNS.ready || reason === OF_RUNS.in_flight
+}
+
 /**
  * Returns the largest group first.
  * @param groups The result of {@link Queue.openGroups}.
