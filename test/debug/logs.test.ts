@@ -251,8 +251,14 @@ describe('a log', () => {
 
   it('tells nodes without a name apart by their addresses', async () => {
     const log = join(folder, 'unnamed.log')
-    const round = loop('due=2 selected=0 parallelism=2').replace(/name=\S+/, 'name=NO_NAME_PROVIDED')
-    writeFileSync(log, [1, 2].map((port) => round.replace(/node=\S+/, `node=ws://h:${port}`)).join('\n'))
+    const round = loop('due=2 selected=0 parallelism=2').replace(
+      /name=\S+/,
+      'name=NO_NAME_PROVIDED',
+    )
+    writeFileSync(
+      log,
+      [1, 2].map((port) => round.replace(/node=\S+/, `node=ws://h:${port}`)).join('\n'),
+    )
     const { stdout } = await mpreg(['debug', 'analyze-peer-dial-diag', '--log', log])
     expect(stdout).toMatch(/^ {2}h:1 .*^ {2}h:2 /ms)
   })

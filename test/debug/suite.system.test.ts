@@ -286,6 +286,11 @@ describe('the test order audit', { concurrent: true }, () => {
     })
   })
 
+  it('says that it has run no test without --execute', async () => {
+    const { lines } = await use(orderAudit, { file: files('first') })
+    expect(lines.at(-1)).toContain('none was run')
+  })
+
   it('gives no verdict for a file that cannot be loaded', async () => {
     await expect(use(orderAudit, { file: files('mixed', 'broken') })).rejects.toThrow(
       /broken\.case\.ts: this file cannot be loaded/,

@@ -184,6 +184,7 @@ describe('mpreg server start --otlp', () => {
     const server = startMpreg(
       ['server', 'start', '--name', 'lone', '--no-monitoring', '--otlp', `${sink.url}/base/`],
       {
+        MPREG_RELEASE: 'shop-42',
         OTEL_SERVICE_NAME: 'shop',
         OTEL_RESOURCE_ATTRIBUTES:
           'service.name=other, deployment.environment.name=test%2C%20too,nonsense',

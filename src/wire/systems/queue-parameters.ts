@@ -61,8 +61,9 @@ export const max_bytes = nullable<number>(
   'int',
   'of the answer, for links on the way that carry less',
 )
+/** It precedes required parameters, so a positional call passes null to get the default. */
 export const subscriber_id = optional<string>(
-  'str',
+  'str | None',
   'who consumes; the same when acknowledging',
   'client',
 )

@@ -185,7 +185,9 @@ function waitText({ attempts, is_retry_after, kind, limit, wake_at: wake }: RunS
   const far = left >= FAR_SECONDS ? ` (in ${duration(left)})` : ''
   if (attempts.length > 0)
     return `Next attempt at ${when}${far}${is_retry_after ? ', as Retry-After asks' : ''}`
-  return kind === 'sleep' ? `Sleeping until ${when}${far}` : `Waiting until ${when} at the latest${far}`
+  return kind === 'sleep'
+    ? `Sleeping until ${when}${far}`
+    : `Waiting until ${when} at the latest${far}`
 }
 
 interface BarProps {

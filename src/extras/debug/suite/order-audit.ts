@@ -70,9 +70,10 @@ export const orderAudit = defineTool({
       ),
     ]
     const isSame = lines.length === 1
-    const sameText = execute
-      ? 'the order of the files makes no difference'
-      : 'the same tests are collected in every order; none was run, so add --execute to compare their results'
+    const sameText =
+      mode === 'run'
+        ? 'the order of the files makes no difference'
+        : 'the same tests are collected in every order; none was run, so add --execute to compare their results'
     const verdict = isSame ? sameText : 'the order of the files makes a difference'
     writeReport(join(folder, 'report.json'), report)
     writeText(join(folder, 'report.txt'), `${[...lines, verdict].join('\n')}\n`)

@@ -212,6 +212,9 @@ describe('the convergence time', () => {
   it('does not include the time for which the route was stable', async () => {
     const { table, announce, at } = setUp()
     announce('oslo bergen', { ttl: 300 }, 50)
+    announce('lom bergen', { ttl: 300 }, 60)
+    await at(190)
+    announce('lom bergen', { ttl: 300 }, 40)
     await at(200)
     announce('voss bergen', { ttl: 300 }, 20)
     await at(202)

@@ -370,6 +370,7 @@ export class RouteTable {
   #insert(route: StoredRoute, replaces: boolean, nowMs: number): 'accepted' | RouteRefusal {
     const peer = peerOf(route)
     let entry = this.#entries.get(route.destination)
+    const isRefresh = entry?.routes.some((held) => samePath(held.path, route.path)) === true
     if (entry === undefined) {
       if (!this.#quota.admits(peer)) return this.#reject('table_full')
       entry = {
@@ -395,7 +396,7 @@ export class RouteTable {
     this.#insertSorted(entry.routes, route)
     const evicted =
       entry.routes.length > ROUTES_PER_DESTINATION_MAX ? evictOne(entry.routes) : undefined
-    this.#selectBest(entry, 'announcement', nowMs)
+    this.#selectBest(entry, 'announcement', nowMs, isRefresh)
     if (evicted === route) return this.#reject('crowded_out')
     if (evicted !== undefined) this.#routesDisplaced++
     this.#counters.announcements_accepted++
@@ -444,7 +445,12 @@ export class RouteTable {
    * Updates everything that is derived from an entry's routes, and reports a change of the best
    * route. It is called after every change of an entry.
    */
-  #selectBest(entry: Entry, reason: RouteChangeReason, nowMs: number): void {
+  #selectBest(
+    entry: Entry,
+    reason: RouteChangeReason,
+    nowMs: number,
+    isReranked = reason === 'policy',
+  ): void {
     this.#removeExpired(entry, nowMs)
     const { routes, best: previous, destination } = entry
     const best = routes[0]
@@ -465,8 +471,8 @@ export class RouteTable {
     if (previous === undefined)
       this.#deps.onBest?.({ kind: 'gained', destination, reason, best, previous })
     else if (!hasSameNextHop(previous, best)) {
-      if (nowMs - entry.bestChangedMs > CONVERGED_MS) entry.changesBeganMs = nowMs
-      entry.bestChangedMs = nowMs
+      // Two lasting paths take turns as their metrics vary, which is not convergence.
+      if (!isReranked) noteConvergence(entry, nowMs)
       this.#deps.onBest?.({ kind: 'changed', destination, reason, best, previous })
     }
   }
@@ -495,6 +501,11 @@ export class RouteTable {
     this.#counters.withdrawals_applied += removed.length
     return removed
   }
+}
+
+function noteConvergence(entry: Entry, nowMs: number): void {
+  if (nowMs - entry.bestChangedMs > CONVERGED_MS) entry.changesBeganMs = nowMs
+  entry.bestChangedMs = nowMs
 }
 
 /**

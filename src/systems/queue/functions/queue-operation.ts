@@ -30,6 +30,7 @@ export function operation<Name extends QueueOperationName>(
     const input: Record<string, unknown> = {}
     for (let at = 0; at < names.length; at++)
       input[names[at] as string] = at === restAt ? values.slice(at) : values[at]
+    if (input.subscriber_id === null) input.subscriber_id = params.subscriber_id?.default
     return run(input as QueueInput<Name>, call)
   }
   return declareFunction(fun, summary, output.type, params, invoke, options)

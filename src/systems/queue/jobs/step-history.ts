@@ -37,8 +37,7 @@ export async function describeSteps(
 ): Promise<Pick<JobDetails, 'cancel_asked_at' | 'signals' | 'step_count' | 'steps'>> {
   const signals = await signalsOf(store, id)
   const cancel = signals.findLast(({ name }) => name === CANCEL_SIGNAL)
-  /** For each step, how many of its attempts were told to wait. */
-  const postponed = new Map<string, number>()
+  const pauses = new RetryAfterWaits()
   const steps = new Map<string, JobStep>()
   const errors = new LatestErrors()
   const used = new Set<number | undefined>()
@@ -54,10 +53,7 @@ export async function describeSteps(
       const isShown = withData && isSmall && characters <= RESULTS_CHARACTERS_MAX
       const result = record.kind === 'wait' ? signals[record.signal ?? -1]?.value : record.result
       const step = stepOf(record, steps.get(record.name), isShown ? result : null)
-      const count = record.postponed?.count ?? 0
-      const isPostponed = step.wake_at !== null && count > (postponed.get(record.name) ?? 0)
-      if (count > 0) postponed.set(record.name, count)
-      steps.set(record.name, isPostponed ? { ...step, is_retry_after: true } : step)
+      steps.set(record.name, pauses.marked(step, record))
     }
   return {
     steps: [...steps.values()]
@@ -70,6 +66,18 @@ export async function describeSteps(
       .map(({ at, name }, place) => ({ name, at, ...(!used.has(place) && UNUSED) }))
       .filter(({ name }) => !name.startsWith(JOB_RELAY_PREFIX))
       .slice(-LISTED_MAX),
+  }
+}
+
+/** A record counts all attempts that were told to wait, so a higher count marks such a wait. */
+class RetryAfterWaits {
+  readonly #counts = new Map<string, number>()
+
+  marked(step: JobStep, { postponed }: StepRecord): JobStep {
+    if (postponed === undefined || postponed.count <= (this.#counts.get(step.name) ?? 0))
+      return step
+    this.#counts.set(step.name, postponed.count)
+    return step.wake_at === null ? step : { ...step, is_retry_after: true }
   }
 }
 
