@@ -23,6 +23,7 @@ it('takes null for the default subscriber in a positional call', async () => {
     settings: { enableDefaultQueue: true },
   })
   const call = (fun: string, ...args: unknown[]) => fabric.settle(fabric.node(0).call(fun, ...args))
+  await fabric.settle(fabric.node(0).declareQueue('work'))
   const { id } = await fabric.settle(fabric.node(0).submit('work', 1))
   await call('queue_receive', 'work', 1, 5)
   expect(await call('queue_job_read', 'work', id, null, 1)).toMatchObject({ is_held: true })
