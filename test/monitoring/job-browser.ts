@@ -179,7 +179,8 @@ function summaryTests(): void {
     const words = ['workflow', verb, verb, ...more, '--url', ada.node.url]
     const queue = `workflow.${verb}`
     const data = await (verb === 'list' ? client.jobs.list(queue) : client.jobs.details(queue, 'r'))
-    expect(JSON.parse((await mpreg(words)).stdout)).toEqual(data)
+    const input = verb === 'show' && { input: {} }
+    expect(JSON.parse((await mpreg(words)).stdout)).toEqual({ ...data, ...input })
     const terminal = { NODE_OPTIONS: '--import=data:text/javascript,process.stdout.isTTY=true' }
     expect((await startMpreg(words, terminal).finished).stdout).toMatch(/│.* completed .*│/)
   })
