@@ -287,7 +287,7 @@ describe('the test order audit', { concurrent: true }, () => {
   })
 
   it('says that it has run no test without --execute', async () => {
-    const { lines } = await use(orderAudit, { file: files('first') })
+    const { lines } = await use(orderAudit, { file: files('first', 'mixed') })
     expect(lines.at(-1)).toContain('none was run')
   })
 
