@@ -1,5 +1,12 @@
 /** What the paths under `/work` need from a node: the measurements of the whole fabric. */
-import type { ManagementAnswer, ManagementPath, WorkKind, WorkSplit } from '../../wire/index.ts'
+import type {
+  CaseComparison,
+  ManagementAnswer,
+  ManagementPath,
+  WorkKind,
+  WorkSplit,
+  WorkSubject,
+} from '../../wire/index.ts'
 
 type Answer<P extends ManagementPath> = Promise<
   Omit<ManagementAnswer<P>, 'observed_at' | 'request_id'>
@@ -34,6 +41,20 @@ export interface WorkViews {
   graph(range: TimeRange, newer?: NewerWork): Answer<'/work/graph'>
   /** @param withPrivate Whether the reader may see settings and the actions of operators. */
   changes(range: TimeRange, withPrivate: boolean): Answer<'/work/changes'>
+  /**
+   * Compares the bad cases of a route, function, queue handler, step or run with its good ones.
+   * Other kinds of work have no cases.
+   * @param range When the bad cases ended. Good cases may be older.
+   * @param mayReadPayloads Whether the reader may see stack frames and the application's
+   *   attributes.
+   * @param symptom By default, failures are compared if there are enough of them.
+   */
+  cases(
+    subject: WorkSubject,
+    range: TimeRange,
+    mayReadPayloads: boolean,
+    symptom?: 'failed' | 'slow',
+  ): Promise<CaseComparison>
   resources(): Answer<'/work/resources'>
   moment(range: TimeRange, withPrivate: boolean, newer?: NewerWork): Answer<'/work/moment'>
 }

@@ -7,6 +7,7 @@ import type { Asking } from '../../host/index.ts'
 import type { NewerWork, TimeRange, WorkFilter, WorkViews } from '../../http-api/index.ts'
 import { groupRows, mergeCells, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import type {
+  CaseComparison,
   NodeRow,
   Problem,
   Subject,
@@ -134,6 +135,11 @@ export class FabricWork implements WorkViews {
       .filter((change) => withPrivate || !isPrivateChange(change))
       .sort((a, b) => b.at - a.at)
     return { ...coverage, changes: changes.slice(0, CHANGES_MAX) }
+  }
+
+  async cases(): Promise<CaseComparison> {
+    const none = { bad_count: 0, good_count: 0, bad_case: null, good_case: null, differences: [] }
+    return { asked: 0, answered: 0, symptom: null, is_withheld: false, ...none }
   }
 
   async resources() {
