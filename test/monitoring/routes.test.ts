@@ -168,6 +168,18 @@ it('names a route of NestJS by its pattern', async () => {
   expect(counts()).toEqual({ 'GET /api/users/:name': 1 })
 })
 
+it('reads the pattern that Next.js leaves on a request, unless it is that of its 404 page', async () => {
+  const { counts } = await start()
+  const { url } = await serve((request, response) => {
+    const isFound = request.url?.startsWith('/users/')
+    const match = { definition: { pathname: isFound ? '/users/[name]' : '/_not-found' } }
+    Object.assign(request, { [Symbol.for('NextInternalRequestMeta')]: { match } })
+    response.writeHead(isFound ? 200 : 404).end()
+  })
+  await ask(url, '/users/ada', '/wp-admin')
+  expect(counts()).toEqual({ 'GET /users/[name]': 1 })
+})
+
 describe('a server without a framework', () => {
   it('has routes named by their paths without ids, but only by paths that it serves', async () => {
     const { counts } = await start()

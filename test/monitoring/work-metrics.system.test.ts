@@ -1,6 +1,7 @@
 /** Tests that the Prometheus series of functions, handlers and resources follow real work. */
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/client-node.ts'
+import { serve } from '../support/http-server.ts'
 import { startMonitored } from '../support/monitored-node.ts'
 import { createTimeLapse } from './time-lapse.ts'
 
@@ -20,6 +21,9 @@ const SERIES = [
   'workflow_runs_total{workflow="doomed"}',
   'workflow_run_failures_total{workflow="doomed"}',
   'workflow_run_duration_seconds_count{workflow="doomed"}',
+  'http_route_requests_total{route="GET /orders"}',
+  'http_route_request_failures_total{route="GET /orders"}',
+  'http_route_request_duration_seconds_count{route="GET /orders"}',
   'dependency_requests_total{dependency="bank"}',
   'dependency_request_failures_total{dependency="bank"}',
   'dependency_request_duration_seconds_count{dependency="bank"}',
@@ -35,6 +39,8 @@ it('exposes measured work by function, queue and resource', async () => {
     { env: createTimeLapse(10) },
   )
   onTestFinished(stop)
+  const { url } = await serve((_request, response) => response.writeHead(503).end())
+  await fetch(`${url}/orders`)
   const late = Promise.withResolvers<void>()
   let isAllowed = true
   const quote = (how: string) =>

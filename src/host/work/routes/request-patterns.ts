@@ -3,6 +3,8 @@ import type { IncomingMessage } from 'node:http'
 import { segmentsOf, withoutId } from './route-names.ts'
 
 const NEXT_META = Symbol.for('NextInternalRequestMeta')
+/** Next.js matches these pages if no route does. */
+const NEXT_NOT_FOUND: ReadonlySet<string> = new Set(['/_not-found', '/404', '/_error'])
 
 interface RoutedRequest {
   readonly route?: { readonly path?: unknown } | null
@@ -15,7 +17,7 @@ export function patternOnRequest(request: IncomingMessage, target: string): stri
   const { baseUrl, route, [NEXT_META]: meta } = request as RoutedRequest
   if (typeof route?.path === 'string') return ofExpress(route.path, baseUrl, target)
   const page = meta?.match?.definition?.pathname
-  return typeof page === 'string' ? page : undefined
+  return typeof page === 'string' && !NEXT_NOT_FOUND.has(page) ? page : undefined
 }
 
 /** Joins the patterns of mounted routers and that of a route. */
