@@ -163,8 +163,7 @@ export class DependencyMeters {
       endStep?.(failure === UNRECORDED ? undefined : failure)
       if (failure === UNRECORDED) return
       const ms = (response?.endedMs ?? this.env.clock.monotonic()) - sinceMs
-      if (response !== undefined && response.endedMs - response.firstByteMs >= BODY_MS_MIN)
-        this.#firstBytes.meter(finalName, labels).done(response.firstByteMs - sinceMs)
+      this.#noteFirstByte(finalName, labels, sinceMs, response)
       const meter = this.#series.meter(finalName, labels)
       if (failure === CANCELLED) meter.lost('abandoned')
       if (failure === undefined || failure === CANCELLED) meter.done(ms)
@@ -173,6 +172,11 @@ export class DependencyMeters {
       const id = (scope?.outer ?? scope)?.requestId
       if (id !== undefined) this.#examples.addPart(meter, id, ms, failure)
     }
+  }
+
+  #noteFirstByte(name: string, labels: WorkLabels, sinceMs: number, times?: ResponseTimes): void {
+    if (times !== undefined && times.endedMs - times.firstByteMs >= BODY_MS_MIN)
+      this.#firstBytes.meter(name, labels).done(times.firstByteMs - sinceMs)
   }
 
   #labelsOf(caller: string | undefined): CallerLabels {
