@@ -254,6 +254,7 @@ export const layers: readonly Layer[] = [
       rules: "The doctor's rules for the fabric, which make findings from facts",
       accounts: 'Divides the time, the failures and the load of some work among their sources',
       detectors: 'Finds the work that has become worse, in the table of measurements',
+      investigation: 'Follows the accounts of the history from an effect to its cause, on request',
       doctor: 'Runs all rules, and sorts the findings under their causes',
       problems: 'The list of problems over time',
       alerts: 'Watches thresholds, shows alerts, and decides whom to notify',

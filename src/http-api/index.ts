@@ -13,6 +13,11 @@ export { LOCAL_ACTOR } from './access.ts'
 
 export { RequestRefusal } from './errors.ts'
 export type { FindHolder, FoundHolder, ShownCredentials } from './holders.ts'
+export type {
+  InvestigationQuestion,
+  InvestigationViews,
+  ReaderRights,
+} from './management/investigation-views.ts'
 export type { JobViews, QueueAddress } from './management/job-views.ts'
 export { type MountedDashboard, type MountPlace, mountDashboard } from './management/mounted.ts'
 export type { ProfileViews } from './management/profile-views.ts'

@@ -3,6 +3,7 @@
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import type { ManagementServing, ManagementViews } from '../../src/http-api/index.ts'
 import { RequestRefusal } from '../../src/http-api/index.ts'
+import { investigationViews } from '../../src/management/answers/fabric-investigations.ts'
 import { FabricWork } from '../../src/management/answers/fabric-work.ts'
 import { createEventRing, type EventRing } from '../../src/management/common/event-ring.ts'
 import { OwnWork } from '../../src/management/work/own-work.ts'
@@ -37,6 +38,16 @@ export function modelViews(size: number, changes: Partial<ManagementViews> = {})
   const none = async () => undefined
   const noQueue = () => Promise.reject(new RequestRefusal(404, 'the model has no jobs'))
   const views: ManagementViews = {
+    investigations: investigationViews({
+      ...{ now: () => fabric.startedAt, work: noWork(), queues: () => [], hasLeft: () => false },
+      jobs: { list: noQueue, counts: noQueue, detail: noQueue, output: noQueue },
+      profiles: { take: noQueue, find: none },
+      problems: {
+        refresh: () => {},
+        present: () => [...problems.values()],
+        find: (id) => problems.get(id),
+      },
+    }),
     jobs: { list: noQueue, counts: noQueue, detail: noQueue, output: noQueue },
     problems: {
       refresh: () => {},

@@ -24,6 +24,10 @@ const RUNNING: ReadonlySet<string | undefined> = new Set([
   WAIT_FOR_STEP,
 ])
 
+export function isRunning(reason: string | undefined): boolean {
+  return RUNNING.has(reason)
+}
+
 /** Fewer units that succeed do not show which failures of a child they can bear. */
 const GOOD_UNITS_MIN = 5
 

@@ -4,6 +4,7 @@
  * without bound as the load nears the capacity, so it is the factors of the load that are compared.
  */
 import type { WorkKind } from '../../wire/index.ts'
+import type { Sums } from './entries.ts'
 import { type Books, linesIn, per, type Sheet } from './sheet.ts'
 import { type Change, changeOf, growthOf } from './time.ts'
 
@@ -31,6 +32,8 @@ export interface Holder {
   readonly name: string
   readonly eachMs: Change
   readonly perSecond: Change
+  /** How many it holds on average. */
+  readonly held: Change
   /** Its part of all the time that is held now. */
   readonly share: number
 }
@@ -79,16 +82,23 @@ export function rateOf(books: Books, operation: string | undefined): Change {
   return changeOf(books, (sheet) => per(sheet.own(operation).count, sheet.seconds))
 }
 
+export function holdersIn(books: Books): Holder[] {
+  const all = per(books.now.own('hold').ms, 1000 * books.now.seconds)
+  return linesIn(books, ({ isChild, operation }) => !isChild && operation === 'hold').flatMap(
+    (line) => {
+      if (line.part === undefined) return []
+      const of = (amount: (sums: Sums, seconds: number) => number) =>
+        changeOf(books, (sheet) => amount(sheet.sumsOf(line), sheet.seconds))
+      const held = of(({ ms }, seconds) => per(ms, 1000 * seconds))
+      const perSecond = of(({ count }, seconds) => per(count, seconds))
+      const eachMs = of(({ count, ms }) => per(ms, count))
+      return { name: line.part, eachMs, perSecond, held, share: per(held.now, all) }
+    },
+  )
+}
+
 function holderIn(books: Books): Holder | undefined {
-  const all = changeOf(books, (sheet) => per(sheet.own('hold').ms, sheet.seconds))
-  for (const line of linesIn(books, ({ isChild, operation }) => !isChild && operation === 'hold')) {
-    const of = (field: 'count' | 'ms') =>
-      changeOf(books, (sheet) => per(sheet.sumsOf(line)[field], sheet.seconds))
-    const [held, perSecond] = [of('ms'), of('count')]
-    const isMost = all.now >= GROWTH_MIN * all.before && growthOf(held) >= growthOf(all) / 2
-    if (!isMost || line.part === undefined || held.now === 0) continue
-    const eachMs = { before: per(held.before, perSecond.before), now: held.now / perSecond.now }
-    return { name: line.part, eachMs, perSecond, share: held.now / all.now }
-  }
-  return undefined
+  const all = changeOf(books, (sheet) => per(sheet.own('hold').ms, 1000 * sheet.seconds))
+  if (all.now < GROWTH_MIN * all.before) return undefined
+  return holdersIn(books).find(({ held }) => held.now > 0 && growthOf(held) >= growthOf(all) / 2)
 }

@@ -81,7 +81,7 @@ export function termText(term: TimeTerm): string {
   }
 }
 
-function holderText({ eachMs, name, perSecond, share }: Holder, isLock: boolean): string {
+export function holderText({ eachMs, name, perSecond, share }: Holder, isLock: boolean): string {
   const what = `${callerText(name)} accounts for ${percent(share)} of the time for which ${isLock ? 'it is' : 'they are'} held`
   const isLonger = eachMs.now * perSecond.before >= eachMs.before * perSecond.now
   const how = isLonger
@@ -98,6 +98,6 @@ function fromText({ before, now }: Change, text: (amount: number) => string): st
   return before === 0 ? text(now) : `${text(now)}, up from ${text(before)}`
 }
 
-function percent(share: number): string {
+export function percent(share: number): string {
   return `${Math.round(100 * share)} %`
 }

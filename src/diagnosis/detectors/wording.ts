@@ -98,7 +98,7 @@ export function summaryOf(degradation: Degradation, similarTopic: string | undef
   ].join(' ')
 }
 
-export function changeText({ at, summary }: WorkChange): string {
+export function changeText({ at, summary }: Pick<WorkChange, 'at' | 'summary'>): string {
   return asSentence(`This began after a change at ${clockTime(at)}: ${summary}`)
 }
 
@@ -299,6 +299,6 @@ function clockTime(seconds: number, withSeconds = false): string {
   return `${new Date(seconds * 1000).toISOString().slice(11, withSeconds ? 19 : 16)} UTC`
 }
 
-function capitalized(text: string): string {
+export function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1)
 }

@@ -45,6 +45,7 @@ import { clientRoutes } from './routes/clients.ts'
 import { clusterRoutes } from './routes/clusters.ts'
 import { healthRoute } from './routes/health.ts'
 import { historyRoutes } from './routes/history.ts'
+import { investigationRoutes } from './routes/investigation.ts'
 import { jobRoutes } from './routes/jobs.ts'
 import { messageRoutes } from './routes/messages.ts'
 import { nodeLogRoute } from './routes/node-log.ts'
@@ -147,6 +148,7 @@ class ManagementService {
       ...catalogRoutes(context),
       ...historyRoutes(context, clock.wall),
       ...workRoutes(context, clock.wall),
+      ...investigationRoutes(context, clock.wall),
       ...profileRoutes(context),
       ...auditRoutes(context, clock.wall),
       ...actionRoutes(context),

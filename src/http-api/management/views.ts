@@ -43,6 +43,7 @@ import type {
   TopicRow,
   Whoami,
 } from '../../wire/index.ts'
+import type { InvestigationViews } from './investigation-views.ts'
 import type { JobViews } from './job-views.ts'
 import type { ProfileViews } from './profile-views.ts'
 import type { WorkViews } from './work-views.ts'
@@ -51,6 +52,7 @@ export interface ManagementViews {
   readonly problems: ProblemViews
   readonly profiles: ProfileViews
   readonly work: WorkViews
+  readonly investigations: InvestigationViews
   readonly jobs: JobViews
   /**
    * Returns the silences, which suppress notifications during planned work. The one that ends

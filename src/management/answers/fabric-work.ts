@@ -42,6 +42,7 @@ const KEPT_SECONDS = 30 * 86_400
 const BASELINE_SECONDS = 3_600
 /** A change this long before a moment may still explain it. */
 const CHANGES_BEFORE_SECONDS = 900
+const EVERY_KIND = { all: true, routes: true }
 const CHANGES_MAX = 1_000
 /** Other nodes end their intervals by their own timers, so the latest one needs time to arrive. */
 const SETTLING_SECONDS = 1
@@ -105,6 +106,16 @@ export class FabricWork implements WorkViews {
   /** Returns the calls of the fabric, or those of the node with this name, step by step. */
   calls(range: TimeRange, node?: string): Promise<SteppedWork> {
     return this.#steps({ kind: 'call', node }, range)
+  }
+
+  /** Returns the rows of all kinds that pass a filter, added up by these labels. */
+  rows(filter: WorkFilter, range: TimeRange, labels: WorkQuery['labels']) {
+    return this.#totals({ ...filter, ...EVERY_KIND, ...this.#aligned(range), labels })
+  }
+
+  /** Returns one subject step by step. The `name` of each row is its label `reason`. */
+  stepsByReason({ kind, name }: WorkFilter, range: TimeRange) {
+    return this.#steps({ kind, name, ...EVERY_KIND }, range, 'reason')
   }
 
   async graph(range: TimeRange, newer: NewerWork = {}) {

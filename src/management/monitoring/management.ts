@@ -23,6 +23,7 @@ import type { AuditRecord, Change, NodeRow, Problem } from '../../wire/index.ts'
 import type { ActionAnswers } from '../actions/action-orders.ts'
 import { createClusterViews } from '../answers/cluster-views.ts'
 import { historyAnswers, nodeAnswers, routeAnswers } from '../answers/fabric-answers.ts'
+import { investigationViews, queuesOf } from '../answers/fabric-investigations.ts'
 import { jobViews } from '../answers/fabric-jobs.ts'
 import { FabricWork } from '../answers/fabric-work.ts'
 import { NodeRecords, type NodeRecordsDeps } from '../answers/node-records.ts'
@@ -140,17 +141,27 @@ export class NodeManagement {
     this.explainElsewhere = shown.explainElsewhere
     const unavailable = new GoneQueues({ clock, catalog, table })
     this.#work = new FabricWork({ clock, details, history, asking, problems, others })
+    const jobs = jobViews(sources)
+    const problemViews = this.#problemViews()
+    const investigations = investigationViews({
+      ...{ now: clock.wall, work: this.#work, jobs },
+      ...{ problems: problemViews, profiles: this.profiles },
+      queues: () => queuesOf(catalog, details.clusterId),
+      hasLeft: (node) =>
+        !table.rows().some((row) => row.name === node && row.status !== 'unavailable'),
+    })
     this.views = {
+      investigations,
       profiles: this.profiles,
       work: this.#work,
-      jobs: jobViews(sources),
+      jobs,
       ...nodeAnswers(sources),
       ...routeAnswers(sources),
       ...historyAnswers(sources, shown, this.#work, clock),
       ...queueAnswers(sources, unavailable, clock),
       ...shown.views,
       ...cluster.views,
-      problems: this.#problemViews(),
+      problems: problemViews,
       silences: () => (systems.of(silencesSystem).api as Silences).running(),
       clients: (filter) => clients.view(filter),
       nodes: () => table.rows(),

@@ -27,6 +27,7 @@ import {
 import { actionResult, offeredAction, REFUSAL_REASONS } from './management-actions.ts'
 import { clientRow } from './management-clients.ts'
 import { healthOf } from './management-health.ts'
+import { investigation } from './management-investigation.ts'
 import { jobCounts, jobDetail, jobOutput, jobRow } from './management-jobs.ts'
 import { deadLetterGroup, deadLetterRow, messageRow } from './management-messages.ts'
 import { profile } from './management-profiles.ts'
@@ -215,6 +216,7 @@ export const managementAnswers = {
   '/work/graph': answer({ ...workRange, edges: list(workEdge) }),
   '/work/changes': answer({ ...workCoverage, changes: list(listedChange) }),
   '/work/resources': answer({ ...workCoverage, resources: list(resourceRow) }),
+  '/investigation': answer({ ...investigation.properties }),
   '/work/moment': answer({ ...workMoment.properties }),
 } as const
 

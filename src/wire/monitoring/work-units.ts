@@ -34,6 +34,19 @@ export function sizeText(bytes: number): string {
   return bytes < 1e9 ? `${rounded(bytes / 1e6)} MB` : `${rounded(bytes / 1e9)} GB`
 }
 
+/** Writes an amount of an investigation's account in the unit of its measure. */
+export function accountAmount(measure: string, value: number): string {
+  if (measure === 'failures') return `${rounded(100 * value)} %`
+  if (measure === 'size') return sizeText(value)
+  if (measure === 'rate')
+    return value >= 1 || value === 0
+      ? `${rounded(value)} a second`
+      : `${rounded(60 * value)} a minute`
+  if (measure !== 'time') return String(rounded(value))
+  if (value < 1_000) return `${value < 1 ? Number(value.toFixed(1)) : rounded(value)} ms`
+  return value < 120_000 ? `${rounded(value / 1_000)} s` : `${rounded(value / 60_000)} min`
+}
+
 /** Histograms are not more exact than two digits. */
 export function rounded(value: number): number {
   return value >= 100 ? Math.round(value / 10) * 10 : Number(value.toPrecision(2))

@@ -1,0 +1,244 @@
+/** Adds the sentences to an investigation. They are made from its numbers alone. */
+import { callingWork } from '../../base/index.ts'
+import { asSentence } from '../../telemetry/index.ts'
+import {
+  accountAmount,
+  type InvestigatedRun,
+  type Investigation,
+  type NotMeasured,
+  type RestOfTime,
+  rounded,
+} from '../../wire/index.ts'
+import { growthOf, type TimeTerm } from '../accounts/time.ts'
+import { holderText, percent, termText } from '../detectors/account-wording.ts'
+import { listed, timeText } from '../detectors/amounts.ts'
+import { callerText, capitalized, changeText, operationsOf } from '../detectors/wording.ts'
+import { type Link, type Term, workOf } from './comparison.ts'
+import type { Innocent } from './ruled-out.ts'
+
+export type Gap = Omit<NotMeasured, 'summary'>
+export type RunFacts = Omit<InvestigatedRun, 'summary'>
+
+type Worded = 'chain' | 'not_measured' | 'rest' | 'ruled_out' | 'run' | 'summary'
+
+/** An investigation without its sentences. */
+export interface Facts extends Omit<Investigation, Worded> {
+  readonly chain: readonly Link[]
+  readonly rest: Omit<RestOfTime, 'summary'> | null
+  readonly run: RunFacts | null
+  readonly ruled_out: readonly Innocent[]
+  readonly not_measured: readonly Gap[]
+}
+
+export function worded(facts: Facts): Investigation {
+  const { chain, rest, run } = facts
+  const isOfRun = run !== null && facts.onset === null
+  return {
+    ...facts,
+    summary: summaryOf(facts, isOfRun),
+    chain: chain.map((link) => ({
+      ...link,
+      terms: link.terms.map((term) => ({ ...term, label: labelOf(term, link) })),
+      summary: sentences(isOfRun ? runTimeText(link) : statementOf(link), causeOf(link)),
+    })),
+    rest: rest && { ...rest, summary: restText(rest) },
+    run: run && { ...run, summary: runText(run) },
+    ruled_out: facts.ruled_out.map((one) => ({ ...one, summary: innocentText(one, facts) })),
+    not_measured: facts.not_measured.map((gap) => ({ ...gap, summary: gapText(gap, facts) })),
+  }
+}
+
+function summaryOf(facts: Facts, isOfRun: boolean): string {
+  const { chain, change, code, problem, run, subject, verdict } = facts
+  const [first, last] = [chain[0], chain.at(-1)]
+  if (run !== null && isOfRun)
+    return sentences(runText(run), first && run.waits_for.length === 0 && causeOf(first))
+  if (verdict === 'finding' && problem !== null) return problem.summary
+  if (subject === null) return 'The fabric has no problem.'
+  const what = operationsOf(workOf({ ...subject, operation: '' }))
+  if (verdict === 'unchanged') return sentences(`Nothing has become worse about ${what}.`)
+  if (first === undefined || last === undefined)
+    return `There are too few measurements of ${what} to compare two periods.`
+  return sentences(
+    statementOf(first),
+    last !== first && `This leads to: ${statementOf(last)}`,
+    causeOf(last),
+    run && runText(run),
+    code &&
+      `A profile of ${code.node} shows that '${code.name}' runs ${percent(code.share)} of the time.`,
+    change && changeText(change),
+    verdict === 'unexplained' && 'No measured cause accounts for half of it.',
+  )
+}
+
+function statementOf({ amount, measure, oldest_ms: oldestMs, work }: Link): string {
+  const what = operationsOf(workOf(work))
+  const [before, now] = [amount.before, amount.now].map((one) => accountAmount(measure, one))
+  const direction = growthOf(amount) < 0 ? 'down' : 'up'
+  const past = before === now ? 'as before' : `${direction} from ${before}`
+  const oldest = oldestMs ? `, the oldest for ${timeText(oldestMs)}` : ''
+  const held = work.kind === 'lock' ? `lock '${work.name}' is` : `connections to ${work.name} are`
+  const statements = {
+    time: `${what} take ${now}${work.operation === 'handle' && work.kind === 'message' ? ' to handle' : ''} on average, ${past}`,
+    failures: `${now} of ${what} fail, ${past}`,
+    open: `on average ${now} ${what} are unfinished, ${past}${oldest}`,
+    running: `on average ${now} ${what} are running, ${past}`,
+    held:
+      work.kind === 'lock'
+        ? `${held} held ${percent(amount.now)} of the time, ${direction} from ${percent(amount.before)}`
+        : `on average ${now} ${held} in use, ${past}`,
+    rate: amount.now === 0 ? `${what} have stopped, ${past}` : `${what} are at ${now}, ${past}`,
+    size: `${what} have ${now} each, ${past}`,
+  }
+  return capitalized(`${statements[measure]}.`)
+}
+
+function runTimeText({ amount, work }: Link): string {
+  const usual = `${operationsOf(workOf(work))} usually take ${timeText(amount.before)}`
+  return `It has taken ${timeText(amount.now)}, and ${usual}.`
+}
+
+function causeOf(link: Link): string | undefined {
+  const causes = link.terms.filter(({ is_cause }) => is_cause)
+  if (causes.length > 0)
+    return sentences(...causes.slice(0, 3).map((term) => causeText(term, link)))
+  return link.error && asSentence(`The error is: ${link.error}`)
+}
+
+function causeText(term: Term, link: Link): string {
+  const { amount, count, each_ms: eachMs, name = '' } = term
+  const share = percent(Math.min(1, term.share))
+  const child = term.work === undefined ? '' : operationsOf(workOf(term.work))
+  switch (link.measure) {
+    case 'time':
+      return `${timeText(growthOf(amount))} of the added time is ${termText(timeTermOf(term))}.`
+    case 'failures':
+      return `${share} of the added failures come with failed ${child}.`
+    case 'running':
+      return `${share} of the added ones are in ${child}.`
+    case 'size':
+      return `${share} of the added size comes with ${child}.`
+    case 'open':
+      return `${share} of the added ones wait for ${name}.`
+    case 'rate':
+      return `${share} of the difference comes from ${callerText(name)}.`
+    case 'held': {
+      const holder = { name, eachMs: eachMs ?? amount, perSecond: count ?? amount, held: amount }
+      return holderText(
+        { ...holder, share: amount.now / link.amount.now },
+        link.work.kind === 'lock',
+      )
+    }
+  }
+}
+
+function timeTermOf(term: Term): TimeTerm {
+  const { amount: ms, count = ms, each_ms: eachMs = ms, is, name = '', share, work } = term
+  if (work !== undefined) {
+    const grewBy = term.grew_by ?? 'duration'
+    return { is: 'child', ms, share, line: workOf(work), count, eachMs, failures: count, grewBy }
+  }
+  if (is === 'wait') return { is, ms, share, reason: name }
+  return { is: is === 'transit' || is === 'sequence' ? is : 'rest', ms, share }
+}
+
+/** Returns a few words for the picture of an account. */
+function labelOf({ is, name = '', work }: Term, link: Link): string {
+  if (work?.kind === 'step') return `step ${work.name.slice(work.name.indexOf('/') + 1)}`
+  if (work !== undefined)
+    return work.operation === 'acquire'
+      ? `wait for ${work.kind === 'lock' ? 'lock' : 'the pool of'} ${work.name}`
+      : work.name
+  if (is === 'wait') return `wait for ${name}`
+  if (is === 'holder' || is === 'sender') return callingWork(name).name
+  if (is === 'transit') return 'on the way'
+  if (is === 'sequence') return 'no longer overlapping'
+  if (link.measure === 'time' && link.terms.length > 1) return 'own code or not measured'
+  if (link.measure === 'failures' && link.terms.length > 1) return 'its own failures'
+  return link.terms.length > 1 ? 'the rest' : link.work.name
+}
+
+function restText(rest: NonNullable<Facts['rest']>): string {
+  const { event_loop_ms: loop, ms, processor_ms_max: processor } = rest
+  return sentences(
+    `Of the ${timeText(ms.now)} outside nested work, the event loop's delay is an estimated ${bare(loop.now)} (${bare(loop.before)} before).`,
+    processor.now > 0 &&
+      `Processor time is at most ${bare(processor.now)}, a bound that includes all other work of its nodes.`,
+    rest.unmeasured_ms_min >= 1 &&
+      `So at least ${timeText(rest.unmeasured_ms_min)} is a wait for something else.`,
+  )
+}
+
+function runText(run: RunFacts): string {
+  const { error, failed_step: step, id, in_its_way: others, ms, state } = run
+  const waits = (one: Pick<RunFacts, 'state' | 'waits_for'>) =>
+    one.waits_for.length > 0 ? `waits for ${listed(one.waits_for)}` : `is ${one.state}`
+  const where = step === null ? '' : ` in step '${step}'`
+  const outcome =
+    run.waits_for.length > 0
+      ? `has been open for ${timeText(ms)}, and ${waits(run)}`
+      : state === 'failed'
+        ? `failed${where} after ${timeText(ms)}`
+        : `is ${state} after ${timeText(ms)}`
+  return sentences(
+    `'${id}' ${outcome}.`,
+    error && asSentence(`The error is: ${error}`),
+    run.unused_signals.length > 0 &&
+      `It has not used these signals that it received: ${listed(run.unused_signals)}.`,
+    ...others.slice(0, 3).map((one) => `In its way is '${one.id}', which ${waits(one)}.`),
+  )
+}
+
+function innocentText({ amount, measure = 'time', what, work }: Innocent, facts: Facts): string {
+  if (amount === undefined) {
+    const isWithheld = facts.not_measured.some((gap) => gap.what === 'changes')
+    return `No ${isWithheld ? 'deploy or start' : 'deploy, start, setting or action'} was recorded in the 15 minutes before.`
+  }
+  const [before, now] = [amount.before, amount.now].map((one) => accountAmount(measure, one))
+  const past = before === now ? 'as before' : `and ${before} before`
+  const operations = work === undefined ? '' : operationsOf(workOf(work))
+  const texts = {
+    child:
+      measure === 'time'
+        ? `${capitalized(operations)}: ${now} in each, ${past}.`
+        : `${capitalized(operations)}: ${now} fail, ${past}.`,
+    rate: `More traffic: ${operations} are at ${now}, ${past}.`,
+    failures: `More failures: ${now} of ${operations} fail, ${past}.`,
+    time: `Slowness: ${operations} take ${now}, ${past}.`,
+    event_loop: `A blocked event loop: its mean delay is ${now}, ${past}.`,
+    processor: `Processor time: its nodes use ${now} for each, including all their other work.`,
+    change: '',
+  }
+  return texts[what]
+}
+
+function gapText({ amount = 0, what }: Gap, { asked, chain }: Facts): string {
+  switch (what) {
+    case 'nodes':
+      return `${amount} of ${asked} nodes did not answer, so their work is missing.`
+    case 'history':
+      return 'The history has no such work in one of the two periods.'
+    case 'resolution':
+      return `The history of that time has steps of ${timeText(1000 * amount)}, which blur a shorter effect.`
+    case 'time':
+      return `${timeText(amount)} of the added time is in its own code, or in a wait that is not measured. Wrap other clients in node.measure to see them.`
+    case 'process':
+      return 'Its processor time and event loop are not known, because it may run outside the main thread of a measured node.'
+    case 'remote':
+      return `What happens inside ${chain.at(-1)?.work.name}, and on the network to it, is not measured.`
+    case 'steps':
+      return `The ${rounded(amount)} earliest steps of the run are not included.`
+    case 'changes':
+      return 'Settings and actions of operators are left out, because they need the permission read_changes.'
+    case 'payloads':
+      return "Stack traces and the application's attributes are shown only to operators."
+  }
+}
+
+function bare(ms: number): string {
+  return accountAmount('time', ms)
+}
+
+function sentences(...parts: (string | false | null | undefined)[]): string {
+  return parts.filter(Boolean).join(' ')
+}
