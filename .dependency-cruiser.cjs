@@ -198,6 +198,7 @@ module.exports = {
         pathNot: [
           '(?:^|/)node_modules/@types/',
           '(?:^|/)node_modules/(?:@noble/hashes|@opentelemetry/otlp-[a-z-]+|commander|smol-toml)/',
+          '(?:^|/)node_modules/(?:@modelcontextprotocol/server|zod)/',
         ],
       },
     },

@@ -45,10 +45,13 @@ const NESTJS = 'nestjs'
  * The libraries whose used parts are bundled into the package, each with the name of its licence
  * file. Unbundled, they would add 730 modules to a node's startup, and 30 MB to an installation.
  * Libraries that read what other hosts send remain dependencies, so that users can update them. The
- * OpenTelemetry exporter reads only the answers of the user's own collector. TypeBox is also a
+ * OpenTelemetry exporter reads only the answers of the user's own collector, and the SDK of the
+ * Model Context Protocol only the requests of the program that started it. TypeBox is also a
  * dependency, because the published types refer to it.
  */
 const INCLUDED: Readonly<Record<string, string>> = {
+  '@modelcontextprotocol/core': 'LICENSE',
+  '@modelcontextprotocol/server': 'LICENSE',
   '@noble/hashes': 'LICENSE',
   '@opentelemetry/core': 'LICENSE',
   '@opentelemetry/otlp-exporter-base': 'LICENSE',
@@ -56,6 +59,7 @@ const INCLUDED: Readonly<Record<string, string>> = {
   commander: 'LICENSE',
   'smol-toml': 'LICENSE',
   typebox: 'license',
+  zod: 'LICENSE',
 }
 
 const OUTPUT = {
@@ -100,6 +104,7 @@ async function bundleForServers(dist: string, modules: readonly string[]): Promi
       embedThreads(dist, isExternal),
       embedDashboard(dist),
       embedJose(),
+      omitSchemaValidator(),
       keepModulePaths(dist),
     ],
   })
@@ -158,7 +163,9 @@ function isExternal(id: string): boolean {
 }
 
 function copyLicences(dist: string): void {
-  for (const [name, licence] of Object.entries({ ...INCLUDED, jose: 'LICENSE.md' })) {
+  // The files of the SDK of the Model Context Protocol contain a copy of content-type.
+  const copied = { ...INCLUDED, 'content-type': 'LICENSE', jose: 'LICENSE.md' }
+  for (const [name, licence] of Object.entries(copied)) {
     const copy = path.join(dist, 'vendor', `${name.replace('/', '-')}.LICENSE`)
     cpSync(path.join(root, 'node_modules', name, licence), copy)
   }
@@ -181,6 +188,22 @@ function entriesOf(dist: string, modules: readonly string[]): string[] {
       entries.add(path.posix.join(path.posix.dirname(module), name as string))
   }
   return [...entries]
+}
+
+/**
+ * Returns a plugin that leaves Ajv out of the SDK of the Model Context Protocol. The SDK needs it
+ * only for schemas that are given as JSON, and the tools of `mpreg mcp` declare theirs with Zod.
+ */
+function omitSchemaValidator(): Plugin {
+  const shims = '@modelcontextprotocol/server/_shims'
+  return {
+    name: 'omit-schema-validator',
+    resolveId: (id) => (id === shims ? id : undefined),
+    load: (id) =>
+      id === shims
+        ? 'export const process = globalThis.process; export class DefaultJsonSchemaValidator {}'
+        : undefined,
+  }
 }
 
 /**

@@ -424,6 +424,13 @@ export const topCommands: readonly TopCommand[] = [
     },
   },
   {
+    name: 'mcp',
+    summary: 'Let a coding agent investigate the fabric, over the Model Context Protocol.',
+    declare: async (command, { version }) =>
+      (await import('./mcp/command.ts')).declareMcpCommand(command, version),
+    examples: { '': 'mpreg mcp --url ws://127.0.0.1:10000' },
+  },
+  {
     name: 'discovery',
     summary: 'Discovery plane commands: list what nodes announce, and control who may see it.',
     declare: async (command) =>

@@ -138,7 +138,7 @@ async function change(action: string, queue: string, ids: string[], flags: Chang
 /**
  * A queue's name may contain slashes, so its first part is a cluster only if that cluster exists.
  */
-async function jobsPath(client: MonitorClient, queue: string): Promise<string> {
+export async function jobsPath(client: MonitorClient, queue: string): Promise<string> {
   const [first = '', ...rest] = queue.split('/')
   const topology = rest.length === 0 ? {} : await bodyOf(client, '/mgmt/v1/topology?limit=1000')
   const parts = listAt(topology, 'clusters').some((one) => textAt(one, 'cluster_id') === first)

@@ -21,7 +21,7 @@ export interface Running {
  * Environment variables that a developer's shell may set for the command, and that must not affect
  * tests.
  */
-const BLANKED = {
+export const BLANKED = {
   MPREG_URL: '',
   MPREG_MONITORING_URL: '',
   MPREG_MONITORING_TOKEN: '',

@@ -14,6 +14,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { PAGES, samplesOf } from '../support/guide-samples.ts'
+import { connectAgent } from '../support/mcp-client.ts'
 import { commonJsProject } from './commonjs-types.ts'
 import { type PackedProject, packCheckout } from './packed.ts'
 import { describeCheckoutTools } from './tools/checkout-tools.ts'
@@ -127,6 +128,25 @@ describe('the packed package', () => {
 
   it('has a command', async () => {
     expect((await node([command, '--version'])).stdout).toBe(`mpreg, version ${version}\n`)
+  })
+
+  it('serves its manual to a coding agent, with the SDK that it contains', async () => {
+    const agent = await connectAgent([], {}, path.join(project.folder, command))
+    try {
+      const { text } = await agent.call('search_manual', { query: 'dead letters' })
+      expect(text).toContain('(docs/build/queues.md)')
+      expect((await agent.call('problems')).advice).toContain('No node could be asked')
+    } finally {
+      await agent.client.close()
+    }
+    // The project can reach the development dependencies, which a real installation cannot.
+    const dist = path.join(project.folder, 'node_modules', 'mpreg', 'dist')
+    const importers = globSync('**/*.cjs', { cwd: dist }).filter((name) =>
+      /(?:require|import)\("(?:@modelcontextprotocol|zod|ajv)/.test(
+        readFileSync(path.join(dist, name), 'utf8'),
+      ),
+    )
+    expect(importers).toEqual([])
   })
 
   it('starts a server from its code cache, and replaces a cache that is damaged', async () => {

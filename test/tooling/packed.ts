@@ -33,7 +33,7 @@ const PACKED_FROM = [
   'tsconfig.json',
   'tsconfig.build.json',
 ]
-const PAGES = ['README.md', 'LICENSE', 'CHANGELOG.md']
+const PAGES = ['README.md', 'LICENSE', 'CHANGELOG.md', 'SECURITY.md']
 
 /**
  * Packs a copy of the checkout, because packing replaces the `dist` folder that other tests may be

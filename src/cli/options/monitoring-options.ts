@@ -133,11 +133,8 @@ function monitoringUrl(given: string | undefined): string {
 export async function askNode(_command: Command, acting: Command): Promise<void> {
   const { url } = acting.opts<{ url?: string | readonly string[] }>()
   const timeoutMs = acting.opts<MonitoringFlags>().timeout * 1000
-  const serviceOf = async (node: string, source?: string): Promise<string> =>
-    (await import('./monitoring-of-node.ts')).monitoringOfNode(node, timeoutMs, source)
   if (url !== undefined) {
-    const named = async (one: string): Promise<string> =>
-      isNodeUrl(one) ? firstNode(one, (node) => serviceOf(node)) : one
+    const named = (one: string): Promise<string> => namedService(one, timeoutMs)
     acting.setOptionValueWithSource(
       'url',
       typeof url === 'string'
@@ -147,14 +144,42 @@ export async function askNode(_command: Command, acting: Command): Promise<void>
     )
     return
   }
-  const node = process.env.MPREG_URL ?? ''
   const isRegistryMeant = acting.options.some(({ long }) => long === '--registry')
-  if (node === '' || isRegistryMeant || isMonitoringNamed({})) return
-  const found = await firstNode(node, (one) => serviceOf(one, 'MPREG_URL, '))
+  const found = isRegistryMeant ? undefined : await serviceOfDefaultNode(timeoutMs)
+  if (found === undefined) return
   acting.setOptionValue(
     'url',
     acting.options.find(({ long }) => long === '--url')?.parseArg === undefined ? found : [found],
   )
+}
+
+/**
+ * Looks up the service like {@link askNode}, for a command that does so more than once.
+ * @throws {CommandFailure} If the node does not answer or has no monitoring service.
+ * @throws {UsageError} If the URL is missing or invalid, or the token is unusable.
+ */
+export async function findMonitorClient(flags: MonitoringFlags): Promise<MonitorClient> {
+  const timeoutMs = flags.timeout * 1000
+  const url = await (flags.url === undefined
+    ? serviceOfDefaultNode(timeoutMs)
+    : namedService(flags.url, timeoutMs))
+  return monitorClient(url === undefined ? flags : { ...flags, url })
+}
+
+async function namedService(url: string, timeoutMs: number): Promise<string> {
+  return isNodeUrl(url) ? serviceOfNodes(url, timeoutMs) : url
+}
+
+/** Returns undefined if MPREG_URL is not set, or if MPREG_MONITORING_URL names the service. */
+async function serviceOfDefaultNode(timeoutMs: number): Promise<string | undefined> {
+  const nodes = process.env.MPREG_URL ?? ''
+  if (nodes === '' || isMonitoringNamed({})) return undefined
+  return serviceOfNodes(nodes, timeoutMs, 'MPREG_URL, ')
+}
+
+async function serviceOfNodes(urls: string, timeoutMs: number, source?: string): Promise<string> {
+  const { monitoringOfNode } = await import('./monitoring-of-node.ts')
+  return firstNode(urls, (node) => monitoringOfNode(node, timeoutMs, source))
 }
 
 /** Splits a list at its commas. A list of only nodes stays whole, because one of them is enough. */

@@ -59,6 +59,11 @@ export class WorkQuestions {
     return this.#format === 'table' ? asTable(body) : bodyText(text, this.#format)
   }
 
+  /** Returns the answer as data. Rejects with `CommandFailure`. */
+  async answer<P extends WorkPath>(path: P, query: Query): Promise<ManagementAnswer<P>> {
+    return (await this.#ask(path, query)).body
+  }
+
   async subject(question: SubjectQuestion): Promise<string> {
     const { last = SUBJECT_SECONDS, name } = question
     const { work } = (await this.#ask('/work', { kind: question.kind, last }, true)).body
