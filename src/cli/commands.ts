@@ -68,6 +68,7 @@ export const mainCommands: readonly string[] = [
   'workflow',
   'cache',
   'doctor',
+  'investigate',
   'dashboard',
   'work',
   'trace',
@@ -263,6 +264,13 @@ export const topCommands: readonly TopCommand[] = [
     examples: {
       '': 'mpreg act queue redrive mails --dry-run',
     },
+  },
+  {
+    name: 'investigate',
+    summary: 'Find the cause of a problem, or why some work or one run is slow, failing or stuck.',
+    declare: async (command, { withCommand }) =>
+      (await import('./work/investigate.ts')).declareInvestigateCommand(command, withCommand),
+    examples: { '': 'mpreg investigate' },
   },
   {
     name: 'work',

@@ -12,7 +12,10 @@
 export { foldIds } from '../base/index.ts'
 // Re-exported for the CLI, which reads metrics responses but does not import `wire`.
 export {
+  type Account,
+  accountAmount,
   type DegradationCode,
+  type Investigation,
   isDegradation,
   isFigure,
   isOriginalWork,
@@ -29,6 +32,7 @@ export {
   rankOf,
   SEVERITIES,
   sizeText,
+  specificCommand,
   WORK_KINDS,
   WORK_SPLITS,
   type WorkKind,

@@ -17,6 +17,7 @@ import './style/fields.css'
 import './style/actions.css'
 import './style/map.css'
 import './style/jobs.css'
+import './style/investigation.css'
 import './style/touch.css'
 
 applyPreferences()

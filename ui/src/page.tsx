@@ -17,6 +17,7 @@ import { Missing } from './pages/missing.tsx'
 import { Nodes } from './pages/nodes.tsx'
 import { OneCall } from './pages/one-call.tsx'
 import { OneFunction } from './pages/one-function.tsx'
+import { OneInvestigation } from './pages/one-investigation.tsx'
 import { OneJob } from './pages/one-job.tsx'
 import { OneNode } from './pages/one-node.tsx'
 import { OneProblem } from './pages/one-problem.tsx'
@@ -113,6 +114,7 @@ function contentOf(path: readonly string[]): ComponentChildren {
 
 function twoPartPageOf([kind, first, name, ...rest]: readonly string[]): ComponentChildren {
   if (first === undefined || name === undefined || rest.length > 0) return undefined
+  if (kind === 'investigate') return <OneInvestigation kind={first} name={name} />
   if (kind === 'work') return <OneWork kind={first} name={name} />
   return kind === 'workflows' ? <OneWorkflow cluster={first} workflow={name} /> : undefined
 }

@@ -86,7 +86,7 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
             ? askAnother(flags)
             : await nextCommands(
                 withCommand,
-                findings.map((finding) => finding.command),
+                findings.flatMap((one) => [one.command, one.investigate_command ?? '']),
                 givenOptions(command, flags),
                 named.nodeId,
               ),

@@ -6,6 +6,7 @@ import type { ComparedFindings } from '../../diagnosis/index.ts'
 import type { ListedFinding, Problem } from '../../telemetry/index.ts'
 import { bodyText, type FormatFlags, printJson } from '../output/body-output.ts'
 import { printable } from '../output/lines.ts'
+import { specificCommand } from '../../telemetry/index.ts'
 import type { NextCommand } from '../output/next-commands.ts'
 import { notice } from '../output/remark.ts'
 import { colored, colors, localTime } from '../output/table.ts'
@@ -46,7 +47,11 @@ export function printReport({
   walk,
 }: Report): void {
   const { nodes, unmonitored, unreachable } = walk
-  const findings = [...known, ...others].map((one) => ({ ...one, command: completed(one.command) }))
+  const findings = [...known, ...others].map((one) => ({
+    ...one,
+    command: completed(one.command),
+    ...(one.investigate_command && { investigate_command: completed(one.investigate_command) }),
+  }))
   const unsaid = caveatOf(walk, pending)
   if (format === 'json') {
     return printJson({
@@ -151,7 +156,8 @@ function healthyText(findings: readonly ListedFinding[]): string {
 
 /** Formats a finding as several lines of text. */
 export function findingText(finding: ListedFinding, named: NamedText): string {
-  const { code, command, id, machine, node, severity, since, subject } = finding
+  const { code, id, investigate_command: first, machine, node, severity, since, subject } = finding
+  const command = specificCommand(finding)
   const at = node === '' ? '' : ` at ${node}`
   const about = subject === '' || subject === node ? '' : `, about ${subject}`
   return [
@@ -161,7 +167,7 @@ export function findingText(finding: ListedFinding, named: NamedText): string {
     ...finding.evidence.map((line) => `  - ${printable(named(line))}`),
     `  what to do: ${printable(named(finding.remedy))}`,
     ...(id === undefined ? [] : [`  since ${localTime(since)}: problem ${printable(id)}`]),
-    ...(command === '' ? [] : [`  $ ${printable(command)}`]),
+    ...[first, command].flatMap((one) => (one ? `  $ ${printable(one)}` : [])),
     ...(command === '' || machine === undefined
       ? []
       : [`    (on the machine of ${printable(named(machine))})`]),

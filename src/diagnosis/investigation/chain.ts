@@ -56,13 +56,18 @@ export function chainFrom(comparison: Comparison, first: Lead): Link[] {
 /** Returns the chain of the most harmed work that users meet, of those that lead to this effect. */
 export function chainThrough(comparison: Comparison, lead: Lead): Link[] {
   const own = chainFrom(comparison, lead)
-  const chains = callersOf(comparison, lead.work)
-    .flatMap((caller) => effectsOn(comparison, caller))
-    .filter(({ measure }) => measure !== 'rate' && measure !== 'size')
-    .map((effect) => chainFrom(comparison, effect))
-    .filter((chain) => chain.some(({ work }) => isSameWork(work, lead.work)))
-    // A chain that ends earlier would lose the cause.
-    .filter((chain) => own.every((link) => chain.some(({ work }) => isSameWork(work, link.work))))
+  // Traffic changes with its senders, so its chain already leads to the callers.
+  if (own.length === 0 || lead.measure === 'rate') return own
+  // A chain that ends earlier than the effect's own would lose the cause.
+  const leadsHere = (chain: readonly Link[]) =>
+    own.every((link) => chain.some(({ work }) => isSameWork(work, link.work)))
+  const chains = callersOf(comparison, lead.work).flatMap((caller) =>
+    effectsOn(comparison, caller)
+      .filter(({ measure }) => measure !== 'rate' && measure !== 'size')
+      .map((effect) => chainFrom(comparison, effect))
+      .filter(leadsHere)
+      .slice(0, 1),
+  )
   const isInner = ([head]: Link[]) =>
     chains.some(
       ([top, ...below]) =>
@@ -88,7 +93,7 @@ export function withCauses(link: Link, whole: number): Link {
 }
 
 /** A workflow and its queue count as the same work. */
-export function isSameWork(a: Named, b: Named): boolean {
+function isSameWork(a: Named, b: Named): boolean {
   const labelOf = ({ kind, name }: Named) =>
     callerLabel(kind === 'run' ? { kind: 'message', name: workflowQueue(name) } : { kind, name })
   return labelOf(a) === labelOf(b)

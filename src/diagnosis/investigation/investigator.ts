@@ -110,7 +110,8 @@ export class Investigator {
     }
     const chain = lead === undefined ? [] : chainFrom(comparison, lead)
     if (chain.length === 0) return this.#document(unchanged(facts, comparison, subject))
-    const source = since === undefined ? (problem ? 'problem' : 'found') : 'given'
+    const unasked = problem === undefined ? 'found' : 'problem'
+    const source = since === undefined ? unasked : 'given'
     return this.#document(await this.#explained({ ...facts, chain }, comparison, { at, source }))
   }
 
@@ -127,12 +128,11 @@ export class Investigator {
     const { before, link } = earlier.link === undefined ? await usual(now) : earlier
     const run = await this.#runFacts(queued)
     const isKnown = run.error !== null || run.waits_for.length > 0 || (link && hasCause(link))
-    const isSlow = link !== undefined && link.amount.now >= 2 * link.amount.before
     const earliest = job.step_count - job.steps.length
     return this.#document({
       ...NO_FACTS,
       ...{ subject, run, periods: { before, now: own }, chain: link === undefined ? [] : [link] },
-      verdict: isKnown ? 'explained' : isSlow ? 'unexplained' : link ? 'unchanged' : 'unknown',
+      verdict: isKnown ? 'explained' : verdictOnTime(link),
       not_measured: [
         ...gap(link === undefined, 'history'),
         ...gap(earliest > 0, 'steps', earliest),
@@ -276,19 +276,27 @@ export class Investigator {
       waits_for: waitsOf(one),
     })
     const failed = job.steps.findLast(({ error, state }) => error !== null && state !== 'completed')
+    // A run may have caught the error of a step, and then gone on or failed for another reason.
+    const isCulprit = failed?.state === 'waiting' || job.error?.includes(failed?.error ?? '')
+    const culprit = isCulprit ? failed : undefined
     const isWell = job.state === 'completed'
     return {
       ...stateOf(job),
       ...{ cluster, queue },
       ms: 1000 * ((job.ended_at ?? this.#sources.now()) - job.submitted_at),
-      error: isWell ? null : (job.error ?? (failed?.state === 'waiting' ? failed.error : null)),
-      // A run may have caught the error of a step, and then failed for another reason.
-      failed_step: failed?.error && job.error?.includes(failed.error) ? failed.name : null,
-      stack_trace: isWell ? null : (job.stack_trace ?? failed?.stack_trace ?? null),
+      error: isWell ? null : (job.error ?? culprit?.error ?? null),
+      has_ended: job.ended_at !== null,
+      failed_step: culprit?.name ?? null,
+      stack_trace: isWell ? null : (culprit?.stack_trace ?? job.stack_trace ?? null),
       unused_signals: [...new Set(job.signals.flatMap((one) => (one.is_unused ? one.name : [])))],
       in_its_way: others.flatMap((one) => (one ? { ...stateOf(one.job), queue: one.queue } : [])),
     }
   }
+}
+
+function verdictOnTime(link: Link | undefined): Facts['verdict'] {
+  if (link === undefined) return 'unknown'
+  return link.amount.now >= 2 * link.amount.before ? 'unexplained' : 'unchanged'
 }
 
 function awaitedBy(job: JobDetail, queue: string): { queue: string; id: string }[] {
@@ -337,16 +345,20 @@ function subjectOf({ code, subject, work }: Problem): WorkSubject | undefined {
 function leadOf(comparison: Comparison, problem: Problem, subject: WorkSubject): Lead | undefined {
   if (problem.work === undefined)
     return effectsOn(comparison, subject).find(({ measure }) => measure === 'failures')
+  // Work that piles up has not stopped for a lack of demand.
+  const backlog = effectsOn(comparison, subject).find(({ measure }) => measure === 'open')
+  if (problem.code === 'work_stopped' && backlog !== undefined) return backlog
   const named = MEASURE_OF_CODE[problem.code]
   const { operation } = problem.work
   if (named === undefined) return undefined
   const isAcquiring = operation === 'acquire' && named === 'open'
-  const measure = operation === 'hold' && named === 'time' ? 'held' : isAcquiring ? 'time' : named
+  const plain = isAcquiring ? 'time' : named
+  const measure = operation === 'hold' && plain === 'time' ? 'held' : plain
   const lead = {
     work: { ...subject, operation: measure === 'open' ? OPEN_WORK : operation },
     measure,
   }
-  const { before, now } = amountOf(comparison, { ...lead, measure: isAcquiring ? 'time' : named })
+  const { before, now } = amountOf(comparison, { ...lead, measure: plain })
   const [low, high] = problem.code === 'work_stopped' ? [now, before] : [before, now]
   const hasPast = comparison.booksOf(subject).before.lines.length > 0
   return hasPast && high > VISIBLE_RATIO_MIN * low ? lead : undefined

@@ -2,7 +2,7 @@
 import type { RuledOut } from '../../wire/index.ts'
 import { stagesOf } from '../accounts/load.ts'
 import { linesIn, per } from '../accounts/sheet.ts'
-import { changeOf, growthOf, hasChildren } from '../accounts/time.ts'
+import { type Change, changeOf, growthOf, hasChildren } from '../accounts/time.ts'
 import { type Comparison, type Link, shownWork, workOf } from './comparison.ts'
 import { amountOf } from './effects.ts'
 import type { ProcessUse } from './rest.ts'
@@ -35,8 +35,7 @@ export function steadyMeasures(comparison: Comparison, effect: Link): Innocent[]
     const { before, now } = comparison.booksOf(work)
     const isKnown = before.own(work.operation).count > 0 && now.own(work.operation).count > 0
     const amount = amountOf(comparison, { work, measure })
-    const isSteady = amount.now <= 1.25 * amount.before
-    if (!isKnown || !isSteady || measure === effect.measure) return []
+    if (!isKnown || !isSteady(amount) || measure === effect.measure) return []
     return [{ what: measure, work: shownWork(work), measure, amount }]
   })
 }
@@ -53,11 +52,16 @@ export function innocentProcess({ amount, terms, work }: Link, use: ProcessUse):
   ].map((one) => ({ ...one, measure: 'time' }))
 }
 
+/** A child that has multiplied is a clue, even if it has little of the effect. */
+function isSteady({ before, now }: Change): boolean {
+  return now <= 1.25 * before
+}
+
 function childrenOf(comparison: Comparison, link: Link): Innocent[] {
   const { measure, terms } = link
   if (measure === 'time')
     return terms.flatMap(({ amount, share, work }) =>
-      work !== undefined && share < SHARE_MAX ? { what: 'child', work, measure, amount } : [],
+      work !== undefined && share < SHARE_MAX && isSteady(amount) ? { what: 'child', work, measure, amount } : [],
     )
   const work = workOf(link.work)
   if (measure !== 'failures' || !hasChildren(work.operation)) return []

@@ -61,17 +61,25 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
     return `There are too few measurements of ${what} to compare two periods.`
   return sentences(
     statementOf(first),
-    last !== first && `This leads to: ${statementOf(last)}`,
+    last !== first && `Behind this, ${clauseOf(last)}.`,
     causeOf(last),
+    last.error === undefined && errorText(first),
+    last.error !== undefined && first.error !== last.error && first.error && asSentence(`Its callers see: ${first.error}`),
+    restCauseOf(facts, last),
     run && runText(run),
     code &&
       `A profile of ${code.node} shows that '${code.name}' runs ${percent(code.share)} of the time.`,
     change && changeText(change),
-    verdict === 'unexplained' && 'No measured cause accounts for half of it.',
+    verdict === 'unexplained' &&
+      `No ${last === first ? 'measured' : 'deeper'} cause accounts for half of the effect.`,
   )
 }
 
-function statementOf({ amount, measure, oldest_ms: oldestMs, work }: Link): string {
+function statementOf(link: Link): string {
+  return capitalized(`${clauseOf(link)}.`)
+}
+
+function clauseOf({ amount, measure, oldest_ms: oldestMs, work }: Link): string {
   const what = operationsOf(workOf(work))
   const [before, now] = [amount.before, amount.now].map((one) => accountAmount(measure, one))
   const direction = growthOf(amount) < 0 ? 'down' : 'up'
@@ -90,7 +98,7 @@ function statementOf({ amount, measure, oldest_ms: oldestMs, work }: Link): stri
     rate: amount.now === 0 ? `${what} have stopped, ${past}` : `${what} are at ${now}, ${past}`,
     size: `${what} have ${now} each, ${past}`,
   }
-  return capitalized(`${statements[measure]}.`)
+  return statements[measure]
 }
 
 function runTimeText({ amount, work }: Link): string {
@@ -102,7 +110,21 @@ function causeOf(link: Link): string | undefined {
   const causes = link.terms.filter(({ is_cause }) => is_cause)
   if (causes.length > 0)
     return sentences(...causes.slice(0, 3).map((term) => causeText(term, link)))
-  return link.error && asSentence(`The error is: ${link.error}`)
+  return errorText(link)
+}
+
+function errorText({ error }: Link): string | undefined {
+  return error && asSentence(`The error is: ${error}`)
+}
+
+function restCauseOf({ not_measured: gaps, rest }: Facts, last: Link): string | undefined {
+  const delayMs = rest === null ? 0 : growthOf(rest.event_loop_ms)
+  if (delayMs > 0 && delayMs >= growthOf(last.amount) / 2)
+    return `An estimated ${timeText(delayMs)} of the added time is the wait for a busy event loop.`
+  const ms = gaps.find(({ what }) => what === 'time')?.amount
+  return ms === undefined
+    ? undefined
+    : `${timeText(ms)} of the added time is in its own code, or in a wait that is not measured.`
 }
 
 function causeText(term: Term, link: Link): string {
@@ -174,12 +196,9 @@ function runText(run: RunFacts): string {
   const waits = (one: Pick<RunFacts, 'state' | 'waits_for'>) =>
     one.waits_for.length > 0 ? `waits for ${listed(one.waits_for)}` : `is ${one.state}`
   const where = step === null ? '' : ` in step '${step}'`
+  const ended = `${state === 'failed' ? `failed${where}` : `ended as ${state}`} after ${timeText(ms)}`
   const outcome =
-    run.waits_for.length > 0
-      ? `has been open for ${timeText(ms)}, and ${waits(run)}`
-      : state === 'failed'
-        ? `failed${where} after ${timeText(ms)}`
-        : `is ${state} after ${timeText(ms)}`
+    !run.has_ended ? `has been open for ${timeText(ms)}, and ${waits(run)}` : ended
   return sentences(
     `'${id}' ${outcome}.`,
     error && asSentence(`The error is: ${error}`),
@@ -221,11 +240,11 @@ function gapText({ amount = 0, what }: Gap, { asked, chain }: Facts): string {
     case 'resolution':
       return `The history of that time has steps of ${timeText(1000 * amount)}, which blur a shorter effect.`
     case 'time':
-      return `${timeText(amount)} of the added time is in its own code, or in a wait that is not measured. Wrap other clients in node.measure to see them.`
+      return `What it does during ${timeText(amount)} of the added time. Wrap other clients in node.measure to see them, or run mpreg profile.`
     case 'process':
       return 'Its processor time and event loop are not known, because it may run outside the main thread of a measured node.'
     case 'remote':
-      return `What happens inside ${chain.at(-1)?.work.name}, and on the network to it, is not measured.`
+      return `What happens inside ${chain.at(-1)?.work.name}, and on the network to it.`
     case 'steps':
       return `The ${rounded(amount)} earliest steps of the run are not included.`
     case 'changes':

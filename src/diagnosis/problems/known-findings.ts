@@ -119,6 +119,7 @@ function knownFinding(
     ],
     remedy,
     command,
+    ...(problem.investigate_command && { investigate_command: problem.investigate_command }),
     ...(machine !== undefined && { machine }),
     ...(acknowledged && { acknowledged }),
     ...(silenced && { silenced }),

@@ -10,7 +10,7 @@
  * turns out to be caused by another is no longer listed, and its id then resolves to its cause.
  */
 import { type Cancel, copiedText, type Env } from '../../base/index.ts'
-import {
+import { commands,
   type AcknowledgementTerms,
   type Finding,
   isDegradation,
@@ -444,14 +444,16 @@ function entryOf(
     ? Math.max(now, before.acknowledged?.at ?? 0)
     : (known?.worsenedAt ?? 0)
   const withdrawnAt = latestTime(known?.withdrawnAt ?? 0, finding.withdrawnAt)
+  const id = before?.id ?? problemId(finding, since)
   const problem: Problem = {
-    id: before?.id ?? problemId(finding, since),
+    id,
     code: finding.code,
     severity: finding.severity,
     ...worstSeverity(before, finding.severity),
     summary: copiedText(finding.summary, TEXT_MAX),
     remedy: copiedText(finding.remedy, TEXT_MAX),
     command: copiedText(finding.command, TEXT_MAX),
+    investigate_command: commands.investigate(id),
     ...(finding.machine !== undefined && { machine: copiedText(finding.machine, TEXT_MAX) }),
     subject: copiedText(finding.subject, TEXT_MAX),
     subjects: finding.subjects,

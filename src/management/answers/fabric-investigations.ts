@@ -47,7 +47,7 @@ export function investigationViews(deps: InvestigationDeps): InvestigationViews 
 
 /** Lists each queue once for each cluster, and those of the node's own cluster first. */
 export function queuesOf(
-  catalog: Catalog,
+  catalog: Pick<Catalog, 'list'>,
   ownCluster: string,
 ): { cluster: string; name: string }[] {
   const all = catalog
@@ -82,19 +82,24 @@ async function investigate(
     const range = { since: deps.now() - seconds, until: deps.now() }
     const { work } = await deps.work.summaries({ kind, all: true, routes: true }, range)
     for (const one of work) names.add(one.name)
-    const kinds = [...new Set(work.filter((one) => one.name === name).map((one) => one.kind))]
-    // A connection has the name of its application, which often names a function or a queue too.
-    const [only, ...others] = kinds.length > 1 ? kinds.filter((one) => one !== 'connection') : kinds
-    if (others.length > 0)
-      throw new RequestRefusal(400, `'${name}' is ambiguous: give its kind, ${kinds.join(' or ')}`)
+    const only = kindOf(name, work)
     if (only !== undefined) return investigator.ofWork({ kind: only, name }, since)
-    const run = isBare && seconds === NAMED_SECONDS[0] ? await sources.anyRun(name) : undefined
+    const run = isBare ? await sources.anyRun(name) : undefined
     if (run !== undefined) return ofJob(run)
   }
   const nearest = nearestName(name, [...names])
   const advice = nearest ? `Did you mean '${nearest}'?` : 'mpreg work list shows what is measured'
   const what = isBare ? 'problem, run or measured work' : 'measured work'
   throw new RequestRefusal(404, `there is no ${what} named '${name}'. ${advice}`)
+}
+
+/** @throws {RequestRefusal} If work of several kinds has the name. */
+function kindOf(name: string, work: readonly WorkSubject[]): WorkSubject['kind'] | undefined {
+  const kinds = [...new Set(work.filter((one) => one.name === name).map((one) => one.kind))]
+  // A connection has the name of its application, which often names a function or a queue too.
+  const [only, ...others] = kinds.length > 1 ? kinds.filter((one) => one !== 'connection') : kinds
+  if (others.length === 0) return only
+  throw new RequestRefusal(400, `'${name}' is ambiguous: give its kind, ${kinds.join(' or ')}`)
 }
 
 function subjectOfQueue(queue: string): WorkSubject {

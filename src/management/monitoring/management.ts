@@ -24,6 +24,7 @@ import type { ActionAnswers } from '../actions/action-orders.ts'
 import { createClusterViews } from '../answers/cluster-views.ts'
 import { historyAnswers, nodeAnswers, routeAnswers } from '../answers/fabric-answers.ts'
 import { investigationViews, queuesOf } from '../answers/fabric-investigations.ts'
+import type { FabricSources } from '../answers/fabric-sources.ts'
 import { jobViews } from '../answers/fabric-jobs.ts'
 import { FabricWork } from '../answers/fabric-work.ts'
 import { NodeRecords, type NodeRecordsDeps } from '../answers/node-records.ts'
@@ -141,27 +142,16 @@ export class NodeManagement {
     this.explainElsewhere = shown.explainElsewhere
     const unavailable = new GoneQueues({ clock, catalog, table })
     this.#work = new FabricWork({ clock, details, history, asking, problems, others })
-    const jobs = jobViews(sources)
-    const problemViews = this.#problemViews()
-    const investigations = investigationViews({
-      ...{ now: clock.wall, work: this.#work, jobs },
-      ...{ problems: problemViews, profiles: this.profiles },
-      queues: () => queuesOf(catalog, details.clusterId),
-      hasLeft: (node) =>
-        !table.rows().some((row) => row.name === node && row.status !== 'unavailable'),
-    })
     this.views = {
-      investigations,
       profiles: this.profiles,
       work: this.#work,
-      jobs,
+      ...this.#inquiryViews(sources, clock.wall),
       ...nodeAnswers(sources),
       ...routeAnswers(sources),
       ...historyAnswers(sources, shown, this.#work, clock),
       ...queueAnswers(sources, unavailable, clock),
       ...shown.views,
       ...cluster.views,
-      problems: problemViews,
       silences: () => (systems.of(silencesSystem).api as Silences).running(),
       clients: (filter) => clients.view(filter),
       nodes: () => table.rows(),
@@ -256,6 +246,18 @@ export class NodeManagement {
       ),
       known_since: this.#changes.knownSince,
     }
+  }
+
+  /** An investigation reads the jobs and the problems through the same views as their routes. */
+  #inquiryViews(sources: FabricSources, now: () => number) {
+    const { details, table } = sources
+    const [jobs, problems] = [jobViews(sources), this.#problemViews()]
+    const investigations = investigationViews({
+      ...{ now, work: this.#work, jobs, problems, profiles: this.profiles },
+      queues: () => queuesOf(details.fabric.catalog, details.clusterId),
+      hasLeft: (node) => !table.rows().some((row) => row.name === node && row.status !== 'unavailable'),
+    })
+    return { jobs, problems, investigations }
   }
 
   #problemViews(): ProblemViews {

@@ -1,5 +1,6 @@
 /** The API of a node that runs in this process, and the node's dependencies. */
 
+import type { ManagementViews } from '../../http-api/index.ts'
 import type { Server } from 'node:net'
 import type { Env, Presence, ResultStream } from '../../base/index.ts'
 import type { Anywhere, Client, Contract } from '../../client/for-nodes.ts'
@@ -275,6 +276,11 @@ export interface Node extends NamedSystems, Presence {
    * @internal
    */
   debugWork(): WorkFeed
+  /**
+   * Returns what the management API reads, or undefined if the node has no monitoring.
+   * @internal
+   */
+  debugManagement(): ManagementViews | undefined
   /**
    * Returns the control plane's view of the fabric, or undefined before the node has started.
    * @internal

@@ -512,6 +512,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return this.#monitoring?.problems.present()
   }
 
+  debugManagement(): NodeMonitoring['managementViews'] | undefined {
+    return this.#monitoring?.managementViews
+  }
+
   debugWork(): WorkFeed {
     return this.#host.work
   }

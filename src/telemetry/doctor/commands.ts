@@ -24,6 +24,7 @@ const askedOf =
 export const commands = {
   workShow: ({ by, kind, name }: ProblemWork): string =>
     shellCommand('mpreg work show', name, ['--kind', kind, ...(by ? ['--by', by] : [])]),
+  investigate: about('mpreg investigate'),
   workList: 'mpreg work list',
   workResources: 'mpreg work resources',
   explainPeer: about('mpreg explain peer'),

@@ -139,6 +139,8 @@ export interface ListedFinding
   > {
   /** The id of the problem, if the queried node knows it. */
   readonly id?: string
+  /** The command to run first, if the queried node can investigate the problem. */
+  readonly investigate_command?: string
   /** The silence for planned work that covers this finding. */
   readonly silenced?: Silence
 }

@@ -91,6 +91,7 @@ const investigatedRun = record({
   ...runState,
   cluster: text,
   queue: text,
+  has_ended: flag,
   /** From its submission to its end, or until now. */
   ms: amount,
   error: nullable(text),

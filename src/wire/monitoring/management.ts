@@ -264,6 +264,8 @@ export const problem = record({
   remedy: text,
   /** A CLI command that shows more detail or applies the remedy. It may be empty. */
   command: text,
+  /** The command to run first. It is absent if the node's version cannot investigate. */
+  investigate_command: optional(text),
   /**
    * The machine on which to run the command, given as a node or a client's address. If absent, the
    * command does the same on any machine.

@@ -17,6 +17,7 @@ import { Candidates } from '../parts/candidates.tsx'
 import { ClusterChoice } from '../parts/cluster-choice.tsx'
 import { Commands } from '../parts/command.tsx'
 import { Glyph, MARK_OF } from '../parts/glyph.tsx'
+import { InvestigateLink } from '../parts/investigation.tsx'
 import { Name, Sentence } from '../parts/links.tsx'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
@@ -48,6 +49,7 @@ export function OneFunction({ name }: { readonly name: string }) {
       <h1 class="title">
         {row !== undefined && <Glyph mark={MARK_OF[row.status]} isQuiet />}
         <bdi>{named(name)}</bdi>
+        <InvestigateLink kind="call" name={name} />
       </h1>
       {row !== undefined && <p class="lead">{aboutOf(row)}</p>}
       {row !== undefined && <LastError row={row} />}

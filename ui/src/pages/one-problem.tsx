@@ -1,10 +1,12 @@
-/** One problem, also one that is over, with the charts and changes of its time. */
+/** One problem, also one that is over, with its investigation and the charts of its time. */
 import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'
 import { mayReadChanges, nameOf, problems } from '../data/fabric.ts'
 import { useChanges, WORK_EVERY_MS } from '../data/work-changes.ts'
+import { Asked } from '../parts/asked.tsx'
+import { INVESTIGATION_EVERY_MS, InvestigationParts } from '../parts/investigation.tsx'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
 import { KeptProfile } from '../parts/profile.tsx'
@@ -32,7 +34,8 @@ export function OneProblem({ id }: { readonly id: string }) {
   return (
     <>
       <h1>{problem.until === null ? 'Problem' : 'Problem that is over'}</h1>
-      <ProblemList problems={[problem]} detail="full" isOpen />
+      <ProblemList problems={[problem]} detail="full" isOpen={problem.work === undefined} />
+      {problem.investigate_command !== undefined && <Investigated id={problem.id} />}
       {problem.profile && mayReadChanges() && <KeptProfile id={problem.profile} />}
       <ProblemCharts problem={problem} />
       <Moves problem={problem} />
@@ -41,6 +44,11 @@ export function OneProblem({ id }: { readonly id: string }) {
       </section>
     </>
   )
+}
+
+function Investigated({ id }: { readonly id: string }) {
+  const state = useAnswer('/investigation', { query: { problem: id } }, INVESTIGATION_EVERY_MS).value
+  return <Asked state={state}>{(found) => <InvestigationParts found={found} />}</Asked>
 }
 
 function ProblemCharts({ problem }: { readonly problem: Problem }) {

@@ -13,6 +13,7 @@ import { Commands } from '../parts/command.tsx'
 import { DeadLetters } from '../parts/dead-letters.tsx'
 import { Glyph, MARK_OF } from '../parts/glyph.tsx'
 import { JobLinks } from '../parts/job-parts.tsx'
+import { InvestigateLink } from '../parts/investigation.tsx'
 import { Name, queuePath } from '../parts/links.tsx'
 import { Facts, Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
@@ -39,6 +40,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
               isQuiet
             />
             <bdi>{named(queue.name)}</bdi>
+            <InvestigateLink kind="message" name={name} />
           </h1>
           <p class="lead">{sentenceOf(queue)}</p>
           {/* Actions need the queue's node to be available. */}

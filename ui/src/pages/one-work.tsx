@@ -1,7 +1,9 @@
 /** How did one topic, program, lock or other measured thing do over time? */
+import type { ComponentChildren } from 'preact'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { faults, problemsOf } from '../data/fabric.ts'
+import { InvestigateLink } from '../parts/investigation.tsx'
 import { queuePath } from '../parts/links.tsx'
 import { ProblemList } from '../parts/problem.tsx'
 import { isWorkKind, WorkCharts, WorkOfAllKinds } from '../parts/work-charts.tsx'
@@ -41,7 +43,9 @@ export function OneWork({ kind, name }: { readonly kind: string; readonly name: 
   if (!isWorkKind(kind)) return <Missing what="page" name={`/work/${kind}`} known={[]} />
   return (
     <>
-      <Title name={name} />
+      <Title name={name}>
+        <InvestigateLink kind={kind} name={name} />
+      </Title>
       <WorkCharts scope={{ kind, name }} marked={faults.value} />
     </>
   )
@@ -72,10 +76,11 @@ function QueuesNamed({ name }: { readonly name: string }) {
   )
 }
 
-function Title({ name }: { readonly name: string }) {
+function Title({ children, name }: { readonly name: string; readonly children?: ComponentChildren }) {
   return (
     <h1>
       <bdi>{named(name)}</bdi>
+      {children}
     </h1>
   )
 }

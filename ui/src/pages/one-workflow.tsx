@@ -13,6 +13,7 @@ import {
   WORKFLOW_PREFIX,
 } from '../parts/job-parts.tsx'
 import { JobRows } from '../parts/job-rows.tsx'
+import { InvestigateLink } from '../parts/investigation.tsx'
 import { Name } from '../parts/links.tsx'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
@@ -47,6 +48,7 @@ export function OneWorkflow({ cluster, workflow }: WorkflowProps) {
       <h1>
         {'Workflow '}
         <bdi>{named(workflow)}</bdi>
+        <InvestigateLink kind="run" name={workflow} />
       </h1>
       <Asked state={state.value}>
         {(counts) => (

@@ -5,6 +5,7 @@
 import type { ComponentChildren } from 'preact'
 import { FAILED_RUN_TEXT } from '../../../src/wire/fixed-texts.ts'
 import type { Problem } from '../../../src/wire/monitoring/management.ts'
+import { specificCommand } from '../../../src/wire/monitoring/problem-command.ts'
 import { link } from '../address.ts'
 import { mayReadChanges, nodeOf, now } from '../data/fabric.ts'
 import { clock, duration, named, visible } from '../words.ts'
@@ -85,7 +86,12 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
             </>
           )}
         </p>
-        {detail !== 'brief' && <Command machine={problem.machine}>{problem.command}</Command>}
+        {detail !== 'brief' && (
+          <>
+            <Command machine={problem.machine}>{specificCommand(problem)}</Command>
+            <Command>{problem.investigate_command ?? ''}</Command>
+          </>
+        )}
         {consequences.slice(0, detail === 'full' ? undefined : CONSEQUENCES_MAX).map((one) => (
           <p class="hence" key={one.summary}>
             <span class="faint">This also affects: </span>
