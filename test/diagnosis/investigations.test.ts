@@ -120,7 +120,10 @@ describe('an investigation', () => {
   it('counts the steps of an agent that loops, for the workflow and for one run', async () => {
     const { fabric, investigate, load, node, request } = await application()
     let turns = 2
-    const agent = async (run: Parameters<Parameters<typeof node.workflow>[1]>[0], length: number) => {
+    const agent = async (
+      run: Parameters<Parameters<typeof node.workflow>[1]>[0],
+      length: number,
+    ) => {
       for (let turn = 0; turn < length; turn++) {
         await run.step(`model-${turn}`, () => request('model.test', 800))
         await run.step(`search-${turn}`, () => request('search.test', 30))
@@ -134,7 +137,10 @@ describe('an investigation', () => {
     await load(70, 2_000, start)
     const looping = [
       { label: 'step model-*', grew_by: 'count', count: { before: 2, now: 10 } },
-    ].map((term) => ({ ...term, count: { before: expect.closeTo(2, 0), now: expect.closeTo(10, -0.5) } }))
+    ].map((term) => ({
+      ...term,
+      count: { before: expect.closeTo(2, 0), now: expect.closeTo(10, -0.5) },
+    }))
     for (const question of [{}, { name: 'assistant' }, { name: run.id }]) {
       const found = await investigate(question)
       expect(pathOf(found)).toEqual(['time assistant'])
@@ -247,7 +253,11 @@ describe('an investigation', () => {
     const { fabric, investigate, load, node } = await application()
     const options = { queue: { maxOpenPerKey: 1 } }
     await fabric.settle(
-      node.workflow('publish', async (run, asks: boolean) => asks && run.waitFor('approval'), options).ready,
+      node.workflow(
+        'publish',
+        async (run, asks: boolean) => asks && run.waitFor('approval'),
+        options,
+      ).ready,
     )
     const start = () => node.workflows.start('publish', false, { fairKey: 'acme' })
     await load(90, 2_000, start)
@@ -279,7 +289,11 @@ describe('an investigation', () => {
     await fabric.crash(2)
     await fabric.until(() => fabric.problems(0).length > 0, 120_000)
     const found = await investigate()
-    expect(found).toMatchObject({ verdict: 'finding', chain: [], problem: { code: 'peer_vanished' } })
+    expect(found).toMatchObject({
+      verdict: 'finding',
+      chain: [],
+      problem: { code: 'peer_vanished' },
+    })
     expect(found.summary).toBe(found.problem?.summary)
     expect(found.commands).toEqual([found.problem?.command])
   })

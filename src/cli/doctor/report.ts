@@ -4,9 +4,9 @@
  */
 import type { ComparedFindings } from '../../diagnosis/index.ts'
 import type { ListedFinding, Problem } from '../../telemetry/index.ts'
+import { specificCommand } from '../../telemetry/index.ts'
 import { bodyText, type FormatFlags, printJson } from '../output/body-output.ts'
 import { printable } from '../output/lines.ts'
-import { specificCommand } from '../../telemetry/index.ts'
 import type { NextCommand } from '../output/next-commands.ts'
 import { notice } from '../output/remark.ts'
 import { colored, colors, localTime } from '../output/table.ts'

@@ -30,8 +30,13 @@ export function declareInvestigateCommand(command: Command, withCommand: WithCom
       'the id of a problem or run, or a route, function, queue, workflow or host; default: the first problem',
     )
     .argument('[id]', 'one run of that workflow, or one job of that queue')
-    .addOption(new Option('--kind <kind>', 'the kind, if the name is ambiguous').choices(WORK_KINDS))
-    .option('--since <time>', 'when the work changed, such as 03:12 or 20m; default: find that time')
+    .addOption(
+      new Option('--kind <kind>', 'the kind, if the name is ambiguous').choices(WORK_KINDS),
+    )
+    .option(
+      '--since <time>',
+      'when the work changed, such as 03:12 or 20m; default: find that time',
+    )
     .addOption(formatOption('table'))
     .action(async (name: string | undefined, id: string | undefined, flags: InvestigateFlags) => {
       const { format = 'table', kind } = flags
@@ -51,7 +56,11 @@ export function declareInvestigateCommand(command: Command, withCommand: WithCom
       if (answer.status !== 200) throw answerFailure(answer)
       if (format !== 'table') return printBody(answer.text, format)
       const found = answer.body as unknown as Investigation
-      const completed = await nextCommands(withCommand, found.commands, givenOptions(command, flags))
+      const completed = await nextCommands(
+        withCommand,
+        found.commands,
+        givenOptions(command, flags),
+      )
       process.stdout.write(`${investigationText(found, completed)}\n`)
     })
 }

@@ -62,7 +62,8 @@ function accountText({ measure, summary, terms }: Account, at: number, found: In
         `${printable(label)}${is_cause ? '  <- cause' : ''}`,
       ),
     )
-  const more = terms.length > TERMS_MAX ? [row(['', ''], `and ${terms.length - TERMS_MAX} more`)] : []
+  const more =
+    terms.length > TERMS_MAX ? [row(['', ''], `and ${terms.length - TERMS_MAX} more`)] : []
   const isOfRun = found.run !== null && found.onset === null
   const heads = isOfRun ? ['usual', 'this one'] : ['before', 'now']
   return [head, colors.dim(row(heads, '')), ...rows, ...more].join('\n')
@@ -74,7 +75,9 @@ function problemLines(problem: NonNullable<Investigation['problem']>, found: Inv
     ...problem.evidence.map((line) => `- ${line}`),
     ...problem.consequences.map(({ summary }) => `- this also affects: ${summary}`),
     `What to do: ${problem.remedy}`,
-    ...(problem.machine === undefined ? [] : [`Run its command on the machine of ${problem.machine}.`]),
+    ...(problem.machine === undefined
+      ? []
+      : [`Run its command on the machine of ${problem.machine}.`]),
   ]
 }
 

@@ -4,24 +4,22 @@ import { commands, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import {
   type CaseComparison,
   type Investigation,
-  type JobDetail,
-  OPEN_WORK,
   type Problem,
-  WORK_KINDS,
   type WorkChange,
   type WorkSubject,
   workflowQueue,
 } from '../../wire/index.ts'
 import { stagesOf } from '../accounts/load.ts'
 import { growthOf } from '../accounts/time.ts'
-import { changeText } from '../detectors/wording.ts'
 import { chainFrom, chainThrough } from './chain.ts'
 import { changeBefore } from './change.ts'
-import { Comparison, type Lead, type Link, type Measure, workOf } from './comparison.ts'
-import { amountOf, effectsOn } from './effects.ts'
+import { Comparison, type Link, workOf } from './comparison.ts'
+import { effectsOn } from './effects.ts'
 import { linkOf } from './links.ts'
-import { accountOfRun, waitsOf } from './one-run.ts'
+import { accountOfRun } from './one-run.ts'
 import { findOnset } from './onset.ts'
+import { leadOf, namedIn, subjectOf } from './problem-lead.ts'
+import { runFacts } from './run-facts.ts'
 import { processUseOf, splitRest } from './rest.ts'
 import { innocentChildren, innocentProcess, steadyMeasures } from './ruled-out.ts'
 import type { InvestigationSources, Period, QueuedJob } from './sources.ts'
@@ -35,21 +33,6 @@ const SEARCHED_SECONDS = 3_600
 /** Work that has not changed is shown for this much time. */
 const RECENT_SECONDS = 300
 const OTHER_CHANGES_MAX = 5
-const IN_ITS_WAY_MAX = 5
-/** A problem may concern one node of many. The whole must show this much of it to be divided. */
-const VISIBLE_RATIO_MIN = 1.2
-
-const MEASURE_OF_CODE: Readonly<Record<string, Measure>> = {
-  work_failing: 'failures',
-  work_lost: 'failures',
-  work_slower: 'time',
-  work_stuck: 'open',
-  work_waiting: 'open',
-  work_stopped: 'rate',
-  work_surged: 'rate',
-  work_larger: 'size',
-}
-
 const NO_FACTS: Facts = {
   ...{ verdict: 'unknown', subject: null, problem: null, onset: null, periods: null, chain: [] },
   ...{ rest: null, code: null, change: null, other_changes: [], cases: null, run: null },
@@ -126,7 +109,7 @@ export class Investigator {
     }
     const earlier = await usual(job.submitted_at - WORK_INTERVAL_SECONDS)
     const { before, link } = earlier.link === undefined ? await usual(now) : earlier
-    const run = await this.#runFacts(queued)
+    const run = await runFacts(this.#sources, queued)
     const isKnown = run.error !== null || run.waits_for.length > 0 || (link && hasCause(link))
     const earliest = job.step_count - job.steps.length
     return this.#document({
@@ -225,7 +208,7 @@ export class Investigator {
     // The time before the subject's first work would lower its usual rate.
     const [first] = await this.#sources.steps(subject, { since: earliest, until })
     const since = Math.max(earliest, Math.min(first?.start ?? earliest, until - step))
-    const last = end ?? this.#sources.now()
+    const last = end ?? Math.max(at, floor(this.#sources.now() - 1))
     const isLong = last - floor(at) > 3 * step
     return {
       before: { since, until },
@@ -265,50 +248,14 @@ export class Investigator {
     if (reason === undefined || (work.kind !== 'run' && work.kind !== 'message')) return null
     const queue = work.kind === 'run' ? workflowQueue(work.name) : work.name
     const queued = await this.#sources.longestWaiting(queue, reason)
-    return queued === undefined ? null : this.#runFacts(queued)
+    return queued === undefined ? null : runFacts(this.#sources, queued)
   }
 
-  async #runFacts({ cluster, job, queue }: QueuedJob): Promise<RunFacts> {
-    const awaited = job.ended_at === null ? awaitedBy(job, queue).slice(0, IN_ITS_WAY_MAX) : []
-    const others = await Promise.all(awaited.map((one) => this.#sources.job(one.queue, one.id)))
-    const stateOf = (one: JobDetail) => ({
-      ...{ id: one.job_id, state: one.state },
-      waits_for: waitsOf(one),
-    })
-    const failed = job.steps.findLast(({ error, state }) => error !== null && state !== 'completed')
-    // A run may have caught the error of a step, and then gone on or failed for another reason.
-    const isCulprit = failed?.state === 'waiting' || job.error?.includes(failed?.error ?? '')
-    const culprit = isCulprit ? failed : undefined
-    const isWell = job.state === 'completed'
-    return {
-      ...stateOf(job),
-      ...{ cluster, queue },
-      ms: 1000 * ((job.ended_at ?? this.#sources.now()) - job.submitted_at),
-      error: isWell ? null : (job.error ?? culprit?.error ?? null),
-      has_ended: job.ended_at !== null,
-      failed_step: culprit?.name ?? null,
-      stack_trace: isWell ? null : (culprit?.stack_trace ?? job.stack_trace ?? null),
-      unused_signals: [...new Set(job.signals.flatMap((one) => (one.is_unused ? one.name : [])))],
-      in_its_way: others.flatMap((one) => (one ? { ...stateOf(one.job), queue: one.queue } : [])),
-    }
-  }
 }
 
 function verdictOnTime(link: Link | undefined): Facts['verdict'] {
   if (link === undefined) return 'unknown'
   return link.amount.now >= 2 * link.amount.before ? 'unexplained' : 'unchanged'
-}
-
-function awaitedBy(job: JobDetail, queue: string): { queue: string; id: string }[] {
-  const jobs = [
-    ...job.steps.flatMap((step) => (step.state === 'waiting' && step.job) || []),
-    ...job.children.filter(({ is_awaited }) => is_awaited),
-  ]
-  const all = [
-    ...(job.slot_holders ?? []).map((id) => ({ queue, id })),
-    ...jobs.map(({ job_id, queue_name }) => ({ queue: queue_name, id: job_id })),
-  ]
-  return [...new Map(all.map((one) => [JSON.stringify(one), one])).values()]
 }
 
 function unchanged(facts: Facts, comparison: Comparison, subject: WorkSubject): Facts {
@@ -328,45 +275,6 @@ function unchanged(facts: Facts, comparison: Comparison, subject: WorkSubject): 
     chain: failures.amount.now >= 0.01 ? [failures, time] : [time],
     ruled_out: steadyMeasures(comparison, time),
   }
-}
-
-/**
- * Returns the work of a detector's problem, or the function or queue that a rule has found failing.
- */
-function subjectOf({ code, subject, work }: Problem): WorkSubject | undefined {
-  const kind = WORK_KINDS.find((one) => one === work?.kind)
-  if (work !== undefined && kind !== undefined) return { kind, name: work.name }
-  if (subject === undefined) return undefined
-  if (code === 'function_failing' || code === 'function_timed_out')
-    return { kind: 'call', name: subject }
-  return code === 'queue_failing' ? { kind: 'message', name: subject } : undefined
-}
-
-function leadOf(comparison: Comparison, problem: Problem, subject: WorkSubject): Lead | undefined {
-  if (problem.work === undefined)
-    return effectsOn(comparison, subject).find(({ measure }) => measure === 'failures')
-  // Work that piles up has not stopped for a lack of demand.
-  const backlog = effectsOn(comparison, subject).find(({ measure }) => measure === 'open')
-  if (problem.code === 'work_stopped' && backlog !== undefined) return backlog
-  const named = MEASURE_OF_CODE[problem.code]
-  const { operation } = problem.work
-  if (named === undefined) return undefined
-  const isAcquiring = operation === 'acquire' && named === 'open'
-  const plain = isAcquiring ? 'time' : named
-  const measure = operation === 'hold' && plain === 'time' ? 'held' : plain
-  const lead = {
-    work: { ...subject, operation: measure === 'open' ? OPEN_WORK : operation },
-    measure,
-  }
-  const { before, now } = amountOf(comparison, { ...lead, measure: plain })
-  const [low, high] = problem.code === 'work_stopped' ? [now, before] : [before, now]
-  const hasPast = comparison.booksOf(subject).before.lines.length > 0
-  return hasPast && high > VISIBLE_RATIO_MIN * low ? lead : undefined
-}
-
-/** The detectors have seen each interval, so the change that they name is not chosen again. */
-function namedIn({ summary }: Problem, changes: readonly WorkChange[]): WorkChange | undefined {
-  return changes.find((change) => summary.includes(changeText(change)))
 }
 
 function withChange(changes: readonly WorkChange[], change: WorkChange | undefined) {

@@ -61,7 +61,9 @@ function childrenOf(comparison: Comparison, link: Link): Innocent[] {
   const { measure, terms } = link
   if (measure === 'time')
     return terms.flatMap(({ amount, share, work }) =>
-      work !== undefined && share < SHARE_MAX && isSteady(amount) ? { what: 'child', work, measure, amount } : [],
+      work !== undefined && share < SHARE_MAX && isSteady(amount)
+        ? { what: 'child', work, measure, amount }
+        : [],
     )
   const work = workOf(link.work)
   if (measure !== 'failures' || !hasChildren(work.operation)) return []

@@ -64,7 +64,10 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
     last !== first && `Behind this, ${clauseOf(last)}.`,
     causeOf(last),
     last.error === undefined && errorText(first),
-    last.error !== undefined && first.error !== last.error && first.error && asSentence(`Its callers see: ${first.error}`),
+    last.error !== undefined &&
+      first.error !== last.error &&
+      first.error &&
+      asSentence(`Its callers see: ${first.error}`),
     restCauseOf(facts, last),
     run && runText(run),
     code &&
@@ -197,8 +200,7 @@ function runText(run: RunFacts): string {
     one.waits_for.length > 0 ? `waits for ${listed(one.waits_for)}` : `is ${one.state}`
   const where = step === null ? '' : ` in step '${step}'`
   const ended = `${state === 'failed' ? `failed${where}` : `ended as ${state}`} after ${timeText(ms)}`
-  const outcome =
-    !run.has_ended ? `has been open for ${timeText(ms)}, and ${waits(run)}` : ended
+  const outcome = !run.has_ended ? `has been open for ${timeText(ms)}, and ${waits(run)}` : ended
   return sentences(
     `'${id}' ${outcome}.`,
     error && asSentence(`The error is: ${error}`),

@@ -10,8 +10,9 @@
  * turns out to be caused by another is no longer listed, and its id then resolves to its cause.
  */
 import { type Cancel, copiedText, type Env } from '../../base/index.ts'
-import { commands,
+import {
   type AcknowledgementTerms,
+  commands,
   type Finding,
   isDegradation,
   isFigure,

@@ -68,11 +68,7 @@ async function investigate(
   const investigator = new Investigator(sources)
   const ofJob = (queued: QueuedJob) => investigator.ofRun(subjectOfQueue(queued.queue), queued)
   problems.refresh()
-  if (name === undefined) {
-    const problem = problemId === undefined ? problems.present()[0] : problems.find(problemId)
-    if (problemId === undefined || problem !== undefined) return investigator.ofProblem(problem)
-    throw new RequestRefusal(404, `there was no problem '${problemId}' in the last 30 days`)
-  }
+  if (name === undefined) return investigator.ofProblem(askedProblem(deps, problemId))
   if (id !== undefined) return ofJob(await sources.namedJob(kind, name, id))
   const isBare = kind === undefined && since === undefined
   const problem = isBare ? problems.find(name) : undefined
@@ -87,10 +83,20 @@ async function investigate(
     const run = isBare ? await sources.anyRun(name) : undefined
     if (run !== undefined) return ofJob(run)
   }
-  const nearest = nearestName(name, [...names])
+  throw notFound(isBare ? 'problem, run or measured work' : 'measured work', name, [...names])
+}
+
+/** Without an id, it returns the first problem, if there is one. */
+function askedProblem({ problems }: InvestigationDeps, id: string | undefined): Problem | undefined {
+  const problem = id === undefined ? problems.present()[0] : problems.find(id)
+  if (id === undefined || problem !== undefined) return problem
+  throw new RequestRefusal(404, `there was no problem '${id}' in the last 30 days`)
+}
+
+function notFound(what: string, name: string, known: readonly string[]): RequestRefusal {
+  const nearest = nearestName(name, known)
   const advice = nearest ? `Did you mean '${nearest}'?` : 'mpreg work list shows what is measured'
-  const what = isBare ? 'problem, run or measured work' : 'measured work'
-  throw new RequestRefusal(404, `there is no ${what} named '${name}'. ${advice}`)
+  return new RequestRefusal(404, `there is no ${what} named '${name}'. ${advice}`)
 }
 
 /** @throws {RequestRefusal} If work of several kinds has the name. */

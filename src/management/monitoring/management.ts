@@ -24,8 +24,8 @@ import type { ActionAnswers } from '../actions/action-orders.ts'
 import { createClusterViews } from '../answers/cluster-views.ts'
 import { historyAnswers, nodeAnswers, routeAnswers } from '../answers/fabric-answers.ts'
 import { investigationViews, queuesOf } from '../answers/fabric-investigations.ts'
-import type { FabricSources } from '../answers/fabric-sources.ts'
 import { jobViews } from '../answers/fabric-jobs.ts'
+import type { FabricSources } from '../answers/fabric-sources.ts'
 import { FabricWork } from '../answers/fabric-work.ts'
 import { NodeRecords, type NodeRecordsDeps } from '../answers/node-records.ts'
 import { createOwnActions, type OwnActions } from '../answers/own-actions.ts'
@@ -255,7 +255,8 @@ export class NodeManagement {
     const investigations = investigationViews({
       ...{ now, work: this.#work, jobs, problems, profiles: this.profiles },
       queues: () => queuesOf(details.fabric.catalog, details.clusterId),
-      hasLeft: (node) => !table.rows().some((row) => row.name === node && row.status !== 'unavailable'),
+      hasLeft: (node) =>
+        !table.rows().some((row) => row.name === node && row.status !== 'unavailable'),
     })
     return { jobs, problems, investigations }
   }

@@ -1,6 +1,5 @@
 /** The API of a node that runs in this process, and the node's dependencies. */
 
-import type { ManagementViews } from '../../http-api/index.ts'
 import type { Server } from 'node:net'
 import type { Env, Presence, ResultStream } from '../../base/index.ts'
 import type { Anywhere, Client, Contract } from '../../client/for-nodes.ts'
@@ -19,6 +18,7 @@ import type {
   WorkerFunction,
 } from '../../host/index.ts'
 import type { NamedSystems } from '../../host/systems/definitions.ts'
+import type { ManagementViews } from '../../http-api/index.ts'
 import type { TopicExplanation } from '../../pubsub/index.ts'
 import type { Call, CallMiddleware, FunctionOptions } from '../../rpc/index.ts'
 import type { Settings, SettingsFormat } from '../../settings/index.ts'

@@ -47,7 +47,11 @@ export function OneProblem({ id }: { readonly id: string }) {
 }
 
 function Investigated({ id }: { readonly id: string }) {
-  const state = useAnswer('/investigation', { query: { problem: id } }, INVESTIGATION_EVERY_MS).value
+  const state = useAnswer(
+    '/investigation',
+    { query: { problem: id } },
+    INVESTIGATION_EVERY_MS,
+  ).value
   return <Asked state={state}>{(found) => <InvestigationParts found={found} />}</Asked>
 }
 

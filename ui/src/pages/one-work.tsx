@@ -76,7 +76,13 @@ function QueuesNamed({ name }: { readonly name: string }) {
   )
 }
 
-function Title({ children, name }: { readonly name: string; readonly children?: ComponentChildren }) {
+function Title({
+  children,
+  name,
+}: {
+  readonly name: string
+  readonly children?: ComponentChildren
+}) {
   return (
     <h1>
       <bdi>{named(name)}</bdi>

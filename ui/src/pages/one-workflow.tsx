@@ -4,6 +4,7 @@ import { useAnswer } from '../data/answer.ts'
 import { now, problemsOf } from '../data/fabric.ts'
 import { WORK_EVERY_MS } from '../data/work-changes.ts'
 import { Asked } from '../parts/asked.tsx'
+import { InvestigateLink } from '../parts/investigation.tsx'
 import { JobErrors } from '../parts/job-errors.tsx'
 import {
   JobActions,
@@ -13,7 +14,6 @@ import {
   WORKFLOW_PREFIX,
 } from '../parts/job-parts.tsx'
 import { JobRows } from '../parts/job-rows.tsx'
-import { InvestigateLink } from '../parts/investigation.tsx'
 import { Name } from '../parts/links.tsx'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'

@@ -1,8 +1,5 @@
 /** Draws an account as two stacked bars on one scale, before and now, with a label on each part. */
-import type {
-  Account,
-  AccountTerm,
-} from '../../../src/wire/monitoring/management-investigation.ts'
+import type { Account, AccountTerm } from '../../../src/wire/monitoring/management-investigation.ts'
 import { accountAmount } from '../../../src/wire/monitoring/work-units.ts'
 import { named } from '../words.ts'
 
@@ -69,9 +66,19 @@ export function AccountBars({ account, titles }: AccountBarsProps) {
         {rows.map(({ at, isLeft, middle, part }, row) => (
           <li key={at} class={isLeft ? 'left' : 'right'}>
             {rows.slice(row).map((below) => (
-              <i key={below.at} class={below.at === at ? 'end' : ''} style={{ left: width(below.middle) }} />
+              <i
+                key={below.at}
+                class={below.at === at ? 'end' : ''}
+                style={{ left: width(below.middle) }}
+              />
             ))}
-            <span style={isLeft ? { marginLeft: width(middle) } : { marginLeft: width(leftEdge), marginRight: width(scale - middle) }}>
+            <span
+              style={
+                isLeft
+                  ? { marginLeft: width(middle) }
+                  : { marginLeft: width(leftEdge), marginRight: width(scale - middle) }
+              }
+            >
               <bdi class={part.is_cause ? 'cause' : ''}>{named(part.label)}</bdi>{' '}
               <span class="quiet">{numbersOf(part, measure)}</span>
             </span>

@@ -1,4 +1,6 @@
-/** Shows an investigation: its account as a picture, the chain, the change, the cases and the rest. */
+/**
+ * Shows an investigation: its account as a picture, the chain, the change, the cases and the rest.
+ */
 import type { ComponentChildren } from 'preact'
 import type { CaseComparison } from '../../../src/wire/monitoring/management-cases.ts'
 import type { Investigation } from '../../../src/wire/monitoring/management-investigation.ts'
@@ -86,7 +88,13 @@ export function InvestigationParts({ found }: { readonly found: Investigation })
   )
 }
 
-function RunLines({ found, run }: { found: Investigation; run: NonNullable<Investigation['run']> }) {
+function RunLines({
+  found,
+  run,
+}: {
+  found: Investigation
+  run: NonNullable<Investigation['run']>
+}) {
   const linked = ({ id, queue }: { id: string; queue: string }) => (
     <a href={link(`${queuePath(`${run.cluster}/${queue}`)}/jobs/${encodeURIComponent(id)}`)}>
       {named(id)}
