@@ -127,7 +127,7 @@ function restCauseOf({ not_measured: gaps, rest }: Facts, last: Link): string | 
   const ms = gaps.find(({ what }) => what === 'time')?.amount
   return ms === undefined
     ? undefined
-    : `${timeText(ms)} of the added time is in its own code, or in a wait that is not measured.`
+    : `Of the added time, ${timeText(ms)} is in its own code, or in a wait that is not measured.`
 }
 
 function causeText(term: Term, link: Link): string {
@@ -136,17 +136,17 @@ function causeText(term: Term, link: Link): string {
   const child = term.work === undefined ? '' : operationsOf(workOf(term.work))
   switch (link.measure) {
     case 'time':
-      return `${timeText(growthOf(amount))} of the added time is ${termText(timeTermOf(term))}.`
+      return `Of the added time, ${timeText(growthOf(amount))} is ${termText(timeTermOf(term))}.`
     case 'failures':
-      return `${share} of the added failures come with failed ${child}.`
+      return `Of the added failures, ${share} come with failed ${child}.`
     case 'running':
-      return `${share} of the added ones are in ${child}.`
+      return `Of the added ones, ${share} are in ${child}.`
     case 'size':
-      return `${share} of the added size comes with ${child}.`
+      return `Of the added size, ${share} comes with ${child}.`
     case 'open':
-      return `${share} of the added ones wait for ${name}.`
+      return `Of the added ones, ${share} wait for ${name}.`
     case 'rate':
-      return `${share} of the difference comes from ${callerText(name)}.`
+      return `Of the difference, ${share} comes from ${callerText(name)}.`
     case 'held': {
       const holder = { name, eachMs: eachMs ?? amount, perSecond: count ?? amount, held: amount }
       return holderText(

@@ -24,7 +24,7 @@ export function OneInvestigation({ kind, name }: { readonly kind: string; readon
         {(found) => (
           <>
             <p class="what verdict">{visible(found.summary)}</p>
-            <InvestigationParts found={found} />
+            <InvestigationParts found={found} isSummarised={found.verdict !== 'unchanged'} />
             <Commands>{found.commands}</Commands>
             <ProblemList problems={found.problem === null ? [] : [found.problem]} detail="brief" />
           </>

@@ -24,7 +24,10 @@ export function AccountBars({ account, titles }: AccountBarsProps) {
   // The labels stand at the longer bar, where the parts are widest.
   const labelled: Time = amount.now >= amount.before ? 'now' : 'before'
   const width = (value: number) => `${(100 * Math.max(0, value)) / scale}%`
-  const toneOf = (part: Part, at: number) => (part.is_cause ? 'cause' : `tone-${at % 3}`)
+  const toneOf = (part: Part, at: number) => {
+    if (!part.is_cause) return `tone-${(parts.length - at) % 2}`
+    return at === parts.length - 1 ? 'cause' : 'cause lesser'
+  }
   const bar = (time: Time, title: string) => (
     <>
       <div class="account-title">
@@ -63,7 +66,7 @@ export function AccountBars({ account, titles }: AccountBarsProps) {
       {first}
       {labelled === 'now' && second}
       <ul class="account-labels">
-        {rows.map(({ at, isLeft, middle, part }, row) => (
+        {(parts.length > 1 || parts[0]?.is_cause ? rows : []).map(({ at, isLeft, middle, part }, row) => (
           <li key={at} class={isLeft ? 'left' : 'right'}>
             {rows.slice(row).map((below) => (
               <i

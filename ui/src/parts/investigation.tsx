@@ -16,7 +16,7 @@ import { workPage } from './work-table.tsx'
 export const INVESTIGATION_EVERY_MS = 30_000
 
 const TITLES = {
-  time: 'Where the time of each goes',
+  time: 'Where the time goes',
   failures: 'Where the failures come from',
   open: 'What the unfinished work waits for',
   running: 'Where the running work is',
@@ -34,7 +34,13 @@ export function InvestigateLink(work: { kind: string; name: string; id?: string 
   )
 }
 
-export function InvestigationParts({ found }: { readonly found: Investigation }) {
+interface InvestigationProps {
+  readonly found: Investigation
+  /** Whether the page shows the summary, which a chain of one account would only repeat. */
+  readonly isSummarised?: boolean
+}
+
+export function InvestigationParts({ found, isSummarised = false }: InvestigationProps) {
   const { cases, chain, change, code, other_changes: others, periods, rest, run } = found
   const [effect] = chain
   const isOfRun = run !== null && found.onset === null
@@ -57,7 +63,7 @@ export function InvestigationParts({ found }: { readonly found: Investigation })
                 : [`Before, ${period(periods.before)}`, `Now, ${period(periods.now)}`]
             }
           />
-          <ol class="chain">
+          <ol class="chain" hidden={chain.length === 1 && isSummarised}>
             {chain.map(({ measure, summary, work }) => (
               <li key={`${measure} ${work.name} ${work.operation}`}>
                 {visible(summary)} <a href={workPage(work.kind, work.name)}>Charts</a>
