@@ -19,9 +19,9 @@ import { linkOf } from './links.ts'
 import { accountOfRun } from './one-run.ts'
 import { findOnset } from './onset.ts'
 import { leadOf, namedIn, subjectOf } from './problem-lead.ts'
-import { runFacts } from './run-facts.ts'
 import { processUseOf, splitRest } from './rest.ts'
 import { innocentChildren, innocentProcess, steadyMeasures } from './ruled-out.ts'
+import { runFacts } from './run-facts.ts'
 import type { InvestigationSources, Period, QueuedJob } from './sources.ts'
 import { type Facts, type Gap, type RunFacts, worded } from './wording.ts'
 
@@ -250,7 +250,6 @@ export class Investigator {
     const queued = await this.#sources.longestWaiting(queue, reason)
     return queued === undefined ? null : runFacts(this.#sources, queued)
   }
-
 }
 
 function verdictOnTime(link: Link | undefined): Facts['verdict'] {

@@ -1,5 +1,11 @@
 /** Reads from a problem which work it is about, what is wrong with it, and after which change. */
-import { OPEN_WORK, type Problem, WORK_KINDS, type WorkChange, type WorkSubject } from '../../wire/index.ts'
+import {
+  OPEN_WORK,
+  type Problem,
+  WORK_KINDS,
+  type WorkChange,
+  type WorkSubject,
+} from '../../wire/index.ts'
 import { changeText } from '../detectors/wording.ts'
 import type { Comparison, Lead, Measure } from './comparison.ts'
 import { amountOf, effectsOn } from './effects.ts'
@@ -28,7 +34,11 @@ export function subjectOf({ code, subject, work }: Problem): WorkSubject | undef
   return code === 'queue_failing' ? { kind: 'message', name: subject } : undefined
 }
 
-export function leadOf(comparison: Comparison, problem: Problem, subject: WorkSubject): Lead | undefined {
+export function leadOf(
+  comparison: Comparison,
+  problem: Problem,
+  subject: WorkSubject,
+): Lead | undefined {
   if (problem.work === undefined)
     return effectsOn(comparison, subject).find(({ measure }) => measure === 'failures')
   // Work that piles up has not stopped for a lack of demand.
@@ -51,7 +61,9 @@ export function leadOf(comparison: Comparison, problem: Problem, subject: WorkSu
 }
 
 /** The detectors have seen each interval, so the change that they name is not chosen again. */
-export function namedIn({ summary }: Problem, changes: readonly WorkChange[]): WorkChange | undefined {
+export function namedIn(
+  { summary }: Problem,
+  changes: readonly WorkChange[],
+): WorkChange | undefined {
   return changes.find((change) => summary.includes(changeText(change)))
 }
-

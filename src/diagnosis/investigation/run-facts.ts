@@ -7,30 +7,33 @@ import type { RunFacts } from './wording.ts'
 const WAITS_MAX = 5
 const IN_ITS_WAY_MAX = 5
 
-  export async function runFacts(sources: InvestigationSources, { cluster, job, queue }: QueuedJob): Promise<RunFacts> {
-    const awaited = job.ended_at === null ? awaitedBy(job, queue).slice(0, IN_ITS_WAY_MAX) : []
-    const others = await Promise.all(awaited.map((one) => sources.job(one.queue, one.id)))
-    const stateOf = (one: JobDetail) => ({
-      ...{ id: one.job_id, state: one.state },
-      waits_for: waitsOf(one),
-    })
-    const failed = job.steps.findLast(({ error, state }) => error !== null && state !== 'completed')
-    // A run may have caught the error of a step, and then gone on or failed for another reason.
-    const isCulprit = failed?.state === 'waiting' || job.error?.includes(failed?.error ?? '')
-    const culprit = isCulprit ? failed : undefined
-    const isWell = job.state === 'completed'
-    return {
-      ...stateOf(job),
-      ...{ cluster, queue },
-      ms: 1000 * ((job.ended_at ?? sources.now()) - job.submitted_at),
-      error: isWell ? null : (job.error ?? culprit?.error ?? null),
-      has_ended: job.ended_at !== null,
-      failed_step: culprit?.name ?? null,
-      stack_trace: isWell ? null : (culprit?.stack_trace ?? job.stack_trace ?? null),
-      unused_signals: [...new Set(job.signals.flatMap((one) => (one.is_unused ? one.name : [])))],
-      in_its_way: others.flatMap((one) => (one ? { ...stateOf(one.job), queue: one.queue } : [])),
-    }
+export async function runFacts(
+  sources: InvestigationSources,
+  { cluster, job, queue }: QueuedJob,
+): Promise<RunFacts> {
+  const awaited = job.ended_at === null ? awaitedBy(job, queue).slice(0, IN_ITS_WAY_MAX) : []
+  const others = await Promise.all(awaited.map((one) => sources.job(one.queue, one.id)))
+  const stateOf = (one: JobDetail) => ({
+    ...{ id: one.job_id, state: one.state },
+    waits_for: waitsOf(one),
+  })
+  const failed = job.steps.findLast(({ error, state }) => error !== null && state !== 'completed')
+  // A run may have caught the error of a step, and then gone on or failed for another reason.
+  const isCulprit = failed?.state === 'waiting' || job.error?.includes(failed?.error ?? '')
+  const culprit = isCulprit ? failed : undefined
+  const isWell = job.state === 'completed'
+  return {
+    ...stateOf(job),
+    ...{ cluster, queue },
+    ms: 1000 * ((job.ended_at ?? sources.now()) - job.submitted_at),
+    error: isWell ? null : (job.error ?? culprit?.error ?? null),
+    has_ended: job.ended_at !== null,
+    failed_step: culprit?.name ?? null,
+    stack_trace: isWell ? null : (culprit?.stack_trace ?? job.stack_trace ?? null),
+    unused_signals: [...new Set(job.signals.flatMap((one) => (one.is_unused ? one.name : [])))],
+    in_its_way: others.flatMap((one) => (one ? { ...stateOf(one.job), queue: one.queue } : [])),
   }
+}
 
 /** Returns what an open run or job waits for, in words that fit after "waits for". */
 function waitsOf(job: JobDetail): string[] {
@@ -57,4 +60,3 @@ function awaitedBy(job: JobDetail, queue: string): { queue: string; id: string }
   ]
   return [...new Map(all.map((one) => [JSON.stringify(one), one])).values()]
 }
-

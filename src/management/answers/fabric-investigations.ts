@@ -87,7 +87,10 @@ async function investigate(
 }
 
 /** Without an id, it returns the first problem, if there is one. */
-function askedProblem({ problems }: InvestigationDeps, id: string | undefined): Problem | undefined {
+function askedProblem(
+  { problems }: InvestigationDeps,
+  id: string | undefined,
+): Problem | undefined {
   const problem = id === undefined ? problems.present()[0] : problems.find(id)
   if (id === undefined || problem !== undefined) return problem
   throw new RequestRefusal(404, `there was no problem '${id}' in the last 30 days`)

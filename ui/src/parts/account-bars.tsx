@@ -66,27 +66,29 @@ export function AccountBars({ account, titles }: AccountBarsProps) {
       {first}
       {labelled === 'now' && second}
       <ul class="account-labels">
-        {(parts.length > 1 || parts[0]?.is_cause ? rows : []).map(({ at, isLeft, middle, part }, row) => (
-          <li key={at} class={isLeft ? 'left' : 'right'}>
-            {rows.slice(row).map((below) => (
-              <i
-                key={below.at}
-                class={below.at === at ? 'end' : ''}
-                style={{ left: width(below.middle) }}
-              />
-            ))}
-            <span
-              style={
-                isLeft
-                  ? { marginLeft: width(middle) }
-                  : { marginLeft: width(leftEdge), marginRight: width(scale - middle) }
-              }
-            >
-              <bdi class={part.is_cause ? 'cause' : ''}>{named(part.label)}</bdi>{' '}
-              <span class="quiet">{numbersOf(part, measure)}</span>
-            </span>
-          </li>
-        ))}
+        {(parts.length > 1 || parts[0]?.is_cause ? rows : []).map(
+          ({ at, isLeft, middle, part }, row) => (
+            <li key={at} class={isLeft ? 'left' : 'right'}>
+              {rows.slice(row).map((below) => (
+                <i
+                  key={below.at}
+                  class={below.at === at ? 'end' : ''}
+                  style={{ left: width(below.middle) }}
+                />
+              ))}
+              <span
+                style={
+                  isLeft
+                    ? { marginLeft: width(middle) }
+                    : { marginLeft: width(leftEdge), marginRight: width(scale - middle) }
+                }
+              >
+                <bdi class={part.is_cause ? 'cause' : ''}>{named(part.label)}</bdi>{' '}
+                <span class="quiet">{numbersOf(part, measure)}</span>
+              </span>
+            </li>
+          ),
+        )}
       </ul>
       {labelled === 'before' && second}
     </figure>
