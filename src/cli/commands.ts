@@ -66,7 +66,6 @@ export const mainCommands: readonly string[] = [
   'queue',
   'job',
   'workflow',
-  'cache',
   'doctor',
   'investigate',
   'dashboard',

@@ -96,6 +96,7 @@ describe('after a bad deploy and a restart', () => {
     '/work/changes',
     '/work/resources',
     '/work/moment',
+    '/investigation',
   ] as const)('%s answers as its schema says', async (where) => {
     const answer = await ask(where === '/work/series' ? `${where}?kind=call&by=version` : where)
     expect([...Value.Errors(managementAnswers[where], answer)]).toEqual([])
@@ -105,6 +106,14 @@ describe('after a bad deploy and a restart', () => {
     expect((await ask('/work/series')).error.message).toMatch(/kind is missing/)
     expect((await ask('/work?by=colour')).error.message).toMatch(/one of node, version/)
     expect((await ask(`/work/moment?at=${Date.now()}`)).error.message).toMatch(/Unix seconds/)
+    expect((await ask('/investigation?id=1')).error.message).toMatch(/need the name/)
+    expect((await ask('/investigation?problem=none')).error.message).toMatch(/no problem 'none'/)
+  })
+
+  it('the command line investigates a function by its name', async () => {
+    const found = JSON.parse(await run('investigate', 'price.quote', '--format', 'json'))
+    expect(found.subject).toEqual({ kind: 'call', name: 'price.quote' })
+    expect(await run('investigate', 'price.quote')).toMatch(/calls of 'price.quote'/i)
   })
 
   it('the command line and the console compare the versions, and say what happened', async () => {
@@ -145,6 +154,13 @@ describe.skipIf(skipBrowser)('the dashboard after a bad deploy', () => {
     expect(await page.locator('.plot:has(.change-mark)').count()).toBe(4)
     await page.locator('.plot').first().hover()
     await page.locator('.readout').first().getByText('1.1.0', { exact: true }).waitFor()
+    expect(complaints).toEqual([])
+  })
+
+  it('leads from a function to its investigation', async () => {
+    const { complaints, page } = await visit(browser, `${web.url}/ui/functions/price.quote`)
+    await page.getByRole('link', { name: 'Investigate' }).click()
+    await page.locator('.verdict', { hasText: 'price.quote' }).waitFor()
     expect(complaints).toEqual([])
   })
 

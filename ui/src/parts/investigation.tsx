@@ -15,6 +15,9 @@ import { workPage } from './work-table.tsx'
 /** An investigation reads much of the history of every node. */
 export const INVESTIGATION_EVERY_MS = 30_000
 
+/** A shorter period is shown with its seconds. */
+const SHORT_SECONDS = 300
+
 const TITLES = {
   time: 'Where the time goes',
   failures: 'Where the failures come from',
@@ -46,7 +49,7 @@ export function InvestigationParts({ found, isSummarised = false }: Investigatio
   const isOfRun = run !== null && found.onset === null
   const at = (time: number) => clock(time, now.value)
   const period = ({ since, until }: { since: number; until: number }) =>
-    `${at(since)} to ${at(until)}`
+    [since, until].map((time) => clock(time, now.value, until - since < SHORT_SECONDS)).join(' to ')
   const summaries = (all: readonly { summary: string }[]) => all.map((one) => visible(one.summary))
   return (
     <>

@@ -88,8 +88,8 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
         </p>
         {detail !== 'brief' && (
           <>
-            <Command machine={problem.machine}>{specificCommand(problem)}</Command>
             <Command>{problem.investigate_command ?? ''}</Command>
+            <Command machine={problem.machine}>{specificCommand(problem)}</Command>
           </>
         )}
         {consequences.slice(0, detail === 'full' ? undefined : CONSEQUENCES_MAX).map((one) => (
