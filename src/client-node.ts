@@ -22,6 +22,7 @@ import {
 import { ownProgram, releaseIn } from './platform/program-name.ts'
 import { createSocketNetwork, type SocketNetwork } from './transport/index.ts'
 
+export { setAttribute } from './base/index.ts'
 export * from './client/index.ts'
 
 let network: SocketNetwork | undefined

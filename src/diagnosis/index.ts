@@ -7,6 +7,7 @@
 
 /** @internal Tests of other modules use this. */
 export { upperMedian } from './alerts/throughput-baseline.ts'
+export { compareCases, withoutPayloads } from './cases/compare-cases.ts'
 export { NodeDegradations } from './degradations/node-degradations.ts'
 export { /** @internal */ diagnose, findingsOf, nodesToAsk } from './doctor/diagnose.ts'
 export { createExplainer, type Explainer } from './explain/explainer.ts'

@@ -176,6 +176,7 @@ export class RunningCall implements Call, WorkScope {
   forwardedAs = ''
   site: WorkSite | undefined
   nested: NestedWork | undefined
+  attributes: WorkScope['attributes']
   isFollowed = false
   readonly #fn: CalledFunction
   readonly #cancellation: Cancellation

@@ -24,6 +24,15 @@ export {
   type RpcErrorObject,
 } from './errors.ts'
 export { MISSING_FUNCTION_TEXT, RETRY_AFTER_TEXT, SIZE_LIMIT_TEXT } from './fixed-texts.ts'
+export {
+  attributesFrom,
+  attributesOfScope,
+  countAttributes,
+  FIRST_RELEASE,
+  frameAttributes,
+  sizeOfResult,
+} from './monitoring/case-attributes.ts'
+export type { CaseAttribute } from './monitoring/management-cases.ts'
 export type { ClientLoss } from './monitoring/work.ts'
 export { type BacklogNotice, type Gap, withCursor } from './pubsub/backlog-notices.ts'
 export {

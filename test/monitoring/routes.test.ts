@@ -11,7 +11,7 @@ import { Hono } from 'hono'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createVirtualEnv } from '../../src/base/index.ts'
 import { RouteMeters } from '../../src/host/work/routes/route-meters.ts'
-import { connect, type SettingsInput } from '../../src/index.ts'
+import { connect, type SettingsInput, setAttribute } from '../../src/index.ts'
 import type { WorkTable } from '../../src/telemetry/index.ts'
 import type { WorkRow } from '../../src/wire/index.ts'
 import { serve } from '../support/http-server.ts'
@@ -318,4 +318,18 @@ it('measures no route if the setting is off', async () => {
   const { counts } = await start({ detectRoutes: false })
   await ask((await serve((_request, response) => response.end())).url, '/')
   expect(counts()).toEqual({})
+})
+
+it('keeps what a route says about itself after an await', async () => {
+  const { node } = await start()
+  const { url } = await serve(async (_request, response) => {
+    await new Promise(setImmediate)
+    setAttribute('plan', 'free')
+    response.end()
+  })
+  await ask(url, '/plans')
+  const samples = (node.debugWork() as WorkTable).cases.of({ kind: 'route', name: 'GET /plans' })
+  expect(samples.flatMap(({ cases }) => cases.flatMap(({ attributes }) => attributes))).toEqual(
+    expect.arrayContaining([{ source: 'application', name: 'plan', value: 'free' }]),
+  )
 })

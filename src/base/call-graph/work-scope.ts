@@ -55,6 +55,8 @@ export interface WorkScope {
   site: WorkSite | undefined
   /** Created when the run first starts other work. */
   nested: NestedWork | undefined
+  /** What the application has said about the run with `setAttribute`. */
+  attributes?: Map<string, string | number | boolean> | undefined
   /** Whether the storage follows the run. Only this file writes it. */
   isFollowed: boolean
   /** Monotonic milliseconds. */
@@ -85,6 +87,7 @@ let running: WorkScope | undefined
 let followedCount = 0
 /** Once any function needs the storage, switching it on and off would cost more than it saves. */
 let staysEnabled = false
+let followsAll = false
 
 /** Runs a function in its scope. Call {@link closeScope} when the function has ended. */
 export function runInScope<T>(scope: WorkScope, site: WorkSite, work: () => T): T {
@@ -130,6 +133,12 @@ export function currentScope(): WorkScope | undefined {
   return scope
 }
 
+/** From now on, the storage follows every function that returns a promise. */
+export function followAllScopes(): void {
+  followsAll = true
+  staysEnabled = true
+}
+
 /** Runs code that is not part of the present scope, although that scope has set it off. */
 export function outsideScopes<T>(work: () => T): T {
   if (IS_BROWSER_BUILD || (running === undefined && followedCount === 0)) return work()
@@ -156,6 +165,7 @@ export function resumeScope<T>(scope: WorkScope | undefined, work: () => T): T {
 
 function needsStorage(scope: WorkScope, site: WorkSite): boolean {
   if (storage === undefined || site.isAsync === false) return false
+  if (followsAll) return true
   // Without a context of its own, the function would continue in that of its caller.
   const inherits = followedCount > 0 && storage.getStore()?.site !== undefined
   return inherits || scope.span?.context.hops !== undefined || site.wantsFollowing(scope)

@@ -25,9 +25,17 @@ import { AttemptOutput } from '../output/attempt-output.ts'
 import { runHandler } from '../queue/run-handler.ts'
 import type { Cancellation } from './branches.ts'
 import { type GateOptions, LimitGate } from './limit-gate.ts'
-import { type Move, OpenStep, type StepChange, type StepInit, type StepWait } from './open-step.ts'
+import {
+  type Move,
+  OpenStep,
+  type StepChange,
+  type StepHost,
+  type StepInit,
+  type StepWait,
+} from './open-step.ts'
 import { OuterAttempt } from './outer-attempt.ts'
 import type { Permit } from './permit.ts'
+import { attributesOfAttempt } from './run-attributes.ts'
 import type { RunningAttempt } from './running-attempts.ts'
 import { type FailedAttempt, retryAfterFailure } from './step-retries.ts'
 import { StepScope } from './step-scope.ts'
@@ -164,11 +172,20 @@ export class CodeStep extends OpenStep {
       )
       // A compensation must not run beside an attempt that has timed out.
       if (failure.state === 'failed') await this.#attempt?.over
-      return { ...failure, started_at, attempt, nested_ms }
+      const change = { ...failure, started_at, attempt, nested_ms }
+      return IS_BROWSER_BUILD ? change : described(change, this.host, scope)
     }
     const nested_ms = scope?.close(true)
     const result = this.#encoded(value)
-    return { state: 'completed', started_at, attempt, nested_ms, result, output: output.id }
+    const change: StepChange = {
+      state: 'completed',
+      started_at,
+      attempt,
+      nested_ms,
+      result,
+      output: output.id,
+    }
+    return IS_BROWSER_BUILD ? change : described(change, this.host, scope)
   }
 
   /**
@@ -293,6 +310,10 @@ function limitsHeldIn(
       `step '${step}' begins inside another step with limit '${name}', and could wait forever for that step's permit: begin it outside that step`,
     )
   return [...heldLimits, name]
+}
+
+function described(change: StepChange, { deps, store }: StepHost, scope?: StepScope): StepChange {
+  return { ...change, ...attributesOfAttempt(store.history, deps.client.release, scope) }
 }
 
 function callStepWork(work: (step: Step) => unknown, step: Step): unknown {

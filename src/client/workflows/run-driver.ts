@@ -2,6 +2,7 @@
 import { currentScope, IS_BROWSER_BUILD } from '../../base/index.ts'
 import { InvalidOptionError, SchemaError } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
+import type { HandlerScope } from '../queue/handler-reports.ts'
 import type { FailedJob } from '../queue/job-api.ts'
 import { JobCancelledError } from '../queue/job-errors.ts'
 import { JobMessage } from '../queue/job-message.ts'
@@ -15,7 +16,8 @@ import { HISTORY_CHARACTERS_MAX } from './history.ts'
 import type { Misfit } from './misfit.ts'
 import type { RunDeps } from './open-step.ts'
 import type { Reading } from './patch-answers.ts'
-import { Run, type RunState, UNRETURNED } from './run.ts'
+import { NextGeneration, Run, type RunState, UNRETURNED } from './run.ts'
+import { attributesOfRun } from './run-attributes.ts'
 import { inputOf } from './run-input.ts'
 import { RunStore } from './run-store.ts'
 import { RunningAttempts } from './running-attempts.ts'
@@ -128,6 +130,7 @@ export class RunDriver {
 
   async #finish(execution: Execution, end: Verdict | HandBack): Promise<Verdict> {
     if (end === 'suspended') return end
+    if (!IS_BROWSER_BUILD) describeRun(this.#deps, execution.store, end)
     if (!('handBack' in end)) return conclude(execution, end)
     await handBack(this.#deps, execution.store, end)
     return 'suspended'
@@ -163,6 +166,14 @@ export class RunDriver {
     const [oldest] = this.#kept.keys()
     if (this.#kept.size > KEPT_RUNS_MAX) this.#kept.delete(oldest as string)
   }
+}
+
+function describeRun({ client, scopes }: RunDeps, store: RunStore, end: Verdict | HandBack): void {
+  const scope: HandlerScope | undefined = scopes.get(store.message)
+  if (scope === undefined || end === 'suspended') return
+  const hasEnded = 'error' in end || ('result' in end && !(end.result instanceof NextGeneration))
+  const describe = () => attributesOfRun(store, client.release, scope)
+  if (hasEnded) scope.describeRun = describe
 }
 
 function misfitIn(end: Verdict | HandBack): Misfit | undefined {

@@ -37,6 +37,8 @@ const RETRIES =
 /** The symptoms that can both cause a surge, through retries, and come of one. */
 const OVERLOAD: readonly Symptom[] = ['failures', 'time', 'wait', 'refused', 'abandoned']
 
+const KINDS_WITH_CASES: ReadonlySet<string> = new Set(['route', 'call', 'message', 'step', 'run'])
+
 /** What else was found about the subject of a degradation. */
 interface Related {
   /** The subscribed topic that an unheard one resembles. */
@@ -148,6 +150,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
       code === 'topic_unheard' ? commands.explainTopic(series.name) : commands.workShow(work),
     work,
     ...(wantsProfile && { wantsProfile }),
+    ...badCasesOf(degradation),
     ...statedFaults(degradation, {
       clusterId,
       nodeIdOf: (name) => names.nodeIdOf(name),
@@ -156,6 +159,13 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
       hasSurged: coinciding?.symptom === 'surged',
     }),
   }
+}
+
+function badCasesOf({ series, symptom }: Degradation): Pick<Finding, 'badCases'> {
+  const { kind, name, operation = 'handle' } = series
+  const hasCases = KINDS_WITH_CASES.has(kind) && operation === 'handle'
+  if (!hasCases || (symptom !== 'failures' && symptom !== 'time')) return {}
+  return { badCases: { kind, name, symptom: symptom === 'time' ? 'slow' : 'failed' } }
 }
 
 function fullSummaryOf(degradation: Degradation, related: Related): string {

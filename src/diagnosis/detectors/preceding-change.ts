@@ -210,6 +210,6 @@ function touches({ kind, labels: changed, subjects }: WorkChange, labels: WorkLa
   if (version !== undefined) return version === labels.version && node === labels.node
   // The node with a queue records its handlers, which may run in another node.
   if (kind === 'release' && labels.operation === 'handle' && release === labels.release) return true
-  if (kind === 'action' && subjects !== undefined) return true
+  if ((kind === 'action' || kind === 'setting') && subjects !== undefined) return true
   return node === labels.node || node === labels.entry
 }

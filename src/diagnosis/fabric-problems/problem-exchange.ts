@@ -136,6 +136,7 @@ const check = record<ProblemsAnswer>({
           }),
         ),
         wantsProfile: optional(text),
+        badCases: optional(record({ kind: text, name: text, symptom: text })),
         profile: optional(text),
         machine: optional(text),
         place: optional(text),

@@ -51,6 +51,7 @@ export const failingFunctions = rule({
       : `Find out why '${because}' does not work: '${name}' calls it, and passes on its failure.`,
   command: ({ failing }) => commands.workShow(callsOf(failing.name)),
   work: ({ failing }) => callsOf(failing.name),
+  badCases: ({ failing: { name } }) => ({ kind: 'call', name, symptom: 'failed' }) as const,
   causes: ({ failing }) => [faults.callsFailing(failing.name)],
   effects: ({ failing: { because, name } }) => [
     ...(because === undefined ? [] : [faults.callsFailing(because)]),

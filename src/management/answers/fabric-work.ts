@@ -3,9 +3,15 @@
  * this class asks the others and adds up their answers.
  */
 import type { Clock } from '../../base/index.ts'
+import { compareCases } from '../../diagnosis/index.ts'
 import type { Asking } from '../../host/index.ts'
 import type { NewerWork, TimeRange, WorkFilter, WorkViews } from '../../http-api/index.ts'
-import { groupRows, mergeCells, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
+import {
+  EXAMPLE_MS_MIN,
+  groupRows,
+  mergeCells,
+  WORK_INTERVAL_SECONDS,
+} from '../../telemetry/index.ts'
 import type {
   CaseComparison,
   NodeRow,
@@ -13,9 +19,10 @@ import type {
   Subject,
   WorkRow,
   WorkSplit,
+  WorkSubject,
   WorkSummary,
 } from '../../wire/index.ts'
-import { FIRST_BYTE } from '../../wire/index.ts'
+import { FIRST_BYTE, isRoute } from '../../wire/index.ts'
 import { isPrivateChange, type OwnWork, type WorkAnswers } from '../work/own-work.ts'
 import { floorTo, resolutionAt } from '../work/work-history.ts'
 import { knownSeconds, operationsOf, type SteppedWork, timesOf } from '../work/work-lines.ts'
@@ -40,6 +47,9 @@ const POINTS_MAX = 200
 const KEPT_SECONDS = 30 * 86_400
 /** A moment is compared with this much time before it. */
 const BASELINE_SECONDS = 3_600
+const BASELINE_COUNT_MIN = 10
+/** Slow work takes at least this many times the median. */
+const SLOW_FACTOR = 2
 /** A change this long before a moment may still explain it. */
 const CHANGES_BEFORE_SECONDS = 900
 const EVERY_KIND = { all: true, routes: true }
@@ -148,9 +158,21 @@ export class FabricWork implements WorkViews {
     return { ...coverage, changes: changes.slice(0, CHANGES_MAX) }
   }
 
-  async cases(): Promise<CaseComparison> {
-    const none = { bad_count: 0, good_count: 0, bad_case: null, good_case: null, differences: [] }
-    return { asked: 0, answered: 0, symptom: null, is_withheld: false, ...none }
+  async cases(
+    { kind, name }: WorkSubject,
+    range: TimeRange,
+    mayReadPayloads: boolean,
+    symptom?: 'failed' | 'slow',
+  ): Promise<CaseComparison> {
+    const subject = { kind, name }
+    const [{ answers, ...coverage }, slowFromMs] = await Promise.all([
+      this.#askAll('workCases', subject),
+      symptom === 'failed' ? Number.POSITIVE_INFINITY : this.#slowFromMs(subject, range),
+    ])
+    const samples = answers.flatMap(({ answer }) => answer)
+    const now = this.#deps.clock.wall()
+    const question = { ...range, now, subject, symptom, slowFromMs, mayReadPayloads }
+    return { ...coverage, ...compareCases(samples, question) }
   }
 
   async resources() {
@@ -190,6 +212,24 @@ export class FabricWork implements WorkViews {
     const handover = heir && history.handover()
     if (heir !== undefined && handover !== undefined)
       await asking.ask(heir.node_id, 'inheritWork', handover)
+  }
+
+  /** Returns the duration from which work is slow, judged by the hour before a range if it can. */
+  async #slowFromMs(subject: WorkSubject, range: TimeRange): Promise<number> {
+    const numbersIn = async (some: TimeRange) => {
+      const { work } = await this.summaries(
+        { ...subject, all: true, routes: isRoute(subject) },
+        some,
+      )
+      return work.find(({ operation }) => operation === '' || operation === 'handle')
+    }
+    const until = range.since - WORK_INTERVAL_SECONDS
+    const before = await numbersIn({ since: until - BASELINE_SECONDS, until })
+    const usualMs =
+      before?.p50_ms != null && before.count >= BASELINE_COUNT_MIN
+        ? Math.max(SLOW_FACTOR * before.p50_ms, before.p95_ms ?? 0)
+        : SLOW_FACTOR * ((await numbersIn(range))?.p50_ms ?? Number.POSITIVE_INFINITY)
+    return Math.max(EXAMPLE_MS_MIN, usualMs)
   }
 
   /** Widens a range to whole periods of the history, and limits it to what the history can hold. */

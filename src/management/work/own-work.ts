@@ -7,9 +7,10 @@
  */
 
 import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
+import { withoutPayloads } from '../../diagnosis/index.ts'
 import type { StateStorage } from '../../storage/index.ts'
 import { WORK_INTERVAL_SECONDS, type WorkTable } from '../../telemetry/index.ts'
-import type { WorkChange, WorkInterval, WorkRow } from '../../wire/index.ts'
+import type { WorkChange, WorkInterval, WorkRow, WorkSubject } from '../../wire/index.ts'
 import { WAIT_FOR_TIMER } from '../../wire/index.ts'
 import { callersIn } from './caller-rows.ts'
 import { HistoryArchive } from './history-archive.ts'
@@ -71,6 +72,10 @@ export class OwnWork {
         .filter(({ at }) => at >= range.since && at <= range.until)
         .filter(({ at }) => at > this.#env.clock.wall() - CHANGES_KEPT_SECONDS)
         .filter((change) => askingCluster === this.#clusterId || !isPrivateChange(change)),
+    workCases: (subject: WorkSubject, askingCluster?: string) => {
+      const samples = this.#table.cases.of(subject)
+      return askingCluster === this.#clusterId ? samples : withoutPayloads(samples)
+    },
     workResources: () => this.#table.resources(),
     inheritWork: (handover: Handover, askingCluster?: string) =>
       askingCluster === this.#clusterId && this.#inherit(handover),

@@ -11,6 +11,8 @@ import {
   type WorkTable,
 } from '../../telemetry/index.ts'
 import {
+  attributesFrom,
+  attributesOfScope,
   errorLine,
   type LossReason,
   messageWithCause,
@@ -117,6 +119,20 @@ export class CallMeters {
     if (error === undefined) meter?.done(totalMs, nestedMs, bytes)
     else if (error instanceof NotAuthorized) this.lost(fun, origin, 'refused', error)
     else meter?.failed(failure, totalMs, nestedMs)
+    const { cases } = this.#table
+    const hasRun =
+      meter !== undefined && forwardedTo === undefined && !(error instanceof NotAuthorized)
+    if (hasRun && cases.draws('call', meter.name, totalMs, error !== undefined, nowMs)) {
+      const size = attributesFrom('size', bytes > 0 ? [['', bytes]] : [])
+      const attributes = [...attributesOfScope(call, error), ...size]
+      cases.keep({
+        id: call.requestId,
+        ms: totalMs,
+        error: failure,
+        labels: meter.labels,
+        attributes,
+      })
+    }
     const isInTrace =
       (nested !== undefined || origin.caller !== undefined) &&
       this.#table.examples.takesOrdinary(nowMs)

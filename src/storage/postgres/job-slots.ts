@@ -124,6 +124,20 @@ const readSuspects = statement<
       WHERE ${WAITS_FOR_JOB}))::text AS ids,
     (SELECT fair_key FROM line WHERE place = @max) AS "nextKey"`)
 
+/** It makes one pass over the waiting runs of the queue. `slot_order` is in Unix microseconds. */
+const readLongLines = statement<
+  { queue: number; latelyMs: number; max: number },
+  { key: string; count: number; head: string }
+>(`
+  SELECT fair_key AS key, length AS count,
+    (SELECT name FROM ${inStage('waiting', 'slot_key = line.fair_key')} ORDER BY slot_order LIMIT 1) AS head
+  FROM (
+    SELECT slot_key AS fair_key, count(*)::integer AS length
+    FROM ${inStage('waiting', "slot_key > ''")}
+    GROUP BY slot_key HAVING count(*) > 1
+    ORDER BY max(slot_order) < 1000 * (1000 * date_part('epoch', now()) - @latelyMs), min(slot_order)
+    LIMIT @max) line`)
+
 export class PostgresJobSlots {
   readonly #query: Query
 
@@ -180,6 +194,10 @@ export class PostgresJobSlots {
   ): Promise<{ ids: string[]; nextKey: string | null }> {
     const [row] = await readSuspects(this.#query, { queue, before, max, pattern: JOB_WAIT_PATTERN })
     return { ids: JSON.parse(row?.ids ?? '[]'), nextKey: row?.nextKey ?? null }
+  }
+
+  async longLines(queue: number, latelyMs: number, max: number) {
+    return readLongLines(this.#query, { queue, latelyMs, max })
   }
 
   async holdOf(queue: number, id: string, max: number) {

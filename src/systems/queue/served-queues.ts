@@ -12,6 +12,7 @@ import { BlockedRuns } from './diagnosis/blocked-runs.ts'
 import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
 import { queueLevels } from './diagnosis/open-levels.ts'
+import { StuckLines } from './diagnosis/stuck-lines.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
 import type { KnownConsumer } from './front/counts/known-consumer.ts'
 import { measuredSend } from './front/counts/measured-sends.ts'
@@ -57,6 +58,7 @@ export class ServedQueues implements QueueApi {
   readonly #jobs: NodeJobs
   readonly #limits: NodeLimits
   readonly #blockedRuns: BlockedRuns
+  readonly #stuckLines: StuckLines
   readonly #warnings: CreationWarnings
   /** Set by `join`. */
   #joined: JoinedQueues | undefined
@@ -73,6 +75,7 @@ export class ServedQueues implements QueueApi {
     this.#host = host
     this.claims = claims
     this.#blockedRuns = new BlockedRuns(env.clock)
+    this.#stuckLines = new StuckLines(env.clock)
     this.#warnings = new CreationWarnings(env.log.scope('queue.manager'))
     this.meter =
       events &&
@@ -183,7 +186,12 @@ export class ServedQueues implements QueueApi {
     if (events === undefined) return
     const claims = this.local ? undefined : (storage() as SharedStorage).shared.openWork.claims
     this.#levels =
-      work && new PolledLevels(env, work, queueLevels(this.registry, claims, this.#blockedRuns))
+      work &&
+      new PolledLevels(
+        env,
+        work,
+        queueLevels(this.registry, claims, this.#blockedRuns, this.#stuckLines),
+      )
     this.#watch = new ConsumerWatch({
       clock: env.clock,
       timers: env.timers,
@@ -216,6 +224,7 @@ export class ServedQueues implements QueueApi {
       returned_queues: returnedQueues(queues, this.claims),
       ...this.#limits.facts,
       ...this.#blockedRuns.facts(),
+      ...this.#stuckLines.facts(),
       ...this.#jobs.failingHooks.facts(),
     }
   }

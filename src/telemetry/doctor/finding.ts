@@ -9,6 +9,7 @@ import {
   type SEVERITIES,
   type Silence,
   type Subject,
+  type WorkSubject,
 } from '../../wire/index.ts'
 import type { Fault } from './faults.ts'
 
@@ -46,6 +47,8 @@ export interface Finding {
   readonly work?: ProblemWork
   /** Set if the cause may be code in the process of `node`, which such a profile would name. */
   readonly wantsProfile?: 'cpu' | 'heap'
+  /** Set if some cases of this work are bad, so that comparing them may show the cause. */
+  readonly badCases?: (WorkSubject & { readonly symptom: 'failed' | 'slow' }) | undefined
   /** The id of the profile that names the code at fault. */
   readonly profile?: string
   /**

@@ -12,6 +12,7 @@ import {
   type WorkLabels,
   type WorkRow,
 } from '../../wire/index.ts'
+import { CaseSamples } from './case-samples.ts'
 import { KindRows } from './kind-rows.ts'
 import { LOCAL_KINDS, type LocalKind, type TableKind } from './kinds.ts'
 import { type LevelReading, levelRows } from './levels.ts'
@@ -31,6 +32,7 @@ const RECENT_KINDS = ['call', ...LOCAL_KINDS] as const
 export class WorkTable implements WorkFeed {
   readonly origins: WorkOrigins
   readonly examples: TraceExamples
+  readonly cases: CaseSamples
   readonly #env: Env
   readonly #nodeName: () => string
   readonly #rows = new Map<TableKind, KindRows>(
@@ -49,6 +51,7 @@ export class WorkTable implements WorkFeed {
     this.#env = env
     this.#nodeName = nodeName
     this.examples = new TraceExamples(env.clock)
+    this.cases = new CaseSamples(env.clock, nodeName)
     this.origins = new WorkOrigins(nodeName)
     for (const kind of RECENT_KINDS)
       this.#recent.set(kind, new RecentRows(env.clock, this.#rows.get(kind) as KindRows))

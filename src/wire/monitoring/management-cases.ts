@@ -16,7 +16,7 @@ import {
 
 /**
  * Where an attribute comes from. Those of the sources `application` and `code` are shown only to
- * readers who may see payloads.
+ * readers who may see payloads. Others get a difference in them with the value `(withheld)`.
  * - `work`: `node`, `release`, `first_release` (on which a run began), `version`, `key`, `caller`
  *   and `program`.
  * - `count`: how often the work has made the step, call or request with this name.
@@ -25,7 +25,7 @@ import {
  * - `code`: `frame`, the top stack frame of an error in the application's code.
  * - `application`: what the application has added with `setAttribute`.
  */
-export const ATTRIBUTE_SOURCES = ['work', 'count', 'size', 'code', 'application'] as const
+const ATTRIBUTE_SOURCES = ['work', 'count', 'size', 'code', 'application'] as const
 export type AttributeSource = (typeof ATTRIBUTE_SOURCES)[number]
 
 const caseAttribute = record({
@@ -53,9 +53,11 @@ const caseDifference = record({
   ...caseAttribute.properties,
   /** How the attribute of a case is compared with `value`. */
   relation: oneOf(['is', 'at_least', 'at_most']),
-  /** The numbers of bad and of good cases that meet the condition. */
+  /** How many of how many bad cases meet the condition, and the same for the good ones. */
   bad: count,
+  bad_of: count,
   good: count,
+  good_of: count,
   /** The chance of such a difference by luck, corrected for all the conditions that were tried. */
   p_value: amount,
   /** Whether nearly all bad cases meet the condition, and nearly no good one. */

@@ -119,6 +119,10 @@ export interface StepRecord {
   readonly attempt?: number | undefined
   /** How long that attempt waited for nested calls and dependencies, if it had any. */
   readonly nested_ms?: number | undefined
+  /** What the application has said about that attempt and its run with `setAttribute`. */
+  readonly attributes?: Readonly<Record<string, string | number | boolean>> | undefined
+  /** The release on which the run began, if that attempt ran on another. Null if it had no name. */
+  readonly first_release?: string | null | undefined
   readonly result?: unknown
   /** The id of that attempt in the run's output. Storing it makes the attempt's chunks count. */
   readonly output?: number | undefined

@@ -186,6 +186,7 @@ export const MESSAGE_OPERATIONS = {
       nested_ms: required<number>('float'),
       steps: required<readonly unknown[]>('list[dict]'),
       local_only,
+      attributes: nullable<readonly unknown[]>('list[dict]', 'each with source, name and value'),
     },
     output: output<object>(),
   },

@@ -9,7 +9,7 @@ import {
   type WorkSeries,
   type WorkTable,
 } from '../../../telemetry/index.ts'
-import { errorLine, type WorkLabels } from '../../../wire/index.ts'
+import { attributesOfScope, errorLine, type WorkLabels } from '../../../wire/index.ts'
 import { unansweredRequests, watchIncomingRequests } from './incoming-requests.ts'
 import type { RouteRecorder, ServedRequest } from './served-request.ts'
 
@@ -69,7 +69,11 @@ export class RouteMeters implements RouteRecorder {
     if (failure === '') meter.done(ms, nestedMs)
     else meter.failed(failure, ms, nestedMs)
 
-    const { examples } = this.#work
+    const { cases, examples } = this.#work
+    if (cases.draws('route', meter.name, ms, failure !== '', nowMs)) {
+      const attributes = attributesOfScope(served, failure === '' ? undefined : error)
+      cases.keep({ id: served.requestId, ms, error: failure, labels: meter.labels, attributes })
+    }
     const isNotable = failure !== '' || ms >= EXAMPLE_MS_MIN
     if (!isNotable && (nested === undefined || !examples.takesOrdinary(nowMs))) return
     const at = this.env.clock.wall() - ms / 1000

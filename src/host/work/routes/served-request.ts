@@ -31,6 +31,7 @@ export class ServedRequest implements WorkScope {
   readonly recorder: RouteRecorder
   readonly startedMs: number
   nested: NestedWork | undefined = undefined
+  attributes: WorkScope['attributes'] = undefined
   isFollowed = false
   /** It is `sending` from the first byte of a successful answer, and `over` after any other. */
   state: 'waiting' | 'sending' | 'over' = 'waiting'

@@ -140,6 +140,10 @@ const about = {
   command: ({ node, queue }: Case) => commands.queueInfo(queue.name, node),
 } as const
 
+function failedMessages({ queue }: Case) {
+  return { kind: 'message', name: queue.name, symptom: 'failed' } as const
+}
+
 /** A detector may have traced the fault to a release, or to something that the handler calls. */
 function orInHandler(state: 'slow' | 'failing'): (one: Case) => Fault[] {
   return (one) => [...about.effects(one), faults.handlerTraced(state, one.cluster, one.queue.name)]
@@ -240,6 +244,7 @@ export const queueRules = [
   rule({
     ...about,
     code: 'queue_failing',
+    badCases: failedMessages,
     find: casesOf('queue_failing'),
     effects: orInHandler('failing'),
     causes: causesOfDeaths,
@@ -282,6 +287,7 @@ export const queueRules = [
   rule({
     ...about,
     code: 'queue_dead_letters',
+    badCases: failedMessages,
     find: casesOf('queue_dead_letters'),
     effects: orInHandler('failing'),
     causes: causesOfDeaths,

@@ -1,8 +1,8 @@
 /**
  * The doctor's rules for queues: problems within a queue (doctor-rules.ts), names that several
- * queues share (division-doctor.ts), queues whose nodes are down (absence-doctor.ts), paused
- * limits of steps (limit-doctor.ts), runs that wait for a deploy (blocked-runs.ts), and hooks that
- * keep failing (failing-hooks.ts).
+ * queues share (division-doctor.ts), queues whose nodes are down (absence-doctor.ts), paused limits
+ * of steps (limit-doctor.ts), runs that wait for a deploy (blocked-runs.ts) or for a slot that
+ * stays taken (stuck-lines.ts), and hooks that keep failing (failing-hooks.ts).
  */
 import { doctorOf, factsOf } from '../../../telemetry/index.ts'
 import { queueFactsCheck } from '../front/counts/fact-types.ts'
@@ -12,6 +12,7 @@ import { type DivisionFacts, divisionFacts, divisionRules } from './division-doc
 import { type QueueListFacts, queueRules } from './doctor-rules.ts'
 import { type FailingHookFacts, failingHookFacts, hookFailing } from './failing-hooks.ts'
 import { type LimitFacts, limitFacts, limitPaused, limitStalled } from './limit-doctor.ts'
+import { type StuckLineFacts, slotHeld, stuckLineFacts } from './stuck-lines.ts'
 
 export interface QueueNodeFacts
   extends AbsenceFacts,
@@ -19,7 +20,8 @@ export interface QueueNodeFacts
     DivisionFacts,
     FailingHookFacts,
     LimitFacts,
-    QueueListFacts {}
+    QueueListFacts,
+    StuckLineFacts {}
 
 const { listOf, optional, record } = factsOf
 
@@ -30,6 +32,7 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     ...divisionFacts,
     ...failingHookFacts,
     ...limitFacts,
+    ...stuckLineFacts,
     queues: optional(listOf(queueFactsCheck)),
   }),
   [
@@ -37,6 +40,7 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     limitPaused,
     limitStalled,
     ...blockedRunRules,
+    slotHeld,
     hookFailing,
     ...divisionRules,
     ...absenceRules,

@@ -1,12 +1,14 @@
 /**
- * Lets a consumer report the calls and sends that its handler made, just before it acknowledges.
+ * Lets a consumer report the calls and sends that its handler made, and the attributes of that
+ * work, just before it acknowledges.
  */
 
 import { copiedText, type NestedStep, STEPS_MAX } from '../../../base/index.ts'
+import { checkedAttributes } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
-import { operationAtQueue } from './queue-operation.ts'
+import { operation } from './queue-operation.ts'
 
 const TEXT_CHARACTERS_MAX = 300
 
@@ -14,13 +16,18 @@ export function noteFunction(
   access: QueueAccess,
   meters: MessageMeters | undefined,
 ): SystemFunction {
-  return operationAtQueue(access, 'queue_note_work', (_queue, { message_id, nested_ms, steps }) => {
-    const listed = steps.slice(0, STEPS_MAX).map(checkedStep)
-    meters?.noted(message_id.slice(0, TEXT_CHARACTERS_MAX), {
-      nestedMs: millisecondsIn(nested_ms),
-      steps: listed,
+  return operation('queue_note_work', (input, call) => {
+    const { attributes, local_only: isLocal, queue_name: queue, ...others } = input
+    // Earlier releases refuse an argument that they do not know.
+    const kwargs = () => ({ ...others, ...(attributes !== null && { attributes }) })
+    return access.at(queue, isLocal, call, kwargs, ({ name }) => {
+      meters?.noted(name, input.message_id.slice(0, TEXT_CHARACTERS_MAX), {
+        nestedMs: millisecondsIn(input.nested_ms),
+        steps: input.steps.slice(0, STEPS_MAX).map(checkedStep),
+        attributes: attributes === null ? undefined : checkedAttributes(attributes),
+      })
+      return {}
     })
-    return {}
   })
 }
 

@@ -16,6 +16,7 @@ import { holderText, type LimitFacts } from '../diagnosis/limit-doctor.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { factsAbout, isStalled, statusOf } from './limit-reports.ts'
 import { LimitRound, type LimitState, type RoundRequest } from './limit-round.ts'
+import { LoweredLimits } from './lowered-limits.ts'
 import { type LinePage, WAITERS_READ } from './turns.ts'
 
 /** A sweep finds the rounds that have failed, or whose timer was lost with its node. */
@@ -33,6 +34,7 @@ interface Asked extends PromiseWithResolvers<LimitAnswer> {
 
 export class NodeLimits {
   readonly #host: SystemHost
+  readonly #lowered: LoweredLimits | undefined
   #opened: LimitTable | undefined
   /** The requests for the next round of each limit that is in a round now. */
   readonly #asked = new Map<string, Asked[]>()
@@ -48,6 +50,7 @@ export class NodeLimits {
 
   constructor(host: SystemHost) {
     this.#host = host
+    this.#lowered = host.work && new LoweredLimits(host.env.clock, host.work)
   }
 
   start(queues: QueueRegistry): void {
@@ -182,6 +185,8 @@ export class NodeLimits {
     for (const { request, resolve } of batch) resolve(round.answerTo(request))
     for (const waiter of round.called) this.#wake(limit, waiter).catch(this.#report)
     this.#schedule(state, nowMs)
+    const takers = batch.flatMap(({ request }) => (request?.to === 'take' ? request.queue : []))
+    this.#lowered?.note(old?.limit, limit, takers)
     if (round.isPaused && !wasPaused)
       this.#host.env.log
         .scope('queue')

@@ -5,6 +5,8 @@ import {
   ADVANCED_AT_ONCE,
   HOLDERS_LISTED,
   type Hold,
+  JOINED_LATELY_MS,
+  LINES_AT_ONCE,
   type SlotStore,
   SUSPECTS_AT_ONCE,
 } from '../../front/jobs/slot-store.ts'
@@ -79,6 +81,11 @@ export class SharedSlots implements SlotStore {
     )
     this.#suspectsBefore = nextKey
     return ids
+  }
+
+  async longLines(): ReturnType<SlotStore['longLines']> {
+    if (!this.#hasHeld) return []
+    return this.#store.longLines(this.#queue.number, JOINED_LATELY_MS, LINES_AT_ONCE)
   }
 
   // --- events from the queue ---

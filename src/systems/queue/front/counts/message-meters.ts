@@ -8,14 +8,21 @@ import {
   type WorkTable,
 } from '../../../../telemetry/index.ts'
 import {
+  attributesFrom,
+  type CaseAttribute,
   CONSUMER_STOPPED,
+  checkedStoredError,
+  countAttributes,
   DUPLICATE_SEND,
   errorLine,
   FAILED_RUN_TEXT,
+  FIRST_RELEASE,
+  frameAttributes,
   programIn,
   type QueueMessage,
   readQueueRefusal,
   type StepRecord,
+  sizeOfResult,
   type WorkLabels,
   workflowOfQueue,
 } from '../../../../wire/index.ts'
@@ -36,6 +43,8 @@ export interface HandledMessage {
 export interface HandlerNote {
   readonly nestedMs: number
   readonly steps: readonly NestedStep[]
+  /** For a run, only the delivery that ends it has them. */
+  readonly attributes: readonly CaseAttribute[] | undefined
 }
 
 const CONSUMERS_MAX = 2_000
@@ -83,7 +92,7 @@ export class MessageMeters {
     })
     this.#handle = work.series('message', { operation: 'handle' })
     this.#steps = work.series('step', { operation: 'handle' })
-    this.runs = new RunMeters(work, (consumer) => this.#labelsOf(consumer))
+    this.runs = new RunMeters(clock, work, (consumer) => this.#labelsOf(consumer))
   }
 
   /**
@@ -149,7 +158,8 @@ export class MessageMeters {
     this.#meterOf(queue, consumer, key).waited(Math.max(0, waitedMs))
   }
 
-  noted(id: string, note: HandlerNote): void {
+  noted(queue: string, id: string, note: HandlerNote): void {
+    if (note.attributes !== undefined) this.runs.noted(queue, id, note.attributes)
     if (this.#notes.size >= NOTES_MAX) this.#notes.clear()
     this.#notes.set(copiedText(id), note)
   }
@@ -158,7 +168,10 @@ export class MessageMeters {
     const note = this.#takeNote(message.id)
     const meter = this.#meterOf(queue, message.consumer, message.key)
     if (this.#cutShort.size > 0 && this.#cutShort.delete(message.id)) meter.count()
-    else meter.done(ms, Math.min(ms, note?.nestedMs ?? 0))
+    else {
+      meter.done(ms, Math.min(ms, note?.nestedMs ?? 0))
+      this.#sample(meter, message.id, ms, '', note, nowMs)
+    }
     // Any message may be part of the trace of a request.
     if (note !== undefined || ms >= SLOW_MS || this.#work.examples.takesOrdinary(nowMs))
       this.#addSpan(meter, message.id, ms, '', note)
@@ -174,6 +187,7 @@ export class MessageMeters {
     const meter = this.#meterOf(queue, message.consumer, message.key)
     meter.failedOn(`message ${message.id}`, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
     this.#addSpan(meter, message.id, ms ?? 0, error, note)
+    this.#sample(meter, message.id, ms ?? 0, error, note, this.#clock.monotonic())
   }
 
   /** Records an attempt of a step as `WORKFLOW/STEP`. Sleeping and waiting are not work. */
@@ -186,10 +200,14 @@ export class MessageMeters {
     const meter = this.#steps.meter(`${workflow}/${foldIds(name)}`, this.#labelsOf(consumer))
     const ms = Math.max(0, 1000 * (at - startedAt))
     const nestedMs = Math.min(ms, Math.max(0, Number(record.nested_ms) || 0))
+    const failure = error === undefined ? '' : `${error?.name}: ${error?.message}`
     if (error === undefined) meter.done(ms, nestedMs)
-    else
-      meter.failedOn(FAILED_RUN_TEXT.write(id), `${error?.name}: ${error?.message}`, ms, nestedMs)
-    this.#work.examples.addPart(meter, id, ms, error && 'failed')
+    else meter.failedOn(FAILED_RUN_TEXT.write(id), failure, ms, nestedMs)
+    const { cases, examples } = this.#work
+    examples.addPart(meter, id, ms, error && 'failed')
+    if (!cases.draws('step', meter.name, ms, error !== undefined, this.#clock.monotonic())) return
+    const { labels } = meter
+    cases.keep({ id, ms, error: failure, labels, attributes: attributesOfStep(record, labels) })
   }
 
   /** Records messages that left their queue without being handled or kept as dead letters. */
@@ -204,6 +222,23 @@ export class MessageMeters {
       this.#wall = this.#clock.wall()
     }
     return this.#wall + (nowMs - this.#wallReadMs) / 1000
+  }
+
+  #sample(
+    { labels, name }: WorkMeter,
+    id: string,
+    ms: number,
+    error: string,
+    note: HandlerNote | undefined,
+    nowMs: number,
+  ): void {
+    const { cases } = this.#work
+    const isDetailed =
+      note !== undefined && (note.attributes !== undefined || workflowOfQueue(name) === undefined)
+    if (!cases.draws('message', name, ms, error !== '', nowMs, isDetailed)) return
+    const steps = isDetailed ? note.steps : NO_STEPS
+    const attributes = note?.attributes ?? countAttributes(steps.map((step) => step.name))
+    cases.keep({ id, ms, error, labels, attributes })
   }
 
   #addSpan(
@@ -256,4 +291,18 @@ export class MessageMeters {
     this.#consumers.set(copiedText(id), consumer)
     return consumer
   }
+}
+
+/** The record comes from a worker, so its members may have any type. */
+function attributesOfStep(record: StepRecord, { release }: WorkLabels): CaseAttribute[] {
+  const { attributes, error, first_release: first = release, result } = record
+  return [
+    ...attributesFrom('work', [[FIRST_RELEASE, first]]),
+    ...attributesFrom('size', error === undefined ? [['', sizeOfResult(result)]] : []),
+    ...frameAttributes(checkedStoredError(error)),
+    ...attributesFrom(
+      'application',
+      Object.entries(typeof attributes === 'object' ? (attributes ?? {}) : {}),
+    ),
+  ]
 }

@@ -1,8 +1,10 @@
 /** Records the starts, signals and ends of the runs of workflows in the table of measurements. */
 
+import { type Clock, copiedText } from '../../../../base/index.ts'
 import type { StoredWait } from '../../../../storage/index.ts'
 import type { WorkSeries, WorkTable } from '../../../../telemetry/index.ts'
 import {
+  type CaseAttribute,
   FAILED_RUN_TEXT,
   JOB_RELAY_PREFIX,
   type JobEnd,
@@ -23,15 +25,20 @@ export interface EndedRun {
 }
 
 const NO_LABELS: WorkLabels = {}
+const NOTES_MAX = 1_000
 
 /** Each method does nothing for a queue that does not belong to a workflow. */
 export class RunMeters {
+  readonly #clock: Clock
   readonly #work: WorkTable
   readonly #labelsOf: (consumer: string) => WorkLabels
   readonly #starts: WorkSeries
   readonly #ends: WorkSeries
+  /** The attributes of the runs that are about to end, by their queue and id. */
+  readonly #notes = new Map<string, readonly CaseAttribute[]>()
 
-  constructor(work: WorkTable, labelsOf: (consumer: string) => WorkLabels) {
+  constructor(clock: Clock, work: WorkTable, labelsOf: (consumer: string) => WorkLabels) {
+    this.#clock = clock
     this.#work = work
     this.#labelsOf = labelsOf
     this.#starts = work.series('run', { operation: 'start', entry: undefined })
@@ -43,6 +50,12 @@ export class RunMeters {
     if (workflow !== undefined) this.#starts.meter(workflow, origin ?? NO_LABELS).count()
   }
 
+  noted(queue: string, id: string, attributes: readonly CaseAttribute[]): void {
+    if (workflowOfRun(queue, id) === undefined) return
+    if (this.#notes.size >= NOTES_MAX) this.#notes.clear()
+    this.#notes.set(copiedText(`${queue} ${id}`), attributes)
+  }
+
   /** A run that was purged or replaced has not come to an end of its own, and is not recorded. */
   ended(queue: string, { error, id, ms, state, worker }: EndedRun): void {
     const workflow = workflowOfRun(queue, id)
@@ -50,9 +63,20 @@ export class RunMeters {
     const meter = this.#ends.meter(workflow, worker ? this.#labelsOf(worker) : NO_LABELS)
     const isDone = state === 'completed' || state === 'cancelled'
     this.#work.examples.addPart(meter, id, ms, isDone ? '' : state)
-    if (isDone) meter.done(Math.max(0, ms))
-    else
-      meter.failedOn(FAILED_RUN_TEXT.write(id), errorOfJob(state, error) ?? state, Math.max(0, ms))
+    const ranMs = Math.max(0, ms)
+    const failure = isDone ? '' : (errorOfJob(state, error) ?? state)
+    if (isDone) meter.done(ranMs)
+    else meter.failedOn(FAILED_RUN_TEXT.write(id), failure, ranMs)
+
+    const noted = this.#notes.get(`${queue} ${id}`)
+    this.#notes.delete(`${queue} ${id}`)
+    // A cancelled run is neither a good case nor a bad one.
+    if (state === 'cancelled') return
+    const { cases } = this.#work
+    if (
+      cases.draws('run', meter.name, ranMs, !isDone, this.#clock.monotonic(), noted !== undefined)
+    )
+      cases.keep({ id, ms: ranMs, error: failure, labels: meter.labels, attributes: noted ?? [] })
   }
 
   /** Records runs that PostgreSQL has expired without saying which. */

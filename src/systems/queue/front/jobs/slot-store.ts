@@ -55,6 +55,19 @@ export interface SlotStore {
    * run.
    */
   nextSuspects(): Promise<readonly string[] | undefined>
+  /**
+   * Returns up to {@link LINES_AT_ONCE} keys with at least two runs whose delay is over and that
+   * are held. Lines that a run has joined within {@link JOINED_LATELY_MS} come first, and among
+   * them those with the earliest head.
+   */
+  longLines(): Promise<readonly WaitingLine[]>
+}
+
+export interface WaitingLine {
+  readonly key: string
+  readonly count: number
+  /** The run with the earliest start. */
+  readonly head: string
 }
 
 /** Why a run is held. */
@@ -67,6 +80,8 @@ export interface Hold {
 }
 
 export const HOLDERS_LISTED = 20
+export const LINES_AT_ONCE = 100
+export const JOINED_LATELY_MS = 300_000
 export const SUSPECTS_AT_ONCE = 500
 /** The most runs that one call of `advance` begins, and the most that it returns. */
 export const ADVANCED_AT_ONCE = 200

@@ -22,6 +22,7 @@ import {
   ADVANCED_AT_ONCE,
   HOLDERS_LISTED,
   type Hold,
+  JOINED_LATELY_MS,
   type SlotStore,
   SUSPECTS_AT_ONCE,
 } from '../../../front/jobs/slot-store.ts'
@@ -180,6 +181,11 @@ export class LocalSlots implements SlotStore, JobSlots {
     if (this.held === 0) return undefined
     if (this.#suspects.length === 0) this.#suspects = this.#lines.suspects()
     return this.#suspects.splice(0, SUSPECTS_AT_ONCE)
+  }
+
+  async longLines(): ReturnType<SlotStore['longLines']> {
+    if (this.held < 2) return []
+    return this.#lines.longLines(1000 * (this.#records.nowMs() - JOINED_LATELY_MS))
   }
 
   /** The runs that are open when a queue gets a limit go on, and count. It blocks the process. */

@@ -1,4 +1,5 @@
 /** Applies rules 2 to 5 of slot-store.ts to the tickets of a local queue's open runs. */
+import { LINES_AT_ONCE, type WaitingLine } from '../../../front/jobs/slot-store.ts'
 import { NO_KEY } from '../../../front/key-options.ts'
 
 /** It is stored as JSON in the part `JOB_PARTS.ticket`. */
@@ -201,6 +202,24 @@ export class SlotLines {
     for (const [key, { holders, waiting }] of this.#lines)
       if (key !== NO_KEY && waiting.length > 0) firsts.push(holders.values().next().value)
     return firsts.flatMap((ticket) => ticket?.id ?? [])
+  }
+
+  /**
+   * See `SlotStore.longLines`.
+   * @param lateOrder The order from which a run has joined lately.
+   */
+  longLines(lateOrder: number): WaitingLine[] {
+    const long: Ticket[][] = []
+    for (const [key, { waiting }] of this.#lines)
+      if (waiting.length > 1 && key !== NO_KEY) long.push(waiting)
+    const isIdle = (line: Ticket[]) => Number((line.at(-1) as Ticket).order < lateOrder)
+    return long
+      .sort((a, b) => isIdle(a) - isIdle(b) || earliestFirst(a[0] as Ticket, b[0] as Ticket))
+      .slice(0, LINES_AT_ONCE)
+      .map((line) => {
+        const { fairKey: key, id: head } = line[0] as Ticket
+        return { key, count: line.length, head }
+      })
   }
 
   #rivalsOf({ replaceKey }: Pick<Ticket, 'replaceKey'>): Ticket[] {

@@ -1,0 +1,63 @@
+/**
+ * Reports the lowering of a limit as a change, so that the problem of the waiting runs names it.
+ */
+import type { Clock } from '../../../base/index.ts'
+import type { WorkTable } from '../../../telemetry/index.ts'
+import { type StepLimit, workflowOfQueue } from '../../../wire/index.ts'
+
+interface Lowering {
+  readonly summary: string
+  readonly atMs: number
+  /** The queues for which it has been reported. */
+  readonly queues: Set<string>
+}
+
+/** During a deploy, old and new workers take turns at setting the numbers. That is one change. */
+const REMEMBERED_MS = 120_000
+const LIMITS_MAX = 100
+const QUEUES_MAX = 20
+
+export class LoweredLimits {
+  readonly #clock: Clock
+  readonly #work: WorkTable
+  readonly #recent = new Map<string, Lowering>()
+
+  constructor(clock: Clock, work: WorkTable) {
+    this.#clock = clock
+    this.#work = work
+  }
+
+  /** @param queues The queues whose steps have just asked for a permit. */
+  note(before: StepLimit | undefined, limit: StepLimit, queues: readonly string[]): void {
+    const nowMs = this.#clock.monotonic()
+    for (const [name, { atMs }] of this.#recent)
+      if (nowMs - atMs > REMEMBERED_MS) this.#recent.delete(name)
+    const summary = before && loweringText(before, limit)
+    const isNew = summary !== undefined && summary !== this.#recent.get(limit.name)?.summary
+    if (isNew && this.#recent.size < LIMITS_MAX)
+      this.#recent.set(limit.name, { summary, atMs: nowMs, queues: new Set() })
+    const lowering = this.#recent.get(limit.name)
+    if (lowering === undefined) return
+    // A limit does not know which workflows share it until they ask.
+    for (const queue of queues) {
+      if (lowering.queues.has(queue) || lowering.queues.size >= QUEUES_MAX) continue
+      lowering.queues.add(queue)
+      const subjects = [
+        { kind: 'run', name: workflowOfQueue(queue) ?? queue },
+        { kind: 'message', name: queue },
+      ] as const
+      this.#work.changed({ kind: 'setting', summary: lowering.summary, subjects, labels: {} })
+    }
+  }
+}
+
+function loweringText(before: StepLimit, limit: StepLimit): string | undefined {
+  const lowered = (['concurrency', 'perSecond'] as const)
+    .filter(
+      (option) =>
+        (limit[option] ?? Number.POSITIVE_INFINITY) < (before[option] ?? Number.POSITIVE_INFINITY),
+    )
+    .map((option) => `${option} ${before[option] ?? 'unlimited'} to ${limit[option]}`)
+  if (lowered.length === 0) return undefined
+  return `limit '${limit.name}' was lowered from ${lowered.join(', and from ')}`
+}
