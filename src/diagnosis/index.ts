@@ -22,7 +22,6 @@ export {
 } from './facts/node-facts.ts'
 export { Investigator } from './investigation/investigator.ts'
 export type { InvestigationSources, QueuedJob } from './investigation/sources.ts'
-
 export { type ComparedFindings, comparedFindings } from './problems/known-findings.ts'
 /** @internal Tests of other modules use this. */
 export { ProblemBook } from './problems/problem-book.ts'

@@ -29,7 +29,7 @@ import type { SelfAnswers } from '../answers/own-answers.ts'
 import { LogSwitches } from '../common/log-switches.ts'
 import type { MonitoredNode } from '../common/monitored-node.ts'
 import { ProfiledFindings } from '../profiles/profiled-findings.ts'
-import { ComparedFindings } from '../work/compared-findings.ts'
+import { CaseFindings } from '../work/case-findings.ts'
 import { NodeWork } from '../work/node-work.ts'
 import { type ClusterLookup, clustersOf } from './cluster-verdicts.ts'
 import { NodeManagement } from './management.ts'
@@ -63,7 +63,7 @@ export class NodeMonitoring {
   readonly #management: NodeManagement
   readonly #work: NodeWork
   readonly #profiled: ProfiledFindings
-  readonly #compared: ComparedFindings
+  readonly #compared: CaseFindings
   readonly #log: LogSwitches
   readonly #silences: Silences
   readonly #quietAlerts: QuietAlerts
@@ -115,7 +115,7 @@ export class NodeMonitoring {
     this.#management = new NodeManagement(given)
     const management = this.#management
     this.#profiled = new ProfiledFindings(env.clock, management.profiles)
-    this.#compared = new ComparedFindings(env.clock, management.views.work)
+    this.#compared = new CaseFindings(env.clock, management.views.work)
     this.views = () => nodeViews({ ...given, management })
     this.managementViews = management.views
     if (machine === undefined)

@@ -25,7 +25,7 @@ async function expectHeldSlot(node: Node): Promise<void> {
   await vi.waitFor(
     async () => {
       await start('acme')
-      expect(node.debugProblems().find(({ code }) => code === 'slot_held')?.summary).toMatch(
+      expect(node.debugProblems()?.find(({ code }) => code === 'slot_held')?.summary).toMatch(
         /key 'acme'.* Run forgotten has the slot, and waits for signal 'approved'.$/,
       )
     },

@@ -21,7 +21,7 @@ const RETRY_MS_MAX = 120_000
 /** A finding that does not know its onset is about this much time. */
 const RECENT_SECONDS = 300
 
-export class ComparedFindings {
+export class CaseFindings {
   readonly #clock: Clock
   readonly #work: Pick<WorkViews, 'cases'>
   #inquiries = new Map<string, Inquiry>()
