@@ -175,3 +175,17 @@ it('names the lowering of a limit in the problem of the runs that wait for it', 
   expect(changes.filter(({ kind }) => kind === 'setting')).toMatchObject([{ summary }])
   expect(problems()[0]).toContain(summary)
 })
+
+it('completes a run whose results are large integers, or have been made cyclic', async () => {
+  const { fabric } = await setUp(1)
+  const node = fabric.node(0)
+  const worker = node.workflow('odd', async (run) => {
+    await run.step('id', () => 2n ** 60n)
+    const list: unknown[] = await run.step('list', () => [])
+    list.push(list)
+    return 'done'
+  })
+  await fabric.settle(worker.ready)
+  const run = await fabric.settle(node.workflows.start('odd', null))
+  expect(await fabric.settle(run.result())).toBe('done')
+})

@@ -6,6 +6,7 @@ import {
   isAttributeValue,
   type WorkScope,
 } from '../../base/index.ts'
+import { encodeJson } from '../codec/json.ts'
 import { type StoredError, storedError } from '../systems/stored-error.ts'
 import type { AttributeSource, CaseAttribute } from './management-cases.ts'
 
@@ -40,10 +41,17 @@ export function countAttributes(names: readonly string[]): CaseAttribute[] {
   )
 }
 
-/** Returns the characters of a parsed result as JSON, or 0 if it is empty. */
+/**
+ * Returns the characters of a parsed result as JSON, or 0 if it is empty. It returns NaN, which is
+ * no valid attribute, if the workflow has changed the result into something that cannot be encoded.
+ */
 export function sizeOfResult(result: unknown): number {
-  const text = JSON.stringify(result ?? null)
-  return EMPTY_RESULTS.includes(text) ? 0 : text.length
+  try {
+    const text = encodeJson(result)
+    return EMPTY_RESULTS.includes(text) ? 0 : text.length
+  } catch {
+    return Number.NaN
+  }
 }
 
 /**
