@@ -253,6 +253,7 @@ export const layers: readonly Layer[] = [
     folders: {
       rules: "The doctor's rules for the fabric, which make findings from facts",
       accounts: 'Divides the time, the failures and the load of some work among their sources',
+      cases: 'Finds what separates the bad cases of some work from its good ones',
       detectors: 'Finds the work that has become worse, in the table of measurements',
       investigation: 'Follows the accounts of the history from an effect to its cause, on request',
       doctor: 'Runs all rules, and sorts the findings under their causes',

@@ -27,12 +27,11 @@ export { MISSING_FUNCTION_TEXT, RETRY_AFTER_TEXT, SIZE_LIMIT_TEXT } from './fixe
 export {
   attributesFrom,
   attributesOfScope,
+  type CaseAttribute,
   countAttributes,
   FIRST_RELEASE,
-  frameAttributes,
   sizeOfResult,
 } from './monitoring/case-attributes.ts'
-export type { CaseAttribute } from './monitoring/management-cases.ts'
 export type { ClientLoss } from './monitoring/work.ts'
 export { type BacklogNotice, type Gap, withCursor } from './pubsub/backlog-notices.ts'
 export {

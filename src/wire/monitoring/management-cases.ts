@@ -1,5 +1,6 @@
 /** What separates the failed or slow cases of some work from its good ones. */
 import { Type } from 'typebox'
+import { ATTRIBUTE_SOURCES } from './case-attributes.ts'
 import { workCoverage } from './management-work.ts'
 import {
   amount,
@@ -14,26 +15,11 @@ import {
   time,
 } from './monitoring-fields.ts'
 
-/**
- * Where an attribute comes from. Those of the sources `application` and `code` are shown only to
- * readers who may see payloads. Others get a difference in them with the value `(withheld)`.
- * - `work`: `node`, `release`, `first_release` (on which a run began), `version`, `key`, `caller`
- *   and `program`.
- * - `count`: how often the work has made the step, call or request with this name.
- * - `size`: the characters of a result as JSON, where an empty result counts as 0. The name is that
- *   of a step, or is empty for the result of the work itself.
- * - `code`: `frame`, the top stack frame of an error in the application's code.
- * - `application`: what the application has added with `setAttribute`.
- */
-const ATTRIBUTE_SOURCES = ['work', 'count', 'size', 'code', 'application'] as const
-export type AttributeSource = (typeof ATTRIBUTE_SOURCES)[number]
-
 const caseAttribute = record({
   source: oneOf(ATTRIBUTE_SOURCES),
   name: text,
   value: Type.Union([text, amount, flag]),
 })
-export type CaseAttribute = ReadOnly<typeof caseAttribute>
 
 /** One request, call, delivery of a message, attempt of a step, or run. */
 const workCase = record({
