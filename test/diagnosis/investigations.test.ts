@@ -104,6 +104,16 @@ describe('an investigation', () => {
     await expect(investigate({ name: 'chekout' })).rejects.toThrow("Did you mean 'checkout'?")
   })
 
+  it('does not call work unchanged if it has too few measurements to tell', async () => {
+    const { investigate, load, node, pause } = await application()
+    let ms = 10
+    node.register('rare', () => pause(ms))
+    await load(130, 30_000, () => node.call('rare'))
+    ms = 500
+    await load(80, 30_000, () => node.call('rare'))
+    expect((await investigate({ name: 'rare' })).verdict).toBe('unknown')
+  })
+
   it('does not blame a dependency that has less than half of the added time', async () => {
     const { fabric, investigate, serve, state } = await shop()
     const since = fabric.env(0).clock.wall()

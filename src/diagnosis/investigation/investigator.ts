@@ -268,9 +268,14 @@ function unchanged(facts: Facts, comparison: Comparison, subject: WorkSubject): 
     }
   // Work that has always failed has not changed, but its reader must not take it for healthy.
   const failures = linkOf(comparison, { work, measure: 'failures' }) as Link
+  // A large difference that chance could explain does not show that nothing has changed.
+  const isDoubtful =
+    (time.amount.now >= 2 * time.amount.before && growthOf(time.amount) >= 10) ||
+    growthOf(failures.amount) >= 0.05
+  const verdict = isDoubtful ? 'unknown' : 'unchanged'
   return {
     ...facts,
-    verdict: facts.problem === null ? 'unchanged' : 'finding',
+    verdict: facts.problem === null ? verdict : 'finding',
     chain: failures.amount.now >= 0.01 ? [failures, time] : [time],
     ruled_out: steadyMeasures(comparison, time),
   }

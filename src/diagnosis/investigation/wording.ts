@@ -56,9 +56,13 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
   if (verdict === 'finding' && problem !== null) return problem.summary
   if (subject === null) return 'The fabric has no problem.'
   const what = operationsOf(workOf({ ...subject, operation: '' }))
-  if (verdict === 'unchanged') return sentences(`Nothing has become worse about ${what}.`)
-  if (first === undefined || last === undefined)
-    return `There are too few measurements of ${what} to compare two periods.`
+  if (verdict === 'unchanged')
+    return sentences(
+      `Nothing has become worse about ${what}.`,
+      first?.measure === 'failures' && sentences(statementOf(first), errorText(first)),
+    )
+  if (verdict === 'unknown' || first === undefined || last === undefined)
+    return `There are too few measurements of ${what} to tell whether anything has changed.`
   return sentences(
     statementOf(first),
     last !== first && `Behind this, ${clauseOf(last)}.`,
@@ -67,7 +71,7 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
     last.error !== undefined &&
       first.error !== last.error &&
       first.error &&
-      asSentence(`Its callers see: ${first.error}`),
+      asSentence(`Users get: ${first.error}`),
     restCauseOf(facts, last),
     run && runText(run),
     code &&
