@@ -303,7 +303,11 @@ export {
 export { shownJob, shownRow } from './shown-job.ts'
 export * from './tracing/index.ts'
 export { AdmissionMeters } from './work/admission-meters.ts'
-export { type CaseSample, CaseSamples, type RankedCase } from './work/case-samples.ts'
+export {
+  type CaseSample,
+  /** @internal */ CaseSamples,
+  type RankedCase,
+} from './work/case-samples.ts'
 export { groupRows, mergeCells } from './work/cells.ts'
 export {
   bucketOf,

@@ -22,6 +22,7 @@ const MEASURE_OF_CODE: Readonly<Record<string, Measure>> = {
   work_stopped: 'rate',
   work_surged: 'rate',
   work_larger: 'size',
+  slot_held: 'open',
 }
 
 /** Returns the work of a detector's problem, or the function or queue that a rule finds failing. */

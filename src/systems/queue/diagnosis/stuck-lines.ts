@@ -148,7 +148,8 @@ export const slotHeld = rule({
   remedy: (line) =>
     `Give that run what it waits for, or end it with ${commandFor('cancel', line)}. If such waits are normal, give them a timeoutMs, or raise maxOpenPerKey.`,
   command: (line) => commandFor('show', line),
-  work: ({ workflow }) => ({ kind: 'run', name: workflow }),
+  // Each waiting run loses one second in each second.
+  work: ({ count, workflow }) => ({ kind: 'run', name: workflow, harm: count }),
   effects: ({ by, reason, workflow }) => [
     faults.awaited(reason),
     ...(reason === ON_WORKER || reason.startsWith('limit ')
