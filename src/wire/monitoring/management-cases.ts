@@ -1,6 +1,6 @@
 /** What separates the failed or slow cases of some work from its good ones. */
 import { Type } from 'typebox'
-import { ATTRIBUTE_SOURCES } from './case-attributes.ts'
+import { ATTRIBUTE_SOURCES } from './attribute-sources.ts'
 import { workCoverage } from './management-work.ts'
 import {
   amount,
