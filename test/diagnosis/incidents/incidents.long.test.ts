@@ -1,6 +1,7 @@
 /** The fabric names the causes of incidents on real processes, and is silent when it is healthy. */
 import { describe, expect, it } from 'vitest'
 import { isPostgresNeeded } from '../../storage/postgres-server.ts'
+import { APPLICATION_INCIDENTS } from './applications/set.ts'
 import { CAUSE_INCIDENTS } from './causes/set.ts'
 import type { Incident } from './harness/scenario.ts'
 import { describeOutcome, runIncidents, type Verdict } from './harness/trial.ts'
@@ -38,6 +39,13 @@ describe('incidents on real processes', { timeout: 2_700_000 }, () => {
     expect(withVerdict('false', 'not provoked')).toEqual([])
     const missed = withVerdict('symptom only', 'silent')
     expect(missed.length, missed.join('\n')).toBeLessThanOrEqual(2)
+  })
+
+  it('gives the whole answer for all but one incident of an application with plain drivers', async () => {
+    const withVerdict = await run(APPLICATION_INCIDENTS)
+    expect(withVerdict('false', 'not provoked')).toEqual([])
+    const missed = withVerdict('symptom only', 'silent')
+    expect(missed.length, missed.join('\n')).toBeLessThanOrEqual(1)
   })
 
   it('lists no problem in 30 healthy minutes with rolling deploys', async () => {

@@ -4,11 +4,12 @@
  *     node test/diagnosis/incidents/run.ts [SET|NAME…] [--parallel N] [--warm-up S]
  *     node test/diagnosis/incidents/run.ts healthy [--minutes 30]
  *
- * The sets are `known`, which is the default, `public`, `causes` and `postmortems`. The exit code
+ * The sets are `known`, which is the default, `public`, `causes`, `applications` and `postmortems`. The exit code
  * is 0 if every verdict is "right", or if the healthy run had no problem. CONTRIBUTING.md explains
  * the verdicts.
  */
 import { parseArgs } from 'node:util'
+import { APPLICATION_INCIDENTS } from './applications/set.ts'
 import { CAUSE_INCIDENTS } from './causes/set.ts'
 import type { Incident } from './harness/scenario.ts'
 import { describeOutcome, runIncidents } from './harness/trial.ts'
@@ -42,17 +43,19 @@ function incidentsNamed(word: string): readonly Incident[] {
   if (word === 'known') return KNOWN_INCIDENTS
   if (word === 'public') return PUBLIC_INCIDENTS
   if (word === 'causes') return CAUSE_INCIDENTS
+  if (word === 'applications') return APPLICATION_INCIDENTS
   if (word === 'postmortems') return POSTMORTEM_INCIDENTS
   const incident = [
     ...KNOWN_INCIDENTS,
     ...CAUSE_INCIDENTS,
     ...PUBLIC_INCIDENTS,
     ...POSTMORTEM_INCIDENTS,
+    ...APPLICATION_INCIDENTS,
   ].find(({ name }) => name === word)
   if (incident !== undefined) return [incident]
   const names = KNOWN_INCIDENTS.map(({ name }) => name).join(', ')
   return refuse(
-    `There is no incident ${word}. Use healthy alone, or known, public, causes, postmortems, ${names}`,
+    `There is no incident ${word}. Use healthy alone, or known, public, causes, applications, postmortems, ${names}`,
   )
 }
 

@@ -57,6 +57,7 @@ const role: Role = {
   release: process.env.MPREG_RELEASE ?? '',
   folder: assignment.folder,
   httpPort: assignment.httpPort,
+  databaseUrl: assignment.databaseUrl,
   isFaulty: () => isFaulty,
   onFault: (begin) => void fault.promise.then(begin),
   onStop: (stop) => void stops.push(stop),
@@ -73,7 +74,7 @@ const role: Role = {
 async function runNode(plan: NodePlan): Promise<void> {
   // Programs start faster without the code of a node.
   const { createNode } = await import('../../../../src/node/index.ts')
-  const node = await createNode(assignment.settings)
+  const node = await createNode({ ...assignment.settings, ...(await plan.settingsOf?.(role)) })
   plan.setUp?.(node, role)
   await node.start()
   role.onStop(() => node.stop())
@@ -83,10 +84,9 @@ async function runNode(plan: NodePlan): Promise<void> {
 }
 
 async function runProgram(plan: ProgramPlan): Promise<void> {
-  const { databaseUrl, urls } = assignment
+  const { urls } = assignment
   await plan.run({
     ...role,
-    databaseUrl,
     async connect(node, options) {
       const url = urls[node]
       if (url === undefined) throw new Error(`the scenario has no node ${node}`)

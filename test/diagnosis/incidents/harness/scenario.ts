@@ -68,6 +68,8 @@ export interface NodePlan extends ProcessPlan {
   readonly isMember?: boolean
   /** The queues that this node creates. */
   readonly queues?: Readonly<Record<string, QueueOptions>>
+  /** Returns the settings that only the node's own process can know. */
+  settingsOf?(role: Role): Promise<SettingsInput>
   /** Runs before the node starts. */
   setUp?(node: Node, role: Role): void
   /** Runs once the node has started. */
@@ -88,6 +90,8 @@ export interface Role {
   readonly folder: string
   /** A free port, which is the same in all processes. One of them may serve HTTP on it. */
   readonly httpPort: number
+  /** Empty unless the storage is PostgreSQL. */
+  readonly databaseUrl: string
   isFaulty(): boolean
   /** Calls `begin` when the fault begins, or at once in a process that started after that. */
   onFault(begin: () => unknown): void
@@ -102,8 +106,6 @@ export interface Role {
 }
 
 export interface ProgramRole extends Role {
-  /** Empty unless the storage is PostgreSQL. */
-  readonly databaseUrl: string
   connect(node: string, options?: Omit<ClientOptions, 'url'>): Promise<Client>
   connectCluster(): Promise<ClusterClient>
 }
