@@ -86,6 +86,22 @@ it('lists a large slowdown before an earlier small one', () => {
   expect(bench.roots().map(({ finding }) => finding.subject)).toEqual(['quote', 'mail'])
 })
 
+it('warns if the requests for several routes stop, and not for those of one', () => {
+  const routes = ['GET /', 'GET /health', 'POST /orders'].map((name) => row('route', name, timed(40, 9)))
+  const severities = (left: number) => {
+    const bench = afterHealthyMinute(routes)
+    bench.run(6, routes.slice(0, left))
+    return bench.roots().map(({ finding }) => finding.severity)
+  }
+  expect([severities(2), severities(0)]).toEqual([['info'], ['warning']])
+})
+
+it('does not warn of a few more milliseconds', () => {
+  const bench = afterHealthyMinute()
+  bench.run(6, [quote(timed(80, 40))])
+  expect(bench.roots().map(({ finding }) => finding.severity)).toEqual(['info'])
+})
+
 it('does not report housekeeping that has become a little slower', () => {
   const sweeps = (ms: number) => [row('storage', 'queues.sweep', timed(10, ms), { node: 'a' })]
   expect(afterHealthyMinute(sweeps(5)).run(9, sweeps(30))).toEqual([])

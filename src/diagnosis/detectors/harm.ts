@@ -144,6 +144,8 @@ function harmOfTraffic(degradation: Degradation): Harm {
   if (symptom === 'surged') return isReconnecting(series) ? 'warning' : 'info'
   // A new release or a cache may simply no longer need the dependency.
   if (series.kind === 'dependency' || isCompletion(degradation)) return 'minor'
+  // One route may lose its only client, such as a probe. See quiet-programs.ts for several.
+  if (series.kind === 'route') return 'info'
   const programs =
     series.kind === 'connection' ? [series.name] : affectedValues(degradation, 'program')
   const isOfUsers = programs.length === 1 && programs[0] === USER_IDENTITY

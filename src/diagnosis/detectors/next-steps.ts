@@ -193,7 +193,7 @@ function splitOf({
 export function profileFor({ isNested, series, symptom }: Degradation): Finding['wantsProfile'] {
   const { kind, operation } = series
   if (symptom === 'memory') return 'heap'
-  const runsCode = kind === 'call' || kind === 'resource' || operation === 'handle'
+  const runsCode = ['call', 'route', 'resource'].includes(kind) || operation === 'handle'
   return runsCode && (symptom === 'own_time' || (symptom === 'time' && !isNested))
     ? 'cpu'
     : undefined

@@ -7,6 +7,10 @@ import { USER_IDENTITY } from '../../base/index.ts'
 import { commands, type Finding, faults } from '../../telemetry/index.ts'
 import { listed } from './amounts.ts'
 
+/** Stands for the senders of the requests for routes, who give no name. */
+export const HTTP_CLIENTS = '(http)'
+
+const SENDERS: Readonly<Record<string, string>> = { [USER_IDENTITY]: 'users', [HTTP_CLIENTS]: 'HTTP clients' }
 const SUBJECTS_MIN = 2
 /** The onsets must lie within this time of the latest one. */
 const TOGETHER_SECONDS = 30
@@ -19,11 +23,15 @@ export function quietPrograms(findings: readonly Finding[]): Finding[] {
     const names = [...new Set(together.map(({ subject }) => subject))].sort()
     const [first] = together
     if (program === undefined || first === undefined || names.length < SUBJECTS_MIN) return []
-    const sender = program === USER_IDENTITY ? 'users' : program
+    const sender = Object.hasOwn(SENDERS, program) ? SENDERS[program] : program
+    const check =
+      sender === program
+        ? `${program} is running, is connected, and gets requests of its own`
+        : `${sender} can reach the application: its name, its certificate and its load balancer`
     const change = together.every((one) => one.afterChange) ? ` ${first.afterChange}` : ''
     return {
       code: 'work_stopped',
-      severity: 'info',
+      severity: 'warning',
       minor: true,
       node: first.node,
       nodes: [],
@@ -33,7 +41,7 @@ export function quietPrograms(findings: readonly Finding[]): Finding[] {
       summary: `The traffic from ${sender} has stopped, for all of ${listed(names)} at the same time.${change}`,
       subjects: [],
       evidence: [],
-      remedy: `Check that ${sender} is running, is connected, and gets requests of its own. If it was meant to end, acknowledge the problem.`,
+      remedy: `Check that ${check}. If the traffic was meant to end, acknowledge the problem.`,
       command: commands.workList,
       causes: [faults.quiet(program)],
     }

@@ -22,6 +22,7 @@ import { accountOfLoad, type LoadFactor, rateOf, stagesOf } from '../accounts/lo
 import { type Books, per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, growthOf, type TimeTerm } from '../accounts/time.ts'
 import { type Degradation, type Effect, effectOf, endedWorkOf } from './degradation.ts'
+import { HTTP_CLIENTS } from './quiet-programs.ts'
 import { isRequester } from './slices.ts'
 
 export interface Places {
@@ -260,6 +261,7 @@ function bySenders(one: Degradation, effect: Effect): FindingPart[] {
     part('callers', faults.output(effect, { caller }), weight),
   )
   if (effect === 'surged') return callers
+  if (series.kind === 'route') return [part('programs', faults.quiet(HTTP_CLIENTS), 1)]
   const programs: [string, number][] =
     series.kind === 'connection' ? [[series.name, 1]] : weightsOf(one, 'program')
   const isAsked = isRequester('program', series)
