@@ -23,7 +23,7 @@ import { type Books, per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, growthOf, type TimeTerm } from '../accounts/time.ts'
 import { type Degradation, type Effect, effectOf, endedWorkOf } from './degradation.ts'
 import { HTTP_CLIENTS } from './quiet-programs.ts'
-import { isRequester } from './slices.ts'
+import { isRequester, type Series } from './slices.ts'
 
 export interface Places {
   readonly clusterId: string
@@ -88,6 +88,12 @@ function ofChildren(
   return terms.map(({ line, share }) => part(of, fault(line), whole * share))
 }
 
+/** The steps of a run are also those of its deliveries to workers. */
+function deliveryOf(series: Series): Series {
+  if (series.kind !== 'run') return series
+  return { kind: 'message', name: workflowQueue(series.name), operation: 'handle' }
+}
+
 function ofTime(one: Degradation, books: Books): FindingPart[] {
   const { series } = one
   if (series.operation === 'acquire') return ofLoad(one, books)
@@ -105,7 +111,7 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
     if (term === retried)
       return [part('children', faults.failing(term.line), term.share + Math.max(0, rest))]
     // More children are the doing of this work itself.
-    if (term.grewBy !== 'duration') return [part('children', faults.repeated(series), term.share)]
+    if (term.grewBy !== 'duration') return [part('children', faults.repeated(deliveryOf(series)), term.share)]
     return [
       part('children', faults.delayed(term.line), term.share),
       part('sizes', faults.larger(term.line), term.share),

@@ -111,6 +111,7 @@ function outputOf(degradation: Degradation): Fault[] {
   const [largest] = symptom === 'time' ? (accountOfTime(books, work.operation)?.terms ?? []) : []
   const repeats = largest?.is === 'child' && largest.grewBy === 'count'
   return [
+    ...when(repeats, faults.repeated(work)),
     ...when(symptom === 'stopped' || done.now < done.before / 2, faults.output('stopped', work)),
     ...when(
       symptom === 'surged' || rate.now > 2 * rate.before || repeats,
@@ -122,7 +123,7 @@ function outputOf(degradation: Degradation): Fault[] {
 /** Lets slow-nodes.ts group the work that has become slower by itself on the same nodes. */
 function besideOtherWork(degradation: Degradation, { nodes }: FaultContext) {
   const { isNested, scope, series } = degradation
-  const isOwn = !isNested && series.operation !== 'hold' && series.kind !== 'run'
+  const isOwn = !isNested && series.operation !== 'hold' && !['dependency', 'run'].includes(series.kind)
   const isOfNodes = scope === undefined || ['node', 'release', 'version'].includes(scope.label)
   const fits = effectOf(degradation) === 'slow' && isOwn && isOfNodes
   return fits ? [{ of: 'nodes', effect: faults.nodesSlow(nodes), share: 1 }] : []

@@ -135,7 +135,7 @@ export const faults = {
   delayed: ofWork('delayed'),
   failing: ofWork('failed'),
   larger: ofWork('grown'),
-  /** It starts more children than it used to. No other finding explains that. */
+  /** It starts more children than it used to. A run shares that with its deliveries. */
   repeated: ofWork('repeated'),
   missed: ofWork('missed'),
   unheard: ofWork('unheard'),

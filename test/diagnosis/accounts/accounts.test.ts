@@ -56,7 +56,7 @@ describe('the first problem', () => {
     expect(warnings().map(({ summary }) => summary)).toEqual([
       expect.stringMatching(/in more attempts of step 'model-\*'.*: each has 10, up from 2\.$/),
     ])
-    expect(fabric.problems(0).filter(({ code }) => code === 'work_surged')).toEqual([])
+    expect(fabric.problems(0)).toHaveLength(1)
   })
 
   it('does not blame a dependency whose failures the function ignores', async () => {

@@ -28,7 +28,7 @@ export interface Use {
   readonly isOptional: boolean
 }
 
-export const DATABASE = 'db.test:5432'
+const DATABASE = 'db.test:5432'
 const POOL_SIZE = 6
 const POOL_TIMEOUT_MS = 5_000
 const CONSUMERS = 4

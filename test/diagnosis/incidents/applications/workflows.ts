@@ -1,5 +1,5 @@
 /** Incidents whose cause lies in the application's own runs and data. */
-import { addAttribute } from '../../../../src/index.ts'
+import { setAttribute } from '../../../../src/index.ts'
 import { isNew, onReplicas, WITH_DEPLOY, web } from '../causes/replicas.ts'
 import { LATENCY_ALERT } from '../harness/judge.ts'
 import { NEW_RELEASE, work } from '../harness/parts.ts'
@@ -14,7 +14,7 @@ export const foreignSlow: Incident = {
     setUp(node, { isFaulty }) {
       node.register('shipping.quote', (no: number) => {
         const destination = no % 12 === 0 ? 'abroad' : 'domestic'
-        addAttribute('destination', destination)
+        setAttribute('destination', destination)
         return work(isFaulty() && destination === 'abroad' ? 5_000 : 60)
       })
     },

@@ -213,7 +213,7 @@ export class Stage implements Deployment {
     const named = (value: string): string =>
       [...this.#ports.keys()].reduce((all, name) => all.replaceAll(this.#url(name), name), value)
     return JSON.parse(text, (key, value) =>
-      typeof value === 'string' && key !== 'command' ? named(value) : value,
+      typeof value === 'string' && !key.endsWith('command') ? named(value) : value,
     ) as ProblemsAnswer
   }
 

@@ -92,10 +92,14 @@ async function runIncident(incident: Incident, warmUpSeconds: number): Promise<O
     const { shown } = incident.truth ?? {}
     if (verdict !== 'right' || shown === undefined)
       return { name, verdict, seconds, sentence, notes }
-    const command = decisive?.problem?.command ?? ''
-    const output = await stage.follow(command)
-    const isShown = shown.every(isIn(output))
-    notes.push(`${command}: ${isShown ? 'shows the evidence' : `lacks the evidence:\n${output}`}`)
+    const { command, investigate_command: first } = decisive?.problem ?? {}
+    let isShown = false
+    for (const next of [first, command]) {
+      if (next === undefined || isShown) continue
+      const output = await stage.follow(next)
+      isShown = shown.every(isIn(output))
+      notes.push(`${next}: ${isShown ? 'shows the evidence' : `lacks the evidence:\n${output}`}`)
+    }
     return { name, verdict, seconds, sentence, isShown, notes }
   } catch (error) {
     return { name, verdict: 'not provoked', notes: [`the script failed: ${String(error)}`] }
