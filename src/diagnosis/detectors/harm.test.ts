@@ -87,7 +87,9 @@ it('lists a large slowdown before an earlier small one', () => {
 })
 
 it('warns if the requests for several routes stop, and not for those of one', () => {
-  const routes = ['GET /', 'GET /health', 'POST /orders'].map((name) => row('route', name, timed(40, 9)))
+  const routes = ['GET /', 'GET /health', 'POST /orders'].map((name) =>
+    row('route', name, timed(40, 9)),
+  )
   const severities = (left: number) => {
     const bench = afterHealthyMinute(routes)
     bench.run(6, routes.slice(0, left))

@@ -10,7 +10,10 @@ import { listed } from './amounts.ts'
 /** Stands for the senders of the requests for routes, who give no name. */
 export const HTTP_CLIENTS = '(http)'
 
-const SENDERS: Readonly<Record<string, string>> = { [USER_IDENTITY]: 'users', [HTTP_CLIENTS]: 'HTTP clients' }
+const SENDERS: Readonly<Record<string, string>> = {
+  [USER_IDENTITY]: 'users',
+  [HTTP_CLIENTS]: 'HTTP clients',
+}
 const SUBJECTS_MIN = 2
 /** The onsets must lie within this time of the latest one. */
 const TOGETHER_SECONDS = 30

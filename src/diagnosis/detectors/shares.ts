@@ -111,7 +111,8 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
     if (term === retried)
       return [part('children', faults.failing(term.line), term.share + Math.max(0, rest))]
     // More children are the doing of this work itself.
-    if (term.grewBy !== 'duration') return [part('children', faults.repeated(deliveryOf(series)), term.share)]
+    if (term.grewBy !== 'duration')
+      return [part('children', faults.repeated(deliveryOf(series)), term.share)]
     return [
       part('children', faults.delayed(term.line), term.share),
       part('sizes', faults.larger(term.line), term.share),
@@ -206,10 +207,13 @@ function ofBacklog(one: Degradation, books: Books): FindingPart[] {
 /** What is handled or delivered follows what is sent, as far as that has changed alike. */
 function ofArrivals(one: Degradation, books: Books): FindingPart[] {
   const { series, symptom } = one
-  if (series.kind === 'step' && symptom !== 'bytes')
-    return [faults.output(symptom, { kind: 'message', name: queueOfStep(series.name) })].map(
-      (fault) => part('arrivals', fault, 1),
-    )
+  if (series.kind === 'step' && symptom !== 'bytes') {
+    const queue = queueOfStep(series.name)
+    return [
+      part('arrivals', faults.output(symptom, { kind: 'message', name: queue }), 1),
+      part('runs', faults.output(symptom, { kind: 'run', name: workflowOfQueue(queue) ?? '' }), 1),
+    ]
+  }
   const { arrival, service } = stagesOf(series.kind, series.operation)
   if (series.operation !== service || arrival === service) return []
   const sent =

@@ -123,7 +123,8 @@ function outputOf(degradation: Degradation): Fault[] {
 /** Lets slow-nodes.ts group the work that has become slower by itself on the same nodes. */
 function besideOtherWork(degradation: Degradation, { nodes }: FaultContext) {
   const { isNested, scope, series } = degradation
-  const isOwn = !isNested && series.operation !== 'hold' && !['dependency', 'run'].includes(series.kind)
+  const isOwn =
+    !isNested && series.operation !== 'hold' && !['dependency', 'run'].includes(series.kind)
   const isOfNodes = scope === undefined || ['node', 'release', 'version'].includes(scope.label)
   const fits = effectOf(degradation) === 'slow' && isOwn && isOfNodes
   return fits ? [{ of: 'nodes', effect: faults.nodesSlow(nodes), share: 1 }] : []

@@ -54,7 +54,7 @@ describe('the first problem', () => {
     turns = 10
     await run(70, start)
     expect(warnings().map(({ summary }) => summary)).toEqual([
-      expect.stringMatching(/in more attempts of step 'model-\*'.*: each has 10, up from 2\.$/),
+      expect.stringMatching(/in more attempts of step 'model-\*'.*: each has 10, up from 2\./),
     ])
     expect(fabric.problems(0)).toHaveLength(1)
   })

@@ -4,9 +4,9 @@
  *     node test/diagnosis/incidents/run.ts [SET|NAME…] [--parallel N] [--warm-up S]
  *     node test/diagnosis/incidents/run.ts healthy [--minutes 30]
  *
- * The sets are `known`, which is the default, `public`, `causes`, `applications` and `postmortems`. The exit code
- * is 0 if every verdict is "right", or if the healthy run had no problem. CONTRIBUTING.md explains
- * the verdicts.
+ * The sets are `known`, which is the default, `public`, `causes`, `applications` and `postmortems`.
+ * The exit code is 0 if every verdict is "right", or if the healthy run had no problem.
+ * CONTRIBUTING.md explains the verdicts.
  */
 import { parseArgs } from 'node:util'
 import { APPLICATION_INCIDENTS } from './applications/set.ts'

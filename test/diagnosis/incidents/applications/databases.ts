@@ -152,7 +152,9 @@ export const grantRevoked: Incident = {
         )
         role.onFault(() => admin.query('REVOKE INSERT ON public.orders FROM shop'))
         role.repeat('orders', 3, async () => {
-          const response = await fetch(`http://127.0.0.1:${role.httpPort}/orders`, { method: 'POST' })
+          const response = await fetch(`http://127.0.0.1:${role.httpPort}/orders`, {
+            method: 'POST',
+          })
           await response.text()
           if (!response.ok) throw new Error(`status ${response.status}`)
         })

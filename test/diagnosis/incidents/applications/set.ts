@@ -1,6 +1,6 @@
 /**
- * Incidents of ordinary applications on three replicas. They use plain drivers, `fetch` and Express,
- * and never `node.measure`.
+ * Incidents of ordinary applications on three replicas. They use plain drivers, `fetch` and
+ * Express, and never `node.measure`.
  */
 import type { Incident } from '../harness/scenario.ts'
 import { dbLinkDelay, grantRevoked, poolHeld, redisBlocked } from './databases.ts'
