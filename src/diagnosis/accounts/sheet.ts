@@ -23,6 +23,8 @@ export interface SavedSheet {
 
 /** Further children count as time that is not measured. */
 const LINES_MAX = 100
+/** A sheet travels to the next judge with only its largest children. */
+const SAVED_LINES_MAX = 20
 /** A line of a fading sheet is forgotten below this many operations. */
 const COUNT_MIN = 0.01
 
@@ -91,7 +93,10 @@ export class Sheet {
   }
 
   save(): SavedSheet {
-    return { seconds: this.#seconds, lines: this.lines }
+    const weightOf = ({ line, sums }: SheetLine) =>
+      line.isChild ? sums.ms + sums.openMs + 1000 * sums.failures : Number.MAX_VALUE
+    const lines = this.lines.sort((a, b) => weightOf(b) - weightOf(a)).slice(0, SAVED_LINES_MAX)
+    return { seconds: this.#seconds, lines }
   }
 }
 

@@ -72,7 +72,8 @@ export function accountOfTime(
   const sum = lines.map(spent).reduce(plus, NO_CHANGE)
   // The nested time of a run's delivery is that of the children of its steps.
   const hasSteps = lines.some(({ kind }) => kind === 'step')
-  const nested = hasSteps ? NO_CHANGE : each((sheet) => sheet.own(operation).nestedMs)
+  const nested =
+    hasSteps || lines.length === 0 ? NO_CHANGE : each((sheet) => sheet.own(operation).nestedMs)
   const waited = { before: nested.before || ms.before, now: nested.now || ms.now }
   const scale = combined(waited, sum, (time, all) => Math.min(1, per(time, all) || 1))
   const parts = lines.map((line) => {

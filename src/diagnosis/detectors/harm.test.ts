@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import {
   afterHealthyMinute,
+  Bench,
   healthy,
   quote,
   row,
@@ -46,6 +47,50 @@ describe('a cause', () => {
     )
   })
 
+  it('may be a lost node, whose clients are then not blamed', () => {
+    const calls = ['a', 'b'].map((name) => ({ ...quote(timed(80, 9)), name }))
+    const bench = afterHealthyMinute(calls)
+    bench.run(6, [])
+    const lost = ruled({ since: 60, causes: [faults.nodeUnavailable('ws://api-1')] })
+    expect(bench.roots(lost).map(({ consequences }) => consequences.length)).toEqual([2])
+  })
+
+  it('may be a stall, which also delays the event loop and the statements', () => {
+    const rows = (ms: number) => [
+      row('resource', 'event_loop', timed(100, ms), { node: 'a' }),
+      row('database', 'PostgreSQL', timed(100, 5 * ms), { node: 'a' }),
+    ]
+    const bench = afterHealthyMinute(rows(1))
+    bench.run(6, rows(400))
+    expect(bench.roots(stall('a', 9_000)).map(({ finding }) => finding.code)).toEqual(['a_rule'])
+  })
+
+  const withDatabase = (ms: number, failures = 0) => {
+    const errors = { x: { count: failures, example: 'gave up' } }
+    return [
+      quote({
+        ...timed(30, ms + 1),
+        own: timed(30, 1).total,
+        ...(failures && { failures, errors }),
+      }),
+      row('dependency', 'db.test', timed(30, ms), { caller: 'call:quote' }),
+    ]
+  }
+
+  it('may be a slow dependency of work that gives up, whatever its error says', () => {
+    expect(afterHealthyMinute(withDatabase(9)).run(7, withDatabase(3_000, 20))).toEqual([
+      expect.stringMatching(/^Requests to db.test take/),
+    ])
+  })
+
+  it('is found by the label of its caller if the nodes send no children', () => {
+    const bench = new Bench()
+    bench.run(6, withDatabase(9), { children: [] })
+    expect(bench.run(7, withDatabase(900), { children: [] })).toEqual([
+      expect.stringMatching(/^Requests to db.test take/),
+    ])
+  })
+
   it('may be a refusal at the door', () => {
     const program = '(user)'
     const errors = { x: { count: 30, example: 'bad signature' } }
@@ -86,7 +131,7 @@ it('lists a large slowdown before an earlier small one', () => {
   expect(bench.roots().map(({ finding }) => finding.subject)).toEqual(['quote', 'mail'])
 })
 
-it('warns if the requests for several routes stop, and not for those of one', () => {
+it('lists the end of the requests for several routes once, and without a warning', () => {
   const routes = ['GET /', 'GET /health', 'POST /orders'].map((name) =>
     row('route', name, timed(40, 9)),
   )
@@ -95,7 +140,7 @@ it('warns if the requests for several routes stop, and not for those of one', ()
     bench.run(6, routes.slice(0, left))
     return bench.roots().map(({ finding }) => finding.severity)
   }
-  expect([severities(2), severities(0)]).toEqual([['info'], ['warning']])
+  expect([severities(2), severities(0)]).toEqual([['info'], ['info']])
 })
 
 it('does not warn of a few more milliseconds', () => {

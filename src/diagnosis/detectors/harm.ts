@@ -20,7 +20,7 @@ const HARMFUL_STORAGE_MS = 1_000
 /** A delay of the event loop is added to all work of the process, and no measurement has it. */
 const HARMFUL_LOOP_MS = 50
 /** A failure costs its user as much as this wait. Work that was not even asked for costs less. */
-const FAILURE_SECONDS = 10
+export const FAILURE_SECONDS = 10
 const MISSING_SECONDS = 1
 /** A failure after which its caller has succeeded counts for this much of one. */
 const TOLERATED_WEIGHT = 0.001
@@ -144,7 +144,7 @@ function harmOfTraffic(degradation: Degradation): Harm {
   if (symptom === 'surged') return isReconnecting(series) ? 'warning' : 'info'
   // A new release or a cache may simply no longer need the dependency.
   if (series.kind === 'dependency' || isCompletion(degradation)) return 'minor'
-  // One route may lose its only client, such as a probe. See quiet-programs.ts for several.
+  // One route may lose its only client, such as a probe, and a deploy may rename several.
   if (series.kind === 'route') return 'info'
   const programs =
     series.kind === 'connection' ? [series.name] : affectedValues(degradation, 'program')

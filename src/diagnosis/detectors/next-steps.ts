@@ -165,7 +165,7 @@ export function evidenceWork(degradation: Degradation): ProblemWork {
     ...(operation && { operation }),
     by: splitOf(degradation),
     ...(delayMs && { delay_ms: Math.max(0, Math.round(delayMs)) }),
-    ...(harm !== undefined && { harm: Number(harm.toPrecision(2)) }),
+    ...(harm !== undefined && { harm: Math.max(0, Number(harm.toPrecision(2))) }),
   }
 }
 

@@ -18,6 +18,7 @@ const SUBJECTS_MIN = 2
 /** The onsets must lie within this time of the latest one. */
 const TOGETHER_SECONDS = 30
 
+/** @param findings Those that no other finding explains. */
 export function quietPrograms(findings: readonly Finding[]): Finding[] {
   const stops = findings.filter(({ minor }) => !minor)
   return [...Map.groupBy(stops, senderOf)].flatMap(([program, all]): Finding | [] => {
@@ -34,7 +35,7 @@ export function quietPrograms(findings: readonly Finding[]): Finding[] {
     const change = together.every((one) => one.afterChange) ? ` ${first.afterChange}` : ''
     return {
       code: 'work_stopped',
-      severity: 'warning',
+      severity: 'info',
       minor: true,
       node: first.node,
       nodes: [],
@@ -46,6 +47,7 @@ export function quietPrograms(findings: readonly Finding[]): Finding[] {
       evidence: [],
       remedy: `Check that ${check}. If the traffic was meant to end, acknowledge the problem.`,
       command: commands.workList,
+      ...(first.work && { work: first.work }),
       causes: [faults.quiet(program)],
     }
   })

@@ -34,16 +34,17 @@ export interface Places {
 const SHARE_MIN = 0.05
 /** These kinds of work wait for the node's storage. Its operations have no `caller`. */
 const STORED: ReadonlySet<string> = new Set(['storage', 'message', 'lock', 'run'])
-const TIMED_OUT = /time.?out|timed out|deadline/i
+export const TIMED_OUT = /time.?out|timed out|deadline/i
 
 export function sharesOf(degradation: Degradation, places: Places): FindingPart[] {
   const effect = effectOf(degradation)
   const { books, flood } = degradation
   const all = [
     ...(books === undefined ? [] : ACCOUNTS[effect](degradation, books)),
-    ...bySenders(degradation, effect),
     // A flood is explained by its sender, and not by the load that it puts on the nodes.
     ...(flood === undefined ? byNodes(degradation, effect, places) : []),
+    // A sender may have stopped only because its node has.
+    ...bySenders(degradation, effect),
   ]
   return all.filter(({ share }) => share >= SHARE_MIN)
 }
@@ -60,7 +61,7 @@ const ACCOUNTS: Readonly<Record<Effect, Account>> = {
   waiting: (one, books) => [...ofRunning(one, books), ...ofLoad(one, books)],
   failing: (one, books) => [
     ...ofChildren('children', accountOfFailures(books, one.series.operation), faults.failing),
-    ...(hasTimedOut(one) ? ofTimeouts(one, books) : []),
+    ...(hasTimedOut(one) ? ofTimeouts(one, books) : ofSuddenWait(one, books)),
   ],
   losing: (one, books) => [
     ...(one.symptom === 'abandoned' ? ofTimeouts(one, books) : ofBacklog(one, books)),
@@ -145,6 +146,16 @@ function ofTimeouts(one: Degradation, books: Books): FindingPart[] {
   const { amount } = accountOfRunning(books, series.operation)
   const isSlower = amount.now >= 2 * amount.before
   return isSlower ? [...ofRunning(one, books), part('own', faults.delayed(series), 1)] : []
+}
+
+/** Work that begins to fail just as it begins to wait for a child has probably given up on it. */
+function ofSuddenWait(
+  { series }: Degradation,
+  { before, lately = before, now }: Books,
+): FindingPart[] {
+  const running = accountOfRunning({ before: lately, now }, series.operation)
+  const isSudden = running.amount.now >= 2 * running.amount.before
+  return isSudden ? ofChildren('waits', running, faults.delayed) : []
 }
 
 function ofRunning(one: Degradation, books: Books): FindingPart[] {

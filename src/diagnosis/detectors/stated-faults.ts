@@ -39,14 +39,19 @@ export function statedFaults(
   const { kind } = degradation.series
   const delayMs = delayMsOf(degradation)
   const explains = delayMs !== undefined && { explainsMs: DELAYS_PER_OPERATION * delayMs }
-  if (kind === 'database') return { ...ofDatabase(degradation, context), ...explains, delayMs }
-  if (kind === 'resource') return { ...ofResource(degradation, context), ...explains }
+  if (kind === 'database' || kind === 'resource') {
+    const { nodes } = context
+    const stalls = nodes.map((id) => ({ effect: faults.loopStalled(id), share: 1 / nodes.length }))
+    const links = (kind === 'database' ? ofDatabase : ofResource)(degradation, context)
+    return { ...links, ...explains, delayMs, parts: delayMs === undefined ? [] : stalls }
+  }
   const shares = sharesOf(degradation, context)
   const hasChild = shareOfChild(shares) >= 0.5
   const links = [
     asWork(degradation, context),
     toRules(degradation, context, hasChild),
     atDoor(degradation),
+    withoutAccount(degradation),
   ]
   return {
     causes: links.flatMap(({ causes }) => causes),
@@ -95,6 +100,26 @@ function asWork(degradation: Degradation, { clusterId, nodes, similarTopic }: Fa
       ...when(isStorage, faults.databaseStrained(clusterId)),
       ...when(series.kind === 'lock' && effect !== 'surged', faults.lockKept(series.name)),
     ],
+  }
+}
+
+/**
+ * Nodes of release 0.5.0 send no children, and hand over no ledger. The label `caller` is then all
+ * that links a child to the work that waits for it.
+ */
+function withoutAccount(degradation: Degradation): Links {
+  const { books, isNested, series } = degradation
+  const effect = effectOf(degradation)
+  if (effect !== 'slow' && effect !== 'waiting' && effect !== 'failing')
+    return { causes: [], effects: [] }
+  const state = effect === 'failing' ? effect : 'slow'
+  const isAwaited = !['handle', 'deliver', 'hold'].includes(series.operation ?? '')
+  const callers = isAwaited ? affectedValues(degradation, 'caller') : []
+  const hasPast = books?.before.lines.some(({ line }) => !line.isChild)
+  const hasAccount = hasPast && books?.now.lines.some(({ line }) => line.isChild)
+  return {
+    causes: callers.map((caller) => faults.nested(state, { caller })),
+    effects: when(!hasAccount && isNested !== false, faults.nested(state, series)),
   }
 }
 

@@ -59,13 +59,16 @@ export function listed({ consequences, finding }: RootCause): ListedFinding {
  */
 export function rootCauses(findings: readonly Finding[]): RootCause[] {
   const merged = new Map<string, Finding>()
-  for (const finding of [...findings, ...slowNodes(findings), ...quietPrograms(findings)]) {
+  for (const finding of [...findings, ...slowNodes(findings)]) {
     const key = findingKey(finding)
     const known = merged.get(key)
     merged.set(key, known === undefined ? finding : joined(known, finding))
   }
   const leads = leadsAmong(merged.values())
-  const causeOf = causesAmong(merged)
+  const explained = causesAmong(merged)
+  const quiet = quietPrograms([...merged].flatMap(([key, one]) => (explained.has(key) ? [] : one)))
+  for (const finding of quiet) merged.set(findingKey(finding), finding)
+  const causeOf = quiet.length === 0 ? explained : causesAmong(merged)
   const consequences = new Map<string, Finding[]>()
   for (const [key, finding] of merged) {
     const root = rootOf(key, causeOf)

@@ -2,6 +2,7 @@
  * Follows an effect down to its deepest cause. The shares multiply on the way, and the chain ends
  * where no term has half of the first effect.
  */
+
 import { callerLabel, callingWork } from '../../base/index.ts'
 import {
   jobWaitReason,
@@ -17,6 +18,8 @@ import { childEntries } from '../accounts/entries.ts'
 import { accountOfLoad, rateOf, stagesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, growthOf } from '../accounts/time.ts'
+import { FAILURE_SECONDS } from '../detectors/harm.ts'
+import { TIMED_OUT } from '../detectors/shares.ts'
 import { type Comparison, type Lead, type Link, type Term, workOf } from './comparison.ts'
 import { amountOf, effectsOn, hasWorsened } from './effects.ts'
 import { linkOf } from './links.ts'
@@ -25,8 +28,7 @@ const CAUSE_SHARE_MIN = 0.5
 const LINKS_MAX = 8
 const CALLERS_MAX = 30
 /** A failure harms users as much as a wait of this length. */
-const FAILURE_MS = 10_000
-const TIMED_OUT = /time.?out|timed out|deadline/i
+const FAILURE_MS = 1000 * FAILURE_SECONDS
 
 /** Where the chain goes on. */
 interface Next extends Lead {

@@ -137,6 +137,9 @@ export const faults = {
   larger: ofWork('grown'),
   /** It starts more children than it used to. A run shares that with its deliveries. */
   repeated: ofWork('repeated'),
+  /** Something that the work calls has got worse. This is for work that has no account. */
+  nested: (state: 'slow' | 'failing', work: MeasuredWork) =>
+    about(`nested-${state}`)(labelOf(work)),
   missed: ofWork('missed'),
   unheard: ofWork('unheard'),
   traffic: (change: string, work: MeasuredWork) => ofWork(`traffic-${change}`)(work),
