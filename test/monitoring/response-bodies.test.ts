@@ -196,6 +196,17 @@ describe('a provider that does not answer', () => {
     await vi.waitFor(() => expect(outcomes()).toEqual([expected]))
   })
 
+  it('gets no listener, because an agent may leave a timeout to whoever listens', async () => {
+    const listenersOf = (url: string) => {
+      const request = get(url, { agent: false }).on('error', () => {})
+      const counts = request.eventNames().map((name) => [name, request.listenerCount(name)])
+      request.destroy()
+      return counts
+    }
+    const unobserved = listenersOf((await serve(() => {})).url)
+    expect(listenersOf((await start()).url)).toEqual(unobserved)
+  })
+
   it('fails if the application ends a request of node:http at its timeout', async () => {
     const { rows, url } = await start()
     const request = get(url, { timeout: 20 }).on('timeout', () => request.destroy())

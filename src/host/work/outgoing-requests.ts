@@ -160,7 +160,21 @@ function httpBegan({ request }: { readonly request: ClientRequest }): void {
   const host = /[/@?]/.test(request.host) ? '(invalid host)' : hostForUrl(request.host) + port
   if (isOwnRequest(host, request.path)) return
   begin(request, host, () => (request.socket ? undefined : WAIT_FOR_SOCKET))
-  request.once('close', httpClosed).on('timeout', httpTimedOut)
+  observeEvents(request)
+}
+
+/**
+ * A listener would change what other code does. For example, agentkeepalive ends a request at its
+ * timeout only if nothing listens for that event.
+ */
+function observeEvents(request: ClientRequest): void {
+  const original = request.emit
+  function emit(this: ClientRequest, ...args: unknown[]): unknown {
+    if (args[0] === 'close') httpClosed(request)
+    else if (args[0] === 'timeout') httpTimedOut(request)
+    return Reflect.apply(original, this, args)
+  }
+  Object.defineProperty(request, 'emit', { value: emit, configurable: true, writable: true })
 }
 
 function httpAnswered(message: { request: ClientRequest; response: IncomingMessage }): void {
@@ -187,15 +201,15 @@ function httpFailed({ error, request }: { request: ClientRequest; error: unknown
 }
 
 /** This event only informs the application, which may or may not give the request up. */
-function httpTimedOut(this: ClientRequest): void {
-  process.nextTick(() => this.destroyed && failed(this, { name: 'TimeoutError' }, true))
+function httpTimedOut(request: ClientRequest): void {
+  process.nextTick(() => request.destroyed && failed(request, { name: 'TimeoutError' }, true))
 }
 
 /** A request closes without an error if it had no socket yet, or if its body was cut short. */
-function httpClosed(this: ClientRequest): void {
-  const { response, socket } = running.get(this) ?? {}
-  if (response?.complete) end(this)
-  else failed(this, { name: 'Error', code: 'ECONNRESET' }, socket?.readableEnded !== true)
+function httpClosed(request: ClientRequest): void {
+  const { response, socket } = running.get(request) ?? {}
+  if (response?.complete) end(request)
+  else failed(request, { name: 'Error', code: 'ECONNRESET' }, socket?.readableEnded !== true)
 }
 
 /** Without a socket, only the error itself tells an abort from a failure to connect. */
