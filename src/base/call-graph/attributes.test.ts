@@ -1,6 +1,13 @@
 import { expect, it } from 'vitest'
 import { setAttribute } from './attributes.ts'
-import { closeScope, runInScope, type WorkScope, WorkSite } from './work-scope.ts'
+import {
+  closeScope,
+  currentScope,
+  resumeScope,
+  runInScope,
+  type WorkScope,
+  WorkSite,
+} from './work-scope.ts'
 
 async function attributesOf(site: WorkSite, work: () => unknown) {
   const scope: WorkScope = {
@@ -25,6 +32,23 @@ it('keeps an attribute that only rare runs set after an await, from the second t
   for (let left = 100; left > 0; left--) await run(false)
   await run(true)
   expect(await run(true)).toEqual({ rare: true })
+})
+
+it("gives an attribute to the run that passed a callback, also after the callback's await", async () => {
+  const { promise: finished, resolve: finish } = Promise.withResolvers<void>()
+  let waiting: WorkScope | undefined
+  const ofCaller = attributesOf(new WorkSite('call:caller'), () => {
+    waiting = currentScope()
+    return finished
+  })
+  const ofOpener = await attributesOf(new WorkSite('call:opener'), () =>
+    resumeScope(waiting, async () => {
+      await Promise.resolve()
+      setAttribute('user', 'bob')
+    }),
+  )
+  finish()
+  expect([await ofCaller, ofOpener]).toEqual([{ user: 'bob' }, {}])
 })
 
 it('ignores what it cannot keep, and never throws', async () => {

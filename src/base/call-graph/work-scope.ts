@@ -157,7 +157,9 @@ export function resumeScope<T>(scope: WorkScope | undefined, work: () => T): T {
   const outer = running
   running = scope
   try {
-    return work()
+    // After an await, the callback would otherwise continue in the scope that the library is in.
+    const isElsewhere = followedCount > 0 && storage !== undefined && storage.getStore() !== scope
+    return isElsewhere ? storage.run(scope, work) : work()
   } finally {
     running = outer
   }
