@@ -47,6 +47,8 @@ export class Absences {
   graceSeconds(queue: Queue, consumers: readonly KnownConsumer[], sinceMs: number): number {
     if (!this.#hasReady) return DAILY_SECONDS
     if (workflowOfQueue(queue.name) !== undefined) return START_SECONDS
+    // The consumers of the time before this process, and their habits, are not known.
+    if (consumers.length === 0 && queue.hasPast) return DAILY_SECONDS
     // A consumer that takes what is there, and never waits for more, runs in batches.
     if (consumers.length > 0 && !consumers.some(({ hasWaited }) => hasWaited)) return DAILY_SECONDS
     // One absence may have been an outage, but two in a day are a habit.

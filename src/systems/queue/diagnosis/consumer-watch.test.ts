@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { createQueue } from '../../../../test/support/queues.ts'
 import { createVirtualEnv } from '../../../base/index.ts'
 import { ownCaller } from '../../../rpc/index.ts'
-import { type QueueConfig, RawJson } from '../../../wire/index.ts'
+import { type QueueConfig, RawJson, workflowQueue } from '../../../wire/index.ts'
 import { QUEUES_PRESETS } from '../front/config.ts'
 import { ConsumerWatch, fullInSeconds } from './consumer-watch.ts'
 
@@ -55,6 +55,21 @@ describe('the watch over a queue', () => {
     expect(watch.of(queue)).toMatchObject({ unattended_seconds: 15, lost_consumers: [] })
     expect(watch.consumers('orders')).toMatchObject([{ id: 'billing', address: '10.0.0.7' }])
   })
+
+  it.each([
+    ['orders', true, 25 * 3_600],
+    ['orders', false, 60],
+    [workflowQueue('import'), true, 60],
+  ])(
+    'gives %s, restored: %s, %i s for a consumer that it does not know',
+    async (name, hasPast, seconds) => {
+      const { env, queue, send, watch } = setUp()
+      send()
+      Object.defineProperties(queue, { name: { value: name }, hasPast: { value: hasPast } })
+      await env.advance(20_000)
+      expect(watch.of(queue).grace_seconds).toBe(seconds)
+    },
+  )
 
   it('counts dead letters by error, as long as they are there', async () => {
     const { queue, send, take, watch } = setUp()
