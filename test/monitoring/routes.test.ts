@@ -1,4 +1,5 @@
 import 'reflect-metadata'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { IncomingMessage, type Server, ServerResponse } from 'node:http'
 import { connect as dial, Socket } from 'node:net'
@@ -51,6 +52,10 @@ async function ask(url: string, ...paths: string[]): Promise<number[]> {
   }
   return statuses
 }
+
+/** A word of a path becomes part of a name with its third request. */
+const thrice = (...paths: string[]) => [...paths, ...paths, ...paths]
+const word = (n: number) => n.toString(26).replace(/\d/g, (digit) => 'qrstuvwxyz'[+digit] ?? '')
 
 interface Application {
   /** Runs in middleware, before the route. */
@@ -180,17 +185,90 @@ it('reads the pattern that Next.js leaves on a request, unless it is that of its
   expect(counts()).toEqual({ 'GET /users/[name]': 1 })
 })
 
+describe('a router of Express 4, which does not keep the pattern of its mount', () => {
+  async function startRouters(routeOf: (path: string) => object) {
+    const { counts } = await start()
+    const { url } = await serve((request, response) => {
+      Object.assign(request, { route: routeOf(request.url ?? '') })
+      response.end()
+    })
+    return { counts, url }
+  }
+
+  it('is not named by the values in its mount', async () => {
+    const route = { path: '/profile' }
+    const { counts, url } = await startRouters(() => route)
+    await ask(url, ...thrice(...Array.from({ length: 20 }, (_, n) => `/users/a${word(n)}/profile`)))
+    await ask(url, `/users/a${word(0)}/profile`)
+    expect(counts()).toEqual({ '(other paths)': 4, 'GET /users/:id/profile': 57 })
+  })
+
+  it('keeps its name beside many other routers', async () => {
+    const routes = new Map(Array.from({ length: 20 }, (_, n) => [`/api/${word(n)}`, { path: '/' }]))
+    const { counts, url } = await startRouters((path) => routes.get(path) ?? {})
+    await ask(url, ...thrice(...routes.keys()))
+    expect(Object.keys(counts())).toEqual(
+      expect.arrayContaining([...routes.keys()].map((path) => `GET ${path}`)),
+    )
+  })
+})
+
+describe("a route that throws a database's error", () => {
+  const failure = (members: object, message = 'near secret') =>
+    Object.assign(new Error(message), members)
+  const ofPg = failure({ severity: 'ERROR', code: '22P02' })
+  const ofKnex = 'Error: secret\n    at compile (/app/node_modules/knex/lib/raw.js:1:1)'
+
+  it.each([
+    ['pg', ofPg, 'Error 22P02'],
+    ['MySQL', failure({ sqlState: '23000', code: 'ER_DUP_ENTRY' }), 'Error ER_DUP_ENTRY'],
+    ['SQLite', failure({ code: 'SQLITE_ERROR' }), 'Error SQLITE_ERROR'],
+    ['Drizzle', failure({ query: 'secret', params: [], cause: ofPg }), 'Error 22P02'],
+    ['Prisma', failure({ name: 'PrismaClientValidationError' }), 'PrismaClientValidationError'],
+    ['Knex itself', failure({ stack: ofKnex }), 'Error'],
+    ['Knex without a connection', failure({}, 'select "secret" from "a" - Timeout'), 'Error'],
+    ['a wrapper', new TypeError('secret', { cause: failure({ cause: ofPg }) }), 'TypeError 22P02'],
+    ['several attempts', new AggregateError([ofPg], 'secret'), 'AggregateError 22P02'],
+  ])('keeps only the name and the code for %s', async (_name, error, text) => {
+    const { node, rows } = await start()
+    const app = express().set('env', 'test')
+    app.get('/early', () => Promise.reject(error))
+    app.get('/late', (_request, response) => {
+      response.write('a')
+      throw error
+    })
+    await ask((await serve(app)).url, '/early', '/late').catch(() => {})
+    await vi.waitFor(() => expect(rows('route').map(({ failures }) => failures)).toEqual([1, 1]))
+    const { cases, examples } = node.debugWork() as WorkTable
+    const spans = examples.find(rows('route').map(({ failed_id: id }) => id ?? ''))
+    expect(spans).toMatchObject([{ error: `HTTP 500: ${text}` }])
+    const samples = cases.of({ kind: 'route', name: 'GET /early' })
+    expect(JSON.stringify([rows('route'), spans, samples])).not.toContain('secret')
+  })
+})
+
 describe('a server without a framework', () => {
+  it('keeps tokens, names and rare words out of the names of its routes', async () => {
+    const { counts } = await start()
+    const { url } = await serve((_request, response) => response.end())
+    const tokens = Array.from({ length: 40 }, () => randomBytes(16).toString('base64url'))
+    await ask(url, ...thrice(...['QkXzPw', 'john.smith', ...tokens].map((one) => `/reset/${one}`)))
+    await ask(url, '/reset/ada', '/reset/ada')
+    expect(counts()).toEqual({ '(other paths)': 4, 'GET /reset/:id': 124 })
+  })
+
   it('has routes named by their paths without ids, but only by paths that it serves', async () => {
     const { counts } = await start()
     const { url } = await serve(({ url = '' }, response) => {
       response.statusCode = Number(/status=(\d+)/.exec(url)?.[1] ?? 200)
       response.end()
     })
-    await ask(url, '/orders/17', '/orders/9b2f6c1e-7d3a-4c58-9e21-0a1b2c3d4e5f', '/orders/export')
-    await ask(url, '/orders/18?status=404', '/mail/ada@example.org', '/?a=b', '/pay?status=503')
-    await ask(url, '/wp-admin?status=404', '/.git/config?status=401', '/cgi-bin?status=400')
+    await ask(url, ...thrice('/orders/export', '/mail/ada@example.org', '/pay?status=503'))
+    await ask(url, '/orders/17', '/orders/9b2f6c1e-7d3a-4c58-9e21-0a1b2c3d4e5f')
+    await ask(url, '/orders/18?status=404', '/?a=b')
+    await ask(url, ...thrice('/wp-admin?status=404', '/.git/config?status=401', '/cgi?status=400'))
     expect(counts()).toEqual({
+      '(other paths)': 6,
       'GET /': 1,
       'GET /orders/:id': 3,
       'GET /orders/export': 1,
@@ -204,7 +282,7 @@ describe('a server without a framework', () => {
     const { server, url } = await serve((request, response) => {
       request.resume().on('end', () => node.measure('db', () => 1).then(() => response.end()))
     })
-    for (let round = 0; round < 2; round++) {
+    for (let round = 0; round < 4; round++) {
       const { readable, writable } = new TransformStream()
       const writer = writable.getWriter()
       void writer.write(Buffer.from('a'))
@@ -221,7 +299,6 @@ describe('a server without a framework', () => {
       response.statusCode = request.url?.endsWith('a') ? 500 : 200
       response.end()
     })
-    const word = (n: number) => n.toString(26).replace(/\d/g, (digit) => 'qrstuvwxyz'[+digit] ?? '')
     const bytes = () => reachableBytes() + process.memoryUsage().arrayBuffers
     const before = bytes()
     for (let first = 0; first < 100_000; first += 1_000) {
@@ -243,7 +320,8 @@ describe('a server without a framework', () => {
 describe('a long request', () => {
   it('is open until its client leaves, and is then abandoned', async () => {
     const { env, open, rows } = startVirtual()
-    const { server, url } = await serve(() => {})
+    const { server, url } = await serve(({ url }, response) => url === '/reports' && response.end())
+    await ask(url, '/reports', '/reports')
     const stop = new AbortController()
     fetch(`${url}/reports/7`, { signal: stop.signal }).catch(() => {})
     const [, response] = await once(server, 'request')
@@ -254,8 +332,18 @@ describe('a long request', () => {
     await env.advance(10_000)
     expect(open).toEqual([])
     expect(rows('route').map(({ failures, losses, name }) => [name, losses, failures])).toEqual([
+      ['(other paths)', undefined, undefined],
       ['GET /reports/:id', { abandoned: 1 }, undefined],
     ])
+  })
+
+  it('counts once for the words of its path, however long it is open', async () => {
+    const { env, open } = startVirtual()
+    const { server, url } = await serve(() => {})
+    fetch(`${url}/ada`).catch(() => {})
+    await once(server, 'request')
+    await env.advance(120_000)
+    expect(open).toMatchObject([{ name: '(other paths)' }])
   })
 
   it('is neither slow, open nor abandoned if it is a stream of events', async () => {
@@ -295,8 +383,8 @@ it("leaves out the node's monitoring, gateway and WebSockets", async () => {
   const answer = await fetch(`${url}/api/price`, { method: 'POST', body: '[]', headers })
   expect(await answer.text()).toContain('7')
   await (await connect(`${url.replace('http', 'ws')}/mpreg`)).close()
-  await ask(url, '/home')
-  expect(counts()).toEqual({ 'GET /home': 1 })
+  await ask(url, '/')
+  expect(counts()).toEqual({ 'GET /': 1 })
   expect(rows('call').map(({ caller }) => caller)).toEqual([undefined])
 })
 
@@ -327,7 +415,7 @@ it('keeps what a route says about itself after an await', async () => {
     setAttribute('plan', 'free')
     response.end()
   })
-  await ask(url, '/plans')
+  await ask(url, ...thrice('/plans'))
   const samples = (node.debugWork() as WorkTable).cases.of({ kind: 'route', name: 'GET /plans' })
   expect(samples.flatMap(({ cases }) => cases.flatMap(({ attributes }) => attributes))).toEqual(
     expect.arrayContaining([{ source: 'application', name: 'plan', value: 'free' }]),

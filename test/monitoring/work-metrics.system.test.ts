@@ -21,9 +21,9 @@ const SERIES = [
   'workflow_runs_total{workflow="doomed"}',
   'workflow_run_failures_total{workflow="doomed"}',
   'workflow_run_duration_seconds_count{workflow="doomed"}',
-  'http_route_requests_total{route="GET /orders"}',
-  'http_route_request_failures_total{route="GET /orders"}',
-  'http_route_request_duration_seconds_count{route="GET /orders"}',
+  'http_route_requests_total{route="GET /"}',
+  'http_route_request_failures_total{route="GET /"}',
+  'http_route_request_duration_seconds_count{route="GET /"}',
   'dependency_requests_total{dependency="bank"}',
   'dependency_request_failures_total{dependency="bank"}',
   'dependency_request_duration_seconds_count{dependency="bank"}',
@@ -40,7 +40,7 @@ it('exposes measured work by function, queue and resource', async () => {
   )
   onTestFinished(stop)
   const { url } = await serve((_request, response) => response.writeHead(503).end())
-  await fetch(`${url}/orders`)
+  await fetch(`${url}/`)
   const late = Promise.withResolvers<void>()
   let isAllowed = true
   const quote = (how: string) =>

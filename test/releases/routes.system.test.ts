@@ -18,7 +18,7 @@ it('serves routes only to those who ask for them, beside a node of release 0.5.0
     (await fetch(`${node.monitoringUrl}/mgmt/v1${path}`)).text()
   await vi.waitFor(
     async () => {
-      await fetch(`${url}/orders/7`)
+      for (const id of [7, 8, 9]) await fetch(`${url}/orders/${id}`)
       expect(await ask(older, '/work?all=true')).toContain('"name":"price"')
     },
     { timeout: 60_000, interval: 500 },

@@ -3,8 +3,7 @@
  * also of NestJS, which runs on either.
  */
 import type { ChannelListener } from 'node:diagnostics_channel'
-import { mountedPattern } from './request-patterns.ts'
-import { segmentsOf } from './route-names.ts'
+import { mountedPattern, segmentsOf } from './route-names.ts'
 import type { ServedRequest } from './served-request.ts'
 
 /** Finds a request by its `IncomingMessage`. */

@@ -9,9 +9,10 @@ import {
   type WorkSeries,
   type WorkTable,
 } from '../../../telemetry/index.ts'
-import { attributesOfScope, errorLine, type WorkLabels } from '../../../wire/index.ts'
+import { attributesOfScope, type WorkLabels } from '../../../wire/index.ts'
 import { unansweredRequests, watchIncomingRequests } from './incoming-requests.ts'
 import type { RouteRecorder, ServedRequest } from './served-request.ts'
+import { thrownText } from './thrown-text.ts'
 
 const SITES_MAX = 5_000
 
@@ -85,7 +86,7 @@ export class RouteMeters implements RouteRecorder {
 
   brokeOff(served: ServedRequest): void {
     const name = served.nameAfter(undefined) as string
-    this.#series.meter(name, this.#labels).failedLater(errorLine(served.error))
+    this.#series.meter(name, this.#labels).failedLater(thrownText(served.error))
   }
 
   #openLevels(): LevelReading[] {
@@ -98,6 +99,6 @@ export class RouteMeters implements RouteRecorder {
 }
 
 function failureText(status: number, error: unknown): string {
-  const cause = error === undefined ? '' : `: ${errorLine(error)}`
+  const cause = error === undefined ? '' : `: ${thrownText(error)}`
   return copiedText(`HTTP ${status}${cause}`, NAME_CHARACTERS_MAX)
 }

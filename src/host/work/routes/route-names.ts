@@ -3,8 +3,9 @@
  * is either a pattern that the framework has reported, or one of a bounded set of paths that the
  * server has served.
  */
-import { copiedText, foldIds } from '../../../base/index.ts'
+import { copiedText } from '../../../base/index.ts'
 import { NAME_CHARACTERS_MAX } from '../../../telemetry/index.ts'
+import { ANY, WordTree } from './word-tree.ts'
 
 /** The name of requests that count, but whose route is unknown or has found no room. */
 export const OTHER_PATHS = '(other paths)'
@@ -12,12 +13,10 @@ export const OTHER_PATHS = '(other paths)'
 const PATTERNS_MAX = 2_000
 const PATHS_MAX = 300
 const SEGMENTS_MAX = 10
-/** More different words in one place of a path are taken for values, such as names of users. */
-const WORDS_MAX = 16
-const FIRST_WORDS_MAX = 48
-const WORD = /^[\w.-]{1,32}$/
-/** The keys of the branches that match any one segment, and all remaining segments. */
-const ANY = ':id'
+const PATH_WORDS = { wordsMax: 16, firstWordsMax: 48, foldsAll: false }
+/** One route is mounted in only a few places, such as `/v1` and `/v2`. */
+const MOUNT_WORDS = { wordsMax: 4, firstWordsMax: 4, foldsAll: true }
+/** The key of the branch that matches all remaining segments. */
 const REST = '*'
 
 interface Branch {
@@ -25,16 +24,27 @@ interface Branch {
   readonly next: Map<string, Branch>
 }
 
+export interface MountedRoute {
+  /** The framework's object for the route, which is the same for all its requests. */
+  readonly route: object
+  /** The segments of the request's path that come before the pattern. */
+  readonly mount: readonly string[]
+  readonly pattern: string
+}
+
 export class RouteNames {
   /** The first level of each tree is the method. */
   readonly #patterns: Branch = { next: new Map() }
   readonly #paths: Branch = { next: new Map() }
   readonly #reported = new Map<string, string>()
+  readonly #words = new WordTree(PATH_WORDS)
+  readonly #mounts = new WeakMap<object, WordTree>()
   #pathCount = 0
+  #hasPatterns = false
 
   /** Whether a framework has reported a pattern. */
   get hasPatterns(): boolean {
-    return this.#reported.size > 0
+    return this.#hasPatterns
   }
 
   /** Returns the name of a framework's pattern, and remembers which paths it matches. */
@@ -43,6 +53,7 @@ export class RouteNames {
     const known = this.#reported.get(key)
     if (known !== undefined) return known
     if (this.#reported.size >= PATTERNS_MAX) return OTHER_PATHS
+    this.#hasPatterns = true
     const name = copiedText(key, NAME_CHARACTERS_MAX)
     this.#reported.set(key, name)
     const keys = segmentsOf(pattern).map(keyOfPatternSegment)
@@ -51,6 +62,19 @@ export class RouteNames {
     if (rest !== 0)
       grow(this.#patterns, [method, ...(rest < 0 ? keys : keys.slice(0, rest + 1))]).name ??= name
     return name
+  }
+
+  /** Returns the name of a route that is mounted under segments which may hold values. */
+  ofMounted(method: string, { mount, pattern, route }: MountedRoute, request: object): string {
+    if (mount.length === 0) return this.ofPattern(method, pattern)
+    this.#hasPatterns = true
+    let words = this.#mounts.get(route)
+    if (words === undefined) {
+      words = new WordTree(MOUNT_WORDS)
+      this.#mounts.set(route, words)
+    }
+    const keys = words.fold(mount, request)
+    return keys === undefined ? OTHER_PATHS : this.ofPattern(method, mountedPattern(keys, pattern))
   }
 
   /** Returns the name that earlier requests suggest for a path. It creates none. */
@@ -63,18 +87,14 @@ export class RouteNames {
   }
 
   /** Returns the name of a path that the server is known to serve, and creates it if need be. */
-  learn(method: string, path: string): string {
+  learn(method: string, path: string, request: object): string {
     const segments = segmentsOf(path)
     const ofPattern = match(this.#patterns.next.get(method), segments, 0)
     if (ofPattern !== undefined) return ofPattern
-    const keys: string[] = []
+    const keys = this.#words.fold(segments, request)
+    if (keys === undefined) return OTHER_PATHS
     let branch = this.#paths.next.get(method)
-    for (const segment of segments) {
-      const hasRoom = (branch?.next.size ?? 0) < (keys.length === 0 ? FIRST_WORDS_MAX : WORDS_MAX)
-      const key = branch?.next.has(segment) || (hasRoom && isWord(segment)) ? segment : ANY
-      keys.push(key)
-      branch = branch?.next.get(key)
-    }
+    for (const key of keys) branch = branch?.next.get(key)
     if (branch?.name !== undefined) return branch.name
     if (this.#pathCount >= PATHS_MAX) return OTHER_PATHS
     this.#pathCount++
@@ -92,16 +112,9 @@ export function segmentsOf(target: string): string[] {
   return path.split('/', SEGMENTS_MAX + 1).filter((segment) => segment !== '')
 }
 
-/** Returns a segment as it is if it is a word, and otherwise the placeholder of an id. */
-export function withoutId(segment: string): string {
-  return isWord(segment) ? segment : ANY
-}
-
-function isWord(segment: string): boolean {
-  if (!WORD.test(segment)) return false
-  // Random letters count as an id only after a separator.
-  const separated = `-${segment}`
-  return foldIds(separated) === separated
+/** Joins the patterns of mounted routers and that of a route. */
+export function mountedPattern(mount: readonly string[], pattern: string): string {
+  return mount.length === 0 ? pattern : `/${mount.join('/')}${pattern === '/' ? '' : pattern}`
 }
 
 /** Reads the syntax of Express, Fastify, Hono and Next.js. */

@@ -12,7 +12,7 @@ import {
   type WorkScope,
   type WorkSite,
 } from '../../../base/index.ts'
-import { patternOnRequest } from './request-patterns.ts'
+import { routeOnRequest } from './request-patterns.ts'
 import { OTHER_PATHS, type RouteNames } from './route-names.ts'
 
 /** The node that records a request. */
@@ -111,8 +111,8 @@ export class ServedRequest implements WorkScope {
 
   #knownName(): string | undefined {
     if (this.#name !== undefined || this.#request === undefined) return this.#name
-    const pattern = patternOnRequest(this.#request, this.#target)
-    return pattern === undefined ? undefined : this.#names.ofPattern(this.#method, pattern)
+    const route = routeOnRequest(this.#request, this.#target)
+    return route && this.#names.ofMounted(this.#method, route, this)
   }
 
   /** Only the status tells a path that the application serves from one that a scanner tries. */
@@ -132,7 +132,7 @@ export class ServedRequest implements WorkScope {
     if (method === 'OPTIONS') return 'OPTIONS /*'
     return isDoubtful && names.hasPatterns
       ? (names.find(method, this.#target) ?? OTHER_PATHS)
-      : names.learn(method, this.#target)
+      : names.learn(method, this.#target, this)
   }
 }
 
