@@ -33,7 +33,5 @@ function isJudged(row: WorkRow): boolean {
   // A busy processor does harm only by delaying the event loop, which has a row of its own.
   if (kind === 'resource') return name !== 'cpu'
   // Forwarded calls would seem to stop whenever the node that runs them is upgraded.
-  return (
-    !isJudgedLocally(row) && labels.operation !== 'forward'
-  )
+  return !isJudgedLocally(row) && labels.operation !== 'forward'
 }

@@ -106,7 +106,7 @@ export const poolHeld: Incident = {
   ...onReplicas({
     async started(node, role) {
       const pool = await poolOf(role, { connectionTimeoutMillis: 4_000 })
-      node.register('account.get', async () => (await pool.query('SELECT 1')).rowCount)
+      node.register('account.get', async () => (await pool.query('SELECT 1')).rows)
       node.register('ticket.summarise', async () => {
         const client = await pool.connect()
         await client.query('SELECT 1')
