@@ -170,6 +170,18 @@ describe('the doctor on queues', () => {
     ).toEqual(finds)
   })
 
+  it.each([{ finds: ['warning slot_held publish'] }])('judges a line for a slot', ({ finds }) => {
+    const holder = { holder: 'site-1', holders: 1, reason: "signal 'approval'" }
+    const line = { workflow: 'publish', key: 'acme', count: 30, since: 0, other_keys: 0, ...holder }
+    const found = queueDoctor.examine(
+      examination([{ node_id: 'a', cluster_id: 'c', wall_clock: 90, stuck_lines: [line] }]),
+    )
+    expect(found.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
+      finds,
+    )
+    expect(found[0]?.summary).toContain("Run site-1 has the slot, and waits for signal 'approval'.")
+  })
+
   it.each([{ finds: ['warning failure_hook_failing mails'] }])('judges a hook', ({ finds }) => {
     const failing_hooks = [{ queue: 'mails', job: 'j1', times: 3, since: 0 }]
     const found = queueDoctor.examine(
