@@ -50,7 +50,7 @@ describe.each(Object.entries(CLIENTS))('a request with %s', (_name, send) => {
     const response: ServerResponse = (await once(server, 'request'))[1]
     await env.advance(50)
     return {
-      ...{ env, open, response, sent, stop },
+      ...{ env, meters, open, response, sent, stop, table },
       async answer(first: string | Buffer, headers: OutgoingHttpHeaders = {}) {
         response.writeHead(200, headers).write(first)
         const body = await sent
@@ -64,6 +64,14 @@ describe.each(Object.entries(CLIENTS))('a request with %s', (_name, send) => {
         })),
     }
   }
+
+  it('leaves no timer behind if its node stops before the body has ended', async () => {
+    const { answer, env, meters, table } = await begin()
+    await answer('a', { 'content-length': 10 })
+    meters.close()
+    table.close()
+    expect(env.pendingTimers).toBe(0)
+  })
 
   it('lasts to the end of its body, and keeps the time to the first byte', async () => {
     const { answer, env, outcomes, response } = await begin()

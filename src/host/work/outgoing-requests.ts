@@ -79,6 +79,8 @@ const IDENTIFIER = /^\w{1,48}$/
 /** The nodes of the process, in the order in which they started. */
 let recorders: readonly RequestRecorder[] = []
 const running = new WeakMap<object, RunningRequest>()
+/** The requests whose body has a timer, which must not outlive their node. */
+const followed = new Set<RunningRequest>()
 
 const LISTENERS = Object.entries({
   'undici:request:create': undiciBegan,
@@ -96,6 +98,8 @@ export function watchOutgoingRequests(recorder: RequestRecorder): Cancel {
   recorders = [...recorders, recorder]
   return () => {
     recorders = recorders.filter((other) => other !== recorder)
+    for (const known of followed)
+      if (known.recorder === recorder && followed.delete(known)) known.body?.end()
     if (recorders.length === 0)
       for (const [name, listener] of LISTENERS) unsubscribe(name, listener)
   }
@@ -253,15 +257,17 @@ function answered(
   reading: Pick<BodyOptions, 'contentType' | 'hasLength' | 'hasUnread'>,
 ): void {
   const known = running.get(request)
-  if (known === undefined || status < 200) return
+  if (known === undefined || status < 200 || !recorders.includes(known.recorder)) return
   if (status >= 500 || FAILURE_STATUSES.has(status)) return end(request, `HTTP ${status}`)
   const { recorder, scope, socket } = known
   const settle = (endedMs: number): void => {
     known.end?.(undefined, { firstByteMs: body.beganMs, endedMs })
     known.end = undefined
+    followed.delete(known)
   }
   const body = new ResponseBody({ ...reading, env: recorder.env, scope, socket, settle })
   known.body = body
+  followed.add(known)
 }
 
 /** @param isAborted Whether the application has ended the request, which a timeout does too. */
@@ -278,6 +284,7 @@ function end(request: object, failure?: string): void {
   const known = running.get(request)
   if (known === undefined) return
   running.delete(request)
+  followed.delete(known)
   const { body, caller, host, recorder } = known
   if (body === undefined) return known.end?.(failure)
   const endedMs = body.end()
