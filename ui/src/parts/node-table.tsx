@@ -26,9 +26,6 @@ import { isPointed } from './still.ts'
 /** Metrics older than this are shown with their age. */
 const FRESH_SECONDS = 60
 
-/** The names of replicas differ in their port or their suffix, so a name is cut before its end. */
-const KEPT_END = 6
-
 interface Sortable {
   readonly by: (row: NodeRow) => number | string | null
   readonly title: string
@@ -204,14 +201,12 @@ function numberColumn(
 }
 
 function identityOf({ name, node_id: id, status }: NodeRow) {
-  const characters = [...named(name)]
   return (
     <span class="node-name" title={named(id)}>
       <StatusGlyph status={status} />
-      <bdi>
-        <span>{characters.slice(0, -KEPT_END).join('')}</span>
-        {characters.slice(-KEPT_END).join('')}
-      </bdi>
+      <span>
+        <bdi dir="ltr">{named(name)}</bdi>
+      </span>
     </span>
   )
 }
