@@ -24,6 +24,8 @@ export const FAILURE_SECONDS = 10
 const MISSING_SECONDS = 1
 /** A failure after which its caller has succeeded counts for this much of one. */
 const TOLERATED_WEIGHT = 0.001
+/** A caller may have failed for another reason. If it has not, its own harm counts in full. */
+const DEPENDENCY_WEIGHT = 0.25
 /** No user waits for these kinds of work themselves, but only for the work that needs them. */
 const UNDERLYING: ReadonlySet<string> = new Set(['database', 'resource', 'storage'])
 /** A smaller share of refusals may be strangers, while all real users get in. */
@@ -114,7 +116,8 @@ export function lostSecondsOf(degradation: Degradation): number | undefined {
       return reading?.cell.level ?? (rate * (delayMsOf(degradation) ?? 0)) / 1000
     case 'failing': {
       const { failures, tolerated } = books.now.own(operation)
-      const fatal = Math.max(TOLERATED_WEIGHT, 1 - per(tolerated, failures))
+      const weight = series.kind === 'dependency' ? DEPENDENCY_WEIGHT : 1
+      const fatal = weight * Math.max(TOLERATED_WEIGHT, 1 - per(tolerated, failures))
       return (
         rate * (each('failures') > 0 ? each('failures') : affectedShare) * fatal * FAILURE_SECONDS
       )
