@@ -24,7 +24,7 @@ export const MOVED_BY = {
       'operations_last_5_minutes',
     ),
     correlation('rpc_to_queue_events'),
-    ...row('waiting', 'waiting_max', 'idle_seconds', 'unattended_seconds'),
+    ...row('waiting', 'waiting_max', 'idle_seconds', 'unattended_seconds', 'grace_seconds'),
   ],
   'refused sends': row('refused'),
   'a receiver waits': [],
