@@ -51,7 +51,7 @@ it('reports a full queue on every health path, as an alert and to a channel, whi
   expect((await json('/health')).body.federation_health.health_score).toBeLessThan(0.6)
   for (const path of ['/health', '/livez', '/readyz']) expect((await get(path)).status).toBe(200)
   expect((await mpreg(['monitor', 'status', '--url', url])).stdout).toMatch(
-    /critical.*score=0\.[0-5].*Problems.*mpreg doctor/s,
+    /critical.*score=0\.[0-5].*is full, and rejects.*mpreg doctor/s,
   )
   expect((await mpreg(['doctor', '--url', url])).stdout).toMatch(/critical[\s\S]*'mails'/i)
   await waitUntil('the webhook', async () =>

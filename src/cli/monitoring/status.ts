@@ -12,8 +12,10 @@ import {
   monitoringOptions,
 } from '../options/monitoring-options.ts'
 import { type Format, type FormatFlags, formatOption, printBody } from '../output/body-output.ts'
+import { isJsonMode } from '../output/json-mode.ts'
 import { listAt, numberAt, objectAt, textAt } from '../output/json-value.ts'
-import { type Cell, coloredCell, localTime, printTable, wrappedLines } from '../output/table.ts'
+import { printable } from '../output/lines.ts'
+import { type Cell, coloredCell, localTime, printTable } from '../output/table.ts'
 import { type WatchFlags, watch, watchOptions } from '../terminal/watch.ts'
 import { answerFailure } from './answers.ts'
 import type { JsonAnswer, MonitorClient } from './client.ts'
@@ -95,12 +97,9 @@ function print(
   format: Format,
 ): void {
   if (format === 'table') {
-    const rows = [
-      ...statusRows(sections, cluster),
-      ...problemRows(problems),
-      ...deadRows(diagnosis),
-    ]
+    const rows = [...statusRows(sections, cluster), ...deadRows(diagnosis)]
     printTable({ title: 'MPREG Monitoring Status', head: ['Section', 'Value'], rows })
+    if (!isJsonMode()) process.stdout.write(reasonText(problems))
     return
   }
   // Concatenate the raw JSON texts, so that numbers stay exactly as the node wrote them.
@@ -125,13 +124,11 @@ function statusRows(
 }
 
 /** The problems decide the status, so the first of them is the reason for it. */
-function problemRows(body: unknown): (readonly [Cell, Cell])[] {
+function reasonText(body: unknown): string {
   const open = listAt(body, 'problems').filter((one) => textAt(one, 'severity') !== 'info')
-  if (open.length === 0) return []
-  const more = open.length > 1 ? [`and ${open.length - 1} more`] : []
-  return [
-    ['Problems', [...wrappedLines(textAt(open[0], 'summary') ?? ''), ...more, '$ mpreg doctor']],
-  ]
+  if (open.length === 0) return ''
+  const more = open.length > 1 ? ` This is the first of ${open.length} problems.` : ''
+  return `\n${printable(textAt(open[0], 'summary') ?? '')}${more}\n$ mpreg doctor\n`
 }
 
 /**
