@@ -1,15 +1,15 @@
 /** What separates bad cases from good ones, in incidents on a simulated fabric. */
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { type Client, setAttribute, type WorkflowRun } from '../../src/index.ts'
-import { FabricWork } from '../../src/management/answers/fabric-work.ts'
+import { NodeMonitoring } from '../../src/management/monitoring/node-monitoring.ts'
 import type { WorkKind } from '../../src/wire/index.ts'
 import { measuredFabric } from '../support/measured-fabric.ts'
 
 async function setUp(nodes: number) {
+  const started = vi.spyOn(NodeMonitoring.prototype, 'start')
   const world = await measuredFabric(nodes)
-  const asked = vi.spyOn(FabricWork.prototype, 'cases')
   onTestFinished(() => {
-    asked.mockRestore()
+    started.mockRestore()
     world[Symbol.dispose]()
   })
   const { fabric } = world
@@ -28,10 +28,10 @@ async function setUp(nodes: number) {
         .problems(0)
         .filter(({ severity }) => severity !== 'info')
         .map(({ summary }) => summary),
-    /** A simulated node has no HTTP service, so this asks the views that a problem has asked. */
+    /** A simulated node has no HTTP service, so this asks the views of the first node. */
     compare(kind: WorkKind, name: string, seconds: number, mayReadPayloads = true) {
       const until = fabric.env(0).clock.wall()
-      const views = asked.mock.contexts[0] as FabricWork
+      const views = (started.mock.contexts[0] as NodeMonitoring).managementViews.work
       const range = { since: until - seconds, until }
       return fabric.settle(views.cases({ kind, name }, range, mayReadPayloads))
     },

@@ -95,7 +95,8 @@ export class HandlerReports {
     const { nested } = scope
     this.#hasAttributes ||= scope.attributes !== undefined
     const isDescribed = this.#isOfRuns ? scope.describeRun !== undefined : this.#hasAttributes
-    if (nested === undefined && !isDescribed && failure === undefined) return
+    // A handler without attributes or nested work costs no further request, even if it fails.
+    if (nested === undefined && !isDescribed) return
     const ms = scope.now() - scope.startedMs
     const hasSteps = nested !== undefined && (failure !== undefined || ms >= REPORTED_MS_MIN)
     const wantsAttributes = isDescribed || (failure !== undefined && !this.#isOfRuns)

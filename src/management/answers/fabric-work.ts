@@ -75,6 +75,10 @@ export class FabricWork implements WorkViews {
     this.#deps = deps
   }
 
+  alone(): FabricWork {
+    return new FabricWork({ ...this.#deps, others: () => [] })
+  }
+
   async summaries(filter: WorkFilter, range: TimeRange, by?: WorkSplit) {
     const labels = by === undefined || by === 'name' ? [] : [by]
     const { rows, seconds, ...coverage } = await this.#totals({

@@ -168,6 +168,11 @@ export class NodeManagement {
     this.#stops = [...this.#publish(events), stopFollowing, () => unavailable.stop()]
   }
 
+  /** Returns the measurements of this node alone, which are read without asking another node. */
+  ownWork(): FabricWork {
+    return this.#work.alone()
+  }
+
   /** Returns the cluster of a node, even if the node is down. */
   clusterOf(nodeId: string): string | undefined {
     return this.#records.table.row(nodeId)?.cluster_id

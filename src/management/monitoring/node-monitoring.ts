@@ -115,7 +115,7 @@ export class NodeMonitoring {
     this.#management = new NodeManagement(given)
     const management = this.#management
     this.#profiled = new ProfiledFindings(env.clock, management.profiles)
-    this.#compared = new CaseFindings(env.clock, management.views.work)
+    this.#compared = new CaseFindings(env.clock, management.ownWork())
     this.views = () => nodeViews({ ...given, management })
     this.managementViews = management.views
     if (machine === undefined)

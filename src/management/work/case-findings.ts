@@ -1,7 +1,7 @@
 /**
  * Adds a sentence to each finding whose bad cases clearly differ from the good ones. Findings reach
  * all readers and the alert channels, so they name an attribute of the application, but not its
- * value.
+ * value. Only this node's cases are compared, so that a fault adds no requests between nodes.
  */
 import type { Clock } from '../../base/index.ts'
 import type { WorkViews } from '../../http-api/index.ts'
@@ -31,7 +31,9 @@ export class CaseFindings {
     this.#work = work
   }
 
-  /** Takes all current findings. Other nodes must be asked, so a later call adds the sentence. */
+  /**
+   * Takes all current findings. The comparison is asynchronous, so a later call adds the sentence.
+   */
   attach(findings: readonly Finding[]): Finding[] {
     const known = this.#inquiries
     this.#inquiries = new Map()
@@ -67,7 +69,7 @@ export class CaseFindings {
         if (differences.length > 0 && claimOf(sentence) !== claimOf(inquiry.sentence))
           inquiry.sentence = sentence
       })
-      // A malformed answer of another node counts as none.
+      // The finding is still true without the sentence.
       .catch(() => {})
   }
 }
