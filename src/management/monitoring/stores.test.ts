@@ -12,6 +12,8 @@ import { telemetryStores } from './stores.ts'
 const { Meters } = await import('../../host/work/meters.ts')
 
 const MINUTES = 10
+/** The stores are full after seven minutes, and their memory stops growing two minutes later. */
+const LOAD_MINUTES = 13
 const MINUTE_MS = 60_000
 /** Together, these two rates fill every event store well before the test ends. */
 const PEERS_PER_SECOND = 6
@@ -138,7 +140,7 @@ const READING = {
 }
 
 describe('stored telemetry', () => {
-  it('stays within its limits through ten idle minutes and ten minutes under load, and so does memory', async () => {
+  it('stays within its limits through ten idle minutes and a long load, and so does memory', async () => {
     const { env, telemetry, work } = setup()
     const stores = () => telemetryStores(telemetry)
     const beyond = () =>
@@ -162,11 +164,11 @@ describe('stored telemetry', () => {
     ])
 
     let settledBytes = 0
-    for (let second = 0; second < MINUTES * 60; second++) {
+    for (let second = 0; second < LOAD_MINUTES * 60; second++) {
       work(second)
       await env.advance(1_000)
       expect(beyond()).toEqual([])
-      if (second === (MINUTES - 4) * 60) settledBytes = reachableBytes()
+      if (second === (LOAD_MINUTES - 4) * 60) settledBytes = reachableBytes()
     }
     const full = stores()
     for (const name of ['events', 'upkeep_events'])
