@@ -7,7 +7,7 @@ import type { Entry } from './entries.ts'
 import { type Books, type SavedSheet, Sheet } from './sheet.ts'
 
 export interface SavedLedger {
-  /** Of two copies, the one with more intervals is kept. */
+  /** When two copies meet, the node keeps the one that has more intervals. */
   readonly intervals: number
   readonly usual: SavedSheet
   readonly latest: readonly { readonly at: number; readonly sheet: SavedSheet }[]

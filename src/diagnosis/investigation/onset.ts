@@ -73,7 +73,7 @@ function mostDifferent(
       sum += point.value * point.weight
       const difference = per(sum, weight) - per(allSum - sum, allWeight - weight)
       const score = weight * (allWeight - weight) * difference ** 2
-      // Of equal runs, the latest and longest wins, so that steps without work do not end it.
+      // A tie goes to the latest and longest run, so that steps without work do not end it.
       if (offset + 1 >= CHANGED_STEPS_MIN && (mayFall || difference > 0) && score >= best.score)
         best = { score, range: [from, from + offset + 1] }
     }

@@ -7,7 +7,7 @@ import type { Method } from './driver-watch.ts'
 export type Settle = (error: unknown, result?: unknown) => void
 
 /**
- * A driver calls back in the context of whoever opened or released the connection. The wrapper
+ * A driver calls back in the context of the code that opened or freed the connection. The wrapper
  * restores the caller's scope, and leaves the contexts of the application as they are.
  */
 export function observedCallback(callback: unknown, { scope }: Caller, settle: Settle) {
