@@ -130,6 +130,35 @@ describe('the list of problems', () => {
     expect(failing.map(({ subject }) => subject).sort()).toEqual(names)
   })
 
+  it('does not take the work of nodes that a restarted node cannot reach for stopped', async () => {
+    using world = await shop(() => ({ persistenceConfig: { mode: 'memory' } }))
+    const { client, fabric, run } = world
+    const names = [...'abcdefghijkl']
+    for (const name of names) fabric.register(3, name, () => {})
+    const all = () => Promise.all(names.map((name) => client.call(name)))
+    await run(82, all)
+    await fabric.stop(0)
+    fabric.partition([0], [1, 2, 3])
+    await fabric.start(0)
+    await run(90, all)
+    const said = fabric.problems(0).flatMap((problem) => [problem, ...problem.consequences])
+    expect(said.filter(({ code }) => code === 'work_stopped')).toEqual([])
+  })
+
+  it('reports work that has stopped just as its owner was replaced', async () => {
+    using world = await shop()
+    const { client, fabric, run } = world
+    const names = [...'abcdefghijkl']
+    for (const name of names) fabric.register(3, name, () => {})
+    await run(82, () => Promise.all(names.map((name) => client.call(name))))
+    await fabric.stop(0)
+    await fabric.advance(12_000)
+    await fabric.start(0)
+    await fabric.advance(80_000)
+    const said = fabric.problems(3).flatMap(({ consequences }) => consequences)
+    expect(said.filter(({ code }) => code === 'work_stopped')).toHaveLength(names.length)
+  })
+
   it('stays healthy if a function has always been slow', async () => {
     using world = await shop()
     const { client, fabric, run, sleep } = world

@@ -3,6 +3,7 @@ import { Value } from 'typebox/value'
 import { describe, expect, it } from 'vitest'
 import { investigationText } from '../../src/cli/work/investigation-text.ts'
 import type { InvestigationQuestion } from '../../src/http-api/index.ts'
+import { setAttribute } from '../../src/index.ts'
 import type { WorkTable } from '../../src/telemetry/index.ts'
 import { type Investigation, investigation } from '../../src/wire/index.ts'
 import { setUp } from '../workflows/sim-world.ts'
@@ -125,6 +126,37 @@ describe('an investigation', () => {
     expect(causesOf(found)).toEqual([])
     expect(found.not_measured.find(({ what }) => what === 'time')?.amount).toBeCloseTo(298, -1)
     expect(found.not_measured.map(({ what }) => what)).toContain('changes')
+  })
+
+  it('gives the attribute that separates the slow calls, with its value for a local reader', async () => {
+    const { investigate, load, node, pause } = await application()
+    let [calls, abroadMs] = [0, 60]
+    node.register('quote', () => {
+      const isAbroad = calls++ % 8 === 0
+      setAttribute('destination', isAbroad ? 'abroad' : 'domestic')
+      return pause(isAbroad ? abroadMs : 60)
+    })
+    await load(120, 200, () => node.call('quote'))
+    abroadMs = 5_000
+    await load(90, 200, () => node.call('quote'))
+    const found = await investigate({}, { changes: true, payloads: false, profiles: true })
+    expect(found).toMatchObject({ verdict: 'explained', summary: expect.stringMatching(/abroad/) })
+    const withheld = await investigate({}, READER)
+    expect(withheld.summary).toContain("'destination'")
+    expect(JSON.stringify(withheld)).not.toContain('abroad')
+  })
+
+  it('says after which step a run hangs', async () => {
+    const { fabric, investigate, node, pause } = await application()
+    const worker = node.workflow('export', async (run) => {
+      await run.step('query', () => pause(10))
+      await run.step('upload', () => pause(600_000))
+    })
+    await fabric.settle(worker.ready)
+    await fabric.settle(node.workflows.start('export', null, { id: 'hanging' }))
+    await fabric.advance(20_000)
+    const { summary } = await investigate({ name: 'export', id: 'hanging' })
+    expect(summary).toContain("The last step that has ended is 'query'.")
   })
 
   it('counts the steps of an agent that loops, for the workflow and for one run', async () => {

@@ -39,10 +39,20 @@ export function accountOfFailures(books: Books, operation: string | undefined): 
   const goodUnits = (sheet: Sheet) => sheet.own(operation).count - sheet.own(operation).failures
   return byChildren(books, operation, 'failures', (sheet, line) => {
     const witness = goodUnits(sheet) < GOOD_UNITS_MIN ? (books.lately ?? books.before) : sheet
-    const harmless = per(witness.sumsOf(line).tolerated, goodUnits(witness))
-    const { failures, tolerated } = sheet.sumsOf(line)
-    return Math.max(0, failures - tolerated - harmless * sheet.own(operation).failures)
+    const harmless = per(toleratedIn(witness, line, operation), goodUnits(witness))
+    const fatal = sheet.sumsOf(line).failures - toleratedIn(sheet, line, operation)
+    return Math.max(0, fatal - harmless * sheet.own(operation).failures)
   })
+}
+
+/**
+ * Only a dependency counts the failures that its callers have survived. For a nested call, these
+ * are at least the failures for which the failing units have no room.
+ */
+function toleratedIn(sheet: Sheet, line: Line, operation: string | undefined): number {
+  const [child, own] = [sheet.sumsOf(line), sheet.own(operation)]
+  if (line.kind !== 'call') return child.tolerated
+  return Math.max(0, child.failures - own.failures * Math.max(1, per(child.count, own.count)))
 }
 
 export function accountOfSize(books: Books, operation: string | undefined): ChildAccount {

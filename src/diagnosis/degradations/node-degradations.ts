@@ -65,6 +65,7 @@ const BACKUP_INTERVALS = 6
 const SETTLED_BACKUP_INTERVALS = 30
 /** An acknowledgement can be taken back for this long before its level is accepted. */
 const ACCEPT_AFTER_SECONDS = 30
+const PEERS_MAX = 200
 
 export class NodeDegradations {
   readonly answers: DegradationAnswers
@@ -89,6 +90,11 @@ export class NodeDegradations {
   #stopNotingCrashes: Cancel | undefined
   #problems: ProblemList | undefined
   #keys: StateStorage['keys'] | undefined
+  /**
+   * The nodes that were running when this one stopped, and that it has not found since. Their work
+   * is unknown, not absent.
+   */
+  #formerPeers = new Set<string>()
   #stops: readonly Cancel[] = []
   #cancelJudging: Cancel | undefined
 
@@ -125,13 +131,20 @@ export class NodeDegradations {
     this.#stopNotingCrashes = leaveCrashNote(databasePath, this.#running.host.env)
   }
 
-  async start(problems: ProblemList, keys: StateStorage['keys'] | undefined): Promise<void> {
+  async start(
+    problems: ProblemList,
+    storage: Pick<StateStorage, 'cluster' | 'isDurable' | 'keys'> | undefined,
+  ): Promise<void> {
     const { env, work } = this.#running.host
+    const lasting = storage?.cluster ?? storage
+    const keys = lasting?.isDurable ? lasting.keys : undefined
     this.#problems = problems
     this.#keys = keys
     const now = env.clock.wall()
     const stored = keys && (await storedBaselines(keys, now, env.log.scope('core.persistence')))
     for (const handover of stored ?? []) this.#handovers.receive(handover, now)
+    // Replicas find each other in their shared storage, so one that is absent has ended.
+    if (storage?.cluster === undefined) this.#formerPeers = new Set(stored?.[0]?.peers)
     this.#stops = [
       work.onChange((change) => this.#sender.changed(change)),
       work.onInterval((interval) => this.#endInterval(interval)),
@@ -155,9 +168,11 @@ export class NodeDegradations {
     const now = clock.wall()
     const successors = this.#judgesAmong(this.#candidates().filter((id) => id !== nodeId))
     const sent = this.#send(this.#handovers.release(successors, now))
-    const stored =
-      this.#keys &&
-      storeBaselines(this.#keys, this.#handovers.all(now), log.scope('core.persistence'))
+    const peers = [...new Set([...this.#nodeIds().keys(), ...this.#formerPeers])]
+      .filter((name) => name !== this.#name)
+      .slice(0, PEERS_MAX)
+    const all = this.#handovers.all(now).map((handover) => ({ ...handover, peers }))
+    const stored = this.#keys && storeBaselines(this.#keys, all, log.scope('core.persistence'))
     const late = () => new Error('the baselines did not arrive in time')
     // The successors still have their latest copies if this fails.
     return withTimeLimit(timers, HANDOVER_MS, () => Promise.all([sent, stored]), late).catch(
@@ -248,6 +263,10 @@ export class NodeDegradations {
       ids ??= this.#nodeIds()
       return ids.get(name)
     }
+    // The catalog may have been restored too, so only the membership shows that a peer is back.
+    for (const name of this.#formerPeers)
+      if (membership.stateOf(nodeIdOf(name) ?? '') === undefined) missingNodes.add(name)
+      else this.#formerPeers.delete(name)
     const found = this.#judge.judge({
       start,
       rows: [...rows, ...own.filter(isJudgedLocally)],

@@ -8,6 +8,11 @@ import { type Handover, isHandover } from './messages.ts'
 
 type Keys = StateStorage['keys']
 
+export interface StoredBaselines extends Handover {
+  /** The names of the other nodes that were running. Some of the work may have been theirs. */
+  readonly peers?: readonly string[] | undefined
+}
+
 const NAMESPACE = 'baselines'
 /** After a longer break, traffic would seem to have stopped or multiplied. */
 const KEPT_SECONDS = 900
@@ -15,7 +20,7 @@ const KEPT_SECONDS = 900
 /** Baselines can be learned again, so a failure only gets logged. */
 export async function storeBaselines(
   keys: Keys,
-  handovers: readonly Handover[],
+  handovers: readonly StoredBaselines[],
   log: LogScope,
 ): Promise<void> {
   try {
@@ -28,7 +33,11 @@ export async function storeBaselines(
   }
 }
 
-export async function storedBaselines(keys: Keys, now: number, log: LogScope): Promise<Handover[]> {
+export async function storedBaselines(
+  keys: Keys,
+  now: number,
+  log: LogScope,
+): Promise<StoredBaselines[]> {
   try {
     const entries = await intactEntries<unknown>(keys, NAMESPACE, now * 1000, log)
     const handovers = entries.map(({ value }) => value).filter(isHandover)

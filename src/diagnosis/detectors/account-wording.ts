@@ -21,8 +21,8 @@ const TERMS_LISTED = 3
 const NO_WORDS: AccountWords = { evidence: [] }
 
 export function accountWords(degradation: Degradation): AccountWords {
-  const { books, isStanding } = degradation
-  if (books === undefined || isStanding) return NO_WORDS
+  const { books, isStanding, symptom } = degradation
+  if (books === undefined || isStanding || symptom === 'own_time') return NO_WORDS
   const { kind, operation } = endedWorkOf(degradation)
   const effect = effectOf(degradation)
   if (operation === 'acquire' && effect !== 'stopped' && effect !== 'surged') {

@@ -9,6 +9,7 @@ import {
   timed,
 } from '../../../test/support/judge-bench.ts'
 import { type Finding, faults } from '../../telemetry/index.ts'
+import type { WorkCell, WorkRow } from '../../wire/index.ts'
 
 function ruled(fields: Partial<Finding>): Finding {
   const texts = { node: '', subject: '', summary: '', remedy: '', command: '' }
@@ -63,6 +64,52 @@ describe('a cause', () => {
     const bench = afterHealthyMinute(rows(1))
     bench.run(6, rows(400))
     expect(bench.roots(stall('a', 9_000)).map(({ finding }) => finding.code)).toEqual(['a_rule'])
+  })
+
+  const statements = (ms: number) => row('database', 'PostgreSQL', timed(100, ms), { node: 'a' })
+  const mails = (cell: WorkCell) =>
+    row('message', 'mails', cell, { node: 'a', operation: 'handle' })
+  const subjectsAfter = (before: WorkRow[], now: WorkRow[]) => {
+    const bench = afterHealthyMinute(before)
+    bench.run(9, now)
+    return bench.roots().map(({ finding }) => finding.subject)
+  }
+
+  it.each([
+    [250, 'PostgreSQL'],
+    [1_500, 'mails'],
+  ])('of a handler that takes %i ms beside statements of 200 ms is %s', (ms, subject) => {
+    const before = [statements(2), mails(timed(30, 25))]
+    expect(subjectsAfter(before, [statements(200), mails(timed(30, ms))])).toEqual([subject])
+  })
+
+  it('of a wait of seconds in a queue is not a few milliseconds in the database', () => {
+    const waiting = (ms: number) => mails({ ...timed(30, 25), wait: timed(30, ms).total })
+    const before = [statements(2), waiting(10)]
+    expect(subjectsAfter(before, [statements(20), waiting(5_000)])).toEqual(['mails'])
+  })
+
+  it('is not a nested call that fails far more often than its caller', () => {
+    const failing = (failures: number, example: string) => ({
+      ...timed(60, 9),
+      ...(failures && { failures, errors: { [example]: { count: failures, example } } }),
+    })
+    const rows = (own: number, nested: number) => [
+      quote(failing(own, 'no cart')),
+      row('call', 'track', failing(nested, 'down'), { node: 'a', caller: 'call:quote' }),
+    ]
+    expect(subjectsAfter(rows(0, 0), rows(15, 60)).sort()).toEqual(['quote', 'track'])
+    expect(subjectsAfter(rows(0, 0), rows(60, 60))).toEqual(['track'])
+  })
+
+  it("of a rise in the work's own time is not a child", () => {
+    const rows = (ownMs: number, childMs: number) => [
+      quote({ ...timed(30, ownMs + childMs), own: timed(30, ownMs).total }),
+      row('dependency', 'db.test', timed(30, childMs), { caller: 'call:quote' }),
+    ]
+    const [summary] = afterHealthyMinute(rows(10, 3_000)).run(9, rows(300, 3_500))
+    expect(summary).toMatch(/outside nested calls/)
+    expect(summary).not.toContain('added time is in requests')
   })
 
   const withDatabase = (ms: number, failures = 0) => {

@@ -22,6 +22,7 @@ import { accountOfLoad, type LoadFactor, rateOf, stagesOf } from '../accounts/lo
 import { type Books, per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, growthOf, type TimeTerm } from '../accounts/time.ts'
 import { type Degradation, type Effect, effectOf, endedWorkOf } from './degradation.ts'
+import { delayMsOf } from './harm.ts'
 import { HTTP_CLIENTS } from './quiet-programs.ts'
 import { isRequester, type Series } from './slices.ts'
 
@@ -32,8 +33,13 @@ export interface Places {
 
 /** Smaller parts are noise, and would only make the finding large. */
 const SHARE_MIN = 0.05
+const SLOW_STORAGE = 'slow storage'
 /** These kinds of work wait for the node's storage. Its operations have no `caller`. */
 const STORED: ReadonlySet<string> = new Set(['storage', 'message', 'lock', 'run'])
+/** One operation is taken to wait for the storage or the event loop at most this often. */
+export const DELAYS_PER_OPERATION = 10
+/** The time of a handler includes the statements that hand its message out and remove it. */
+const STATEMENTS_PER_DELIVERY = 2
 export const TIMED_OUT = /time.?out|timed out|deadline/i
 
 export function sharesOf(degradation: Degradation, places: Places): FindingPart[] {
@@ -95,11 +101,18 @@ function deliveryOf(series: Series): Series {
   return { kind: 'message', name: workflowQueue(series.name), operation: 'handle' }
 }
 
+function restOf(terms: readonly TimeTerm[]): number {
+  return terms.find(({ is }) => is === 'rest')?.share ?? 0
+}
+
 function ofTime(one: Degradation, books: Books): FindingPart[] {
   const { series } = one
   if (series.operation === 'acquire') return ofLoad(one, books)
-  const terms = accountOfTime(books, series.operation)?.terms ?? []
-  const rest = terms.find(({ is }) => is === 'rest')?.share ?? 0
+  const all = accountOfTime(books, series.operation)?.terms ?? []
+  // Of all children, only steps are a part of the work's own time.
+  const isOwn = one.symptom === 'own_time'
+  const terms = all.filter((term) => !isOwn || (term.is === 'child' && term.line.kind === 'step'))
+  const rest = isOwn ? 1 : restOf(all)
   // The pauses between retries are a part of the rest.
   const retried = terms.find((term) => term.is === 'child' && term.grewBy === 'retries')
   const ofTerm = (term: TimeTerm): FindingPart[] => {
@@ -300,11 +313,10 @@ function bySenders(one: Degradation, effect: Effect): FindingPart[] {
 function byNodes(one: Degradation, effect: Effect, places: Places): FindingPart[] {
   const { kind, operation } = one.series
   if (effect === 'surged' || effect === 'larger' || effect === 'other') return []
-  const isStored = STORED.has(kind)
-  const waitsForStorage = isStored && (operation !== 'handle' || effect === 'waiting')
+  const stored = partInStorage(one, effect)
   const ofNode = {
-    ...(isStored && { storage: faults.storageFailing }),
-    ...(waitsForStorage && kind !== 'storage' && { 'slow storage': faults.storageSlow }),
+    ...(STORED.has(kind) && { storage: faults.storageFailing }),
+    ...(stored && kind !== 'storage' && { [SLOW_STORAGE]: faults.storageSlow }),
     stalls: faults.loopStalled,
     limits: faults.limitReached,
     losses: faults.nodeUnavailable,
@@ -314,19 +326,43 @@ function byNodes(one: Degradation, effect: Effect, places: Places): FindingPart[
     (['node', 'entry'] as const).flatMap((label) =>
       weightsOf(one, label).flatMap(([node, share]) => {
         const id = places.nodeIdOf(node)
-        return id === undefined
-          ? []
-          : { ...part(`${name} by ${label}`, fault(id), share), isJoint: true }
+        if (id === undefined) return []
+        const whole = { ...part(`${name} by ${label}`, fault(id), share), isJoint: true }
+        return name === SLOW_STORAGE
+          ? { ...whole, ...stored, share: share * (stored?.share ?? 1) }
+          : whole
       }),
     ),
   )
   // The row of a handler names the node of its queue, so only its release says where it runs.
   const releases = operation === 'handle' && effect === 'slow' ? weightsOf(one, 'release') : []
   return [
-    ...(waitsForStorage ? [part('database', faults.databaseSlow(places.clusterId), 1)] : []),
+    ...(stored
+      ? [{ ...part('database', faults.databaseSlow(places.clusterId), 1), ...stored }]
+      : []),
     ...onNodes,
     ...releases.map(([release, share]) => part('releases', faults.releaseBlocking(release), share)),
   ]
+}
+
+/** Says how much of the effect could be a wait for the storage, and how slow that must be. */
+function partInStorage(
+  one: Degradation,
+  effect: Effect,
+): Pick<FindingPart, 'delayMs' | 'share'> | undefined {
+  const { books, series } = one
+  if (!STORED.has(series.kind)) return undefined
+  const delayMs = delayMsOf(one)
+  if (series.operation !== 'handle' || effect === 'waiting') return { share: 1, delayMs }
+  if (effect !== 'slow' || books === undefined || delayMs === undefined) return undefined
+  const terms = accountOfTime(books, series.operation)?.terms ?? []
+  // Each step of a run is stored too.
+  const statements = terms.reduce(
+    (sum, term) => sum + (term.is === 'child' && term.line.kind === 'step' ? term.count.now : 0),
+    STATEMENTS_PER_DELIVERY,
+  )
+  const eachMs = delayMs / 2 / statements
+  return { share: Math.min(1, restOf(terms)), delayMs: DELAYS_PER_OPERATION * eachMs }
 }
 
 function weightsOf({ contributions }: Degradation, label: keyof WorkLabels): [string, number][] {

@@ -10,7 +10,7 @@ import { per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, hasChildren } from '../accounts/time.ts'
 import { affectedValues, type Degradation, effectOf, endedWorkOf } from './degradation.ts'
 import { delayMsOf } from './harm.ts'
-import { type Places, shareOfChild, sharesOf } from './shares.ts'
+import { DELAYS_PER_OPERATION, type Places, shareOfChild, sharesOf } from './shares.ts'
 
 export interface FaultContext extends Places {
   /** The ids of the nodes on which the affected work ran. */
@@ -25,8 +25,6 @@ interface Links {
   readonly effects: readonly Fault[]
 }
 
-/** One operation is taken to wait for the storage or the event loop at most this often. */
-const DELAYS_PER_OPERATION = 10
 /** What cannot delay an operation by this much does not explain why work is stuck or lost. */
 const STUCK_DELAY_MS = 1_000
 /** A stop is noticed only after several intervals without work. */

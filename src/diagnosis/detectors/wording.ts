@@ -9,6 +9,7 @@ import {
   sizeText,
   type WorkChange,
   type WorkKind,
+  workflowOfQueue,
 } from '../../wire/index.ts'
 import { countText, listed, timeText } from './amounts.ts'
 import {
@@ -25,7 +26,12 @@ import { isRequester, type Scope, type ScopeLabel, type Series } from './slices.
 const OPERATIONS: Readonly<Record<string, (name: string) => string>> = {
   call: (name) => `calls of '${name}'`,
   'message send': (name) => `sends to queue '${name}'`,
-  message: (name) => `messages of queue '${name}'`,
+  message: (name) => {
+    const workflow = workflowOfQueue(name)
+    return workflow === undefined
+      ? `messages of queue '${name}'`
+      : `attempts of workflow '${workflow}'`
+  },
   'publication publish': (name) => `publications to '${name}'`,
   'publication deliver': (name) => `deliveries of '${name}'`,
   lock: (name) => `requests for lock '${name}'`,
@@ -179,7 +185,12 @@ function timeWords({ series, symptom }: Degradation): readonly [string, string] 
   if (symptom === 'wait') return ['wait', '']
   if (symptom === 'own_time') return ['take', ' outside nested calls']
   if (series.operation === 'hold') return ['keep it for', '']
-  return ['take', series.kind === 'message' && series.operation === 'handle' ? ' to handle' : '']
+  return ['take', isHandler(series) ? ' to handle' : '']
+}
+
+/** Whether this is the handler of a plain queue, and not the code of a workflow. */
+export function isHandler({ kind, name, operation }: Series): boolean {
+  return kind === 'message' && operation === 'handle' && workflowOfQueue(name) === undefined
 }
 
 function comparisonOf({ levels, reading, scope, series, symptom }: Degradation): string {
@@ -214,7 +225,8 @@ function placeOf(degradation: Degradation): Scope | undefined {
   const isTraffic = degradation.symptom === 'surged' || degradation.symptom === 'stopped'
   const sender = isTraffic ? soleSenderOf(degradation) : undefined
   if (sender !== undefined) return sender
-  if (series.kind === 'step' || series.kind === 'run') return undefined
+  const isOfWorkflow = series.kind === 'message' && workflowOfQueue(series.name) !== undefined
+  if (series.kind === 'step' || series.kind === 'run' || isOfWorkflow) return undefined
   const isExecuted = ['call', 'route', 'storage', 'cache'].includes(series.kind)
   const label = isExecuted ? 'node' : 'program'
   const [value, ...others] = affectedValues(degradation, label)

@@ -158,7 +158,13 @@ const check = record<ProblemsAnswer>({
         effects: optional(listOf(text)),
         parts: optional(
           listOf(
-            record({ effect: text, share: number, of: optional(text), isJoint: optional(flag) }),
+            record({
+              effect: text,
+              share: number,
+              of: optional(text),
+              isJoint: optional(flag),
+              delayMs: optional(number),
+            }),
           ),
         ),
         delayMs: optional(number),

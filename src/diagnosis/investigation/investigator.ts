@@ -23,7 +23,7 @@ import { processUseOf, splitRest } from './rest.ts'
 import { innocentChildren, innocentProcess, steadyMeasures } from './ruled-out.ts'
 import { runFacts } from './run-facts.ts'
 import type { InvestigationSources, Period, QueuedJob } from './sources.ts'
-import { type Facts, type Gap, type RunFacts, worded } from './wording.ts'
+import { clearDifference, type Facts, type Gap, type RunFacts, worded } from './wording.ts'
 
 type Onset = NonNullable<Investigation['onset']>
 type Periods = NonNullable<Investigation['periods']>
@@ -156,7 +156,8 @@ export class Investigator {
             .map((link) => changeBefore(placed, link, onset.at, past))
             .findLast((one) => one !== undefined)
         : namedIn(problem, changes)
-    const isExplained = hasCause(last) || isFar || isLoop || last.error || facts.code
+    const isExplained =
+      hasCause(last) || isFar || isLoop || last.error || facts.code || clearDifference(cases)
     const isOwnTime = isInRest && !isRemote && !isLoop && facts.code === null
     const { asked, answered } = this.#sources.coverage()
     return {
@@ -282,7 +283,9 @@ function unchanged(facts: Facts, comparison: Comparison, subject: WorkSubject): 
 }
 
 function withChange(changes: readonly WorkChange[], change: WorkChange | undefined) {
-  const others = changes.filter((one) => one !== change)
+  // Each node reports the start of an application that connects to all of them.
+  const distinct = new Map(changes.map((one) => [`${Math.round(one.at)} ${one.summary}`, one]))
+  const others = [...distinct.values()].filter(({ summary }) => summary !== change?.summary)
   return { change: change ?? null, other_changes: others.slice(0, OTHER_CHANGES_MAX) }
 }
 

@@ -29,6 +29,7 @@ export async function runFacts(
     error: isWell ? null : (job.error ?? culprit?.error ?? null),
     has_ended: job.ended_at !== null,
     failed_step: culprit?.name ?? null,
+    last_step: job.steps.findLast(({ ended_at }) => ended_at !== null)?.name ?? null,
     stack_trace: isWell ? null : (culprit?.stack_trace ?? job.stack_trace ?? null),
     unused_signals: [...new Set(job.signals.flatMap((one) => (one.is_unused ? one.name : [])))],
     in_its_way: others.flatMap((one) => (one ? { ...stateOf(one.job), queue: one.queue } : [])),

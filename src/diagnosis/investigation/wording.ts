@@ -3,6 +3,7 @@ import { callingWork } from '../../base/index.ts'
 import { asSentence } from '../../telemetry/index.ts'
 import {
   accountAmount,
+  type CaseDifference,
   type InvestigatedRun,
   type Investigation,
   type NotMeasured,
@@ -12,7 +13,13 @@ import {
 import { growthOf, type TimeTerm } from '../accounts/time.ts'
 import { holderText, percent, termText } from '../detectors/account-wording.ts'
 import { listed, timeText } from '../detectors/amounts.ts'
-import { callerText, capitalized, changeText, operationsOf } from '../detectors/wording.ts'
+import {
+  callerText,
+  capitalized,
+  changeText,
+  isHandler,
+  operationsOf,
+} from '../detectors/wording.ts'
 import { type Link, type Term, workOf } from './comparison.ts'
 import type { Innocent } from './ruled-out.ts'
 
@@ -73,6 +80,7 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
       first.error &&
       asSentence(`Users get: ${first.error}`),
     restCauseOf(facts, last),
+    clearDifference(facts.cases)?.summary,
     run && runText(run),
     code &&
       `A profile of ${code.node} shows that '${code.name}' runs ${percent(code.share)} of the time.`,
@@ -80,6 +88,10 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
     verdict === 'unexplained' &&
       `No ${last === first ? 'measured' : 'deeper'} cause accounts for half of the effect.`,
   )
+}
+
+export function clearDifference(cases: Facts['cases']): CaseDifference | undefined {
+  return cases?.differences.find(({ is_clear }) => is_clear)
 }
 
 function statementOf(link: Link): string {
@@ -94,7 +106,7 @@ function clauseOf({ amount, measure, oldest_ms: oldestMs, work }: Link): string 
   const oldest = oldestMs ? `, the oldest for ${timeText(oldestMs)}` : ''
   const held = work.kind === 'lock' ? `lock '${work.name}' is` : `connections to ${work.name} are`
   const statements = {
-    time: `${what} take ${now}${work.operation === 'handle' && work.kind === 'message' ? ' to handle' : ''} on average, ${past}`,
+    time: `${what} take ${now}${isHandler(workOf(work)) ? ' to handle' : ''} on average, ${past}`,
     failures: `${now} of ${what} fail, ${past}`,
     open: `on average ${now} ${what} are unfinished, ${past}${oldest}`,
     running: `on average ${now} ${what} are running, ${past}`,
@@ -208,6 +220,7 @@ function runText(run: RunFacts): string {
   return sentences(
     `'${id}' ${outcome}.`,
     error && asSentence(`The error is: ${error}`),
+    state === 'running' && run.last_step && `The last step that has ended is '${run.last_step}'.`,
     run.unused_signals.length > 0 &&
       `It has not used these signals that it received: ${listed(run.unused_signals)}.`,
     ...others.slice(0, 3).map((one) => `In its way is '${one.id}', which ${waits(one)}.`),
@@ -256,7 +269,7 @@ function gapText({ amount = 0, what }: Gap, { asked, chain }: Facts): string {
     case 'changes':
       return 'Settings and actions of operators are left out, because they need the permission read_changes.'
     case 'payloads':
-      return "Stack traces and the application's attributes are shown only to operators."
+      return "Stack traces and the application's attributes are shown only to operators. Use a token with the role operator, on a node with the setting mgmt_enabled."
   }
 }
 

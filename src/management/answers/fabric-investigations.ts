@@ -184,7 +184,9 @@ class FabricReadings implements InvestigationSources {
 
   cases({ kind, name }: WorkSubject, range: TimeRange, symptom: 'failed' | 'slow') {
     const work: WorkViews = this.#deps.work
-    return work.cases({ kind, name }, range, this.#rights.payloads, symptom)
+    // Attributes are what the application has chosen to show, and a profile also names its code.
+    const mayRead = this.#rights.payloads || this.#rights.profiles
+    return work.cases({ kind, name }, range, mayRead, symptom)
   }
 
   problemOf({ kind, name }: WorkSubject): Problem | undefined {

@@ -149,7 +149,6 @@ export class NodeMonitoring {
     this.telemetry.start((event) => this.#quietAlerts.handle(event))
     const opened = storage.open()
     this.#isStored = opened?.isDurable === true
-    const lasting = opened?.cluster ?? opened
     const path = opened !== undefined && 'path' in opened ? opened.path : undefined
     if (path !== undefined && this.#running.host.machine === undefined)
       this.degradations.noteCrashes(path)
@@ -180,7 +179,7 @@ export class NodeMonitoring {
     const replicas = this.#running.host.systems.of(replicasSystem).api
     if (replicas !== undefined) replicas.ended.work = this.#management.history
     await this.#work.start(this.#isStored ? opened?.keys : undefined)
-    await this.degradations.start(this.problems, lasting?.isDurable ? lasting.keys : undefined)
+    await this.degradations.start(this.problems, opened)
     await this.#server?.start()
   }
 

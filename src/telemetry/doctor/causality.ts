@@ -44,10 +44,7 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
       const cause = findings.get(one) as Finding
       return (
         // If two findings would explain each other, only one becomes the cause.
-        rootOf(one, causeOf) !== key &&
-        hasActedOn(cause, finding) &&
-        (finding.delayMs ?? 0) <= (cause.explainsMs ?? Number.POSITIVE_INFINITY) &&
-        fits(cause)
+        rootOf(one, causeOf) !== key && hasActedOn(cause, finding) && fits(cause)
       )
     })
   // A rule's finding accepts a detector's finding as its cause only if the latter is more
@@ -57,7 +54,7 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
   for (const [key, finding] of sorted) {
     const causes = (finding.effects ?? [])
       .values()
-      .map((one) => causeBy(one, key, finding, () => true))
+      .map((one) => causeBy(one, key, finding, (cause) => isLargeEnough(cause, finding.delayMs)))
     const cause = causes.find((one) => one !== undefined)
     if (cause !== undefined) causeOf.set(key, cause)
   }
@@ -91,7 +88,13 @@ function causeOfMost(
     const explained = parts
       .toSorted((a, b) => b.share - a.share)
       .flatMap((part) => {
-        const cause = causeBy(part.effect, key, finding, (one) => isTimely(one, finding, part))
+        const cause = causeBy(
+          part.effect,
+          key,
+          finding,
+          (one) =>
+            isLargeEnough(one, part.delayMs ?? finding.delayMs) && isTimely(one, finding, part),
+        )
         return cause === undefined ? [] : { ...part, cause }
       })
     // The degradations of release 0.5.0 have only the stalls of their nodes, and do not mark them.
@@ -102,6 +105,10 @@ function causeOfMost(
       if (alike.reduce((sum, { share }) => sum + share, 0) >= SHARE_MIN) return alike[0]?.cause
   }
   return undefined
+}
+
+function isLargeEnough({ explainsMs = Number.POSITIVE_INFINITY }: Finding, delayMs = 0): boolean {
+  return delayMs <= explainsMs
 }
 
 /** Whether a cause has begun at a time that fits the onset of a degradation. */

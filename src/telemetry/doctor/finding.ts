@@ -120,6 +120,8 @@ export interface FindingPart {
   readonly of?: string | undefined
   /** Set for a fault that each node reports by itself, so that several findings are one cause. */
   readonly isJoint?: boolean | undefined
+  /** Replaces the finding's `delayMs` for the causes of this part. */
+  readonly delayMs?: number | undefined
 }
 
 /** A finding as `mpreg doctor` prints it. Its evidence includes its consequences. */

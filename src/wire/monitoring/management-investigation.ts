@@ -96,6 +96,8 @@ const investigatedRun = record({
   ms: amount,
   error: nullable(text),
   failed_step: nullable(text),
+  /** The latest step that has ended. A step is not recorded while it runs. */
+  last_step: nullable(text),
   /** It is null unless the reader may see payloads. */
   stack_trace: nullable(text),
   /** Signals that it has received and not used. */
