@@ -1,59 +1,17 @@
 /**
- * Generates the measurements of a healthy fabric: 50 subjects on three nodes, with daily waves,
- * bursts, heavy tails, cold starts, sparse functions and nightly batches.
+ * Generates the measurements of a healthy fabric: 50 functions and queues on three nodes, with
+ * daily waves, bursts, heavy tails, cold starts, sparse functions and nightly batches. Its routes
+ * are in healthy-routes.ts.
  */
-import { createSeededRandom, type Random } from '../../src/base/index.ts'
-import { bucketOf } from '../../src/telemetry/work/durations.ts'
+import { createSeededRandom } from '../../src/base/index.ts'
 import type { Durations, WorkChange, WorkLabels, WorkRow } from '../../src/wire/index.ts'
+import { Bursts, Dice, Histogram } from './dice.ts'
+import { HealthyRoutes } from './healthy-routes.ts'
 
 const DAY_SECONDS = 86_400
 const NODES = ['api-1', 'api-2', 'api-3']
 const PATTERNS = { wave: 14, bursty: 10, sparse: 12, batch: 5, shared: 4, queue: 5 } as const
 type Pattern = keyof typeof PATTERNS
-/** Durations are drawn from a table of this many, which is much faster than computing each. */
-const TABLE_SIZE = 8_192
-
-/**
- * Draws from the usual distributions. It is fast, because the full measure needs a billion draws.
- */
-class Dice {
-  #state: number
-
-  constructor(random: Random) {
-    this.#state = 1 + random.int(2 ** 30)
-  }
-
-  /** Marsaglia's xorshift. */
-  bits(): number {
-    let state = this.#state
-    state ^= state << 13
-    state ^= state >>> 17
-    state ^= state << 5
-    this.#state = state
-    return state >>> 0
-  }
-
-  uniform(): number {
-    return (this.bits() + 0.5) / 2 ** 32
-  }
-
-  /** Uniform on a logarithmic scale. */
-  between(low: number, high: number): number {
-    return low * (high / low) ** this.uniform()
-  }
-
-  normal(): number {
-    return Math.sqrt(-2 * Math.log(this.uniform())) * Math.cos(2 * Math.PI * this.uniform())
-  }
-
-  poisson(mean: number): number {
-    if (mean > 30) return Math.max(0, Math.round(mean + Math.sqrt(mean) * this.normal()))
-    const limit = Math.exp(-mean)
-    let count = 0
-    for (let product = this.uniform(); product > limit; product *= this.uniform()) count++
-    return count
-  }
-}
 
 class Subject {
   readonly #name: string
@@ -65,10 +23,10 @@ class Subject {
   /** The night has between a half and a twentieth of the peak's traffic. */
   readonly #trough: number
   readonly #failureShare: number
-  readonly #times: Float64Array
+  readonly #drawMs: () => number
   readonly #batch: { readonly startSeconds: number; readonly seconds: number }
-  readonly #counts = new Uint32Array(160)
-  #burst = { until: 0, factor: 1 }
+  readonly #histogram = new Histogram()
+  readonly #bursts: Bursts
   #lastAt = 0
 
   constructor(name: string, pattern: Pattern, dice: Dice) {
@@ -85,13 +43,8 @@ class Subject {
     this.#trough = dice.between(0.05, 0.5)
     this.#failureShare = dice.uniform() < 0.5 ? 0 : dice.between(0.000_5, 0.03)
     this.#batch = { startSeconds: dice.uniform() * 4 * 3_600, seconds: dice.between(300, 3_600) }
-    // A lognormal body, and a Pareto tail of infinite variance for up to one call in twenty.
-    const [medianMs, spread] = [dice.between(1, 500), dice.between(0.2, 1.2)]
-    const tailShare = dice.between(0.002, 0.05)
-    this.#times = Float64Array.from({ length: TABLE_SIZE }, () => {
-      const ms = medianMs * Math.exp(spread * dice.normal())
-      return dice.uniform() < tailShare ? (3 * ms) / dice.uniform() ** (1 / 1.2) : ms
-    })
+    this.#drawMs = dice.durationsAround(dice.between(1, 500))
+    this.#bursts = new Bursts(dice)
   }
 
   /** @param coldness How many times slower each node is because it has just started. */
@@ -101,7 +54,7 @@ class Subject {
     const batchSeconds = (at % DAY_SECONDS) - this.#batch.startSeconds
     const isBatch = batchSeconds >= 0 && batchSeconds < this.#batch.seconds
     if (pattern === 'batch' && !isBatch) return
-    const burst = pattern === 'bursty' ? this.#burstFactor(at) : 1
+    const burst = pattern === 'bursty' ? this.#bursts.factorAt(at) : 1
     const level = pattern === 'batch' ? 1 : this.#trough + (1 - this.#trough) * wave
     const expected = 10 * this.#rate * level * burst * (0.75 + 0.5 * dice.uniform())
     for (const labels of this.#labels) {
@@ -125,14 +78,6 @@ class Subject {
         dice.poisson(30 * this.#rate),
         5,
       )
-  }
-
-  /** Bursts come about once an hour, and last from ten seconds to five minutes. */
-  #burstFactor(at: number): number {
-    const dice = this.#dice
-    if (at >= this.#burst.until && dice.uniform() < 1 / 360)
-      this.#burst = { until: at + dice.between(10, 300), factor: dice.between(2, 10) }
-    return at < this.#burst.until ? this.#burst.factor : 1
   }
 
   #addRow(rows: WorkRow[], labels: WorkLabels, count: number, scale: number): void {
@@ -165,24 +110,8 @@ class Subject {
   }
 
   #durations(count: number, scale: number): Durations {
-    const counts = this.#counts
-    let sum = 0
-    let lowest = counts.length
-    let highest = 0
-    for (let drawn = 0; drawn < count; drawn++) {
-      const ms = (this.#times[this.#dice.bits() % TABLE_SIZE] as number) * scale
-      const bucket = bucketOf(ms)
-      counts[bucket] = (counts[bucket] as number) + 1
-      sum += ms
-      lowest = Math.min(lowest, bucket)
-      highest = Math.max(highest, bucket)
-    }
-    const buckets: [number, number][] = []
-    for (let bucket = lowest; bucket <= highest; bucket++) {
-      if (counts[bucket] !== 0) buckets.push([bucket, counts[bucket] as number])
-      counts[bucket] = 0
-    }
-    return { sum_ms: sum, buckets }
+    for (let drawn = 0; drawn < count; drawn++) this.#histogram.add(this.#drawMs() * scale)
+    return this.#histogram.take()
   }
 }
 
@@ -191,11 +120,13 @@ export class HealthyTraffic {
   now: number
   readonly #dice: Dice
   readonly #subjects: readonly Subject[]
+  readonly #routes: HealthyRoutes
   readonly #startedAt = new Map<string, number>()
 
   constructor(seed: number) {
     const dice = new Dice(createSeededRandom(`healthy ${seed}`, () => 0))
     this.#dice = dice
+    this.#routes = new HealthyRoutes(new Dice(createSeededRandom(`routes ${seed}`, () => 0)), NODES)
     this.now = 20_000 * DAY_SECONDS + 10 * (dice.bits() % 8_640)
     this.#subjects = Object.entries(PATTERNS).flatMap(([pattern, count]) =>
       Array.from(
@@ -222,6 +153,7 @@ export class HealthyTraffic {
     const wave = (1 - Math.cos((2 * Math.PI * (start - 3 * 3_600)) / DAY_SECONDS)) / 2
     const rows: WorkRow[] = []
     for (const subject of this.#subjects) subject.addRows(rows, start, wave, coldness)
+    rows.push(...this.#routes.rowsAt(start, wave, coldness))
     return { start, rows, changes }
   }
 }
