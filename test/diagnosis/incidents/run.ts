@@ -4,7 +4,9 @@
  *     node test/diagnosis/incidents/run.ts [SET|NAME…] [--parallel N] [--warm-up S]
  *     node test/diagnosis/incidents/run.ts healthy [--minutes 30]
  *
- * The sets are `known`, which is the default, `public`, `causes`, `applications` and `postmortems`.
+ * The sets are `known`, which is the default, `public`, `causes`, `applications`, `postmortems` and
+ * `unseen`.
+ *
  * The exit code is 0 if every verdict is "right", or if the healthy run had no problem.
  * CONTRIBUTING.md explains the verdicts.
  */
@@ -17,6 +19,7 @@ import { runHealthy } from './healthy-run.ts'
 import { KNOWN_INCIDENTS } from './known/set.ts'
 import { POSTMORTEM_INCIDENTS } from './postmortems/set.ts'
 import { PUBLIC_INCIDENTS } from './public/set.ts'
+import { UNSEEN_INCIDENTS } from './unseen/set.ts'
 
 const { positionals, values } = parseArgs({
   allowPositionals: true,
@@ -45,17 +48,19 @@ function incidentsNamed(word: string): readonly Incident[] {
   if (word === 'causes') return CAUSE_INCIDENTS
   if (word === 'applications') return APPLICATION_INCIDENTS
   if (word === 'postmortems') return POSTMORTEM_INCIDENTS
+  if (word === 'unseen') return UNSEEN_INCIDENTS
   const incident = [
     ...KNOWN_INCIDENTS,
     ...CAUSE_INCIDENTS,
     ...PUBLIC_INCIDENTS,
     ...POSTMORTEM_INCIDENTS,
     ...APPLICATION_INCIDENTS,
+    ...UNSEEN_INCIDENTS,
   ].find(({ name }) => name === word)
   if (incident !== undefined) return [incident]
   const names = KNOWN_INCIDENTS.map(({ name }) => name).join(', ')
   return refuse(
-    `There is no incident ${word}. Use healthy alone, or known, public, causes, applications, postmortems, ${names}`,
+    `There is no incident ${word}. Use healthy alone, or known, public, causes, applications, postmortems, unseen, ${names}`,
   )
 }
 
