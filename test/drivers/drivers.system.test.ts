@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import { context, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 import { TracerProvider } from '@opentelemetry/sdk-trace'
 import { build } from 'rolldown'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createVirtualEnv } from '../../src/base/index.ts'
 import { DependencyMeters } from '../../src/host/work/dependency-meters.ts'
 import { watchDrivers } from '../../src/host/work/drivers/watch-drivers.ts'
@@ -17,6 +17,7 @@ import { createNode, measureDriver, type SettingsInput } from '../../src/index.t
 import { groupRows, type WorkTable } from '../../src/telemetry/index.ts'
 import type { WorkRow } from '../../src/wire/index.ts'
 import { observedTable } from '../support/observed-table.ts'
+import { TcpProxy } from '../support/tcp-proxy.ts'
 import { lacksServers, startServers, type Urls } from './servers.ts'
 
 const require = createRequire(import.meta.url)
@@ -258,6 +259,104 @@ describe.skipIf(lacksServers)('drivers', () => {
     expect(unmeasured.counts).toEqual({})
     expect(unmeasured.seen).toHaveLength(10)
     expect(await contexts(true)).toEqual({ seen: unmeasured.seen, counts: eachCaller(4) })
+  })
+
+  describe('Postgres.js', () => {
+    function open(url: string) {
+      const sql = require('postgres').default(url, { max: 1, connect_timeout: 1 })
+      onTestFinished(() => sql.end({ timeout: 0 }))
+      return sql
+    }
+
+    it('tells apart two servers whose databases have the same name', async () => {
+      const { node, rows } = await start()
+      const proxy = await TcpProxy.start(urls.postgres)
+      onTestFinished(() => proxy[Symbol.asyncDispose]())
+      const [primary, replica] = [open(urls.postgres), open(proxy.url)]
+      await Promise.all([replica`select 1`, primary`select 1`])
+      await primary`select 1`
+      node.register('list', async () => {
+        await replica`select pg_sleep(0.02)`
+      })
+      await node.call('list')
+      const slowest = rows(undefined, 'call')[0]?.slowest?.id ?? ''
+      const [span] = (node.debugWork() as WorkTable).examples.find([slowest])
+      const host = hostOf(proxy.url)
+      expect(span?.steps.map(({ name }) => name)).toEqual([`${host} (pool)`, host])
+    })
+
+    it('does not blame a healthy server for one that cannot be reached', async () => {
+      const { rows } = await start()
+      const proxy = await TcpProxy.start(urls.postgres)
+      onTestFinished(() => proxy[Symbol.asyncDispose]())
+      proxy.stall()
+      const [primary, replica] = [open(urls.postgres), open(proxy.url)]
+      const failure = replica`select 1`.catch((error: Error) => error)
+      await nextTurn()
+      await primary`select 1`
+      expect(await failure).toMatchObject({ code: 'CONNECT_TIMEOUT' })
+      const failed = rows('acquire').filter(({ failures }) => failures)
+      expect(failed).toMatchObject([{ name: hostOf(proxy.url), failures: 1 }])
+    })
+
+    it('shows a slow query as open at its server, and not as a wait for the pool', async () => {
+      const env = createVirtualEnv({ seed: 1 })
+      const table = observedTable(env)
+      onTestFinished(watchDrivers(new DependencyMeters(env, table, undefined)))
+      const unfinished: WorkRow[] = []
+      table.onInterval(({ rows }) => unfinished.push(...rows.filter(({ cell }) => cell.level)))
+      const sql = open(urls.postgres)
+      await sql`select 1`
+      sql`select pg_sleep(5)`.catch(() => {})
+      await nextTurn()
+      await sleep(20)
+      await env.advance(10_000)
+      expect(unfinished.map(({ labels, name }) => [name, labels.reason])).toEqual([
+        [hostOf(urls.postgres), undefined],
+      ])
+    })
+
+    it('divides the time of an unobserved query between the pool and the server', async () => {
+      const { rows } = await start()
+      const sql = open(urls.postgres)
+      await sql`select 1`
+      const sumMs = (operation?: string) => rows(operation)[0]?.total?.sum_ms ?? 0
+      const [waitedMs, usedMs] = [sumMs('acquire'), sumMs()]
+      // The node's timer cannot fire, so it learns only at the end when the query was sent.
+      vi.useFakeTimers({ toFake: ['setTimeout'] })
+      onTestFinished(() => void vi.useRealTimers())
+      await sleep(20)
+      await sql`select pg_sleep(0.5)`
+      expect(sumMs() - usedMs).toBeGreaterThan(499)
+      expect(sumMs('acquire') - waitedMs).toBeLessThan(499)
+    })
+
+    it('counts one wait for each of several transactions that queue for a connection', async () => {
+      const { counts } = await start()
+      const sql = open(urls.postgres)
+      await Promise.all(CALLERS.map(() => sql.begin((tx: typeof sql) => tx`select 1`)))
+      expect([counts('acquire'), counts('hold')]).toEqual([{ undefined: 5 }, { undefined: 5 }])
+    })
+  })
+
+  it("lets OpenTelemetry's instrumentation be disabled below the node's wrapper", async () => {
+    const { PgInstrumentation } = require('@opentelemetry/instrumentation-pg')
+    const folder = scratchFolder()
+    cpSync(join(MODULES, 'pg'), join(folder, 'node_modules', 'pg'), { recursive: true })
+    const instrumentation = new PgInstrumentation()
+    const spans: unknown[] = []
+    const spanProcessors = [{ onStart: (span: unknown) => spans.push(span), onEnd() {} }]
+    instrumentation.setTracerProvider(new TracerProvider({ spanProcessors } as never))
+    const client = new (createRequire(join(folder, 'main.js'))('pg').Client)(urls.postgres)
+    await client.connect()
+    onTestFinished(() => client.end())
+    const { rows } = await start()
+    await client.query('select 1')
+    expect(spans.splice(0)).not.toEqual([])
+    instrumentation.disable()
+    await client.query('select 1')
+    expect(spans).toHaveLength(0)
+    expect(rows()).toMatchObject([{ count: 2 }])
   })
 
   it('records a timeout of the pool as a failed wait', async () => {

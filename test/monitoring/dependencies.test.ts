@@ -123,6 +123,20 @@ describe('requests of the process', () => {
     ])
   })
 
+  it('are neither a tolerated failure nor the example of one if they are cancelled', async () => {
+    const { url } = await startApi()
+    const { node, rows } = await start()
+    node.register('hedged', async () => {
+      const cancel = new AbortController()
+      const request = get(`${url}/200`, { signal: cancel.signal })
+      cancel.abort()
+      await once(request, 'error')
+    })
+    await node.call('hedged')
+    const [{ caller, failed_id, tolerated } = {}] = rows('dependency')
+    expect({ caller, failed_id, tolerated }).toEqual({ caller: 'call:hedged' })
+  })
+
   it('lead to the trace of their run, as do its step and the run itself', async () => {
     const { host, url } = await startApi()
     const { node, rows } = await start({ enableDefaultQueue: true })

@@ -4,7 +4,7 @@
 export interface NestedStep {
   /** The id of the request or message. It is empty if that is not known. */
   id: string
-  readonly name: string
+  name: string
   /** The time from the start of the enclosing run. */
   readonly offset_ms: number
   /** Null until it has ended. */

@@ -42,20 +42,32 @@ export function asStep<T>(
   }
 }
 
-/** Begins a step of a scope, and returns the function that ends it. */
+/** Corrects a step whose name and end became known only afterwards. */
+export interface LateEnd {
+  readonly name: string
+  readonly agoMs: number
+}
+
+/**
+ * Begins a step of a scope, and returns the function that ends it.
+ * @param agoMs How long ago the step began. Another step must have been open since then.
+ */
 export function beginStep(
   scope: WorkScope,
   name: string,
   id: string,
-): (error?: string, finalId?: string) => void {
+  agoMs = 0,
+): (error?: string, finalId?: string, late?: LateEnd) => void {
   scope.nested ??= new NestedWork()
   const { nested, outer } = scope
-  const step = nested.begin(name, id, scope.now() - scope.startedMs)
-  const endOuter = outer && beginStep(outer, name, id)
-  return (error = '', finalId = id) => {
+  const step = nested.begin(name, id, scope.now() - scope.startedMs - agoMs)
+  const endOuter = outer && beginStep(outer, name, id, agoMs)
+  return (error = '', finalId = id, late = undefined) => {
     step.error = error
     step.id = finalId
-    nested.end(step, scope.now() - scope.startedMs)
-    endOuter?.(error, finalId)
+    step.name = late?.name ?? name
+    const offsetMs = scope.now() - scope.startedMs - (late?.agoMs ?? 0)
+    nested.end(step, Math.max(step.offset_ms, offsetMs))
+    endOuter?.(error, finalId, late)
   }
 }

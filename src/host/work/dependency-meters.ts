@@ -10,6 +10,7 @@ import {
   type WorkScope,
 } from '../../base/index.ts'
 import {
+  EXAMPLE_MS_MIN,
   NAME_CHARACTERS_MAX,
   type OpenWork,
   openLevels,
@@ -40,16 +41,25 @@ const FAILURES_MAX = 1_000
 /** Ends an operation without a row, because it was no request or is recorded elsewhere. */
 export const UNRECORDED = 'unrecorded'
 
-/**
- * Only its first call counts.
- * @param name The server, if it was not known for certain at the start.
- */
-export type EndOperation = (failure?: string, name?: string, response?: ResponseTimes) => void
+/** Only its first call counts. */
+export type EndOperation = (failure?: string, details?: EndDetails) => void
+
+interface EndDetails {
+  /** The server, if it was not known for certain at the start. */
+  readonly name?: string
+  /** How long ago the operation ended, if that was noticed only later. */
+  readonly agoMs?: number
+  readonly response?: ResponseTimes | undefined
+}
+
+interface BeginDetails {
+  readonly waitsFor?: RequestWait | undefined
+  /** How long ago the operation began, if that was noticed only later. */
+  readonly agoMs?: number
+}
 
 /** `acquire` is the wait for a pooled connection, and `hold` lasts from then until its release. */
-type PoolOperation = 'acquire' | 'hold'
-
-type CallerLabels = Readonly<Record<'request' | PoolOperation, WorkLabels>>
+type Operation = 'request' | 'acquire' | 'hold'
 
 const waitsForPool: RequestWait = () => WAIT_FOR_POOL
 
@@ -60,6 +70,10 @@ interface OpenRequest extends OpenWork {
 function withReason({ labels, name, sinceMs, waitsFor }: OpenRequest): OpenWork[] {
   const reason = waitsFor?.()
   return reason === RECEIVING ? [] : [{ name, sinceMs, labels: { ...labels, reason } }]
+}
+
+function stepName(name: string, operation: Operation): string {
+  return operation === 'request' ? name : `${name} (pool)`
 }
 
 /** Lets the caller say, when it ends, whether it has succeeded despite this failure. */
@@ -73,9 +87,10 @@ export class DependencyMeters {
   readonly env: Env
   readonly #release: string | undefined
   readonly #examples: WorkTable['examples']
-  readonly #series: WorkSeries
+  /** A series is fastest if it is asked for the same row each time, so each operation has one. */
+  readonly #series: Readonly<Record<Operation, WorkSeries>>
   readonly #firstBytes: WorkSeries
-  readonly #labels = new Map<string | undefined, CallerLabels>()
+  readonly #labels = new Map<string | undefined, WorkLabels>()
   readonly #directHosts = new Set<string>()
   readonly #open = new LinkedList<OpenRequest>()
   #stopWatching: Cancel | undefined
@@ -84,7 +99,11 @@ export class DependencyMeters {
     this.env = env
     this.#release = release
     this.#examples = work.examples
-    this.#series = work.series('dependency')
+    this.#series = {
+      request: work.series('dependency'),
+      acquire: work.series('dependency', { operation: 'acquire' }),
+      hold: work.series('dependency', { operation: 'hold' }),
+    }
     this.#firstBytes = work.series('dependency', { operation: FIRST_BYTE })
     work.addLevels(() =>
       openLevels('dependency', this.#open.values().flatMap(withReason), env.clock.monotonic()),
@@ -113,12 +132,12 @@ export class DependencyMeters {
   }
 
   begin(name: string, scope: WorkScope | undefined, waitsFor?: RequestWait): EndRequest {
-    const end = this.callerIn(scope).begin(name, undefined, waitsFor)
-    return (failure, response) => end(failure, undefined, response)
+    const end = this.callerIn(scope).begin(name, 'request', { waitsFor })
+    return (failure, response) => end(failure, { response })
   }
 
   failedLater(name: string, caller: string | undefined, failure: string): void {
-    this.#series.meter(name, this.#labelsOf(caller).request).failedLater(failure)
+    this.#series.request.meter(name, this.#labelsOf(caller)).failedLater(failure)
   }
 
   callerIn(scope: WorkScope | undefined): Caller {
@@ -139,39 +158,49 @@ export class DependencyMeters {
 
   /** Applications may hold a connection for as long as they like, so a hold is never open work. */
   open(
-    { labels: all, scope }: Caller,
+    { labels, scope }: Caller,
     name: string,
-    operation: PoolOperation | undefined,
-    waitsFor: RequestWait | undefined,
+    operation: Operation,
+    begun: BeginDetails | undefined,
   ): EndOperation {
-    const labels = all[operation ?? 'request']
-    const sinceMs = this.env.clock.monotonic()
+    const sinceMs = this.env.clock.monotonic() - (begun?.agoMs ?? 0)
     const isWaiting = operation !== 'hold'
+    const waitsFor = operation === 'acquire' ? waitsForPool : begun?.waitsFor
     const open =
       isWaiting && this.#open.size < OPEN_MAX
-        ? this.#open.add({ name, labels: all.request, sinceMs, waitsFor })
+        ? this.#open.add({ name, labels, sinceMs, waitsFor })
         : undefined
     const endStep =
       isWaiting && scope?.site !== undefined
-        ? beginStep(scope, operation === undefined ? name : `${name} (pool)`, '')
+        ? beginStep(scope, stepName(name, operation), '', begun?.agoMs)
         : undefined
     let hasEnded = false
-    return (failure, finalName = name, response = undefined) => {
+    return (outcome, details) => {
       if (hasEnded) return
       hasEnded = true
       if (open !== undefined) this.#open.remove(open)
-      endStep?.(failure === UNRECORDED ? undefined : failure)
-      if (failure === UNRECORDED) return
-      const ms = (response?.endedMs ?? this.env.clock.monotonic()) - sinceMs
-      this.#noteFirstByte(finalName, labels, sinceMs, response)
-      const meter = this.#series.meter(finalName, labels)
-      if (failure === CANCELLED) meter.lost('abandoned')
-      if (failure === undefined || failure === CANCELLED) meter.done(ms)
-      else meter.failed(failure, ms)
-      if (failure !== undefined && endStep !== undefined) noteFailure(scope as WorkScope, meter)
-      const id = (scope?.outer ?? scope)?.requestId
-      if (id !== undefined) this.#examples.addPart(meter, id, ms, failure)
+      const finalName = details?.name?.slice(0, NAME_CHARACTERS_MAX) ?? name
+      const agoMs = details?.agoMs ?? 0
+      const late = details && { name: stepName(finalName, operation), agoMs }
+      endStep?.(outcome === UNRECORDED ? undefined : outcome, '', late)
+      if (outcome === UNRECORDED) return
+      const endedMs = details?.response?.endedMs ?? this.env.clock.monotonic() - agoMs
+      const ms = Math.max(0, endedMs - sinceMs)
+      this.#noteFirstByte(finalName, labels, sinceMs, details?.response)
+      const meter = this.#series[operation].meter(finalName, labels)
+      if (outcome === CANCELLED) meter.lost('abandoned')
+      this.#record(meter, scope, ms, outcome === CANCELLED ? undefined : outcome)
     }
+  }
+
+  #record(meter: WorkMeter, scope: WorkScope | undefined, ms: number, failure?: string): void {
+    if (failure === undefined) meter.done(ms)
+    else meter.failed(failure, ms)
+    if (scope === undefined || (failure === undefined && ms < EXAMPLE_MS_MIN)) return
+    if (failure !== undefined && scope.site !== undefined) noteFailure(scope, meter)
+    // A route creates its id only when it is read.
+    const id = (scope.outer ?? scope).requestId
+    if (id !== undefined) this.#examples.addPart(meter, id, ms, failure)
   }
 
   #noteFirstByte(name: string, labels: WorkLabels, sinceMs: number, times?: ResponseTimes): void {
@@ -179,16 +208,11 @@ export class DependencyMeters {
       this.#firstBytes.meter(name, labels).done(times.firstByteMs - sinceMs)
   }
 
-  #labelsOf(caller: string | undefined): CallerLabels {
+  #labelsOf(caller: string | undefined): WorkLabels {
     let labels = this.#labels.get(caller)
     if (labels === undefined) {
       if (this.#labels.size >= CALLERS_MAX) this.#labels.clear()
-      const request = { caller, release: this.#release }
-      labels = {
-        request,
-        acquire: { ...request, operation: 'acquire' },
-        hold: { ...request, operation: 'hold' },
-      }
+      labels = { caller, release: this.#release }
       this.#labels.set(caller, labels)
     }
     return labels
@@ -199,22 +223,22 @@ export class DependencyMeters {
 export class Caller {
   readonly node: DependencyMeters
   readonly scope: WorkScope | undefined
-  readonly labels: CallerLabels
+  readonly labels: WorkLabels
 
-  constructor(node: DependencyMeters, scope: WorkScope | undefined, labels: CallerLabels) {
+  constructor(node: DependencyMeters, scope: WorkScope | undefined, labels: WorkLabels) {
     this.node = node
     this.scope = scope
     this.labels = labels
   }
 
-  begin(given: string, operation?: PoolOperation, waitsFor?: RequestWait): EndOperation {
+  begin(given: string, operation: Operation = 'request', details?: BeginDetails): EndOperation {
     const name = given.slice(0, NAME_CHARACTERS_MAX)
-    if (operation === undefined) this.node.noteDirectHost(name)
-    return this.node.open(this, name, operation, operation === 'acquire' ? waitsForPool : waitsFor)
+    if (operation === 'request') this.node.noteDirectHost(name)
+    return this.node.open(this, name, operation, details)
   }
 
   /** Begins a request that the node knows only from a span. */
   beginReported(name: string): EndOperation {
-    return this.node.open(this, name.slice(0, NAME_CHARACTERS_MAX), undefined, undefined)
+    return this.node.open(this, name.slice(0, NAME_CHARACTERS_MAX), 'request', undefined)
   }
 }

@@ -25,9 +25,9 @@ export class DriverWatch {
    */
   caller(): Caller {
     const scope = currentScope()
-    const env = scope?.site?.env
-    const node = this.nodes.find((one) => one.env === env) ?? (this.nodes[0] as DependencyMeters)
-    return node.callerIn(scope)
+    const { nodes } = this
+    const node = nodes.length > 1 ? nodes.find(({ env }) => env === scope?.site?.env) : undefined
+    return (node ?? (nodes[0] as DependencyMeters)).callerIn(scope)
   }
 
   /** Measures the class of this instance, or this class, if it belongs to a driver. */
@@ -55,10 +55,23 @@ export class DriverWatch {
       name: { value: original.name },
       length: { value: original.length },
     })
-    Reflect.set(prototype, name, measured)
-    this.onClose(() => {
+    const restore = (): void => {
       if (Reflect.get(prototype, name) === measured) Reflect.set(prototype, name, original)
-    })
+    }
+    // OpenTelemetry finds its wrapper by its properties, and can remove it only while it is on top.
+    Object.setPrototypeOf(measured, original)
+    const { __unwrap: unwrap } = original as { __unwrap?: unknown }
+    if (typeof unwrap === 'function') {
+      const value = (): void => {
+        if (Reflect.get(prototype, name) !== measured) return
+        restore()
+        unwrap.call(original)
+        if (!this.#isClosed) this.wrap(prototype, name, wrapper)
+      }
+      Object.defineProperty(measured, '__unwrap', { value, configurable: true, writable: true })
+    }
+    Reflect.set(prototype, name, measured)
+    this.onClose(restore)
   }
 
   listen<Message>(channel: string, listener: (message: Message) => void): void {

@@ -2,13 +2,20 @@
  * Measures Postgres.js through its diagnostics channels. It publishes no event when a query or a
  * transaction gets its connection, but it writes that into the published object.
  */
-import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import { LinkedList, type ListHandle } from '../../../base/index.ts'
+import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import { type DriverWatch, serverName } from './driver-watch.ts'
 import { postgresFailure } from './failures.ts'
 
-const END = Symbol('end')
+const MEASURED = Symbol('measured')
 const FIELD = Symbol('field')
 const DATABASES_MAX = 1_000
+const UNKNOWN_SERVER = 'postgres'
+/**
+ * Observing a field costs more than all the rest of measuring a query. So a query is observed only
+ * if it lasts about this long, and the wait of a faster one is worked out at its end.
+ */
+const OBSERVE_AFTER_MS = 10
 /** The driver refuses these queries by itself, so they never ask for a connection. */
 const MISUSES: ReadonlySet<unknown> = new Set([
   'UNDEFINED_VALUE',
@@ -23,57 +30,129 @@ interface Operation {
   readonly host: string | null
   readonly port: number | null
   readonly connection: number | null
+  /** When a query was sent, by `performance.now()`. A transaction has no such field. */
   readonly sent?: number | null
   readonly error?: { readonly code?: unknown }
-  [END]?: () => void
+  [MEASURED]?: MeasuredOperation
 }
 
 export function watchPostgresJs(watch: DriverWatch): void {
-  /**
-   * Until an operation has a connection, its server is taken to be the last one of its database.
-   */
-  const servers = new Map<string, Pick<Operation, 'host' | 'port'> & { readonly name: string }>()
-  /** The connections of open transactions. Their queries do not wait for the pool. */
-  const held = new Set<number | null>()
+  const servers = new Servers()
+  const unobserved = new LinkedList<MeasuredOperation>()
+  let timer: NodeJS.Timeout | undefined
 
-  function learnServer({ database, host, port }: Operation): string {
-    const known = servers.get(database)
+  function observeAll(): void {
+    timer = undefined
+    for (const query of unobserved.values()) query.observe()
+  }
+
+  watch.onClose(() => clearTimeout(timer))
+  watch.listen<Operation>('tracing:postgres:connect:start', (one) => servers.learn(one))
+  watch.listen<Operation>('tracing:postgres:connect:error', (one) => servers.failed(one))
+  watch.listen<Operation>('tracing:postgres:query:start', (one) => {
+    one[MEASURED] = new MeasuredOperation(one, watch.caller(), servers, unobserved)
+    timer ??= setTimeout(observeAll, OBSERVE_AFTER_MS).unref()
+  })
+  watch.listen<Operation>('tracing:postgres:transaction:start', (one) => {
+    one[MEASURED] = new MeasuredOperation(one, watch.caller(), servers, unobserved)
+    one[MEASURED].observe()
+  })
+  for (const channel of ['query', 'transaction'])
+    watch.listen<Operation>(`tracing:postgres:${channel}:asyncStart`, (one) => one[MEASURED]?.end())
+}
+
+interface Database extends Pick<Operation, 'host' | 'port'> {
+  readonly name: string
+  /** Whether several servers have a database of this name, as a primary and its replica do. */
+  readonly isShared: boolean
+}
+
+/** Until an operation has a connection, it names only its database. */
+class Servers {
+  /** The connections of open transactions. Their queries do not wait for the pool. */
+  readonly held = new Set<number | null>()
+  readonly #databases = new Map<string, Database>()
+  readonly #ofErrors = new WeakMap<object, string>()
+
+  /** Returns the server of an operation that has a connection. */
+  learn({ database, host, port }: Operation): string {
+    const known = this.#databases.get(database)
     if (known?.host === host && known.port === port) return known.name
-    if (servers.size >= DATABASES_MAX) servers.clear()
-    const name = serverName(host, port, 'postgres')
-    servers.set(database, { host, port, name })
+    if (this.#databases.size >= DATABASES_MAX) this.#databases.clear()
+    const name = serverName(host, port, UNKNOWN_SERVER)
+    this.#databases.set(database, { host, port, name, isShared: known !== undefined })
     return name
   }
 
-  function began(operation: Operation, isTransaction: boolean): void {
-    const caller = watch.caller()
-    const likelyServer = () => servers.get(operation.database)?.name ?? 'postgres'
-    const endWait = caller.begin(likelyServer(), 'acquire')
-    let end: EndOperation | undefined
-    onceSet(operation, isTransaction ? 'port' : 'sent', () => {
-      const name = learnServer(operation)
-      const isInTransaction = !isTransaction && held.has(operation.connection)
-      endWait(isInTransaction ? UNRECORDED : undefined, name)
-      if (isTransaction) held.add(operation.connection)
-      end = caller.begin(name, isTransaction ? 'hold' : undefined)
-    })
-    const ended = (): void => {
-      const { connection, error } = operation
-      if (end === undefined)
-        endWait(MISUSES.has(error?.code) ? UNRECORDED : postgresFailure(error), likelyServer())
-      else if (isTransaction) {
-        held.delete(connection)
-        end()
-      } else end(error && postgresFailure(error))
-    }
-    operation[END] = ended
+  /** Notes a failure to connect, whose error then fails the operations that wait. */
+  failed(attempt: Operation): void {
+    this.#ofErrors.set(Object(attempt.error), this.learn(attempt))
   }
 
-  watch.listen('tracing:postgres:connect:start', learnServer)
-  watch.listen<Operation>('tracing:postgres:query:start', (one) => began(one, false))
-  watch.listen<Operation>('tracing:postgres:transaction:start', (one) => began(one, true))
-  for (const channel of ['query', 'transaction'])
-    watch.listen<Operation>(`tracing:postgres:${channel}:asyncStart`, (one) => one[END]?.())
+  /** Returns the server of an operation without a connection, but only if it is certain. */
+  awaitedBy({ database, error }: Operation): string {
+    const known = this.#databases.get(database)
+    const ofDatabase = known === undefined || known.isShared ? UNKNOWN_SERVER : known.name
+    return (error && this.#ofErrors.get(error)) ?? ofDatabase
+  }
+}
+
+/** A query or a transaction, which first waits for a connection and then uses it. */
+class MeasuredOperation {
+  readonly #operation: Operation
+  readonly #isTransaction: boolean
+  readonly #caller: Caller
+  readonly #servers: Servers
+  readonly #unobserved: LinkedList<MeasuredOperation>
+  readonly #entry: ListHandle
+  readonly #endWait: EndOperation
+  #endUse: EndOperation | undefined
+
+  constructor(
+    operation: Operation,
+    caller: Caller,
+    servers: Servers,
+    unobserved: LinkedList<MeasuredOperation>,
+  ) {
+    this.#operation = operation
+    this.#isTransaction = operation.sent === undefined
+    this.#caller = caller
+    this.#servers = servers
+    this.#unobserved = unobserved
+    this.#entry = unobserved.add(this)
+    this.#endWait = caller.begin(servers.awaitedBy(operation), 'acquire')
+  }
+
+  /** Ends the wait as soon as there is a connection. */
+  observe(): void {
+    this.#unobserved.remove(this.#entry)
+    const field = this.#isTransaction ? 'port' : 'sent'
+    if (this.#operation[field] === null) onceSet(this.#operation, field, () => this.#connected())
+    else this.#connected()
+  }
+
+  end(): void {
+    const { connection, error, sent } = this.#operation
+    if (this.#unobserved.remove(this.#entry) && sent !== null) this.#connected()
+    if (this.#endUse === undefined) {
+      const failure = MISUSES.has(error?.code) ? UNRECORDED : postgresFailure(error)
+      this.#endWait(failure, { name: this.#servers.awaitedBy(this.#operation) })
+    } else if (this.#isTransaction) {
+      this.#servers.held.delete(connection)
+      this.#endUse()
+    } else this.#endUse(error && postgresFailure(error))
+  }
+
+  #connected(): void {
+    const { connection, sent } = this.#operation
+    const { held } = this.#servers
+    const name = this.#servers.learn(this.#operation)
+    const details = { name, agoMs: sent ? performance.now() - sent : 0 }
+    const isInTransaction = !this.#isTransaction && held.has(connection)
+    this.#endWait(isInTransaction ? UNRECORDED : undefined, details)
+    if (this.#isTransaction) held.add(connection)
+    this.#endUse = this.#caller.begin(name, this.#isTransaction ? 'hold' : 'request', details)
+  }
 }
 
 interface Observed {
