@@ -1,11 +1,26 @@
 import 'reflect-metadata'
+import { Console } from 'node:console'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import {
+  cpSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { IncomingMessage, type Server, ServerResponse } from 'node:http'
+import { createRequire } from 'node:module'
 import { connect as dial, Socket } from 'node:net'
+import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { createAdaptorServer } from '@hono/node-server'
-import { Controller, Get, Module } from '@nestjs/common'
+import { Controller, Get, Module, NotFoundException } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
+import { ExceptionsHandler } from '@nestjs/core/exceptions/exceptions-handler.js'
 import express from 'express'
 import { fastify } from 'fastify'
 import { Hono } from 'hono'
@@ -155,22 +170,152 @@ describe.each(Object.entries(FRAMEWORKS))('a route of %s', (_name, create) => {
   })
 })
 
-it('names a route of NestJS by its pattern', async () => {
-  class Users {
-    one() {
-      return 'ada'
-    }
+const errorsOf = (rows: readonly Pick<WorkRow['cell'], 'errors'>[]) =>
+  rows.flatMap(({ errors = {} }) => Object.values(errors).map(({ example }) => example))
+
+describe('a route of NestJS', () => {
+  async function startUsers(one: () => unknown) {
+    class Users {}
+    const { prototype } = Users
+    const method = { value: one }
+    Object.defineProperty(prototype, 'one', method)
+    Get(':name')(prototype, 'one', method)
+    Controller('users')(Users)
+    class App {}
+    Module({ controllers: [Users] })(App)
+    const started = await start()
+    const app = await NestFactory.create(App, { logger: false })
+    const { url } = await serve((await app.setGlobalPrefix('api').init()).getHttpServer() as Server)
+    return { ...started, url }
   }
-  const { prototype } = Users
-  Get(':name')(prototype, 'one', Object.getOwnPropertyDescriptor(prototype, 'one') ?? {})
-  Controller('users')(Users)
-  class App {}
-  Module({ controllers: [Users] })(App)
-  const { counts } = await start()
-  const app = await NestFactory.create(App, { logger: false })
-  const { url } = await serve((await app.setGlobalPrefix('api').init()).getHttpServer() as Server)
-  expect(await ask(url, '/api/users/ada', '/api/nothing', '/admin')).toEqual([200, 404, 404])
-  expect(counts()).toEqual({ 'GET /api/users/:name': 1 })
+
+  it('is named by its pattern', async () => {
+    const { counts, url } = await startUsers(() => 'ada')
+    expect(await ask(url, '/api/users/ada', '/api/nothing', '/admin')).toEqual([200, 404, 404])
+    expect(counts()).toEqual({ 'GET /api/users/:name': 1 })
+  })
+
+  it('fails with the error that it throws, until the node stops', async () => {
+    const { next } = ExceptionsHandler.prototype
+    const outcomes = [new NotFoundException(), 'ada', new RangeError('no such column')]
+    const { node, rows, url } = await startUsers(async () => {
+      const outcome = outcomes.shift()
+      return outcome instanceof Error ? Promise.reject(outcome) : outcome
+    })
+    expect(await ask(url, ...thrice('/api/users/ada'))).toEqual([404, 200, 500])
+    expect(errorsOf(rows('route'))).toEqual(['HTTP 500: RangeError: no such column'])
+    await node.stop()
+    expect(ExceptionsHandler.prototype.next).toBe(next)
+  })
+})
+
+it('learns the error from a router of Express that publishes nothing, as before 2.3', async () => {
+  const modules = join(import.meta.dirname, '../../node_modules')
+  mkdirSync(join(modules, '.cache'), { recursive: true })
+  const folder = mkdtempSync(join(modules, '.cache', 'routes-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const copy = join(folder, 'router')
+  cpSync(join(modules, 'router'), copy, { recursive: true })
+  renameSync(join(copy, 'lib/tracing.js'), join(copy, 'lib/silent.js'))
+  for (const file of globSync(['index.js', 'lib/*.js'], { cwd: copy })) {
+    const text = readFileSync(join(copy, file), 'utf8')
+    const silent = text.replace("/tracing')", "/silent')").replace('express.router', 'silent')
+    writeFileSync(join(copy, file), silent)
+  }
+  const router = createRequire(import.meta.url)(copy)()
+  router.get('/:id', (_request: unknown, _response: unknown, next: (to: string) => void) =>
+    next('route'),
+  )
+  router.get('/1', () => Promise.reject(new RangeError('no such column')))
+  const { rows } = await start()
+  const { url } = await serve((request, response) =>
+    router(request, response, (error?: Error) => response.writeHead(error ? 500 : 503).end()),
+  )
+  expect(await ask(url, '/1', '/2')).toEqual([500, 503])
+  expect(errorsOf(rows('route')).sort()).toEqual([
+    'HTTP 500: RangeError: no such column',
+    'HTTP 503',
+  ])
+})
+
+describe('an error that is logged with console.error', () => {
+  const log = new Console(new PassThrough().resume())
+
+  it('explains the failure of its own request, and of no other', async () => {
+    const { rows } = await start()
+    const { promise: logged, resolve } = Promise.withResolvers<void>()
+    const { url } = await serve(async ({ url }, response) => {
+      await new Promise(setImmediate)
+      if (url === '/1') await logged
+      else log.error('Oops:', new RangeError(url === '/2' ? 'no such column' : 'handled'))
+      if (url === '/2') resolve()
+      response.writeHead(url === '/3' ? 200 : url === '/2' ? 500 : 503).end()
+    })
+    await Promise.all(['/1', '/2', '/3'].map((path) => ask(url, path)))
+    expect(errorsOf(rows('route')).sort()).toEqual([
+      'HTTP 500: RangeError: no such column',
+      'HTTP 503',
+    ])
+  })
+
+  it('does not replace the error that the framework reports', async () => {
+    const { rows } = await start()
+    const app = express().set('env', 'test')
+    app.get('/', () => Promise.reject(new RangeError('no such column')))
+    app.use((error: Error, _request: unknown, _response: unknown, next: (error: Error) => void) => {
+      log.error(new Error('the error could not be reported'))
+      next(error)
+    })
+    await ask((await serve(app)).url, '/')
+    expect(errorsOf(rows('route'))).toEqual(['HTTP 500: RangeError: no such column'])
+  })
+})
+
+it.each<[string, () => unknown, string]>([
+  [
+    'the password of a URL',
+    () => new Request('https://ada:secret@api.example/secret'),
+    'TypeError: Request cannot be constructed from a URL that includes credentials: https://api.example',
+  ],
+  [
+    'the query of a path',
+    () => new Request('/users?name=secret'),
+    'TypeError: Failed to parse URL from /users',
+  ],
+  [
+    'the path and the query of a URL',
+    () => Promise.reject(new Error('request to https://api.example:8/secret?a=secret failed')),
+    'Error: request to https://api.example:8 failed',
+  ],
+  [
+    'an address in a query',
+    () => Promise.reject(new Error('GET https://api.example/?to=ada@secret.org failed')),
+    'Error: GET https:// failed',
+  ],
+  [
+    'a header',
+    () => new Headers({ authorization: 'Bearer\nsecret' }),
+    'TypeError: Headers.append: … is an invalid header value.',
+  ],
+  ['a body', () => JSON.parse('{"a": secret}'), 'SyntaxError: … is not valid JSON'],
+  [
+    'an argument',
+    () => Buffer.alloc('secret' as never),
+    'TypeError: The "size" argument must be of type number.',
+  ],
+  [
+    'a thrown object',
+    () => Promise.reject({ code: 'DECLINED', headers: { cookie: 'secret' } }),
+    'Error DECLINED',
+  ],
+])("stores a route's error without %s", async (_name, fail, text) => {
+  const { node, rows } = await start()
+  await ask((await serve(express().set('env', 'test').get('/', fail))).url, '/')
+  const { cases, examples } = node.debugWork() as WorkTable
+  const spans = examples.find([rows('route')[0]?.failed_id ?? ''])
+  expect(spans).toMatchObject([{ error: `HTTP 500: ${text}` }])
+  const samples = cases.of({ kind: 'route', name: 'GET /' })
+  expect(JSON.stringify([rows('route'), samples])).not.toContain('secret')
 })
 
 it('reads the pattern that Next.js leaves on a request, unless it is that of its 404 page', async () => {

@@ -1,7 +1,7 @@
 /** Observes how a method of a driver ends, without changing what its caller sees. */
 import { resumeScope } from '../../../base/index.ts'
 import type { Caller } from '../dependency-meters.ts'
-import type { Method } from './driver-watch.ts'
+import type { Method } from '../wrap-method.ts'
 
 /** It gets what a callback would get. */
 export type Settle = (error: unknown, result?: unknown) => void

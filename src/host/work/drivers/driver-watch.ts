@@ -2,10 +2,9 @@
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { type Cancel, currentScope, hostForUrl } from '../../../base/index.ts'
 import type { Caller, DependencyMeters } from '../dependency-meters.ts'
+import { type Wrapper, wrapMethod } from '../wrap-method.ts'
 import { classesOf, type DriverClass } from './driver-classes.ts'
 
-export type Method<This> = (this: This, ...args: unknown[]) => unknown
-export type Wrapper<This> = (self: This, args: unknown[], original: Method<This>) => unknown
 export type WrapClass = (watch: DriverWatch, prototype: object) => void
 
 export class DriverWatch {
@@ -41,37 +40,9 @@ export class DriverWatch {
     this.#wrappers[kind](this, prototype)
   }
 
-  /**
-   * Replaces a method until the last node stops. If another library has wrapped it again by then,
-   * the wrapper stays in place, and only passes calls on.
-   */
+  /** Replaces a method until the last node stops. */
   wrap<This>(prototype: object, name: string, wrapper: Wrapper<This>): void {
-    const original: Method<This> = Reflect.get(prototype, name)
-    const isClosed = () => this.#isClosed
-    function measured(this: This, ...args: unknown[]): unknown {
-      return isClosed() ? original.apply(this, args) : wrapper(this, args, original)
-    }
-    Object.defineProperties(measured, {
-      name: { value: original.name },
-      length: { value: original.length },
-    })
-    const restore = (): void => {
-      if (Reflect.get(prototype, name) === measured) Reflect.set(prototype, name, original)
-    }
-    // OpenTelemetry finds its wrapper by its properties, and can remove it only while it is on top.
-    Object.setPrototypeOf(measured, original)
-    const { __unwrap: unwrap } = original as { __unwrap?: unknown }
-    if (typeof unwrap === 'function') {
-      const value = (): void => {
-        if (Reflect.get(prototype, name) !== measured) return
-        restore()
-        unwrap.call(original)
-        if (!this.#isClosed) this.wrap(prototype, name, wrapper)
-      }
-      Object.defineProperty(measured, '__unwrap', { value, configurable: true, writable: true })
-    }
-    Reflect.set(prototype, name, measured)
-    this.onClose(restore)
+    this.onClose(wrapMethod(prototype, name, wrapper))
   }
 
   listen<Message>(channel: string, listener: (message: Message) => void): void {

@@ -3,8 +3,9 @@
  * caller, and while they have a subscriber, the driver swallows the errors of some queries.
  */
 import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import type { Wrapper } from '../wrap-method.ts'
 import { observedCallback, type Settle } from './callbacks.ts'
-import { type DriverWatch, namedOnce, serverName, type Wrapper } from './driver-watch.ts'
+import { type DriverWatch, namedOnce, serverName } from './driver-watch.ts'
 import { mysqlFailure } from './failures.ts'
 
 interface Config {

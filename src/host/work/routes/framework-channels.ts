@@ -49,6 +49,7 @@ export function frameworkListeners(requests: ServedRequests): [string, ChannelLi
 function expressLayerBegan(served: ServedRequest, { layer, req, route }: ExpressEvent): void {
   const isHandler = req.route?.stack?.includes(layer) === true
   if (route === undefined || layer === undefined || (route === '/' && !isHandler)) return
+  if (isHandler && !req.baseUrl) return served.matched(String(route))
   const notes: (string | undefined)[] = Array.isArray(served.memo) ? served.memo : []
   const base = req.baseUrl ? segmentsOf(req.baseUrl) : []
   if (isHandler) {

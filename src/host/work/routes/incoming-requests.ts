@@ -10,6 +10,7 @@ import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_c
 import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type Cancel, closeScope, enterScope, isOwnTraffic } from '../../../base/index.ts'
+import { LOGGED_ERRORS, NestErrors, watchUntracedExpress } from './caught-errors.ts'
 import { frameworkListeners } from './framework-channels.ts'
 import { honoError, watchHono } from './hono.ts'
 import { RouteNames } from './route-names.ts'
@@ -35,6 +36,7 @@ const requests = new Map<IncomingMessage, ServedRequest>()
 const LISTENERS: [string, ChannelListener][] = [
   ['http.server.request.start', began as ChannelListener],
   ...frameworkListeners(requests),
+  LOGGED_ERRORS,
 ]
 
 export function watchIncomingRequests(recorder: RouteRecorder): Cancel {
@@ -111,13 +113,14 @@ function closed(this: ServerResponse): void {
 
 function answered(served: ServedRequest, status: number | undefined): void {
   if (served.isOfApplication) {
-    served.error ??= honoError(served)
+    served.error ??= honoError(served) ?? served.logged
     served.recorder.answered(served, status)
   }
   const isWell = served.isOfApplication && status !== undefined && status < 500
   served.state = isWell ? 'sending' : 'over'
   // An error that the application has handled does not explain a later break.
   served.error = undefined
+  served.logged = undefined
 }
 
 function forget(request: IncomingMessage, served: ServedRequest): void {
@@ -127,21 +130,29 @@ function forget(request: IncomingMessage, served: ServedRequest): void {
 }
 
 function wrap({ env }: RouteRecorder): Cancel {
-  const stops = [...SENDING_METHODS.map(wrapSending), watchHono(requests, env.log.scope('server'))]
+  const nest = new NestErrors(requests)
+  const stops = [
+    ...SENDING_METHODS.map((method) => wrapSending(method, nest)),
+    ...watchUntracedExpress(requests),
+    watchHono(requests, env.log.scope('server')),
+    () => nest.close(),
+  ]
   return () => {
     for (const stop of stops) stop()
   }
 }
 
 /** `ServerResponse` inherits these methods, and another tool may wrap them in either class. */
-function wrapSending(method: (typeof SENDING_METHODS)[number]): Cancel {
+function wrapSending(method: (typeof SENDING_METHODS)[number], nest: NestErrors): Cancel {
   const { prototype } = process.getBuiltinModule('node:http').ServerResponse
   const inherited: ServerResponse = Object.getPrototypeOf(prototype)
   const own = Object.hasOwn(prototype, method) ? prototype[method] : undefined
   function send(this: ServerResponse, ...args: unknown[]): unknown {
     const result: unknown = Reflect.apply(own ?? inherited[method], this, args)
     const served = requests.get(this.req)
-    if (served?.state === 'waiting') answered(served, this.statusCode)
+    if (served?.state !== 'waiting') return result
+    if (served.isOfApplication) nest.answering(this.statusCode)
+    answered(served, this.statusCode)
     return result
   }
   Object.defineProperty(prototype, method, { value: send, configurable: true, writable: true })

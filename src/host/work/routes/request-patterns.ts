@@ -12,15 +12,28 @@ interface RoutedRequest {
   readonly [NEXT_META]?: { readonly match?: { readonly definition?: { pathname?: unknown } } }
 }
 
-/** @param target The request's path and query, as the client has sent them. */
-export function routeOnRequest(request: IncomingMessage, target: string): MountedRoute | undefined {
-  const { baseUrl, route, [NEXT_META]: meta } = request as RoutedRequest
-  if (typeof route?.path === 'string')
-    return { route, mount: mountOf(route.path, baseUrl, target), pattern: route.path }
+/** Returns the framework's object for the route, which is the same for all its requests. */
+export function routeOnRequest(request: IncomingMessage): object | undefined {
+  const { route, [NEXT_META]: meta } = request as RoutedRequest
+  if (typeof route?.path === 'string') return route
   const page = meta?.match?.definition
-  return typeof page?.pathname === 'string' && !NEXT_NOT_FOUND.has(page.pathname)
-    ? { route: page, mount: [], pattern: page.pathname }
-    : undefined
+  return typeof page?.pathname === 'string' && !NEXT_NOT_FOUND.has(page.pathname) ? page : undefined
+}
+
+/**
+ * @param route What {@link routeOnRequest} has returned.
+ * @param target The request's path and query, as the client has sent them.
+ */
+export function mountedRoute(
+  route: object,
+  request: IncomingMessage,
+  target: string,
+): MountedRoute {
+  const { baseUrl, route: ofExpress } = request as RoutedRequest
+  const { path, pathname } = route as { readonly path: string; readonly pathname: string }
+  return route === ofExpress
+    ? { route, mount: mountOf(path, baseUrl, target), pattern: path }
+    : { route, mount: [], pattern: pathname }
 }
 
 /**

@@ -36,9 +36,11 @@ export class RouteNames {
   /** The first level of each tree is the method. */
   readonly #patterns: Branch = { next: new Map() }
   readonly #paths: Branch = { next: new Map() }
-  readonly #reported = new Map<string, string>()
+  /** The names by pattern and method. A joined key would have to be hashed for each request. */
+  readonly #reported = new Map<string, Map<string, string>>()
   readonly #words = new WordTree(PATH_WORDS)
   readonly #mounts = new WeakMap<object, WordTree>()
+  #patternCount = 0
   #pathCount = 0
   #hasPatterns = false
 
@@ -49,13 +51,14 @@ export class RouteNames {
 
   /** Returns the name of a framework's pattern, and remembers which paths it matches. */
   ofPattern(method: string, pattern: string): string {
-    const key = `${method} ${pattern}`
-    const known = this.#reported.get(key)
+    const ofMethods = this.#reported.get(pattern)
+    const known = ofMethods?.get(method)
     if (known !== undefined) return known
-    if (this.#reported.size >= PATTERNS_MAX) return OTHER_PATHS
+    if (this.#patternCount >= PATTERNS_MAX) return OTHER_PATHS
+    this.#patternCount++
     this.#hasPatterns = true
-    const name = copiedText(key, NAME_CHARACTERS_MAX)
-    this.#reported.set(key, name)
+    const name = copiedText(`${method} ${pattern}`, NAME_CHARACTERS_MAX)
+    this.#reported.set(pattern, (ofMethods ?? new Map()).set(method, name))
     const keys = segmentsOf(pattern).map(keyOfPatternSegment)
     const rest = keys.indexOf(REST)
     // A pattern for all paths says nothing about a request that has not reached it.

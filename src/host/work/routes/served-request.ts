@@ -12,7 +12,7 @@ import {
   type WorkScope,
   type WorkSite,
 } from '../../../base/index.ts'
-import { routeOnRequest } from './request-patterns.ts'
+import { mountedRoute, routeOnRequest } from './request-patterns.ts'
 import { OTHER_PATHS, type RouteNames } from './route-names.ts'
 
 /** The node that records a request. */
@@ -37,6 +37,8 @@ export class ServedRequest implements WorkScope {
   state: 'waiting' | 'sending' | 'over' = 'waiting'
   /** The latest error that the framework has reported. */
   error: unknown = undefined
+  /** The latest error that was logged for the request. A reported one takes precedence. */
+  logged: unknown = undefined
   /** What the observer of a framework remembers about this request. */
   memo: unknown = undefined
   readonly #names: RouteNames
@@ -49,6 +51,9 @@ export class ServedRequest implements WorkScope {
   #request: IncomingMessage | undefined
   #name: string | undefined
   #guess: string | undefined
+  /** Each query reads the site several times. It is kept once the route is certain. */
+  #site: WorkSite | undefined
+  #onRequest: { readonly route: object; readonly name: string } | undefined
   #id: string | undefined
 
   constructor(recorder: RouteRecorder, names: RouteNames, request: IncomingMessage) {
@@ -67,9 +72,13 @@ export class ServedRequest implements WorkScope {
 
   get site(): WorkSite | undefined {
     if (!this.isOfApplication) return undefined
+    if (this.#site !== undefined) return this.#site
     const name = this.#knownName()
-    if (name !== undefined && !(this.state === 'waiting' && isWildcard(name)))
-      return this.recorder.siteOf(name)
+    if (name !== undefined && !(this.state === 'waiting' && isWildcard(name))) {
+      const site = this.recorder.siteOf(name)
+      if (this.#name !== undefined) this.#site = site
+      return site
+    }
     this.#guess ??= this.#names.find(this.#method, this.#target)
     return this.recorder.siteOf(this.#guess ?? name ?? OTHER_PATHS)
   }
@@ -90,7 +99,9 @@ export class ServedRequest implements WorkScope {
 
   /** Notes the pattern of the route that the framework has chosen. */
   matched(pattern: string): void {
-    if (this.state === 'waiting') this.#name = this.#names.ofPattern(this.#method, pattern)
+    if (this.state !== 'waiting') return
+    this.#name = this.#names.ofPattern(this.#method, pattern)
+    this.#site = undefined
   }
 
   /** Returns the name of a request that has waited for long, which one without a route does not. */
@@ -111,8 +122,12 @@ export class ServedRequest implements WorkScope {
 
   #knownName(): string | undefined {
     if (this.#name !== undefined || this.#request === undefined) return this.#name
-    const route = routeOnRequest(this.#request, this.#target)
-    return route && this.#names.ofMounted(this.#method, route, this)
+    const route = routeOnRequest(this.#request)
+    if (route === undefined) return undefined
+    if (route === this.#onRequest?.route) return this.#onRequest.name
+    const mounted = mountedRoute(route, this.#request, this.#target)
+    this.#onRequest = { route, name: this.#names.ofMounted(this.#method, mounted, this) }
+    return this.#onRequest.name
   }
 
   /** Only the status tells a path that the application serves from one that a scanner tries. */
