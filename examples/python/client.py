@@ -138,7 +138,8 @@ class Client:
         self._name = f"python-{uuid.uuid4().hex}"
         # Events that arrived while an answer was awaited. When it is full, the oldest is dropped.
         self._events = collections.deque(maxlen=1000)
-        self._turn = threading.Lock()
+        self._turn = threading.RLock()
+        self._login = (url, token)
 
     def close(self):
         self._connection.close()
@@ -220,8 +221,9 @@ class Client:
 
         def extend():
             while not done.wait(min(timeout / 3, 10)):
-                with contextlib.suppress(NodeError):  # The next extension may still be in time.
-                    self.call("queue_extend", queue, message["message_id"], **receipt)
+                # After a failure, the next extension may still be in time.
+                with contextlib.suppress(NodeError, OSError), self._free_client() as client:
+                    client.call("queue_extend", queue, message["message_id"], **receipt)
 
         thread = threading.Thread(target=extend, daemon=True)
         thread.start()
@@ -230,6 +232,18 @@ class Client:
         finally:
             done.set()
             thread.join()
+
+    @contextlib.contextmanager
+    def _free_client(self):
+        """Yields this client, or a second one while the handler waits for an answer on this one."""
+        if self._turn.acquire(blocking=False):
+            try:
+                yield self
+            finally:
+                self._turn.release()
+        else:
+            with contextlib.closing(Client(*self._login)) as second:
+                yield second
 
     def submit(self, queue, payload):
         """Submits a job, and returns its id."""

@@ -1,5 +1,6 @@
 /** The programs of the repository that are written in Python. */
 import path from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { createNode } from '../../src/index.ts'
@@ -69,6 +70,17 @@ describe('the example in Python', () => {
     const node = await startNode({ logLevel: 'CRITICAL' })
     node.register('price', () => Promise.reject(new Error('no such item')))
     expect((await script(node.url, ["c.call('price')"])).stderr).toContain('no such item')
+  })
+
+  it('keeps a job while its handler waits for a call', async () => {
+    const node = await startNode({})
+    node.register('think', () => sleep(5_000))
+    await node.declareQueue('model', { defaultVisibilityTimeoutSeconds: 3 })
+    const job = await node.submit('model', 1)
+    await script(node.url, [
+      "c.consume_one('model', lambda job: c.call('think') or job['attempt'])",
+    ])
+    expect(await job.status()).toMatchObject({ state: 'completed', result: 1 })
   })
 
   it('keeps a job that takes longer than its timeout, and reports a refused result', async () => {
