@@ -66,6 +66,7 @@ export const mainCommands: readonly string[] = [
   'queue',
   'job',
   'workflow',
+  'cache',
   'doctor',
   'investigate',
   'dashboard',

@@ -122,14 +122,14 @@ describe('the command-line examples', { shuffle: false }, () => {
     )
   })
 
-  it('are reached from a help that shows 18 commands, and the others with --all', async () => {
+  it('are reached from a help that shows 19 commands, and the others with --all', async () => {
     const listed = async (...words: string[]) =>
       (await mpreg(words)).stdout.match(/(?<=^ {2})[a-z][\w-]*/gm) ?? []
     const main = await listed('--help')
-    expect(main).toHaveLength(18)
-    expect(main).toEqual(expect.arrayContaining(['trace', 'profile', 'what']))
+    expect(main).toHaveLength(19)
+    expect(main).toEqual(expect.arrayContaining(['cache', 'trace', 'profile', 'what']))
     const all = await listed('--help', '--all')
-    expect(all.slice(0, 18)).toEqual(main)
+    expect(all.slice(0, 19)).toEqual(main)
     expect(new Set(all)).toEqual(new Set([...examples.keys()].map((name) => name.split(' ')[0])))
     expect((await mpreg(['ledgre'])).stderr).toContain('Did you mean ledger?')
   })
