@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { isJson } from '../base/index.ts'
 import { findJsonMistake } from './json-syntax.ts'
 
 describe('JSON syntax errors', () => {
@@ -88,12 +89,3 @@ describe('JSON syntax errors', () => {
     )
   })
 })
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text)
-    return true
-  } catch {
-    return false
-  }
-}

@@ -24,3 +24,12 @@ export function parsedObject(text: string): JsonObject | undefined {
     return undefined
   }
 }
+
+export function isJson(text: string): boolean {
+  try {
+    JSON.parse(text)
+    return true
+  } catch {
+    return false
+  }
+}

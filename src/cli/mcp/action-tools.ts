@@ -11,7 +11,7 @@ import { textAt } from '../output/json-value.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { boundedText } from './bounded-text.ts'
 import { ToolFailure } from './failure-text.ts'
-import { type FindNode, READS_FABRIC, readingTool, type Tool, textInput } from './tool.ts'
+import { READS_FABRIC, readingTool, type Tool, textInput } from './tool.ts'
 
 interface Preview {
   readonly client: MonitorClient
@@ -31,10 +31,10 @@ const ORDER = z.strictObject({
 })
 const CONFIRMATION = z.strictObject({ preview_id: textInput('The id from preview_action') })
 
-export function actionTools(findNode: FindNode): Tool[] {
+export function actionTools(): Tool[] {
   const previews = new Map<string, Preview>()
 
-  const list = readingTool(findNode, {
+  const list = readingTool({
     name: 'actions',
     title: 'List actions',
     description:
@@ -57,7 +57,7 @@ export function actionTools(findNode: FindNode): Tool[] {
       'Says what an action would do, and changes nothing. Returns the preview_id that run_action needs.',
     inputSchema: ORDER,
     annotations: READS_FABRIC,
-    async answer({ input = [], reason, ...wanted }) {
+    async answer({ input = [], reason, ...wanted }, { findNode }) {
       const client = await findNode()
       const offered = await refusing(findOffered(client, wanted))
       const order = await refusing(

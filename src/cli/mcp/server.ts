@@ -7,7 +7,7 @@ import { actionTools } from './action-tools.ts'
 import { DATA_RULE } from './data-text.ts'
 import { failureText } from './failure-text.ts'
 import { manualTool } from './manual-tool.ts'
-import { readingTools } from './reading-tools.ts'
+import { READING_TOOLS } from './reading-tools.ts'
 import type { FindNode, Tool } from './tool.ts'
 
 interface ServerOptions {
@@ -22,26 +22,27 @@ const ONLY_READS =
 
 /** Serves until the client closes standard input. */
 export function serve({ allowsActions, findNode, version }: ServerOptions): void {
-  const tools = [
-    ...readingTools(findNode),
-    manualTool(),
-    ...(allowsActions ? actionTools(findNode) : []),
-  ]
+  const tools = [...READING_TOOLS, manualTool(), ...(allowsActions ? actionTools() : [])]
   const instructions = allowsActions ? INSTRUCTIONS : `${INSTRUCTIONS} ${ONLY_READS}`
   serveStdio(
     () => {
       const server = new McpServer({ name: 'mpreg', version }, { instructions })
-      for (const tool of tools) register(server, tool)
+      for (const tool of tools) register(server, tool, findNode)
       return server
     },
     { onerror: (error) => notice(`Error: ${firstLine(error)}`) },
   )
 }
 
-function register(server: McpServer, { answer, name, ...declaration }: Tool): void {
+function register(
+  server: McpServer,
+  { answer, name, ...declaration }: Tool,
+  findNode: FindNode,
+): void {
   server.registerTool(name, declaration, async (input, { mcpReq }) => {
     try {
-      return { content: [{ type: 'text', text: await answer(input, mcpReq.signal) }] }
+      const text = await answer(input, { findNode, signal: mcpReq.signal })
+      return { content: [{ type: 'text', text }] }
     } catch (error) {
       return { content: [{ type: 'text', text: failureText(error) }], isError: true }
     }

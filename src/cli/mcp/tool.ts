@@ -11,7 +11,12 @@ export interface Tool<Shape extends z.ZodRawShape = z.ZodRawShape> {
   readonly description: string
   readonly inputSchema: z.ZodObject<Shape>
   readonly annotations: ToolAnnotations
-  answer(input: z.output<z.ZodObject<Shape>>, signal: AbortSignal): Promise<string>
+  answer(input: z.output<z.ZodObject<Shape>>, call: ToolCall): Promise<string>
+}
+
+interface ToolCall {
+  readonly findNode: FindNode
+  readonly signal: AbortSignal
 }
 
 /**
@@ -42,15 +47,16 @@ const SELECTION = {
 }
 
 /** Declares a tool that only reads. Its caller can ask for a part of an answer that was cut. */
-export function readingTool<Shape extends z.ZodRawShape>(
-  findNode: FindNode,
-  { ask, input, ...declaration }: Question<Shape>,
-): Tool {
+export function readingTool<Shape extends z.ZodRawShape>({
+  ask,
+  input,
+  ...declaration
+}: Question<Shape>): Tool {
   return {
     ...declaration,
     inputSchema: z.strictObject({ ...input, ...SELECTION }),
     annotations: READS_FABRIC,
-    async answer(given, signal) {
+    async answer(given, { findNode, signal }) {
       const client = (await findNode()).with({ signal })
       const reply = await ask(client, given as z.output<z.ZodObject<Shape>>)
       return boundedText(reply, given as z.output<z.ZodObject<typeof SELECTION>>)

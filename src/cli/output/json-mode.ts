@@ -4,7 +4,7 @@
  */
 import { stripVTControlCharacters } from 'node:util'
 import type { Command } from 'commander'
-import { printableJson } from '../../base/index.ts'
+import { isJson, printableJson } from '../../base/index.ts'
 
 let isOn = false
 
@@ -45,13 +45,4 @@ function asJson(text: string): string {
   const lines = text.split('\n').filter((line) => line.trim() !== '')
   if (isJson(text) || lines.every(isJson)) return text
   return `${printableJson(JSON.stringify({ text: stripVTControlCharacters(text).trimEnd() }))}\n`
-}
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text)
-    return true
-  } catch {
-    return false
-  }
 }
