@@ -359,6 +359,18 @@ describe.skipIf(lacksServers)('drivers', () => {
     expect(rows()).toMatchObject([{ count: 2 }])
   })
 
+  it('counts each execution of a statement that mysql2 has prepared, once', async () => {
+    const { rows } = await start()
+    const connection = await require('mysql2/promise').createConnection(urls.mysql)
+    onTestFinished(() => connection.end())
+    const statement = await connection.prepare('select ? n')
+    for (const n of ['a', 'b']) {
+      expect((await statement.execute([n]))[0]).toEqual([{ n }])
+      await connection.execute('select ? n', [n])
+    }
+    expect(rows()).toMatchObject([{ name: hostOf(urls.mysql), count: 4 }])
+  })
+
   it('records a timeout of the pool as a failed wait', async () => {
     const { rows } = await start()
     const pool = pgPool()
@@ -418,6 +430,15 @@ describe.skipIf(lacksServers)('drivers', () => {
     await node.send('mails', 1)
     await pgPool().query('select 1')
     expect(rows()).toMatchObject([{ count: 1 }])
+  })
+
+  it('records a query at the node whose function makes it, and any other at the first', async () => {
+    const [first, second] = [await start(), await start()]
+    const pool = pgPool()
+    second.node.register('list', async () => void (await pool.query('select 1')))
+    await second.node.call('list')
+    await pool.query('select 1')
+    expect([first.counts(), second.counts()]).toEqual([{ undefined: 1 }, { 'call:list': 1 }])
   })
 
   it('measures until the last node stops, and again when one starts', async () => {

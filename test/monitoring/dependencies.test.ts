@@ -137,6 +137,16 @@ describe('requests of the process', () => {
     expect({ caller, failed_id, tolerated }).toEqual({ caller: 'call:hedged' })
   })
 
+  it('do not store a URL that was passed as the host', async () => {
+    const { rows } = await start()
+    const request = get({
+      host: 'ada@localhost/secret',
+      lookup: (_host, _options, done) => setImmediate(done, new Error('unknown host'), ''),
+    })
+    await once(request, 'error')
+    expect(rows('dependency')).toMatchObject([{ name: '(invalid host)', failures: 1 }])
+  })
+
   it('lead to the trace of their run, as do its step and the run itself', async () => {
     const { host, url } = await startApi()
     const { node, rows } = await start({ enableDefaultQueue: true })

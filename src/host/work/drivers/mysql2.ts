@@ -25,6 +25,8 @@ interface Pool {
 /** A pool passes the query to its connection as an object that holds the callback. */
 interface Command {
   onResult?: unknown
+  readonly statement?: unknown
+  readonly sql?: unknown
 }
 
 /**
@@ -57,6 +59,12 @@ export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void
   }
   watch.wrap(prototype, 'query', measure)
   watch.wrap(prototype, 'execute', measure)
+  // The result of `prepare` adds its commands directly. Those of `execute` also have their text.
+  watch.wrap<Connection>(prototype, 'addCommand', (connection, args, add) => {
+    const command = args[0] as Command | undefined
+    const isDirect = command?.statement !== undefined && command.sql === undefined
+    return isDirect ? measure(connection, args, add) : add.apply(connection, args)
+  })
 }
 
 export function wrapMysqlPool(watch: DriverWatch, prototype: object): void {
