@@ -123,6 +123,30 @@ describe('requests of the process', () => {
     ])
   })
 
+  it('are neither a tolerated failure nor the example of one if they are cancelled', async () => {
+    const { url } = await startApi()
+    const { node, rows } = await start()
+    node.register('hedged', async () => {
+      const cancel = new AbortController()
+      const request = get(`${url}/200`, { signal: cancel.signal })
+      cancel.abort()
+      await once(request, 'error')
+    })
+    await node.call('hedged')
+    const [{ caller, failed_id, tolerated } = {}] = rows('dependency')
+    expect({ caller, failed_id, tolerated }).toEqual({ caller: 'call:hedged' })
+  })
+
+  it('do not store a URL that was passed as the host', async () => {
+    const { rows } = await start()
+    const request = get({
+      host: 'ada@localhost/secret',
+      lookup: (_host, _options, done) => setImmediate(done, new Error('unknown host'), ''),
+    })
+    await once(request, 'error')
+    expect(rows('dependency')).toMatchObject([{ name: '(invalid host)', failures: 1 }])
+  })
+
   it('lead to the trace of their run, as do its step and the run itself', async () => {
     const { host, url } = await startApi()
     const { node, rows } = await start({ enableDefaultQueue: true })

@@ -2,10 +2,9 @@
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { type Cancel, currentScope, hostForUrl } from '../../../base/index.ts'
 import type { Caller, DependencyMeters } from '../dependency-meters.ts'
+import { type Wrapper, wrapMethod } from '../wrap-method.ts'
 import { classesOf, type DriverClass } from './driver-classes.ts'
 
-export type Method<This> = (this: This, ...args: unknown[]) => unknown
-export type Wrapper<This> = (self: This, args: unknown[], original: Method<This>) => unknown
 export type WrapClass = (watch: DriverWatch, prototype: object) => void
 
 export class DriverWatch {
@@ -25,9 +24,9 @@ export class DriverWatch {
    */
   caller(): Caller {
     const scope = currentScope()
-    const env = scope?.site?.env
-    const node = this.nodes.find((one) => one.env === env) ?? (this.nodes[0] as DependencyMeters)
-    return node.callerIn(scope)
+    const { nodes } = this
+    const node = nodes.length > 1 ? nodes.find(({ env }) => env === scope?.site?.env) : undefined
+    return (node ?? (nodes[0] as DependencyMeters)).callerIn(scope)
   }
 
   /** Measures the class of this instance, or this class, if it belongs to a driver. */
@@ -41,24 +40,9 @@ export class DriverWatch {
     this.#wrappers[kind](this, prototype)
   }
 
-  /**
-   * Replaces a method until the last node stops. If another library has wrapped it again by then,
-   * the wrapper stays in place, and only passes calls on.
-   */
+  /** Replaces a method until the last node stops. */
   wrap<This>(prototype: object, name: string, wrapper: Wrapper<This>): void {
-    const original: Method<This> = Reflect.get(prototype, name)
-    const isClosed = () => this.#isClosed
-    function measured(this: This, ...args: unknown[]): unknown {
-      return isClosed() ? original.apply(this, args) : wrapper(this, args, original)
-    }
-    Object.defineProperties(measured, {
-      name: { value: original.name },
-      length: { value: original.length },
-    })
-    Reflect.set(prototype, name, measured)
-    this.onClose(() => {
-      if (Reflect.get(prototype, name) === measured) Reflect.set(prototype, name, original)
-    })
+    this.onClose(wrapMethod(prototype, name, wrapper))
   }
 
   listen<Message>(channel: string, listener: (message: Message) => void): void {
