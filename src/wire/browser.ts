@@ -30,6 +30,7 @@ export {
   type CaseAttribute,
   countAttributes,
   FIRST_RELEASE,
+  frameOf,
   sizeOfResult,
 } from './monitoring/case-attributes.ts'
 export type { ClientLoss } from './monitoring/work.ts'

@@ -285,6 +285,19 @@ describe('an acknowledgement that the queue does not count', () => {
   })
 })
 
+it('rejects a message again without its frame if the client has moved to an older node', async () => {
+  const { deliver, finish, logged, node } = setUp({ onError() {} })
+  const hasFrames = () => node.of('queue_nack').map(({ kwargs }) => 'frame' in kwargs)
+  await deliver()
+  await finish(new Error('bad'))
+  await node.answer('queue_nack', { rejected: true, takes_frame: true })
+  await deliver()
+  await node.answer('queue_nack', new Error("got an unexpected keyword argument 'frame'"))
+  await node.answer('queue_nack', { rejected: true })
+  await deliver()
+  expect([hasFrames(), logged]).toEqual([[false, true, false, false], []])
+})
+
 describe('a job at its consumer', () => {
   it.each([
     ['queue_job_complete', 7],

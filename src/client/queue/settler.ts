@@ -21,6 +21,7 @@ import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'
 import { lacksJobs } from './job-followers.ts'
 import { JobMessage } from './job-message.ts'
 import type { HandledMessage } from './queued-message.ts'
+import { RejectionFrames } from './rejection-frames.ts'
 import type { Claim, Work } from './work-extender.ts'
 
 /** A job whose handler has returned, and whose result has not been sent. */
@@ -52,6 +53,7 @@ export class Settler<T> {
   #canCompleteMany = true
   /** Until this monotonic time, failed jobs are rejected without their stack traces. */
   #sendsErrorsFromMs = Number.NEGATIVE_INFINITY
+  #frames: RejectionFrames | undefined
   /** Nodes of older releases accept acknowledgements only one at a time. */
   #canAcknowledgeMany = true
 
@@ -116,7 +118,12 @@ export class Settler<T> {
       detail: describeThrown(error).message,
       ...retry,
     }
-    if (!(message instanceof JobMessage)) return this.#settle('queue_nack', rejection)
+    if (!(message instanceof JobMessage)) {
+      if (IS_BROWSER_BUILD) return this.#settle('queue_nack', rejection)
+      this.#frames ??= new RejectionFrames(this.#calls)
+      const frames = this.#frames
+      return this.#settle('queue_nack', rejection, false, () => frames.reject(rejection, error))
+    }
     const { clock, random } = this.#calls.env
     const nowMs = clock.wall() * 1000
     const askedMs = retryAfterMs(error, nowMs)
@@ -263,15 +270,19 @@ export class Settler<T> {
    * the message by itself.
    * @param isRepeated Whether the queue may already have counted an earlier request whose answer
    *   was lost.
+   * @param ask Makes the request, if it takes more than a plain call.
    */
   async #settle(
     fun: 'queue_ack' | 'queue_job_complete' | 'queue_nack',
     kwargs: Readonly<Record<string, unknown>>,
     isRepeated = false,
+    ask = () => this.#calls.ask(fun, kwargs),
   ): Promise<void> {
     for (let left = SETTLE_ATTEMPTS; left > 0; left--) {
       try {
-        const answer = (await this.#calls.ask(fun, kwargs)) as { readonly acknowledged?: boolean }
+        const answer = (await ask()) as {
+          readonly acknowledged?: boolean
+        }
         if (answer.acknowledged !== false) return
         const id = kwargs.message_id ?? kwargs.job_id
         if (isRepeated || left < SETTLE_ATTEMPTS) this.#warnUnknown(id)

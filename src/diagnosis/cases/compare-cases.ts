@@ -67,7 +67,11 @@ export function compareCases(
     const cases = detailed[group].length > 0 ? detailed[group] : all[group]
     const [first] = differences
     const fitting = cases.filter((one) => first && meetsCondition(one, first) === (group === 'bad'))
-    return shown(medianOf(fitting.length > 0 ? fitting : cases), mayReadPayloads)
+    const likely = fitting.length > 0 ? fitting : cases
+    const framed = likely.filter(({ attributes }) =>
+      attributes.some(({ source }) => source === 'code'),
+    )
+    return shown(medianOf(framed.length > 0 ? framed : likely), mayReadPayloads)
   }
   const wording = { kind, symptom, isOfRuns, mayReadPayloads }
   return {

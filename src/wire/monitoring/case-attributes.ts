@@ -63,16 +63,17 @@ export function sizeOfResult(result: unknown): number {
 /**
  * Returns the top frame outside Node.js and installed packages, of the innermost error with one.
  */
-export function frameAttributes(error: StoredError | undefined): CaseAttribute[] {
-  if (error === undefined) return []
-  const inner = frameAttributes(error.cause)
+export function frameOf(error: StoredError | undefined): string | undefined {
+  if (error === undefined) return undefined
   const frame = error.stack
     ?.split('\n')
     .find((line) => /:\d+:\d+\)?$/.test(line) && !FOREIGN_FRAME.test(line))
-  if (inner.length > 0 || frame === undefined) return inner
   // The end has the file and the line.
-  const place = frame.replace(/^\s*at /, '').slice(-FRAME_CHARACTERS_MAX)
-  return attributesFrom('code', [['frame', place]])
+  return frameOf(error.cause) ?? frame?.replace(/^\s*at /, '').slice(-FRAME_CHARACTERS_MAX)
+}
+
+export function frameAttributes(frame: string | undefined): CaseAttribute[] {
+  return attributesFrom('code', [['frame', frame]])
 }
 
 /** Returns the valid ones among the attributes that a worker has sent. */
@@ -100,7 +101,7 @@ export function attributesOfScope(
 ): CaseAttribute[] {
   return [
     ...countAttributes(nested?.steps.map(({ name }) => name) ?? []),
-    ...frameAttributes(error === undefined ? undefined : storedError(error)),
+    ...(error === undefined ? [] : frameAttributes(frameOf(storedError(error)))),
     ...attributesFrom('application', attributes),
   ]
 }

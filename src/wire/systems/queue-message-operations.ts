@@ -148,8 +148,14 @@ export const MESSAGE_OPERATIONS = {
   },
   queue_nack: {
     summary: 'Gives a message back: for another try, at once or later, or for good.',
-    input: { ...rejection, local_only, token },
-    output: output<{ readonly rejected: boolean }>(),
+    input: {
+      ...rejection,
+      local_only,
+      token,
+      frame: nullable<string>('str', 'where the handler threw, for the comparison of cases'),
+    },
+    // Earlier releases refuse `frame`, so a consumer sends it only after it has seen `takes_frame`.
+    output: output<{ readonly rejected: boolean; readonly takes_frame?: true }>(),
   },
   queue_extend: {
     summary: 'Gives a consumer more time for a message, from now on; never less than it had.',

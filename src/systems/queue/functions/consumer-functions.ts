@@ -6,10 +6,13 @@
 import { originOf, RunningCall } from '../../../rpc/index.ts'
 import {
   checkedStoredError,
+  frameOf,
   type JobFailureReport,
+  programIn,
   QUEUE_RECEIVE_MAX,
   QUEUE_WAIT_SECONDS_MAX,
   type QueueInput,
+  RawJson,
 } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../front/and-then.ts'
@@ -48,8 +51,10 @@ export function consumerFunctions(access: QueueAccess, deps: QueueFunctionsDeps)
         }),
       ),
     ),
-    operationAtQueue(access, 'queue_nack', (queue, input) => reject(queue, input)),
-    operationAtQueue(access, 'queue_job_fail', (queue, input) => reject(queue, input, input.error)),
+    nackFunction(access, deps),
+    operationAtQueue(access, 'queue_job_fail', (queue, input) =>
+      reject(queue, input, deps, input.error),
+    ),
     operationAtQueue(access, 'queue_extend', (queue, input) => {
       const { attempt, seconds, token } = input
       const more = {
@@ -123,7 +128,27 @@ function withoutNullToken(message: MessageAttempt): MessageAttempt {
   return message[2] === null ? [message[0], message[1]] : message
 }
 
-function reject(queue: Queue, input: QueueInput<'queue_nack'>, thrown?: unknown) {
+function nackFunction(access: QueueAccess, deps: QueueFunctionsDeps): SystemFunction {
+  return operation('queue_nack', (input, call) => {
+    const { frame, local_only: isLocal, queue_name: name, token, ...others } = input
+    // Earlier releases refuse an argument that they do not know.
+    const kwargs = () => ({ ...others, ...(token && { token }), ...(frame && { frame }) })
+    const answer = access.at(name, isLocal, call, kwargs, (queue) => reject(queue, input, deps))
+    // Only the node that the consumer calls can say what it takes. Other callers need not know.
+    if (isLocal || programIn(input.subscriber_id) === undefined) return answer
+    return andThen(answer, (given) => ({
+      ...((given instanceof RawJson ? given.parse() : given) as { readonly rejected: boolean }),
+      takes_frame: true as const,
+    }))
+  })
+}
+
+function reject(
+  queue: Queue,
+  input: Omit<QueueInput<'queue_nack'>, 'frame'> & { readonly frame?: string | null },
+  { meters }: QueueFunctionsDeps,
+  thrown?: unknown,
+) {
   const { attempt, delay_seconds: delay, detail, message_id, requeue, subscriber_id } = input
   const delaySeconds = delay === null ? undefined : Math.max(0, delay)
   const error = checkedStoredError(thrown)
@@ -136,7 +161,9 @@ function reject(queue: Queue, input: QueueInput<'queue_nack'>, thrown?: unknown)
     error,
     isPostponed: (thrown as JobFailureReport | null | undefined)?.is_postponed === true,
   }
-  return andThen(queue.durably.reject(message_id, subscriber_id, rejection), (rejected) => ({
-    rejected,
-  }))
+  meters?.threwAt(queue.name, message_id, input.frame ?? frameOf(error))
+  return andThen(queue.durably.reject(message_id, subscriber_id, rejection), (rejected) => {
+    meters?.threwAt(queue.name, message_id, undefined)
+    return { rejected }
+  })
 }

@@ -4,12 +4,13 @@
  */
 
 import type { Call, Caller } from '../../../rpc/index.ts'
-import { nearestName } from '../../../telemetry/index.ts'
+import { JUDGES_ROUTES_LABEL, nearestName } from '../../../telemetry/index.ts'
 import {
   MISSING_FUNCTION_TEXT,
   MpregError,
   type QueueEntry,
   RawJson,
+  REPORT_FUNCTION,
   workflowOfQueue,
 } from '../../../wire/index.ts'
 import type { SystemHost } from '../../contract/index.ts'
@@ -229,7 +230,8 @@ export class QueueAccess {
       offered.find(({ node_id }) => node_id === node) ??
       (own && cluster && { ...own, node_id: node, cluster_id: cluster })
     if (fabric === undefined || !entry) throw new QueueFunctionMissingError(queue, node, call.fun)
-    const answer = await fabric.callNode(entry, { kwargs }, call)
+    const known = 'frame' in kwargs && !this.#takesFrames(node) ? withoutFrame(kwargs) : kwargs
+    const answer = await fabric.callNode(entry, { kwargs: known }, call)
     const why = routeFailure(answer)
     if (why !== undefined)
       throw new QueueUnreachableError(queue, node, `there is no route to it (${why})`)
@@ -305,6 +307,14 @@ export class QueueAccess {
     )
   }
 
+  /** The argument `frame` of `queue_nack` came with the release that judges routes. */
+  #takesFrames(node: string): boolean {
+    const reports = this.joined?.fabric.catalog.functionsNamed(REPORT_FUNCTION) ?? []
+    return reports.some(
+      ({ node_id, tags }) => node_id === node && tags.includes(JUDGES_ROUTES_LABEL),
+    )
+  }
+
   #unreachable(
     queueName: string,
     cluster: string | undefined,
@@ -344,6 +354,10 @@ export class QueueAccess {
         : `did you mean '${nearest}'?`
     return new QueueNotFoundError(`Queue ${queueName} does not exist; ${hint}`)
   }
+}
+
+function withoutFrame({ frame: _, ...others }: Arguments): Arguments {
+  return others
 }
 
 /** A longer reply cannot be a routing failure, so it is not parsed. */

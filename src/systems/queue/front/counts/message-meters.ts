@@ -18,6 +18,7 @@ import {
   FAILED_RUN_TEXT,
   FIRST_RELEASE,
   frameAttributes,
+  frameOf,
   programIn,
   type QueueMessage,
   readQueueRefusal,
@@ -71,6 +72,8 @@ export class MessageMeters {
   readonly #consumers = new Map<string, ConsumerLabels>()
   /** The handler notes by message id, kept until the message is acknowledged or rejected. */
   readonly #notes = new Map<string, HandlerNote>()
+  /** The stack frames of the rejections that are under way, by queue and message id. */
+  readonly #frames = new Map<string, string>()
   /**
    * The runs whose present delivery a limit has cut short. Its time is not recorded, because the
    * deliveries that do the work would look slow beside it.
@@ -164,6 +167,13 @@ export class MessageMeters {
     this.#notes.set(copiedText(id), note)
   }
 
+  /** Notes where a handler threw while its message is being rejected. Undefined forgets that. */
+  threwAt(queue: string, id: string, frame: string | undefined): void {
+    if (this.#frames.size >= NOTES_MAX) this.#frames.clear()
+    if (frame !== undefined) this.#frames.set(keyOf(queue, id), frame)
+    else if (this.#frames.size > 0) this.#frames.delete(keyOf(queue, id))
+  }
+
   handled(queue: string, message: HandledMessage, ms: number, nowMs: number): void {
     const note = this.#takeNote(message.id)
     const meter = this.#meterOf(queue, message.consumer, message.key)
@@ -187,7 +197,8 @@ export class MessageMeters {
     const meter = this.#meterOf(queue, message.consumer, message.key)
     meter.failedOn(`message ${message.id}`, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
     this.#addSpan(meter, message.id, ms ?? 0, error, note)
-    this.#sample(meter, message.id, ms ?? 0, error, note, this.#clock.monotonic())
+    const frame = this.#frames.get(keyOf(queue, message.id))
+    this.#sample(meter, message.id, ms ?? 0, error, note, this.#clock.monotonic(), frame)
   }
 
   /** Records an attempt of a step as `WORKFLOW/STEP`. Sleeping and waiting are not work. */
@@ -231,13 +242,17 @@ export class MessageMeters {
     error: string,
     note: HandlerNote | undefined,
     nowMs: number,
+    frame?: string,
   ): void {
     const { cases } = this.#work
     const isDetailed =
       note !== undefined && (note.attributes !== undefined || workflowOfQueue(name) === undefined)
     if (!cases.draws('message', name, ms, error !== '', nowMs, isDetailed)) return
     const steps = isDetailed ? note.steps : NO_STEPS
-    const attributes = note?.attributes ?? countAttributes(steps.map((step) => step.name))
+    const attributes = note?.attributes ?? [
+      ...countAttributes(steps.map((step) => step.name)),
+      ...frameAttributes(frame),
+    ]
     cases.keep({ id, ms, error, labels, attributes })
   }
 
@@ -293,13 +308,18 @@ export class MessageMeters {
   }
 }
 
+/** Messages of different queues may have the same id. */
+function keyOf(queue: string, id: string): string {
+  return `${queue}\n${id}`
+}
+
 /** The record comes from a worker, so its members may have any type. */
 function attributesOfStep(record: StepRecord, { release }: WorkLabels): CaseAttribute[] {
   const { attributes, error, first_release: first = release, result } = record
   return [
     ...attributesFrom('work', [[FIRST_RELEASE, first]]),
     ...attributesFrom('size', error === undefined ? [['', sizeOfResult(result)]] : []),
-    ...frameAttributes(checkedStoredError(error)),
+    ...frameAttributes(frameOf(checkedStoredError(error))),
     ...attributesFrom(
       'application',
       Object.entries(typeof attributes === 'object' ? (attributes ?? {}) : {}),
