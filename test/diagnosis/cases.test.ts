@@ -72,6 +72,68 @@ it('names the attribute of slow calls in the problem, and its value only to oper
   expect(JSON.stringify(withheld)).not.toMatch(/foreign|home/)
 })
 
+it.each(['fail', 'are slow'])(
+  'compares the calls that %s with the good ones of another node',
+  async (symptom) => {
+    const { fabric, load, pause, problems, program } = await setUp(3)
+    let isBroken = false
+    const quote = async (country: string) => {
+      setAttribute('country', country)
+      const isBad = isBroken && country === 'foreign'
+      await pause(isBad && symptom === 'are slow' ? 3_000 : 40)
+      if (isBad && symptom === 'fail') throw new Error('no rate')
+    }
+    for (const index of [1, 2]) fabric.node(index).register('shipping.quote', quote)
+    const [home, abroad] = [await program('shop', 1), await program('shop', 2)]
+    const call = (at: number) =>
+      at % 2 === 0 ? home.call('shipping.quote', 'home') : abroad.call('shipping.quote', 'foreign')
+    // The node with the bad cases has no good ones, not even from before.
+    await load(150, 400, () => call(0))
+    isBroken = true
+    await load(100, 200, call)
+
+    expect(JSON.stringify(problems())).toContain(
+      `Only calls with one value of the attribute 'country' ${symptom} (`,
+    )
+    expect(JSON.stringify(fabric.problems(0))).not.toContain('foreign')
+  },
+)
+
+it.each([
+  ['on the node of the queue', 0],
+  ['on another node', 1],
+])('has the stack frame of a plain handler %s, without a further request', async (_, index) => {
+  const { compare, fabric, load, program } = await setUp(2)
+  await fabric.settle((await program('app', 0)).declareQueue('mails', { maxRetries: 0 }))
+  const worker = await program('worker', index)
+  const calls = vi.spyOn(worker, 'callWith')
+  function sendMail(): never {
+    throw new Error('no quota')
+  }
+  worker.consume('mails', sendMail, quiet)
+  await load(5, 500, (at) => worker.send('mails', at))
+
+  expect((await compare('message', 'mails', 10)).bad_case?.attributes).toContainEqual({
+    source: 'code',
+    name: 'frame',
+    value: expect.stringMatching(/cases\.test\.ts:\d+/),
+  })
+  expect(JSON.stringify(await compare('message', 'mails', 10, false))).not.toContain('cases.test')
+  const functions = calls.mock.calls.map(([, fun]) => fun)
+  expect(functions.filter((fun) => fun === 'queue_nack')).toHaveLength(10)
+  expect(functions).not.toContain('queue_note_work')
+})
+
+it('has the stack frame of a job', async () => {
+  const { compare, fabric, load, program } = await setUp(1)
+  const worker = await program('worker', 0)
+  await fabric.settle(worker.declareQueue('reports', { maxRetries: 0 }))
+  worker.consume('reports', () => JSON.parse('{'), quiet)
+  await load(1, 1_000, () => worker.submit('reports', null))
+  const { bad_case } = await compare('message', 'reports', 10)
+  expect(bad_case?.attributes.map(({ name }) => name)).toContain('frame')
+})
+
 it('says that only the runs fail which began on the previous release', async () => {
   const { compare, fabric, load, problems, program } = await setUp(1)
   const trial = (plan: object) => async (run: WorkflowRun) => {

@@ -60,7 +60,7 @@ function createFabric(env: Env, ...ids: readonly string[]) {
     asked.push(id)
     if (failed.has(id)) throw new Error('no answer')
     const run = functions.get(id)?.run as ((...args: readonly unknown[]) => unknown) | undefined
-    return JSON.parse(JSON.stringify(run?.(...args)))
+    return JSON.parse(JSON.stringify(run?.({}, ...args)))
   }
   function join(id: string) {
     const isThere = (other: string): boolean => !failed.has(other)
@@ -380,7 +380,7 @@ describe('the problem report of a node', () => {
       examined: () => [gone('b')],
       authorize: () => true,
     })
-    const ask = run as (known: string | null) => {
+    const ask = (run as (call: object) => unknown).bind(null, {}) as (known: string | null) => {
       readonly state: string
       readonly suspicions?: readonly Suspicion[]
     }
@@ -397,7 +397,7 @@ describe('the problem report of a node', () => {
       examined: () => [{ ...stuck('c'), summary: `${messages} messages wait.` }],
       authorize: () => true,
     })
-    const ask = run as (known: string | null) => {
+    const ask = (run as (call: object) => unknown).bind(null, {}) as (known: string | null) => {
       readonly state: string
       readonly suspicions?: readonly Suspicion[]
     }
@@ -417,7 +417,7 @@ describe('the problem report of a node', () => {
       examined: () => [{ ...gone('b'), minor }],
       authorize: () => true,
     })
-    const ask = run as (known: string | null) => {
+    const ask = (run as (call: object) => unknown).bind(null, {}) as (known: string | null) => {
       readonly state: string
       readonly suspicions?: readonly Suspicion[]
     }

@@ -28,6 +28,7 @@ import {
 import type { ThresholdWatch } from '../alerts/threshold-watch.ts'
 import { ProblemBook } from '../problems/problem-book.ts'
 import { findingId } from '../problems/problem-id.ts'
+import type { CaseSupplier } from './case-exchange.ts'
 import { keepProblems } from './kept-problems.ts'
 import { withLastWords } from './last-words.ts'
 import { createOtherNodes, type OtherNodes } from './other-nodes.ts'
@@ -45,6 +46,7 @@ export interface NodeProblemsDeps {
   readonly callNode: CallNode
   readonly thresholds: Pick<ThresholdWatch, 'acknowledge' | 'withdraw'>
   readonly examine: SelfExamination
+  cases?(): CaseSupplier
   /** Returns the status of every known node. */
   statuses(): readonly ManagedStatus[]
   /** Silences for planned work, whose problems trigger no notifications. */
@@ -121,6 +123,7 @@ export class NodeProblems {
           (id) => id !== nodeId && membership.stateOf(id) !== 'failed',
         )
       },
+      cases: () => deps.cases?.(),
       onNews: () => this.#join(),
     })
     this.#hasNews = watchReports(catalog, () => peers.sender.connectedWith('sync/1'))

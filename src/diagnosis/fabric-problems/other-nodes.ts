@@ -8,6 +8,7 @@ import { type CallNode, ownCall, ownCaller } from '../../rpc/index.ts'
 import { aged, type Finding } from '../../telemetry/index.ts'
 import { PROBLEMS_FUNCTION, RawJson } from '../../wire/index.ts'
 import { findingId } from '../problems/problem-id.ts'
+import type { CaseSupplier } from './case-exchange.ts'
 import type { HeardAnswer } from './last-words.ts'
 import { readProblemsAnswer } from './problem-exchange.ts'
 
@@ -19,6 +20,7 @@ export interface OtherNodesDeps {
   readonly callNode: CallNode
   /** Returns the nodes that may have findings, most important first. */
   sources(): readonly string[]
+  cases(): CaseSupplier | undefined
   /** Called when an answer contained new findings. */
   onNews(): void
 }
@@ -51,11 +53,12 @@ export function createOtherNodes(deps: OtherNodesDeps) {
     try {
       const said = await callNode(
         target,
-        { args: [known?.state ?? null] },
+        { args: pollArguments(known?.state, deps.cases()?.take(nodeId)) },
         ownCall(deps, caller, PROBLEMS_FUNCTION, ANSWER_MS, stopping.signal),
       )
       const answer = readProblemsAnswer(said instanceof RawJson ? said.parse() : said, clock.wall())
       if (answer === undefined || stopping.signal.aborted) return false
+      deps.cases()?.prepare(nodeId, target.cluster_id, answer.wantedCases)
       const findings = answer.findings ?? known?.findings ?? []
       lastAnswers.delete(nodeId)
       lastAnswers.set(nodeId, { at: clock.wall(), findings })
@@ -126,6 +129,11 @@ export function createOtherNodes(deps: OtherNodesDeps) {
     },
     stop: () => stopping.abort(new Error('the node is stopping')),
   }
+}
+
+/** Only a node that has asked for cases knows the second argument. */
+function pollArguments(state: string | undefined, cases: unknown): unknown[] {
+  return cases === undefined ? [state ?? null] : [state ?? null, cases]
 }
 
 /** @param seconds The time since the node reported the finding. */

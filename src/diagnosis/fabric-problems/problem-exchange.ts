@@ -6,7 +6,7 @@
  * people. It is therefore validated, and suggested commands are dropped unless they run `mpreg`.
  */
 import type { Clock } from '../../base/index.ts'
-import type { FunctionOptions } from '../../rpc/index.ts'
+import type { Call, FunctionOptions } from '../../rpc/index.ts'
 import type { SystemFunction } from '../../systems/contract/index.ts'
 import {
   asSuspicion,
@@ -17,7 +17,8 @@ import {
   SEVERITIES,
   type Suspicion,
 } from '../../telemetry/index.ts'
-import { type Acknowledgement, PROBLEMS_FUNCTION } from '../../wire/index.ts'
+import { type Acknowledgement, PROBLEMS_FUNCTION, RawJson } from '../../wire/index.ts'
+import type { CaseCollector } from './case-exchange.ts'
 
 export interface ProblemsAnswer {
   /** A version tag for the findings. A caller that presents this tag already has them. */
@@ -26,12 +27,15 @@ export interface ProblemsAnswer {
   readonly observed_at: number
   /** Absent if the calling node already has the current findings. */
   readonly suspicions?: readonly Suspicion[]
+  /** The cases that the next poll should bring. See case-exchange.ts. */
+  readonly wanted_cases?: readonly unknown[]
 }
 
 /** An answer after validation, with its times on this node's clock. */
 export interface HeardProblems {
   readonly state: string
   readonly findings?: readonly Finding[]
+  readonly wantedCases?: unknown
 }
 
 const FINDINGS_MAX = 100
@@ -47,11 +51,14 @@ export interface ProblemsFunctionDeps {
    * Returns the findings, which may be a few seconds old, or undefined before the node has started.
    */
   examined(): readonly Finding[] | undefined
+  /** Returns undefined if the node has no monitoring. */
+  cases?(): CaseCollector | undefined
   readonly authorize: NonNullable<FunctionOptions['authorize']>
 }
 
 export function problemsFunction({
   authorize,
+  cases,
   clock,
   examined,
 }: ProblemsFunctionDeps): SystemFunction {
@@ -91,15 +98,29 @@ export function problemsFunction({
 
   return {
     name: PROBLEMS_FUNCTION,
-    run(known: string | null): ProblemsAnswer {
+    run({ caller }: Call, known: string | null, delivery: unknown = null): ProblemsAnswer {
+      if (delivery !== null)
+        cases?.()?.receive(
+          delivery instanceof RawJson ? delivery.parse() : delivery,
+          caller.viewerCluster,
+        )
       const nowMs = clock.monotonic()
       if (nowMs >= untilMs) refresh(nowMs)
-      const answer = { state: `${instance}.${state}`, observed_at: clock.wall() }
+      const wanted = cases?.()?.wanted() ?? []
+      const answer = {
+        state: `${instance}.${state}`,
+        observed_at: clock.wall(),
+        ...(wanted.length > 0 && { wanted_cases: wanted }),
+      }
       return known === answer.state ? answer : { ...answer, suspicions: findings.map(asSuspicion) }
     },
     options: {
       authorize,
-      params: { known: { type: 'str | None', default: null } },
+      params: {
+        known: { type: 'str | None', default: null },
+        cases: { type: 'dict | None', default: null },
+      },
+      withCall: true,
       returns: 'dict',
       doc: {
         summary:
@@ -110,7 +131,7 @@ export function problemsFunction({
 }
 
 const { flag, listOf, number, optional, record, text, time } = factsOf
-const check = record<ProblemsAnswer>({
+const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
   state: text,
   observed_at: time,
   suspicions: optional(
@@ -192,6 +213,7 @@ export function readProblemsAnswer(value: unknown, now: number): HeardProblems |
   const ahead = answer.observed_at - now
   return {
     state: answer.state,
+    ...(answer.wanted_cases && { wantedCases: answer.wanted_cases }),
     ...(answer.suspicions && {
       findings: answer.suspicions
         .slice(0, FINDINGS_MAX)

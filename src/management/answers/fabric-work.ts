@@ -3,15 +3,9 @@
  * this class asks the others and adds up their answers.
  */
 import type { Clock } from '../../base/index.ts'
-import { compareCases } from '../../diagnosis/index.ts'
 import type { Asking } from '../../host/index.ts'
 import type { NewerWork, TimeRange, WorkFilter, WorkViews } from '../../http-api/index.ts'
-import {
-  EXAMPLE_MS_MIN,
-  groupRows,
-  mergeCells,
-  WORK_INTERVAL_SECONDS,
-} from '../../telemetry/index.ts'
+import { groupRows, mergeCells, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import type {
   CaseComparison,
   NodeRow,
@@ -22,9 +16,10 @@ import type {
   WorkSubject,
   WorkSummary,
 } from '../../wire/index.ts'
-import { FIRST_BYTE, isRoute } from '../../wire/index.ts'
+import { FIRST_BYTE } from '../../wire/index.ts'
+import { atOwnTime, compareReports, isCaseReport } from '../work/case-reports.ts'
 import { isPrivateChange, type OwnWork, type WorkAnswers } from '../work/own-work.ts'
-import { floorTo, resolutionAt } from '../work/work-history.ts'
+import { alignedRange, floorTo, resolutionAt } from '../work/work-history.ts'
 import { knownSeconds, operationsOf, type SteppedWork, timesOf } from '../work/work-lines.ts'
 import { movesBetween } from '../work/work-moves.ts'
 import { numbersOf } from '../work/work-numbers.ts'
@@ -44,18 +39,12 @@ export interface FabricWorkDeps {
 
 const STEPS = [10, 20, 30, 60, 120, 300, 600, 1_800, 3_600, 7_200, 14_400]
 const POINTS_MAX = 200
-const KEPT_SECONDS = 30 * 86_400
 /** A moment is compared with this much time before it. */
 const BASELINE_SECONDS = 3_600
-const BASELINE_COUNT_MIN = 10
-/** Slow work takes at least this many times the median. */
-const SLOW_FACTOR = 2
 /** A change this long before a moment may still explain it. */
 const CHANGES_BEFORE_SECONDS = 900
 const EVERY_KIND = { all: true, routes: true }
 const CHANGES_MAX = 1_000
-/** Other nodes end their intervals by their own timers, so the latest one needs time to arrive. */
-const SETTLING_SECONDS = 1
 /** In these operations a program receives work. In all others it starts the work. */
 const RECEIVING: ReadonlySet<string | undefined> = new Set(['handle', 'deliver'])
 /** Requests of these kinds come from the processes of the nodes, unless they have a caller. */
@@ -73,10 +62,6 @@ export class FabricWork implements WorkViews {
 
   constructor(deps: FabricWorkDeps) {
     this.#deps = deps
-  }
-
-  alone(): FabricWork {
-    return new FabricWork({ ...this.#deps, others: () => [] })
   }
 
   async summaries(filter: WorkFilter, range: TimeRange, by?: WorkSplit) {
@@ -168,15 +153,13 @@ export class FabricWork implements WorkViews {
     mayReadPayloads: boolean,
     symptom?: 'failed' | 'slow',
   ): Promise<CaseComparison> {
-    const subject = { kind, name }
-    const [{ answers, ...coverage }, slowFromMs] = await Promise.all([
-      this.#askAll('workCases', subject),
-      symptom === 'failed' ? Number.POSITIVE_INFINITY : this.#slowFromMs(subject, range),
-    ])
-    const samples = answers.flatMap(({ answer }) => answer)
+    const query = { kind, name, ...range, symptom }
+    const { answers, ...coverage } = await this.#askAll('workCases', query)
     const now = this.#deps.clock.wall()
-    const question = { ...range, now, subject, symptom, slowFromMs, mayReadPayloads }
-    return { ...coverage, ...compareCases(samples, question) }
+    const reports = answers.flatMap(({ answer }) =>
+      isCaseReport(answer) ? atOwnTime(answer, now) : [],
+    )
+    return { ...coverage, ...compareReports(reports, query, { now, mayReadPayloads }) }
   }
 
   async resources() {
@@ -218,33 +201,8 @@ export class FabricWork implements WorkViews {
       await asking.ask(heir.node_id, 'inheritWork', handover)
   }
 
-  /** Returns the duration from which work is slow, judged by the hour before a range if it can. */
-  async #slowFromMs(subject: WorkSubject, range: TimeRange): Promise<number> {
-    const numbersIn = async (some: TimeRange) => {
-      const { work } = await this.summaries(
-        { ...subject, all: true, routes: isRoute(subject) },
-        some,
-      )
-      return work.find(({ operation }) => operation === '' || operation === 'handle')
-    }
-    const until = range.since - WORK_INTERVAL_SECONDS
-    const before = await numbersIn({ since: until - BASELINE_SECONDS, until })
-    const usualMs =
-      before?.p50_ms != null && before.count >= BASELINE_COUNT_MIN
-        ? Math.max(SLOW_FACTOR * before.p50_ms, before.p95_ms ?? 0)
-        : SLOW_FACTOR * ((await numbersIn(range))?.p50_ms ?? Number.POSITIVE_INFINITY)
-    return Math.max(EXAMPLE_MS_MIN, usualMs)
-  }
-
-  /** Widens a range to whole periods of the history, and limits it to what the history can hold. */
   #aligned(range: TimeRange): TimeRange {
-    const now = this.#deps.clock.wall()
-    const latest = floorTo(now - SETTLING_SECONDS, WORK_INTERVAL_SECONDS)
-    const first = Math.min(Math.max(range.since, now - KEPT_SECONDS), latest - 1)
-    const since = floorTo(first, resolutionAt(now - first))
-    const last = Math.max(range.until, since + 1)
-    const resolution = resolutionAt(now - last)
-    return { since, until: Math.min(latest, Math.ceil(last / resolution) * resolution) }
+    return alignedRange(range, this.#deps.clock.wall())
   }
 
   async #totals(query: WorkQuery) {

@@ -79,6 +79,7 @@ export class NodeManagement {
   readonly #actions: OwnActions
   readonly #changes: FabricChanges
   readonly #work: FabricWork
+  readonly #others: ReturnType<typeof askableRows>
   readonly #acknowledgements: SharedAcknowledgements
   readonly #stops: readonly Cancel[]
 
@@ -108,6 +109,7 @@ export class NodeManagement {
       onAsked: asking.forget,
     })
     const others = askableRows(table, asking, nodeId)
+    this.#others = others
     const { monitoringUrl, name } = details
     const clients = new FabricClients({ running, name, table, asking, others })
     const acknowledgements = createSharedAcknowledgements({ env, nodeId, name, problems, asking })
@@ -168,9 +170,10 @@ export class NodeManagement {
     this.#stops = [...this.#publish(events), stopFollowing, () => unavailable.stop()]
   }
 
-  /** Returns the measurements of this node alone, which are read without asking another node. */
-  ownWork(): FabricWork {
-    return this.#work.alone()
+  /** Returns the number of the cluster's other nodes that can be asked. */
+  siblingCount(): number {
+    const { clusterId } = this.#records.details
+    return this.#others().filter(({ cluster_id }) => cluster_id === clusterId).length
   }
 
   /** Returns the cluster of a node, even if the node is down. */

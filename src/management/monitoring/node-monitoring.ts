@@ -29,6 +29,7 @@ import type { SelfAnswers } from '../answers/own-answers.ts'
 import { LogSwitches } from '../common/log-switches.ts'
 import type { MonitoredNode } from '../common/monitored-node.ts'
 import { ProfiledFindings } from '../profiles/profiled-findings.ts'
+import { CaseDeliveries } from '../work/case-deliveries.ts'
 import { CaseFindings } from '../work/case-findings.ts'
 import { NodeWork } from '../work/node-work.ts'
 import { type ClusterLookup, clustersOf } from './cluster-verdicts.ts'
@@ -59,11 +60,12 @@ export class NodeMonitoring {
   /** What the monitoring routes serve. */
   readonly views: () => MonitorViews
   readonly managementViews: ManagementViews
+  readonly compared: CaseFindings
   readonly #running: RunningFabric
   readonly #management: NodeManagement
   readonly #work: NodeWork
   readonly #profiled: ProfiledFindings
-  readonly #compared: CaseFindings
+  readonly #deliveries: CaseDeliveries
   readonly #log: LogSwitches
   readonly #silences: Silences
   readonly #quietAlerts: QuietAlerts
@@ -89,9 +91,10 @@ export class NodeMonitoring {
         callNode: remote.callNode,
         thresholds: telemetry.thresholds,
         examine: () =>
-          this.#compared.attach(
+          this.compared.attach(
             this.#profiled.attach([...examine(), ...this.degradations.findings()]),
           ),
+        cases: () => this.#deliveries,
         statuses: () => this.#management.views.nodes().map(({ status }) => status),
         silences: {
           of: (problem) => this.#silenceOf(problem),
@@ -115,7 +118,9 @@ export class NodeMonitoring {
     this.#management = new NodeManagement(given)
     const management = this.#management
     this.#profiled = new ProfiledFindings(env.clock, management.profiles)
-    this.#compared = new CaseFindings(env.clock, management.ownWork())
+    const ofCases = { clock: env.clock, clusterId: settings.clusterId, history: management.history }
+    this.compared = new CaseFindings({ ...ofCases, siblingCount: () => management.siblingCount() })
+    this.#deliveries = new CaseDeliveries({ ...ofCases, nodeId })
     this.views = () => nodeViews({ ...given, management })
     this.managementViews = management.views
     if (machine === undefined)

@@ -10,13 +10,14 @@ import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
 import { withoutPayloads } from '../../diagnosis/index.ts'
 import type { StateStorage } from '../../storage/index.ts'
 import { WORK_INTERVAL_SECONDS, type WorkTable } from '../../telemetry/index.ts'
-import type { WorkChange, WorkInterval, WorkRow, WorkSubject } from '../../wire/index.ts'
+import type { Durations, WorkChange, WorkInterval, WorkRow } from '../../wire/index.ts'
 import { WAIT_FOR_TIMER } from '../../wire/index.ts'
 import { callersIn } from './caller-rows.ts'
+import type { CaseQuery, CaseReport } from './case-reports.ts'
 import { HistoryArchive } from './history-archive.ts'
 import { type Encoding, unpackRows } from './packed-rows.ts'
 import { CHANGES_KEPT_SECONDS, CHANGES_MAX, StoredHistory } from './stored-history.ts'
-import { floorTo, type Period, WorkHistory } from './work-history.ts'
+import { alignedRange, floorTo, type Period, WorkHistory } from './work-history.ts'
 import { type SeriesQuery, stepsOf, totalsOf, type WorkQuery } from './work-query.ts'
 import { WorkTotals } from './work-totals.ts'
 
@@ -32,6 +33,8 @@ export type WorkAnswers = OwnWork['answers']
 const INHERITED_CHARACTERS_MAX = 1_500_000
 const INHERITED_HISTORIES_MAX = 100
 const HANDED_CHANGES_MAX = 200
+/** Whether a case is slow is judged by this much time before it. */
+const BASELINE_SECONDS = 3_600
 /** These changes tell what operators did, which stays within the cluster like the audit log. */
 const PRIVATE_CHANGES: ReadonlySet<string> = new Set(['action', 'setting'])
 /** Even an idle node has rows of these kinds. */
@@ -72,9 +75,15 @@ export class OwnWork {
         .filter(({ at }) => at >= range.since && at <= range.until)
         .filter(({ at }) => at > this.#env.clock.wall() - CHANGES_KEPT_SECONDS)
         .filter((change) => askingCluster === this.#clusterId || !isPrivateChange(change)),
-    workCases: (subject: WorkSubject, askingCluster?: string) => {
-      const samples = this.#table.cases.of(subject)
-      return askingCluster === this.#clusterId ? samples : withoutPayloads(samples)
+    workCases: async (query: CaseQuery, askingCluster?: string): Promise<CaseReport> => {
+      const until = query.since - WORK_INTERVAL_SECONDS
+      const durations = query.symptom !== 'failed' && {
+        before: await this.#durationsOf({ ...query, since: until - BASELINE_SECONDS, until }),
+        during: await this.#durationsOf(query),
+      }
+      const all = this.#table.cases.of(query)
+      const samples = askingCluster === this.#clusterId ? all : withoutPayloads(all)
+      return { sentAt: this.#env.clock.wall(), samples, ...durations }
     },
     workResources: () => this.#table.resources(),
     inheritWork: (handover: Handover, askingCluster?: string) =>
@@ -193,6 +202,13 @@ export class OwnWork {
 
   #cover(since: number, until: number, step?: number): Period[] {
     return this.#histories().flatMap((one) => one.cover(since, until, step))
+  }
+
+  async #durationsOf({ kind, name, ...range }: CaseQuery): Promise<Durations | undefined> {
+    const { since, until } = alignedRange(range, this.#env.clock.wall())
+    const query = { kind, name, since, until, all: true, routes: true, labels: [] }
+    const rows = await totalsOf(this.#cover(since, until), query)
+    return rows.find(({ labels: { operation = 'handle' } }) => operation === 'handle')?.cell.total
   }
 
   #knownSince(): number {

@@ -168,3 +168,17 @@ function keyOf(seconds: number, time: number): string {
 function merged(rows: readonly WorkRow[]): WorkRow[] {
   return groupRows(rows, ROW_LABELS)
 }
+
+const HISTORY_SECONDS = 30 * 86_400
+/** Other nodes end their intervals by their own timers, so the latest one needs time to arrive. */
+const SETTLING_SECONDS = 1
+
+/** Widens a range to whole periods of the history, and limits it to what the history can hold. */
+export function alignedRange(range: { since: number; until: number }, now: number): typeof range {
+  const latest = floorTo(now - SETTLING_SECONDS, WORK_INTERVAL_SECONDS)
+  const first = Math.min(Math.max(range.since, now - HISTORY_SECONDS), latest - 1)
+  const since = floorTo(first, resolutionAt(now - first))
+  const last = Math.max(range.until, since + 1)
+  const resolution = resolutionAt(now - last)
+  return { since, until: Math.min(latest, Math.ceil(last / resolution) * resolution) }
+}

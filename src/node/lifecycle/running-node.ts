@@ -230,6 +230,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const problems = problemsFunction({
       clock: env.clock,
       examined: () => this.#monitoring?.problems.own() ?? this.#examine?.(),
+      cases: () => this.#monitoring?.compared,
       authorize,
     })
     this.#addBuiltins([...own, ...report, problems, ...host.systems.functions])
