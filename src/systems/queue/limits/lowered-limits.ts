@@ -21,6 +21,8 @@ export class LoweredLimits {
   readonly #clock: Clock
   readonly #work: WorkTable
   readonly #recent = new Map<string, Lowering>()
+  /** For each limit that was raised lately, the lowering that would only undo that. */
+  readonly #raised = new Map<string, { readonly undoing: string; readonly atMs: number }>()
 
   constructor(clock: Clock, work: WorkTable) {
     this.#clock = clock
@@ -30,9 +32,9 @@ export class LoweredLimits {
   /** @param queues The queues whose steps have just asked for a permit. */
   note(before: StepLimit | undefined, limit: StepLimit, queues: readonly string[]): void {
     const nowMs = this.#clock.monotonic()
-    for (const [name, { atMs }] of this.#recent)
-      if (nowMs - atMs > REMEMBERED_MS) this.#recent.delete(name)
-    const summary = before && loweringText(before, limit)
+    for (const known of [this.#recent, this.#raised])
+      for (const [name, { atMs }] of known) if (nowMs - atMs > REMEMBERED_MS) known.delete(name)
+    const summary = before && this.#loweringOf(before, limit, nowMs)
     const isNew = summary !== undefined && summary !== this.#recent.get(limit.name)?.summary
     if (isNew && this.#recent.size < LIMITS_MAX)
       this.#recent.set(limit.name, { summary, atMs: nowMs, queues: new Set() })
@@ -48,6 +50,19 @@ export class LoweredLimits {
       ] as const
       this.#work.changed({ kind: 'setting', summary: lowering.summary, subjects, labels: {} })
     }
+  }
+
+  /** While a deploy raises a limit, each old worker sets the old numbers again. */
+  #loweringOf(before: StepLimit, limit: StepLimit, nowMs: number): string | undefined {
+    const { name } = limit
+    const summary = loweringText(before, limit)
+    if (summary !== undefined)
+      return summary === this.#raised.get(name)?.undoing ? undefined : summary
+    const undoing = loweringText(limit, before)
+    const isRaise = undoing !== undefined && undoing !== this.#recent.get(name)?.summary
+    if (isRaise && (this.#raised.has(name) || this.#raised.size < LIMITS_MAX))
+      this.#raised.set(name, { undoing, atMs: nowMs })
+    return undefined
   }
 }
 
