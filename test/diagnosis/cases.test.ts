@@ -218,6 +218,92 @@ it('gets the attributes of handlers and steps from a worker that has only a clie
   }
 })
 
+it('does not blame a call that the good messages make too, in handlers too quick to report', async () => {
+  const { compare, fabric, load, pause, program } = await setUp(1)
+  fabric.node(0).register('lookup', () => 1)
+  fabric.node(0).register('render', () => pause(50))
+  const worker = await program('worker', 0)
+  await fabric.settle(worker.declareQueue('mails', { maxRetries: 0 }))
+  const handle = async ({ payload: at }: { payload: number }) => {
+    await worker.call(at % 5 === 0 ? 'render' : 'lookup')
+    if (at % 10 === 1) throw new Error('no quota')
+  }
+  worker.consume('mails', handle, quiet)
+  await load(40, 100, (at) => worker.send('mails', at))
+  expect(await compare('message', 'mails', 40)).toMatchObject({
+    symptom: 'failed',
+    differences: [],
+  })
+})
+
+it('names the call that only the failing messages make', async () => {
+  const { compare, fabric, load, pause, program } = await setUp(1)
+  for (const name of ['lookup', 'render']) fabric.node(0).register(name, () => pause(50))
+  const worker = await program('worker', 0)
+  await fabric.settle(worker.declareQueue('mails', { maxRetries: 0 }))
+  const handle = async ({ payload: at }: { payload: number }) => {
+    await worker.call(at % 5 === 0 ? 'render' : 'lookup')
+    if (at % 5 === 0) throw new Error('no quota')
+  }
+  worker.consume('mails', handle, quiet)
+  await load(30, 100, (at) => worker.send('mails', at))
+  expect((await compare('message', 'mails', 30)).differences).toMatchObject([
+    { source: 'count', name: expect.stringContaining('render'), is_clear: true },
+  ])
+})
+
+it('does not blame an attribute of a busy handler whose other cases have nested calls', async () => {
+  const { compare, fabric, load, pause, program } = await setUp(1)
+  fabric.node(0).register('customs', () => pause(20))
+  const worker = await program('worker', 0)
+  await fabric.settle(worker.declareQueue('parcels', { maxRetries: 0 }))
+  const handle = async ({ payload: at }: { payload: number }) => {
+    const isForeign = at % 3 === 0
+    setAttribute('country', isForeign ? 'foreign' : 'home')
+    await (isForeign ? worker.call('customs') : pause(20))
+    if (at % 40 === 0) throw new Error('no label')
+  }
+  worker.consume('parcels', handle, { ...quiet, concurrency: 50 })
+  await load(8, 2, (at) => worker.send('parcels', at))
+  expect(await compare('message', 'parcels', 8)).toMatchObject({
+    symptom: 'failed',
+    differences: [],
+  })
+})
+
+it('keeps the attributes of messages apart that have the same id in two queues', async () => {
+  const { compare, fabric, load, program } = await setUp(1)
+  const worker = await program('worker', 0)
+  const queues = ['mails', 'invoices']
+  for (const queue of queues) {
+    await fabric.settle(worker.declareQueue(queue))
+    worker.consume(queue, () => setAttribute('queue', queue))
+  }
+  await load(1, 1_000, () =>
+    Promise.all(queues.map((queue) => worker.send(queue, null, { messageId: 'order-1' }))),
+  )
+  for (const value of queues)
+    expect((await compare('message', value, 10)).good_case?.attributes).toContainEqual({
+      source: 'application',
+      name: 'queue',
+      value,
+    })
+})
+
+it('reports no lowering while a deploy raises a limit', async () => {
+  const { changes, fabric, load, pause, program } = await setUp(1)
+  const deploy = async (release: string, concurrency: number) =>
+    (await program('app', 0, { release })).workflow('chat', (run) =>
+      run.step('ask', () => pause(100), { limit: { name: 'llm', concurrency } }),
+    )
+  await fabric.settle((await deploy('r1', 5)).ready)
+  const start = () => fabric.node(0).workflows.start('chat', null)
+  await load(5, 100, start)
+  await deploy('r2', 30)
+  await load(10, 100, start)
+  expect(changes.filter(({ kind }) => kind === 'setting')).toEqual([])
+})
+
 it('names the lowering of a limit in the problem of the runs that wait for it', async () => {
   const { changes, fabric, load, pause, problems, program } = await setUp(1)
   const deploy = async (release: string, concurrency: number) =>

@@ -95,15 +95,15 @@ export class HandlerReports {
     const { nested } = scope
     this.#hasAttributes ||= scope.attributes !== undefined
     const isDescribed = this.#isOfRuns ? scope.describeRun !== undefined : this.#hasAttributes
-    // A handler without attributes or nested work costs no further request, even if it fails.
+    // A handler without attributes or nested work costs no further request. If it fails, its
+    // rejection carries the stack frame.
     if (nested === undefined && !isDescribed) return
     const ms = scope.now() - scope.startedMs
     const hasSteps = nested !== undefined && (failure !== undefined || ms >= REPORTED_MS_MIN)
     const wantsAttributes = isDescribed || (failure !== undefined && !this.#isOfRuns)
-    // A report without attributes would say that a handler which sets some has set none.
-    const isAffordable = () =>
-      (hasSteps && !this.#isOfRuns) || (failure ? this.#failures : this.#successes).tryTake()
-    const hasAttributes = this.#accepted === 'attributes' && wantsAttributes && isAffordable()
+    // Whether a case is described must not depend on its steps, or the sample would not be fair.
+    const bucket = failure ? this.#failures : this.#successes
+    const hasAttributes = this.#accepted === 'attributes' && wantsAttributes && bucket.tryTake()
     if (!hasSteps && !hasAttributes) return
     const kwargs = {
       queue_name: this.#queue,

@@ -26,6 +26,7 @@ export interface CaseQuestion extends Omit<GroupRules, 'sharesIds' | 'symptom'> 
 }
 
 const DIFFERENCES_MAX = 8
+const COUNTED_SHARE_MIN = 0.95
 const WITHHELD = '(withheld)'
 /** These change with every deploy, so groups of different times always differ in them. */
 const OF_DEPLOYS: ReadonlySet<string> = new Set(['node', 'release', 'version', FIRST_RELEASE])
@@ -51,10 +52,14 @@ export function compareCases(
   const isOfRuns = kind === 'run' || (kind === 'message' && workflowOfQueue(name) !== undefined)
   const isLabel = (one: CaseAttribute): boolean =>
     one.source === 'work' && one.name !== FIRST_RELEASE && !(isOfRuns && one.name === 'key')
+  // A handler without attributes reports its nested work only if it was slow. Its counts can be
+  // compared only if nearly every good case has them.
+  const countsAll = detailed.good.length < GROUP_MIN && isCounted(all.good)
+  const isOfAll = (one: CaseAttribute) => isLabel(one) || (countsAll && one.source === 'count')
   const differences = [
-    ...differencesIn(all, isLabel),
+    ...differencesIn(all, isOfAll),
     // Only errors have a frame.
-    ...differencesIn(detailed, (one) => !isLabel(one) && one.source !== 'code'),
+    ...differencesIn(detailed, (one) => !isOfAll(one) && one.source !== 'code'),
   ]
     // Work that fails stops early, so it has fewer steps because it has failed.
     .filter(
@@ -101,6 +106,11 @@ export function withoutPayloads(samples: readonly CaseSample[]): CaseSample[] {
     isDetailed: sample.isDetailed && isIntact,
     cases: sample.cases.map(stripped),
   }))
+}
+
+function isCounted(cases: readonly WorkCase[]): boolean {
+  const counted = cases.filter(({ attributes }) => attributes.some((one) => one.source === 'count'))
+  return counted.length >= COUNTED_SHARE_MIN * cases.length
 }
 
 function differencesIn(

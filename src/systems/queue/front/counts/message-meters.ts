@@ -70,7 +70,9 @@ export class MessageMeters {
   readonly #handle: WorkSeries
   readonly #steps: WorkSeries
   readonly #consumers = new Map<string, ConsumerLabels>()
-  /** The handler notes by message id, kept until the message is acknowledged or rejected. */
+  /**
+   * The handler notes by queue and message id, kept until the message is acknowledged or rejected.
+   */
   readonly #notes = new Map<string, HandlerNote>()
   /** The stack frames of the rejections that are under way, by queue and message id. */
   readonly #frames = new Map<string, string>()
@@ -164,7 +166,7 @@ export class MessageMeters {
   noted(queue: string, id: string, note: HandlerNote): void {
     if (note.attributes !== undefined) this.runs.noted(queue, id, note.attributes)
     if (this.#notes.size >= NOTES_MAX) this.#notes.clear()
-    this.#notes.set(copiedText(id), note)
+    this.#notes.set(copiedText(keyOf(queue, id)), note)
   }
 
   /** Notes where a handler threw while its message is being rejected. Undefined forgets that. */
@@ -175,7 +177,7 @@ export class MessageMeters {
   }
 
   handled(queue: string, message: HandledMessage, ms: number, nowMs: number): void {
-    const note = this.#takeNote(message.id)
+    const note = this.#takeNote(queue, message.id)
     const meter = this.#meterOf(queue, message.consumer, message.key)
     if (this.#cutShort.size > 0 && this.#cutShort.delete(message.id)) meter.count()
     else {
@@ -192,7 +194,7 @@ export class MessageMeters {
    * @param ms The time since the delivery, if it is known.
    */
   failed(queue: string, message: HandledMessage, error: string, ms: number | undefined): void {
-    const note = this.#takeNote(message.id)
+    const note = this.#takeNote(queue, message.id)
     if (error === CONSUMER_STOPPED) return
     const meter = this.#meterOf(queue, message.consumer, message.key)
     meter.failedOn(`message ${message.id}`, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
@@ -245,10 +247,10 @@ export class MessageMeters {
     frame?: string,
   ): void {
     const { cases } = this.#work
-    const isDetailed =
-      note !== undefined && (note.attributes !== undefined || workflowOfQueue(name) === undefined)
+    // Steps alone are reported only for the slower handlers, so those cases are no fair sample.
+    const isDetailed = note?.attributes !== undefined
     if (!cases.draws('message', name, ms, error !== '', nowMs, isDetailed)) return
-    const steps = isDetailed ? note.steps : NO_STEPS
+    const steps = note !== undefined && workflowOfQueue(name) === undefined ? note.steps : NO_STEPS
     const attributes = note?.attributes ?? [
       ...countAttributes(steps.map((step) => step.name)),
       ...frameAttributes(frame),
@@ -276,9 +278,11 @@ export class MessageMeters {
     if (this.#work.examples.add(span)) meter.example(span)
   }
 
-  #takeNote(id: string): HandlerNote | undefined {
-    const note = this.#notes.size === 0 ? undefined : this.#notes.get(id)
-    if (note !== undefined) this.#notes.delete(id)
+  #takeNote(queue: string, id: string): HandlerNote | undefined {
+    if (this.#notes.size === 0) return undefined
+    const key = keyOf(queue, id)
+    const note = this.#notes.get(key)
+    this.#notes.delete(key)
     return note
   }
 
