@@ -82,3 +82,21 @@ it('does not take the attributes that another cluster has withheld for absent on
   const failed = samples.filter(({ isFailed }) => isFailed)
   expect(compare([...failed, ...withheld]).differences).toEqual([])
 })
+
+it('weighs the good cases of each node by its load', () => {
+  let nowMs = 0
+  const clock = { monotonic: () => nowMs, wall: () => 1_000_000 + nowMs / 1000 }
+  const nodes = ['busy', 'a', 'b', 'c'].map((name) => new CaseSamples(clock, () => name))
+  // All nodes fail alike, but only the busy one has failed so far.
+  for (let at = 0; at < 20_000; at++, nowMs++) {
+    const cases = nodes[at % 200 < 4 ? at % 200 : 0] as CaseSamples
+    const isFailed = at % 500 === 7
+    if (cases.draws('call', subject.name, 1, isFailed, nowMs))
+      cases.keep({ id: '', ms: 1, error: isFailed ? 'no' : '', labels: {}, attributes: [] })
+  }
+  const samples = nodes.flatMap((cases) => cases.of(subject))
+  const now = clock.wall()
+  const question = { subject, now, since: now - 20, until: now, slowFromMs: 100 }
+  const found = compareCases(samples, { ...question, mayReadPayloads: true })
+  expect(found).toMatchObject({ symptom: 'failed', differences: [] })
+})

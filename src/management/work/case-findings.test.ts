@@ -36,7 +36,7 @@ async function setUp({ aheadSeconds = 0, siblings = 1 } = {}) {
   findings.attach([finding])
   return {
     findings,
-    deliveries,
+    history: own.history,
     /** Returns what the other node would bring with its next poll. */
     async poll(cluster = 'shop') {
       deliveries.prepare('a', cluster, findings.wanted())
@@ -68,6 +68,13 @@ it('sends cases once, within the size that was asked for, and not to another clu
   expect(await poll()).toBeUndefined()
   findings.receive(delivery, 'shop')
   expect(await sentence()).toContain('Only calls')
+})
+
+it('answers a question of another cluster without the values of attributes', async () => {
+  const { history } = await setUp()
+  const query = { kind: 'call', name: 'quote', since: 0, until: 1, symptom: 'failed' } as const
+  expect(JSON.stringify(await history.answers.workCases(query, 'shop'))).toContain('foreign')
+  expect(JSON.stringify(await history.answers.workCases(query, 'other'))).not.toContain('foreign')
 })
 
 it('ignores the cases of another cluster, and malformed ones', async () => {

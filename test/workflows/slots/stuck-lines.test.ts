@@ -65,6 +65,11 @@ it('says nothing about a line that grows while it moves', async () => {
   expect(await during(300, () => start(40_000, ACME))).toEqual([])
 })
 
+it('says nothing about one run that takes twice as long as those before it', async () => {
+  const { during, start } = await withSlots()
+  expect(await during(300, (at) => start(at === 3 ? 95_000 : 45_000, ACME))).toEqual([])
+})
+
 it('says nothing about runs with a delay, or about many keys with one waiting run', async () => {
   const { during, start } = await withSlots()
   await start(null, ACME)

@@ -53,6 +53,7 @@ describe('the watch over a queue', () => {
     send()
     await env.advance(20_000)
     expect(watch.of(queue)).toMatchObject({ unattended_seconds: 15, lost_consumers: [] })
+    expect(watch.of(queue).grace_seconds).toBe(25 * 3_600)
     expect(watch.consumers('orders')).toMatchObject([{ id: 'billing', address: '10.0.0.7' }])
   })
 
