@@ -18,6 +18,7 @@ import {
   FAILED_RUN_TEXT,
   FIRST_RELEASE,
   frameAttributes,
+  frameOf,
   programIn,
   type QueueMessage,
   readQueueRefusal,
@@ -69,8 +70,12 @@ export class MessageMeters {
   readonly #handle: WorkSeries
   readonly #steps: WorkSeries
   readonly #consumers = new Map<string, ConsumerLabels>()
-  /** The handler notes by message id, kept until the message is acknowledged or rejected. */
+  /**
+   * The handler notes by queue and message id, kept until the message is acknowledged or rejected.
+   */
   readonly #notes = new Map<string, HandlerNote>()
+  /** The stack frames of the rejections that are under way, by queue and message id. */
+  readonly #frames = new Map<string, string>()
   /**
    * The runs whose present delivery a limit has cut short. Its time is not recorded, because the
    * deliveries that do the work would look slow beside it.
@@ -161,11 +166,18 @@ export class MessageMeters {
   noted(queue: string, id: string, note: HandlerNote): void {
     if (note.attributes !== undefined) this.runs.noted(queue, id, note.attributes)
     if (this.#notes.size >= NOTES_MAX) this.#notes.clear()
-    this.#notes.set(copiedText(id), note)
+    this.#notes.set(copiedText(keyOf(queue, id)), note)
+  }
+
+  /** Notes where a handler threw while its message is being rejected. Undefined forgets that. */
+  threwAt(queue: string, id: string, frame: string | undefined): void {
+    if (this.#frames.size >= NOTES_MAX) this.#frames.clear()
+    if (frame !== undefined) this.#frames.set(keyOf(queue, id), frame)
+    else if (this.#frames.size > 0) this.#frames.delete(keyOf(queue, id))
   }
 
   handled(queue: string, message: HandledMessage, ms: number, nowMs: number): void {
-    const note = this.#takeNote(message.id)
+    const note = this.#takeNote(queue, message.id)
     const meter = this.#meterOf(queue, message.consumer, message.key)
     if (this.#cutShort.size > 0 && this.#cutShort.delete(message.id)) meter.count()
     else {
@@ -182,12 +194,13 @@ export class MessageMeters {
    * @param ms The time since the delivery, if it is known.
    */
   failed(queue: string, message: HandledMessage, error: string, ms: number | undefined): void {
-    const note = this.#takeNote(message.id)
+    const note = this.#takeNote(queue, message.id)
     if (error === CONSUMER_STOPPED) return
     const meter = this.#meterOf(queue, message.consumer, message.key)
     meter.failedOn(`message ${message.id}`, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
     this.#addSpan(meter, message.id, ms ?? 0, error, note)
-    this.#sample(meter, message.id, ms ?? 0, error, note, this.#clock.monotonic())
+    const frame = this.#frames.get(keyOf(queue, message.id))
+    this.#sample(meter, message.id, ms ?? 0, error, note, this.#clock.monotonic(), frame)
   }
 
   /** Records an attempt of a step as `WORKFLOW/STEP`. Sleeping and waiting are not work. */
@@ -231,13 +244,17 @@ export class MessageMeters {
     error: string,
     note: HandlerNote | undefined,
     nowMs: number,
+    frame?: string,
   ): void {
     const { cases } = this.#work
-    const isDetailed =
-      note !== undefined && (note.attributes !== undefined || workflowOfQueue(name) === undefined)
+    // Steps alone are reported only for the slower handlers, so those cases are no fair sample.
+    const isDetailed = note?.attributes !== undefined
     if (!cases.draws('message', name, ms, error !== '', nowMs, isDetailed)) return
-    const steps = isDetailed ? note.steps : NO_STEPS
-    const attributes = note?.attributes ?? countAttributes(steps.map((step) => step.name))
+    const steps = note !== undefined && workflowOfQueue(name) === undefined ? note.steps : NO_STEPS
+    const attributes = note?.attributes ?? [
+      ...countAttributes(steps.map((step) => step.name)),
+      ...frameAttributes(frame),
+    ]
     cases.keep({ id, ms, error, labels, attributes })
   }
 
@@ -261,9 +278,11 @@ export class MessageMeters {
     if (this.#work.examples.add(span)) meter.example(span)
   }
 
-  #takeNote(id: string): HandlerNote | undefined {
-    const note = this.#notes.size === 0 ? undefined : this.#notes.get(id)
-    if (note !== undefined) this.#notes.delete(id)
+  #takeNote(queue: string, id: string): HandlerNote | undefined {
+    if (this.#notes.size === 0) return undefined
+    const key = keyOf(queue, id)
+    const note = this.#notes.get(key)
+    this.#notes.delete(key)
     return note
   }
 
@@ -293,13 +312,18 @@ export class MessageMeters {
   }
 }
 
+/** Messages of different queues may have the same id. */
+function keyOf(queue: string, id: string): string {
+  return `${queue}\n${id}`
+}
+
 /** The record comes from a worker, so its members may have any type. */
 function attributesOfStep(record: StepRecord, { release }: WorkLabels): CaseAttribute[] {
   const { attributes, error, first_release: first = release, result } = record
   return [
     ...attributesFrom('work', [[FIRST_RELEASE, first]]),
     ...attributesFrom('size', error === undefined ? [['', sizeOfResult(result)]] : []),
-    ...frameAttributes(checkedStoredError(error)),
+    ...frameAttributes(frameOf(checkedStoredError(error))),
     ...attributesFrom(
       'application',
       Object.entries(typeof attributes === 'object' ? (attributes ?? {}) : {}),
