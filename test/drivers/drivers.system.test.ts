@@ -10,7 +10,7 @@ import { context, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 import { TracerProvider } from '@opentelemetry/sdk-trace'
 import { build } from 'rolldown'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createVirtualEnv } from '../../src/base/index.ts'
+import { createVirtualEnv, runInScope, type WorkScope, WorkSite } from '../../src/base/index.ts'
 import { DependencyMeters } from '../../src/host/work/dependency-meters.ts'
 import { watchDrivers } from '../../src/host/work/drivers/watch-drivers.ts'
 import { createNode, measureDriver, type SettingsInput } from '../../src/index.ts'
@@ -46,7 +46,16 @@ async function start(settings: SettingsInput = {}) {
       sums[String(caller)] = (sums[String(caller)] ?? 0) + count
     return sums
   }
-  return { node, rows, counts }
+  function reasons(operation?: string) {
+    all.push(...table.takeUnfinished().rows)
+    const chosen = all.filter(
+      (row) => row.kind === 'dependency' && row.labels.operation === operation,
+    )
+    return Object.fromEntries(
+      groupRows(chosen, ['reason']).map(({ cell, labels }) => [labels.reason, cell.count]),
+    )
+  }
+  return { node, rows, counts, reasons }
 }
 
 const hostOf = (url: string) => new URL(url).host
@@ -217,6 +226,39 @@ describe.skipIf(lacksServers)('drivers', () => {
       expect(unfinished).toEqual([])
     })
 
+    it.each([
+      [false, 'a connection of the pool'],
+      [true, 'a pool whose holders all wait for a second connection'],
+    ])('names who keeps the connection, when that holder waits too: %s', async (isSame, reason) => {
+      const env = createVirtualEnv({ seed: 1 })
+      const table = observedTable(env)
+      onTestFinished(watchDrivers(new DependencyMeters(env, table, undefined)))
+      let unfinished: unknown[] = []
+      table.onInterval(({ rows }) => {
+        unfinished = rows.filter(({ labels }) => labels.operation === 'open')
+      })
+      const inCall = <T>(name: string, work: () => T) => {
+        const site = new WorkSite(`call:${name}`, env)
+        return runInScope(
+          { site, startedMs: 0, now: () => env.clock.monotonic() } as WorkScope,
+          site,
+          work,
+        )
+      }
+      const database = open()
+      const ask = () => database.query('select 1').then(() => {})
+      let answer: unknown
+      await inCall('order', () =>
+        database.hold(async () => {
+          answer = isSame ? ask() : inCall('list', ask)
+          await nextTurn()
+          await env.advance(20_000)
+        }),
+      )
+      expect(unfinished).toMatchObject([{ labels: { reason, key: 'call:order' } }])
+      await answer
+    })
+
     it('takes the time of a query from its caller once, even inside node.measure', async () => {
       const { node, rows } = await start()
       const database = open()
@@ -371,6 +413,16 @@ describe.skipIf(lacksServers)('drivers', () => {
     expect(rows()).toMatchObject([{ name: hostOf(urls.mysql), count: 4 }])
   })
 
+  it.each(['pg', 'mysql2'])(
+    'says which requests for a connection of %s opened one',
+    async (name) => {
+      const { reasons } = await start()
+      const database = (DATABASES[name] as () => Database)()
+      for (let queries = 0; queries < 3; queries++) await database.query('select 1')
+      expect(reasons('acquire')).toEqual({ 'a new connection': 1, undefined: 2 })
+    },
+  )
+
   it('records a timeout of the pool as a failed wait', async () => {
     const { rows } = await start()
     const pool = pgPool()
@@ -403,6 +455,26 @@ describe.skipIf(lacksServers)('drivers', () => {
         })
       await Promise.all(CALLERS.map((caller) => node.call(caller)))
       expect(counts()).toEqual(eachCaller(name === 'node-redis' ? 2 : 4))
+    })
+
+    it('says whose blocking command another one has waited behind', async () => {
+      const { node, reasons } = await start()
+      const [shared, other] = [await open(), await open()]
+      await Promise.all([shared.get('a'), other.get('a')])
+      const sent = Promise.withResolvers<void>()
+      node.register('poll', () => {
+        const args = ['BLPOP', 'empty', '0.05']
+        const popped = name === 'node-redis' ? shared.sendCommand(args) : shared.call(...args)
+        sent.resolve()
+        return popped
+      })
+      const behind = sent.promise.then(() => Promise.all([shared.get('a'), other.get('a')]))
+      await Promise.all([node.call('poll'), behind])
+      await shared.get('a')
+      expect(reasons()).toEqual({
+        "a blocking command of 'poll' on the same connection": 1,
+        undefined: 4,
+      })
     })
 
     it('counts the commands of a pipeline, omits those that wait, and stores only codes', async () => {

@@ -1,5 +1,7 @@
 /** Tests the management API on a modelled fabric: what it answers, and who may call it. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { request as httpRequest } from 'node:http'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -221,6 +223,24 @@ it.for([
     asking.on('error', reject).end()
   })
   expect(encoding).toBe(expected)
+})
+
+it('compresses an answer while the application has taken all threads of the pool', async () => {
+  const { monitor } = await run({}, { size: 20 })
+  const url = `${monitor.url}${MANAGEMENT_ROOT}/nodes`
+  await compressed(url)
+  const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-threads-'))
+  const pipe = path.join(folder, 'pipe')
+  execFileSync('mkfifo', [pipe])
+  // Opening a named pipe keeps a thread until the pipe has a writer.
+  const readers = Array.from({ length: 4 }, () => open(pipe))
+  onTestFinished(async () => {
+    const writer = openSync(pipe, 'r+')
+    for (const reader of readers) await (await reader).close()
+    closeSync(writer)
+    rmSync(folder, { recursive: true })
+  })
+  expect((await compressed(url))[1]).toContain('"nodes"')
 })
 
 describe('access to the management API', () => {

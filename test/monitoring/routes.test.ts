@@ -40,7 +40,12 @@ async function start(settings: SettingsInput = {}) {
   const { node } = monitored
   onTestFinished(() => node.stop())
   const rows = collectRows(node)
-  const counts = () => Object.fromEntries(rows('route').map(({ count, name }) => [name, count]))
+  const counts = () => {
+    const sums: Record<string, number> = {}
+    for (const { count, losses, name } of rows('route'))
+      sums[name] = (sums[name] ?? 0) + count + (losses?.refused ?? 0)
+    return sums
+  }
   return { ...monitored, rows, counts }
 }
 
@@ -203,7 +208,7 @@ describe('a route of NestJS', () => {
       return outcome instanceof Error ? Promise.reject(outcome) : outcome
     })
     expect(await ask(url, ...thrice('/api/users/ada'))).toEqual([404, 200, 500])
-    expect(errorsOf(rows('route'))).toEqual(['HTTP 500: RangeError: no such column'])
+    expect(errorsOf(rows('route'))).toEqual(['HTTP 404', 'HTTP 500: RangeError: no such column'])
     await node.stop()
     expect(ExceptionsHandler.prototype.next).toBe(next)
   })
@@ -545,6 +550,16 @@ it('leaves the application all its listeners, and restores what it has wrapped',
   await ask(url, '/')
   expect(allowances).toEqual([10, 10])
   expect(new ServerResponse(new IncomingMessage(new Socket())).end.name).toBe('end')
+})
+
+it('counts a status from 400 to 499 as a refusal, and not as a failure', async () => {
+  const { rows } = await start()
+  const app = express().get('/status/:code', ({ params }, answer) =>
+    answer.sendStatus(+params.code),
+  )
+  await ask((await serve(app)).url, '/status/200', '/status/401', '/status/401')
+  expect(rows('route')).toMatchObject([{ count: 1 }, { count: 0, losses: { refused: 2 } }])
+  expect(errorsOf(rows('route'))).toEqual(['HTTP 401'])
 })
 
 it('measures no route if the setting is off', async () => {

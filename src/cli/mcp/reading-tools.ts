@@ -96,7 +96,7 @@ const jobs = readingTool({
   name: 'jobs',
   title: 'List runs and jobs',
   description:
-    'Lists the runs of a workflow or the jobs of a queue, newest first, and counts them by state, by what they wait for and by error. Use it to find a failed or stuck one, and then pass its id to job. Without arguments, it lists the queues; a workflow has the queue workflow.NAME.',
+    'Lists the runs of a workflow or the jobs of a queue, newest first, and counts them by state, by what they wait for and by error. Use it to find a failed or stuck one, and then pass its id to job. Plain messages are counted, but not listed. Without arguments, it lists the queues; a workflow has the queue workflow.NAME.',
   input: {
     ...QUEUE,
     state: z.enum(JOB_STATES).optional(),

@@ -1,5 +1,5 @@
 /** Accounts for failures, sizes and unfinished work by the children of that work. */
-import { OPEN_WORK, WAIT_FOR_HANDLER, WAIT_FOR_POOL, WAIT_FOR_STEP } from '../../wire/index.ts'
+import { isWaitForPool, OPEN_WORK, WAIT_FOR_HANDLER, WAIT_FOR_STEP } from '../../wire/index.ts'
 import { type Line, lineKey, type Sums } from './entries.ts'
 import { type Books, linesIn, per, type Sheet } from './sheet.ts'
 import { type Change, changeOf, growthOf, hasChildren } from './time.ts'
@@ -94,7 +94,7 @@ export function accountOfRunning(books: Books, operation: string | undefined): C
 /** Returns the line under which open work is counted once it has ended. */
 export function endedLineOf({ isChild, kind, name, operation, part }: Line): Line {
   if (operation !== OPEN_WORK) return { kind, name, operation, isChild }
-  const isAcquiring = kind === 'lock' || part === WAIT_FOR_POOL
+  const isAcquiring = kind === 'lock' || isWaitForPool(part)
   const ended = kind === 'message' ? 'handle' : undefined
   return { kind, name, operation: isAcquiring ? 'acquire' : ended, isChild }
 }

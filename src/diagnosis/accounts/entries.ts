@@ -16,7 +16,7 @@ import {
 /** One operation of a subject, or of one of its children. */
 export interface Line extends WorkSubject {
   readonly operation?: string | undefined
-  /** What open work waits for, or who holds a lock or a connection. */
+  /** What open work or a request waits for, or who holds a lock or a connection. */
   readonly part?: string | undefined
   readonly isChild?: true | undefined
 }
@@ -63,7 +63,7 @@ const OF_CALLS: ReadonlySet<string | undefined> = new Set(['request', 'forward']
 export function ownEntry(row: WorkRow): Entry {
   const { caller, operation, program, reason } = row.labels
   const holder = operation === 'hold' ? (caller ?? program) : undefined
-  const part = operation === OPEN_WORK ? reason : holder
+  const part = holder ?? (operation === OPEN_WORK || row.kind === 'dependency' ? reason : undefined)
   return { of: callerLabel(row), line: { ...lineOf(row), part }, sums: sumsOf(row) }
 }
 

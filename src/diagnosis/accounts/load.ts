@@ -49,6 +49,8 @@ const STAGES: Partial<Record<WorkKind, Stages>> = {
 const OF_POOL: Stages = { arrival: 'acquire', service: 'hold' }
 /** Less growth of the load than this is noise, and explains nothing. */
 const GROWTH_MIN = 1.4
+/** Something that is held for less than this part of the time is nearly always free. */
+const HELD_MIN = 0.2
 /** No factor counts for more than this, such as the attempts of work that always fails. */
 const RATIO_MAX = 100
 
@@ -83,7 +85,7 @@ export function rateOf(books: Books, operation: string | undefined): Change {
 }
 
 export function holdersIn(books: Books): Holder[] {
-  const all = per(books.now.own('hold').ms, 1000 * books.now.seconds)
+  const all = heldIn(books).now
   return linesIn(books, ({ isChild, operation }) => !isChild && operation === 'hold').flatMap(
     (line) => {
       if (line.part === undefined) return []
@@ -97,8 +99,19 @@ export function holdersIn(books: Books): Holder[] {
   )
 }
 
+/** Returns how many connections or locks are held on average. */
+export function heldIn(books: Books): Change {
+  return changeOf(books, (sheet) => per(sheet.own('hold').ms, 1000 * sheet.seconds))
+}
+
+/** Whether a pool or a lock is held so much more than before that this can make others wait. */
+export function isHeldMore(books: Books): boolean {
+  const { before, now } = heldIn(books)
+  return now >= Math.max(HELD_MIN, GROWTH_MIN * before)
+}
+
 function holderIn(books: Books): Holder | undefined {
-  const all = changeOf(books, (sheet) => per(sheet.own('hold').ms, 1000 * sheet.seconds))
-  if (all.now < GROWTH_MIN * all.before) return undefined
+  if (!isHeldMore(books)) return undefined
+  const all = heldIn(books)
   return holdersIn(books).find(({ held }) => held.now > 0 && growthOf(held) >= growthOf(all) / 2)
 }

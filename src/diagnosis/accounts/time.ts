@@ -28,7 +28,7 @@ export type TimeTerm = {
   readonly share: number
 } & (
   | ChildTerm
-  /** What a suspended run has waited for. */
+  /** What a suspended run has waited for, or a request before its server could work on it. */
   | { readonly is: 'wait'; readonly reason: string }
   /** The wait for children beyond their own times, such as the way to them and back. */
   | { readonly is: 'transit' }
@@ -81,7 +81,8 @@ export function accountOfTime(
     const before = scale.before * raw.before
     // A child that has not changed gets none of the added time, even if it now overlaps less.
     const now = Math.min(scale.now * raw.now, before + Math.max(0, raw.now - raw.before))
-    const term = line.operation === OPEN_WORK ? waitTerm(line) : childTerm(books, line, each)
+    const isWait = line.operation === OPEN_WORK || (!line.isChild && line.operation === operation)
+    const term = isWait ? waitTerm(line) : childTerm(books, line, each)
     return { ...term, ms: { before, now } }
   })
   const inParts = parts.map((part) => part.ms).reduce(plus, NO_CHANGE)
@@ -120,6 +121,7 @@ function plus(a: Change, b: Change): Change {
 function isPartOf({ isChild, kind, operation: own, part }: Line, operation?: string): boolean {
   // A connection is held for its queries.
   if (operation === 'hold') return !isChild && kind === 'dependency' && own === undefined
+  if (!isChild && kind === 'dependency') return own === operation && part !== undefined
   if (!hasChildren(operation)) return false
   if (own !== OPEN_WORK) return isChild === true
   return !isChild && kind === 'run' && part !== WAIT_FOR_STEP

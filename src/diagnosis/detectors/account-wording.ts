@@ -1,12 +1,13 @@
 /** States the account of a degradation: where the time has gone, or which child has failed. */
-import { rounded } from '../../wire/index.ts'
+import { OPEN_WORK, rounded } from '../../wire/index.ts'
 import { accountOfFailures, accountOfRunning } from '../accounts/children.ts'
 import type { Line } from '../accounts/entries.ts'
-import { accountOfLoad, type Holder, stagesOf } from '../accounts/load.ts'
+import { accountOfLoad, type Holder, rateOf, stagesOf } from '../accounts/load.ts'
+import type { Books } from '../accounts/sheet.ts'
 import { accountOfTime, type Change, growthOf, type TimeTerm } from '../accounts/time.ts'
 import { listed, timeText } from './amounts.ts'
 import { type Degradation, effectOf, endedWorkOf } from './degradation.ts'
-import { callerText, operationsOf } from './wording.ts'
+import { callerText, isHandler, operationsOf } from './wording.ts'
 
 export interface AccountWords {
   /** A sentence for the summary, if one term has most of the effect. */
@@ -27,9 +28,12 @@ export function accountWords(degradation: Degradation): AccountWords {
   const effect = effectOf(degradation)
   if (operation === 'acquire' && effect !== 'stopped' && effect !== 'surged') {
     const { holder } = accountOfLoad(books, stagesOf(kind, operation))
-    return { cause: holder && holderText(holder, kind === 'lock'), evidence: [] }
+    const { cause } = timeWords(accountOfTime(books, operation)?.terms ?? [])
+    return { cause: cause ?? (holder && holderText(holder, kind === 'lock')), evidence: [] }
   }
   if (effect === 'slow') return timeWords(accountOfTime(books, operation)?.terms ?? [])
+  if (effect === 'stopped' && isNeverDue(degradation, books))
+    return { cause: 'Sends continue, and no message is due, so check their delay.', evidence: [] }
   if (effect !== 'failing' && effect !== 'waiting') return NO_WORDS
   const isFailing = effect === 'failing'
   const { terms } = (isFailing ? accountOfFailures : accountOfRunning)(books, operation)
@@ -42,6 +46,15 @@ export function accountWords(degradation: Degradation): AccountWords {
         : `${percent(share)} of the running time is spent in ${childText(line)}`,
     )
   return { evidence }
+}
+
+/** Whether a queue gets as many messages as before, but neither delivers them nor has any due. */
+function isNeverDue({ reason, series }: Degradation, books: Books): boolean {
+  const sent = rateOf(books, 'send')
+  const isSent = sent.now > sent.before / 2 && books.now.own('send').failures === 0
+  return (
+    isHandler(series) && reason === undefined && isSent && books.now.own(OPEN_WORK).openMs === 0
+  )
 }
 
 function timeWords(terms: readonly TimeTerm[]): AccountWords {

@@ -17,6 +17,7 @@ import {
   dominantValue,
   type Levels,
   type Spared,
+  TIMED_OUT,
 } from './degradation.ts'
 import {
   attemptsIn,
@@ -61,6 +62,7 @@ const CLEARER_FACTOR = 1.1
 /** The numbers in a sentence come from this many intervals. */
 const SHOWN_INTERVALS = 6
 const SEEN_INTERVALS = 4
+const PROMPT_MS = 500
 const SENDERS_FIRST = [...new Set(['program', 'caller', ...SCOPE_LABELS] as const)]
 
 export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation): Degradation {
@@ -88,6 +90,11 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     return seen.bad - seen.total * shareOf(criterion.usual)
   }
   const error = isSized(measure) ? undefined : commonestError(shown, measure)
+  // A failure that takes no time ends in the interval in which its fault began.
+  const isPrompt =
+    measure.name === 'failures' &&
+    meanIn(shown, TIME) < PROMPT_MS &&
+    !TIMED_OUT.test(error?.example ?? '')
   const raised = scoped.filter((interval) => shareOf(count(interval.rows)) >= criterion.shareMin)
   return {
     series: sliced.series,
@@ -96,7 +103,7 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     seenAt: raised.slice(-SEEN_INTERVALS).map(({ at }) => at + WORK_INTERVAL_SECONDS),
     scope,
     contributions: contributionsOf(rowsIn(rows, scope), excessOf),
-    spared: sparedIn(sliced.recent, since, (row) => {
+    spared: sparedIn(sliced.recent, isPrompt ? since + WORK_INTERVAL_SECONDS : since, (row) => {
       const seen = count(
         scope && isRequester(scope.label, sliced.series) ? rowsIn([row], scope) : [row],
       )

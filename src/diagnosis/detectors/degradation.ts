@@ -9,6 +9,7 @@ import type { Scope, Series } from './slices.ts'
 import type { TrafficDeviation } from './traffic.ts'
 
 const DOMINANT_SHARE = 0.6
+export const TIMED_OUT = /time.?out|timed out|deadline/i
 
 export type Symptom = MeasureName | TrafficDeviation['direction']
 
@@ -62,6 +63,8 @@ export interface Degradation {
   readonly flood?: Flood | undefined
   /** A signal that open runs receive while they wait for another. */
   readonly ignoredSignal?: string | undefined
+  /** Who used to send the signal for which open runs wait, if hardly any arrive now. */
+  readonly signalSenders?: readonly Contribution[] | undefined
   /** Whether the work has lasted no longer than the session of one user may. */
   readonly isYoung?: boolean
   /** Whether the subject is a topic for the application's users. */

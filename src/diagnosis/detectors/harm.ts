@@ -30,6 +30,10 @@ const DEPENDENCY_WEIGHT = 0.25
 const UNDERLYING: ReadonlySet<string> = new Set(['database', 'resource', 'storage'])
 /** A smaller share of refusals may be strangers, while all real users get in. */
 const HARMFUL_REFUSED_SHARE = 0.5
+/**
+ * Below this share, the ordinary changes of traffic hide whether any served requests are missing.
+ */
+const HARMFUL_ROUTE_REFUSED_SHARE = 0.2
 /** Growth becomes a warning when the limit is this near, or when it has lasted this long. */
 const URGENT_GROWTH_SECONDS = 1_200
 /** Smaller answers than this do no harm by themselves, however much they have grown. */
@@ -73,10 +77,18 @@ function harmOfSymptom(degradation: Degradation): Harm {
   if (kind === 'dependency' && series.operation === 'hold') return 'minor'
   if (symptom === 'stopped' || symptom === 'surged') return harmOfTraffic(degradation)
   if (kind === 'admission' && levels.now < HARMFUL_REFUSED_SHARE) return 'info'
+  if (kind === 'route' && symptom === 'refused') return harmOfRefusals(degradation)
   if (symptom === 'bytes')
     return kind === 'call' && levels.now < LARGE_ANSWER_BYTES ? 'minor' : 'warning'
   if (symptom === 'time' || symptom === 'wait') return harmOfDelay(degradation)
   return kind === 'database' && (symptom === 'age' || symptom === 'amount') ? 'minor' : 'warning'
+}
+
+/** Refusals do harm if they take the place of served requests. Those of a scanner come on top. */
+function harmOfRefusals({ books, levels }: Degradation): Harm {
+  if (books === undefined || levels.now < HARMFUL_ROUTE_REFUSED_SHARE) return 'minor'
+  const refused = changeOf(books, (sheet) => per(sheet.own(undefined).failures, sheet.seconds))
+  return growthOf(rateOf(books, undefined)) < growthOf(refused) / 2 ? 'warning' : 'minor'
 }
 
 /**

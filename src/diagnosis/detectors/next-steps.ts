@@ -3,6 +3,7 @@ import type { DegradationCode, Finding } from '../../telemetry/index.ts'
 import {
   DUPLICATE_SEND,
   type ProblemWork,
+  WAIT_FOR_DEADLOCKED_POOL,
   WAIT_FOR_POOL,
   WAIT_FOR_SOCKET,
   type WorkSplit,
@@ -101,6 +102,9 @@ const BY_KIND: Readonly<Record<string, Advice>> = {
     'work_slower',
     'Check what that caller does while it holds the connection. Release it, or end the transaction, before waiting for anything else.',
   ),
+  'route refused': lost(
+    'Compare what its clients send with what the route expects, such as a secret, a format or a rate.',
+  ),
   'run time': acceptable(
     'work_slower',
     'Check what the runs have waited for, and which steps are slow.',
@@ -129,7 +133,16 @@ const UNSENT = acceptable(
   'Read or discard the body of every response, because it keeps its socket until then. If the service is slow, raise maxSockets.',
 )
 const POOL_REMEDY =
-  'Find the caller that holds connections longest, and check that each one is released. If none is held for long, check that the server accepts connections, or enlarge the pool.'
+  'Find the caller that holds connections longest, and check that each one is released. If the time goes into new connections, check the idle timeout of the pool, and how fast the server accepts them. Otherwise enlarge the pool.'
+const DEADLOCKED: Advice = {
+  code: 'work_stuck',
+  remedy:
+    'Restart the application to free the pool. Then make that caller send its queries through the connection or transaction that it holds, and not through the pool.',
+}
+const SOME_REQUESTS = acceptable(
+  'work_failing',
+  'The service answers other requests, so check what these ones ask of it, and their timeout.',
+)
 const DUPLICATED = acceptable(
   'work_stopped',
   'Check that the senders give each message an id of its own.',
@@ -140,15 +153,20 @@ export function adviceFor({
   ignoredSignal,
   reading,
   reason,
+  scope,
   series,
   symptom,
 }: Degradation): Advice {
   if (reading?.labels.reason === WAIT_FOR_SOCKET) return UNSENT
   if (reading?.labels.reason === WAIT_FOR_POOL) return acceptable('work_stuck', POOL_REMEDY)
+  if (reading?.labels.reason === WAIT_FOR_DEADLOCKED_POOL) return DEADLOCKED
   if (reason === DUPLICATE_SEND) return DUPLICATED
   if (ignoredSignal !== undefined) return IGNORED
   if (flood !== undefined && series.kind === 'message') return FLOODED
   const { kind, operation } = series
+  const isOfSenders = scope?.label === 'caller' || scope?.label === 'release'
+  if (kind === 'dependency' && operation === undefined && symptom === 'failures' && isOfSenders)
+    return SOME_REQUESTS
   if (kind === 'dependency' && operation === 'acquire')
     return acceptable(BY_SYMPTOM[symptom].code, POOL_REMEDY)
   return BY_KIND[`${kind} ${operation}`] ?? BY_KIND[`${kind} ${symptom}`] ?? BY_SYMPTOM[symptom]

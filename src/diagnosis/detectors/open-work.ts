@@ -4,9 +4,11 @@
  */
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import { DUPLICATE_SEND, type WorkKind } from '../../wire/index.ts'
+import { per } from '../accounts/sheet.ts'
 import { describedByPast } from './attribution.ts'
 import type { Degradation, Flood } from './degradation.ts'
 import type { JudgedRow } from './measures.ts'
+import type { IntervalRows } from './own-past.ts'
 import type { SlicedSeries } from './sliced-series.ts'
 import type { Series } from './slices.ts'
 
@@ -80,7 +82,23 @@ export function explainOpenWork(one: Degradation, related: SeriesOfSubject): Deg
     isMinor: isBatch || (reading?.cell.level ?? 0) < OPEN_MIN,
     flood,
     ignoredSignal: ignored?.labels.reason,
+    signalSenders: formerSenders(one, related('signal')?.recent ?? []),
   }
+}
+
+function formerSenders(
+  { reading, since }: Degradation,
+  signals: readonly IntervalRows[],
+): Degradation['signalSenders'] {
+  const isAwaited = ({ labels }: JudgedRow) =>
+    `signal '${labels.reason}'` === reading?.labels.reason
+  const awaited = signals.map(({ at, rows }) => ({ at, rows: rows.filter(isAwaited) }))
+  const [before, later] = [
+    awaited.filter(({ at }) => at < since),
+    awaited.filter(({ at }) => at > since + WORK_INTERVAL_SECONDS),
+  ]
+  const rate = (some: typeof awaited) => per(countIn(some.flatMap(({ rows }) => rows)), some.length)
+  return rate(later) < rate(before) / 2 ? describedByPast(before, since).contributions : undefined
 }
 
 /** Whether a queue still gets sends, but hardly any of them adds a message. */

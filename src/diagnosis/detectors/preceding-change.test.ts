@@ -27,6 +27,14 @@ describe('a deploy', () => {
     expect(bench.run(5, [])[0]).toMatch(/have stopped.*unknown/)
   })
 
+  it('is not named for failures that began after it had served for one whole interval', () => {
+    const bench = afterHealthyMinute([on('app-1', 'r1', 9)])
+    start(bench, 'app-4', 'r2')
+    bench.run(1, [on('app-4', 'r2', 9)])
+    const failing = quote({ ...timed(40, 9), failures: 10 }, { node: 'app-4', release: 'r2' })
+    expect(bench.run(4, [failing])).toEqual([expect.not.stringContaining('r2.')])
+  })
+
   it('is that of the slow release, and not of the node at which the calls entered', () => {
     const bench = new Bench()
     start(bench, 'app-1', 'r1')

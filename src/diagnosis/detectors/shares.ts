@@ -18,10 +18,10 @@ import {
   accountOfSize,
   type ChildAccount,
 } from '../accounts/children.ts'
-import { accountOfLoad, type LoadFactor, rateOf, stagesOf } from '../accounts/load.ts'
+import { accountOfLoad, isHeldMore, type LoadFactor, rateOf, stagesOf } from '../accounts/load.ts'
 import { type Books, per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, growthOf, type TimeTerm } from '../accounts/time.ts'
-import { type Degradation, type Effect, effectOf, endedWorkOf } from './degradation.ts'
+import { type Degradation, type Effect, effectOf, endedWorkOf, TIMED_OUT } from './degradation.ts'
 import { delayMsOf } from './harm.ts'
 import { HTTP_CLIENTS } from './quiet-programs.ts'
 import { isRequester, type Series } from './slices.ts'
@@ -40,7 +40,6 @@ const STORED: ReadonlySet<string> = new Set(['storage', 'message', 'lock', 'run'
 export const DELAYS_PER_OPERATION = 10
 /** The time of a handler includes the statements that hand its message out and remove it. */
 const STATEMENTS_PER_DELIVERY = 2
-export const TIMED_OUT = /time.?out|timed out|deadline/i
 
 export function sharesOf(degradation: Degradation, places: Places): FindingPart[] {
   const effect = effectOf(degradation)
@@ -107,7 +106,7 @@ function restOf(terms: readonly TimeTerm[]): number {
 
 function ofTime(one: Degradation, books: Books): FindingPart[] {
   const { series } = one
-  if (series.operation === 'acquire') return ofLoad(one, books)
+  if (series.operation === 'acquire') return isHeldMore(books) ? ofLoad(one, books) : []
   const all = accountOfTime(books, series.operation)?.terms ?? []
   // Of all children, only steps are a part of the work's own time.
   const isOwn = one.symptom === 'own_time'
@@ -181,6 +180,9 @@ function ofRunning(one: Degradation, books: Books): FindingPart[] {
   const isHeldUp = isBusier && (series.kind !== 'run' || isAtWorkers(reason))
   return [
     ...(reason === undefined ? [] : [part('awaited', faults.awaited(reason), 1)]),
+    ...weightsOf({ contributions: one.signalSenders ?? [] }, 'caller').map(([caller, share]) =>
+      part('signals', faults.output('stopped', { caller }), share),
+    ),
     ...(isHeldUp ? ofChildren('children', running, faults.delayed) : []),
   ]
 }
@@ -365,7 +367,10 @@ function partInStorage(
   return { share: Math.min(1, restOf(terms)), delayMs: DELAYS_PER_OPERATION * eachMs }
 }
 
-function weightsOf({ contributions }: Degradation, label: keyof WorkLabels): [string, number][] {
+function weightsOf(
+  { contributions }: Pick<Degradation, 'contributions'>,
+  label: keyof WorkLabels,
+): [string, number][] {
   return [...Map.groupBy(contributions, ({ labels }) => labels[label])].flatMap(([value, parts]) =>
     value === undefined ? [] : [[value, parts.reduce((sum, { weight }) => sum + weight, 0)]],
   )

@@ -259,7 +259,9 @@ function mainSenderText(degradation: Degradation): string[] {
   return sender === undefined ? [] : [`Most come ${scopeText(sender, degradation.series)}.`]
 }
 
-function openWorkText({ flood, ignoredSignal, series }: Degradation): string[] {
+function openWorkText({ flood, ignoredSignal, reading, series }: Degradation): string[] {
+  const holder = series.kind === 'dependency' ? reading?.labels.key : undefined
+  if (holder !== undefined) return [`Most of its connections are held by ${callerText(holder)}.`]
   if (ignoredSignal !== undefined) return [`They receive signal '${ignoredSignal}' instead.`]
   if (flood === undefined) return []
   return [`They piled up when ${countText(flood.count)} arrived ${scopeText(flood, series)}.`]

@@ -1176,8 +1176,8 @@ const CASES: Readonly<Record<string, Case>> = {
     ],
     finds: [
       'critical peer_vanished b b',
-      'warning cpu_starved a a',
       'warning function_gone c quote',
+      'warning cpu_starved a a',
     ],
   },
   'a function that would block without a busy machine too': {
@@ -1209,7 +1209,7 @@ const CASES: Readonly<Record<string, Case>> = {
   'a stall long ago': { facts: [stalled(NOW - 400, 2_500)], finds: [] },
   'a link that breaks, of a node that stood still too briefly to lose it': {
     facts: [{ ...stalled(NOW - 5, 3_000), peers: [flappingPeer(NOW - 6)] }],
-    finds: ['warning event_loop_stalled a a', 'warning link_flapping a a and b'],
+    finds: ['warning link_flapping a a and b', 'warning event_loop_stalled a a'],
   },
   'a link that breaks, of a node that stood still until others gave it up': {
     facts: [{ ...stalled(NOW - 5, 30_000), peers: [flappingPeer(NOW - 6)] }],
@@ -1485,8 +1485,8 @@ describe('a diagnosis', () => {
       },
     ]
     expect(diagnose(facts, [], { recentSeconds: 11 }).map(({ code }) => code)).toEqual([
-      'event_loop_stalled',
       'link_flapping',
+      'event_loop_stalled',
       'version_unsatisfied',
     ])
     expect(diagnose(facts, [], { recentSeconds: 9 })).toEqual([])

@@ -5,9 +5,9 @@
 
 import { callerLabel, callingWork } from '../../base/index.ts'
 import {
+  isWaitForPool,
   jobWaitReason,
   OPEN_WORK,
-  WAIT_FOR_POOL,
   WORK_KINDS,
   type WorkSubject,
   workflowOfQueue,
@@ -15,11 +15,11 @@ import {
 } from '../../wire/index.ts'
 import { endedLineOf, isRunning } from '../accounts/children.ts'
 import { childEntries } from '../accounts/entries.ts'
-import { accountOfLoad, rateOf, stagesOf } from '../accounts/load.ts'
+import { accountOfLoad, isHeldMore, rateOf, stagesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
-import { accountOfTime, changeOf, growthOf } from '../accounts/time.ts'
+import { accountOfTime, growthOf } from '../accounts/time.ts'
+import { TIMED_OUT } from '../detectors/degradation.ts'
 import { FAILURE_SECONDS } from '../detectors/harm.ts'
-import { TIMED_OUT } from '../detectors/shares.ts'
 import { type Comparison, type Lead, type Link, type Term, workOf } from './comparison.ts'
 import { amountOf, effectsOn, hasWorsened } from './effects.ts'
 import { linkOf } from './links.ts'
@@ -105,7 +105,8 @@ type Named = Pick<Link['work'], 'kind' | 'name'>
 
 function nextLead(comparison: Comparison, lead: Lead, link: Link, term: Term): Next | undefined {
   const { measure, work } = lead
-  if (work.operation === 'acquire' && measure !== 'rate') return heldLead(comparison, work)
+  if (work.operation === 'acquire' && measure !== 'rate')
+    return term.is_cause ? undefined : heldLead(comparison, work)
   if (term.is === 'rest') return behindRest(comparison, lead, link)
   if (!term.is_cause) return undefined
   if (term.is === 'wait') return behindWait(comparison, work, term.name ?? '')
@@ -154,7 +155,7 @@ function behindRest(comparison: Comparison, { measure, work }: Lead, link: Link)
 
 function behindWait(comparison: Comparison, work: WorkSubject, reason: string): Next | undefined {
   const { kind, name } = work
-  if (reason === WAIT_FOR_POOL || kind === 'lock') return heldLead(comparison, work)
+  if (isWaitForPool(reason) || kind === 'lock') return heldLead(comparison, work)
   const queue = kind === 'run' ? ({ kind: 'message', name: workflowQueue(name) } as const) : work
   const handling = { kind: queue.kind, name: queue.name, operation: 'handle' }
   const failing: Lead = { work: handling, measure: 'failures' }
@@ -188,11 +189,8 @@ function loadLead(comparison: Comparison, handling: Lead['work']): Next | undefi
 
 /** A wait for a connection has another cause unless the connections are held more than before. */
 function heldLead(comparison: Comparison, { kind, name }: WorkSubject): Lead | undefined {
-  const held = changeOf(comparison.booksOf({ kind, name }), (sheet) =>
-    per(sheet.own('hold').ms, sheet.seconds),
-  )
   const work = { kind, name, operation: 'hold' }
-  return held.now > 1.4 * held.before ? { work, measure: 'held' } : undefined
+  return isHeldMore(comparison.booksOf({ kind, name })) ? { work, measure: 'held' } : undefined
 }
 
 /** A connection is held for longer if its queries are slow, or other work of its holder is. */

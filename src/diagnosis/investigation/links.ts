@@ -6,7 +6,7 @@ import {
   accountOfSize,
   type ChildAccount,
 } from '../accounts/children.ts'
-import { holdersIn } from '../accounts/load.ts'
+import { heldIn, holdersIn } from '../accounts/load.ts'
 import { type Books, linesIn, per } from '../accounts/sheet.ts'
 import { accountOfTime, type Change, changeOf, growthOf } from '../accounts/time.ts'
 import { type Comparison, type Lead, type Link, shownWork, type Term } from './comparison.ts'
@@ -45,7 +45,7 @@ export function linkOf(comparison: Comparison, lead: Lead): Link | undefined {
           ...{ count: perSecond, each_ms: eachMs },
         }),
       )
-      const all = changeOf(books, (sheet) => per(sheet.own('hold').ms, 1000 * sheet.seconds))
+      const all = heldIn(books)
       return linked(lead, all, withRest(all, parts))
     }
     case 'rate': {

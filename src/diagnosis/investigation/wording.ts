@@ -37,6 +37,9 @@ export interface Facts extends Omit<Investigation, Worded> {
   readonly not_measured: readonly Gap[]
 }
 
+const ORDINARY_ERRORS =
+  'An answer that only rejects the data of one request, such as an invalid value, does not count.'
+
 export function worded(facts: Facts): Investigation {
   const { chain, rest, run } = facts
   const isOfRun = run !== null && facts.onset === null
@@ -239,12 +242,12 @@ function innocentText({ amount, measure = 'time', what, work }: Innocent, facts:
     child:
       measure === 'time'
         ? `${capitalized(operations)}: ${now} in each, ${past}.`
-        : `${capitalized(operations)}: ${now} fail, ${past}.`,
-    rate: `More traffic: ${operations} are at ${now}, ${past}.`,
-    failures: `More failures: ${now} of ${operations} fail, ${past}.`,
-    time: `Slowness: ${operations} take ${now}, ${past}.`,
-    event_loop: `A blocked event loop: its mean delay is ${now}, ${past}.`,
-    processor: `Processor time: its nodes use ${now} for each, including all their other work.`,
+        : `${capitalized(operations)}: ${now} fail, ${past}.${work?.kind === 'dependency' ? ` ${ORDINARY_ERRORS}` : ''}`,
+    rate: `Traffic has not grown: ${operations} are at ${now}, ${past}.`,
+    failures: `Failures have not grown: ${now} of ${operations} fail, ${past}.`,
+    time: `It is no slower: ${operations} take ${now}, ${past}.`,
+    event_loop: `The event loop is not the cause: its mean delay is ${now}, ${past}.`,
+    processor: `Processor time is not the cause: its nodes use ${now} for each, including all their other work.`,
     change: '',
   }
   return texts[what]

@@ -1,36 +1,25 @@
 /**
  * Records the requests that the application makes to other services, such as APIs and databases.
  */
-import {
-  beginStep,
-  type Cancel,
-  currentScope,
-  type Env,
-  LinkedList,
-  type WorkScope,
-} from '../../base/index.ts'
+import { beginStep, type Cancel, currentScope, type Env, type WorkScope } from '../../base/index.ts'
 import {
   EXAMPLE_MS_MIN,
   NAME_CHARACTERS_MAX,
-  type OpenWork,
-  openLevels,
   type WorkMeter,
   type WorkSeries,
   type WorkTable,
 } from '../../telemetry/index.ts'
-import { FIRST_BYTE, WAIT_FOR_POOL, type WorkLabels } from '../../wire/index.ts'
+import { FIRST_BYTE, type WorkLabels } from '../../wire/index.ts'
+import { OpenRequests, type Operation } from './open-requests.ts'
 import {
   CANCELLED,
   type EndRequest,
   failureCode,
-  RECEIVING,
   type RequestWait,
   type ResponseTimes,
   watchOutgoingRequests,
 } from './outgoing-requests.ts'
 
-/** Further requests are recorded when they end, but do not count as open. */
-const OPEN_MAX = 10_000
 const CALLERS_MAX = 2_000
 const HOSTS_MAX = 1_000
 /** The time to the first byte is recorded only if the body has taken this much longer. */
@@ -50,26 +39,14 @@ interface EndDetails {
   /** How long ago the operation ended, if that was noticed only later. */
   readonly agoMs?: number
   readonly response?: ResponseTimes | undefined
+  /** What the operation has waited for, if that is not the usual thing. */
+  readonly reason?: string | undefined
 }
 
 interface BeginDetails {
   readonly waitsFor?: RequestWait | undefined
   /** How long ago the operation began, if that was noticed only later. */
   readonly agoMs?: number
-}
-
-/** `acquire` is the wait for a pooled connection, and `hold` lasts from then until its release. */
-type Operation = 'request' | 'acquire' | 'hold'
-
-const waitsForPool: RequestWait = () => WAIT_FOR_POOL
-
-interface OpenRequest extends OpenWork {
-  readonly waitsFor: RequestWait | undefined
-}
-
-function withReason({ labels, name, sinceMs, waitsFor }: OpenRequest): OpenWork[] {
-  const reason = waitsFor?.()
-  return reason === RECEIVING ? [] : [{ name, sinceMs, labels: { ...labels, reason } }]
 }
 
 function stepName(name: string, operation: Operation): string {
@@ -92,7 +69,7 @@ export class DependencyMeters {
   readonly #firstBytes: WorkSeries
   readonly #labels = new Map<string | undefined, WorkLabels>()
   readonly #directHosts = new Set<string>()
-  readonly #open = new LinkedList<OpenRequest>()
+  readonly #open = new OpenRequests()
   #stopWatching: Cancel | undefined
 
   constructor(env: Env, work: WorkTable, release: string | undefined) {
@@ -105,9 +82,7 @@ export class DependencyMeters {
       hold: work.series('dependency', { operation: 'hold' }),
     }
     this.#firstBytes = work.series('dependency', { operation: FIRST_BYTE })
-    work.addLevels(() =>
-      openLevels('dependency', this.#open.values().flatMap(withReason), env.clock.monotonic()),
-    )
+    work.addLevels(() => this.#open.levels(env.clock.monotonic()))
   }
 
   /** Also records the requests that the process makes without {@link measure}. */
@@ -156,7 +131,6 @@ export class DependencyMeters {
     this.#directHosts.add(name)
   }
 
-  /** Applications may hold a connection for as long as they like, so a hold is never open work. */
   open(
     { labels, scope }: Caller,
     name: string,
@@ -164,21 +138,17 @@ export class DependencyMeters {
     begun: BeginDetails | undefined,
   ): EndOperation {
     const sinceMs = this.env.clock.monotonic() - (begun?.agoMs ?? 0)
-    const isWaiting = operation !== 'hold'
-    const waitsFor = operation === 'acquire' ? waitsForPool : begun?.waitsFor
-    const open =
-      isWaiting && this.#open.size < OPEN_MAX
-        ? this.#open.add({ name, labels, sinceMs, waitsFor })
-        : undefined
+    const waitsFor = begun?.waitsFor
+    const open = this.#open.add({ name, labels, sinceMs, operation, scope, waitsFor })
     const endStep =
-      isWaiting && scope?.site !== undefined
+      operation !== 'hold' && scope?.site !== undefined
         ? beginStep(scope, stepName(name, operation), '', begun?.agoMs)
         : undefined
     let hasEnded = false
     return (outcome, details) => {
       if (hasEnded) return
       hasEnded = true
-      if (open !== undefined) this.#open.remove(open)
+      this.#open.remove(open)
       const finalName = details?.name?.slice(0, NAME_CHARACTERS_MAX) ?? name
       const agoMs = details?.agoMs ?? 0
       const late = details && { name: stepName(finalName, operation), agoMs }
@@ -187,7 +157,11 @@ export class DependencyMeters {
       const endedMs = details?.response?.endedMs ?? this.env.clock.monotonic() - agoMs
       const ms = Math.max(0, endedMs - sinceMs)
       this.#noteFirstByte(finalName, labels, sinceMs, details?.response)
-      const meter = this.#series[operation].meter(finalName, labels)
+      const reason = details?.reason
+      const meter = this.#series[operation].meter(
+        finalName,
+        reason ? { ...labels, reason } : labels,
+      )
       if (outcome === CANCELLED) meter.lost('abandoned')
       this.#record(meter, scope, ms, outcome === CANCELLED ? undefined : outcome)
     }

@@ -37,6 +37,11 @@ const MESSAGE_PATHS = /\/(?:messages|dead-letters)$/
  */
 const COMPRESSION_SIZE_MIN = 1_400
 /**
+ * A smaller response is compressed at once. The application can take all threads of libuv's pool,
+ * and its operators must still get an answer.
+ */
+const THREAD_SIZE_MIN = 256_000
+/**
  * The supported encodings in order of preference. Each uses the parameters that compress the node
  * list fastest, and a small window also uses the least memory. The zlib functions are looked up
  * lazily: an outdated Node.js has only one of them, and must still get far enough to report that it
@@ -45,18 +50,20 @@ const COMPRESSION_SIZE_MIN = 1_400
 const ENCODINGS = [
   {
     name: 'zstd',
-    compress: (text: string | Buffer) =>
-      promisify(zlib.zstdCompress)(text, {
-        params: {
-          [zlib.constants.ZSTD_c_compressionLevel]: 1,
-          [zlib.constants.ZSTD_c_windowLog]: 17,
-        },
-      }),
+    compress(text: string | Buffer): Buffer | Promise<Buffer> {
+      const { ZSTD_c_compressionLevel: level, ZSTD_c_windowLog: window } = zlib.constants
+      const options = { params: { [level]: 1, [window]: 17 } }
+      return text.length < THREAD_SIZE_MIN
+        ? zlib.zstdCompressSync(text, options)
+        : promisify(zlib.zstdCompress)(text, options)
+    },
   },
   {
     name: 'gzip',
-    compress: (text: string | Buffer) =>
-      promisify<string | Buffer, zlib.ZlibOptions, Buffer>(zlib.gzip)(text, { level: 1 }),
+    compress: (text: string | Buffer): Buffer | Promise<Buffer> =>
+      text.length < THREAD_SIZE_MIN
+        ? zlib.gzipSync(text, { level: 1 })
+        : promisify<string | Buffer, zlib.ZlibOptions, Buffer>(zlib.gzip)(text, { level: 1 }),
   },
 ] as const
 

@@ -70,9 +70,14 @@ interface Ranked extends Coded {
 export function rankOf(one: Ranked): number {
   const severity = SEVERITIES.indexOf(one.severity)
   if (isFigure(one)) return SEVERITY_RANKS * Math.max(1, severity) + HARM_RANKS + 1 + severity
-  if (!isDegradation(one)) return SEVERITY_RANKS * severity
+  if (!isDegradation(one) && !isBareStall(one)) return SEVERITY_RANKS * severity
   const halvings = Math.ceil(Math.log2(HARM_MAX / (one.work?.harm ?? assumedHarmOf(one))))
   return SEVERITY_RANKS * severity + Math.min(HARM_RANKS, Math.max(1, halvings))
+}
+
+/** A stall passes by itself, so one that explains nothing is ranked like a symptom. */
+function isBareStall({ code, consequences = [] }: Ranked): boolean {
+  return (code === 'cpu_starved' || code === 'event_loop_stalled') && consequences.every(isFigure)
 }
 
 /** A growing resource has done no harm yet, and earlier releases state none. */

@@ -42,6 +42,14 @@ export const WAIT_FOR_STEP = 'a running step'
 /** The `reason` of a request that has not been sent yet. */
 export const WAIT_FOR_SOCKET = 'a free socket of their HTTP agent'
 export const WAIT_FOR_POOL = 'a connection of the pool'
+export const WAIT_FOR_DEADLOCKED_POOL = 'a pool whose holders all wait for a second connection'
+
+export function isWaitForPool(reason: string | undefined): boolean {
+  return reason === WAIT_FOR_POOL || reason === WAIT_FOR_DEADLOCKED_POOL
+}
+
+/** The `reason` of a request for a pooled connection for which the pool has opened one. */
+export const WAIT_FOR_NEW_CONNECTION = 'a new connection'
 
 /** The `reason` of a send that added nothing, because its queue knew the id or the payload. */
 export const DUPLICATE_SEND = 'duplicate'

@@ -9,6 +9,7 @@ import { runHealthy } from './healthy-run.ts'
 import { KNOWN_INCIDENTS } from './known/set.ts'
 import { POSTMORTEM_INCIDENTS } from './postmortems/set.ts'
 import { PUBLIC_INCIDENTS } from './public/set.ts'
+import { UNSEEN_INCIDENTS } from './unseen/set.ts'
 
 /** Runs a set, and returns a function that describes the incidents with the given verdicts. */
 async function run(set: readonly Incident[]): Promise<(...verdicts: Verdict[]) => string[]> {
@@ -46,6 +47,11 @@ describe('incidents on real processes', { timeout: 2_700_000 }, () => {
     expect(withVerdict('false', 'not provoked')).toEqual([])
     const missed = withVerdict('symptom only', 'silent')
     expect(missed.length, missed.join('\n')).toBeLessThanOrEqual(1)
+  })
+
+  it('names no false cause for incidents that were written without the detectors in mind', async () => {
+    const withVerdict = await run(UNSEEN_INCIDENTS)
+    expect(withVerdict('false', 'not provoked')).toEqual([])
   })
 
   it('lists no problem in 30 healthy minutes with rolling deploys', async () => {

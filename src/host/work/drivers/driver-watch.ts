@@ -1,6 +1,7 @@
 /** The wrappers and listeners that measure the drivers of the process, and the nodes they serve. */
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { type Cancel, currentScope, hostForUrl } from '../../../base/index.ts'
+import { WAIT_FOR_NEW_CONNECTION } from '../../../wire/index.ts'
 import type { Caller, DependencyMeters } from '../dependency-meters.ts'
 import { type Wrapper, wrapMethod } from '../wrap-method.ts'
 import { classesOf, type DriverClass } from './driver-classes.ts'
@@ -65,6 +66,9 @@ export function serverName(host: unknown, port: unknown, fallback: string): stri
   const isHost = typeof host === 'string' && /^[^/\\@?\s]+$/.test(host)
   return isHost && port ? `${hostForUrl(host)}:${port}` : fallback
 }
+
+/** The details of a wait for a pool that has opened a connection for it. */
+export const OPENED = { reason: WAIT_FOR_NEW_CONNECTION } as const
 
 /** Computes the name of a client's server once, because most clients make many requests. */
 export function namedOnce<Client extends object>(nameOf: (client: Client) => string) {

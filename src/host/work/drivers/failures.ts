@@ -20,12 +20,40 @@ const ORDINARY_REDIS = /^(?:NOSCRIPT|MOVED|ASK|BUSYGROUP|BUSYKEY)\b/
 const REDIS_CODE =
   /^(?:ERR|WRONGTYPE|OOM|READONLY|LOADING|BUSY|NOAUTH|NOPERM|WRONGPASS|MISCONF|EXECABORT|CLUSTERDOWN|MASTERDOWN|CROSSSLOT|TRYAGAIN|NOREPLICAS|NOGROUP)\b/
 
+/** The server's message is not stored, so the frequent codes and their classes get words. */
+const SQLSTATE_MEANINGS: Readonly<Record<string, string>> = {
+  '08': 'connection failure',
+  '25006': 'read-only transaction',
+  '25P03': 'idle in a transaction for too long',
+  '26': 'unknown prepared statement',
+  '28': 'login refused',
+  '3D': 'unknown database',
+  '40P01': 'deadlock',
+  '42501': 'permission denied',
+  '42601': 'syntax error',
+  '42703': 'unknown column',
+  '42883': 'unknown function or operator',
+  '42P01': 'unknown table',
+  '53100': 'disk full',
+  '53200': 'out of memory',
+  '53300': 'too many connections',
+  '55P03': 'lock timeout',
+  '57': 'server is stopping or starting',
+  '57014': 'statement timed out or was cancelled',
+  '57P05': 'idle for too long',
+}
+
 export function postgresFailure(error: unknown): string | undefined {
   const { code, routine, severity } = Object(error)
   if (severity === undefined || !/^[0-9A-Z]{5}$/.test(code)) return clientFailure(error)
   // `NOWAIT` and `lock_timeout` share their code, but only the timeout interrupts the statement.
   const isNoWait = code === LOCK_NOT_AVAILABLE && routine !== 'ProcessInterrupts'
-  return isNoWait || ORDINARY_SQLSTATE.test(code) ? undefined : `SQLSTATE ${code}`
+  return isNoWait || ORDINARY_SQLSTATE.test(code) ? undefined : sqlStateText(code)
+}
+
+function sqlStateText(code: string): string {
+  const meaning = SQLSTATE_MEANINGS[code] ?? SQLSTATE_MEANINGS[code.slice(0, 2)]
+  return meaning === undefined ? `SQLSTATE ${code}` : `SQLSTATE ${code} (${meaning})`
 }
 
 export function mysqlFailure(error: unknown): string | undefined {

@@ -5,7 +5,7 @@
 import { type Caller, UNRECORDED } from '../dependency-meters.ts'
 import { type DriverWatch, namedOnce, serverName } from './driver-watch.ts'
 import { redisFailure } from './failures.ts'
-import { isMeasuredCommand } from './redis-commands.ts'
+import { isOfApplication, RedisCommands } from './redis-commands.ts'
 
 interface Address {
   readonly host?: string
@@ -30,6 +30,7 @@ interface Command {
 }
 
 export function wrapIoredis(watch: DriverWatch, prototype: object): void {
+  const commands = new RedisCommands()
   const nameOf = namedOnce((redis: Redis) => {
     // In a bundle, the class of the pipelines is found only through a client.
     watch.adopt(redis.pipeline())
@@ -41,10 +42,10 @@ export function wrapIoredis(watch: DriverWatch, prototype: object): void {
   watch.wrap<Redis>(prototype, 'sendCommand', (redis, args, send) => {
     const command = args[0] as Command
     // A command passes here again after it has waited for a connection.
-    if (command[IS_OPEN] || !isMeasuredCommand(command.name)) return send.apply(redis, args)
+    if (command[IS_OPEN] || !isOfApplication(command.name)) return send.apply(redis, args)
     command[CALLER] ??= watch.caller()
     command[IS_OPEN] = true
-    const end = command[CALLER].begin(nameOf(redis))
+    const end = commands.begin(redis, command.name, command[CALLER], nameOf(redis))
     const { reject, resolve } = command
     const resolved = (value: unknown) => {
       command[IS_OPEN] = false

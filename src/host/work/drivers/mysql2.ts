@@ -5,7 +5,7 @@
 import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import type { Wrapper } from '../wrap-method.ts'
 import { observedCallback, type Settle } from './callbacks.ts'
-import { type DriverWatch, namedOnce, serverName } from './driver-watch.ts'
+import { type DriverWatch, namedOnce, OPENED, serverName } from './driver-watch.ts'
 import { mysqlFailure } from './failures.ts'
 
 interface Config {
@@ -20,6 +20,7 @@ interface Connection {
 
 interface Pool {
   readonly config: { readonly connectionConfig: Config }
+  readonly _allConnections?: { readonly length: number }
 }
 
 /** A pool passes the query to its connection as an object that holds the callback. */
@@ -76,8 +77,10 @@ export function wrapMysqlPool(watch: DriverWatch, prototype: object): void {
     const caller = watch.caller()
     const name = nameOf(pool.config.connectionConfig)
     const end = caller.begin(name, 'acquire')
+    const connections = pool._allConnections?.length
+    let isOpening = false
     const callback = observedCallback(args[0], caller, (error, connection) => {
-      end(error ? mysqlFailure(error) : undefined)
+      end(error ? mysqlFailure(error) : undefined, isOpening ? OPENED : undefined)
       if (error) return
       // In a bundle, the class of the connections is found only through their pool.
       if (!hasAdopted) watch.adopt(connection)
@@ -85,7 +88,9 @@ export function wrapMysqlPool(watch: DriverWatch, prototype: object): void {
       holds.set(connection as Connection, caller.begin(name, 'hold'))
     })
     try {
-      return getConnection.call(pool, Object.assign(callback, { [OBSERVED]: true }))
+      const result = getConnection.call(pool, Object.assign(callback, { [OBSERVED]: true }))
+      isOpening = pool._allConnections?.length !== connections
+      return result
     } catch (error) {
       end(UNRECORDED)
       throw error

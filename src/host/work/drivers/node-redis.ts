@@ -2,12 +2,14 @@
 import type { EndOperation } from '../dependency-meters.ts'
 import { type DriverWatch, serverName } from './driver-watch.ts'
 import { redisFailure } from './failures.ts'
-import { isMeasuredCommand } from './redis-commands.ts'
+import { isOfApplication, RedisCommands } from './redis-commands.ts'
 
 const END = Symbol('end')
 
 interface Request {
-  readonly command: string
+  /** It is absent for a transaction. */
+  readonly command?: string
+  readonly clientId?: string
   readonly batchMode?: 'MULTI' | 'PIPELINE'
   readonly serverAddress: string
   readonly serverPort?: number
@@ -16,17 +18,18 @@ interface Request {
 }
 
 export function watchNodeRedis(watch: DriverWatch): void {
+  const commands = new RedisCommands()
   let last = { host: '', port: 0 as number | undefined, name: '' }
 
   function begin(request: Request): void {
-    const { serverAddress: host, serverPort: port } = request
+    const { clientId, command = '', serverAddress: host, serverPort: port } = request
     if (host !== last.host || port !== last.port)
       last = { host, port, name: serverName(host, port, 'redis') }
-    request[END] = watch.caller().begin(last.name)
+    request[END] = commands.begin(clientId, command, watch.caller(), last.name)
   }
 
   watch.listen<Request>('tracing:node-redis:command:start', (request) => {
-    if (isMeasuredCommand(request.command)) begin(request)
+    if (isOfApplication(request.command ?? '')) begin(request)
   })
   // The commands of a pipeline are also published one by one, but those of a transaction are not.
   watch.listen<Request>('tracing:node-redis:batch:start', (request) => {

@@ -2,7 +2,7 @@
 import { isOwnConnection, isThenable } from '../../../base/index.ts'
 import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import { observedCallback, observedPromise, type Settle } from './callbacks.ts'
-import { type DriverWatch, namedOnce, serverName } from './driver-watch.ts'
+import { type DriverWatch, namedOnce, OPENED, serverName } from './driver-watch.ts'
 import { postgresFailure } from './failures.ts'
 
 interface Client {
@@ -57,12 +57,15 @@ export function wrapPgPool(watch: DriverWatch, prototype: object): void {
     if (pool.ending) return connect.apply(pool, args)
     const caller = watch.caller()
     let end: EndOperation | undefined
+    const clients = pool._clients.length
+    let isOpening = false
     const settle: Settle = (error, client) => {
-      end?.(error ? postgresFailure(error) : undefined)
+      end?.(error ? postgresFailure(error) : undefined, isOpening ? OPENED : undefined)
       if (!error) holds.set(client as Client, caller.begin(nameOf(client as Client), 'hold'))
     }
     if (typeof args[0] === 'function') args[0] = observedCallback(args[0], caller, settle)
     const result = connect.apply(pool, args)
+    isOpening = pool._clients.length > clients
     // Only a client knows the server, and the pool has one from now on.
     end = caller.begin(poolName(pool), 'acquire')
     return isThenable(result) ? observedPromise(result, settle) : result

@@ -1,7 +1,38 @@
-/** These wait by design, subscribe, or are what a client sends by itself to set up a connection. */
-const UNMEASURED =
-  /^(?:B[LRZ]|XREAD|WAIT|[PS]?(?:UN)?SUBSCRIBE|MONITOR|HELLO|AUTH|CLIENT|INFO|SELECT|READONLY|ASKING|CLUSTER|SENTINEL|QUIT)/i
+/** Decides which Redis commands are measured, and which of them have waited behind another. */
+import { callingWork } from '../../../base/index.ts'
+import type { Caller, EndOperation } from '../dependency-meters.ts'
 
-export function isMeasuredCommand(name: string): boolean {
-  return !UNMEASURED.test(name)
+/** These may wait by design. The server answers in order, so later commands wait with them. */
+const BLOCKING = /^(?:B[LRZ]|XREAD|WAIT)/i
+/** These subscribe, or are what a client sends by itself to set up a connection. */
+const OF_CONNECTIONS =
+  /^(?:[PS]?(?:UN)?SUBSCRIBE|MONITOR|HELLO|AUTH|CLIENT|INFO|SELECT|READONLY|ASKING|CLUSTER|SENTINEL|QUIT)/i
+/** A client that is dropped with a blocking command may never settle it. */
+const CONNECTIONS_MAX = 1_000
+
+export function isOfApplication(command: string): boolean {
+  return !OF_CONNECTIONS.test(command)
+}
+
+export class RedisCommands {
+  /** The latest unanswered blocking command of each connection. */
+  readonly #blockers = new Map<unknown, { readonly reason: string }>()
+
+  begin(connection: unknown, command: string, caller: Caller, server: string): EndOperation {
+    if (BLOCKING.test(command)) return this.#block(connection, caller)
+    const end = caller.begin(server)
+    const blocker = this.#blockers.size === 0 ? undefined : this.#blockers.get(connection)
+    return blocker === undefined ? end : (failure) => end(failure, blocker)
+  }
+
+  #block(connection: unknown, { labels: { caller } }: Caller): EndOperation {
+    const blockers = this.#blockers
+    const whose = caller === undefined ? '' : ` of '${callingWork(caller).name}'`
+    const blocker = { reason: `a blocking command${whose} on the same connection` }
+    if (blockers.size >= CONNECTIONS_MAX) blockers.clear()
+    if (connection !== undefined) blockers.set(connection, blocker)
+    return () => {
+      if (blockers.get(connection) === blocker) blockers.delete(connection)
+    }
+  }
 }

@@ -21,6 +21,10 @@ export class RouteMeters implements RouteRecorder {
   readonly callGraph: boolean
   readonly #work: WorkTable
   readonly #series: WorkSeries
+  /**
+   * They have rows of their own, so that their status is never taken for the error of a failure.
+   */
+  readonly #refusals: WorkSeries
   readonly #labels: WorkLabels
   readonly #sites = new Map<string, WorkSite>()
   #stops: readonly Cancel[] = []
@@ -34,6 +38,7 @@ export class RouteMeters implements RouteRecorder {
     this.callGraph = callGraph
     this.#work = work
     this.#series = work.series('route')
+    this.#refusals = work.series('route', { reason: 'refused' })
     this.#labels = { release }
   }
 
@@ -60,6 +65,11 @@ export class RouteMeters implements RouteRecorder {
   answered(served: ServedRequest, status: number | undefined): void {
     const name = served.nameAfter(status)
     if (name === undefined) return
+    // A refusal is quick, and would make the route look faster than it is.
+    if (status !== undefined && status >= 400 && status < 500) {
+      this.#refusals.meter(name, this.#labels).lost('refused', 1, `HTTP ${status}`)
+      return
+    }
     const { error, nested, startedMs } = served
     const nowMs = served.now()
     const ms = nowMs - startedMs

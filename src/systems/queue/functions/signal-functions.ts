@@ -79,7 +79,12 @@ function signalFunction(
       const kwargs = { name, value: new RawJson(value), signal_id: key }
       const add = async (queue: Queue) => {
         const signal = { key: key ?? jobs.newId(), name: name.toWellFormed(), value }
-        const { outcome, state } = await queue.jobs.signals.add(id, signal, 'sender')
+        const { outcome, state } = await queue.jobs.signals.add(
+          id,
+          signal,
+          'sender',
+          originOf(call)?.caller,
+        )
         if (state === 'unknown' && access.isMerging(queue)) throw new JobMovingError(queueName, id)
         return outcome === 'ending' ? outcome : { state: stateForSender(queueName, outcome, state) }
       }

@@ -1,5 +1,4 @@
 /** Incidents whose cause is a database, or the way in which the application uses one. */
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import type { Node } from '../../../../src/node/index.ts'
@@ -8,6 +7,7 @@ import { ERROR_RATE_ALERT, LATENCY_ALERT } from '../harness/judge.ts'
 import { work } from '../harness/parts.ts'
 import { failing, medianRose, someTook } from '../harness/provocation.ts'
 import type { Incident, NodePlan, Role } from '../harness/scenario.ts'
+import { SERVER_HOST, startRedis } from '../unseen/parts.ts'
 
 /** Returns the URL of a relay to the database, which delays all bytes once the fault has begun. */
 async function behindSlowLink({ databaseUrl, isFaulty }: Role): Promise<string> {
@@ -56,7 +56,7 @@ const REDIS_FUNCTIONS = ['cart.add', 'quota.check', 'session.get']
 
 async function redisAt(port: number) {
   const { Redis } = await import('ioredis')
-  return new Redis(port, '127.0.0.1').on('error', () => {})
+  return new Redis(port, SERVER_HOST).on('error', () => {})
 }
 
 export const redisBlocked: Incident = {
@@ -71,14 +71,10 @@ export const redisBlocked: Incident = {
   }),
   programs: {
     cache: {
-      async run({ folder, httpPort, onFault }) {
-        const options = ['--port', String(httpPort), '--bind', '127.0.0.1', '--dir', folder]
-        const server = spawn('redis-server', [...options, '--enable-debug-command', 'local'])
-        process.once('exit', () => server.kill('SIGKILL'))
-        server.stdout.resume()
-        const redis = await redisAt(httpPort)
-        await redis.ping()
-        onFault(async () => {
+      async run(role) {
+        await startRedis(role, '--enable-debug-command', 'yes')
+        const redis = await redisAt(role.httpPort)
+        role.onFault(async () => {
           for (;;) await redis.call('DEBUG', 'SLEEP', '0.5').then(() => work(20))
         })
       },
@@ -87,8 +83,8 @@ export const redisBlocked: Incident = {
   },
   provoked: medianRose('cart.add', 100),
   truth: {
-    headline: [/requests to 127\.0\.0\.1:\d+/i],
-    shown: [/127\.0\.0\.1:\d+/],
+    headline: [/^requests to 127\.0\.0\.2:\d+/i],
+    shown: [/127\.0\.0\.2:\d+/],
     symptoms: [...REDIS_FUNCTIONS, LATENCY_ALERT],
   },
 }

@@ -6,27 +6,25 @@ import { counted, failing, medianRose } from '../harness/provocation.ts'
 import type { Incident } from '../harness/scenario.ts'
 import { ask, provider, REQUESTS_TO_A_HOST, starter } from './parts.ts'
 
-/** Like the SDK of a provider, it hides a few failures behind pauses. */
-async function askWithRetries(port: number, pauseMs = 500): Promise<string> {
-  try {
-    return await ask(port)
-  } catch (error) {
-    if (pauseMs > 8_000) throw error
-    return work(pauseMs).then(() => askWithRetries(port, 2 * pauseMs))
-  }
-}
-
+/** The SDK retries each refusal after a pause, so no run fails. */
 export const hiddenRetries: Incident = {
   name: 'hidden-retries',
   file: import.meta.url,
   ...onReplicas({
-    setUp(node, { httpPort }) {
-      node.workflow('chat', (run) => run.step('reply', () => askWithRetries(httpPort)))
+    async started(node, { httpPort }) {
+      const { OpenAI } = await import('openai')
+      const baseURL = `http://127.0.0.1:${httpPort}/v1`
+      const { completions } = new OpenAI({ baseURL, apiKey: 'none', maxRetries: 5 }).chat
+      const reply = async () => (await completions.create({ model: 'small', messages: [] })).id
+      node.workflow('chat', (run) => run.step('reply', reply))
     },
   }),
   programs: {
     model: provider(async (response, role) => {
-      if (!role.isFaulty() || Math.random() >= 0.45) return response.end(await work(800))
+      if (!role.isFaulty() || Math.random() >= 0.45) {
+        await work(800)
+        return response.writeHead(200, { 'content-type': 'application/json' }).end('{"id":"1"}')
+      }
       role.record('refusals')
       return response.writeHead(529).end()
     }),

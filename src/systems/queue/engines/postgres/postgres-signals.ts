@@ -43,14 +43,24 @@ export class SharedSignals implements SignalStore {
     this.stop = store.signals.followLate(queue.number, (id) => this.ended(id))
   }
 
-  async add(id: string, signal: NewJobSignal, origin: SignalOrigin): Promise<Signalled> {
+  async add(
+    id: string,
+    signal: NewJobSignal,
+    origin: SignalOrigin,
+    caller?: string,
+  ): Promise<Signalled> {
     const { name, observer } = this.#state
     const { outcome, state, wait } = await this.#store.signals.add(
       { ...signal, queue: this.#queue.number, id },
       { origin, max: SIGNALS_MAX[origin] },
     )
     if (outcome === 'stored' && origin === 'sender')
-      observer?.meters?.runs.signalled(name, signal.name, wait ? JSON.parse(wait) : undefined)
+      observer?.meters?.runs.signalled(
+        name,
+        signal.name,
+        wait ? JSON.parse(wait) : undefined,
+        caller,
+      )
     // The worker of a running job watches for signals.
     if (state === 'suspended' || state === 'queued') this.#queue.changed()
     return {

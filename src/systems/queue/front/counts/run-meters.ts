@@ -91,12 +91,12 @@ export class RunMeters {
    * run that waits for none may simply not have come to its wait yet.
    * @param wait What the run was waiting for, if it was suspended.
    */
-  signalled(queue: string, signal: string, wait: StoredWait | undefined): void {
+  signalled(queue: string, signal: string, wait: StoredWait | undefined, caller?: string): void {
     // The names of the node's own signals have the same prefix as the ids of relays.
     const workflow = workflowOfRun(queue, signal)
     if (workflow === undefined) return
     const reason = waitName(signal)
-    const meter = this.#work.meter('run', workflow, { operation: 'signal', reason })
+    const meter = this.#work.meter('run', workflow, { operation: 'signal', reason, caller })
     meter.count()
     if (wait !== undefined && wait.signals.length > 0 && !wait.signals.includes(reason))
       meter.lost('no_subscriber')

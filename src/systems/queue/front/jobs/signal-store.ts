@@ -26,8 +26,9 @@ export interface SignalStore {
   /**
    * Adds a signal, and resumes the job if it is suspended. A run that is being cancelled takes no
    * signal with `start`, because that is meant for the next run.
+   * @param caller The work that sends it, for the measurements.
    */
-  add(id: string, signal: NewJobSignal, origin: SignalOrigin): Promise<Signalled>
+  add(id: string, signal: NewJobSignal, origin: SignalOrigin, caller?: string): Promise<Signalled>
   /** Refuses signals until the attempt ends, unless the job has more than `signalsSeen`. */
   close(claim: StepClaim, signalsSeen: number): Promise<Closing>
   /**

@@ -37,7 +37,7 @@ export class LocalSignals implements SignalStore {
     this.#turns = turns
   }
 
-  add(id: string, signal: NewJobSignal, origin: SignalOrigin): Promise<Signalled> {
+  add(id: string, signal: NewJobSignal, origin: SignalOrigin, caller?: string): Promise<Signalled> {
     const { journal, name, observer } = this.#state
     const [records, turns] = [this.#records, this.#turns]
     const runs = origin === 'sender' ? observer?.meters?.runs : undefined
@@ -61,7 +61,7 @@ export class LocalSignals implements SignalStore {
       records.wake(job)
       records.signalled(id, count + 1)
       await journal?.written()
-      runs?.signalled(name, signal.name, waitOf(job, waits?.[0]?.value))
+      runs?.signalled(name, signal.name, waitOf(job, waits?.[0]?.value), caller)
       return { outcome, state }
     })
   }

@@ -1,0 +1,98 @@
+import { describe, expect, it } from 'vitest'
+import { afterHealthyMinute, row, timed } from '../../../test/support/judge-bench.ts'
+import type { Finding } from '../../telemetry/index.ts'
+import type { WorkCell, WorkLabels } from '../../wire/index.ts'
+
+const server = (cell: WorkCell, labels: WorkLabels = {}) =>
+  row('dependency', 'db.test', cell, { caller: 'call:list', ...labels })
+const waiting = (step: number) => ({ count: 0, level: 20 * step, oldest_ms: 10_000 * step })
+
+describe('a wait for a pool', () => {
+  const acquire = (ms: number, reason?: string) =>
+    server(timed(30, ms), { operation: 'acquire', ...(reason && { reason }) })
+  const hold = (ms: number) => server(timed(30, ms), { operation: 'hold' })
+  const usual = [acquire(0.1), hold(2), server(timed(30, 2))]
+
+  it('is not blamed on a holder while the connections are nearly always idle', () => {
+    const [summary] = afterHealthyMinute(usual).run(7, [acquire(1_000), hold(10)])
+    expect(summary).toMatch(/^Requests for a pooled connection to db.test take/)
+    expect(summary).not.toContain('accounts for')
+  })
+
+  it('is explained by the connections that it opens', () => {
+    const now = [acquire(1_000, 'a new connection'), hold(10)]
+    expect(afterHealthyMinute(usual).run(7, now)).toEqual([
+      expect.stringContaining('Most of the added time is in waiting for a new connection.'),
+    ])
+  })
+
+  it('names the caller that has not released its connections', () => {
+    const labels = { operation: 'open', reason: 'a connection of the pool', key: 'call:order' }
+    expect(afterHealthyMinute(usual).vary(7, (step) => [server(waiting(step), labels)])).toEqual([
+      expect.stringContaining("Most of its connections are held by 'order'."),
+    ])
+  })
+})
+
+it('names the blocking command behind which requests wait', () => {
+  const reason = "a blocking command of 'poll' on the same connection"
+  const now = [server(timed(10, 2)), server(timed(20, 700), { reason })]
+  expect(afterHealthyMinute([server(timed(30, 2))]).run(7, now)).toEqual([
+    expect.stringContaining(`Most of the added time is in waiting for ${reason}.`),
+  ])
+})
+
+describe('requests that a route refuses', () => {
+  const hook = (served: number, refused: number) =>
+    row('route', 'POST /paid', {
+      ...timed(served, 5),
+      ...(refused > 0 && {
+        losses: { refused },
+        errors: { x: { count: refused, example: 'HTTP 401' } },
+      }),
+    })
+
+  it('are no problem if they come on top of the usual ones, as those of a scanner do', () => {
+    expect(afterHealthyMinute([hook(100, 0)]).run(7, [hook(100, 100)])).toEqual([])
+  })
+
+  it('explain the runs that wait for the signal which the route used to send', () => {
+    const run = (cell: WorkCell, labels: WorkLabels) => row('run', 'purchase', cell, labels)
+    const starts = run({ count: 20 }, { operation: 'start' })
+    const open = (cell: WorkCell) => run(cell, { operation: 'open', reason: "signal 'paid'" })
+    const signals = run(
+      { count: 20 },
+      { operation: 'signal', reason: 'paid', caller: 'route:POST /paid' },
+    )
+    const few = open({ count: 0, level: 2, oldest_ms: 1_000 })
+    const bench = afterHealthyMinute([hook(20, 0), starts, signals, run(timed(20, 1_000), {}), few])
+    expect(bench.vary(7, (step) => [hook(0, 20), starts, open(waiting(step))])).toEqual([
+      "100 % of requests for 'POST /paid' are refused, up from 0 %. The error is: HTTP 401.",
+    ])
+  })
+})
+
+it('says that messages which are still sent neither wait nor arrive', () => {
+  const mails = (operation: string) => row('message', 'mails', timed(30, 5), { operation })
+  expect(afterHealthyMinute([mails('send'), mails('handle')]).run(7, [mails('send')])).toEqual([
+    expect.stringMatching(/^Messages of queue 'mails' have stopped.* their delay/),
+  ])
+})
+
+it('lists a stall that explains nothing below work that fails', () => {
+  const failing = { ...timed(30, 5), failures: 30 }
+  const bench = afterHealthyMinute([row('call', 'pay', timed(30, 5))])
+  bench.run(6, [row('call', 'pay', failing)])
+  const texts = { node: 'ws://a', subject: 'ws://a', summary: '', remedy: '', command: '' }
+  const starved: Finding = {
+    ...texts,
+    code: 'cpu_starved',
+    severity: 'warning',
+    subjects: [],
+    evidence: [],
+  }
+  expect(bench.roots(starved).map(({ finding }) => finding.code)).toEqual([
+    'work_failing',
+    'cpu_starved',
+  ])
+})
