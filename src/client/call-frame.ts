@@ -44,7 +44,7 @@ export function withTimeLeft<O extends { readonly timeoutMs?: number | undefined
 export function callerOf(options: CallTarget, fun: string): string | undefined {
   if (IS_BROWSER_BUILD) return undefined
   // Sends are collected and leave later, and consumers poll for themselves.
-  if (fun.startsWith('queue_') && fun !== 'queue_job_submit')
+  if (fun.startsWith('queue_') && fun !== 'queue_job_submit' && fun !== 'queue_job_signal')
     return (options as InternalTarget)[WITHIN]
   return fun === 'lock_renew' ? undefined : currentScope()?.site?.label
 }

@@ -258,7 +258,7 @@ describe('an error that is logged with console.error', () => {
     })
     await Promise.all(['/1', '/2', '/3'].map((path) => ask(url, path)))
     expect(errorsOf(rows('route')).sort()).toEqual([
-      'HTTP 500: RangeError: no such column',
+      'HTTP 500, after it logged RangeError: no such column',
       'HTTP 503',
     ])
   })

@@ -8,6 +8,7 @@ import {
   OPEN_WORK,
   OTHER_WORK,
   queueOfStep,
+  REFUSED_REQUEST,
   type WorkKind,
   type WorkRow,
   type WorkSubject,
@@ -115,7 +116,9 @@ function aroundStep(step: string): string[] {
   return [around('run', step.slice(0, step.indexOf('/'))), around('message', queueOfStep(step))]
 }
 
-function lineOf({ kind, labels: { operation }, name }: WorkRow): Line {
+function lineOf({ kind, labels: { operation, reason }, name }: WorkRow): Line {
+  // Any stranger can add refusals, so they are kept out of the route's time and failures.
+  if (kind === 'route' && reason === REFUSED_REQUEST) return { kind, name, operation: reason }
   return { kind, name, operation: OF_CALLS.has(operation) ? undefined : operation }
 }
 

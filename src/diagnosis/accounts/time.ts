@@ -6,7 +6,7 @@
  * Children that overlap count once: they share the time for which the unit has waited for any.
  */
 import { OPEN_WORK, WAIT_FOR_STEP } from '../../wire/index.ts'
-import type { Line, Sums } from './entries.ts'
+import type { Line } from './entries.ts'
 import { type Books, linesIn, per, type Sheet } from './sheet.ts'
 
 export interface Change {
@@ -68,7 +68,7 @@ export function accountOfTime(
     changeOf(books, (sheet) => per(amount(sheet), units(sheet)))
   const ms = each((sheet) => sheet.own(operation).ms)
   const lines = linesIn(books, (line) => isPartOf(line, operation))
-  const spent = (line: Line) => each((sheet) => spentOn(sheet.sumsOf(line)))
+  const spent = (line: Line) => each((sheet) => spentOn(sheet, line, operation))
   const sum = lines.map(spent).reduce(plus, NO_CHANGE)
   // The nested time of a run's delivery is that of the children of its steps.
   const hasSteps = lines.some(({ kind }) => kind === 'step')
@@ -132,8 +132,12 @@ export function hasChildren(operation: string | undefined): boolean {
   return operation === undefined || operation === 'handle' || operation === 'deliver'
 }
 
-function spentOn({ ms, openMs }: Sums): number {
-  return ms + openMs
+function spentOn(sheet: Sheet, line: Line, operation: string | undefined): number {
+  const { count, ms, openMs } = sheet.sumsOf(line)
+  if (line.isChild || line.operation !== operation) return ms + openMs
+  // A request that has waited for something has also taken as long as those that have not.
+  const others = sheet.sumsOf({ ...line, part: undefined })
+  return Math.max(0, ms - count * per(others.ms, others.count))
 }
 
 function waitTerm({ part = 'something' }: Line) {

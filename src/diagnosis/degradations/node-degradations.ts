@@ -17,6 +17,7 @@ import {
   WORK_INTERVAL_SECONDS,
 } from '../../telemetry/index.ts'
 import {
+  isOfPool,
   isOriginalWork,
   isRoute,
   REPORT_FUNCTION,
@@ -226,7 +227,7 @@ export class NodeDegradations {
     if (this.#lacking(JUDGES_ALL_KINDS_LABEL).has(owner))
       return rows.filter((row) => isOriginalWork(row.kind, row.labels.operation))
     return this.#lacking(JUDGES_ROUTES_LABEL).has(owner)
-      ? rows.filter((row) => !isRoute(row))
+      ? rows.filter((row) => !isRoute(row) && !isOfPool(row.kind, row.labels.operation))
       : rows
   }
 

@@ -7,6 +7,7 @@ import type { Books } from '../accounts/sheet.ts'
 import { accountOfTime, type Change, growthOf, type TimeTerm } from '../accounts/time.ts'
 import { listed, timeText } from './amounts.ts'
 import { type Degradation, effectOf, endedWorkOf } from './degradation.ts'
+import { ACCEPT } from './next-steps.ts'
 import { callerText, isHandler, operationsOf } from './wording.ts'
 
 export interface AccountWords {
@@ -14,14 +15,20 @@ export interface AccountWords {
   readonly cause?: string | undefined
   /** A sentence for a summary that names no cause. */
   readonly ruledOut?: string | undefined
+  /** Replaces the advice for the symptom. */
+  readonly remedy?: string | undefined
   readonly evidence: readonly string[]
 }
 
 const LISTED_SHARE_MIN = 0.05
 const TERMS_LISTED = 3
+const REPEATED = `Find the loop or the list that now repeats that work. ${ACCEPT}`
 const NO_WORDS: AccountWords = { evidence: [] }
 
-export function accountWords(degradation: Degradation): AccountWords {
+export function accountWords(
+  degradation: Degradation,
+  { hasLosses }: { readonly hasLosses: boolean },
+): AccountWords {
   const { books, isStanding, symptom } = degradation
   if (books === undefined || isStanding || symptom === 'own_time') return NO_WORDS
   const { kind, operation } = endedWorkOf(degradation)
@@ -32,8 +39,11 @@ export function accountWords(degradation: Degradation): AccountWords {
     return { cause: cause ?? (holder && holderText(holder, kind === 'lock')), evidence: [] }
   }
   if (effect === 'slow') return timeWords(accountOfTime(books, operation)?.terms ?? [])
-  if (effect === 'stopped' && isNeverDue(degradation, books))
-    return { cause: 'Sends continue, and no message is due, so check their delay.', evidence: [] }
+  if (effect === 'stopped' && !hasLosses && isNeverDue(degradation, books))
+    return {
+      cause: 'Sends continue, and no waiting message has been seen, so check their delay.',
+      evidence: [],
+    }
   if (effect !== 'failing' && effect !== 'waiting') return NO_WORDS
   const isFailing = effect === 'failing'
   const { terms } = (isFailing ? accountOfFailures : accountOfRunning)(books, operation)
@@ -64,8 +74,11 @@ function timeWords(terms: readonly TimeTerm[]): AccountWords {
     .filter(({ share }) => share >= LISTED_SHARE_MIN)
     .slice(0, TERMS_LISTED)
     .map((term) => `${timeText(growthOf(term.ms))} of the added time is ${termText(term)}`)
-  if (largest.share >= 0.5 && largest.is !== 'rest')
-    return { cause: `Most of the added time is ${termText(largest)}.`, evidence: evidence.slice(1) }
+  if (largest.share >= 0.5 && largest.is !== 'rest') {
+    const cause = `Most of the added time is ${termText(largest)}.`
+    const remedy = largest.is === 'child' && largest.grewBy === 'count' ? REPEATED : undefined
+    return { cause, remedy, evidence: evidence.slice(1) }
+  }
   const innocent = terms.flatMap((term) =>
     term.is === 'child' && term.share < LISTED_SHARE_MIN ? childText(term.line) : [],
   )

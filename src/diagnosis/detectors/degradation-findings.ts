@@ -5,7 +5,13 @@ import type { Finding } from '../../telemetry/index.ts'
 import { commands, subjects } from '../../telemetry/index.ts'
 import { queueOfStep, type Subject, workflowQueue } from '../../wire/index.ts'
 import { accountWords } from './account-wording.ts'
-import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
+import {
+  affectedValues,
+  type Degradation,
+  effectOf,
+  isRouteRefusal,
+  type Symptom,
+} from './degradation.ts'
 import { type Harm, harmOf, isCompletion, isUnconfirmed, mayLevelOff } from './harm.ts'
 import { adviceFor, evidenceWork, profileFor } from './next-steps.ts'
 import { similarTopic } from './similar-topic.ts'
@@ -44,6 +50,7 @@ interface Related {
   /** The subscribed topic that an unheard one resembles. */
   readonly similar: string | undefined
   readonly harm: Harm
+  readonly hasLosses: boolean
   /** A loss that slowness has led to, or work that has piled up behind slow or failing work. */
   readonly loss: Degradation | undefined
   /** The surge that comes with a symptom of overload, or the symptom that comes with a surge. */
@@ -73,7 +80,9 @@ export function findingsAbout(
     const listed = alike.filter((one) => harmOf(one, alike) !== 'none')
     const loss = resultAmong(listed, degradation)
     const coinciding = coincidingWith(degradation, listed)
-    findings.set(findingAbout(degradation, names, { similar, harm, loss, coinciding }), degradation)
+    const hasLosses = alike.some((one) => effectOf(one) === 'losing')
+    const related = { similar, harm, hasLosses, loss, coinciding }
+    findings.set(findingAbout(degradation, names, related), degradation)
   }
   return findings
 }
@@ -82,7 +91,8 @@ function resultAmong(
   alike: readonly Degradation[],
   { series, symptom }: Degradation,
 ): Degradation | undefined {
-  const coded = (code: string) => alike.find((one) => adviceFor(one).code === code)
+  const coded = (code: string) =>
+    alike.find((one) => adviceFor(one).code === code && !isRouteRefusal(one))
   if (series.operation === 'transactions')
     return alike.find((one) => one.series.operation === 'dead_rows')
   if (symptom === 'time') return coded('work_lost') ?? coded('work_stuck')
@@ -116,7 +126,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
   const isAtNode = scope?.label === 'node' || scope?.label === 'entry'
   const blamed = isAtNode ? names.nodeIdOf(scope.value) : undefined
   const node = blamed ?? nodes[0] ?? entries[0] ?? nodeId
-  const account = accountWords(degradation)
+  const account = accountWords(degradation, related)
   const unexplained = ['The cause is unknown.', account.ruledOut].filter(Boolean).join(' ')
   const surge = [degradation, coinciding].find((one) => one?.symptom === 'surged')
   return {
@@ -145,7 +155,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     ...(!isExplained(degradation) && !account.cause && { unexplained }),
     subjects: subjectsOf(degradation, names, related),
     evidence: [...evidenceOf(degradation), ...account.evidence, ...(surge ? growthOf(surge) : [])],
-    remedy: remedyOf(degradation, related),
+    remedy: remedyOf(degradation, related, account.remedy),
     command:
       code === 'topic_unheard' ? commands.explainTopic(series.name) : commands.workShow(work),
     work,
@@ -190,10 +200,14 @@ function isExplained(degradation: Degradation): boolean {
   )
 }
 
-function remedyOf(degradation: Degradation, { coinciding, harm }: Related): string {
+function remedyOf(
+  degradation: Degradation,
+  { coinciding, harm }: Related,
+  ofAccount?: string,
+): string {
   const { change } = degradation
   const isUndone = change !== undefined && change.kind !== 'start' && harm === 'warning'
-  return [isUndone && UNDO, coinciding && RETRIES, adviceFor(degradation).remedy]
+  return [isUndone && UNDO, coinciding && RETRIES, ofAccount ?? adviceFor(degradation).remedy]
     .filter(Boolean)
     .join(' ')
 }

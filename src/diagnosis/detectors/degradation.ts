@@ -128,6 +128,11 @@ export function effectOf({ symptom }: Degradation): Effect {
   return EFFECTS[symptom]
 }
 
+/** A route refuses requests on purpose, so that is neither a failure nor a result of slowness. */
+export function isRouteRefusal({ series, symptom }: Degradation): boolean {
+  return series.kind === 'route' && symptom === 'refused'
+}
+
 /** Returns the degraded operation. For open work, that is the operation with which it would end. */
 export function endedWorkOf({ reading, series }: Degradation): Series {
   const { kind, name, operation } = endedLineOf({ ...series, part: reading?.labels.reason })

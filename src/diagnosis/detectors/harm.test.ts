@@ -196,6 +196,12 @@ it('does not warn of a few more milliseconds', () => {
   expect(bench.roots().map(({ finding }) => finding.severity)).toEqual(['info'])
 })
 
+it('lists a few more milliseconds only for work that is very frequent', () => {
+  const listed = (count: number) =>
+    afterHealthyMinute([quote(timed(count, 2))]).run(6, [quote(timed(count, 14))])
+  expect([listed(30), listed(3_000)]).toMatchObject([{ length: 0 }, { length: 1 }])
+})
+
 it('does not report housekeeping that has become a little slower', () => {
   const sweeps = (ms: number) => [row('storage', 'queues.sweep', timed(10, ms), { node: 'a' })]
   expect(afterHealthyMinute(sweeps(5)).run(9, sweeps(30))).toEqual([])

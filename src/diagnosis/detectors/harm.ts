@@ -1,11 +1,11 @@
 /** Decides how much a degradation matters by itself, before its consequences are known. */
 import { USER_IDENTITY } from '../../base/index.ts'
 import { PROFILE_SECONDS, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
-import { NOTICEABLE_MS, OPEN_WORK } from '../../wire/index.ts'
+import { NOTICEABLE_MS, OPEN_WORK, REFUSED_REQUEST } from '../../wire/index.ts'
 import { rateOf, stagesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { changeOf, growthOf } from '../accounts/time.ts'
-import { affectedValues, type Degradation, effectOf } from './degradation.ts'
+import { affectedValues, type Degradation, effectOf, isRouteRefusal } from './degradation.ts'
 import { isReconnecting } from './slices.ts'
 
 /**
@@ -19,6 +19,11 @@ export type Harm = 'none' | 'minor' | 'info' | 'warning'
 const HARMFUL_STORAGE_MS = 1_000
 /** A delay of the event loop is added to all work of the process, and no measurement has it. */
 const HARMFUL_LOOP_MS = 50
+/**
+ * A smaller delay is listed only if so much work has it that users lose this many seconds in one.
+ */
+const FEW_MS = 15
+const FEW_MS_HARM_MIN = 0.5
 /** A failure costs its user as much as this wait. Work that was not even asked for costs less. */
 export const FAILURE_SECONDS = 10
 const MISSING_SECONDS = 1
@@ -77,7 +82,7 @@ function harmOfSymptom(degradation: Degradation): Harm {
   if (kind === 'dependency' && series.operation === 'hold') return 'minor'
   if (symptom === 'stopped' || symptom === 'surged') return harmOfTraffic(degradation)
   if (kind === 'admission' && levels.now < HARMFUL_REFUSED_SHARE) return 'info'
-  if (kind === 'route' && symptom === 'refused') return harmOfRefusals(degradation)
+  if (isRouteRefusal(degradation)) return harmOfRefusals(degradation)
   if (symptom === 'bytes')
     return kind === 'call' && levels.now < LARGE_ANSWER_BYTES ? 'minor' : 'warning'
   if (symptom === 'time' || symptom === 'wait') return harmOfDelay(degradation)
@@ -87,8 +92,8 @@ function harmOfSymptom(degradation: Degradation): Harm {
 /** Refusals do harm if they take the place of served requests. Those of a scanner come on top. */
 function harmOfRefusals({ books, levels }: Degradation): Harm {
   if (books === undefined || levels.now < HARMFUL_ROUTE_REFUSED_SHARE) return 'minor'
-  const refused = changeOf(books, (sheet) => per(sheet.own(undefined).failures, sheet.seconds))
-  return growthOf(rateOf(books, undefined)) < growthOf(refused) / 2 ? 'warning' : 'minor'
+  const missing = -growthOf(rateOf(books, undefined))
+  return missing > growthOf(rateOf(books, REFUSED_REQUEST)) / 2 ? 'warning' : 'minor'
 }
 
 /**
@@ -135,6 +140,7 @@ export function lostSecondsOf(degradation: Degradation): number | undefined {
       )
     }
     case 'losing':
+      if (isRouteRefusal(degradation)) return -growthOf(rateOf(books, operation)) * FAILURE_SECONDS
       return rate === 0 || symptom === 'unheard'
         ? undefined
         : rate * affectedShare * FAILURE_SECONDS
@@ -156,6 +162,8 @@ export function isCompletion({ books, series, symptom }: Degradation): boolean {
 
 function harmOfTraffic(degradation: Degradation): Harm {
   const { levels, series, symptom } = degradation
+  // The requests that a pool serves have the same traffic.
+  if (series.kind === 'dependency' && series.operation === 'acquire') return 'minor'
   if (symptom === 'surged') return isReconnecting(series) ? 'warning' : 'info'
   // A new release or a cache may simply no longer need the dependency.
   if (series.kind === 'dependency' || isCompletion(degradation)) return 'minor'
@@ -181,6 +189,9 @@ function harmOfDelay(degradation: Degradation): Harm {
       // The time of a run includes its waits for people and timers.
       return 'info'
     default:
-      return delayMs < NOTICEABLE_MS ? 'info' : 'warning'
+      if (delayMs >= NOTICEABLE_MS) return 'warning'
+      return delayMs < FEW_MS && (lostSecondsOf(degradation) ?? 0) < FEW_MS_HARM_MIN
+        ? 'minor'
+        : 'info'
   }
 }

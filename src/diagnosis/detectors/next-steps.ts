@@ -17,7 +17,8 @@ interface Advice {
   readonly remedy: string
 }
 
-const ACCEPT = 'If this is intended, acknowledge the problem, and it becomes the usual level.'
+export const ACCEPT =
+  'If this is intended, acknowledge the problem, and it becomes the usual level.'
 const acceptable = (code: DegradationCode, remedy: string): Advice => ({
   code,
   remedy: `${remedy} ${ACCEPT}`,
@@ -137,7 +138,7 @@ const POOL_REMEDY =
 const DEADLOCKED: Advice = {
   code: 'work_stuck',
   remedy:
-    'Restart the application to free the pool. Then make that caller send its queries through the connection or transaction that it holds, and not through the pool.',
+    'Make that caller send its queries through the connection or transaction that it holds, and not through the pool. If these waits have no timeout, only a restart ends them.',
 }
 const SOME_REQUESTS = acceptable(
   'work_failing',

@@ -42,18 +42,45 @@ it('names the blocking command behind which requests wait', () => {
   ])
 })
 
+it('does not blame a blocking command if other requests are as slow', () => {
+  const now = [server(timed(10, 200)), server(timed(20, 200), { reason: 'a blocking command' })]
+  expect(afterHealthyMinute([server(timed(30, 2))]).run(7, now)).toEqual([
+    expect.not.stringContaining('blocking'),
+  ])
+})
+
+it('does not blame a few more milliseconds of a dependency for failures', () => {
+  const rows = (ms: number, failures: number) => [
+    row('call', 'list', { ...timed(40, ms + 1), failures }),
+    server(timed(40, ms)),
+  ]
+  expect(afterHealthyMinute(rows(3, 0)).run(7, rows(20, 10))[0]).toMatch(/^25 % of calls of 'list'/)
+})
+
 describe('requests that a route refuses', () => {
-  const hook = (served: number, refused: number) =>
-    row('route', 'POST /paid', {
-      ...timed(served, 5),
-      ...(refused > 0 && {
-        losses: { refused },
-        errors: { x: { count: refused, example: 'HTTP 401' } },
-      }),
-    })
+  const served = (count: number, ms = 5) => row('route', 'POST /paid', timed(count, ms))
+  const refused = (count: number) => {
+    const cell = {
+      count: 0,
+      losses: { refused: count },
+      errors: { x: { count, example: 'HTTP 401' } },
+    }
+    return row('route', 'POST /paid', cell, { reason: 'refused' })
+  }
+
+  it('neither explain its slowness nor hide the dependency that does', () => {
+    const caller = 'route:POST /paid'
+    const rows = (ms: number) => [served(100, ms + 5), server(timed(100, ms), { caller })]
+    expect(afterHealthyMinute(rows(50)).run(7, [...rows(900), refused(100)])).toEqual([
+      expect.stringMatching(/^Requests to db.test take/),
+    ])
+    expect(afterHealthyMinute([served(100)]).run(7, [served(100, 900), refused(30)])).toEqual([
+      expect.not.stringContaining('refused'),
+    ])
+  })
 
   it('are no problem if they come on top of the usual ones, as those of a scanner do', () => {
-    expect(afterHealthyMinute([hook(100, 0)]).run(7, [hook(100, 100)])).toEqual([])
+    expect(afterHealthyMinute([served(100)]).run(7, [served(100), refused(100)])).toEqual([])
   })
 
   it('explain the runs that wait for the signal which the route used to send', () => {
@@ -65,8 +92,8 @@ describe('requests that a route refuses', () => {
       { operation: 'signal', reason: 'paid', caller: 'route:POST /paid' },
     )
     const few = open({ count: 0, level: 2, oldest_ms: 1_000 })
-    const bench = afterHealthyMinute([hook(20, 0), starts, signals, run(timed(20, 1_000), {}), few])
-    expect(bench.vary(7, (step) => [hook(0, 20), starts, open(waiting(step))])).toEqual([
+    const bench = afterHealthyMinute([served(20), starts, signals, run(timed(20, 1_000), {}), few])
+    expect(bench.vary(7, (step) => [refused(20), starts, open(waiting(step))])).toEqual([
       "100 % of requests for 'POST /paid' are refused, up from 0 %. The error is: HTTP 401.",
     ])
   })
@@ -77,6 +104,9 @@ it('says that messages which are still sent neither wait nor arrive', () => {
   expect(afterHealthyMinute([mails('send'), mails('handle')]).run(7, [mails('send')])).toEqual([
     expect.stringMatching(/^Messages of queue 'mails' have stopped.* their delay/),
   ])
+  const dropped = { ...mails('handle'), cell: { count: 0, losses: { dropped: 30 } } }
+  const bench = afterHealthyMinute([mails('send'), mails('handle')])
+  expect(bench.run(7, [mails('send'), dropped]).join()).not.toContain('delay')
 })
 
 it('lists a stall that explains nothing below work that fails', () => {

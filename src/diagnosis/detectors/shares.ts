@@ -5,6 +5,7 @@
  */
 import { type Fault, type FindingPart, faults } from '../../telemetry/index.ts'
 import {
+  NOTICEABLE_MS,
   OPEN_WORK,
   queueOfStep,
   type WorkLabels,
@@ -21,7 +22,14 @@ import {
 import { accountOfLoad, isHeldMore, type LoadFactor, rateOf, stagesOf } from '../accounts/load.ts'
 import { type Books, per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, growthOf, type TimeTerm } from '../accounts/time.ts'
-import { type Degradation, type Effect, effectOf, endedWorkOf, TIMED_OUT } from './degradation.ts'
+import {
+  type Degradation,
+  type Effect,
+  effectOf,
+  endedWorkOf,
+  isRouteRefusal,
+  TIMED_OUT,
+} from './degradation.ts'
 import { delayMsOf } from './harm.ts'
 import { HTTP_CLIENTS } from './quiet-programs.ts'
 import { isRequester, type Series } from './slices.ts'
@@ -44,6 +52,7 @@ const STATEMENTS_PER_DELIVERY = 2
 export function sharesOf(degradation: Degradation, places: Places): FindingPart[] {
   const effect = effectOf(degradation)
   const { books, flood } = degradation
+  if (isRouteRefusal(degradation)) return []
   const all = [
     ...(books === undefined ? [] : ACCOUNTS[effect](degradation, books)),
     // A flood is explained by its sender, and not by the load that it puts on the nodes.
@@ -166,7 +175,10 @@ function ofSuddenWait(
   { before, lately = before, now }: Books,
 ): FindingPart[] {
   const running = accountOfRunning({ before: lately, now }, series.operation)
-  const isSudden = running.amount.now >= 2 * running.amount.before
+  const { count } = now.own(series.operation)
+  // No work gives up after a few more milliseconds.
+  const isLong = 1000 * now.seconds * growthOf(running.amount) >= NOTICEABLE_MS * count
+  const isSudden = isLong && running.amount.now >= 2 * running.amount.before
   return isSudden ? ofChildren('waits', running, faults.delayed) : []
 }
 

@@ -8,7 +8,13 @@ import { jobWaitReason, queueOfStep, workflowQueue } from '../../wire/index.ts'
 import { rateOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, hasChildren } from '../accounts/time.ts'
-import { affectedValues, type Degradation, effectOf, endedWorkOf } from './degradation.ts'
+import {
+  affectedValues,
+  type Degradation,
+  effectOf,
+  endedWorkOf,
+  isRouteRefusal,
+} from './degradation.ts'
 import { delayMsOf } from './harm.ts'
 import { DELAYS_PER_OPERATION, type Places, shareOfChild, sharesOf } from './shares.ts'
 
@@ -84,7 +90,10 @@ function asWork(degradation: Degradation, { clusterId, nodes, similarTopic }: Fa
   return {
     causes: [
       ...when(isDelayed || symptom === 'abandoned', faults.delayed(work)),
-      ...when(effect === 'failing' || isLost, faults.failing(work)),
+      ...when(
+        effect === 'failing' || (isLost && !isRouteRefusal(degradation)),
+        faults.failing(work),
+      ),
       ...when(effect === 'larger', faults.larger(work)),
       ...when(effect === 'stopped' || effect === 'surged', faults.traffic(symptom, work)),
       ...when(symptom === 'loads', faults.missed(work)),

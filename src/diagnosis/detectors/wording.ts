@@ -50,6 +50,7 @@ const OPERATIONS: Readonly<Record<string, (name: string) => string>> = {
   database: (name) => `statements in ${name}`,
   resource: (name) => `readings of ${name}`,
   route: (name) => `requests for '${name}'`,
+  'route refused': (name) => `refused requests for '${name}'`,
 }
 
 const PREDICATES: Partial<Record<Symptom, string>> = {

@@ -1,6 +1,6 @@
 /** Says what has become worse about a subject, beyond what chance would do. */
 import { mergeCells } from '../../telemetry/index.ts'
-import { OPEN_WORK, WAIT_FOR_TIMER, type WorkSubject } from '../../wire/index.ts'
+import { OPEN_WORK, REFUSED_REQUEST, WAIT_FOR_TIMER, type WorkSubject } from '../../wire/index.ts'
 import { isRunning } from '../accounts/children.ts'
 import { rateOf, stagesOf } from '../accounts/load.ts'
 import { per, type Sheet } from '../accounts/sheet.ts'
@@ -33,7 +33,9 @@ export function leadsOf(comparison: Comparison, { kind, name }: WorkSubject): Le
     growthOf(changeOf(books, (sheet) => openIn(sheet, isWanted)))
   const isBacklog = growth((reason) => !isRunning(reason)) > growth(isRunning)
   const delays = isBacklog && kind !== 'dependency' ? [open, ...of('time')] : [...of('time'), open]
-  return [...of('failures'), ...delays, ...of('rate'), ...of('size')]
+  const refusals: Lead[] =
+    kind === 'route' ? [{ work: { kind, name, operation: REFUSED_REQUEST }, measure: 'rate' }] : []
+  return [...of('failures'), ...delays, ...refusals, ...of('rate'), ...of('size')]
 }
 
 export function hasWorsened(comparison: Comparison, lead: Lead): boolean {
@@ -59,7 +61,8 @@ export function hasWorsened(comparison: Comparison, lead: Lead): boolean {
       const even = { bad: 1e6 * expected, total: 1e6 }
       const evidence = Math.max(evidenceOfRise(all, even), evidenceOfRise(even, all))
       const hasMoved = amount.now >= 2 * amount.before || amount.now <= amount.before / 2
-      return before.count > 0 && hasMoved && evidence >= EVIDENCE_MIN
+      const isComparable = work.operation === REFUSED_REQUEST ? hasRisen : before.count > 0
+      return isComparable && hasMoved && evidence >= EVIDENCE_MIN
     }
     case 'size':
       return amount.before > 0 && amount.now >= 2 * amount.before && now.count >= EVIDENCE_MIN

@@ -61,6 +61,7 @@ export function worded(facts: Facts): Investigation {
 function summaryOf(facts: Facts, isOfRun: boolean): string {
   const { chain, change, code, problem, run, subject, verdict } = facts
   const [first, last] = [chain[0], chain.at(-1)]
+  const difference = clearDifference(facts.cases)
   if (run !== null && isOfRun)
     return sentences(runText(run), first && run.waits_for.length === 0 && causeOf(first))
   if (verdict === 'finding' && problem !== null) return problem.summary
@@ -83,7 +84,9 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
       first.error &&
       asSentence(`Users get: ${first.error}`),
     restCauseOf(facts, last),
-    clearDifference(facts.cases)?.summary,
+    // The account has already said which work is repeated.
+    !(difference?.source === 'count' && last.terms.some(({ is_cause }) => is_cause)) &&
+      difference?.summary,
     run && runText(run),
     code &&
       `A profile of ${code.node} shows that '${code.name}' runs ${percent(code.share)} of the time.`,

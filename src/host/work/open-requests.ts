@@ -4,7 +4,7 @@
  */
 import { LinkedList, type ListHandle, type WorkScope } from '../../base/index.ts'
 import { type LevelReading, type OpenWork, openLevels } from '../../telemetry/index.ts'
-import { WAIT_FOR_DEADLOCKED_POOL, WAIT_FOR_POOL, type WorkLabels } from '../../wire/index.ts'
+import { WAIT_FOR_DEADLOCKED_POOL, WAIT_FOR_POOL } from '../../wire/index.ts'
 import { RECEIVING, type RequestWait } from './outgoing-requests.ts'
 
 /** `acquire` is the wait for a pooled connection, and `hold` lasts from then until its release. */
@@ -16,6 +16,10 @@ export interface OpenRequest extends OpenWork {
   readonly waitsFor: RequestWait | undefined
 }
 
+type OfServer = Partial<Record<Operation, readonly OpenRequest[]>>
+
+/** A pool counts as deadlocked only after it has given out no connection for this long. */
+const DEADLOCKED_MS = 10_000
 /** Further requests are recorded when they end, but do not count as open. */
 const OPEN_MAX = 10_000
 
@@ -32,20 +36,17 @@ export class OpenRequests {
 
   /** Applications may hold a connection for as long as they like, so a hold is never open work. */
   levels(nowMs: number): LevelReading[] {
-    const open = [...Map.groupBy(this.#open.values(), ({ name }) => name).values()].flatMap(
-      (ofServer) => {
-        const {
-          acquire = [],
-          hold = [],
-          request = [],
-        } = Object.groupBy(ofServer, (one) => one.operation)
-        const ofPool = labelsOfPool(acquire, hold)
-        return [
-          ...request.flatMap(withReason),
-          ...acquire.map((one) => ({ ...one, labels: { ...one.labels, ...ofPool } })),
-        ]
-      },
-    )
+    const byServer = Map.groupBy(this.#open.values(), ({ name }) => name)
+    const open = [...byServer.values()].flatMap((ofServer) => {
+      const all = Object.groupBy(ofServer, ({ operation }) => operation)
+      const { acquire = [], request = [] } = all
+      const reason = isDeadlocked(all, nowMs) ? WAIT_FOR_DEADLOCKED_POOL : WAIT_FOR_POOL
+      const key = mainHolderOf(all)
+      return [
+        ...request.flatMap(withReason),
+        ...acquire.map((one) => ({ ...one, labels: { ...one.labels, reason, key } })),
+      ]
+    })
     return openLevels('dependency', open, nowMs)
   }
 }
@@ -55,13 +56,24 @@ function withReason({ labels, name, sinceMs, waitsFor }: OpenRequest): OpenWork[
   return reason === RECEIVING ? [] : [{ name, sinceMs, labels: { ...labels, reason } }]
 }
 
-function labelsOfPool(waits: readonly OpenRequest[], holds: readonly OpenRequest[]): WorkLabels {
-  const waiting = new Set(waits.map(({ scope }) => scope))
-  const isDeadlocked =
-    holds.length > 0 && holds.every(({ scope }) => scope !== undefined && waiting.has(scope))
-  const [key] =
-    [...Map.groupBy(holds, ({ labels }) => labels.caller)].find(
-      ([, own]) => own.length > holds.length / 2,
-    ) ?? []
-  return { reason: isDeadlocked ? WAIT_FOR_DEADLOCKED_POOL : WAIT_FOR_POOL, key }
+/**
+ * One caller may also run many queries side by side, and then both holds and waits. But its holds
+ * keep ending, and it has asked for its other connections before it got these.
+ */
+function isDeadlocked({ acquire = [], hold = [], request }: OfServer, nowMs: number): boolean {
+  if (request !== undefined || hold.length === 0) return false
+  const waitsOf = Map.groupBy(acquire, ({ scope }) => scope)
+  return hold.every(
+    ({ scope, sinceMs }) =>
+      scope !== undefined &&
+      nowMs - sinceMs > DEADLOCKED_MS &&
+      waitsOf.get(scope)?.some((wait) => wait.sinceMs >= sinceMs),
+  )
+}
+
+/** A query of Postgres.js has no hold, so further requests stand for holders that are unknown. */
+function mainHolderOf({ hold = [], request = [] }: OfServer): string | undefined {
+  const byCaller = Map.groupBy(hold, ({ labels }) => labels.caller)
+  const connections = Math.max(hold.length, request.length)
+  return [...byCaller].find(([, own]) => own.length > connections / 2)?.[0]
 }

@@ -157,6 +157,7 @@ export class CaseFindings implements CaseCollector {
 /** The detectors judge the labels of rows on all operations, which is better than on a sample. */
 function newsAmong(clear: readonly CaseDifference[], summary: string): CaseDifference | undefined {
   return clear.find(({ name, source, value }) => {
+    if (source === 'count') return !summary.includes(name)
     if (source !== 'work') return true
     if (name === 'key') return !summary.includes(`'${value}'`)
     const isOnIt = clear.some((one) => one.name === 'release' && one.value === value)

@@ -51,6 +51,9 @@ export function isWaitForPool(reason: string | undefined): boolean {
 /** The `reason` of a request for a pooled connection for which the pool has opened one. */
 export const WAIT_FOR_NEW_CONNECTION = 'a new connection'
 
+/** The `reason` of the requests that a route has answered with a status from 400 to 499. */
+export const REFUSED_REQUEST = 'refused'
+
 /** The `reason` of a send that added nothing, because its queue knew the id or the payload. */
 export const DUPLICATE_SEND = 'duplicate'
 
@@ -69,4 +72,9 @@ export function isOriginalWork(kind: string, operation: string | undefined): boo
 /** Returns whether release 0.5.0 lacks this kind. It is as strict about kinds as 0.4.0. */
 export function isRoute({ kind }: { readonly kind?: string | undefined }): boolean {
   return kind === 'route'
+}
+
+/** Returns whether release 0.5.0 would take this row of a pool for the requests to its server. */
+export function isOfPool(kind: string, operation: string | undefined): boolean {
+  return kind === 'dependency' && (operation === 'acquire' || operation === 'hold')
 }

@@ -77,6 +77,27 @@ describe('the first problem', () => {
     expect(warnings().map(({ subject }) => subject)).toEqual(['checkout', 'analytics'])
   })
 
+  it('is the failing function that used to send the signal for which runs wait', async () => {
+    using app = await application()
+    const { client, fabric, run, sleep, warnings } = app
+    const node = fabric.node(1)
+    let isBroken = false
+    await fabric.settle(node.workflow('purchase', (flow) => flow.waitFor('paid')).ready)
+    node.register('confirm', async (id: string) => {
+      if (isBroken) throw new Error('wrong signature')
+      await node.workflows.get('purchase', id).signal('paid', true)
+    })
+    async function buy() {
+      const { id } = await client.workflows.start('purchase', null)
+      await sleep(1_000).then(() => client.call('confirm', id))
+    }
+    await run(90, buy)
+    isBroken = true
+    await run(90, buy)
+    expect(warnings()).toMatchObject([{ subject: 'confirm' }])
+    expect(warnings()[0]?.consequences.map(({ code }) => code)).toContain('work_stuck')
+  })
+
   it('names the application that has left, and not a node that was lost before', async () => {
     using app = await application()
     const { client, fabric, run, sleep } = app

@@ -5,7 +5,7 @@
 import { type Caller, UNRECORDED } from '../dependency-meters.ts'
 import { type DriverWatch, namedOnce, serverName } from './driver-watch.ts'
 import { redisFailure } from './failures.ts'
-import { isOfApplication, RedisCommands } from './redis-commands.ts'
+import { isOfApplication, type RedisCommand, RedisCommands } from './redis-commands.ts'
 
 interface Address {
   readonly host?: string
@@ -21,8 +21,7 @@ interface Redis {
 const CALLER = Symbol('caller')
 const IS_OPEN = Symbol('is open')
 
-interface Command {
-  readonly name: string
+interface Command extends RedisCommand {
   resolve(value: unknown): unknown
   reject(error: unknown): unknown
   [CALLER]?: Caller
@@ -45,7 +44,7 @@ export function wrapIoredis(watch: DriverWatch, prototype: object): void {
     if (command[IS_OPEN] || !isOfApplication(command.name)) return send.apply(redis, args)
     command[CALLER] ??= watch.caller()
     command[IS_OPEN] = true
-    const end = commands.begin(redis, command.name, command[CALLER], nameOf(redis))
+    const end = commands.begin(redis, command, command[CALLER], nameOf(redis))
     const { reject, resolve } = command
     const resolved = (value: unknown) => {
       command[IS_OPEN] = false

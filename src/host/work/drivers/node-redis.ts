@@ -9,6 +9,7 @@ const END = Symbol('end')
 interface Request {
   /** It is absent for a transaction. */
   readonly command?: string
+  readonly args?: readonly unknown[]
   readonly clientId?: string
   readonly batchMode?: 'MULTI' | 'PIPELINE'
   readonly serverAddress: string
@@ -25,7 +26,12 @@ export function watchNodeRedis(watch: DriverWatch): void {
     const { clientId, command = '', serverAddress: host, serverPort: port } = request
     if (host !== last.host || port !== last.port)
       last = { host, port, name: serverName(host, port, 'redis') }
-    request[END] = commands.begin(clientId, command, watch.caller(), last.name)
+    request[END] = commands.begin(
+      clientId,
+      { name: command, args: request.args },
+      watch.caller(),
+      last.name,
+    )
   }
 
   watch.listen<Request>('tracing:node-redis:command:start', (request) => {

@@ -3,7 +3,9 @@ import { callingWork } from '../../../base/index.ts'
 import type { Caller, EndOperation } from '../dependency-meters.ts'
 
 /** These may wait by design. The server answers in order, so later commands wait with them. */
-const BLOCKING = /^(?:B[LRZ]|XREAD|WAIT)/i
+const BLOCKING = /^(?:B[LRZ]|WAIT)/i
+/** These block only with the option `BLOCK`. */
+const OF_STREAMS = /^XREAD/i
 /** These subscribe, or are what a client sends by itself to set up a connection. */
 const OF_CONNECTIONS =
   /^(?:[PS]?(?:UN)?SUBSCRIBE|MONITOR|HELLO|AUTH|CLIENT|INFO|SELECT|READONLY|ASKING|CLUSTER|SENTINEL|QUIT)/i
@@ -14,12 +16,22 @@ export function isOfApplication(command: string): boolean {
   return !OF_CONNECTIONS.test(command)
 }
 
+export interface RedisCommand {
+  readonly name: string
+  readonly args?: readonly unknown[] | undefined
+}
+
+function mayBlock({ args, name }: RedisCommand): boolean {
+  const isBlock = (word: unknown) => typeof word === 'string' && word.toUpperCase() === 'BLOCK'
+  return BLOCKING.test(name) || (OF_STREAMS.test(name) && args?.some(isBlock) === true)
+}
+
 export class RedisCommands {
   /** The latest unanswered blocking command of each connection. */
   readonly #blockers = new Map<unknown, { readonly reason: string }>()
 
-  begin(connection: unknown, command: string, caller: Caller, server: string): EndOperation {
-    if (BLOCKING.test(command)) return this.#block(connection, caller)
+  begin(connection: unknown, command: RedisCommand, caller: Caller, server: string): EndOperation {
+    if (mayBlock(command)) return this.#block(connection, caller)
     const end = caller.begin(server)
     const blocker = this.#blockers.size === 0 ? undefined : this.#blockers.get(connection)
     return blocker === undefined ? end : (failure) => end(failure, blocker)

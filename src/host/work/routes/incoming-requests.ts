@@ -113,7 +113,7 @@ function closed(this: ServerResponse): void {
 
 function answered(served: ServedRequest, status: number | undefined): void {
   if (served.isOfApplication) {
-    served.error ??= honoError(served) ?? served.logged
+    served.error ??= honoError(served)
     served.recorder.answered(served, status)
   }
   const isWell = served.isOfApplication && status !== undefined && status < 500

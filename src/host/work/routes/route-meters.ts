@@ -9,7 +9,7 @@ import {
   type WorkSeries,
   type WorkTable,
 } from '../../../telemetry/index.ts'
-import { attributesOfScope, type WorkLabels } from '../../../wire/index.ts'
+import { attributesOfScope, REFUSED_REQUEST, type WorkLabels } from '../../../wire/index.ts'
 import { unansweredRequests, watchIncomingRequests } from './incoming-requests.ts'
 import type { RouteRecorder, ServedRequest } from './served-request.ts'
 import { thrownText } from './thrown-text.ts'
@@ -38,7 +38,7 @@ export class RouteMeters implements RouteRecorder {
     this.callGraph = callGraph
     this.#work = work
     this.#series = work.series('route')
-    this.#refusals = work.series('route', { reason: 'refused' })
+    this.#refusals = work.series('route', { reason: REFUSED_REQUEST })
     this.#labels = { release }
   }
 
@@ -70,12 +70,12 @@ export class RouteMeters implements RouteRecorder {
       this.#refusals.meter(name, this.#labels).lost('refused', 1, `HTTP ${status}`)
       return
     }
-    const { error, nested, startedMs } = served
+    const { error = served.logged, nested, startedMs } = served
     const nowMs = served.now()
     const ms = nowMs - startedMs
     const nestedMs = nested?.unionMs(ms)
     const meter = this.#series.meter(name, this.#labels)
-    const failure = status !== undefined && status >= 500 ? failureText(status, error) : ''
+    const failure = status !== undefined && status >= 500 ? failureText(status, served) : ''
     if (status === undefined) meter.lost('abandoned')
     if (failure === '') meter.done(ms, nestedMs)
     else meter.failed(failure, ms, nestedMs)
@@ -108,7 +108,9 @@ export class RouteMeters implements RouteRecorder {
   }
 }
 
-function failureText(status: number, error: unknown): string {
-  const cause = error === undefined ? '' : `: ${thrownText(error)}`
+function failureText(status: number, { error, logged }: ServedRequest): string {
+  // The application may have handled a logged error, and then failed for another reason.
+  const ofLog = logged === undefined ? '' : `, after it logged ${thrownText(logged)}`
+  const cause = error === undefined ? ofLog : `: ${thrownText(error)}`
   return copiedText(`HTTP ${status}${cause}`, NAME_CHARACTERS_MAX)
 }

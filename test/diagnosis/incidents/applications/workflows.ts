@@ -100,7 +100,7 @@ export const oldRunsFail: Incident = {
   },
   provoked: counted('failed runs', 30),
   truth: {
-    headline: [/trial/, /toUpperCase/, new RegExp(`began on .*1\\.0\\.0|${NEW_RELEASE}`)],
+    headline: [/trial/, /toUpperCase/, NEW_RELEASE, /began on release 1\.0\.0/],
     shown: [/toUpperCase/],
     symptoms: [/trial/, /error rate/i],
   },
