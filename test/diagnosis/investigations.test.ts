@@ -82,7 +82,7 @@ describe('an investigation', () => {
     expect((await investigate({ name: found.problem?.id })).chain).toEqual(found.chain)
     const named = await investigate({ name: 'checkout' })
     expect(pathOf(named)).toEqual(pathOf(found))
-    expect(named.onset?.source).toBe('found')
+    expect(named.problem?.id).toBe(found.problem?.id)
     expect(Math.abs((named.onset?.at ?? 0) - onset)).toBeLessThanOrEqual(10)
   })
 
@@ -144,6 +144,17 @@ describe('an investigation', () => {
     const withheld = await investigate({}, READER)
     expect(withheld.summary).toContain("'destination'")
     expect(JSON.stringify(withheld)).not.toContain('abroad')
+  })
+
+  it('follows calls that time out to the dependency that hangs, and names its problem', async () => {
+    const { investigate, serve, state } = await shop()
+    state.taxMs = 3_600_000
+    await serve(100)
+    const found = await investigate({ name: 'checkout' })
+    expect(found.problem?.summary).toContain('tax.test')
+    expect(found.chain.at(-1)?.work.name).toBe('tax.test')
+    expect(found.chain[0]?.amount.now).toBeLessThanOrEqual(1)
+    expect(JSON.stringify(found.ruled_out)).not.toMatch(/tax|price/)
   })
 
   it('says after which step a run hangs', async () => {

@@ -498,6 +498,21 @@ describe.skipIf(lacksServers)('drivers', () => {
     })
   })
 
+  it('says that the commands of ioredis wait for a connection while it has none', async () => {
+    const env = createVirtualEnv({ seed: 1 })
+    const table = observedTable(env)
+    onTestFinished(watchDrivers(new DependencyMeters(env, table, undefined)))
+    const rows: WorkRow[] = []
+    table.onInterval((interval) => rows.push(...interval.rows))
+    await using proxy = await TcpProxy.start(urls.redis)
+    proxy.stall()
+    const redis = new (require('ioredis'))(proxy.url).on('error', () => {})
+    onTestFinished(() => redis.disconnect())
+    redis.get('a').catch(() => {})
+    await env.advance(20_000)
+    expect(rows.at(-1)?.labels.reason).toBe('their client to connect')
+  })
+
   it("leaves out the node's own statements", async () => {
     const { node, rows } = await start({ databaseUrl: urls.postgres, enableDefaultQueue: true })
     await node.declareQueue('mails')

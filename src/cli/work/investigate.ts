@@ -51,7 +51,7 @@ export function declareInvestigateCommand(command: Command, withCommand: WithCom
       const refusal = textAt(answer.body, 'error', 'message')
       if (answer.status === 404 && (refusal === undefined || refusal.startsWith('no path ')))
         throw new CommandFailure(
-          `Error: The node at ${client.url} cannot investigate, because it runs release 0.5.0 or older, or Python. Ask a newer node with --url, or use mpreg doctor and mpreg work show.`,
+          `Error: The server at ${client.url} cannot investigate. It runs release 0.5.0 or older or Python, or is no node at all. Ask a newer node with --url, or use mpreg doctor and mpreg work show.`,
         )
       if (answer.status !== 200) throw answerFailure(answer)
       if (format !== 'table') return printBody(answer.text, format)

@@ -1,6 +1,6 @@
 /** Accounts for failures, sizes and unfinished work by the children of that work. */
-import { isWaitForPool, OPEN_WORK, WAIT_FOR_HANDLER, WAIT_FOR_STEP } from '../../wire/index.ts'
-import { type Line, lineKey, type Sums } from './entries.ts'
+import { OPEN_WORK, WAIT_FOR_HANDLER, WAIT_FOR_STEP } from '../../wire/index.ts'
+import { endedLineOf, type Line, lineKey, type Sums } from './entries.ts'
 import { type Books, linesIn, per, type Sheet } from './sheet.ts'
 import { type Change, changeOf, growthOf, hasChildren } from './time.ts'
 
@@ -91,22 +91,16 @@ export function accountOfRunning(books: Books, operation: string | undefined): C
   return { amount, terms: bounded(terms) }
 }
 
-/** Returns the line under which open work is counted once it has ended. */
-export function endedLineOf({ isChild, kind, name, operation, part }: Line): Line {
-  if (operation !== OPEN_WORK) return { kind, name, operation, isChild }
-  const isAcquiring = kind === 'lock' || isWaitForPool(part)
-  const ended = kind === 'message' ? 'handle' : undefined
-  return { kind, name, operation: isAcquiring ? 'acquire' : ended, isChild }
-}
-
 function byChildren(
   books: Books,
   operation: string | undefined,
   field: 'bytes' | 'failures',
   inChild: (sheet: Sheet, line: Line) => number,
 ): ChildAccount {
+  // Work that was given up has failed even if it never ends.
+  const units = ({ count, failures }: Sums) => Math.max(count, failures)
   const each = (amount: (sheet: Sheet) => number) =>
-    changeOf(books, (sheet) => per(amount(sheet), sheet.own(operation).count))
+    changeOf(books, (sheet) => per(amount(sheet), units(sheet.own(operation))))
   const amount = each((sheet) => sheet.own(operation)[field])
   const isChild = (line: Line) => line.isChild === true && hasChildren(operation)
   const terms = linesIn(books, isChild).map((line) => {

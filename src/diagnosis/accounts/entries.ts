@@ -5,6 +5,7 @@
 import { callerLabel, callingWork } from '../../base/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import {
+  isWaitForPool,
   OPEN_WORK,
   OTHER_WORK,
   queueOfStep,
@@ -85,6 +86,14 @@ export function lineKey({ isChild, kind, name, operation = '', part = '' }: Line
   return `${isChild ? '>' : ''}${kind} ${operation} ${name}\n${part}`
 }
 
+/** Returns the line under which open work is counted once it has ended. */
+export function endedLineOf({ isChild, kind, name, operation, part }: Line): Line {
+  if (operation !== OPEN_WORK) return { kind, name, operation, isChild }
+  const isAcquiring = kind === 'lock' || isWaitForPool(part)
+  const ended = kind === 'message' ? 'handle' : undefined
+  return { kind, name, operation: isAcquiring ? 'acquire' : ended, isChild }
+}
+
 /** @param weight The factor for `sums`. */
 export function added(sums: Sums, more: Sums, weight = 1): Sums {
   return {
@@ -116,9 +125,14 @@ function aroundStep(step: string): string[] {
   return [around('run', step.slice(0, step.indexOf('/'))), around('message', queueOfStep(step))]
 }
 
-function lineOf({ kind, labels: { operation, reason }, name }: WorkRow): Line {
-  // Any stranger can add refusals, so they are kept out of the route's time and failures.
-  if (kind === 'route' && reason === REFUSED_REQUEST) return { kind, name, operation: reason }
+/** Any stranger can add refusals, so they are kept apart from the time and failures of a route. */
+export function operationOf({ kind, labels: { operation, reason } }: WorkRow): string | undefined {
+  return kind === 'route' && reason === REFUSED_REQUEST ? reason : operation
+}
+
+function lineOf(row: WorkRow): Line {
+  const { kind, name } = row
+  const operation = operationOf(row)
   return { kind, name, operation: OF_CALLS.has(operation) ? undefined : operation }
 }
 

@@ -61,6 +61,42 @@ describe('the account of time', () => {
     )
   })
 
+  it('counts a child that has not ended for the work that has given up on it', () => {
+    const hanging = { count: 0, level: 500, oldest_ms: 60_000 }
+    const now = Sheet.of(
+      { kind: 'call', name: 'page' },
+      [
+        row('call', 'page', { ...timed(100, 8_000), own: timed(100, 1).total }),
+        row('dependency', 'host-0', hanging, { caller: 'call:page', operation: 'open' }),
+      ],
+      10,
+    )
+    const books = { before: sheetOf(1, [{ count: 1, ms: 2 }], false), now }
+    const [largest] = accountOfTime(books, undefined)?.terms ?? []
+    expect(largest).toMatchObject({ line: { name: 'host-0' }, grewBy: 'unfinished' })
+    expect(largest?.share).toBeGreaterThan(0.9)
+  })
+
+  it('does not charge the runs that end with the wait of one that does not', () => {
+    const sheet = (stepMs: number, seconds: number) =>
+      Sheet.of(
+        { kind: 'run', name: 'fulfil' },
+        [
+          row('run', 'fulfil', timed(seconds, stepMs + 20)),
+          row('step', 'fulfil/ship', timed(seconds, stepMs), { operation: 'handle' }),
+          row(
+            'run',
+            'fulfil',
+            { count: 0, level: 6 },
+            { operation: 'open', reason: "signal 'ok'" },
+          ),
+        ],
+        seconds,
+      )
+    const terms = accountOfTime({ before: sheet(15, 90), now: sheet(700, 60) }, undefined)?.terms
+    expect(terms?.[0]).toMatchObject({ line: { name: 'fulfil/ship' }, share: expect.closeTo(1, 1) })
+  })
+
   it('recognises children that no longer overlap', () => {
     const same = [1, 2, 3].map(() => ({ count: 2, ms: 50 }))
     const books = { before: sheetOf(5, same, true), now: sheetOf(5, same, false) }

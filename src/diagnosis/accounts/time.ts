@@ -6,7 +6,7 @@
  * Children that overlap count once: they share the time for which the unit has waited for any.
  */
 import { OPEN_WORK, WAIT_FOR_STEP } from '../../wire/index.ts'
-import type { Line } from './entries.ts'
+import { endedLineOf, type Line, lineKey } from './entries.ts'
 import { type Books, linesIn, per, type Sheet } from './sheet.ts'
 
 export interface Change {
@@ -47,9 +47,9 @@ export interface ChildTerm {
   readonly failures: Change
   /**
    * Which factor accounts for more of the change. `retries` are more children that follow failed
-   * ones.
+   * ones. Children are `unfinished` if most of their time is that of those which have not ended.
    */
-  readonly grewBy: 'count' | 'duration' | 'retries'
+  readonly grewBy: 'count' | 'duration' | 'retries' | 'unfinished'
 }
 
 /** Children count as running one after another if they overlap by less than this factor. */
@@ -67,28 +67,39 @@ export function accountOfTime(
   const each = (amount: (sheet: Sheet) => number) =>
     changeOf(books, (sheet) => per(amount(sheet), units(sheet)))
   const ms = each((sheet) => sheet.own(operation).ms)
-  const lines = linesIn(books, (line) => isPartOf(line, operation))
+  const lines = partsOf(books, operation)
   const spent = (line: Line) => each((sheet) => spentOn(sheet, line, operation))
-  const sum = lines.map(spent).reduce(plus, NO_CHANGE)
+  const isWait = (line: Line) => !line.isChild && [OPEN_WORK, operation].includes(line.operation)
+  const sumOf = (some: readonly Line[]) => some.map(spent).reduce(plus, NO_CHANGE)
+  const [ofChildren, ofWaits] = [
+    sumOf(lines.filter((one) => !isWait(one))),
+    sumOf(lines.filter(isWait)),
+  ]
   // The nested time of a run's delivery is that of the children of its steps.
   const hasSteps = lines.some(({ kind }) => kind === 'step')
   const nested =
     hasSteps || lines.length === 0 ? NO_CHANGE : each((sheet) => sheet.own(operation).nestedMs)
   const waited = { before: nested.before || ms.before, now: nested.now || ms.now }
-  const scale = combined(waited, sum, (time, all) => Math.min(1, per(time, all) || 1))
+  const fitted = (time: number, all: number) => (all > 0 ? Math.min(1, time / all) : 1)
+  const scale = combined(waited, ofChildren, fitted)
+  // Open work also counts the waits of units that have not ended, so waits get only what is left.
+  const left = combined(waited, ofChildren, (time, all) => Math.max(0, time - all))
+  const waitScale = combined(left, ofWaits, fitted)
   const parts = lines.map((line) => {
-    const raw = spent(line)
-    const before = scale.before * raw.before
+    const [raw, factor] = [spent(line), isWait(line) ? waitScale : scale]
+    const before = factor.before * raw.before
     // A child that has not changed gets none of the added time, even if it now overlaps less.
-    const now = Math.min(scale.now * raw.now, before + Math.max(0, raw.now - raw.before))
-    const isWait = line.operation === OPEN_WORK || (!line.isChild && line.operation === operation)
-    const term = isWait ? waitTerm(line) : childTerm(books, line, each)
+    const now = Math.min(factor.now * raw.now, before + Math.max(0, raw.now - raw.before))
+    const term = isWait(line) ? waitTerm(line) : childTerm(books, line, each)
     return { ...term, ms: { before, now } }
   })
   const inParts = parts.map((part) => part.ms).reduce(plus, NO_CHANGE)
+  const inChildren = parts.reduce((all, part) => all + (part.is === 'child' ? part.ms.now : 0), 0)
   const hasUntangled = scale.before * OVERLAP_MIN < 1 && scale.now * OVERLAP_MIN >= 1
-  const sequence = { before: 0, now: hasUntangled ? scale.now * sum.now - inParts.now : 0 }
-  const transit = combined(nested, sum, (time, all) => Math.max(0, time - all))
+  const sequence = { before: 0, now: hasUntangled ? scale.now * ofChildren.now - inChildren : 0 }
+  const transit = combined(nested, plus(ofChildren, ofWaits), (time, all) =>
+    Math.max(0, time - all),
+  )
   const rest = combined(ms, plus(plus(inParts, sequence), transit), (all, known) => all - known)
   const others = [
     { is: 'sequence', ms: sequence } as const,
@@ -118,6 +129,25 @@ function plus(a: Change, b: Change): Change {
   return combined(a, b, (one, other) => one + other)
 }
 
+/** A child may only ever be open. That of a step is left to the step. */
+function partsOf(books: Books, operation: string | undefined): Line[] {
+  const ended = linesIn(books, (line) => isPartOf(line, operation))
+  if (!hasChildren(operation) || ended.some(({ kind }) => kind === 'step')) return ended
+  const open = linesIn(books, isOpenChild).map(endedLineOf)
+  return [...new Map([...ended, ...open].map((line) => [lineKey(line), line])).values()]
+}
+
+function isOpenChild({ isChild, operation }: Line): boolean {
+  return isChild === true && operation === OPEN_WORK
+}
+
+/** Returns the time for which a child was seen open, whether or not it has ended since. */
+function openMsOf(sheet: Sheet, child: Line): number {
+  return sheet.lines
+    .filter(({ line }) => isOpenChild(line) && lineKey(endedLineOf(line)) === lineKey(child))
+    .reduce((sum, { sums }) => sum + sums.openMs, 0)
+}
+
 function isPartOf({ isChild, kind, operation: own, part }: Line, operation?: string): boolean {
   // A connection is held for its queries.
   if (operation === 'hold') return !isChild && kind === 'dependency' && own === undefined
@@ -134,7 +164,8 @@ export function hasChildren(operation: string | undefined): boolean {
 
 function spentOn(sheet: Sheet, line: Line, operation: string | undefined): number {
   const { count, ms, openMs } = sheet.sumsOf(line)
-  if (line.isChild || line.operation !== operation) return ms + openMs
+  if (line.isChild) return Math.max(ms, openMsOf(sheet, line))
+  if (line.operation !== operation) return ms + openMs
   // A request that has waited for something has also taken as long as those that have not.
   const others = sheet.sumsOf({ ...line, part: undefined })
   return Math.max(0, ms - count * per(others.ms, others.count))
@@ -157,6 +188,8 @@ function childTerm(
   const retries = Math.min(growthOf(count), growthOf(failures))
   const isRetried = count.before > 0 && retries >= Math.max(RETRIES_MIN, growthOf(count) / 2)
   const more = isRetried ? 'retries' : 'count'
-  const grewBy = isByCount ? more : 'duration'
+  const isUnfinished = openMsOf(books.now, line) > 2 * books.now.sumsOf(line).ms
+  const ofEnded = isByCount ? more : 'duration'
+  const grewBy = isUnfinished ? 'unfinished' : ofEnded
   return { is: 'child', line, count, eachMs, failures, grewBy }
 }

@@ -61,10 +61,8 @@ export function compareCases(
     // Only errors have a frame.
     ...differencesIn(detailed, (one) => !isOfAll(one) && one.source !== 'code'),
   ]
-    // Work that fails stops early, so it has fewer steps because it has failed.
-    .filter(
-      (one) => !(symptom === 'failed' && one.source === 'count' && one.relation === 'at_most'),
-    )
+    // Work that fails or is given up stops early, so fewer steps are a result and not a cause.
+    .filter((one) => !(one.source === 'count' && one.relation === 'at_most'))
     .sort(mostTellingFirst)
     .slice(0, DIFFERENCES_MAX)
 

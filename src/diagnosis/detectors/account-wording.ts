@@ -80,7 +80,9 @@ function timeWords(terms: readonly TimeTerm[]): AccountWords {
     return { cause, remedy, evidence: evidence.slice(1) }
   }
   const innocent = terms.flatMap((term) =>
-    term.is === 'child' && term.share < LISTED_SHARE_MIN ? childText(term.line) : [],
+    term.is === 'child' && term.share < LISTED_SHARE_MIN && term.count.now > 0
+      ? childText(term.line)
+      : [],
   )
   const ruledOut = innocent.length === 0 ? undefined : `It is not in ${listed(innocent)}.`
   return { ruledOut, evidence }
@@ -90,6 +92,7 @@ function timeWords(terms: readonly TimeTerm[]): AccountWords {
 export function termText(term: TimeTerm): string {
   switch (term.is) {
     case 'child': {
+      if (term.grewBy === 'unfinished') return `in ${childText(term.line)} that have not ended`
       const each = fromText(term.eachMs, timeText)
       if (term.grewBy === 'duration') return `in ${childText(term.line)}, which take ${each}`
       const count = fromText(term.count, (amount) => String(rounded(amount)))

@@ -254,9 +254,11 @@ function levelsOf(
   const usual = [past, leading]
     .map((slice) => slice?.detectorOf(measure)?.baseline)
     .find((baseline) => baseline !== undefined && baseline.criteria().length > 0)?.typical
-  return usual === undefined || now >= 1.5 * usual
+  const beyond = bucketStartMs(criterion.fromBucket)
+  // A median that has moved by a millisecond says nothing about a minority that takes a second.
+  return usual === undefined || (now >= 1.5 * usual && now - usual >= beyond / 4)
     ? { now, usual, others: medianOf(others) }
-    : { ...shares, beyond: bucketStartMs(criterion.fromBucket) }
+    : { ...shares, beyond }
 }
 
 /** Whether own time accounts for less than half of the additional time. */

@@ -1,7 +1,7 @@
 /** What the detectors found about one measure of one series, with its explanation. */
 
 import type { WorkChange, WorkLabels } from '../../wire/index.ts'
-import { endedLineOf } from '../accounts/children.ts'
+import { endedLineOf } from '../accounts/entries.ts'
 import type { Books } from '../accounts/sheet.ts'
 import type { Growth } from './growth.ts'
 import type { JudgedRow, MeasureName } from './measures.ts'

@@ -66,6 +66,14 @@ describe('a cause', () => {
     expect(bench.roots(stall('a', 9_000)).map(({ finding }) => finding.code)).toEqual(['a_rule'])
   })
 
+  it('does not explain an alert that began minutes before it', () => {
+    const parts = [{ effect: faults.callsFailing('quote'), share: 1 }]
+    const cause = ruled({ since: 300, causes: [faults.callsFailing('quote')] })
+    const roots = (since: number) =>
+      new Bench().roots(cause, ruled({ code: 'alert_active', since, parts }))
+    expect([roots(290), roots(100)]).toMatchObject([{ length: 1 }, { length: 2 }])
+  })
+
   const statements = (ms: number) => row('database', 'PostgreSQL', timed(100, ms), { node: 'a' })
   const mails = (cell: WorkCell) =>
     row('message', 'mails', cell, { node: 'a', operation: 'handle' })
@@ -200,6 +208,18 @@ it('lists a few more milliseconds only for work that is very frequent', () => {
   const listed = (count: number) =>
     afterHealthyMinute([quote(timed(count, 2))]).run(6, [quote(timed(count, 14))])
   expect([listed(30), listed(3_000)]).toMatchObject([{ length: 0 }, { length: 1 }])
+})
+
+it('warns of a slow minority, although the median has also risen by a millisecond', () => {
+  const bench = afterHealthyMinute([quote(timed(80, 1))])
+  expect(bench.run(6, [quote(timed(48, 3)), quote(timed(32, 900))])).toEqual([
+    expect.stringMatching(/^40 % of calls of 'quote' .*take more than/),
+  ])
+  expect(bench.roots()[0]?.finding.severity).toBe('warning')
+})
+
+it('does not miss the connections of the command line', () => {
+  expect(afterHealthyMinute([row('connection', 'mpreg', { count: 10 })]).run(9, [])).toEqual([])
 })
 
 it('does not report housekeeping that has become a little slower', () => {

@@ -43,6 +43,8 @@ const HARMFUL_ROUTE_REFUSED_SHARE = 0.2
 const URGENT_GROWTH_SECONDS = 1_200
 /** Smaller answers than this do no harm by themselves, however much they have grown. */
 const LARGE_ANSWER_BYTES = 10_000
+/** The name of the program `mpreg`, which people and agents run in bursts. */
+const COMMAND_LINE = 'mpreg'
 /** A single user may be behind traffic up to this rate, in operations per second. */
 const ONE_USER_RATE = 5
 
@@ -171,6 +173,7 @@ function harmOfTraffic(degradation: Degradation): Harm {
   if (series.kind === 'route') return 'info'
   const programs =
     series.kind === 'connection' ? [series.name] : affectedValues(degradation, 'program')
+  if (programs.length === 1 && programs[0] === COMMAND_LINE) return 'minor'
   const isOfUsers = programs.length === 1 && programs[0] === USER_IDENTITY
   return isOfUsers && degradation.isYoung && (levels.usual ?? 0) <= ONE_USER_RATE
     ? 'minor'

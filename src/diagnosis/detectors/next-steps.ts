@@ -3,6 +3,8 @@ import type { DegradationCode, Finding } from '../../telemetry/index.ts'
 import {
   DUPLICATE_SEND,
   type ProblemWork,
+  WAIT_FOR_BUSY_POOL,
+  WAIT_FOR_CONNECTION,
   WAIT_FOR_DEADLOCKED_POOL,
   WAIT_FOR_POOL,
   WAIT_FOR_SOCKET,
@@ -28,7 +30,7 @@ const strained = (remedy: string): Advice => ({ code: 'database_strained', remed
 
 const SLOWER = acceptable(
   'work_slower',
-  'Find out what this work waits for. To see a client that is not measured yet as a dependency, wrap its requests in node.measure.',
+  'Find out what this work waits for. To see a client that is not measured yet as a dependency, wrap its requests in node.measure. Pass a bundled driver to measureDriver.',
 )
 const UNHEARD = acceptable(
   'topic_unheard',
@@ -97,7 +99,7 @@ const BY_KIND: Readonly<Record<string, Advice>> = {
   'dependency time': acceptable('work_slower', 'Check that service, and the network to it.'),
   'dependency failures': acceptable(
     'work_failing',
-    'Check that service, the network to it, and the credentials and quota that you use.',
+    'Check what this error means for that service. It may concern the requests, the credentials, a quota, the network or the service itself.',
   ),
   'dependency hold': acceptable(
     'work_slower',
@@ -149,6 +151,23 @@ const DUPLICATED = acceptable(
   'Check that the senders give each message an id of its own.',
 )
 
+const BY_WAIT: ReadonlyMap<string | undefined, Advice> = new Map([
+  [WAIT_FOR_SOCKET, UNSENT],
+  [WAIT_FOR_POOL, acceptable('work_stuck', POOL_REMEDY)],
+  [WAIT_FOR_DEADLOCKED_POOL, DEADLOCKED],
+  [
+    WAIT_FOR_BUSY_POOL,
+    acceptable(
+      'work_stuck',
+      'Look in that database for a lock that these queries wait for, or a slow statement.',
+    ),
+  ],
+  [
+    WAIT_FOR_CONNECTION,
+    { code: 'work_stuck', remedy: 'Check that this server is running, and can be reached.' },
+  ],
+])
+
 export function adviceFor({
   flood,
   ignoredSignal,
@@ -158,9 +177,8 @@ export function adviceFor({
   series,
   symptom,
 }: Degradation): Advice {
-  if (reading?.labels.reason === WAIT_FOR_SOCKET) return UNSENT
-  if (reading?.labels.reason === WAIT_FOR_POOL) return acceptable('work_stuck', POOL_REMEDY)
-  if (reading?.labels.reason === WAIT_FOR_DEADLOCKED_POOL) return DEADLOCKED
+  const ofWait = BY_WAIT.get(reading?.labels.reason)
+  if (ofWait !== undefined) return ofWait
   if (reason === DUPLICATE_SEND) return DUPLICATED
   if (ignoredSignal !== undefined) return IGNORED
   if (flood !== undefined && series.kind === 'message') return FLOODED

@@ -133,7 +133,7 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
     if (term === retried)
       return [part('children', faults.failing(term.line), term.share + Math.max(0, rest))]
     // More children are the doing of this work itself.
-    if (term.grewBy !== 'duration')
+    if (term.grewBy === 'count' || term.grewBy === 'retries')
       return [part('children', faults.repeated(deliveryOf(series)), term.share)]
     return [
       part('children', faults.delayed(term.line), term.share),

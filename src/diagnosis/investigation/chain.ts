@@ -13,8 +13,8 @@ import {
   workflowOfQueue,
   workflowQueue,
 } from '../../wire/index.ts'
-import { endedLineOf, isRunning } from '../accounts/children.ts'
-import { childEntries } from '../accounts/entries.ts'
+import { isRunning } from '../accounts/children.ts'
+import { childEntries, endedLineOf } from '../accounts/entries.ts'
 import { accountOfLoad, isHeldMore, rateOf, stagesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { accountOfTime, growthOf } from '../accounts/time.ts'
@@ -115,6 +115,7 @@ function nextLead(comparison: Comparison, lead: Lead, link: Link, term: Term): N
   if (term.work === undefined || term.grew_by === 'count') return undefined
   const child = workOf(term.work)
   if (term.grew_by === 'retries') return { work: child, measure: 'failures' }
+  if (term.grew_by === 'unfinished') return openLead(comparison, child)
   if (measure === 'running') {
     const slow: Lead = { work: child, measure: 'time' }
     return hasWorsened(comparison, slow) ? slow : openLead(comparison, child)
@@ -149,8 +150,8 @@ function behindRest(comparison: Comparison, { measure, work }: Lead, link: Link)
   }
   // Work runs out of time where it spends that time.
   const slow: Lead = { work, measure: 'time' }
-  const hasTimedOut = measure === 'failures' && TIMED_OUT.test(link.error ?? 'timeout')
-  return hasTimedOut && hasWorsened(comparison, slow) ? slow : undefined
+  if (measure !== 'failures' || !TIMED_OUT.test(link.error ?? 'timeout')) return undefined
+  return hasWorsened(comparison, slow) ? slow : openLead(comparison, work)
 }
 
 function behindWait(comparison: Comparison, work: WorkSubject, reason: string): Next | undefined {

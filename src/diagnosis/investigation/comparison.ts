@@ -1,6 +1,7 @@
 /** The rows of the whole fabric before and after an onset, from which all accounts are made. */
 import { callerLabel } from '../../base/index.ts'
 import type { Account, AccountTerm, WorkKind, WorkRow, WorkSubject } from '../../wire/index.ts'
+import { operationOf } from '../accounts/entries.ts'
 import { type Books, Sheet } from '../accounts/sheet.ts'
 import type { Series } from '../detectors/slices.ts'
 
@@ -46,7 +47,7 @@ export class Comparison {
 
   rowsOf(time: 'before' | 'now', { kind, name, operation }: Work): WorkRow[] {
     return this[time].rows.filter(
-      (row) => row.kind === kind && row.name === name && row.labels.operation === operation,
+      (row) => row.kind === kind && row.name === name && operationOf(row) === operation,
     )
   }
 }

@@ -35,11 +35,16 @@ export function subjectOf({ code, subject, work }: Problem): WorkSubject | undef
   return code === 'queue_failing' ? { kind: 'message', name: subject } : undefined
 }
 
+/** @param subject That of the problem, or of one of its consequences. */
 export function leadOf(
   comparison: Comparison,
-  problem: Problem,
+  root: Problem,
   subject: WorkSubject,
 ): Lead | undefined {
+  const problem =
+    [root, ...root.consequences].find(
+      ({ work }) => work?.kind === subject.kind && work.name === subject.name,
+    ) ?? root
   if (problem.work === undefined)
     return effectsOn(comparison, subject).find(({ measure }) => measure === 'failures')
   // Work that piles up has not stopped for a lack of demand.

@@ -1,5 +1,7 @@
 /** Lists what has not changed enough to matter. */
 import type { RuledOut } from '../../wire/index.ts'
+import { accountOfRunning } from '../accounts/children.ts'
+import type { Line } from '../accounts/entries.ts'
 import { stagesOf } from '../accounts/load.ts'
 import { linesIn, per } from '../accounts/sheet.ts'
 import { type Change, changeOf, growthOf, hasChildren } from '../accounts/time.ts'
@@ -60,16 +62,20 @@ function isSteady({ before, now }: Change): boolean {
 function childrenOf(comparison: Comparison, link: Link): Innocent[] {
   const { measure, terms } = link
   if (measure === 'time')
-    return terms.flatMap(({ amount, share, work }) =>
-      work !== undefined && share < SHARE_MAX && isSteady(amount)
+    return terms.flatMap(({ amount, count, share, work }) =>
+      work !== undefined && count?.now !== 0 && share < SHARE_MAX && isSteady(amount)
         ? { what: 'child', work, measure, amount }
         : [],
     )
   const work = workOf(link.work)
   if (measure !== 'failures' || !hasChildren(work.operation)) return []
   const books = comparison.booksOf(work)
+  // Work can fail by giving up on a child that has not failed yet.
+  const { terms: running } = accountOfRunning(books, work.operation)
+  const isHanging = ({ name }: Line) =>
+    running.some(({ amount, line }) => line.name === name && amount.now > 2 * amount.before)
   return linesIn(books, ({ isChild, operation }) => isChild === true && operation !== 'open')
-    .filter((line) => books.now.sumsOf(line).count > 0)
+    .filter((line) => books.now.sumsOf(line).count > 0 && !isHanging(line))
     .map((line) => {
       const amount = changeOf(books, (sheet) =>
         per(sheet.sumsOf(line).failures, sheet.sumsOf(line).count),

@@ -466,9 +466,7 @@ function entryOf(
     nodes: nodes.slice(0, NODES_MAX),
     nodes_count: nodes.length,
     evidence: finding.evidence.map((line) => copiedText(line, TEXT_MAX)),
-    consequences: consequences
-      .slice(0, CONSEQUENCES_MAX)
-      .map(({ code, subjects, summary }) => ({ code, summary, subjects })),
+    consequences: consequences.slice(0, CONSEQUENCES_MAX).map(asConsequence),
     // An acknowledgement from before the problem worsened applied to something less severe, and no
     // longer counts.
     acknowledged: latestAcknowledgement(
@@ -522,4 +520,10 @@ function stateOf({
 
 function idPrefixOf({ id }: Problem): string {
   return readProblemId(id)?.idPrefix ?? id
+}
+
+function asConsequence({ code, subjects, summary, work }: Finding): Problem['consequences'][0] {
+  if (work === undefined) return { code, summary, subjects }
+  const { kind, name, operation } = work
+  return { code, summary, subjects, work: { kind, name, ...(operation && { operation }) } }
 }

@@ -4,6 +4,7 @@ import { OpenRequests, type Operation } from './open-requests.ts'
 
 const scopes = { batch: {} as WorkScope, report: {} as WorkScope }
 const POOL = 'a connection of the pool'
+const BUSY = 'a pool whose connections are all in long queries'
 type Open = readonly [Operation, keyof typeof scopes, seconds: number]
 
 it.each<[string, Open[], object]>([
@@ -30,7 +31,7 @@ it.each<[string, Open[], object]>([
       ['request', 'batch', 0],
       ['acquire', 'batch', 1],
     ],
-    { reason: POOL, key: 'batch' },
+    { reason: BUSY, key: 'batch' },
   ],
   [
     'one caller that keeps getting connections',
@@ -48,7 +49,7 @@ it.each<[string, Open[], object]>([
       ['request', 'report', 0],
       ['acquire', 'report', 1],
     ],
-    { reason: POOL, key: undefined },
+    { reason: BUSY, key: undefined },
   ],
 ])('describes a wait for a pool that has %s', (_, all, labels) => {
   const open = new OpenRequests()

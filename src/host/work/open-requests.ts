@@ -3,8 +3,8 @@
  * also names, as its `key`, the caller that has most of that pool's connections.
  */
 import { LinkedList, type ListHandle, type WorkScope } from '../../base/index.ts'
-import { type LevelReading, type OpenWork, openLevels } from '../../telemetry/index.ts'
-import { WAIT_FOR_DEADLOCKED_POOL, WAIT_FOR_POOL } from '../../wire/index.ts'
+import { type LevelReading, OPEN_MS_MIN, type OpenWork, openLevels } from '../../telemetry/index.ts'
+import { WAIT_FOR_BUSY_POOL, WAIT_FOR_DEADLOCKED_POOL, WAIT_FOR_POOL } from '../../wire/index.ts'
 import { RECEIVING, type RequestWait } from './outgoing-requests.ts'
 
 /** `acquire` is the wait for a pooled connection, and `hold` lasts from then until its release. */
@@ -40,7 +40,7 @@ export class OpenRequests {
     const open = [...byServer.values()].flatMap((ofServer) => {
       const all = Object.groupBy(ofServer, ({ operation }) => operation)
       const { acquire = [], request = [] } = all
-      const reason = isDeadlocked(all, nowMs) ? WAIT_FOR_DEADLOCKED_POOL : WAIT_FOR_POOL
+      const reason = reasonOfPool(all, nowMs)
       const key = mainHolderOf(all)
       return [
         ...request.flatMap(withReason),
@@ -54,6 +54,13 @@ export class OpenRequests {
 function withReason({ labels, name, sinceMs, waitsFor }: OpenRequest): OpenWork[] {
   const reason = waitsFor?.()
   return reason === RECEIVING ? [] : [{ name, sinceMs, labels: { ...labels, reason } }]
+}
+
+function reasonOfPool(all: OfServer, nowMs: number): string {
+  const { hold = [], request = [] } = all
+  const long = request.filter(({ sinceMs }) => nowMs - sinceMs > OPEN_MS_MIN)
+  if (long.length >= Math.max(1, hold.length, request.length)) return WAIT_FOR_BUSY_POOL
+  return isDeadlocked(all, nowMs) ? WAIT_FOR_DEADLOCKED_POOL : WAIT_FOR_POOL
 }
 
 /**

@@ -190,9 +190,10 @@ class FabricReadings implements InvestigationSources {
   }
 
   problemOf({ kind, name }: WorkSubject): Problem | undefined {
-    return this.#deps.problems
-      .present()
-      .find(({ work }) => work?.kind === kind && work.name === name)
+    const isAbout = ({ work }: Problem['consequences'][0]) =>
+      work?.kind === kind && work.name === name
+    const present = this.#deps.problems.present()
+    return present.find(isAbout) ?? present.find(({ consequences }) => consequences.some(isAbout))
   }
 
   async profiledCode({ profile: id }: Problem): Promise<Investigation['code']> {

@@ -111,9 +111,11 @@ function isLargeEnough({ explainsMs = Number.POSITIVE_INFINITY }: Finding, delay
   return delayMs <= explainsMs
 }
 
-/** Whether a cause has begun at a time that fits the onset of a degradation. */
+/** Whether a cause has begun at a time that fits the onset of a degradation or an alert. */
 function isTimely(cause: Finding, effect: Finding, { isJoint }: FindingPart): boolean {
   const { acted, explainsMs, since } = cause
+  // An alert lasts for minutes after its fault, so a later fault may find it still active.
+  if (isFigure(effect)) return (since ?? 0) - (effect.since ?? since ?? 0) <= LEAD_SECONDS_MAX
   if (!isDegradation(effect) || acted !== undefined) return true
   // Open work is noticed only once it has piled up, which can be long after it began to.
   if (since === undefined || effect.since === undefined || cause.code === 'work_stuck') return true

@@ -53,7 +53,7 @@ const accountTerm = record({
   /** How many of a child one unit has, or how often in a second a holder takes hold. */
   count: optional(compared),
   each_ms: optional(compared),
-  grew_by: optional(oneOf(['count', 'duration', 'retries'] as const)),
+  grew_by: optional(oneOf(['count', 'duration', 'retries', 'unfinished'] as const)),
   label: text,
 })
 export type AccountTerm = ReadOnly<typeof accountTerm>

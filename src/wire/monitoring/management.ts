@@ -225,7 +225,13 @@ const problemWork = record({
 export type ProblemWork = ReadOnly<typeof problemWork>
 
 /** A secondary fault that a problem causes. */
-export const consequence = record({ code: text, summary: text, subjects: list(subject) })
+export const consequence = record({
+  code: text,
+  summary: text,
+  subjects: list(subject),
+  /** The work that has become worse, if a detector has found that. */
+  work: optional(record({ kind: text, name: text, operation: optional(text) })),
+})
 
 export const acknowledgement = record({
   at: time,

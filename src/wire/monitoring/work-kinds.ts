@@ -43,9 +43,11 @@ export const WAIT_FOR_STEP = 'a running step'
 export const WAIT_FOR_SOCKET = 'a free socket of their HTTP agent'
 export const WAIT_FOR_POOL = 'a connection of the pool'
 export const WAIT_FOR_DEADLOCKED_POOL = 'a pool whose holders all wait for a second connection'
+export const WAIT_FOR_BUSY_POOL = 'a pool whose connections are all in long queries'
+export const WAIT_FOR_CONNECTION = 'their client to connect'
 
-export function isWaitForPool(reason: string | undefined): boolean {
-  return reason === WAIT_FOR_POOL || reason === WAIT_FOR_DEADLOCKED_POOL
+export function isWaitForPool(reason = ''): boolean {
+  return [WAIT_FOR_POOL, WAIT_FOR_DEADLOCKED_POOL, WAIT_FOR_BUSY_POOL].includes(reason)
 }
 
 /** The `reason` of a request for a pooled connection for which the pool has opened one. */

@@ -42,7 +42,7 @@ export function accountAmount(measure: string, value: number): string {
     return value >= 1 || value === 0
       ? `${rounded(value)} a second`
       : `${rounded(60 * value)} a minute`
-  if (measure !== 'time') return String(rounded(value))
+  if (measure !== 'time') return String(rounded(Number(value.toFixed(2))))
   if (value < 1_000) return `${value < 1 ? Number(value.toFixed(1)) : rounded(value)} ms`
   return value < 120_000 ? `${rounded(value / 1_000)} s` : `${rounded(value / 60_000)} min`
 }

@@ -71,9 +71,9 @@ export function serverName(host: unknown, port: unknown, fallback: string): stri
 export const OPENED = { reason: WAIT_FOR_NEW_CONNECTION } as const
 
 /** Computes the name of a client's server once, because most clients make many requests. */
-export function namedOnce<Client extends object>(nameOf: (client: Client) => string) {
-  const names = new WeakMap<Client, string>()
-  return (client: Client): string => {
+export function namedOnce<Client extends object, Name>(nameOf: (client: Client) => Name) {
+  const names = new WeakMap<Client, Name>()
+  return (client: Client): Name => {
     let name = names.get(client)
     if (name === undefined) {
       name = nameOf(client)

@@ -2,6 +2,7 @@
  * Measures ioredis with wrappers. While its channels have a subscriber, it hides the unhandled
  * rejections of its commands, and they omit the commands that wait for a connection.
  */
+import { WAIT_FOR_CONNECTION } from '../../../wire/index.ts'
 import { type Caller, UNRECORDED } from '../dependency-meters.ts'
 import { type DriverWatch, namedOnce, serverName } from './driver-watch.ts'
 import { redisFailure } from './failures.ts'
@@ -15,6 +16,7 @@ interface Address {
 
 interface Redis {
   readonly options: Address & { readonly sentinels?: readonly Address[] | null }
+  readonly status: string
   pipeline(): unknown
 }
 
@@ -30,12 +32,15 @@ interface Command extends RedisCommand {
 
 export function wrapIoredis(watch: DriverWatch, prototype: object): void {
   const commands = new RedisCommands()
-  const nameOf = namedOnce((redis: Redis) => {
+  const serverOf = namedOnce((redis: Redis) => {
     // In a bundle, the class of the pipelines is found only through a client.
     watch.adopt(redis.pipeline())
     // The master behind sentinels changes, so the first sentinel stands for it.
     const { host, path, port } = redis.options.sentinels?.[0] ?? redis.options
-    return serverName(path ? undefined : host, port, 'redis')
+    return {
+      name: serverName(path ? undefined : host, port, 'redis'),
+      waitsFor: () => (redis.status === 'ready' ? undefined : WAIT_FOR_CONNECTION),
+    }
   })
 
   watch.wrap<Redis>(prototype, 'sendCommand', (redis, args, send) => {
@@ -44,7 +49,7 @@ export function wrapIoredis(watch: DriverWatch, prototype: object): void {
     if (command[IS_OPEN] || !isOfApplication(command.name)) return send.apply(redis, args)
     command[CALLER] ??= watch.caller()
     command[IS_OPEN] = true
-    const end = commands.begin(redis, command, command[CALLER], nameOf(redis))
+    const end = commands.begin(redis, command, command[CALLER], serverOf(redis))
     const { reject, resolve } = command
     const resolved = (value: unknown) => {
       command[IS_OPEN] = false

@@ -30,7 +30,7 @@ export function watchNodeRedis(watch: DriverWatch): void {
       clientId,
       { name: command, args: request.args },
       watch.caller(),
-      last.name,
+      last,
     )
   }
 

@@ -1,6 +1,7 @@
 /** Decides which Redis commands are measured, and which of them have waited behind another. */
 import { callingWork } from '../../../base/index.ts'
 import type { Caller, EndOperation } from '../dependency-meters.ts'
+import type { RequestWait } from '../outgoing-requests.ts'
 
 /** These may wait by design. The server answers in order, so later commands wait with them. */
 const BLOCKING = /^(?:B[LRZ]|WAIT)/i
@@ -21,6 +22,11 @@ export interface RedisCommand {
   readonly args?: readonly unknown[] | undefined
 }
 
+export interface RedisServer {
+  readonly name: string
+  readonly waitsFor?: RequestWait
+}
+
 function mayBlock({ args, name }: RedisCommand): boolean {
   const isBlock = (word: unknown) => typeof word === 'string' && word.toUpperCase() === 'BLOCK'
   return BLOCKING.test(name) || (OF_STREAMS.test(name) && args?.some(isBlock) === true)
@@ -30,9 +36,14 @@ export class RedisCommands {
   /** The latest unanswered blocking command of each connection. */
   readonly #blockers = new Map<unknown, { readonly reason: string }>()
 
-  begin(connection: unknown, command: RedisCommand, caller: Caller, server: string): EndOperation {
+  begin(
+    connection: unknown,
+    command: RedisCommand,
+    caller: Caller,
+    server: RedisServer,
+  ): EndOperation {
     if (mayBlock(command)) return this.#block(connection, caller)
-    const end = caller.begin(server)
+    const end = caller.begin(server.name, 'request', server)
     const blocker = this.#blockers.size === 0 ? undefined : this.#blockers.get(connection)
     return blocker === undefined ? end : (failure) => end(failure, blocker)
   }
