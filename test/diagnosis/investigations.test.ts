@@ -82,7 +82,7 @@ describe('an investigation', () => {
     expect((await investigate({ name: found.problem?.id })).chain).toEqual(found.chain)
     const named = await investigate({ name: 'checkout' })
     expect(pathOf(named)).toEqual(pathOf(found))
-    expect(named.problem?.id).toBe(found.problem?.id)
+    expect(named).toMatchObject({ onset: { source: 'found' }, problem: { id: found.problem?.id } })
     expect(Math.abs((named.onset?.at ?? 0) - onset)).toBeLessThanOrEqual(10)
   })
 

@@ -1,7 +1,7 @@
 /** Accounts for failures, sizes and unfinished work by the children of that work. */
 import { OPEN_WORK, WAIT_FOR_HANDLER, WAIT_FOR_STEP } from '../../wire/index.ts'
 import { endedLineOf, type Line, lineKey, type Sums } from './entries.ts'
-import { type Books, linesIn, per, type Sheet } from './sheet.ts'
+import { type Books, linesIn, per, type Sheet, unitsOf } from './sheet.ts'
 import { type Change, changeOf, growthOf, hasChildren } from './time.ts'
 
 export interface ChildAccount {
@@ -97,10 +97,8 @@ function byChildren(
   field: 'bytes' | 'failures',
   inChild: (sheet: Sheet, line: Line) => number,
 ): ChildAccount {
-  // Work that was given up has failed even if it never ends.
-  const units = ({ count, failures }: Sums) => Math.max(count, failures)
   const each = (amount: (sheet: Sheet) => number) =>
-    changeOf(books, (sheet) => per(amount(sheet), units(sheet.own(operation))))
+    changeOf(books, (sheet) => per(amount(sheet), unitsOf(sheet.own(operation))))
   const amount = each((sheet) => sheet.own(operation)[field])
   const isChild = (line: Line) => line.isChild === true && hasChildren(operation)
   const terms = linesIn(books, isChild).map((line) => {

@@ -3,7 +3,7 @@
  * a pool. By the utilisation law, load = arrivals × attempts × the time of each. A wait grows
  * without bound as the load nears the capacity, so it is the factors of the load that are compared.
  */
-import type { WorkKind } from '../../wire/index.ts'
+import { REFUSED_REQUEST, type WorkKind } from '../../wire/index.ts'
 import type { Sums } from './entries.ts'
 import { type Books, linesIn, per, type Sheet } from './sheet.ts'
 import { type Change, changeOf, growthOf } from './time.ts'
@@ -82,6 +82,14 @@ export function accountOfLoad(books: Books, { arrival, service }: Stages): LoadA
 /** Returns how many operations end in a second. */
 export function rateOf(books: Books, operation: string | undefined): Change {
   return changeOf(books, (sheet) => per(sheet.own(operation).count, sheet.seconds))
+}
+
+/**
+ * Returns the served requests that a route has lost in a second, and the refusals it has gained.
+ */
+export function refusalsIn(books: Books): { readonly missing: number; readonly added: number } {
+  const [served, refused] = [rateOf(books, undefined), rateOf(books, REFUSED_REQUEST)]
+  return { missing: -growthOf(served), added: growthOf(refused) }
 }
 
 export function holdersIn(books: Books): Holder[] {

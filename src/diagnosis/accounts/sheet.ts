@@ -106,6 +106,11 @@ export function linesIn({ before, now }: Books, isWanted: (line: Line) => boolea
   return [...new Map(all.map((line) => [lineKey(line), line])).values()]
 }
 
+/** Counts the units of work. One that was given up has failed, even if it never ends. */
+export function unitsOf({ count, failures }: Sums): number {
+  return Math.max(count, failures)
+}
+
 /** Divides, and takes a ratio of nothing for 0. */
 export function per(amount: number, units: number): number {
   return units > 0 ? amount / units : 0

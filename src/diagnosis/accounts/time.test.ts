@@ -97,6 +97,57 @@ describe('the account of time', () => {
     expect(terms?.[0]).toMatchObject({ line: { name: 'fulfil/ship' }, share: expect.closeTo(1, 1) })
   })
 
+  it('does not charge the calls that end with requests that stay open in the background', () => {
+    const sheet = (ownMs: number, dbMs: number, level: number) =>
+      Sheet.of(
+        { kind: 'call', name: 'page' },
+        [
+          row('call', 'page', { ...timed(100, ownMs + dbMs), own: timed(100, ownMs).total }),
+          row('dependency', 'db', timed(100, dbMs), { caller: 'call:page' }),
+          row(
+            'dependency',
+            'hook',
+            { count: 0, level },
+            { caller: 'call:page', operation: 'open' },
+          ),
+        ],
+        10,
+      )
+    const open = fc.integer({ min: 0, max: 50 })
+    fc.assert(
+      fc.property(open, open, fc.boolean(), (before, now, isOwn) => {
+        const books = {
+          before: sheet(5, 5, before),
+          now: isOwn ? sheet(200, 5, now) : sheet(5, 200, now),
+        }
+        expect(accountOfTime(books, undefined)?.terms[0]).toMatchObject({
+          ...(isOwn ? { is: 'rest' } : { line: { name: 'db' }, grewBy: 'duration' }),
+          share: expect.closeTo(1),
+        })
+      }),
+    )
+  })
+
+  it('finds a longer wait after steps that run side by side', () => {
+    const sheet = (waitMs: number) =>
+      Sheet.of(
+        { kind: 'run', name: 'fulfil' },
+        [
+          row('run', 'fulfil', timed(10, 1_000 + waitMs)),
+          row('step', 'fulfil/ship-*', timed(100, 1_000), { operation: 'handle' }),
+          row(
+            'run',
+            'fulfil',
+            { count: 0, level: waitMs / 1000 },
+            { operation: 'open', reason: "signal 'ok'" },
+          ),
+        ],
+        10,
+      )
+    const terms = accountOfTime({ before: sheet(500), now: sheet(8_000) }, undefined)?.terms
+    expect(terms?.[0]).toMatchObject({ is: 'wait', share: expect.closeTo(1) })
+  })
+
   it('recognises children that no longer overlap', () => {
     const same = [1, 2, 3].map(() => ({ count: 2, ms: 50 }))
     const books = { before: sheetOf(5, same, true), now: sheetOf(5, same, false) }

@@ -52,6 +52,9 @@ export interface ChildTerm {
   readonly grewBy: 'count' | 'duration' | 'retries' | 'unfinished'
 }
 
+/** Returns an amount for one unit of the work, before and now. */
+type Each = (amount: (sheet: Sheet) => number) => Change
+
 /** Children count as running one after another if they overlap by less than this factor. */
 const OVERLAP_MIN = 1.15
 /** Fewer additional failures of a child in each unit are not taken for retries. */
@@ -67,39 +70,33 @@ export function accountOfTime(
   const each = (amount: (sheet: Sheet) => number) =>
     changeOf(books, (sheet) => per(amount(sheet), units(sheet)))
   const ms = each((sheet) => sheet.own(operation).ms)
-  const lines = partsOf(books, operation)
-  const spent = (line: Line) => each((sheet) => spentOn(sheet, line, operation))
-  const isWait = (line: Line) => !line.isChild && [OPEN_WORK, operation].includes(line.operation)
-  const sumOf = (some: readonly Line[]) => some.map(spent).reduce(plus, NO_CHANGE)
-  const [ofChildren, ofWaits] = [
-    sumOf(lines.filter((one) => !isWait(one))),
-    sumOf(lines.filter(isWait)),
-  ]
+  const spent = spentIn(books, operation, each)
   // The nested time of a run's delivery is that of the children of its steps.
-  const hasSteps = lines.some(({ kind }) => kind === 'step')
+  const hasSteps = spent.some(({ line }) => line.kind === 'step')
   const nested =
-    hasSteps || lines.length === 0 ? NO_CHANGE : each((sheet) => sheet.own(operation).nestedMs)
+    hasSteps || spent.length === 0 ? NO_CHANGE : each((sheet) => sheet.own(operation).nestedMs)
   const waited = { before: nested.before || ms.before, now: nested.now || ms.now }
-  const fitted = (time: number, all: number) => (all > 0 ? Math.min(1, time / all) : 1)
-  const scale = combined(waited, ofChildren, fitted)
-  // Open work also counts the waits of units that have not ended, so waits get only what is left.
-  const left = combined(waited, ofChildren, (time, all) => Math.max(0, time - all))
-  const waitScale = combined(left, ofWaits, fitted)
-  const parts = lines.map((line) => {
-    const [raw, factor] = [spent(line), isWait(line) ? waitScale : scale]
-    const before = factor.before * raw.before
-    // A child that has not changed gets none of the added time, even if it now overlaps less.
-    const now = Math.min(factor.now * raw.now, before + Math.max(0, raw.now - raw.before))
-    const term = isWait(line) ? waitTerm(line) : childTerm(books, line, each)
-    return { ...term, ms: { before, now } }
+  const allEnded = sumOf(spent.map(({ ended }) => ended))
+
+  // What is open may belong to units that have not ended, or to none. So it gets only the time that
+  // the ended children leave, if these overlap as much as they used to.
+  const overlap = fitted(waited.before, allEnded.before)
+  const room = spent.some(({ isWait }) => isWait) ? waited : nested
+  const left = combined(room, allEnded, (time, ended) => Math.max(0, time - overlap * ended))
+  const openScale = combined(left, sumOf(spent.map(({ open }) => open)), fitted)
+  const inOpen = sumOf(spent.map(({ open }) => scaled(open, openScale)))
+  const scale = { before: overlap, now: fitted(waited.now - inOpen.now, allEnded.now) }
+
+  const parts = spent.map(({ isWait, line, ...raw }) => {
+    const [ended, open] = [scaled(raw.ended, scale), scaled(raw.open, openScale)]
+    const term = isWait ? waitTerm(line) : childTerm(books, line, each, open.now > ended.now)
+    return { ...term, ms: plus(ended, open) }
   })
-  const inParts = parts.map((part) => part.ms).reduce(plus, NO_CHANGE)
-  const inChildren = parts.reduce((all, part) => all + (part.is === 'child' ? part.ms.now : 0), 0)
+  const inParts = sumOf(parts.map((part) => part.ms))
   const hasUntangled = scale.before * OVERLAP_MIN < 1 && scale.now * OVERLAP_MIN >= 1
-  const sequence = { before: 0, now: hasUntangled ? scale.now * ofChildren.now - inChildren : 0 }
-  const transit = combined(nested, plus(ofChildren, ofWaits), (time, all) =>
-    Math.max(0, time - all),
-  )
+  const untangled = scale.now * allEnded.now + inOpen.now - inParts.now
+  const sequence = { before: 0, now: hasUntangled ? untangled : 0 }
+  const transit = combined(nested, plus(allEnded, inOpen), (time, all) => Math.max(0, time - all))
   const rest = combined(ms, plus(plus(inParts, sequence), transit), (all, known) => all - known)
   const others = [
     { is: 'sequence', ms: sequence } as const,
@@ -129,23 +126,54 @@ function plus(a: Change, b: Change): Change {
   return combined(a, b, (one, other) => one + other)
 }
 
-/** A child may only ever be open. That of a step is left to the step. */
-function partsOf(books: Books, operation: string | undefined): Line[] {
+function sumOf(changes: readonly Change[]): Change {
+  return changes.reduce(plus, NO_CHANGE)
+}
+
+/** Returns the factor by which overlapping parts fit into a time. */
+function fitted(time: number, parts: number): number {
+  return parts > 0 ? Math.min(1, Math.max(0, time) / parts) : 1
+}
+
+/** A part that has not changed gets none of the added time, even if it now overlaps less. */
+function scaled(raw: Change, factor: Change): Change {
+  const before = factor.before * raw.before
+  return { before, now: Math.min(factor.now * raw.now, before + Math.max(0, growthOf(raw))) }
+}
+
+/** The time that one unit has in a child or a wait, before overlaps are taken out. */
+interface Spent {
+  readonly line: Line
+  readonly isWait: boolean
+  /** The time of the children that have ended. */
+  readonly ended: Change
+  /** The time of a wait, or of the children that are still open. */
+  readonly open: Change
+}
+
+function spentIn(books: Books, operation: string | undefined, each: Each): Spent[] {
   const ended = linesIn(books, (line) => isPartOf(line, operation))
-  if (!hasChildren(operation) || ended.some(({ kind }) => kind === 'step')) return ended
-  const open = linesIn(books, isOpenChild).map(endedLineOf)
-  return [...new Map([...ended, ...open].map((line) => [lineKey(line), line])).values()]
-}
-
-function isOpenChild({ isChild, operation }: Line): boolean {
-  return isChild === true && operation === OPEN_WORK
-}
-
-/** Returns the time for which a child was seen open, whether or not it has ended since. */
-function openMsOf(sheet: Sheet, child: Line): number {
-  return sheet.lines
-    .filter(({ line }) => isOpenChild(line) && lineKey(endedLineOf(line)) === lineKey(child))
-    .reduce((sum, { sums }) => sum + sums.openMs, 0)
+  // What a step has open is left to the account of that step.
+  const hasOpen = hasChildren(operation) && !ended.some(({ kind }) => kind === 'step')
+  const open = linesIn(
+    books,
+    (one) => hasOpen && one.isChild === true && one.operation === OPEN_WORK,
+  )
+  const openOf = Map.groupBy(open, (line) => lineKey(endedLineOf(line)))
+  const lines = new Map([...ended, ...open.map(endedLineOf)].map((line) => [lineKey(line), line]))
+  return [...lines].map(([key, line]) => {
+    if (!line.isChild && [OPEN_WORK, operation].includes(line.operation))
+      return { line, isWait: true, ended: NO_CHANGE, open: each((sheet) => waitMsOf(sheet, line)) }
+    // A child that was seen open is counted again when it ends.
+    const openMs = (sheet: Sheet) =>
+      (openOf.get(key) ?? []).reduce((sum, one) => sum + sheet.sumsOf(one).openMs, 0)
+    return {
+      line,
+      isWait: false,
+      ended: each((sheet) => sheet.sumsOf(line).ms),
+      open: each((sheet) => Math.max(0, openMs(sheet) - sheet.sumsOf(line).ms)),
+    }
+  })
 }
 
 function isPartOf({ isChild, kind, operation: own, part }: Line, operation?: string): boolean {
@@ -162,24 +190,18 @@ export function hasChildren(operation: string | undefined): boolean {
   return operation === undefined || operation === 'handle' || operation === 'deliver'
 }
 
-function spentOn(sheet: Sheet, line: Line, operation: string | undefined): number {
+function waitMsOf(sheet: Sheet, line: Line): number {
   const { count, ms, openMs } = sheet.sumsOf(line)
-  if (line.isChild) return Math.max(ms, openMsOf(sheet, line))
-  if (line.operation !== operation) return ms + openMs
   // A request that has waited for something has also taken as long as those that have not.
   const others = sheet.sumsOf({ ...line, part: undefined })
-  return Math.max(0, ms - count * per(others.ms, others.count))
+  return openMs + Math.max(0, ms - count * per(others.ms, others.count))
 }
 
 function waitTerm({ part = 'something' }: Line) {
   return { is: 'wait', reason: part } as const
 }
 
-function childTerm(
-  books: Books,
-  line: Line,
-  each: (amount: (sheet: Sheet) => number) => Change,
-): ChildTerm {
+function childTerm(books: Books, line: Line, each: Each, isUnfinished: boolean): ChildTerm {
   const count = each((sheet) => sheet.sumsOf(line).count)
   const failures = each((sheet) => sheet.sumsOf(line).failures)
   const eachMs = changeOf(books, (sheet) => per(sheet.sumsOf(line).ms, sheet.sumsOf(line).count))
@@ -188,7 +210,6 @@ function childTerm(
   const retries = Math.min(growthOf(count), growthOf(failures))
   const isRetried = count.before > 0 && retries >= Math.max(RETRIES_MIN, growthOf(count) / 2)
   const more = isRetried ? 'retries' : 'count'
-  const isUnfinished = openMsOf(books.now, line) > 2 * books.now.sumsOf(line).ms
   const ofEnded = isByCount ? more : 'duration'
   const grewBy = isUnfinished ? 'unfinished' : ofEnded
   return { is: 'child', line, count, eachMs, failures, grewBy }

@@ -1,8 +1,8 @@
 /** Decides how much a degradation matters by itself, before its consequences are known. */
 import { USER_IDENTITY } from '../../base/index.ts'
 import { PROFILE_SECONDS, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
-import { NOTICEABLE_MS, OPEN_WORK, REFUSED_REQUEST } from '../../wire/index.ts'
-import { rateOf, stagesOf } from '../accounts/load.ts'
+import { NOTICEABLE_MS, OPEN_WORK } from '../../wire/index.ts'
+import { rateOf, refusalsIn, stagesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { changeOf, growthOf } from '../accounts/time.ts'
 import { affectedValues, type Degradation, effectOf, isRouteRefusal } from './degradation.ts'
@@ -94,8 +94,8 @@ function harmOfSymptom(degradation: Degradation): Harm {
 /** Refusals do harm if they take the place of served requests. Those of a scanner come on top. */
 function harmOfRefusals({ books, levels }: Degradation): Harm {
   if (books === undefined || levels.now < HARMFUL_ROUTE_REFUSED_SHARE) return 'minor'
-  const missing = -growthOf(rateOf(books, undefined))
-  return missing > growthOf(rateOf(books, REFUSED_REQUEST)) / 2 ? 'warning' : 'minor'
+  const { added, missing } = refusalsIn(books)
+  return missing > added / 2 ? 'warning' : 'minor'
 }
 
 /**
@@ -142,7 +142,7 @@ export function lostSecondsOf(degradation: Degradation): number | undefined {
       )
     }
     case 'losing':
-      if (isRouteRefusal(degradation)) return -growthOf(rateOf(books, operation)) * FAILURE_SECONDS
+      if (isRouteRefusal(degradation)) return refusalsIn(books).missing * FAILURE_SECONDS
       return rate === 0 || symptom === 'unheard'
         ? undefined
         : rate * affectedShare * FAILURE_SECONDS

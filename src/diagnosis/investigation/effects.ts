@@ -2,8 +2,8 @@
 import { mergeCells } from '../../telemetry/index.ts'
 import { OPEN_WORK, REFUSED_REQUEST, WAIT_FOR_TIMER, type WorkSubject } from '../../wire/index.ts'
 import { isRunning } from '../accounts/children.ts'
-import { rateOf, stagesOf } from '../accounts/load.ts'
-import { per, type Sheet } from '../accounts/sheet.ts'
+import { rateOf, refusalsIn, stagesOf } from '../accounts/load.ts'
+import { type Books, per, type Sheet, unitsOf } from '../accounts/sheet.ts'
 import { type Change, changeOf, growthOf } from '../accounts/time.ts'
 import { evidenceOfRise } from '../detectors/significance.ts'
 import type { Comparison, Lead, Measure, Work } from './comparison.ts'
@@ -46,10 +46,7 @@ export function hasWorsened(comparison: Comparison, lead: Lead): boolean {
   const hasRisen = amount.now >= RATIO_MIN * amount.before
   switch (measure) {
     case 'failures': {
-      const failed = ({ count, failures }: typeof now) => ({
-        bad: Math.min(failures, count),
-        total: count,
-      })
+      const failed = (sums: typeof now) => ({ bad: sums.failures, total: unitsOf(sums) })
       const isSure = evidenceOfRise(failed(now), failed(before)) >= EVIDENCE_MIN
       return hasRisen && growthOf(amount) >= FAILURES_GROWTH_MIN && before.count > 0 && isSure
     }
@@ -61,7 +58,8 @@ export function hasWorsened(comparison: Comparison, lead: Lead): boolean {
       const even = { bad: 1e6 * expected, total: 1e6 }
       const evidence = Math.max(evidenceOfRise(all, even), evidenceOfRise(even, all))
       const hasMoved = amount.now >= 2 * amount.before || amount.now <= amount.before / 2
-      const isComparable = work.operation === REFUSED_REQUEST ? hasRisen : before.count > 0
+      const isComparable =
+        work.operation === REFUSED_REQUEST ? isReplacing(books) : before.count > 0
       return isComparable && hasMoved && evidence >= EVIDENCE_MIN
     }
     case 'size':
@@ -75,17 +73,24 @@ export function hasWorsened(comparison: Comparison, lead: Lead): boolean {
   }
 }
 
+/** Whether about as many requests are refused as are no longer served. */
+function isReplacing(books: Books): boolean {
+  const { added, missing } = refusalsIn(books)
+  return missing > added / 2 && added > missing / 2
+}
+
 export function amountOf(comparison: Comparison, { measure, work }: Lead): Change {
   return changeOf(comparison.booksOf(work), (sheet) => amountIn(sheet, measure, work.operation))
 }
 
 export function amountIn(sheet: Sheet, measure: Measure, operation: string | undefined): number {
-  const { bytes, count, failures, ms } = sheet.own(operation)
+  const sums = sheet.own(operation)
+  const { bytes, count, failures, ms } = sums
   switch (measure) {
     case 'time':
       return per(ms, count)
     case 'failures':
-      return Math.min(1, per(failures, count))
+      return per(failures, unitsOf(sums))
     case 'size':
       return per(bytes, count)
     case 'rate':

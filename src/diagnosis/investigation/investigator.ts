@@ -77,10 +77,12 @@ export class Investigator {
     const now = this.#sources.now()
     const problem = since === undefined ? this.#sources.problemOf(subject) : undefined
     const steps = await this.#sources.steps(subject, { since: now - SEARCHED_SECONDS, until: now })
-    const known = since ?? problem?.since
+    // The root of a consequence may have begun much earlier, and its profile is of other code.
+    const isOwn = problem?.work?.kind === subject.kind && problem.work.name === subject.name
+    const known = since ?? (isOwn ? problem.since : undefined)
     const found = known === undefined ? findOnset(subject, steps) : undefined
     const middle = steps[Math.floor(steps.length / 2)]?.start ?? 0
-    const at = known ?? found?.at ?? Math.max(now - RECENT_SECONDS, middle)
+    const at = known ?? found?.at ?? problem?.since ?? Math.max(now - RECENT_SECONDS, middle)
     const periods = await this.#periodsAround(subject, at, found?.until)
     const comparison = await this.#compare(periods)
     const effects = effectsOn(comparison, subject)
@@ -88,12 +90,12 @@ export class Investigator {
     const facts: Facts = {
       ...NO_FACTS,
       ...{ subject, periods, problem: problem ?? null },
-      code: problem === undefined ? null : await this.#sources.profiledCode(problem),
+      code: isOwn ? await this.#sources.profiledCode(problem) : null,
       commands: [commands.workShow(subject)],
     }
     const chain = lead === undefined ? [] : chainFrom(comparison, lead)
     if (chain.length === 0) return this.#document(unchanged(facts, comparison, subject))
-    const unasked = problem === undefined ? 'found' : 'problem'
+    const unasked = problem === undefined || found !== undefined ? 'found' : 'problem'
     const source = since === undefined ? unasked : 'given'
     return this.#document(await this.#explained({ ...facts, chain }, comparison, { at, source }))
   }

@@ -2,6 +2,7 @@
 import {
   OPEN_WORK,
   type Problem,
+  REFUSED_REQUEST,
   WORK_KINDS,
   type WorkChange,
   type WorkSubject,
@@ -45,11 +46,13 @@ export function leadOf(
     [root, ...root.consequences].find(
       ({ work }) => work?.kind === subject.kind && work.name === subject.name,
     ) ?? root
-  if (problem.work === undefined)
-    return effectsOn(comparison, subject).find(({ measure }) => measure === 'failures')
+  const effects = effectsOn(comparison, subject)
+  if (problem.work === undefined) return effects.find(({ measure }) => measure === 'failures')
   // Work that piles up has not stopped for a lack of demand.
-  const backlog = effectsOn(comparison, subject).find(({ measure }) => measure === 'open')
+  const backlog = effects.find(({ measure }) => measure === 'open')
   if (problem.code === 'work_stopped' && backlog !== undefined) return backlog
+  const refusals = effects.find(({ work }) => work.operation === REFUSED_REQUEST)
+  if (problem.code === 'work_lost' && refusals !== undefined) return refusals
   const named = MEASURE_OF_CODE[problem.code]
   const { operation } = problem.work
   if (named === undefined) return undefined
