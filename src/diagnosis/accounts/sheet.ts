@@ -1,6 +1,6 @@
 /** What one subject and its children have done during some time. */
 import { callerLabel } from '../../base/index.ts'
-import type { WorkRow, WorkSubject } from '../../wire/index.ts'
+import { OPEN_WORK, type WorkRow, type WorkSubject } from '../../wire/index.ts'
 import { added, childEntries, type Line, lineKey, NOTHING, ownEntry, type Sums } from './entries.ts'
 
 /** An account compares two sheets of one subject. */
@@ -104,6 +104,14 @@ export class Sheet {
 export function linesIn({ before, now }: Books, isWanted: (line: Line) => boolean): Line[] {
   const all = [...now.lines, ...before.lines].map(({ line }) => line).filter(isWanted)
   return [...new Map(all.map((line) => [lineKey(line), line])).values()]
+}
+
+/** Returns how many units are open on average, of those that wait for certain things. */
+export function openIn(sheet: Sheet, isWanted: (reason: string | undefined) => boolean): number {
+  const ms = sheet.lines
+    .filter(({ line }) => !line.isChild && line.operation === OPEN_WORK && isWanted(line.part))
+    .reduce((sum, { sums }) => sum + sums.openMs, 0)
+  return per(ms, 1000 * sheet.seconds)
 }
 
 /** Counts the units of work. One that was given up has failed, even if it never ends. */

@@ -99,6 +99,20 @@ describe('requests that a route refuses', () => {
   })
 })
 
+it('explains a line behind an order key by the message at its head, which keeps failing', () => {
+  const mails = (cell: WorkCell, labels: WorkLabels) => row('message', 'mails', cell, labels)
+  const [sent, handled] = [{ operation: 'send' }, { operation: 'handle' }]
+  const open = (cell: WorkCell, reason: string) => mails(cell, { operation: 'open', reason })
+  const bench = afterHealthyMinute([mails(timed(120, 1), sent), mails(timed(120, 20), handled)])
+  const summaries = bench.vary(8, (step) => [
+    mails(timed(120, 1), sent),
+    mails({ ...timed(100, 20), failures: 3 }, handled),
+    open(waiting(step), 'an earlier message with their order key'),
+    open({ ...waiting(step), level: 1 }, 'a retry'),
+  ])
+  expect(summaries).toEqual([expect.stringMatching(/^3 % of messages .* fail.* order key/)])
+})
+
 it('says that messages which are still sent neither wait nor arrive', () => {
   const mails = (operation: string) => row('message', 'mails', timed(30, 5), { operation })
   expect(afterHealthyMinute([mails('send'), mails('handle')]).run(7, [mails('send')])).toEqual([

@@ -8,6 +8,8 @@ import {
   NOTICEABLE_MS,
   OPEN_WORK,
   queueOfStep,
+  WAIT_FOR_ORDER_KEY,
+  WAIT_FOR_RETRY,
   type WorkLabels,
   type WorkSubject,
   workflowOfQueue,
@@ -20,7 +22,7 @@ import {
   type ChildAccount,
 } from '../accounts/children.ts'
 import { accountOfLoad, isHeldMore, type LoadFactor, rateOf, stagesOf } from '../accounts/load.ts'
-import { type Books, per } from '../accounts/sheet.ts'
+import { type Books, openIn, per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, growthOf, type TimeTerm } from '../accounts/time.ts'
 import {
   type Degradation,
@@ -195,8 +197,15 @@ function ofRunning(one: Degradation, books: Books): FindingPart[] {
     ...weightsOf({ contributions: one.signalSenders ?? [] }, 'caller').map(([caller, share]) =>
       part('signals', faults.output('stopped', { caller }), share),
     ),
+    ...(isBehindRetry(reason, books) ? [part('ahead', faults.failing(work), 1)] : []),
     ...(isHeldUp ? ofChildren('children', running, faults.delayed) : []),
   ]
+}
+
+/** One message that keeps failing holds up all others with its order key. */
+function isBehindRetry(reason: string | undefined, books: Books): boolean {
+  const retrying = changeOf(books, (sheet) => openIn(sheet, (one) => one === WAIT_FOR_RETRY))
+  return reason === WAIT_FOR_ORDER_KEY && growthOf(retrying) >= 0.5
 }
 
 function isAtWorkers(reason: string | undefined): boolean {

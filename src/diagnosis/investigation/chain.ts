@@ -8,6 +8,8 @@ import {
   isWaitForPool,
   jobWaitReason,
   OPEN_WORK,
+  WAIT_FOR_ORDER_KEY,
+  WAIT_FOR_RETRY,
   WORK_KINDS,
   type WorkSubject,
   workflowOfQueue,
@@ -161,7 +163,8 @@ function behindWait(comparison: Comparison, work: WorkSubject, reason: string): 
   const handling = { kind: queue.kind, name: queue.name, operation: 'handle' }
   const failing: Lead = { work: handling, measure: 'failures' }
   if (isRunning(reason)) return { work: handling, measure: 'running' }
-  if (reason.startsWith('a retry')) return hasWorsened(comparison, failing) ? failing : undefined
+  if (reason.startsWith(WAIT_FOR_RETRY) || reason === WAIT_FOR_ORDER_KEY)
+    return hasWorsened(comparison, failing) ? failing : undefined
   if (reason === 'a consumer' || reason === 'a worker') return loadLead(comparison, handling)
   const awaited = comparison.now.rows.find(
     (row) => row.kind === 'message' && jobWaitReason(row.name) === reason,

@@ -3,7 +3,7 @@ import { mergeCells } from '../../telemetry/index.ts'
 import { OPEN_WORK, REFUSED_REQUEST, WAIT_FOR_TIMER, type WorkSubject } from '../../wire/index.ts'
 import { isRunning } from '../accounts/children.ts'
 import { rateOf, refusalsIn, stagesOf } from '../accounts/load.ts'
-import { type Books, per, type Sheet, unitsOf } from '../accounts/sheet.ts'
+import { type Books, openIn, per, type Sheet, unitsOf } from '../accounts/sheet.ts'
 import { type Change, changeOf, growthOf } from '../accounts/time.ts'
 import { evidenceOfRise } from '../detectors/significance.ts'
 import type { Comparison, Lead, Measure, Work } from './comparison.ts'
@@ -98,14 +98,6 @@ export function amountIn(sheet: Sheet, measure: Measure, operation: string | und
     default:
       return openIn(sheet, (reason) => reason !== WAIT_FOR_TIMER)
   }
-}
-
-/** Returns how many units are open on average, of those that wait for certain things. */
-export function openIn(sheet: Sheet, isWanted: (reason: string | undefined) => boolean): number {
-  const ms = sheet.lines
-    .filter(({ line }) => !line.isChild && line.operation === OPEN_WORK && isWanted(line.part))
-    .reduce((sum, { sums }) => sum + sums.openMs, 0)
-  return per(ms, 1000 * sheet.seconds)
 }
 
 /** A few outliers move a mean, so the operations beyond some duration must be more frequent too. */

@@ -7,10 +7,10 @@ import {
   type ChildAccount,
 } from '../accounts/children.ts'
 import { heldIn, holdersIn } from '../accounts/load.ts'
-import { type Books, linesIn, per } from '../accounts/sheet.ts'
+import { type Books, linesIn, openIn, per } from '../accounts/sheet.ts'
 import { accountOfTime, type Change, changeOf, growthOf } from '../accounts/time.ts'
 import { type Comparison, type Lead, type Link, shownWork, type Term } from './comparison.ts'
-import { amountOf, openIn } from './effects.ts'
+import { amountOf } from './effects.ts'
 
 type Part = Omit<Term, 'is_cause' | 'share'>
 

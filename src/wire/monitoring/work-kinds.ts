@@ -35,6 +35,10 @@ export const WAIT_FOR_TIMER = 'a timer'
 export const WAIT_FOR_SLOT = 'a slot of their key'
 export const WAIT_FOR_RESUME = 'the queue to be resumed'
 
+/** The values of `reason` for a message that has failed, and for those that must follow another. */
+export const WAIT_FOR_RETRY = 'a retry'
+export const WAIT_FOR_ORDER_KEY = 'an earlier message with their order key'
+
 /** The values of `reason` for messages and runs that are being executed. */
 export const WAIT_FOR_HANDLER = 'their handler'
 export const WAIT_FOR_STEP = 'a running step'

@@ -1,7 +1,9 @@
 /** Says what the unfinished messages of a queue, or the runs of a workflow, wait for. */
 import {
   WAIT_FOR_HANDLER,
+  WAIT_FOR_ORDER_KEY,
   WAIT_FOR_RESUME,
+  WAIT_FOR_RETRY,
   WAIT_FOR_STEP,
   WAIT_FOR_TIMER,
   workflowOfQueue,
@@ -18,9 +20,9 @@ export interface OpenWait extends Pick<OpenGroup, 'count' | 'id' | 'key' | 'olde
 const OF_MESSAGES = {
   ready: 'a consumer',
   rate_limited: 'the rate limit',
-  behind_key: 'an earlier message with their order key',
+  behind_key: WAIT_FOR_ORDER_KEY,
   in_flight: WAIT_FOR_HANDLER,
-  retrying: 'a retry',
+  retrying: WAIT_FOR_RETRY,
   delayed: undefined,
   blocked: 'other jobs',
   suspended: 'a signal, a job or a timer',
