@@ -113,6 +113,16 @@ it('explains a line behind an order key by the message at its head, which keeps 
   expect(summaries).toEqual([expect.stringMatching(/^3 % of messages .* fail.* order key/)])
 })
 
+it('explains more own time by the failures after which the work pauses and retries', () => {
+  const rows = (failures: number, ownMs: number) => [
+    row('call', 'list', { ...timed(40, ownMs + 3_000), own: timed(40, ownMs).total }),
+    server({ ...timed(40 + failures, 120_000 / (40 + failures)), failures, tolerated: failures }),
+  ]
+  const bench = afterHealthyMinute(rows(0, 5))
+  bench.run(8, rows(30, 400))
+  expect(bench.roots().map(({ finding }) => finding.subject)).toEqual(['db.test'])
+})
+
 it('says that messages which are still sent neither wait nor arrive', () => {
   const mails = (operation: string) => row('message', 'mails', timed(30, 5), { operation })
   expect(afterHealthyMinute([mails('send'), mails('handle')]).run(7, [mails('send')])).toEqual([

@@ -119,12 +119,13 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
   const { series } = one
   if (series.operation === 'acquire') return isHeldMore(books) ? ofLoad(one, books) : []
   const all = accountOfTime(books, series.operation)?.terms ?? []
-  // Of all children, only steps are a part of the work's own time.
-  const isOwn = one.symptom === 'own_time'
-  const terms = all.filter((term) => !isOwn || (term.is === 'child' && term.line.kind === 'step'))
-  const rest = isOwn ? 1 : restOf(all)
   // The pauses between retries are a part of the rest.
-  const retried = terms.find((term) => term.is === 'child' && term.grewBy === 'retries')
+  const retried = all.find((term) => term.is === 'child' && term.grewBy === 'retries')
+  // Of the other children, only steps are a part of the work's own time.
+  const isOwn = one.symptom === 'own_time'
+  const isStep = (term: TimeTerm) => term.is === 'child' && term.line.kind === 'step'
+  const terms = all.filter((term) => !isOwn || term === retried || isStep(term))
+  const rest = isOwn ? 1 : restOf(all)
   const ofTerm = (term: TimeTerm): FindingPart[] => {
     if (term.is === 'wait')
       return [
