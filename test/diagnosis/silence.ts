@@ -7,6 +7,7 @@
 import { parseArgs } from 'node:util'
 import { findingsAbout } from '../../src/diagnosis/detectors/degradation-findings.ts'
 import { WorkJudge } from '../../src/diagnosis/detectors/work-judge.ts'
+import { rootCauses } from '../../src/diagnosis/doctor/root-causes.ts'
 import { findingId } from '../../src/diagnosis/problems/problem-id.ts'
 import { HealthyTraffic } from './healthy-traffic.ts'
 
@@ -27,8 +28,7 @@ export function falseProblems(seed: number, hours: number): string[] {
     const { changes, rows, start } = traffic.next()
     for (const change of changes) judge.changed(change)
     const found = [...findingsAbout(judge.judge({ start, rows }), NAMES).keys()]
-    // A minor finding is listed only as the cause of another one, which is counted.
-    const findings = found.filter(({ minor }) => !minor)
+    const findings = rootCauses(found).map(({ finding }) => finding)
     for (const one of findings) {
       if (open.has(findingId(one))) continue
       lines.push(`seed ${seed}, hour ${(interval / 360).toFixed(2)}: ${one.summary}`)

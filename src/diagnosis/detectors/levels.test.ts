@@ -252,6 +252,10 @@ describe('our database', () => {
         /^Calls of 'quote'.* same time, PostgreSQL scans 2,000,000 rows .* orders\.$/,
       ),
     ])
+    const queries = (ms: number) => row('dependency', 'db:5432', timed(80, ms))
+    expect(afterHealthyMinute([queries(9), scans(0)]).run(5, [queries(450), scans(2e6)])).toEqual([
+      expect.stringMatching(/^Requests to db:5432 .* same time, PostgreSQL scans/),
+    ])
     const bench = afterHealthyMinute([usual, scans(0)])
     expect(bench.run(20, [usual, scans(2e6)])).toEqual([])
     expect(bench.run(5, [slow, scans(2e6)])).toEqual([expect.stringContaining('cause is unknown')])

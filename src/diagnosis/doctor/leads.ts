@@ -1,7 +1,7 @@
 /**
- * Finds a lead for a problem in the application's own code. Its statements are not stored, but they
- * often run in the nodes' database, which says what has changed there. Nothing links the two but
- * the time, so a lead is stated beside the problem, and never as its cause.
+ * Finds a lead for a problem in the application's own code or queries. Its statements are not
+ * stored, but they often run in the nodes' database, which says what has changed there. Nothing
+ * links the two but the time, so a lead is stated beside the problem, and never as its cause.
  */
 import type { Finding } from '../../telemetry/index.ts'
 
@@ -13,7 +13,13 @@ const CODES: ReadonlySet<string> = new Set([
   'work_slower',
   'work_stuck',
 ])
-const KINDS: ReadonlySet<string | undefined> = new Set(['call', 'message', 'route', 'step'])
+const KINDS: ReadonlySet<string | undefined> = new Set([
+  'call',
+  'dependency',
+  'message',
+  'route',
+  'step',
+])
 /** Slow statements can take this long to use up a pool, and only then does other work suffer. */
 const TOGETHER_SECONDS = 60
 

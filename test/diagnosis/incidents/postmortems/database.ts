@@ -13,7 +13,8 @@ import {
   users,
 } from './application.ts'
 
-const DATABASE = /database|postgres|\bsql\b|\bquer(y|ies)\b|statement/i
+/** The application's own queries are named by their server. */
+const DATABASE = /127\.0\.0\.1:\d+|database|postgres|\bsql\b|\bquer(y|ies)\b|statement/i
 
 /** A 32-bit key runs out. A function and a workflow step both insert into that table. */
 export const SEQUENCE_EXHAUSTED: Incident = {
@@ -116,7 +117,7 @@ export const ROWS_DEADLOCK: Incident = {
   programs: { web: users({ pay: 8 }) },
   provoked: someTook('pay', 900),
   truth: {
-    headline: [/\bpay\b|refunds|balances|database|postgres/i],
+    headline: [/\bpay\b|refunds|balances|database|postgres|SQLSTATE/i],
     details: [/deadlock|40P01/i],
     symptoms: ['pay', /refunds|balances|\bpool|\block/i, DATABASE, ...ALERTS],
   },
