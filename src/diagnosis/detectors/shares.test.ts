@@ -123,6 +123,13 @@ it('explains more own time by the failures after which the work pauses and retri
   expect(bench.roots().map(({ finding }) => finding.subject)).toEqual(['db.test'])
 })
 
+it('takes a few deliveries that are both slow and failed for one problem', () => {
+  const images = (cell: WorkCell) => row('message', 'images', cell, { operation: 'handle' })
+  const bench = afterHealthyMinute([images(timed(200, 20))])
+  bench.run(8, [images(timed(194, 20)), images({ ...timed(6, 30_000), failures: 6 })])
+  expect(bench.roots().map(({ finding }) => finding.code)).toEqual(['work_failing'])
+})
+
 it('says that messages which are still sent neither wait nor arrive', () => {
   const mails = (operation: string) => row('message', 'mails', timed(30, 5), { operation })
   expect(afterHealthyMinute([mails('send'), mails('handle')]).run(7, [mails('send')])).toEqual([

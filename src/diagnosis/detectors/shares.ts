@@ -154,9 +154,11 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
 }
 
 /** Work that fails more often from the same moment on has one problem, and not two. */
-function ofFailuresBeside({ series }: Degradation, books: Books): FindingPart[] {
+function ofFailuresBeside({ levels, series }: Degradation, books: Books): FindingPart[] {
+  // If only a few operations are slow, as few failures can be those same ones.
+  const needed = levels.beyond === undefined ? SHARE_MIN : Math.min(SHARE_MIN, levels.now / 2)
   const { amount } = accountOfFailures(books, series.operation)
-  return growthOf(amount) >= SHARE_MIN ? [part('failures', faults.failing(series), 1)] : []
+  return growthOf(amount) >= needed ? [part('failures', faults.failing(series), 1)] : []
 }
 
 function hasTimedOut({ error = '', isConsumerSilent, series }: Degradation): boolean {
