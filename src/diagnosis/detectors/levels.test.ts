@@ -256,6 +256,15 @@ describe('our database', () => {
     expect(afterHealthyMinute([queries(9), scans(0)]).run(5, [queries(450), scans(2e6)])).toEqual([
       expect.stringMatching(/^Requests to db:5432 .* same time, PostgreSQL scans/),
     ])
+    const called = (ms: number) => [
+      quote({ ...timed(80, 10 * ms + 1), own: timed(80, 1).total }),
+      row('dependency', 'db:5432', timed(800, ms), { caller: 'call:quote' }),
+    ]
+    expect(
+      afterHealthyMinute([...called(1), scans(0)]).run(7, [...called(50), scans(2e6)]),
+    ).toEqual([
+      expect.stringMatching(/same time, PostgreSQL scans.* This also affects: Calls of 'quote'/),
+    ])
     const bench = afterHealthyMinute([usual, scans(0)])
     expect(bench.run(20, [usual, scans(2e6)])).toEqual([])
     expect(bench.run(5, [slow, scans(2e6)])).toEqual([expect.stringContaining('cause is unknown')])

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { afterHealthyMinute, row, timed } from '../../../test/support/judge-bench.ts'
 import type { Finding } from '../../telemetry/index.ts'
-import type { WorkCell, WorkLabels } from '../../wire/index.ts'
+import { CONSUMER_SILENT, type WorkCell, type WorkLabels } from '../../wire/index.ts'
 
 const server = (cell: WorkCell, labels: WorkLabels = {}) =>
   row('dependency', 'db.test', cell, { caller: 'call:list', ...labels })
@@ -126,7 +126,8 @@ it('explains more own time by the failures after which the work pauses and retri
 it('takes a few deliveries that are both slow and failed for one problem', () => {
   const images = (cell: WorkCell) => row('message', 'images', cell, { operation: 'handle' })
   const bench = afterHealthyMinute([images(timed(200, 20))])
-  bench.run(8, [images(timed(194, 20)), images({ ...timed(6, 30_000), failures: 6 })])
+  const errors = { [CONSUMER_SILENT]: { count: 6, example: 'no acknowledgement' } }
+  bench.run(8, [images(timed(194, 20)), images({ ...timed(6, 30_000), failures: 6, errors })])
   expect(bench.roots().map(({ finding }) => finding.code)).toEqual(['work_failing'])
 })
 

@@ -171,7 +171,10 @@ function ofTimeouts(one: Degradation, books: Books): FindingPart[] {
   if (series.operation === 'acquire') return [...ofLoad(one, books), ...ofBacklog(one, books)]
   const { amount } = accountOfRunning(books, series.operation)
   const isSlower = amount.now >= 2 * amount.before
-  return isSlower ? [...ofRunning(one, books), part('own', faults.delayed(series), 1)] : []
+  // A few deliveries that got no answer are slow because they have failed, and not the reverse.
+  const isUnanswered = one.isConsumerSilent === true && one.levels.now < SHARE_MIN
+  const own = isUnanswered ? [] : [part('own', faults.delayed(series), 1)]
+  return isSlower ? [...ofRunning(one, books), ...own] : []
 }
 
 /** Work that begins to fail just as it begins to wait for a child has probably given up on it. */

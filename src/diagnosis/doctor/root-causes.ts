@@ -85,11 +85,8 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
         .filter((one) => !isFigure(one) || isAboutSameFunction(one, finding))
         .reduce((worst, one) => worse(worst, one.severity), finding.severity)
       const { detail, summary: symptom, unexplained } = finding
-      const summary = [
-        symptom,
-        detail,
-        harmText(finding, sorted) ?? leadText(finding, leads) ?? unexplained,
-      ]
+      const [lead, harm] = [leadText(finding, leads), harmText(finding, sorted)]
+      const summary = [symptom, detail, lead, harm, !lead && !harm && unexplained]
         .filter(Boolean)
         .join(' ')
       return { finding: withHarm({ ...finding, severity, summary }, sorted), consequences: sorted }
