@@ -246,11 +246,14 @@ export async function createScene(): Promise<Scene> {
       },
       async 'calls to peers'() {
         // A percentile changes only if enough calls fall into another bucket of the histogram.
-        const slowerMs =
-          2 * (await node.json('/performance')).body.performance_summary.p95_latency_ms + 5
+        // A busy machine has made more and slower requests to peers by now.
+        const { metrics } = (await node.json('/metrics/federation')).body
+        const { p95_latency_ms: ms } = (await node.json('/performance')).body.performance_summary
+        const slowerMs = 2 * Math.max(ms, metrics.p95_latency_ms ?? 0) + 5
+        const length = CALLS / 8 + Math.ceil(metrics.total_operations / 16)
         for (let i = 0; i < CALLS / 2; i++)
           for (const name of ['b', 'c', 'd']) await client.call(`${name}.good`)
-        await Promise.all(Array.from({ length: CALLS / 8 }, () => client.call('c.slow', slowerMs)))
+        await Promise.all(Array.from({ length }, () => client.call('c.slow', slowerMs)))
       },
       async 'calls under way'() {
         const times = { 'b.hang': HANGING_NEAR, 'c.hang': HANGING_FAR, 'd.hang': HANGING_SELDOM }

@@ -36,7 +36,7 @@ const REWORDED: readonly (readonly [string | RegExp, string])[] = [
   ],
   [
     ', such as a database, another service or a busy machine',
-    '. To see a client that is not measured yet as a dependency, wrap its requests in node.measure',
+    '. To see a client that is not measured yet as a dependency, wrap its requests in node.measure. Pass a bundled driver to measureDriver',
   ],
   [/gone for (.*), without a goodbye/, 'down for $1, without a clean shutdown'],
   ['somebody who killed it. If it is gone for good', 'a kill signal. If it will not return'],
