@@ -121,7 +121,7 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
   const all = accountOfTime(books, series.operation)?.terms ?? []
   // The pauses between retries are a part of the rest.
   const retried = all.find((term) => term.is === 'child' && term.grewBy === 'retries')
-  // Of the other children, only steps are a part of the work's own time.
+  // The work's own time includes its steps, but no other child.
   const isOwn = one.symptom === 'own_time'
   const isStep = (term: TimeTerm) => term.is === 'child' && term.line.kind === 'step'
   const terms = all.filter((term) => !isOwn || term === retried || isStep(term))
