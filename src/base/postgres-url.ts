@@ -5,6 +5,7 @@
  * It also accepts what the `pg` driver accepts and libpq does not, such as an unescaped `@` or `%`
  * in a password, and unknown parameters in a URI.
  */
+import { hostForUrl } from './text/node-url.ts'
 
 /** Values under libpq's keywords. `host`, `hostaddr` and `port` are lists with commas. */
 export type PostgresParameters = ReadonlyMap<string, string>
@@ -111,6 +112,12 @@ export function parsePostgresUrl(given: string): PostgresUrl {
   if (/postgres(?:ql)?:\/\//i.test(text))
     throw new PostgresUrlError(`${EXPECTED}: remove the text before postgres`)
   throw new PostgresUrlError(`${EXPECTED}, or host=HOST user=USER dbname=DATABASE`)
+}
+
+/** Returns `HOST:PORT` for each server of a valid connection string. */
+export function postgresServers(url: string | null | undefined): string[] {
+  const addresses = url ? postgresAddresses(parsePostgresUrl(url).parameters) : []
+  return addresses.map(({ host, port }) => `${hostForUrl(host || 'localhost')}:${port || 5432}`)
 }
 
 /**

@@ -9,6 +9,7 @@ import type { WorkCell, WorkChange, WorkKind, WorkLabels, WorkRow } from '../../
 export const NAMES = {
   clusterId: 'shop',
   nodeId: 'ws://api-1',
+  databaseServers: ['db:5432'],
   nodeIdOf: (name: string) => `ws://${name}`,
   subscribedPatterns: () => ['orders.created'],
 }

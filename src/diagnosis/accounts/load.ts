@@ -3,9 +3,15 @@
  * a pool. By the utilisation law, load = arrivals × attempts × the time of each. A wait grows
  * without bound as the load nears the capacity, so it is the factors of the load that are compared.
  */
-import { REFUSED_REQUEST, type WorkKind } from '../../wire/index.ts'
+import {
+  REFUSED_REQUEST,
+  WAIT_FOR_EARLIER_RUN,
+  WAIT_FOR_ORDER_KEY,
+  WAIT_FOR_RETRY,
+  type WorkKind,
+} from '../../wire/index.ts'
 import type { Sums } from './entries.ts'
-import { type Books, linesIn, per, type Sheet } from './sheet.ts'
+import { type Books, linesIn, openIn, per, type Sheet } from './sheet.ts'
 import { type Change, changeOf, growthOf } from './time.ts'
 
 /** The operations with which work arrives at a subject, and with which it is served. */
@@ -90,6 +96,28 @@ export function rateOf(books: Books, operation: string | undefined): Change {
 export function refusalsIn(books: Books): { readonly missing: number; readonly added: number } {
   const [served, refused] = [rateOf(books, undefined), rateOf(books, REFUSED_REQUEST)]
   return { missing: -growthOf(served), added: growthOf(refused) }
+}
+
+/**
+ * Whether refusals have taken the place of served requests. Those of a scanner come on top of them.
+ * Clients that retry are refused more often than they used to be served.
+ */
+export function isRefusedInstead(books: Books): boolean {
+  const { added, missing } = refusalsIn(books)
+  const hasHalved = missing > rateOf(books, undefined).before / 2
+  return added > missing / 2 && (missing > added / 2 || hasHalved)
+}
+
+/**
+ * Whether a line behind an order key stands because its head keeps failing. If more work arrives or
+ * each takes longer, that explains the line as well, and the retries may be those of other keys.
+ */
+export function isBehindRetry(books: Books, kind: WorkKind, reason: string | undefined): boolean {
+  if (reason !== WAIT_FOR_ORDER_KEY && reason !== WAIT_FOR_EARLIER_RUN) return false
+  const isRetry = (one = '') => one.startsWith(WAIT_FOR_RETRY)
+  const retrying = changeOf(books, (sheet) => openIn(sheet, isRetry))
+  const [factor] = accountOfLoad(books, stagesOf(kind, undefined)).factors
+  return growthOf(retrying) >= 0.5 && (factor === undefined || factor.is === 'attempts')
 }
 
 export function holdersIn(books: Books): Holder[] {

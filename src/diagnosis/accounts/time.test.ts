@@ -128,6 +128,24 @@ describe('the account of time', () => {
     )
   })
 
+  it('gives a slow child its whole time although it used to overlap with others', () => {
+    const caller = 'call:page'
+    const sheet = (priceMs: number, level: number) =>
+      Sheet.of(
+        { kind: 'call', name: 'page' },
+        [
+          row('call', 'page', { ...timed(100, 1 + priceMs), own: timed(100, 1).total }),
+          row('dependency', 'db', timed(1_000, 10), { caller }),
+          row('dependency', 'price', timed(100, priceMs), { caller }),
+          row('dependency', 'hook', { count: 0, level }, { caller, operation: 'open' }),
+        ],
+        10,
+      )
+    const { terms } = accountOfTime({ before: sheet(10, 0), now: sheet(500, 5) }, undefined) ?? {}
+    expect(terms?.[0]).toMatchObject({ line: { name: 'price' } })
+    expect(terms?.[0]?.share).toBeGreaterThan(0.8)
+  })
+
   it('finds a longer wait after steps that run side by side', () => {
     const sheet = (waitMs: number) =>
       Sheet.of(

@@ -79,10 +79,13 @@ export function accountOfTime(
   const allEnded = sumOf(spent.map(({ ended }) => ended))
 
   // What is open may belong to units that have not ended, or to none. So it gets only the time that
-  // the ended children leave, if these overlap as much as they used to.
+  // the ended children leave, if these overlap as much as they used to. No overlap makes them
+  // shorter than the longest of them.
   const overlap = fitted(waited.before, allEnded.before)
   const room = spent.some(({ isWait }) => isWait) ? waited : nested
-  const left = combined(room, allEnded, (time, ended) => Math.max(0, time - overlap * ended))
+  const longest = changeOf(books, (sheet) => longestIn(sheet, spent, units(sheet)))
+  const taken = combined(allEnded, longest, (all, one) => Math.max(overlap * all, one))
+  const left = combined(room, taken, (time, ended) => Math.max(0, time - ended))
   const openScale = combined(left, sumOf(spent.map(({ open }) => open)), fitted)
   const inOpen = sumOf(spent.map(({ open }) => scaled(open, openScale)))
   const scale = { before: overlap, now: fitted(waited.now - inOpen.now, allEnded.now) }
@@ -106,6 +109,11 @@ export function accountOfTime(
     .map((term) => ({ ...term, share: per(growthOf(term.ms), growthOf(ms)) }))
     .sort((a, b) => growthOf(b.ms) - growthOf(a.ms))
   return { ms, terms }
+}
+
+/** Returns the share of the added time that nothing has measured. */
+export function restOf(terms: readonly TimeTerm[]): number {
+  return terms.find(({ is }) => is === 'rest')?.share ?? 0
 }
 
 export function changeOf({ before, now }: Books, of: (sheet: Sheet) => number): Change {
@@ -174,6 +182,12 @@ function spentIn(books: Books, operation: string | undefined, each: Each): Spent
       open: each((sheet) => Math.max(0, openMs(sheet) - sheet.sumsOf(line).ms)),
     }
   })
+}
+
+/** Returns the time of the longest child of a unit. A child that few units have counts for less. */
+function longestIn(sheet: Sheet, spent: readonly Spent[], units: number): number {
+  const children = spent.filter(({ isWait }) => !isWait).map(({ line }) => sheet.sumsOf(line))
+  return Math.max(0, ...children.map(({ count, ms }) => per(ms, Math.max(count, units))))
 }
 
 function isPartOf({ isChild, kind, operation: own, part }: Line, operation?: string): boolean {

@@ -3,7 +3,7 @@
  * spread over many nodes, so each node sends its rows to the owner of their subject. The owner sees
  * the subject as a whole and by node, and its findings join that node's other findings.
  */
-import { type Cancel, withTimeLimit } from '../../base/index.ts'
+import { type Cancel, postgresServers, withTimeLimit } from '../../base/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { type Asking, createAsking } from '../../host/index.ts'
 import type { StateStorage } from '../../storage/index.ts'
@@ -282,6 +282,7 @@ export class NodeDegradations {
     this.#degradations = findingsAbout(found, {
       clusterId: host.settings.clusterId,
       nodeId,
+      databaseServers: postgresServers(host.settings.persistenceConfig?.postgresUrl),
       nodeIdOf,
       subscribedPatterns: () => this.#subscribedPatterns(),
     })

@@ -4,6 +4,7 @@ import { callerLabel, callingWork } from '../../base/index.ts'
 import type { Finding } from '../../telemetry/index.ts'
 import { commands, subjects } from '../../telemetry/index.ts'
 import { queueOfStep, type Subject, workflowQueue } from '../../wire/index.ts'
+import { accountOfLoad, stagesOf } from '../accounts/load.ts'
 import { accountWords } from './account-wording.ts'
 import {
   affectedValues,
@@ -31,6 +32,8 @@ export interface FabricNames {
   readonly clusterId: string
   /** The id of the node that judges. */
   readonly nodeId: string
+  /** The servers of the nodes' database, under the names that their queries are measured by. */
+  readonly databaseServers?: readonly string[]
   nodeIdOf(name: string): string | undefined
   /** Returns the patterns to which any program subscribes. */
   subscribedPatterns(): Iterable<string>
@@ -95,10 +98,17 @@ function resultAmong(
     alike.find((one) => adviceFor(one).code === code && !isRouteRefusal(one))
   if (series.operation === 'transactions')
     return alike.find((one) => one.series.operation === 'dead_rows')
-  if (symptom === 'time') return coded('work_lost') ?? coded('work_stuck')
+  const line = coded('work_stuck')
+  const stuck = line === undefined || comesOfArrivals(line) ? undefined : line
+  if (symptom === 'time') return coded('work_lost') ?? stuck
   // A failed message waits for its retry, but a failed call has ended.
   const isRetried = series.kind === 'message' || series.kind === 'run'
-  return symptom === 'failures' && isRetried ? coded('work_stuck') : undefined
+  return symptom === 'failures' && isRetried ? stuck : undefined
+}
+
+function comesOfArrivals({ books, series }: Degradation): boolean {
+  const [factor] = books ? accountOfLoad(books, stagesOf(series.kind, undefined)).factors : []
+  return factor?.is === 'arrivals'
 }
 
 function coincidingWith(
@@ -116,7 +126,7 @@ function coincidingWith(
 function findingAbout(degradation: Degradation, names: FabricNames, related: Related): Finding {
   const { coinciding, harm, similar } = related
   const { change, scope, seenAt, series, since, symptom } = degradation
-  const { clusterId, nodeId } = names
+  const { clusterId, databaseServers = [], nodeId } = names
   const { code } = adviceFor(degradation)
   const work = evidenceWork(degradation)
   const wantsProfile = profileFor(degradation)
@@ -165,6 +175,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
       clusterId,
       nodeIdOf: (name) => names.nodeIdOf(name),
       nodes,
+      isOwnDatabase: series.kind === 'dependency' && databaseServers.includes(series.name),
       similarTopic: similar,
       hasSurged: coinciding?.symptom === 'surged',
     }),

@@ -133,24 +133,34 @@ export function isRouteRefusal({ series, symptom }: Degradation): boolean {
   return series.kind === 'route' && symptom === 'refused'
 }
 
+export function hasTimedOut({ error = '', isConsumerSilent, series }: Degradation): boolean {
+  return isConsumerSilent === true || series.operation === 'acquire' || TIMED_OUT.test(error)
+}
+
 /** Returns the degraded operation. For open work, that is the operation with which it would end. */
 export function endedWorkOf({ reading, series }: Degradation): Series {
   const { kind, name, operation } = endedLineOf({ ...series, part: reading?.labels.reason })
   return { kind, name, operation }
 }
 
-/** Returns the values of a label that together account for the excess, the largest first. */
-export function affectedValues(
+/** Returns how much of the excess each value of a label accounts for. */
+export function weightsOf(
   { contributions }: Pick<Degradation, 'contributions'>,
   label: keyof WorkLabels,
+): [string, number][] {
+  return [...Map.groupBy(contributions, ({ labels }) => labels[label])].flatMap(([value, parts]) =>
+    value === undefined ? [] : [[value, parts.reduce((sum, { weight }) => sum + weight, 0)]],
+  )
+}
+
+/** Returns the values of a label that together account for the excess, the largest first. */
+export function affectedValues(
+  degradation: Pick<Degradation, 'contributions'>,
+  label: keyof WorkLabels,
 ): string[] {
-  const weights = new Map<string, number>()
-  for (const { labels, weight } of contributions) {
-    const value = labels[label]
-    if (value !== undefined) weights.set(value, (weights.get(value) ?? 0) + weight)
-  }
-  const largest = Math.max(...weights.values())
-  return [...weights]
+  const weights = weightsOf(degradation, label)
+  const largest = Math.max(...weights.map(([, weight]) => weight))
+  return weights
     .filter(([, weight]) => weight >= largest / 20)
     .sort(([, a], [, b]) => b - a)
     .map(([value]) => value)
@@ -161,8 +171,5 @@ export function dominantValue(
   contributions: readonly Contribution[],
   label: keyof WorkLabels,
 ): string | undefined {
-  for (const [value, parts] of Map.groupBy(contributions, ({ labels }) => labels[label])) {
-    if (parts.reduce((sum, { weight }) => sum + weight, 0) >= DOMINANT_SHARE) return value
-  }
-  return undefined
+  return weightsOf({ contributions }, label).find(([, weight]) => weight >= DOMINANT_SHARE)?.[0]
 }

@@ -2,7 +2,7 @@
 import { USER_IDENTITY } from '../../base/index.ts'
 import { PROFILE_SECONDS, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import { NOTICEABLE_MS, OPEN_WORK } from '../../wire/index.ts'
-import { rateOf, refusalsIn, stagesOf } from '../accounts/load.ts'
+import { isRefusedInstead, rateOf, refusalsIn, stagesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { changeOf, growthOf } from '../accounts/time.ts'
 import { affectedValues, type Degradation, effectOf, isRouteRefusal } from './degradation.ts'
@@ -91,11 +91,9 @@ function harmOfSymptom(degradation: Degradation): Harm {
   return kind === 'database' && (symptom === 'age' || symptom === 'amount') ? 'minor' : 'warning'
 }
 
-/** Refusals do harm if they take the place of served requests. Those of a scanner come on top. */
 function harmOfRefusals({ books, levels }: Degradation): Harm {
   if (books === undefined || levels.now < HARMFUL_ROUTE_REFUSED_SHARE) return 'minor'
-  const { added, missing } = refusalsIn(books)
-  return missing > added / 2 ? 'warning' : 'minor'
+  return isRefusedInstead(books) ? 'warning' : 'minor'
 }
 
 /**

@@ -256,6 +256,10 @@ describe('our database', () => {
     expect(afterHealthyMinute([queries(9), scans(0)]).run(5, [queries(450), scans(2e6)])).toEqual([
       expect.stringMatching(/^Requests to db:5432 .* same time, PostgreSQL scans/),
     ])
+    const paid = (ms: number) => row('dependency', 'pay.test', timed(80, ms))
+    expect(afterHealthyMinute([paid(9), scans(0)]).run(5, [paid(450), scans(2e6)])).toEqual([
+      expect.not.stringContaining('PostgreSQL'),
+    ])
     const called = (ms: number) => [
       quote({ ...timed(80, 10 * ms + 1), own: timed(80, 1).total }),
       row('dependency', 'db:5432', timed(800, ms), { caller: 'call:quote' }),

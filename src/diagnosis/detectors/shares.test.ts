@@ -113,20 +113,64 @@ it('explains a line behind an order key by the message at its head, which keeps 
   expect(summaries).toEqual([expect.stringMatching(/^3 % of messages .* fail.* order key/)])
 })
 
-it('explains more own time by the failures after which the work pauses and retries', () => {
-  const rows = (failures: number, ownMs: number) => [
-    row('call', 'list', { ...timed(40, ownMs + 3_000), own: timed(40, ownMs).total }),
-    server({ ...timed(40 + failures, 120_000 / (40 + failures)), failures, tolerated: failures }),
-  ]
-  const bench = afterHealthyMinute(rows(0, 5))
-  bench.run(8, rows(30, 400))
-  expect(bench.roots().map(({ finding }) => finding.subject)).toEqual(['db.test'])
+it('does not explain the line of a busy order key by the retries of other keys', () => {
+  const mails = (cell: WorkCell, labels: WorkLabels) => row('message', 'mails', cell, labels)
+  const [sent, handled] = [{ operation: 'send' }, { operation: 'handle' }]
+  const open = (cell: WorkCell, reason: string) => mails(cell, { operation: 'open', reason })
+  const bench = afterHealthyMinute([mails(timed(120, 1), sent), mails(timed(120, 20), handled)])
+  const summaries = bench.vary(8, (step) => [
+    mails(timed(900, 1), sent),
+    mails({ ...timed(300, 20), failures: 9 }, handled),
+    open(waiting(step), 'an earlier message with their order key'),
+    open({ ...waiting(step), level: 1 }, 'a retry'),
+  ])
+  expect(summaries.join()).not.toContain('As a result')
+  expect(bench.roots()[0]).toMatchObject({
+    finding: { summary: expect.stringMatching(/^Sends to queue 'mails' have risen/) },
+    consequences: [{ code: 'work_stuck' }],
+  })
 })
 
-it('takes a few deliveries that are both slow and failed for one problem', () => {
+it.each([
+  [30, ['db.test']],
+  [3, ['list']],
+])(
+  'explains more own time by %i retries of 40 calls only if most calls pause',
+  (retries, roots) => {
+    const rows = (failures: number, ownMs: number) => [
+      row('call', 'list', { ...timed(40, ownMs + 3_000), own: timed(40, ownMs).total }),
+      server({ ...timed(40 + failures, 120_000 / (40 + failures)), failures, tolerated: failures }),
+    ]
+    const bench = afterHealthyMinute(rows(0, 5))
+    bench.run(8, rows(retries, 400))
+    const slow = bench
+      .roots()
+      .filter(({ consequences, finding }) =>
+        [finding, ...consequences].some(({ subject }) => subject === 'list'),
+      )
+    expect(slow.map(({ finding }) => finding.subject)).toEqual(roots)
+  },
+)
+
+it('keeps a few slow calls apart from as few that fail at once', () => {
+  const calls = (cell: WorkCell) => row('call', 'checkout', cell)
+  const bench = afterHealthyMinute([calls(timed(1_000, 20))])
+  const errors = { Declined: { count: 25, example: 'declined' } }
+  const failed = calls({ ...timed(25, 5), failures: 25, errors })
+  bench.run(8, [calls(timed(935, 20)), calls(timed(40, 3_000)), failed])
+  expect(
+    bench
+      .roots()
+      .map(({ finding }) => finding.code)
+      .sort(),
+  ).toEqual(['work_failing', 'work_slower'])
+})
+
+it.each([0, 3])('takes slow and failed deliveries for one problem, %i intervals apart', (lead) => {
   const images = (cell: WorkCell) => row('message', 'images', cell, { operation: 'handle' })
   const bench = afterHealthyMinute([images(timed(200, 20))])
   const errors = { [CONSUMER_SILENT]: { count: 6, example: 'no acknowledgement' } }
+  bench.run(lead, [images(timed(194, 20)), images(timed(6, 30_000))])
   bench.run(8, [images(timed(194, 20)), images({ ...timed(6, 30_000), failures: 6, errors })])
   expect(bench.roots().map(({ finding }) => finding.code)).toEqual(['work_failing'])
 })

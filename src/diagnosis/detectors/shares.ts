@@ -8,9 +8,6 @@ import {
   NOTICEABLE_MS,
   OPEN_WORK,
   queueOfStep,
-  WAIT_FOR_ORDER_KEY,
-  WAIT_FOR_RETRY,
-  type WorkLabels,
   type WorkSubject,
   workflowOfQueue,
   workflowQueue,
@@ -21,35 +18,31 @@ import {
   accountOfSize,
   type ChildAccount,
 } from '../accounts/children.ts'
-import { accountOfLoad, isHeldMore, type LoadFactor, rateOf, stagesOf } from '../accounts/load.ts'
-import { type Books, openIn, per } from '../accounts/sheet.ts'
-import { accountOfTime, changeOf, growthOf, type TimeTerm } from '../accounts/time.ts'
+import {
+  accountOfLoad,
+  isBehindRetry,
+  isHeldMore,
+  type LoadFactor,
+  rateOf,
+  stagesOf,
+} from '../accounts/load.ts'
+import { type Books, per } from '../accounts/sheet.ts'
+import { accountOfTime, changeOf, growthOf, restOf, type TimeTerm } from '../accounts/time.ts'
 import {
   type Degradation,
   type Effect,
   effectOf,
   endedWorkOf,
+  hasTimedOut,
   isRouteRefusal,
-  TIMED_OUT,
+  weightsOf,
 } from './degradation.ts'
-import { delayMsOf } from './harm.ts'
+import { byNodes, type Places, part } from './node-shares.ts'
 import { HTTP_CLIENTS } from './quiet-programs.ts'
 import { isRequester, type Series } from './slices.ts'
 
-export interface Places {
-  readonly clusterId: string
-  nodeIdOf(name: string): string | undefined
-}
-
 /** Smaller parts are noise, and would only make the finding large. */
 const SHARE_MIN = 0.05
-const SLOW_STORAGE = 'slow storage'
-/** These kinds of work wait for the node's storage. Its operations have no `caller`. */
-const STORED: ReadonlySet<string> = new Set(['storage', 'message', 'lock', 'run'])
-/** One operation is taken to wait for the storage or the event loop at most this often. */
-export const DELAYS_PER_OPERATION = 10
-/** The time of a handler includes the statements that hand its message out and remove it. */
-const STATEMENTS_PER_DELIVERY = 2
 
 export function sharesOf(degradation: Degradation, places: Places): FindingPart[] {
   const effect = effectOf(degradation)
@@ -92,10 +85,6 @@ const ACCOUNTS: Readonly<Record<Effect, Account>> = {
   other: () => [],
 }
 
-function part(of: string, effect: Fault, share: number): FindingPart {
-  return { of, effect, share: Math.min(1, share) }
-}
-
 function ofChildren(
   of: string,
   { terms }: ChildAccount,
@@ -109,10 +98,6 @@ function ofChildren(
 function deliveryOf(series: Series): Series {
   if (series.kind !== 'run') return series
   return { kind: 'message', name: workflowQueue(series.name), operation: 'handle' }
-}
-
-function restOf(terms: readonly TimeTerm[]): number {
-  return terms.find(({ is }) => is === 'rest')?.share ?? 0
 }
 
 function ofTime(one: Degradation, books: Books): FindingPart[] {
@@ -133,8 +118,11 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
         part('awaited', faults.awaited(term.reason), term.share),
       ]
     if (term.is !== 'child') return []
-    if (term === retried)
-      return [part('children', faults.failing(term.line), term.share + Math.max(0, rest))]
+    if (term === retried) {
+      // Only the operations that have retried have paused.
+      const paused = Math.min(1, growthOf(term.failures) / slowShareOf(one))
+      return [part('children', faults.failing(term.line), term.share + paused * Math.max(0, rest))]
+    }
     // More children are the doing of this work itself.
     if (term.grewBy === 'count' || term.grewBy === 'retries')
       return [part('children', faults.repeated(deliveryOf(series)), term.share)]
@@ -153,16 +141,18 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
   ]
 }
 
-/** Work that fails more often from the same moment on has one problem, and not two. */
-function ofFailuresBeside({ levels, series }: Degradation, books: Books): FindingPart[] {
-  // If only a few operations are slow, as few failures can be those same ones.
-  const needed = levels.beyond === undefined ? SHARE_MIN : Math.min(SHARE_MIN, levels.now / 2)
-  const { amount } = accountOfFailures(books, series.operation)
-  return growthOf(amount) >= needed ? [part('failures', faults.failing(series), 1)] : []
+/** Returns the least share of the operations that must have become slower. */
+function slowShareOf({ levels }: Degradation): number {
+  return levels.beyond === undefined ? 0.5 : levels.now
 }
 
-function hasTimedOut({ error = '', isConsumerSilent, series }: Degradation): boolean {
-  return isConsumerSilent === true || series.operation === 'acquire' || TIMED_OUT.test(error)
+/** Work that fails more often from the same moment on has one problem, and not two. */
+function ofFailuresBeside(one: Degradation, books: Books): FindingPart[] {
+  const { series } = one
+  const failed = growthOf(accountOfFailures(books, series.operation).amount)
+  if (failed >= SHARE_MIN) return [part('failures', faults.failing(series), 1)]
+  // If only a few operations are slow, as few timeouts can be those same ones.
+  return failed >= slowShareOf(one) / 2 ? [part('failures', faults.timingOut(series), 1)] : []
 }
 
 /** Work runs out of time where it spends that time. */
@@ -203,15 +193,9 @@ function ofRunning(one: Degradation, books: Books): FindingPart[] {
     ...weightsOf({ contributions: one.signalSenders ?? [] }, 'caller').map(([caller, share]) =>
       part('signals', faults.output('stopped', { caller }), share),
     ),
-    ...(isBehindRetry(reason, books) ? [part('ahead', faults.failing(work), 1)] : []),
+    ...(isBehindRetry(books, series.kind, reason) ? [part('ahead', faults.failing(work), 1)] : []),
     ...(isHeldUp ? ofChildren('children', running, faults.delayed) : []),
   ]
-}
-
-/** One message that keeps failing holds up all others with its order key. */
-function isBehindRetry(reason: string | undefined, books: Books): boolean {
-  const retrying = changeOf(books, (sheet) => openIn(sheet, (one) => one === WAIT_FOR_RETRY))
-  return reason === WAIT_FOR_ORDER_KEY && growthOf(retrying) >= 0.5
 }
 
 function isAtWorkers(reason: string | undefined): boolean {
@@ -336,69 +320,4 @@ function bySenders(one: Degradation, effect: Effect): FindingPart[] {
       ...(isAsked && callers.length === 0 ? [part('programs', faults.quiet(program), weight)] : []),
     ]),
   ]
-}
-
-/** A fault of a node explains the part of the work that ran on it or entered through it. */
-function byNodes(one: Degradation, effect: Effect, places: Places): FindingPart[] {
-  const { kind, operation } = one.series
-  if (effect === 'surged' || effect === 'larger' || effect === 'other') return []
-  const stored = partInStorage(one, effect)
-  const ofNode = {
-    ...(STORED.has(kind) && { storage: faults.storageFailing }),
-    ...(stored && kind !== 'storage' && { [SLOW_STORAGE]: faults.storageSlow }),
-    stalls: faults.loopStalled,
-    limits: faults.limitReached,
-    losses: faults.nodeUnavailable,
-    ...(effect === 'losing' && { peers: faults.waitingForPeers }),
-  }
-  const onNodes = Object.entries(ofNode).flatMap(([name, fault]) =>
-    (['node', 'entry'] as const).flatMap((label) =>
-      weightsOf(one, label).flatMap(([node, share]) => {
-        const id = places.nodeIdOf(node)
-        if (id === undefined) return []
-        const whole = { ...part(`${name} by ${label}`, fault(id), share), isJoint: true }
-        return name === SLOW_STORAGE
-          ? { ...whole, ...stored, share: share * (stored?.share ?? 1) }
-          : whole
-      }),
-    ),
-  )
-  // The row of a handler names the node of its queue, so only its release says where it runs.
-  const releases = operation === 'handle' && effect === 'slow' ? weightsOf(one, 'release') : []
-  return [
-    ...(stored
-      ? [{ ...part('database', faults.databaseSlow(places.clusterId), 1), ...stored }]
-      : []),
-    ...onNodes,
-    ...releases.map(([release, share]) => part('releases', faults.releaseBlocking(release), share)),
-  ]
-}
-
-/** Says how much of the effect could be a wait for the storage, and how slow that must be. */
-function partInStorage(
-  one: Degradation,
-  effect: Effect,
-): Pick<FindingPart, 'delayMs' | 'share'> | undefined {
-  const { books, series } = one
-  if (!STORED.has(series.kind)) return undefined
-  const delayMs = delayMsOf(one)
-  if (series.operation !== 'handle' || effect === 'waiting') return { share: 1, delayMs }
-  if (effect !== 'slow' || books === undefined || delayMs === undefined) return undefined
-  const terms = accountOfTime(books, series.operation)?.terms ?? []
-  // Each step of a run is stored too.
-  const statements = terms.reduce(
-    (sum, term) => sum + (term.is === 'child' && term.line.kind === 'step' ? term.count.now : 0),
-    STATEMENTS_PER_DELIVERY,
-  )
-  const eachMs = delayMs / 2 / statements
-  return { share: Math.min(1, restOf(terms)), delayMs: DELAYS_PER_OPERATION * eachMs }
-}
-
-function weightsOf(
-  { contributions }: Pick<Degradation, 'contributions'>,
-  label: keyof WorkLabels,
-): [string, number][] {
-  return [...Map.groupBy(contributions, ({ labels }) => labels[label])].flatMap(([value, parts]) =>
-    value === undefined ? [] : [[value, parts.reduce((sum, { weight }) => sum + weight, 0)]],
-  )
 }

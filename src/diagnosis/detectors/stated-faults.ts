@@ -13,14 +13,18 @@ import {
   type Degradation,
   effectOf,
   endedWorkOf,
+  hasTimedOut,
   isRouteRefusal,
 } from './degradation.ts'
 import { delayMsOf } from './harm.ts'
-import { DELAYS_PER_OPERATION, type Places, shareOfChild, sharesOf } from './shares.ts'
+import { DELAYS_PER_OPERATION, type Places } from './node-shares.ts'
+import { shareOfChild, sharesOf } from './shares.ts'
 
 export interface FaultContext extends Places {
   /** The ids of the nodes on which the affected work ran. */
   readonly nodes: readonly string[]
+  /** Whether the subject is a server that is also the nodes' database. */
+  readonly isOwnDatabase: boolean
   readonly similarTopic: string | undefined
   /** Whether the traffic of the same subject has multiplied too. */
   readonly hasSurged: boolean
@@ -79,7 +83,8 @@ function when(condition: boolean, ...links: Fault[]): Fault[] {
   return condition ? links : []
 }
 
-function asWork(degradation: Degradation, { clusterId, nodes, similarTopic }: FaultContext): Links {
+function asWork(degradation: Degradation, context: FaultContext): Links {
+  const { clusterId, isOwnDatabase, nodes, similarTopic } = context
   const { series, symptom } = degradation
   const effect = effectOf(degradation)
   const work = endedWorkOf(degradation)
@@ -94,6 +99,7 @@ function asWork(degradation: Degradation, { clusterId, nodes, similarTopic }: Fa
         effect === 'failing' || (isLost && !isRouteRefusal(degradation)),
         faults.failing(work),
       ),
+      ...when(effect === 'failing' && hasTimedOut(degradation), faults.timingOut(work)),
       ...when(effect === 'larger', faults.larger(work)),
       ...when(effect === 'stopped' || effect === 'surged', faults.traffic(symptom, work)),
       ...when(symptom === 'loads', faults.missed(work)),
@@ -105,6 +111,7 @@ function asWork(degradation: Degradation, { clusterId, nodes, similarTopic }: Fa
     effects: [
       ...when(effect === 'stopped' && series.kind === 'publication', unheard(series.name)),
       ...when(isStorage, faults.databaseStrained(clusterId)),
+      ...when(isOwnDatabase, faults.statementsDegraded(clusterId)),
       ...when(series.kind === 'lock' && effect !== 'surged', faults.lockKept(series.name)),
     ],
   }

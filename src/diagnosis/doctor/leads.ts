@@ -13,13 +13,7 @@ const CODES: ReadonlySet<string> = new Set([
   'work_slower',
   'work_stuck',
 ])
-const KINDS: ReadonlySet<string | undefined> = new Set([
-  'call',
-  'dependency',
-  'message',
-  'route',
-  'step',
-])
+const KINDS: ReadonlySet<string | undefined> = new Set(['call', 'message', 'route', 'step'])
 /** Slow statements can take this long to use up a pool, and only then does other work suffer. */
 const TOGETHER_SECONDS = 60
 
@@ -28,8 +22,9 @@ export function leadsAmong(findings: Iterable<Finding>): Finding[] {
 }
 
 export function leadText(finding: Finding, leads: readonly Finding[]): string | undefined {
-  const { afterChange, code, profile, since = 0, work } = finding
-  if (!CODES.has(code) || !KINDS.has(work?.kind) || profile !== undefined) return undefined
+  const { afterChange, code, effects = [], profile, since = 0, work } = finding
+  const mayQuery = KINDS.has(work?.kind) || effects.some(({ fault }) => fault === 'statements')
+  if (!CODES.has(code) || !mayQuery || profile !== undefined) return undefined
   if (afterChange !== undefined && code === 'work_failing') return undefined
   const lead = leads.find((one) => Math.abs((one.since ?? 0) - since) <= TOGETHER_SECONDS)
   return lead && `Since about the same time, ${lead.summary}`

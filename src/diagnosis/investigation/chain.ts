@@ -8,7 +8,6 @@ import {
   isWaitForPool,
   jobWaitReason,
   OPEN_WORK,
-  WAIT_FOR_ORDER_KEY,
   WAIT_FOR_RETRY,
   WORK_KINDS,
   type WorkSubject,
@@ -17,7 +16,7 @@ import {
 } from '../../wire/index.ts'
 import { isRunning } from '../accounts/children.ts'
 import { childEntries, endedLineOf } from '../accounts/entries.ts'
-import { accountOfLoad, isHeldMore, rateOf, stagesOf } from '../accounts/load.ts'
+import { accountOfLoad, isBehindRetry, isHeldMore, rateOf, stagesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { accountOfTime, growthOf } from '../accounts/time.ts'
 import { TIMED_OUT } from '../detectors/degradation.ts'
@@ -163,7 +162,7 @@ function behindWait(comparison: Comparison, work: WorkSubject, reason: string): 
   const handling = { kind: queue.kind, name: queue.name, operation: 'handle' }
   const failing: Lead = { work: handling, measure: 'failures' }
   if (isRunning(reason)) return { work: handling, measure: 'running' }
-  if (reason.startsWith(WAIT_FOR_RETRY) || reason === WAIT_FOR_ORDER_KEY)
+  if (reason.startsWith(WAIT_FOR_RETRY) || isBehindRetry(comparison.booksOf(work), kind, reason))
     return hasWorsened(comparison, failing) ? failing : undefined
   if (reason === 'a consumer' || reason === 'a worker') return loadLead(comparison, handling)
   const awaited = comparison.now.rows.find(

@@ -11,6 +11,7 @@ const refused = (count: number) => lost({ refused: count }, { reason: 'refused' 
 
 it.each<[string, WorkRow[], string | undefined]>([
   ['refusals in place of served requests', [served(100), refused(900)], 'rate refused'],
+  ['refusals that clients retry', [refused(3_000)], 'rate refused'],
   ['the refusals of a scanner', [served(1_000), refused(900)], undefined],
   ['a stop beside a scanner', [served(50), refused(40)], 'rate undefined'],
   ['requests that are given up and never end', [lost({ abandoned: 1_000 })], 'failures undefined'],

@@ -80,7 +80,9 @@ export class Investigator {
     // The root of a consequence may have begun much earlier, and its profile is of other code.
     const isOwn = problem?.work?.kind === subject.kind && problem.work.name === subject.name
     const known = since ?? (isOwn ? problem.since : undefined)
-    const found = known === undefined ? findOnset(subject, steps) : undefined
+    const episode = known === undefined ? findOnset(subject, steps) : undefined
+    // An episode that has ended is not the problem that goes on.
+    const found = problem !== undefined && episode?.until !== undefined ? undefined : episode
     const middle = steps[Math.floor(steps.length / 2)]?.start ?? 0
     const at = known ?? found?.at ?? problem?.since ?? Math.max(now - RECENT_SECONDS, middle)
     const periods = await this.#periodsAround(subject, at, found?.until)

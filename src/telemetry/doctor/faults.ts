@@ -90,6 +90,8 @@ export const faults = {
   /** The database has no connections left. */
   databaseRefusing: about('refusing'),
   databaseUnusable: about('unusable'),
+  /** The application's own statements in that database have got worse. This only admits leads. */
+  statementsDegraded: about('statements'),
 
   // The subject of these faults is the name of a function.
   /** A rule knows why calls of the function fail. */
@@ -134,6 +136,8 @@ export const faults = {
   /** It takes longer, waits longer or does not end. */
   delayed: ofWork('delayed'),
   failing: ofWork('failed'),
+  /** It fails by running out of time, so its failed operations are also slow ones. */
+  timingOut: ofWork('timed-out'),
   larger: ofWork('grown'),
   /** It starts more children than it used to. A run shares that with its deliveries. */
   repeated: ofWork('repeated'),

@@ -38,6 +38,7 @@ export const WAIT_FOR_RESUME = 'the queue to be resumed'
 /** The values of `reason` for a message that has failed, and for those that must follow another. */
 export const WAIT_FOR_RETRY = 'a retry'
 export const WAIT_FOR_ORDER_KEY = 'an earlier message with their order key'
+export const WAIT_FOR_EARLIER_RUN = 'an earlier run with their order key'
 
 /** The values of `reason` for messages and runs that are being executed. */
 export const WAIT_FOR_HANDLER = 'their handler'

@@ -1,5 +1,6 @@
 /** Says what the unfinished messages of a queue, or the runs of a workflow, wait for. */
 import {
+  WAIT_FOR_EARLIER_RUN,
   WAIT_FOR_HANDLER,
   WAIT_FOR_ORDER_KEY,
   WAIT_FOR_RESUME,
@@ -31,7 +32,7 @@ const OF_MESSAGES = {
 const OF_RUNS = {
   ...OF_MESSAGES,
   ready: 'a worker',
-  behind_key: 'an earlier run with their order key',
+  behind_key: WAIT_FOR_EARLIER_RUN,
   in_flight: WAIT_FOR_STEP,
   delayed: WAIT_FOR_TIMER,
 }
