@@ -2,7 +2,8 @@
  * Writes the generated parts of the documentation: the API reference, all of
  * docs/reference/settings.md and docs/reference/metrics.md, the log tables in
  * docs/reference/log-scopes.md, the actions in docs/reference/cli.md, the module table in
- * docs/architecture.md, and the tools in docs/reference/debug-tools.md.
+ * docs/architecture.md, the tools in docs/reference/debug-tools.md, the files of examples/nextjs in
+ * the tutorial, and llms.txt.
  *
  *     node scripts/gen-docs.ts           writes the files
  *     node scripts/gen-docs.ts --check
@@ -20,6 +21,7 @@ import { clientActions } from '../src/management/clients/client-actions.ts'
 import { renderSettingsGuide } from '../src/settings/guide.ts'
 import { createLogScopes, diagnosticChannels } from '../src/telemetry/index.ts'
 import { apiPages } from './api-reference/pages.ts'
+import { llmsText } from './llms-text.ts'
 import { layers } from './modules.ts'
 
 const docs = join(import.meta.dirname, '..', 'docs')
@@ -51,6 +53,8 @@ const pages = [
     file: join(docs, 'reference/debug-tools.md'),
     render: (old: string) => fill(old, 'tools', toolTable()),
   },
+  { file: join(docs, 'build/tutorial.md'), render: withExampleFiles },
+  { file: join(docs, '../llms.txt'), render: () => llmsText(read(join(docs, 'README.md'))) },
 ]
 
 const stale = pages
@@ -127,6 +131,16 @@ function toolTable(): string {
     return `| ${[name, ...aliases].map((one) => `\`${one}\``).join(', ')} | ${summary.replace(/\.$/, '')} |`
   })
   return ['| tool | what it does |', '| --- | --- |', ...rows].join('\n')
+}
+
+/** Fills each generated section with the file of examples/nextjs that it is named after. */
+function withExampleFiles(old: string): string {
+  let page = old
+  for (const [, name = ''] of old.matchAll(/<!-- generated: (\S+) -->/g)) {
+    const source = readFileSync(join(docs, '../examples/nextjs', name), 'utf8')
+    page = fill(page, name, `\`\`\`tsx\n// ${name}\n${source}\`\`\``)
+  }
+  return page
 }
 
 /** Replaces the text between the markers of the generated section `name`. */

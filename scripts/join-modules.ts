@@ -18,6 +18,7 @@ import { root } from './bootstrap.mjs'
 import { embedDashboard, embedJose, embedThreads, hasEmbeddedThread } from './embedded-files.ts'
 import { inAscii } from './in-ascii.ts'
 import { loadGroups } from './load-groups.ts'
+import { withOneCopyInNext } from './one-copy-in-next.ts'
 
 /** The prefix of a placeholder for the path that a module had before it was bundled. */
 const PATH_PLACEHOLDER = 'place-of:'
@@ -141,10 +142,12 @@ function chunksOf({ output }: RolldownOutput): OutputChunk[] {
 
 /** Returns the name and the code of each file that a chunk becomes in the package. */
 function filesOf({ code, exports, fileName, isEntry, name }: OutputChunk): [string, string][] {
-  const commonJs = (text: string): [string, string] => [
-    commonJsName(fileName),
-    asCommonJs(text, fileName, { mayAwait: name === COMMAND }),
-  ]
+  function commonJs(text: string): [string, string] {
+    const converted = asCommonJs(text, fileName, { mayAwait: name === COMMAND })
+    // Each bundle of Next.js has its own React, which the hooks must use.
+    const isShared = !isEntry || (name !== COMMAND && !FOR_BROWSERS.includes(name))
+    return [commonJsName(fileName), isShared ? withOneCopyInNext(converted) : converted]
+  }
   if (isEntry && name === COMMAND) return [commonJs(code), [fileName, 'import "./main.cjs";\n']]
   if (!isEntry || FOR_BROWSERS.includes(name)) return [commonJs(code)]
   if (!exportedEntries().includes(name)) return [[fileName, importingCommonJs(code)]]

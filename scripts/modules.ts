@@ -314,6 +314,12 @@ export const layers: readonly Layer[] = [
     isReserved: true,
   },
   {
+    modules: ['next'],
+    holds: 'Starts, reloads and stops the node of a Next.js server',
+    sees: ['base', 'wire', 'client', 'node'],
+    isReserved: true,
+  },
+  {
     modules: ['react'],
     holds: 'The hooks for React',
     sees: ['base', 'client'],

@@ -57,6 +57,7 @@ const ENTRIES: readonly Entry[] = [
     detailed: ['createSocketFabric'],
   },
   { name: 'mpreg/react', source: 'react', about: 'Hooks for React', main: ['createHooks'] },
+  { name: 'mpreg/next', source: 'next', about: 'The node of a Next.js server', main: [] },
   { name: 'mpreg/fastify', source: 'fastify', about: 'The plugin for Fastify', main: [] },
   {
     name: 'mpreg/nestjs',

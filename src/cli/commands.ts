@@ -60,6 +60,7 @@ export async function tourChapters(): Promise<readonly TourChapter[]> {
 
 /** The commands that `mpreg --help` shows, in its order. `mpreg --help --all` adds the others. */
 export const mainCommands: readonly string[] = [
+  'init',
   'server',
   'run',
   'client',
@@ -86,6 +87,12 @@ export const mainCommands: readonly string[] = [
  * and `discover`, so their summaries begin with its words.
  */
 export const topCommands: readonly TopCommand[] = [
+  {
+    name: 'init',
+    summary: 'Add a workflow, a worker and a test to a Next.js or Node.js project.',
+    declare: async (command) => (await import('./init/init.ts')).declareInit(command),
+    examples: { '': 'mpreg init' },
+  },
   {
     name: 'server',
     summary: 'Run a node.',

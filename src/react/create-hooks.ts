@@ -25,6 +25,7 @@ import type {
   SubscriptionView,
 } from './hooks-api.ts'
 import { ReceivedMessages } from './received-messages.ts'
+import { createServerHooks, isNextServer } from './server-hooks.ts'
 import { CONNECTING, type Provided, useClient } from './use-client.ts'
 import { useIsHydrating } from './use-is-hydrating.ts'
 import { useLatest } from './use-latest.ts'
@@ -48,6 +49,7 @@ export function createHooks<A extends Api = never>(
 /** The hooks accept any name, and their payloads have the type `unknown`. */
 export function createHooks(): Hooks<unknown>
 export function createHooks({ contract }: { readonly contract?: Contract } = {}): unknown {
+  if (isNextServer()) return createServerHooks()
   const context = createContext<Provided | undefined>(undefined)
 
   function MpregProvider({ children, ...options }: ProviderProps): ReactNode {

@@ -13,7 +13,7 @@ import { endLeftovers, mpreg } from '../support/run-mpreg.ts'
 
 /** Commands that are skipped here because they run until stopped or have their own test. */
 const ELSEWHERE =
-  /^(?:audit (?:prove|check|revert)|server|run|demo|storage|node|raft (?:replace|recover)|token (?:create|list|revoke)|debug (?!bundle)\S+)(?: |$)/
+  /^(?:audit (?:prove|check|revert)|init|server|run|demo|storage|node|raft (?:replace|recover)|token (?:create|list|revoke)|debug (?!bundle)\S+)(?: |$)/
 /**
  * Commands that may fail with the given message, for example because there is no alert to
  * acknowledge or no server behind a URL.
@@ -122,14 +122,14 @@ describe('the command-line examples', { shuffle: false }, () => {
     )
   })
 
-  it('are reached from a help that shows 19 commands, and the others with --all', async () => {
+  it('are reached from a help that shows 20 commands, and the others with --all', async () => {
     const listed = async (...words: string[]) =>
       (await mpreg(words)).stdout.match(/(?<=^ {2})[a-z][\w-]*/gm) ?? []
     const main = await listed('--help')
-    expect(main).toHaveLength(19)
+    expect(main).toHaveLength(20)
     expect(main).toEqual(expect.arrayContaining(['cache', 'trace', 'profile', 'what']))
     const all = await listed('--help', '--all')
-    expect(all.slice(0, 19)).toEqual(main)
+    expect(all.slice(0, 20)).toEqual(main)
     expect(new Set(all)).toEqual(new Set([...examples.keys()].map((name) => name.split(' ')[0])))
     expect((await mpreg(['ledgre'])).stderr).toContain('Did you mean ledger?')
   })

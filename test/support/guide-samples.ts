@@ -22,7 +22,7 @@ export const GUIDES = [
 ] as const
 
 /** The pages whose samples must compile. */
-export const PAGES = ['README.md', ...globSync('docs/**/*.md', { cwd: root })].filter((name) =>
+export const PAGES = ['README.md', ...globSync('{docs,skills}/**/*.md', { cwd: root })].filter((name) =>
   name.endsWith('.md'),
 )
 

@@ -41,7 +41,7 @@ describe('the package', () => {
       expect.arrayContaining(['package.json', 'bin/mpreg', 'LICENSE', 'CHANGELOG.md']),
     )
     const allowed =
-      /^(?:dist\/.*(?<!\.test)\.(?:c?js|d\.c?ts)|dist\/.*\/(?:public|static)\/.*|dist\/vendor\/.*\.LICENSE|dist\/ui\/.*|bin\/.*|docs\/[\w/-]+\.(?:md|png)|(?:examples|ops)\/.*|(?:bench\/)?(?:package\.json|[A-Z]+\.md)|LICENSE)$/
+      /^(?:dist\/.*(?<!\.test)\.(?:c?js|d\.c?ts)|dist\/.*\/(?:public|static)\/.*|dist\/vendor\/.*\.LICENSE|dist\/ui\/.*|bin\/.*|docs\/[\w/-]+\.(?:md|png)|(?:examples|ops|skills)\/.*|llms\.txt|(?:bench\/)?(?:package\.json|[A-Z]+\.md)|LICENSE)$/
     expect(files.filter((file) => !allowed.test(file))).toEqual([])
   })
 

@@ -28,12 +28,14 @@ const PACKED_FROM = [
   'scripts',
   'bin',
   'docs',
+  'examples',
+  'skills',
   'package.json',
   'package-lock.json',
   'tsconfig.json',
   'tsconfig.build.json',
 ]
-const PAGES = ['README.md', 'LICENSE', 'CHANGELOG.md', 'SECURITY.md']
+const PAGES = ['README.md', 'LICENSE', 'CHANGELOG.md', 'SECURITY.md', 'llms.txt']
 
 /**
  * Packs a copy of the checkout, because packing replaces the `dist` folder that other tests may be

@@ -46,6 +46,8 @@ export interface HostedLifecycle {
    * itself can call its functions, and it can still publish and send until the node stops.
    */
   finishWork(): Promise<void>
+  /** Lets the consumers take no more messages. `stop` waits for their handlers. */
+  stopConsumers(): void
 }
 
 export function lifecycleOf(node: Node): HostedLifecycle {

@@ -2,20 +2,18 @@
  * Runs the packed package in the tools that the checkout does not install. The first run downloads
  * them. The tests for Bun and Deno need those programs on the PATH.
  */
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/client-node.ts'
 import { createNode } from '../../../src/index.ts'
 import { freePorts } from '../../../src/testing/free-ports.ts'
-import { startChromium } from '../../support/chromium.ts'
 import { findProgram, lacksProgram } from '../../support/installed-programs.ts'
 import { commonJsProject } from '../commonjs-types.ts'
 import { installPackage, installTools } from './installed-tools.ts'
 import {
   Application,
-  guideFiles,
   IMPORTS,
   PRINTS_SHOP,
   REQUIRES,
@@ -77,67 +75,6 @@ it('runs from a single file that esbuild has bundled as the guide says', async (
   // This is the esbuild that tsx depends on.
   await source.run(['main.mjs', ...options, `--outfile=${file}`], {}, tool('.bin/esbuild'))
   expect(JSON.parse((await elsewhere.run([file])).stdout)).toEqual(SHOP_RESULT)
-})
-
-describe('the Next.js application of the guide', () => {
-  const NO_TELEMETRY = { NEXT_TELEMETRY_DISABLED: '1' }
-  const next = () => tool('next/dist/bin/next')
-  const LAYOUT = 'export default ({ children }) => <html><body>{children}</body></html>'
-
-  async function create(more: Record<string, string> = {}) {
-    const [port, nodePort] = (await freePorts(2)).map(String) as [string, string]
-    const names = ['lib/node.js', 'instrumentation.js', 'app/orders/route.js', 'app/page.js']
-    const files = Object.fromEntries(
-      Object.entries(guideFiles(...names)).map(([name, text]) => [
-        name,
-        text.replace('7400', nodePort),
-      ]),
-    )
-    const app = new Application(project, 'next', { ...files, 'app/layout.js': LAYOUT, ...more })
-    const url = `http://127.0.0.1:${port}`
-    async function order(item: string): Promise<string> {
-      return (await fetch(`${url}/orders`, { method: 'POST', body: item })).text()
-    }
-    const address = ['--hostname', '127.0.0.1', '--port', port]
-    return { address, app, files, nodeUrl: `ws://127.0.0.1:${nodePort}`, order, port, url }
-  }
-
-  it('runs the new consumer after an edit in development, and keeps its clients', async () => {
-    const { address, app, files, nodeUrl, order } = await create()
-    await using server = await app.start([next(), 'dev', ...address], /Ready/, NO_TELEMETRY)
-    expect(await order('fig'), server.output()).toBe('{"result":"shipped fig"}')
-    await using client = await connect({ url: nodeUrl, reconnect: false })
-    app.write({ 'lib/node.js': `${files['lib/node.js']}`.replace('`shipped', '`delivered') })
-    await expect.poll(() => order('fig'), { interval: 500 }).toBe('{"result":"delivered fig"}')
-    expect(await client.call('price', 'fig')).toBe(75)
-    expect(server.output()).not.toMatch(/ERROR|⚠|⨯/)
-  })
-
-  it('builds, and runs with next start and as a standalone server', async () => {
-    const config = { 'next.config.mjs': "export default { output: 'standalone' }" }
-    const { address, app, nodeUrl, order, port, url } = await create(config)
-    const { stderr, stdout } = await app.run([next(), 'build'], NO_TELEMETRY)
-    expect(stdout + stderr).not.toMatch(/warning|error|⚠/i)
-    const copy = temporaryFolder()
-    const built = path.join(app.folder, '.next', 'standalone')
-    cpSync(built, copy, { recursive: true, verbatimSymlinks: true })
-    {
-      await using server = await app.start([next(), 'start', ...address], /Ready/, NO_TELEMETRY)
-      expect(await order('fig'), server.output()).toBe('{"result":"shipped fig"}')
-      await using browser = await startChromium()
-      const page = await browser.newPage()
-      await page.goto(url)
-      await page.getByText('Shipped: fig').waitFor()
-    }
-    const standalone = path.join(copy, path.relative(project, app.folder), 'server.js')
-    await using server = await app.start([standalone], /Ready/, {
-      PORT: port,
-      HOSTNAME: '127.0.0.1',
-    })
-    expect(await order('plum'), server.output()).toBe('{"result":"shipped plum"}')
-    await using client = await connect(nodeUrl)
-    expect(await client.call('price', 'fig')).toBe(75)
-  })
 })
 
 it.for([

@@ -1,0 +1,37 @@
+'use client'
+import { createHooks } from 'mpreg/react'
+import { useState } from 'react'
+import { contract } from '../../workflows/contract'
+
+const { MpregProvider, useConnection, useWorkflow } = createHooks({ contract })
+
+function Report() {
+  const { client, error: connectionError } = useConnection()
+  const [runId, setRunId] = useState('')
+  const [startError, setStartError] = useState('')
+  const { status, error } = useWorkflow('report', runId || null)
+  const progress = status?.progress
+
+  function start() {
+    setStartError('')
+    client?.call('report.start', { pages: 5 }).then(setRunId, ({ message }) => setStartError(message))
+  }
+
+  return (
+    <main style={{ padding: '2rem' }}>
+      <button type="button" disabled={!client} onClick={start}>
+        Write a report
+      </button>
+      <p>{status?.result ?? (progress && `${progress.done} of ${progress.total} pages`)}</p>
+      <p>{startError || status?.error || (error ?? connectionError)?.message}</p>
+    </main>
+  )
+}
+
+export default function Page() {
+  return (
+    <MpregProvider url="/mpreg" transport="http">
+      <Report />
+    </MpregProvider>
+  )
+}

@@ -1,0 +1,9 @@
+import type { Login } from 'mpreg'
+
+/**
+ * Returns the id of the signed-in user, or undefined. Check your own session here, for example from
+ * `login.cookies`. Until you do, only `next dev` admits anyone.
+ */
+export async function userIdOf(_login: Login) {
+  return process.env.NODE_ENV === 'development' ? 'developer' : undefined
+}

@@ -1,0 +1,93 @@
+/** `mpreg init` adds a workflow, a worker and a test to a project. It overwrites nothing. */
+import { mkdirSync, writeFileSync } from 'node:fs'
+import path from 'node:path'
+import type { Command } from 'commander'
+import { isJsonMode } from '../output/json-mode.ts'
+import { jsonLine } from '../output/json-output.ts'
+import { CommandFailure, firstLine } from '../output/outcome.ts'
+import { type Change, planFor } from './plan.ts'
+import { type Project, projectIn } from './project.ts'
+import { fileIn } from './templates.ts'
+
+interface Step {
+  readonly purpose: string
+  readonly command: string
+}
+
+const MCP = { mcpServers: { mpreg: { command: 'npx', args: ['--no', 'mpreg', 'mcp'] } } }
+const START_NEXT: Step = {
+  purpose: 'Start the server, and open http://localhost:3000/report',
+  command: 'npm run dev',
+}
+const START_RUN: Step = {
+  purpose: 'Start a run from another terminal',
+  command: `npx mpreg workflow start report '{"pages":3}'`,
+}
+const DONE = { create: 'created', append: 'appended to', keep: 'kept', add_by_hand: 'kept' }
+
+export function declareInit(command: Command): void {
+  command.argument('[folder]', 'the folder of the project', '.').action((folder: string) => {
+    const project = projectIn(path.resolve(folder))
+    const changes = planFor(project)
+    for (const change of changes) apply(project, change)
+    const steps = stepsFor(project)
+    const files = changes.map((change) =>
+      change.action === 'add_by_hand' ? change : { action: change.action, file: change.file },
+    )
+    const text = isJsonMode()
+      ? jsonLine({ kind: project.kind, files, steps, mcp: MCP })
+      : reportOf(changes, steps)
+    process.stdout.write(`${text}\n`)
+  })
+}
+
+function apply({ folder }: Project, change: Change): void {
+  if (change.action !== 'create' && change.action !== 'append') return
+  const file = path.join(folder, change.file)
+  try {
+    mkdirSync(path.dirname(file), { recursive: true })
+    writeFileSync(file, change.text, { flag: change.action === 'create' ? 'wx' : 'a' })
+  } catch (error) {
+    throw new CommandFailure(
+      `${change.file} cannot be written: ${firstLine(error)}. Correct that, and run mpreg init again.`,
+      { cause: error },
+    )
+  }
+}
+
+function stepsFor(project: Project): Step[] {
+  const isNext = project.kind === 'nextjs'
+  // Node.js itself does not resolve imports without an extension, as Next.js projects write them.
+  const needsTsx = isNext || project.isTypeScript
+  const node = needsTsx ? 'node --import tsx' : 'node'
+  const worker = `${node} ${fileIn(project, 'workflows/worker.ts')}`
+  const missing = ['mpreg', 'zod', ...(needsTsx ? ['tsx'] : [])].filter(
+    (name) => !project.packages.includes(name),
+  )
+  const install = { purpose: 'Install what is missing', command: `npm install ${missing.join(' ')}` }
+  return [
+    ...(missing.length === 0 ? [] : [install]),
+    ...(isNext
+      ? [START_NEXT]
+      : [{ purpose: 'Start the worker for development', command: `${worker} --dev` }, START_RUN]),
+    {
+      purpose: 'Run the test',
+      command: `${node} --test ${fileIn(project, 'workflows/report.test.ts')}`,
+    },
+    { purpose: 'Run a worker in production, with DATABASE_URL set', command: worker },
+  ]
+}
+
+function reportOf(changes: readonly Change[], steps: readonly Step[]): string {
+  const indented = (text: string): string => text.trimEnd().replace(/^(?=.)/gm, '    ')
+  return [
+    changes.map(({ action, file }) => `${DONE[action]} ${file}`).join('\n'),
+    ...changes.flatMap((change) =>
+      change.action === 'add_by_hand'
+        ? `${change.file} already exists. Add this to it:\n${indented(change.text)}`
+        : [],
+    ),
+    ...steps.map(({ command, purpose }) => `${purpose}:\n${indented(command)}`),
+    `To let a coding agent inspect your runs, add this to its MCP configuration, such as .mcp.json:\n${indented(JSON.stringify(MCP))}`,
+  ].join('\n\n')
+}

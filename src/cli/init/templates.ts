@@ -1,0 +1,114 @@
+/**
+ * The files that `mpreg init` writes. They are those of examples/nextjs, which the package contains,
+ * adapted to the project's language and layout.
+ */
+import { existsSync } from 'node:fs'
+import path from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { readTextFileSync } from '../../files/index.ts'
+import type { Project } from './project.ts'
+
+export interface Template {
+  /** The path in the project. */
+  readonly file: string
+  readonly text: string
+  /** An existing file that contains this text needs nothing more, however it has been edited. */
+  readonly sign: string
+  /** What to add to an existing file, if that is less than `text`. */
+  readonly addition?: string | undefined
+}
+
+const SHARED = {
+  'workflows/contract.ts': 'defineContract(',
+  'workflows/report.ts': '.workflow(',
+  'workflows/report.test.ts': 'createTestFabric(',
+}
+const FOR_NEXT = {
+  ...SHARED,
+  'workflows/worker.ts': 'runWorker(',
+  'lib/mpreg.ts': 'createNextNode(',
+  'lib/mpreg-login.ts': 'userIdOf',
+  'instrumentation.ts': 'mpreg.start(',
+  'app/mpreg/[...path]/route.ts': 'mpreg.handlers',
+  'app/report/page.tsx': 'mpreg/react',
+}
+
+const PLAIN_WORKER = `import { createNode, settingsFromEnvironment } from 'mpreg'
+import { contract } from './contract'
+import { defineReport } from './report'
+
+// With --dev and no database, work is stored in .mpreg/. Never pass it in production, because it
+// also opens the dashboard to every user of the machine.
+const development = process.argv.includes('--dev')
+const databaseUrl = process.env.DATABASE_URL
+if (!development && !databaseUrl) throw new Error('Set DATABASE_URL, or pass --dev.')
+
+const node = await createNode(
+  { defaults: '0.6', development, databaseUrl, ...settingsFromEnvironment() },
+  { contract },
+)
+defineReport(node)
+await node.start()
+node.stopOnSignals()
+`
+
+export const SOURCE_EXTENSIONS = ['.ts', '.tsx', '.mts', '.js', '.jsx', '.mjs', '.cjs'] as const
+
+export function templatesFor(project: Project): Template[] {
+  const templates = project.kind === 'nextjs' ? forNext(project) : forNode()
+  return templates.map(({ file, text, ...rest }) => ({
+    ...rest,
+    file: fileIn(project, file),
+    text: adapted(project, text),
+  }))
+}
+
+/** Returns the path that a file of the example has in the project. */
+export function fileIn({ isTypeScript, kind, sources }: Project, file: string): string {
+  const named = kind === 'node' ? file.replace(/\.ts$/, '.mts') : file
+  return sources + (isTypeScript ? named : named.replace(/ts(x?)$/, 'js$1'))
+}
+
+export function exampleText(file: string): string {
+  const url = new URL('../../../examples/nextjs/', import.meta.url)
+  return readTextFileSync(path.join(fileURLToPath(url), file))
+}
+
+function forNext({ folder, sources }: Project): Template[] {
+  // A page needs a root layout, which a project with only the Pages Router or route groups lacks.
+  const hasLayout = SOURCE_EXTENSIONS.some((extension) =>
+    existsSync(path.join(folder, sources, `app/layout${extension}`)),
+  )
+  const layout = hasLayout ? {} : { 'app/report/layout.tsx': '<html' }
+  return fromExample({ ...FOR_NEXT, ...layout }).map((template) =>
+    template.file === 'instrumentation.ts'
+      ? { ...template, addition: `// In the async function register:\n${bodyOf(template.text)}\n` }
+      : template,
+  )
+}
+
+function forNode(): Template[] {
+  const worker = { file: 'workflows/worker.ts', text: PLAIN_WORKER, sign: 'createNode(' }
+  return [...fromExample(SHARED), worker]
+}
+
+function fromExample(signs: Readonly<Record<string, string>>): Template[] {
+  return Object.entries(signs).map(([file, sign]) => ({ file, sign, text: exampleText(file) }))
+}
+
+function bodyOf(functionText: string): string {
+  return functionText.trim().split('\n').slice(1, -1).join('\n').trim()
+}
+
+function adapted({ isTypeScript, kind }: Project, text: string): string {
+  const resolvable = kind === 'node' ? text.replace(/(from '\.[^']+)'/g, "$1.mjs'") : text
+  return isTypeScript ? resolvable : withoutTypes(resolvable)
+}
+
+/** The example has types only in `import type` lines, and on the last parameter of a function. */
+function withoutTypes(text: string): string {
+  return text
+    .replace(/^import type .*\n/gm, '')
+    .replace(/: [A-Z]\w*(?:<[^>]*>)?\)/g, ')')
+    .trimStart()
+}

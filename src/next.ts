@@ -1,0 +1,18 @@
+/**
+ * Runs a node inside a Next.js server. See docs/build/nextjs.md.
+ *
+ * ```ts
+ * // lib/mpreg.ts
+ * export const mpreg = createNextNode({ databaseUrl, contract, authenticate, setup })
+ * // app/mpreg/[...path]/route.ts
+ * export const { GET, POST } = mpreg.handlers
+ * ```
+ */
+import './platform/node-version.ts'
+
+export {
+  createNextNode,
+  type NextNode,
+  type NextNodeOptions,
+  NodeUnavailableError,
+} from './next/index.ts'

@@ -1,0 +1,48 @@
+import { optionRules as is, type OptionRules, optionProblem } from '../base/index.ts'
+import { type Contract, contractRule } from '../client/for-nodes.ts'
+import type { TypedNode } from '../node/index.ts'
+import { InvalidOptionError } from '../wire/index.ts'
+import type { NextNode, NextNodeOptions } from './next-node-api.ts'
+import { type KeptOptions, NodeKeeper } from './node-keeper.ts'
+
+/** Next.js evaluates the application's module once for each bundle, and again after each edit. */
+const KEEPER = Symbol.for('mpreg.next-node')
+
+const OPTIONS: OptionRules<KeptOptions> = {
+  databaseUrl: { holds: (value) => typeof value === 'string', wanted: 'a PostgreSQL URL' },
+  contract: contractRule,
+  settings: is.object,
+  setup: is.callback,
+  authenticate: is.callback,
+  jwt: is.object,
+  canFollow: is.callback,
+  userLimits: is.object,
+  path: is.text,
+}
+
+/** The node takes its types from the contract, and validates against it. */
+export function createNextNode<A extends Contract>(
+  options: NextNodeOptions<TypedNode<A>> & { readonly contract: A },
+): NextNode<TypedNode<A>>
+/**
+ * Describes the one node of a Next.js server. Call it at the top level of one module. It starts
+ * nothing, so `next build` can load that module.
+ * @throws {InvalidOptionError} If an option is invalid.
+ */
+export function createNextNode(options?: NextNodeOptions): NextNode
+export function createNextNode(given: object = {}): unknown {
+  const options = given as KeptOptions
+  const problem = optionProblem('createNextNode', options, OPTIONS)
+  if (problem !== undefined) throw new InvalidOptionError(problem)
+  const holder = globalThis as { [KEEPER]?: NodeKeeper }
+  holder[KEEPER]?.reload(options)
+  holder[KEEPER] ??= new NodeKeeper(options)
+  const keeper = holder[KEEPER]
+  const handle = (request: Request): Promise<Response> => keeper.handle(request)
+  return {
+    start: () => keeper.start(),
+    node: () => keeper.node(),
+    handlers: { GET: handle, POST: handle },
+    runWorker: () => keeper.runWorker(),
+  } satisfies NextNode
+}
