@@ -130,6 +130,26 @@ describe('the packed package', () => {
     expect((await node([command, '--version'])).stdout).toBe(`mpreg, version ${version}\n`)
   })
 
+  it('sets up a Node.js project whose test passes, and whose runs survive a restart', async () => {
+    const app = new Application(project.folder, 'init', {})
+    const mpreg = (...args: string[]) => app.run([path.join(project.folder, command), ...args])
+    await mpreg('init')
+    const tested = await app.run(['--test', '--test-reporter=tap', 'workflows/report.test.mjs'])
+    expect(tested.stdout).toMatch(/^# pass 1$/m)
+    await expect(app.run(['workflows/worker.mjs'])).rejects.toThrow('Set DATABASE_URL')
+    const worker = () => app.start(['workflows/worker.mjs', '--dev'], /development is on/)
+    {
+      await using _killed = await worker()
+      await mpreg('workflow', 'start', 'report', '{"pages":3}', '--id', 'first')
+    }
+    await using _restarted = await worker()
+    await expect
+      .poll(async () => (await mpreg('workflow', 'show', 'report', 'first')).stdout, {
+        timeout: 60_000,
+      })
+      .toContain('The report has 600 words.')
+  })
+
   it('serves its manual to a coding agent, with the SDK that it contains', async () => {
     const agent = await connectAgent([], {}, path.join(project.folder, command))
     try {

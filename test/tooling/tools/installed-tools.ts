@@ -11,7 +11,6 @@ import { packCheckout } from '../packed.ts'
 
 const TOOLS = {
   jest: '30.5.2',
-  next: '16.5.3',
   pm2: '7.0.4',
   tsx: '4.23.16',
   // The last major version that resolves modules as Node.js 10 did, which ignores `exports`.
@@ -24,7 +23,6 @@ const OF_CHECKOUT = [
   '@nestjs/core',
   '@opentelemetry/api',
   'react',
-  'react-dom',
   'reflect-metadata',
   'rxjs',
 ]
