@@ -4,7 +4,12 @@
  */
 import './platform/node-version.ts'
 import { createRealEnv, isOpenTelemetryRegistered, silentLog } from './base/index.ts'
-import { connectOptions, type WhereNamed } from './client/for-nodes.ts'
+import {
+  connectOptions,
+  type DefaultsName,
+  type WhereNamed,
+  type WithDefaults,
+} from './client/for-nodes.ts'
 import {
   type Api,
   type Client,
@@ -32,9 +37,9 @@ let network: SocketNetwork | undefined
  * messages against it.
  * @throws {TransportError} If the connection cannot be established.
  */
-export function connect<C extends Contract>(
-  options: ClientOptions & { readonly contract: C },
-): Promise<TypedClient<C>>
+export function connect<C extends Contract, D extends DefaultsName = undefined>(
+  options: ClientOptions & { readonly contract: C; readonly defaults?: D },
+): Promise<TypedClient<WithDefaults<C, D>>>
 /**
  * Connects to a node. The client takes its types from an {@link Api}: `connect<Shop>(url)`.
  * @throws {TransportError} If the connection cannot be established.
@@ -56,9 +61,9 @@ export async function connect(target: string | ClientOptions, second?: unknown):
  * queue messages against it.
  * @throws {NotConnectedError} If no seed node can be reached.
  */
-export function connectCluster<C extends Contract>(
-  options: ClusterClientOptions & { readonly contract: C },
-): Promise<TypedClusterClient<C>>
+export function connectCluster<C extends Contract, D extends DefaultsName = undefined>(
+  options: ClusterClientOptions & { readonly contract: C; readonly defaults?: D },
+): Promise<TypedClusterClient<WithDefaults<C, D>>>
 /**
  * Connects to a cluster. The client takes its types from an {@link Api}: `connectCluster<Shop>({
  * seeds })`.

@@ -60,9 +60,12 @@ export {
 export {
   type Attachment,
   type AttachOptions,
+  createHandler,
   createNode,
   createNodeFromFile,
+  type FollowedJob,
   type GatewayOptions,
+  type HandlerOptions,
   hotNode,
   type JwtOptions,
   type JwtUser,

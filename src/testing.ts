@@ -22,7 +22,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import './platform/node-version.ts'
-import type { WhereNamed } from './client/for-nodes.ts'
+import type { DefaultsName, WhereNamed, WithDefaults } from './client/for-nodes.ts'
 import { type Api, type Client, type Contract, connectWith } from './client/index.ts'
 import type {
   CacheOn,
@@ -108,9 +108,12 @@ export function createTestFabric<
   P extends Flag,
   M extends Urls,
   R extends Urls,
+  D extends DefaultsName = undefined,
 >(
-  options: TestOptions<SettingsWith<Q, C, L, P, M, R>> & { readonly contract: A },
-): Promise<TypedTestFabric<A, SwitchedOn<Q, C, L, P, M, R>>>
+  options: TestOptions<SettingsWith<Q, C, L, P, M, R> & { readonly defaults?: D }> & {
+    readonly contract: A
+  },
+): Promise<TypedTestFabric<WithDefaults<A, D>, SwitchedOn<Q, C, L, P, M, R>>>
 /** Creates a simulated fabric whose node type includes the systems that the settings enable. */
 export function createTestFabric<
   Q extends Flag,

@@ -8,6 +8,11 @@ const FILE_BYTES_MAX = 1_000_000
 
 const bytes = z.instanceof(Uint8Array).refine(({ length }) => length <= FILE_BYTES_MAX)
 const document = z.object({ runId: z.string(), name: z.string() })
+const progress = z.discriminatedUnion('stage', [
+  z.object({ stage: z.literal('reading'), done: z.int(), pages: z.int() }),
+  z.object({ stage: z.literal('approval'), words: z.int() }),
+  z.object({ stage: z.literal('mailing') }),
+])
 
 export const contract = defineContract({
   richValues: true,
@@ -24,14 +29,10 @@ export const contract = defineContract({
     document: {
       input: z.object({ owner: z.string(), name: z.string(), file: z.string() }),
       result: z.enum(['mailed', 'rejected', 'expired']),
+      progress,
       signals: { approval: z.boolean() },
     },
   },
 })
 
 export type Document = z.infer<typeof document>
-
-export type Progress =
-  | { readonly stage: 'reading'; readonly done: number; readonly pages: number }
-  | { readonly stage: 'approval'; readonly words: number }
-  | { readonly stage: 'mailing' }

@@ -13,6 +13,7 @@ import {
   type WaitFor,
 } from '../client-node.ts'
 import { COMMAND_PROGRAM } from './options/command-program.ts'
+import { defaultNodes } from './options/default-nodes.ts'
 import { firstNode, nodeUrls } from './options/first-node.ts'
 import {
   collect,
@@ -205,7 +206,7 @@ export function connecting(command: Command): Command {
   return command
     .option(
       '--url <url>',
-      'URL of the node, such as ws://127.0.0.1:10000, or of several, with commas: the first that answers is used; default: MPREG_URL',
+      'URL of the node, such as ws://127.0.0.1:10000, or of several, with commas: the first that answers is used; default: MPREG_URL, or the nodes on DATABASE_URL',
     )
     .option('--token <token>', 'bearer token, if the node requires one; default: MPREG_TOKEN')
     .option('--api-key <key>', 'API key, if the node requires one')
@@ -235,12 +236,13 @@ export async function withClient(
   {
     apiKey,
     token = apiKey === undefined ? environmentText('MPREG_TOKEN') : undefined,
-    url = environmentText('MPREG_URL'),
+    url: given,
     verbose = false,
   }: ConnectionFlags,
   use: (client: Client) => Promise<void>,
   { isLasting = false }: { readonly isLasting?: boolean } = {},
 ): Promise<void> {
+  const url = given ?? (await defaultNodes())?.urls
   if (url === undefined || url === '')
     throw new UsageError('Provide --url or set MPREG_URL: a node prints it when it starts.')
   const shared = { authToken: token, apiKey, logDebugScopes: verbose ? ['mpreg'] : undefined }

@@ -5,6 +5,7 @@
  */
 import type { TraceHop } from '../client/index.ts'
 import { bodyOf } from './monitoring/answers.ts'
+import { defaultNodes } from './options/default-nodes.ts'
 import { firstNode } from './options/first-node.ts'
 import { monitoringOfNode } from './options/monitoring-of-node.ts'
 import { isMonitoringNamed, monitorClient } from './options/monitoring-options.ts'
@@ -36,10 +37,11 @@ export interface WaterfallSource {
  */
 export async function waterfallOf(
   trace: TraceHop,
-  { timeout, token, url = environmentText('MPREG_URL') ?? '' }: WaterfallSource,
+  { timeout, token, url: given }: WaterfallSource,
 ): Promise<readonly CallSpan[]> {
   const id = runIdOf(trace)
   if (id === undefined) throw new CommandFailure('No node reported the call, so it has no jobs.')
+  const url = given ?? (await defaultNodes())?.urls ?? ''
   const service = isMonitoringNamed({})
     ? {}
     : { url: await firstNode(url, (node) => monitoringOfNode(node, timeout * 1000)) }

@@ -25,7 +25,7 @@ import type { Contract } from './contract/contract.ts'
 import type { MessageHeaders } from './headers.ts'
 import type { BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from './queue/consumer-api.ts'
-import type { Job, JobListing, SubmitOptions } from './queue/job-api.ts'
+import type { Job, JobListing, JobOwner, SubmitOptions } from './queue/job-api.ts'
 import type { DeclaredQueue, QueueManagement, QueueOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { QueuedMessage } from './queue/queued-message.ts'
@@ -133,6 +133,8 @@ export interface ClientOptions {
    * `defineContract`.
    */
   readonly contract?: Contract | undefined
+  /** Turns on the recommended defaults of that release, like the setting of a node. */
+  readonly defaults?: '0.6' | null | undefined
 }
 
 export type ClientState = 'connecting' | 'connected' | 'disconnected' | 'closed'
@@ -375,7 +377,7 @@ export interface Client<F = Functions> extends Presence, UntypedWorkflowMethods 
    * request, so it does not check that the job exists.
    * @throws {InvalidOptionError} If the queue name or the id is invalid.
    */
-  job<R = unknown>(queue: string, id: string): Job<R>
+  job<R = unknown>(queue: string, id: string, options?: JobOwner): Job<R>
   /** Lists and inspects the jobs of a queue. */
   readonly jobs: JobListing
   /**

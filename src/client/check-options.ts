@@ -57,6 +57,7 @@ const connection = {
   callGraph: is.flag,
   tracer: is.object,
   contract: contractRule,
+  defaults: { holds: (value: unknown) => value === null || value === '0.6', wanted: "'0.6'" },
 } as const
 /** The call options of a cluster client are accepted too. A single-node client ignores them. */
 const CALL: OptionRules<ClusterCallOptions & CallOptions> = {

@@ -1,6 +1,6 @@
 /**
- * The part of the client that a node uses for the application that embeds it. It imports no code
- * that opens connections.
+ * The part of the client that a node uses for the application that embeds it, and that the hooks
+ * for React use. It imports no code that opens sockets.
  */
 
 export { workflowQueue } from '../wire/browser.ts'
@@ -13,10 +13,12 @@ export type { ContractChecks } from './contract/checks.ts'
 export type { Contract } from './contract/contract.ts'
 export type { TypedPresence, TypedQueueMethods } from './contract/typed-client.ts'
 export type { ValueForm } from './contract/value-forms.ts'
+export { dialOverHttp } from './http-connection.ts'
 export { InProcessClient, type OwnNode, type PlainSend } from './in-process-client.ts'
 export { readOutputPages } from './output/read-output.ts'
 export type { QueueManagement, QueueOptions } from './queue/management-api.ts'
+export { progressIn } from './queue/progress-text.ts'
 export { BacklogPosition, lendPosition, POSITION } from './topics/backlog-position.ts'
 export type { SubscriptionRequest } from './topics/subscription.ts'
 export type { ValueWarnings } from './value-warnings.ts'
-export type { WorkflowMethods } from './workflows/workflow-api.ts'
+export type { ExactWorkflows, WorkflowMethods } from './workflows/workflow-api.ts'

@@ -9,7 +9,7 @@ import { connectOptions } from './check-options.ts'
 import { connectWith } from './client.ts'
 import { connectClusterWith } from './cluster/cluster.ts'
 import type { ClusterClient, ClusterClientOptions } from './cluster/cluster-api.ts'
-import type { Api, WhereNamed } from './contract/api-types.ts'
+import type { Api, DefaultsName, WhereNamed, WithDefaults } from './contract/api-types.ts'
 import type { Contract } from './contract/contract.ts'
 import type { TypedClient, TypedClusterClient } from './contract/typed-client.ts'
 
@@ -115,7 +115,7 @@ export type {
   SummaryRedirect,
 } from './cluster/cluster-api.ts'
 export type { EndpointScore } from './cluster/endpoint-score.ts'
-export type { Api } from './contract/api-types.ts'
+export type { Api, Defaults } from './contract/api-types.ts'
 export { type Contract, defineContract } from './contract/contract.ts'
 export type { TypedClient, TypedClusterClient } from './contract/typed-client.ts'
 export { createClientCoordination } from './coordination.ts'
@@ -131,6 +131,7 @@ export type {
   JobDependency,
   JobId,
   JobListing,
+  JobOwner,
   JobStatus,
   JobWaitOptions,
   SubmitOptions,
@@ -200,9 +201,9 @@ export {
  * messages against it.
  * @throws {TransportError} If the connection cannot be established.
  */
-export function connect<C extends Contract>(
-  options: ClientOptions & { readonly contract: C },
-): Promise<TypedClient<C>>
+export function connect<C extends Contract, D extends DefaultsName = undefined>(
+  options: ClientOptions & { readonly contract: C; readonly defaults?: D },
+): Promise<TypedClient<WithDefaults<C, D>>>
 /**
  * Connects to a node. The client takes its types from an {@link Api}: `connect<Shop>(url)`.
  * @throws {TransportError} If the connection cannot be established.
@@ -224,9 +225,9 @@ export async function connect(target: string | ClientOptions, second?: unknown):
  * queue messages against it.
  * @throws {NotConnectedError} If no seed node can be reached.
  */
-export function connectCluster<C extends Contract>(
-  options: ClusterClientOptions & { readonly contract: C },
-): Promise<TypedClusterClient<C>>
+export function connectCluster<C extends Contract, D extends DefaultsName = undefined>(
+  options: ClusterClientOptions & { readonly contract: C; readonly defaults?: D },
+): Promise<TypedClusterClient<WithDefaults<C, D>>>
 /**
  * Connects to a cluster. The client takes its types from an {@link Api}: `connectCluster<Shop>({
  * seeds })`.

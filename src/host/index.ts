@@ -72,6 +72,7 @@ export { connectionLimits, Listeners, mainProtocol, tlsFiles } from './sessions/
 export { joiningOf, type OwnSubscribeOptions, watchInProcess } from './sessions/program-presence.ts'
 export { checkHooks, type PublishMiddleware } from './sessions/publish-middleware.ts'
 export type { OpenSession } from './sessions/session-records.ts'
+export { serveUserRequest } from './sessions/users/user-requests.ts'
 export { builtins } from './systems/builtins.ts'
 export { type Declarations, declarationsOf, loadSystems } from './systems/declarations.ts'
 export { ApplicationQueues, type NodeQueues, type SharedMethod } from './systems/node-queues.ts'

@@ -80,6 +80,8 @@ export interface ManagementServing {
   readonly changesEnabled: boolean
   /** Whether to accept credentials for changes from other machines over plain HTTP. */
   readonly allowInsecure: boolean
+  /** Whether local applications may make those changes without a token. */
+  readonly trustsLocal?: boolean
 }
 
 export type MonitorService = ReturnType<typeof createMonitorService>

@@ -29,6 +29,7 @@ export { SubscriptionError } from '../pubsub/index.ts'
 export * from '../settings/index.ts'
 export { TokenKeys } from '../systems/tokens/index.ts'
 export {
+  type FollowedJob,
   type JwtOptions,
   type JwtUser,
   type Login,
@@ -58,3 +59,4 @@ export type { SuperviseOptions } from './multiprocess/supervisor/supervise.ts'
 export { hotNode } from './program/hot-node.ts'
 export type { ScopeMethods } from './program/node-scopes.ts'
 export type { Attachment, AttachOptions, GatewayOptions } from './web/attach-api.ts'
+export { createHandler, type HandlerOptions } from './web/create-handler.ts'

@@ -3,12 +3,14 @@
 import type { ReactNode } from 'react'
 import type {
   JobChunk,
+  JobProgress,
   JobResult,
   KnownPattern,
   MessageFor,
   QueueName,
   TopicName,
   WorkflowName,
+  WorkflowProgress,
   WorkflowResult,
 } from '../client/for-nodes.ts'
 import type {
@@ -29,6 +31,11 @@ import type {
 export interface ProviderProps extends Omit<ClientOptions, 'contract' | 'url'> {
   /** The URL of a node, or a path on the page's own server, such as `/live`. */
   readonly url: string
+  /**
+   * With `http`, the `url` is the path of a route handler, and no WebSocket is opened. Calls, jobs,
+   * runs and output work, but subscriptions and presence do not. Default: `websocket`.
+   */
+  readonly transport?: 'http' | 'websocket' | undefined
   readonly children?: ReactNode
 }
 
@@ -79,9 +86,9 @@ export interface PresenceView<T> {
   readonly error: Error | undefined
 }
 
-export interface JobView<Result> {
+export interface JobView<Result, Progress = string> {
   /** The job's latest status. It is undefined until the first one arrives. */
-  readonly status: JobStatus<Result> | undefined
+  readonly status: JobStatus<Result, Progress> | undefined
   /** Why the job cannot be followed. The failure of the job itself is in `status.error`. */
   readonly error: Error | undefined
 }
@@ -119,12 +126,12 @@ export interface Hooks<A> {
   readonly useJob: <Q extends QueueName<A>>(
     queue: Q,
     id: string | null | undefined,
-  ) => JobView<JobResult<A, Q>>
+  ) => JobView<JobResult<A, Q>, JobProgress<A, Q>>
   /** Follows the state, progress and result of a workflow's run until it ends. */
   readonly useWorkflow: <W extends WorkflowName<A>>(
     name: W,
     id: string | null | undefined,
-  ) => JobView<WorkflowResult<A, W>>
+  ) => JobView<WorkflowResult<A, W>, WorkflowProgress<A, W>>
   /** Follows the output of a job until it ends. The queue of a run is `workflow.NAME`. */
   readonly useOutput: <Q extends QueueName<A> | `workflow.${WorkflowName<A>}`>(
     queue: Q,

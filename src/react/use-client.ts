@@ -1,14 +1,16 @@
 /** Owns the connection of a provider. */
 import { useEffect, useMemo, useState } from 'react'
 import { backOff, createRealEnv, type Env, silentLog } from '../base/index.ts'
+import { dialOverHttp } from '../client/for-nodes.ts'
 import {
   type Client,
   type ClientOptions,
   connect,
+  connectWith,
   InvalidOptionError,
   InvalidUrlError,
 } from '../client/index.ts'
-import type { Connection } from './hooks-api.ts'
+import type { Connection, ProviderProps } from './hooks-api.ts'
 import { useLatest } from './use-latest.ts'
 
 export const CONNECTING: Connection<Client> = {
@@ -27,14 +29,16 @@ export interface Provided {
   readonly target: { env(): Env }
 }
 
-export function useClient(options: ClientOptions): Provided {
+type Options = ClientOptions & Pick<ProviderProps, 'transport'>
+
+export function useClient(options: Options): Provided {
   const latest = useLatest(options)
-  const { authToken, url } = options
+  const { authToken, transport, url } = options
   const fixedToken = typeof authToken === 'function' ? FROM_FUNCTION : authToken
   // State belongs to one target, so that no render shows the client of the previous user or URL.
   const target = useMemo(
-    () => ({ url, fixedToken, env: () => envOf(latest.current) }),
-    [url, fixedToken, latest],
+    () => ({ url, transport, fixedToken, env: () => envOf(latest.current) }),
+    [url, transport, fixedToken, latest],
   )
   const [known, setKnown] = useState<{ target: object; connection: Connection<Client> }>()
   useEffect(() => {
@@ -65,7 +69,7 @@ const FROM_FUNCTION = Symbol('token from a function')
  * itself. Rejects if the options are invalid, or when the signal aborts.
  */
 async function keepConnected(
-  current: () => ClientOptions,
+  current: () => Options,
   report: (connection: Connection<Client>) => void,
   signal: AbortSignal,
 ): Promise<void> {
@@ -75,9 +79,8 @@ async function keepConnected(
     const options = current()
     let client: Client | undefined
     try {
-      client = await connect({
+      client = await connectBy({
         ...options,
-        url: socketUrl(options.url),
         authToken: renewing(options, current),
         onState(state, cause) {
           if (client !== undefined) report({ state, error: cause, client })
@@ -96,6 +99,13 @@ async function keepConnected(
     signal.addEventListener('abort', () => void opened.close())
     return report({ state: opened.state, error: undefined, client: opened })
   }
+}
+
+function connectBy({ transport = 'websocket', ...options }: Options): Promise<Client> {
+  if (transport === 'websocket') return connect({ ...options, url: socketUrl(options.url) })
+  if (transport !== 'http')
+    throw new InvalidOptionError(`transport must be 'http' or 'websocket', got ${transport}`)
+  return connectWith(dialOverHttp(options.authToken), { ...options, authToken: undefined })
 }
 
 /** A token function is looked up for each use, because every render may bring a new one. */

@@ -8,7 +8,7 @@ const UNNAMED = [settingFields.name.default, settingFields.name.flagDefault]
  * The database takes the place of any other storage, so that a program can name SQLite for a laptop
  * and still run as a replica wherever the URL is set.
  */
-export function withDatabase(settings: Settings, isHostGiven: boolean, place: Place): Settings {
+export function withDatabase(settings: Settings, keepsHost: boolean, place: Place): Settings {
   const { coordinationMembers, databaseUrl, persistenceConfig: given } = settings
   if (databaseUrl === null) return settings
   const key = keyIn(place, 'databaseUrl')
@@ -28,7 +28,7 @@ export function withDatabase(settings: Settings, isHostGiven: boolean, place: Pl
   )
   return {
     ...settings,
-    host: isHostGiven ? settings.host : '0.0.0.0',
+    host: keepsHost ? settings.host : '0.0.0.0',
     enableDefaultQueue: true,
     persistenceConfig: persistenceConfig ?? null,
   }

@@ -7,6 +7,7 @@ import { isEncryptedUrl } from '../base/index.ts'
 import { createLogScopes, type LogScopes } from '../telemetry/index.ts'
 import { checkCredentials } from './credential-rules.ts'
 import { withDatabase } from './database-rules.ts'
+import { withDevelopment } from './development-rules.ts'
 import { withEnvironmentDefaults } from './environment.ts'
 import { type AnySetting, checkFields, isObject, showFields } from './kinds.ts'
 import { camelCase, keyIn, Place, snakeCase } from './report.ts'
@@ -62,8 +63,9 @@ export function resolveGiven(
   const checked = isObject(given)
     ? checkFields(settingFields, given, place)
     : place.wrongType('an object of settings', given)
-  const isHostGiven = isObject(given) && (given.host ?? null) !== null
-  const settings = checked === undefined ? undefined : applyCrossRules(checked, isHostGiven, place)
+  const isGiven = (key: keyof Settings): boolean =>
+    isObject(given) && (given[keyIn(place, key)] ?? null) !== null
+  const settings = checked === undefined ? undefined : applyCrossRules(checked, isGiven, place)
   place.throwProblems(source)
   if (checked === undefined || settings === undefined)
     throw new Error('settings were refused without a reason')
@@ -86,13 +88,18 @@ export function settingsDocument(settings: Settings): Record<string, unknown> {
 }
 
 /** Applies the rules that involve several settings, and returns the final settings. */
-function applyCrossRules(checked: Settings, isHostGiven: boolean, place: Place): Settings {
+function applyCrossRules(
+  checked: Settings,
+  isGiven: (key: keyof Settings) => boolean,
+  place: Place,
+): Settings {
   checkTls(checked, place)
   checkCredentials(checked, place)
   if (place.style === 'file') checkCredentialNames(checked, place)
   checkRouting(checked, place)
+  const local = withDevelopment(checked, isGiven('persistenceConfig'), place)
   return {
-    ...withDatabase(checked, isHostGiven, place),
+    ...withDatabase(local, isGiven('host') || checked.development, place),
     federationConfig: resolveFederation(checked, place.setting('federationConfig')),
     dnsMaxTtlSeconds: Math.max(checked.dnsMinTtlSeconds, checked.dnsMaxTtlSeconds),
   }

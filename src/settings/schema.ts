@@ -85,6 +85,14 @@ const secondsOrOff = refine(seconds(), offBelowZero)
 const secondsFromOne = refine(seconds(), (value) => Math.max(1, value))
 
 const node = {
+  defaults: optional(
+    nullable(oneOf(['0.6'])),
+    'Turns on the recommended defaults of that release (see docs/reference/defaults.md). With null, every option has the default with which it was introduced.',
+  ),
+  development: optional(
+    boolean(),
+    'Runs the node for a developer: it listens only on loopback, keeps its state in `.mpreg` unless it has other storage, and lets local processes see payloads and make changes. It is refused if `NODE_ENV` is `production`.',
+  ),
   host: setting(
     host(),
     '127.0.0.1',

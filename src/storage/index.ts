@@ -112,6 +112,8 @@ export type {
 export const loadMaintenance = () => import('./sqlite/maintenance.ts')
 /** Loads the operations on a restored PostgreSQL database, which only the command line uses. */
 export const loadRestoredDatabase = () => import('./postgres/restored-database.ts')
+/** Loads the search for running replicas, which only the command line uses. */
+export const loadLiveReplicas = () => import('./postgres/live-replicas.ts')
 /**
  * Loads the directory lock, which also tells which node has a directory open. It is loaded on
  * demand for the same reason as the maintenance operations.

@@ -13,26 +13,26 @@ export interface TransportErrorOptions extends ErrorOptions {
 }
 
 export class TransportError extends Error {
+  /** Each class states its name, because a minifier renames the classes. */
+  override readonly name: string = 'TransportError'
   readonly code: string
 
   constructor(message: string, options: TransportErrorOptions = {}) {
     super(message, options)
     this.code = options.code ?? 'TRANSPORT'
   }
-
-  override get name(): string {
-    return this.constructor.name
-  }
 }
 
 /** The connection was refused, was closed or was never open, or the remote side is unreachable. */
 export class TransportConnectionError extends TransportError {
+  override readonly name: string = 'TransportConnectionError'
   constructor(message: string, options: TransportErrorOptions = {}) {
     super(message, { ...options, code: options.code ?? 'CONNECTION' })
   }
 }
 
 export class TransportTimeoutError extends TransportError {
+  override readonly name: string = 'TransportTimeoutError'
   constructor(message: string) {
     super(message, { code: 'TIMEOUT' })
   }
@@ -54,6 +54,7 @@ export function dialTimeout(what: string, wasAccepted: boolean): TransportTimeou
  * oversized inbound message closes the connection with code 1009.
  */
 export class MessageTooLargeError extends TransportError {
+  override readonly name: string = 'MessageTooLargeError'
   readonly bytes: number
   readonly bytesMax: number
 
@@ -67,6 +68,7 @@ export class MessageTooLargeError extends TransportError {
 
 /** A large message found the send buffer full. Nothing was sent, and the connection stays open. */
 export class SendBufferFullError extends TransportError {
+  override readonly name: string = 'SendBufferFullError'
   constructor(bytes: number, waiting: number, bytesMax: number) {
     super(
       `No room for a message of ${bytes} bytes: ${waiting} bytes wait to be sent, limit ${bytesMax}; send fewer large messages at a time`,
@@ -77,6 +79,7 @@ export class SendBufferFullError extends TransportError {
 
 /** An inbound stream exceeds the size limit. The connection is closed with code 1009. */
 export class StreamTooLargeError extends TransportError {
+  override readonly name: string = 'StreamTooLargeError'
   constructor(bytes: number, bytesMax: number) {
     super(`Stream too large: ${bytes} > ${bytesMax}`, { code: 'STREAM_TOO_LARGE' })
   }
@@ -84,6 +87,7 @@ export class StreamTooLargeError extends TransportError {
 
 /** The sender of an inbound stream gave up in the middle of it. The connection stays usable. */
 export class StreamAbortedError extends TransportError {
+  override readonly name: string = 'StreamAbortedError'
   constructor() {
     super('Stream error received from sender', { code: 'STREAM_ABORTED' })
   }
@@ -94,6 +98,7 @@ export class StreamAbortedError extends TransportError {
  * or it neither read nor answered for too long.
  */
 export class SlowConsumerError extends TransportConnectionError {
+  override readonly name: string = 'SlowConsumerError'
   readonly bufferedBytes: number
 
   constructor(bufferedBytes: number, why: string) {
@@ -106,6 +111,7 @@ export class SlowConsumerError extends TransportConnectionError {
  * The received bytes violate the protocol: the framing is broken, or a message is not valid UTF-8.
  */
 export class ProtocolViolationError extends TransportError {
+  override readonly name: string = 'ProtocolViolationError'
   constructor(message: string) {
     super(message, { code: 'PROTOCOL_VIOLATION' })
   }
@@ -116,6 +122,7 @@ export class ProtocolViolationError extends TransportError {
  * origin, or its connection limit.
  */
 export class AccessDeniedError extends TransportConnectionError {
+  override readonly name: string = 'AccessDeniedError'
   /** HTTP status of the refusal. */
   readonly status: number
   /** The reason that the node gave, or undefined if it gave none. */
@@ -132,6 +139,7 @@ export class AccessDeniedError extends TransportConnectionError {
  * A certificate or key that is missing, unreadable, expired, untrusted or issued for another name.
  */
 export class CertificateError extends TransportConnectionError {
+  override readonly name: string = 'CertificateError'
   constructor(message: string, options: ErrorOptions = {}) {
     super(message, { code: 'CERTIFICATE', ...options })
   }
@@ -139,6 +147,7 @@ export class CertificateError extends TransportConnectionError {
 
 /** A URL that no transport of this process can dial or advertise. */
 export class InvalidUrlError extends TransportError {
+  override readonly name: string = 'InvalidUrlError'
   constructor(message: string) {
     super(message, { code: 'INVALID_URL' })
   }

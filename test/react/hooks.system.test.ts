@@ -2,11 +2,13 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
+import { getRequestListener } from '@hono/node-server'
 import { renderToString } from 'react-dom/server'
 import { rolldown } from 'rolldown'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { type AttachOptions, createNode } from '../../src/index.ts'
+import { type AttachOptions, createHandler, createNode } from '../../src/index.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
+import { OWN_GLOBALS } from '../web/web-world.ts'
 import { app, type Shop } from './page.ts'
 
 type Props = Omit<Parameters<typeof app>[0], 'url'>
@@ -34,11 +36,19 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
     })
     const props = { ...URL_PROP, ...first }
     const html = `<div id="root">${renderToString(app(props))}</div><script>props = ${JSON.stringify(props)}</script><script src="/app.js"></script>`
-    const server = createServer((request, response) =>
-      request.url === '/app.js'
-        ? response.end(script)
-        : response.setHeader('content-type', 'text/html').end(html),
-    )
+    const handler = createHandler(node, {
+      path: '/routes',
+      authenticate: ({ cookies: { session: id } }) => (id ? { id, jobs: ['workflow.*'] } : null),
+      canFollow: (_user, { id }) => id === 'shared',
+    })
+    const routes = getRequestListener(handler, OWN_GLOBALS)
+    const server = createServer((request, response) => {
+      if (request.url?.startsWith('/routes/')) return routes(request, response)
+      if (request.url === '/app.js') return response.end(script)
+      return response
+        .writeHead(200, { 'content-type': 'text/html', 'set-cookie': 'session=ada' })
+        .end(html)
+    })
     const network = { isReachable, sockets: [] as Socket[] }
     node.attach(server, { ...users, path: '/live' })
     const emit = server.emit.bind(server) as (event: string, ...args: unknown[]) => boolean
@@ -217,6 +227,22 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
     await run.signal('verdict', 'fine')
     await render({ run: run.id })
     await shows({ output: ['hello', 'try 2', 'completed'] })
+  })
+
+  it('follow a run and its output over HTTP, without a WebSocket', async () => {
+    const http = { url: '/routes', transport: 'http' } as Props
+    const { network, node, render, shows } = await open(http)
+    node.workflow('review', async (run) => {
+      await run.step('greet', ({ output }) => output.write('hello'))
+      return run.waitFor('verdict')
+    })
+    const run = await node.workflows.start('review', null, { id: 'shared' })
+    await render({ ...http, run: run.id })
+    await shows({ state: 'connected', run: { state: 'suspended' }, output: ['hello', null] })
+    await run.signal('verdict', 'fine')
+    await shows({ run: { state: 'completed', result: 'fine' }, output: ['hello', 'completed'] })
+    await shows({ errors: [expect.stringContaining('need a WebSocket')] })
+    expect(network.sockets).toEqual([])
   })
 
   it("follow a workflow's run while it waits and until it ends", async () => {

@@ -12,6 +12,7 @@ export interface Shop {
 
 interface Props {
   readonly url: string
+  readonly transport?: 'http'
   readonly order?: string | null
   readonly job?: string | null
   readonly run?: string | null
@@ -64,7 +65,11 @@ function Live({ job, name, order, run }: Props) {
 export function app(props: Props) {
   const shown = (part: Props['hidden'], children: ReactNode) =>
     h(Activity, { mode: props.hidden === part ? 'hidden' : 'visible', children })
-  const provider = h(MpregProvider, { url: props.url }, shown('component', h(Live, props)))
+  const provider = h(
+    MpregProvider,
+    { url: props.url, transport: props.transport },
+    shown('component', h(Live, props)),
+  )
   return h(StrictMode, null, shown('provider', provider))
 }
 

@@ -22,6 +22,8 @@ export interface Running {
  * tests.
  */
 export const BLANKED = {
+  DATABASE_URL: '',
+  MPREG_DATABASE_URL: '',
   MPREG_URL: '',
   MPREG_MONITORING_URL: '',
   MPREG_MONITORING_TOKEN: '',

@@ -42,8 +42,14 @@ const PROVIDERS: Readonly<Record<string, Provider>> = {
       sub: 'user_2abc',
       azp: 'https://app.example.org',
       sid: 'sess_2abc',
+      sts: 'active',
     },
-    others: [{ azp: 'https://blog.example.org' }, { azp: undefined }, { aud: 'another-service' }],
+    others: [
+      { azp: 'https://blog.example.org' },
+      { azp: undefined },
+      { aud: 'another-service' },
+      { sts: 'pending' },
+    ],
   },
   Supabase: {
     alg: 'ES256',
@@ -55,7 +61,11 @@ const PROVIDERS: Readonly<Record<string, Provider>> = {
       role: 'authenticated',
       is_anonymous: false,
     },
-    others: [{ is_anonymous: true }, { aud: undefined, sub: undefined, role: 'anon' }],
+    others: [
+      { is_anonymous: true },
+      { client_id: UUID },
+      { aud: undefined, sub: undefined, role: 'anon' },
+    ],
   },
   Keycloak: {
     alg: 'RS256',

@@ -6,11 +6,16 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { inspect } from 'node:util'
+import { getRequestListener } from '@hono/node-server'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { dialOverHttp } from '../../src/client/http-connection.ts'
 import {
+  type AttachOptions,
   type Call,
   type Client,
   connect,
+  connectWith,
+  createHandler,
   type Job,
   type Node,
   RpcError,
@@ -18,7 +23,7 @@ import {
 } from '../../src/index.ts'
 import { jobWaiterHeaders } from '../../src/wire/index.ts'
 import { CAUSE, chargeCard } from '../queue/job-errors.ts'
-import { post } from '../web/web-world.ts'
+import { OWN_GLOBALS, post } from '../web/web-world.ts'
 import { until } from './users-world.ts'
 
 export interface Fabric {
@@ -35,10 +40,15 @@ export interface Fabric {
 const USERS = ['a', 'a.b', 'a%2Eb', '*', '#', 'a/b']
 const ANONYMOUS = 'the anonymous visitor'
 const RUNS = 'workflow.review'
+/** The runs of this workflow belong to no user, and `canFollow` lets one user follow each. */
+const TEAM_RUNS = 'workflow.team'
+const teamRunOf = (id: string): string => `row-${tokenOf(id)}`
 
 interface Visitor {
   readonly id: string
   readonly client: Client
+  /** A client of the route handler. */
+  readonly overHttp: Client
   readonly headers: Readonly<Record<string, string>>
 }
 
@@ -185,6 +195,47 @@ const WAYS: Readonly<Record<string, Way>> = {
   },
 }
 
+/** Resolves with the body of a route of the handler. */
+async function routeFor(route: string, id: string, { host }: World, { headers }: Visitor) {
+  const response = await fetch(`http://${host}/routes/${route}/${encodeURIComponent(id)}`, {
+    headers,
+  })
+  if (response.status !== 200) throw new Error(`forbidden? ${[403, 404].includes(response.status)}`)
+  return response.text()
+}
+
+const firstEvent = (text: string): unknown => JSON.parse(/^data: (.*)/m.exec(text)?.[1] ?? '')
+
+const TEAM_WAYS: Readonly<Record<string, Way>> = {
+  "a team's run": (_world, { client }, owner) =>
+    client.workflows.get('team', teamRunOf(owner)).result(),
+  "the output of a team's run": (_world, { client }, owner) =>
+    firstChunk(client.workflows.get('team', teamRunOf(owner))),
+}
+
+/** Cancelling works only once, so handler.test.ts covers it. */
+const READS = /^call$|result$|output$|state$|team's run$/
+
+const HTTP_WAYS: Readonly<Record<string, Way>> = {
+  ...Object.fromEntries(
+    Object.entries({ ...WAYS, ...TEAM_WAYS })
+      .filter(([name]) => READS.test(name))
+      .map(([name, way]): [string, Way] => [
+        `${name}, over HTTP`,
+        (world, visitor, owner) => way(world, { ...visitor, client: visitor.overHttp }, owner),
+      ]),
+  ),
+  'the route for status': async (world, visitor, owner) =>
+    JSON.parse(await routeFor(`status/${RUNS}`, world.runs.get(owner)?.done ?? '', world, visitor))
+      .result,
+  'the route for output': async (world, visitor, owner) =>
+    firstEvent(await routeFor(`output/${RUNS}`, world.runs.get(owner)?.done ?? '', world, visitor)),
+  "the route for the status of a team's run": async (world, visitor, owner) =>
+    JSON.parse(await routeFor(`status/${TEAM_RUNS}`, teamRunOf(owner), world, visitor)).result,
+  "the route for the output of a team's run": async (world, visitor, owner) =>
+    firstEvent(await routeFor(`output/${TEAM_RUNS}`, teamRunOf(owner), world, visitor)),
+}
+
 /** Users may do none of these, not even with a run of their own. */
 const FORBIDDEN_WITH_RUNS: Readonly<
   Record<string, (client: Client, id: string) => Promise<unknown>>
@@ -252,11 +303,17 @@ export function describePrivacy(where: string, start: () => Promise<Fabric>): vo
   describe(`the users of an application, ${where}`, () => {
     const server = createServer()
     let world: World
+    const clientsOf = ({ client, overHttp }: Visitor) => [client, overHttp]
 
     beforeAll(async () => {
       const fabric = await start()
       const runs = await startRuns(fabric)
       const jobs = await prepare(fabric)
+      const { canSubscribe: _, gateway: __, ...hooks } = ATTACHED
+      server.on(
+        'request',
+        getRequestListener(createHandler(fabric.entry, { ...hooks, path: '/routes' }), OWN_GLOBALS),
+      )
       fabric.entry.attach(server, ATTACHED)
       await once(server.listen(0, '127.0.0.1'), 'listening')
       const host = `127.0.0.1:${(server.address() as AddressInfo).port}`
@@ -265,31 +322,44 @@ export function describePrivacy(where: string, start: () => Promise<Fabric>): vo
     }, 60_000)
 
     afterAll(async () => {
-      await Promise.all(world.visitors.map(({ client }) => client.close()))
+      await Promise.all(world.visitors.flatMap(clientsOf).map((client) => client.close()))
       await world.stop()
       server.close()
     })
 
-    it.each(Object.entries(WAYS))('reach their own data and no other by %s', async (_name, way) => {
-      for (const owner of USERS) {
-        // The others go first, so that what they must not reach is still there.
-        for (const visitor of world.visitors.filter(({ id }) => id !== owner))
-          await expect(way(world, visitor, owner), `${visitor.id} at ${owner}`).rejects.toThrow(
-            REFUSAL,
-          )
-        const own = world.visitors.find(({ id }) => id === owner) as Visitor
-        expect(await way(world, own, owner)).toBe(secretOf(owner))
+    it.each(Object.entries({ ...HTTP_WAYS, ...TEAM_WAYS, ...WAYS }))(
+      'reach their own data and no other by %s',
+      async (_name, way) => {
+        for (const owner of USERS) {
+          // The others go first, so that what they must not reach is still there.
+          for (const visitor of world.visitors.filter(({ id }) => id !== owner))
+            await expect(way(world, visitor, owner), `${visitor.id} at ${owner}`).rejects.toThrow(
+              REFUSAL,
+            )
+          const own = world.visitors.find(({ id }) => id === owner) as Visitor
+          expect(await way(world, own, owner)).toBe(secretOf(owner))
+        }
+      },
+    )
+
+    it.each(Object.entries(FORBIDDEN))('are refused %s', async (_name, attempt) => {
+      for (const { client, id, overHttp } of world.visitors) {
+        await expect(attempt(client), id).rejects.toThrow(REFUSAL)
+        await expect(attempt(overHttp), id).rejects.toThrow(/may not|forbidden|need a WebSocket/)
       }
     })
 
-    it.each(Object.entries(FORBIDDEN))('are refused %s', async (_name, attempt) => {
-      for (const { client, id } of world.visitors)
-        await expect(attempt(client), id).rejects.toThrow(REFUSAL)
+    it.each(Object.entries(FORBIDDEN_WITH_RUNS))('are refused %s a run', async (_name, attempt) => {
+      for (const client of world.visitors.flatMap(clientsOf))
+        await expect(attempt(client, world.runs.get('a')?.done ?? '')).rejects.toThrow(REFUSAL)
     })
 
-    it.each(Object.entries(FORBIDDEN_WITH_RUNS))('are refused %s a run', async (_name, attempt) => {
-      for (const { client, id } of world.visitors)
-        await expect(attempt(client, world.runs.get('a')?.done ?? ''), id).rejects.toThrow(REFUSAL)
+    it('may only read a run that canFollow allows', async () => {
+      const after = [{ queue: TEAM_RUNS, id: teamRunOf('a') }]
+      for (const client of clientsOf(world.visitors[0] as Visitor)) {
+        await expect(client.workflows.get('team', teamRunOf('a')).cancel()).rejects.toThrow(REFUSAL)
+        await expect(client.submit('reports', 'results', { after })).rejects.toThrow(REFUSAL)
+      }
     })
 
     it('can call no built-in function, even if their grant says *', async () => {
@@ -340,10 +410,14 @@ export function describePrivacy(where: string, start: () => Promise<Fabric>): vo
       }
     })
 
-    it.each(['reports', RUNS])(
-      'never see why a job of %s failed beyond its message',
-      async (queue) => {
-        const { client } = world.visitors[0] as Visitor
+    it.each([
+      ['reports', 'client'],
+      [RUNS, 'client'],
+      [RUNS, 'overHttp'],
+    ] as const)(
+      'never see why a job of %s failed beyond its message (%s)',
+      async (queue, transport) => {
+        const client = (world.visitors[0] as Visitor)[transport]
         const job = await client.submit(queue, 'fail')
         const seen: unknown[] = []
         for await (const status of job.watch()) seen.push(status)
@@ -384,7 +458,7 @@ export function describePrivacy(where: string, start: () => Promise<Fabric>): vo
   })
 }
 
-const ATTACHED: Parameters<Node['attach']>[1] = {
+const ATTACHED: AttachOptions = {
   gateway: { functions: ['app.secret'], outputs: [RUNS] },
   userLimits: { requestsPerSecond: 100_000 },
   authenticate({ token }) {
@@ -392,16 +466,23 @@ const ATTACHED: Parameters<Node['attach']>[1] = {
     const id = Buffer.from(token, 'hex').toString()
     if (id === 'all') return { id, call: ['*'] }
     const own = topic`user.${id}.#`
-    const submit = ['reports', RUNS]
+    const submit = ['reports', RUNS, TEAM_RUNS]
     return { id, call: ['app.*'], subscribe: [own, 'news'], publish: [own], submit }
   },
   canSubscribe: async (user, name) => name === topic`room.${user.id}`,
+  canFollow: async (user, { id, workflow }) => workflow === 'team' && id === teamRunOf(user.id),
 }
 
 async function visit(host: string, id: string): Promise<Visitor> {
   const authToken = id === ANONYMOUS ? undefined : tokenOf(id)
   const client = await connect({ url: `ws://${host}/mpreg`, authToken })
-  return { id, client, headers: authToken ? { Authorization: `Bearer ${authToken}` } : {} }
+  const overHttp = await connectWith(dialOverHttp(authToken), { url: `http://${host}/routes` })
+  return {
+    id,
+    client,
+    overHttp,
+    headers: authToken ? { Authorization: `Bearer ${authToken}` } : {},
+  }
 }
 
 /** Gives each user a finished run of a workflow, and a run that waits for a signal. */
@@ -413,8 +494,13 @@ async function startRuns({ worker }: Fabric): Promise<World['runs']> {
     if (when !== 'at once') await run.waitFor('approval')
     return secret
   })
+  worker.workflow('team', async (run, secret) => {
+    await run.step('write', ({ output }) => output.write(secret))
+    return secret
+  })
   const runs = new Map<string, OwnedJobs>()
   for (const user of USERS) {
+    await (await worker.workflows.start('team', secretOf(user), { id: teamRunOf(user) })).result()
     const done = await worker.workflows.start('review', 'at once', { user })
     const waiting = await worker.workflows.start('review', 'once approved', { user })
     await done.result()

@@ -8,6 +8,9 @@ import { createNode, type Node, type SettingsInput } from '../../src/node/index.
 
 export const QUIET = { port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' } as const
 
+/** By default, Hono replaces `Request` and `Response` in the process, which other tests share. */
+export const OWN_GLOBALS = { overrideGlobalObjects: false }
+
 export async function createQuietNode(settings: SettingsInput = {}): Promise<Node> {
   const node = await createNode({ ...QUIET, ...settings })
   onTestFinished(() => node.stop())

@@ -2,7 +2,7 @@ import { StrictMode, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 import { topicSegment } from '../../../src/client/index.ts'
 import { createHooks } from '../../../src/react.ts'
-import { contract, type Document, type Progress } from '../contract.ts'
+import { contract, type Document } from '../contract.ts'
 
 const { MpregProvider, useConnection, useSubscription, useWorkflow } = createHooks({ contract })
 
@@ -63,7 +63,7 @@ function Documents({ user }: { user: string }) {
 function Status({ runId }: { runId: string }) {
   const { client } = useConnection()
   const { status } = useWorkflow('document', runId)
-  const progress = status?.progress as Progress | undefined
+  const progress = status?.progress
   const decide = (isApproved: boolean) =>
     client?.call('documents.decide', runId, isApproved).catch(alert)
 

@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { MonitorClient } from '../monitoring/client.ts'
 import type { GivenOptions } from '../output/next-commands.ts'
 import { UsageError } from '../output/outcome.ts'
+import { defaultNodes } from './default-nodes.ts'
 import { firstNode, thoseThatAnswer } from './first-node.ts'
 import { textOfGivenFile } from './given-file.ts'
 import { isHttpUrl } from './http-url.ts'
@@ -23,7 +24,7 @@ export interface SeveralMonitoringFlags extends Omit<MonitoringFlags, 'url'> {
 const TIMEOUT_SECONDS = 30
 
 const SERVICE = 'node (ws://…) or its monitoring service (http://…);'
-const NO_SERVICE = 'default: MPREG_MONITORING_URL, or the node at MPREG_URL'
+const NO_SERVICE = 'default: MPREG_MONITORING_URL, or the node at MPREG_URL or DATABASE_URL'
 
 /** Adds the options for a command that queries one node. */
 export function monitoringOptions(command: Command): Command {
@@ -170,11 +171,10 @@ async function namedService(url: string, timeoutMs: number): Promise<string> {
   return isNodeUrl(url) ? serviceOfNodes(url, timeoutMs) : url
 }
 
-/** Returns undefined if MPREG_URL is not set, or if MPREG_MONITORING_URL names the service. */
+/** Returns undefined if there is no default node, or if MPREG_MONITORING_URL names the service. */
 async function serviceOfDefaultNode(timeoutMs: number): Promise<string | undefined> {
-  const nodes = process.env.MPREG_URL ?? ''
-  if (nodes === '' || isMonitoringNamed({})) return undefined
-  return serviceOfNodes(nodes, timeoutMs, 'MPREG_URL, ')
+  const nodes = isMonitoringNamed({}) ? undefined : await defaultNodes()
+  return nodes && serviceOfNodes(nodes.urls, timeoutMs, `${nodes.source}, `)
 }
 
 async function serviceOfNodes(urls: string, timeoutMs: number, source?: string): Promise<string> {

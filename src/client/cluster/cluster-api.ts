@@ -44,6 +44,7 @@ type NodeOptions = Pick<
   | 'callGraph'
   | 'tracer'
   | 'contract'
+  | 'defaults'
 >
 
 export interface ClusterClientOptions extends NodeOptions {

@@ -24,8 +24,8 @@ type Table = object & { readonly [Symbol.hasInstance]?: never }
  *   matches any number of words.
  * - `queues` maps each name to a payload type, or to a signature whose parameter is the payload and
  *   whose return type is the job's result.
- * - `workflows` maps each name to `{ input, result, output, signals }`, where `output` is the type
- *   of one chunk, and `signals` maps the name of each signal to the type of its value.
+ * - `workflows` maps each name to `{ input, result, output, progress, signals }`, where `output` is
+ *   the type of one chunk, and `signals` maps the name of each signal to the type of its value.
  *
  * The type of a contract is also an `Api`: `typeof defineContract({ … })`.
  */
@@ -40,6 +40,19 @@ export type Api =
  * argument fall through to the untyped overload.
  */
 export type WhereNamed<A, T> = [A] extends [never] ? never : 0 extends 1 & A ? never : T
+
+/**
+ * Marks the API of a node or a client that has `defaults: '0.6'`, so that the results of its steps
+ * have exact types: `TypedNode<typeof contract & Defaults>`.
+ */
+export interface Defaults {
+  readonly defaults: '0.6'
+}
+
+/** The values of the setting and the option `defaults`. */
+export type DefaultsName = Defaults['defaults'] | null | undefined
+
+export type WithDefaults<A, D> = [D] extends [Defaults['defaults']] ? A & Defaults : A
 
 type Section<A, Name extends string, Untyped> = A extends { readonly [N in Name]: infer Entries }
   ? Entries
@@ -130,6 +143,23 @@ export type JobChunk<A, Q> = Q extends `workflow.${infer W extends WorkflowName<
   : Queues<A>[Q & QueueName<A>] extends { readonly output: infer Schema extends StandardSchema }
     ? ValueOf<Schema, 'input'>
     : unknown
+/**
+ * The type of a progress report. `Q` may be the queue of a workflow.
+ * @template Untyped The type if the API declares none.
+ */
+export type JobProgress<
+  A,
+  Q,
+  Untyped = string,
+> = Q extends `workflow.${infer W extends WorkflowName<A>}`
+  ? WorkflowProgress<A, W, Untyped>
+  : Queues<A>[Q & QueueName<A>] extends { readonly progress: infer Schema extends StandardSchema }
+    ? ValueOf<Schema, 'input'>
+    : Untyped
+export type WorkflowProgress<A, W, Untyped = string> = ValueOf<
+  Section<WorkflowOf<A, W>, 'progress', Untyped>,
+  'input'
+>
 export type SignalName<A, W> = keyof Signals<A, W> & string
 export type SignalValue<A, W, Name, S extends Side> = ValueOf<
   Signals<A, W>[Name & keyof Signals<A, W>],

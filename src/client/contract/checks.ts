@@ -7,7 +7,6 @@ import {
   describeThrown,
   type Env,
   IS_BROWSER_BUILD,
-  isStandardSchema,
   isThenable,
   type LogScope,
   matchesTopicGlob,
@@ -32,6 +31,7 @@ import { checksOwnPayload } from './own-payload.ts'
 import { RichCalls } from './rich-calls.ts'
 import type { ContractSchemas } from './schemas.ts'
 import { strip, stripPart } from './strip.ts'
+import { type Tables, tablesOf } from './tables.ts'
 import { PLAIN_JSON, RICH_VALUES, type ValueForm } from './value-forms.ts'
 
 type Handler = (message: QueuedMessage) => unknown
@@ -63,14 +63,7 @@ export class ContractChecks {
   readonly #form: ValueForm
   readonly #clock: Clock
   readonly #log: LogScope
-  readonly #queues: ReadonlyMap<string, StandardSchema>
-  readonly #jobResults = new Map<string, StandardSchema | undefined>()
-  readonly #outputs = new Map<string, StandardSchema | undefined>()
-  readonly #functions: NonNullable<ContractSchemas['functions']>
-  readonly #workflows: NonNullable<ContractSchemas['workflows']>
-  readonly #topics: ReadonlyMap<string, StandardSchema>
-  /** The topic keys that contain wildcards, with their schemas, in contract order. */
-  readonly #patterns: readonly (readonly [string, StandardSchema])[]
+  #tables: Tables
   readonly #outgoing = new InOrder()
   /** The workflows for which an undeclared signal has been logged. */
   readonly #warnedOfSignal = new Set<string>()
@@ -78,29 +71,17 @@ export class ContractChecks {
   #quietUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(env: Pick<Env, 'clock' | 'log'>, schemas: ContractSchemas) {
-    const { functions = {}, richValues = false, topics = {}, workflows = {} } = schemas
-    const queues = { ...schemas.queues }
-    for (const [name, { input, output, result }] of Object.entries(workflows))
-      queues[workflowQueue(name)] = { payload: input, output, result }
-    this.#workflows = workflows
+    const { functions = {}, richValues = false } = schemas
+    this.#tables = tablesOf(schemas)
     this.#form = richValues ? RICH_VALUES : PLAIN_JSON
     this.richCalls = richValues ? new RichCalls(Object.keys(functions)) : undefined
-    this.#functions = functions
-    for (const [name, entry] of Object.entries(queues))
-      if (!isStandardSchema(entry)) {
-        this.#jobResults.set(name, entry.result)
-        this.#outputs.set(name, entry.output)
-      }
     this.#clock = env.clock
     this.#log = env.log.scope('client.api')
-    this.#queues = new Map(
-      Object.entries(queues).map(([name, entry]) => [
-        name,
-        isStandardSchema(entry) ? entry : entry.payload,
-      ]),
-    )
-    this.#topics = new Map(Object.entries(topics))
-    this.#patterns = Object.entries(topics).filter(([key]) => /[*#]/.test(key))
+  }
+
+  /** Takes the schemas of an edited contract. Running consumers keep those that they began with. */
+  replace(schemas: ContractSchemas): void {
+    this.#tables = tablesOf(schemas)
   }
 
   /**
@@ -108,7 +89,12 @@ export class ContractChecks {
    * @throws SchemaError, EncodingError
    */
   sending<T>(queue: string, payload: unknown, send: (payload: unknown) => T): T | Promise<T> {
-    return this.#checkOutgoing(this.#queues.get(queue), payload, `message for queue ${queue}`, send)
+    return this.#checkOutgoing(
+      this.#tables.queues.get(queue)?.payload,
+      payload,
+      `message for queue ${queue}`,
+      send,
+    )
   }
 
   /**
@@ -133,7 +119,7 @@ export class ContractChecks {
     undeclared: 'refuse' | 'warn' = 'warn',
   ): T | Promise<T> {
     const schema = this.#signalSchema(workflow, name)
-    const declared = this.#workflows[workflow]?.signals
+    const declared = this.#tables.workflows[workflow]?.signals
     if (declared !== undefined && schema === undefined) {
       const problem = `the contract has no signal '${name}' for workflow '${workflow}': use one of [${Object.keys(declared).join(', ')}], or add it to the contract`
       if (undeclared === 'refuse') throw new InvalidOptionError(problem)
@@ -154,7 +140,7 @@ export class ContractChecks {
     chunk: unknown,
     write: (chunk: unknown) => Promise<void> | undefined,
   ): Promise<void> | undefined {
-    const schema = this.#outputs.get(queue)
+    const schema = this.#tables.queues.get(queue)?.output
     if (schema === undefined) return write(this.encodeFor(queue, chunk))
     return this.#checkOutgoing(schema, chunk, `output of ${queue}`, write) as ReturnType<
       typeof write
@@ -184,7 +170,7 @@ export class ContractChecks {
    */
   async startInput(workflow: string, json: unknown): Promise<StartInput | undefined> {
     const queue = workflowQueue(workflow)
-    const schema = this.#queues.get(queue)
+    const schema = this.#tables.queues.get(queue)?.payload
     if (schema === undefined) return undefined
     const before = taggedText(this.#form.decode(json))
     const { value } = await conformReceived(
@@ -238,7 +224,7 @@ export class ContractChecks {
    * if the schema is asynchronous.
    */
   stripMessage(queue: string, payload: unknown): unknown {
-    const schema = this.#queues.get(queue)
+    const schema = this.#tables.queues.get(queue)?.payload
     return schema === undefined ? payload : this.#leaving(schema, payload)
   }
 
@@ -264,7 +250,7 @@ export class ContractChecks {
    */
   covers(site: ValueSite, name: string): boolean {
     if (site === 'an event on') return this.#schemaOf(name) !== undefined
-    if (site === 'a message for queue') return this.#queues.has(name)
+    if (site === 'a message for queue') return this.#tables.queues.has(name)
     if (site === 'a step result of workflow') return this.#isRichQueue(workflowQueue(name))
     return site === 'a job result of queue' ? this.#isRichQueue(name) : this.#isRichFunction(name)
   }
@@ -284,9 +270,22 @@ export class ContractChecks {
     return this.#isRichQueue(queue) ? this.#form.decode(json) : json
   }
 
+  /** Strips a progress report. Returns a promise only if the schema is asynchronous. */
+  stripProgress(queue: string, report: unknown): unknown {
+    const schema = this.#tables.queues.get(queue)?.progress
+    return schema === undefined ? report : this.#leaving(schema, report)
+  }
+
+  /** Reverses the encoding of {@link stripProgress}. */
+  readProgress(queue: string, json: unknown): unknown {
+    return this.#tables.queues.get(queue)?.progress === undefined ? json : this.#form.decode(json)
+  }
+
   /** Returns undefined if the results of this function leave as they are. */
   resultsOf(fun: string): ResultStripping | undefined {
-    const schema = Object.hasOwn(this.#functions, fun) ? this.#functions[fun]?.returns : undefined
+    const schema = Object.hasOwn(this.#tables.functions, fun)
+      ? this.#tables.functions[fun]?.returns
+      : undefined
     if (schema === undefined && !this.#isRichFunction(fun)) return undefined
     const form = this.#form
     return {
@@ -307,10 +306,10 @@ export class ContractChecks {
    * not retry invalid ones.
    */
   consuming(queue: string, handle: Handler, options: ConsumeOptions): [Handler, ConsumeOptions] {
-    const schema = this.#queues.get(queue)
+    const schema = this.#tables.queues.get(queue)?.payload
     if (schema === undefined) return [handle, options]
     const handleAndStrip: Handler = async (message) =>
-      this.#leaving(this.#jobResults.get(queue), await handle(message))
+      this.#leaving(this.#tables.queues.get(queue)?.result, await handle(message))
     if (checksOwnPayload(options)) return [handleAndStrip, options]
     // Only messages that fail validation skip their retries. A SchemaError thrown by the handler is
     // about other data, and a schema that throws may work next time, so both cases are retried.
@@ -405,21 +404,21 @@ export class ContractChecks {
   }
 
   #isRichFunction(fun: string): boolean {
-    return this.#form === RICH_VALUES && Object.hasOwn(this.#functions, fun)
+    return this.#form === RICH_VALUES && Object.hasOwn(this.#tables.functions, fun)
   }
 
   #isRichQueue(queue: string): boolean {
-    return this.#form === RICH_VALUES && this.#queues.has(queue)
+    return this.#form === RICH_VALUES && this.#tables.queues.has(queue)
   }
 
   #signalSchema(workflow: string, name: string): StandardSchema | undefined {
-    const signals = this.#workflows[workflow]?.signals ?? {}
+    const signals = this.#tables.workflows[workflow]?.signals ?? {}
     return Object.hasOwn(signals, name) ? signals[name] : undefined
   }
 
   #schemaOf(topic: string): StandardSchema | undefined {
-    const exact = this.#topics.get(topic)
-    return exact ?? this.#patterns.find(([key]) => matchesTopicGlob(key, topic))?.[1]
+    const exact = this.#tables.topics.get(topic)
+    return exact ?? this.#tables.patterns.find(([key]) => matchesTopicGlob(key, topic))?.[1]
   }
 }
 

@@ -30,6 +30,7 @@ const schemas = {
   holds: (value: unknown) => Array.isArray(value) && value.every(isStandardSchema),
   wanted: 'a list with a Standard Schema for each parameter',
 }
+const outcomes = { result: schema, output: schema, progress: schema }
 const signals = {
   holds: (value: unknown) =>
     is.object.holds(value) && Object.values(value as object).every(isStandardSchema),
@@ -74,19 +75,9 @@ export function defineContract<const S extends ContractSchemas>(
     checkMembers(`function '${name}'`, entry, { params: schemas, returns: schema }, 'params')
   for (const [name, entry] of Object.entries(queues))
     if (!isStandardSchema(entry))
-      checkMembers(
-        `queue '${name}'`,
-        entry,
-        { payload: schema, result: schema, output: schema },
-        'payload',
-      )
+      checkMembers(`queue '${name}'`, entry, { payload: schema, ...outcomes }, 'payload')
   for (const [name, entry] of Object.entries(workflows))
-    checkMembers(
-      `workflow '${name}'`,
-      entry,
-      { input: schema, result: schema, output: schema, signals },
-      'input',
-    )
+    checkMembers(`workflow '${name}'`, entry, { input: schema, ...outcomes, signals }, 'input')
   for (const [key, entry] of Object.entries(topics)) checkTopic(key, entry)
   return { ...given, createChecks: (env) => new ContractChecks(env, given) }
 }

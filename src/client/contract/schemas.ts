@@ -23,7 +23,8 @@ export interface ContractSchemas {
   readonly topics?: ByName<StandardSchema>
   /**
    * The payload schema of each queue. `result` provides the type that the queue's handler returns.
-   * `output` is the schema of one chunk that a job writes.
+   * `output` is the schema of one chunk that a job writes, and `progress` that of a progress
+   * report.
    */
   readonly queues?: ByName<
     | StandardSchema
@@ -31,6 +32,7 @@ export interface ContractSchemas {
         readonly payload: StandardSchema
         readonly result?: StandardSchema | undefined
         readonly output?: StandardSchema | undefined
+        readonly progress?: StandardSchema | undefined
       }
   >
   /** The schemas of each workflow. `result` provides the type that its function returns. */
@@ -39,6 +41,8 @@ export interface ContractSchemas {
     readonly result?: StandardSchema | undefined
     /** The schema of one chunk that its steps write. */
     readonly output?: StandardSchema | undefined
+    /** The schema of one progress report. */
+    readonly progress?: StandardSchema | undefined
     readonly signals?: ByName<StandardSchema>
   }>
 }

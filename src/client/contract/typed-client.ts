@@ -14,7 +14,7 @@ import type { ClusterClient, Repeatable } from '../cluster/cluster-api.ts'
 import type { MessageHeaders } from '../headers.ts'
 import type { Batch, ConsumeBatchOptions } from '../queue/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from '../queue/consumer-api.ts'
-import type { Job, SubmitOptions } from '../queue/job-api.ts'
+import type { Job, JobOwner, SubmitOptions } from '../queue/job-api.ts'
 import type { DeclaredQueue, QueueManagement, QueueOptions } from '../queue/management-api.ts'
 import type { SendOptions } from '../queue/queue-sender.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
@@ -26,6 +26,7 @@ import type {
   FunctionsOf,
   HandlerResult,
   JobChunk,
+  JobProgress,
   JobResult,
   KnownPattern,
   MessageFor,
@@ -51,20 +52,26 @@ export interface TypedQueueMethods<A> {
     queue: Q,
     payload: SentPayload<A, Q>,
     options?: SubmitOptions,
-  ): Promise<Job<JobResult<A, Q>, JobChunk<A, Q>>>
+  ): Promise<Job<JobResult<A, Q>, JobChunk<A, Q>, JobProgress<A, Q>>>
   /** See {@link Client.job}. */
-  job<Q extends QueueName<A>>(queue: Q, id: string): Job<JobResult<A, Q>, JobChunk<A, Q>>
+  job<Q extends QueueName<A>>(
+    queue: Q,
+    id: string,
+    options?: JobOwner,
+  ): Job<JobResult<A, Q>, JobChunk<A, Q>, JobProgress<A, Q>>
   /** See {@link Client.consume}. */
   consume<Q extends QueueName<A>>(
     queue: Q,
-    handle: (message: QueuedMessage<ConsumedPayload<A, Q>, JobChunk<A, Q>>) => HandlerResult<A, Q>,
+    handle: (
+      message: QueuedMessage<ConsumedPayload<A, Q>, JobChunk<A, Q>, JobProgress<A, Q, unknown>>,
+    ) => HandlerResult<A, Q>,
     options?: ConsumeOptions,
   ): Consumer
   /** See {@link Client.consumeBatch}. */
   consumeBatch<Q extends QueueName<A>>(
     queue: Q,
     handle: (
-      messages: QueuedMessage<ConsumedPayload<A, Q>, JobChunk<A, Q>>[],
+      messages: QueuedMessage<ConsumedPayload<A, Q>, JobChunk<A, Q>, JobProgress<A, Q, unknown>>[],
       batch: Batch,
     ) => unknown,
     options?: ConsumeBatchOptions,

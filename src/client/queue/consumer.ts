@@ -104,7 +104,7 @@ export class QueueConsumer<T> implements Consumer {
     this.#concurrency = concurrency
     this.#calls = new ConsumerCalls(deps, queue, options)
     this.#settler = new Settler(this.#calls, options, (work) => this.#end(work))
-    this.#reports = new WorkReports(this.#calls)
+    this.#reports = new WorkReports(this.#calls, deps.checks)
     this.#publisher = new OutputPublisher(deps.env.timers, (...call) =>
       this.#calls.askQueue(...call),
     )

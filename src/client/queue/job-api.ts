@@ -20,6 +20,11 @@ export interface JobId {
   readonly id: string
 }
 
+export interface JobOwner {
+  /** The user for whom the job was submitted. The id is then the one that you gave it. */
+  readonly user?: string | undefined
+}
+
 export interface SubmitOptions extends SendOptions {
   /**
    * The id of the job. As long as the queue remembers a job with this id, `submit` adds nothing and
@@ -29,7 +34,7 @@ export interface SubmitOptions extends SendOptions {
   /**
    * The id of the application's user for whom the job is submitted. That user can then follow it,
    * and the handler gets them as `message.user`. The job's id begins with the user's, so pass on
-   * `job.id` and not `messageId`.
+   * `job.id`, or give the same `user` wherever you look for the job by its `messageId`.
    */
   readonly user?: string | undefined
   /**
@@ -97,7 +102,7 @@ export interface JobStatus<Result = unknown, Progress = string> {
 }
 
 /** A handle for a job. It holds only the job's id, so discarding it has no effect on the job. */
-export interface Job<Result = unknown, Chunk = unknown> extends JobId {
+export interface Job<Result = unknown, Chunk = unknown, Report = string> extends JobId {
   /**
    * Whether `submit` added the job. It is false if the queue already knew the id. It is undefined
    * for a handle from `job()`, for a job submitted in a transaction, and on a node of release
@@ -116,20 +121,20 @@ export interface Job<Result = unknown, Chunk = unknown> extends JobId {
    * Fetches the current status of the job, without waiting for it to end. Rejects with the same
    * errors as `call`.
    */
-  status<Progress = string>(): Promise<JobStatus<Result, Progress>>
+  status<Progress = Report>(): Promise<JobStatus<Result, Progress>>
   /**
    * Yields the reports that the handler makes with `reportProgress`, in order, until the job ends
    * for any reason. The queue keeps the latest 20 reports, so a reader that falls further behind
    * skips the older ones.
    */
-  progress<Progress = string>(
+  progress<Progress = Report>(
     options?: Pick<JobWaitOptions, 'signal'>,
   ): AsyncIterableIterator<Progress>
   /**
    * Yields the job's status now and after each change, until the job ends. A slow reader gets the
    * latest status and skips those in between. The loop survives reconnects.
    */
-  watch(options?: Pick<JobWaitOptions, 'signal'>): AsyncIterableIterator<JobStatus<Result>>
+  watch(options?: Pick<JobWaitOptions, 'signal'>): AsyncIterableIterator<JobStatus<Result, Report>>
   /**
    * Yields the chunks that the job has written and those that it writes from now on, and then how
    * it has ended. The loop survives reconnects, and throws `JobNotFoundError` for an unknown job.
@@ -140,7 +145,8 @@ export interface Job<Result = unknown, Chunk = unknown> extends JobId {
    * aborted. The job is not delivered again, and its result is discarded. A run of a workflow
    * with `cancellation: 'unwind'` cleans up first, and ends later.
    * @param reason The reason reported to callers that are waiting for the job.
-   * @returns False if the job had already ended or is unknown.
+   * @returns False if the job had already ended or is unknown. With `defaults: '0.6'`, cancelling
+   *   an unknown run rejects with `JobNotFoundError`.
    */
   cancel(reason?: string, options?: JobCancelOptions): Promise<boolean>
   /**

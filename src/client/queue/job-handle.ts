@@ -233,11 +233,17 @@ class JobHandle<R> implements Job<R> {
     return {
       state,
       attempts,
-      progress: progress.slice(-1).map(progressIn)[0] as P | undefined,
+      progress: this.#progressOf<P>(progress.slice(-1))[0],
       result: state === 'completed' ? (result as R) : undefined,
       error: error ?? undefined,
       waitsFor: waits_for.map(({ job_id, queue_name }) => ({ queue: queue_name, id: job_id })),
     }
+  }
+
+  #progressOf<P>(texts: readonly string[]): P[] {
+    const { checks } = this.#jobs
+    const reports = texts.map(progressIn)
+    return (checks ? reports.map((one) => checks.readProgress(this.queue, one)) : reports) as P[]
   }
 
   async *progress<P = string>(
@@ -248,7 +254,7 @@ class JobHandle<R> implements Job<R> {
       // The count starts over when the queue's node restarts.
       const unseen = count < seen ? count : count - seen
       seen = count
-      if (unseen > 0) yield* progress.slice(-unseen).map(progressIn) as P[]
+      if (unseen > 0) yield* this.#progressOf<P>(progress.slice(-unseen))
     }
   }
 

@@ -12,7 +12,7 @@ import {
   type TraceSpan,
   withTimeLimit,
 } from '../../base/index.ts'
-import type { ProgramName } from '../../wire/browser.ts'
+import { type ProgramName, userJobId } from '../../wire/browser.ts'
 import type { CallOptions, ClientOptions } from '../api.ts'
 import { checkCallback, checkName, checkOptions } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
@@ -25,7 +25,7 @@ import { BatchConsumer, type BatchHandler, type ConsumeBatchOptions } from './ba
 import { QueueConsumer } from './consumer.ts'
 import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { HandlerScopes, type HandlerScopesDeps } from './handler-scopes.ts'
-import type { Job, JobListing, SubmitOptions } from './job-api.ts'
+import type { Job, JobListing, JobOwner, SubmitOptions } from './job-api.ts'
 import { Jobs, MUST_EXIST } from './job-handle.ts'
 import { createJobListing } from './job-listing.ts'
 import { withOwner } from './job-owner.ts'
@@ -42,7 +42,7 @@ type Handler<T> = (message: QueuedMessage<T>) => unknown
 
 export type ProgramOptions = Pick<
   ClientOptions,
-  'callGraph' | 'contract' | 'program' | 'release' | 'tracer'
+  'callGraph' | 'contract' | 'defaults' | 'program' | 'release' | 'tracer'
 > & {
   readonly [SHARED_WARNINGS]?: ValueWarnings | undefined
   /** Returns the 26 characters that make a consumer's id unique. By default they are a ULID. */
@@ -57,6 +57,8 @@ export abstract class QueueClient {
   readonly checks: ContractChecks | undefined
   readonly valueWarnings: ValueWarnings | undefined
   readonly release: string | undefined
+  /** Whether the application has asked for the recommended defaults. */
+  readonly hasNewDefaults: boolean
   readonly #env: Env
   readonly #program: ProgramName | undefined
   readonly #uniqueId: ProgramOptions['uniqueId']
@@ -92,6 +94,7 @@ export abstract class QueueClient {
     this.#env = env
     this.#program = program
     this.release = options.release
+    this.hasNewDefaults = options.defaults === '0.6'
     this.#uniqueId = options.uniqueId
     this.#scopeDeps = {
       env,
@@ -203,8 +206,11 @@ export abstract class QueueClient {
     })
   }
 
-  job<R>(queue: string, id: string): Job<R> {
-    return this.#jobs.handle(queue, id)
+  job<R>(queue: string, id: string, owner?: JobOwner): Job<R> {
+    // Released versions ignored a third argument, such as the index that `map` passes.
+    if (owner?.user === undefined) return this.#jobs.handle(queue, id)
+    checkName('the option user', owner.user)
+    return this.#jobs.handle(queue, typeof id === 'string' ? userJobId(owner.user, id) : id)
   }
 
   get jobs(): JobListing {

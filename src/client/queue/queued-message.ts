@@ -3,7 +3,7 @@ import { JobOutputError, type OutputWriter } from '../output/output-api.ts'
 import type { JobDependency } from './job-api.ts'
 
 /** A queue message as its consumer receives it. */
-export interface QueuedMessage<T = unknown, Chunk = unknown> {
+export interface QueuedMessage<T = unknown, Chunk = unknown, Progress = unknown> {
   readonly messageId: string
   readonly topic: string
   readonly payload: T
@@ -17,7 +17,7 @@ export interface QueuedMessage<T = unknown, Chunk = unknown> {
    * shown by `queue_info` and, for a job, passed to the callers that follow it. This never throws.
    * If the report cannot be recorded, the failure is logged.
    */
-  reportProgress(progress: unknown): void
+  reportProgress(progress: Progress): void
   /** Adds to the output of a job. If this attempt fails, its chunks are taken back. */
   readonly output: OutputWriter<Chunk>
   /**

@@ -1,5 +1,6 @@
 /** Tells the queue that a handler is still working on a message, and how far it has come. */
 import { describeThrown } from '../../base/index.ts'
+import type { ContractChecks } from '../contract/checks.ts'
 import { ClientClosedError, CommandNotFoundError, DeliveryEndedError } from '../errors.ts'
 import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'
 import { progressText } from './progress-text.ts'
@@ -8,10 +9,12 @@ import type { Claim, Work } from './work-extender.ts'
 
 export class WorkReports {
   readonly #calls: ConsumerCalls
+  readonly #checks: ContractChecks | undefined
   /** Nodes of older releases cannot extend the visibility timeout of a message. */
   #canExtend = true
 
-  constructor(calls: ConsumerCalls) {
+  constructor(calls: ConsumerCalls, checks: ContractChecks | undefined) {
+    this.#checks = checks
     this.#calls = calls
   }
 
@@ -59,7 +62,8 @@ export class WorkReports {
   /** Never rejects. */
   async sendProgress({ attempt, messageId, token }: Claim, value: unknown): Promise<void> {
     try {
-      const progress = progressText(value)
+      const kept = this.#checks ? this.#checks.stripProgress(this.#calls.queue, value) : value
+      const progress = progressText(kept === value ? value : await kept)
       await this.#calls.ask('queue_progress', { message_id: messageId, attempt, token, progress })
     } catch (error) {
       if (isConnectionError(error) || error instanceof ClientClosedError) return

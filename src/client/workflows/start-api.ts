@@ -5,9 +5,10 @@ import type {
   WorkflowChunk,
   WorkflowInput,
   WorkflowName,
+  WorkflowProgress,
   WorkflowResult,
 } from '../contract/api-types.ts'
-import type { Job, SubmitOptions } from '../queue/job-api.ts'
+import type { Job, JobOwner, SubmitOptions } from '../queue/job-api.ts'
 
 export interface StartOptions
   extends Omit<
@@ -31,7 +32,7 @@ export interface StartOptions
  * has run since.
  */
 export interface WorkflowHandle<A = unknown, W = string>
-  extends Job<WorkflowResult<A, W>, WorkflowChunk<A, W>> {
+  extends Job<WorkflowResult<A, W>, WorkflowChunk<A, W>, WorkflowProgress<A, W>> {
   /**
    * Sends a signal, which is stored until the run waits for it. It rejects with a
    * `JobNotFoundError` if there is no such run.
@@ -87,8 +88,11 @@ export interface Workflows<A = unknown> {
     input: WorkflowInput<A, W, 'input'>,
     options?: StartOptions,
   ): Promise<WorkflowHandle<A, W>>
-  /** Returns the handle of a run, without asking whether it exists. */
-  get<W extends WorkflowName<A>>(name: W, id: string): WorkflowHandle<A, W>
+  /**
+   * Returns the handle of a run, without asking whether it exists. If the run was started with an
+   * `id` and a `user`, pass both again.
+   */
+  get<W extends WorkflowName<A>>(name: W, id: string, options?: JobOwner): WorkflowHandle<A, W>
   /** Starts a run at each time of a cron expression. It replaces a schedule of the same name. */
   schedule<W extends WorkflowName<A>>(
     name: W,

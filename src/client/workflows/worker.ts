@@ -87,7 +87,7 @@ export class Worker implements WorkflowWorker {
         await client.declareQueue(workflowQueue(workflow), options)
         return
       } catch (error) {
-        if (cancellation !== undefined && thrownClassOf(error) === 'UnknownQueueOptionError') {
+        if (cancellation !== undefined && lacksCancellation(error)) {
           cancellation = undefined
           this.#adviseOnce('old node')
         } else if (!isTransientError(error, false)) throw error
@@ -147,4 +147,11 @@ export class Worker implements WorkflowWorker {
     else if (runId !== undefined) log.error(`workflow ${workflow} failed on run ${runId}`, error)
     else log.error(`workflow ${workflow}: ${describeThrown(error).message}`)
   }
+}
+
+function lacksCancellation(error: unknown): boolean {
+  return (
+    thrownClassOf(error) === 'UnknownQueueOptionError' &&
+    /option (?:report|unwind)_cancelled_jobs\b/.test((error as Error).message)
+  )
 }

@@ -12,6 +12,7 @@ import type { StepLimit } from '../../wire/browser.ts'
 import type { CallTarget } from '../call-frame.ts'
 import type { Callable } from '../callable.ts'
 import type {
+  Defaults,
   FunctionName,
   FunctionsOf,
   JobResult,
@@ -22,6 +23,7 @@ import type {
   WorkflowChunk,
   WorkflowInput,
   WorkflowName,
+  WorkflowProgress,
   WorkflowResult,
 } from '../contract/api-types.ts'
 import type { Stored } from '../contract/stored-type.ts'
@@ -217,7 +219,7 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
    */
   continueAsNew(input: WorkflowInput<A, W, 'input'>): Continuation
   /** Reports any JSON value of up to 1,000 characters. A replay does not repeat its reports. */
-  reportProgress(progress: unknown): void
+  reportProgress(progress: WorkflowProgress<A, W, unknown>): void
 }
 
 /** A run that has failed or was cancelled, as a hook receives it. */
@@ -233,10 +235,14 @@ export interface WorkflowOptions<Input = unknown, Exact extends boolean = false>
   /**
    * What `cancel` does. With `unwind`, all that is open rejects with a `CancelledError`, jobs and
    * children are cancelled, and the steps of `catch` and `finally` blocks run. With `stop`, the
-   * default, the run ends at once, and nothing else is cancelled.
+   * run ends at once, and nothing else is cancelled. The default is `unwind` with
+   * `defaults: '0.6'`, and otherwise `stop`.
    */
   readonly cancellation?: 'stop' | 'unwind' | undefined
-  /** If true, a step's result has the type of the stored value, such as `string` for a `Date`. */
+  /**
+   * If true, a step's result has the type of the stored value, such as `string` for a `Date`. It is
+   * true by default with `defaults: '0.6'`.
+   */
   readonly exactTypes?: Exact | undefined
   /**
    * Called at least once for each run that has failed or expired, even if its worker crashed. If it
@@ -267,7 +273,7 @@ export interface WorkflowWorker extends AsyncDisposable {
 /** The methods for workflows that clients and nodes share. */
 export interface WorkflowMethods<A = unknown> {
   /** Defines a workflow: it declares the workflow's queue, and works on its runs. */
-  workflow<W extends WorkflowName<A>, Exact extends boolean = false>(
+  workflow<W extends WorkflowName<A>, Exact extends boolean = A extends Defaults ? true : false>(
     name: W,
     define: (
       run: WorkflowRun<A, W, NoInfer<Exact>>,
@@ -280,11 +286,17 @@ export interface WorkflowMethods<A = unknown> {
 }
 
 /** The same without an API, where the function declares the type of its input. */
-export interface UntypedWorkflowMethods extends Pick<WorkflowMethods, 'workflows'> {
+export interface UntypedWorkflowMethods<ByDefault extends boolean = false>
+  extends Pick<WorkflowMethods, 'workflows'> {
   /** Defines a workflow: it declares the workflow's queue, and works on its runs. */
-  workflow<Input = unknown, Exact extends boolean = false>(
+  workflow<Input = unknown, Exact extends boolean = ByDefault>(
     name: string,
     define: (run: WorkflowRun<unknown, string, NoInfer<Exact>>, input: Input) => unknown,
     options?: WorkflowOptions<Input, Exact>,
   ): WorkflowWorker
 }
+
+/** What the setting `defaults` changes in the type of a node that has no API. */
+export type ExactWorkflows<D> = [D] extends [Defaults['defaults']]
+  ? Pick<UntypedWorkflowMethods<true>, 'workflow'>
+  : unknown

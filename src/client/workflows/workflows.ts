@@ -11,7 +11,7 @@ import {
 } from '../../wire/browser.ts'
 import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
-import type { Job, SubmitOptions } from '../queue/job-api.ts'
+import type { Job, JobOwner, SubmitOptions } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
 import { FIRST_SIGNAL, MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
 import type { QueueManagement, ScheduleOptions } from '../queue/management-api.ts'
@@ -32,7 +32,8 @@ import { WorkflowNotFoundError } from './workflow-errors.ts'
 
 export interface WorkflowsClient extends WorkerClient {
   readonly queues: QueueManagement
-  job(queue: string, id: string): Job
+  readonly hasNewDefaults: boolean
+  job(queue: string, id: string, owner?: JobOwner): Job
 }
 
 export class ClientWorkflows implements WorkflowClient {
@@ -54,7 +55,8 @@ export class ClientWorkflows implements WorkflowClient {
     checkOptions('workflow', options)
     checkStepOptions(options.steps ?? {})
     const deps = { env: this.#env, client: this.#client, workflow, trials: this.#trials }
-    const worker = new Worker(deps, define, options)
+    const isNew = this.#client.hasNewDefaults
+    const worker = new Worker(deps, define, isNew ? withNewDefaults(options) : options)
     const forget = () => this.#declaring.delete(workflow)
     this.#declaring.set(workflow, worker.ready.then(forget, forget))
     return worker
@@ -104,9 +106,9 @@ export class ClientWorkflows implements WorkflowClient {
     }
   }
 
-  get(name: string, id: string): WorkflowHandle {
+  get(name: string, id: string, owner?: JobOwner): WorkflowHandle {
     checkName('the name of a workflow', name)
-    return this.#handle(name, this.#client.job(workflowQueue(name), id))
+    return this.#handle(name, this.#client.job(workflowQueue(name), id, owner))
   }
 
   async schedule(name: string, schedule: string, options: WorkflowScheduleOptions) {
@@ -167,10 +169,32 @@ export class ClientWorkflows implements WorkflowClient {
         throw new OperationRefusedError(
           `run ${job.id} already has ${JOB_STEPS_MAX} signals: let it continue as a new run`,
         )
-      const error = `signal '${name}' was not delivered; start the run first`
+      const error = `signal '${name}' was not delivered; start the run first, or pass the user with which it was started`
       if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
       return state !== 'completed' && state !== 'cancelled' && state !== 'removed'
     }
-    return Object.assign(job, { signal })
+    return Object.assign(job, { signal }, client.hasNewDefaults && { cancel: strictCancel(job) })
+  }
+}
+
+function withNewDefaults(options: WorkflowOptions): WorkflowOptions {
+  const { cancellation = 'unwind', exactTypes = true, queue } = options
+  const fairShare = queue?.fairShare ?? true
+  return {
+    ...options,
+    cancellation,
+    exactTypes: exactTypes as false,
+    queue: { ...queue, fairShare },
+  }
+}
+
+/** The answer `false` would hide a wrong id, while the run that was meant goes on. */
+function strictCancel(job: Job): Job['cancel'] {
+  const cancel = job.cancel.bind(job)
+  return async (...given) => {
+    if (await cancel(...given)) return true
+    const { error = null, state } = await job.status()
+    if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
+    return false
   }
 }

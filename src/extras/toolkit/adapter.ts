@@ -106,6 +106,7 @@ export interface MultiProtocolAdapter {
 }
 
 export class AdapterError extends TransportError {
+  override readonly name: string = 'AdapterError'
   constructor(message: string) {
     super(message, { code: 'ADAPTER' })
   }

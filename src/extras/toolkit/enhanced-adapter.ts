@@ -94,6 +94,7 @@ export interface EnhancedAdapter extends Omit<MultiProtocolAdapter, 'snapshot'> 
 }
 
 export class CircuitOpenError extends TransportConnectionError {
+  override readonly name: string = 'CircuitOpenError'
   constructor(endpoint: string) {
     super(`Circuit breaker open for ${endpoint}`, { code: 'CIRCUIT_OPEN' })
   }

@@ -73,7 +73,7 @@ export class RunningFabric {
   readonly slowConsumers: SlowConsumerWatch
   /** Set before any listener opens, if the node is one of several processes of a machine. */
   machineCalls: MachineCalls | undefined
-  readonly #requests: AdmittedRequests
+  readonly requests: AdmittedRequests
   readonly #sharedBacklog: SharedBacklog
   /** Shared by all sessions. */
   readonly #sessionDeps: SessionDeps
@@ -110,7 +110,7 @@ export class RunningFabric {
         fabric.announcer.changed(kind)
       peers.broadcastStatus()
     })
-    this.#requests = new AdmittedRequests(
+    this.requests = new AdmittedRequests(
       host.executor,
       clusterId,
       remote.admission,
@@ -235,7 +235,7 @@ export class RunningFabric {
       callNode: remote.callNode,
       flushCalls: () => remote.forwarder.flushCalls(),
       hubs: fabric.hubs && { links: fabric.hubs, ask: remote.hubs?.ask },
-      requests: this.#requests,
+      requests: this.requests,
       answerBytesMax({ caller: { connectionId: id } }: Call) {
         // The caller is either a client of this node or a neighbour that forwarded the call.
         return links.isConnected(id) ? links.frameBytesMax(id) : settings.clientMessageBytesMax
@@ -254,14 +254,14 @@ export class RunningFabric {
       env,
       settings,
       renewals: new TokenRenewals(env.clock, readSigned),
-      forUsers: { env, users, exchange, presence, requests: this.#requests },
+      forUsers: { env, users, exchange, presence, requests: this.requests },
       topics: { exchange, publications, batches: new NotificationBatches() },
       visibility,
       roles: systems.roles,
       records: sessionRecords,
       fabric: {
         presence,
-        requests: this.#requests,
+        requests: this.requests,
         acceptPeer: (connection, isTenant) => this.fabric.peers.accepted(connection, isTenant),
         synced: () => this.fabric.sync.barrier(),
         backlog: this.#sharedBacklog,

@@ -28,6 +28,8 @@ export interface ActorOptions extends SessionDeps {
   readonly allowedOrigins: readonly string[]
   /** Whether local applications may read and acknowledge alerts without a token. Default: true. */
   readonly localAccess?: boolean
+  /** Whether local applications have all permissions of an operator, as in development. */
+  readonly trustsLocal?: boolean
   /** Looks up named credentials. It is absent if the node has none. */
   readonly findHolder?: FindHolder | undefined
   /**
@@ -62,6 +64,7 @@ export class Actors {
   /** Whether the service listens only on loopback, so that only local applications can connect. */
   readonly #loopback: boolean
   readonly #localAccess: boolean
+  readonly #trustsLocal: boolean
   readonly #findHolder: FindHolder | undefined
   readonly #operators: Secret
   readonly #readers: Secret
@@ -83,6 +86,7 @@ export class Actors {
     this.#tokenRequired = options.tokenRequired
     this.#loopback = isLoopbackHost(host)
     this.#localAccess = options.localAccess !== false
+    this.#trustsLocal = options.trustsLocal === true
     this.#findHolder = findHolder
     this.canSignIn = token !== null || readToken !== null || findHolder !== undefined
     this.#operators = secretOf(token)
@@ -142,10 +146,11 @@ export class Actors {
       )
     if (isClosed || (this.#tokenRequired && notLocal !== undefined))
       throw this.#unidentified(credentials, notLocal ?? 'monitoring_local_access is off')
+    const isTrusted = this.#trustsLocal && notLocal === undefined
     return {
       name: notLocal === undefined ? LOCAL_ACTOR : 'anybody',
       role: 'operator',
-      permissions: OPERATOR_PERMISSIONS,
+      permissions: isTrusted ? this.#permissions.operator : OPERATOR_PERMISSIONS,
       csrfToken: null,
       key: '',
     }

@@ -100,6 +100,7 @@ export function createMonitoringServer(
           pageFolder,
           changesEnabled: settings.mgmtEnabled,
           allowInsecure: settings.mgmtAllowInsecure,
+          trustsLocal: settings.development,
         },
       })
       try {

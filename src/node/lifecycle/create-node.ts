@@ -9,7 +9,15 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createRealEnv, type Env, memberAt, realClock } from '../../base/index.ts'
-import { type Api, type Contract, contractRule, type WhereNamed } from '../../client/for-nodes.ts'
+import {
+  type Api,
+  type Contract,
+  contractRule,
+  type DefaultsName,
+  type ExactWorkflows,
+  type WhereNamed,
+  type WithDefaults,
+} from '../../client/for-nodes.ts'
 import type { MetersDeps } from '../../host/index.ts'
 import {
   createStreamSink,
@@ -49,6 +57,7 @@ import { createDiagnostics, createLog } from '../../telemetry/index.ts'
 import { refuseBun } from '../../transport/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
 import { refuseLeftStorage } from '../multiprocess/left-storage.ts'
+import { refuseInProduction } from './development.ts'
 import type { Node, NodeDeps } from './node-api.ts'
 import { RunningNode } from './running-node.ts'
 import type { TypedNode } from './typed-node.ts'
@@ -62,10 +71,11 @@ export function createNode<
   P extends Flag,
   M extends Urls,
   R extends Urls,
+  D extends DefaultsName = undefined,
 >(
-  input: SettingsWith<Q, C, L, P, M, R>,
+  input: SettingsWith<Q, C, L, P, M, R> & { readonly defaults?: D },
   deps: NodeDeps & { readonly contract: A },
-): Promise<TypedNode<A, SwitchedOn<Q, C, L, P, M, R>>>
+): Promise<TypedNode<WithDefaults<A, D>, SwitchedOn<Q, C, L, P, M, R>>>
 /**
  * Creates a node. It does not listen until `start` is called.
  * @throws {SettingsError} If the settings are invalid. The error names every unknown key and
@@ -79,10 +89,11 @@ export function createNode<
   P extends Flag,
   M extends Urls,
   R extends Urls,
+  D extends DefaultsName = undefined,
 >(
-  input?: SettingsWith<Q, C, L, P, M, R>,
+  input?: SettingsWith<Q, C, L, P, M, R> & { readonly defaults?: D },
   deps?: NodeDeps,
-): Promise<Node & SystemsWith<Q, C, L, P, M, R>>
+): Promise<ExactWorkflows<D> & Node & SystemsWith<Q, C, L, P, M, R>>
 // When one type argument is given explicitly, the compiler does not infer the others. These
 // overloads therefore detect which of the common systems are enabled.
 export function createNode<A extends Api>(
@@ -177,6 +188,7 @@ async function assemble(
 ): Promise<Node> {
   const { contract, machine, network } = deps
   checkDeps(deps)
+  if (resolved.settings.development) refuseInProduction(deps.environment ?? process.env)
   const own = await withAddress(resolved.settings, deps)
   const supervised =
     network === undefined && isSupervisedProcess()
@@ -230,7 +242,7 @@ async function assemble(
 
 const USERS_ADVICE = 'write createNode(settings, { users: { authenticate } })'
 /** A node that ignored one of these would admit everyone whom the application meant to check. */
-const LOGIN_OPTIONS = ['authenticate', 'canSubscribe', 'jwt', 'user', 'userLimits']
+const LOGIN_OPTIONS = ['authenticate', 'canFollow', 'canSubscribe', 'jwt', 'user', 'userLimits']
 
 function checkDeps(deps: NodeDeps): void {
   const { contract, network, users } = deps

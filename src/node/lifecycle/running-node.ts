@@ -6,6 +6,7 @@ import type { Server } from 'node:net'
 import { hostname } from 'node:os'
 import { isCredentialRequired } from '../../authorization/index.ts'
 import {
+  type Cancel,
   type Env,
   hostForUrl,
   type Member,
@@ -112,9 +113,12 @@ import {
 } from '../program/function-values.ts'
 import { NodeScopes } from '../program/node-scopes.ts'
 import { createProgramClient, finishHandlers } from '../program/program-client.ts'
+import { ReloadedContract } from '../program/reloaded-contract.ts'
 import type { Attachment, AttachOptions } from '../web/attach-api.ts'
+import type { Handler, HandlerOptions } from '../web/create-handler.ts'
 import { WebServers } from '../web/web-servers.ts'
 import { type DebugView, debugView } from './debug-view.ts'
+import { announceDevelopment } from './development.ts'
 import type { Node } from './node-api.ts'
 import { ProgramStop, type StopOptions } from './stop-on-signals.ts'
 import { supervisorOf } from './supervisor.ts'
@@ -152,6 +156,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   readonly #web: WebServers
   readonly #workers: WorkerPool
   readonly #ownCalls: OwnCall
+  readonly #contract: ReloadedContract
   /** The client that sends and consumes messages for the application. */
   readonly #client: InProcessClient
   #queues: NodeQueues | undefined
@@ -165,6 +170,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   #startedMs: number | undefined
   #state: Node['state'] = 'created'
   #scopes: NodeScopes<RunningNode> | undefined
+  #retractUrl: Cancel | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
   /** Undefined if the application handles signals itself. */
@@ -186,7 +192,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#host = host
     this.#tokens = host.systems.of(tokensSystem).api as NodeTokens
     log.onLost(() => host.refusals.record('output', 'log', 'log'))
-    const logins = init.users && new Logins(env, init.users)
+    const logins = init.users && new Logins(env, init.users, settings.defaults)
     const onRefused = createConnectionLog(env, host.refusals, host.meters?.connections)
     this.#fabricNetwork =
       this.system(replicasSystem)?.guard(this.#network, onRefused) ?? this.#network
@@ -209,6 +215,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       host.originWithin(caller),
     )
     this.#client = createProgramClient(host, init.network === undefined, init.contract)
+    this.#contract = new ReloadedContract(
+      init.contract,
+      this.#client.checks,
+      env.log.scope('server'),
+    )
     this.#ownCalls = this.#client.checks?.richCalls?.calling(ownCalls) ?? ownCalls
     const own = builtins(
       () => this.#running().fabric.peers.views,
@@ -279,7 +290,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   register(name: string, target: unknown, given: FunctionOptions = {}): void {
-    const { functions = {} } = this.#init.contract ?? {}
+    const { functions = {} } = this.#contract.current ?? {}
     const schemas = Object.hasOwn(functions, name) ? functions[name] : undefined
     const options = schemas === undefined ? given : withSchemas(given, schemas, target)
     const described = this.#describe(name, target, options)
@@ -345,6 +356,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   scope(name: string): never {
     this.#scopes ??= new NodeScopes<RunningNode>(this, this.#env.log.scope('server'))
     return this.#scopes.open(name) as never
+  }
+
+  /** See hot-node.ts. */
+  takeContract(contract: Contract | undefined): void {
+    this.#contract.replace(contract)
   }
 
   get state(): Node['state'] {
@@ -596,6 +612,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       log.info(
         `node started id=${this.url} name=${this.settings.name.replaceAll(' ', '_')} cluster=${this.settings.clusterId} instance=${this.instanceId} functions=${this.#host.registry.size}`,
       )
+      if (isReal && this.settings.development)
+        this.#retractUrl = announceDevelopment(this.url, this.#monitoringUrl, log)
       // Seeds that are down must not keep the node from serving.
       void running.fabric.start()
       const systems = this.#host.systems.start()
@@ -664,6 +682,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
 
   attach(server: Server, options: AttachOptions = {}): Attachment {
     return this.#web.attach(server, options)
+  }
+
+  /** See create-handler.ts. */
+  createHandler(options: HandlerOptions): Handler {
+    return this.#web.createHandler(options)
   }
 
   stopOnSignals(options: StopOptions = {}): void {
@@ -747,6 +770,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
 
   /** Releases all resources that starting the node acquired. */
   async #release(): Promise<void> {
+    this.#retractUrl?.()
     this.#client.close()
     await this.#web.close()
     await this.#monitoring?.stop()

@@ -1,10 +1,16 @@
 /** Keeps one node in a process whose modules are loaded more than once. */
+import type { Contract } from '../../client/for-nodes.ts'
 import type { ScopeMethods } from './node-scopes.ts'
 
 interface Reusable {
   readonly state: string
   start(): Promise<void>
   scope(name: string): unknown
+}
+
+/** A node of another copy of this package may lack this member. */
+interface Reloaded {
+  takeContract?(contract: Contract | undefined): void
 }
 
 /** A bundler may load several copies of this package, and they have only `globalThis` in common. */
@@ -16,6 +22,7 @@ const NODES = Symbol.for('mpreg.hot-nodes')
  * without the functions, consumers and subscriptions that were registered through the previous
  * result. Connections, queues and the cache stay as they are.
  * @param create Creates the node. It runs again only if it failed, or the node has been stopped.
+ * @param options.contract The contract that `create` gives the node. It replaces the previous one.
  * @example
  * export const node = await hotNode('shop', () => createNode({ port: 7400 }))
  * node.register('price', (item: string) => item.length * 25)
@@ -23,6 +30,7 @@ const NODES = Symbol.for('mpreg.hot-nodes')
 export async function hotNode<N extends Reusable>(
   name: string,
   create: () => N | PromiseLike<N>,
+  { contract }: { readonly contract?: Contract | undefined } = {},
 ): Promise<N & ScopeMethods> {
   const holder = globalThis as { [NODES]?: Map<string, Promise<Reusable>> }
   holder[NODES] ??= new Map()
@@ -30,7 +38,10 @@ export async function hotNode<N extends Reusable>(
   // Calls take turns, so that two modules that load at the same time cannot create two nodes.
   const previous = nodes.get(name)?.catch(() => undefined)
   const current = Promise.resolve(previous).then(async (kept) => {
-    if (kept?.state === 'running') return kept
+    if (kept?.state === 'running') {
+      ;(kept as Reloaded).takeContract?.(contract)
+      return kept
+    }
     const node = await create()
     if (node.state === 'created') await node.start()
     return node

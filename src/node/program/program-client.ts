@@ -67,6 +67,7 @@ export function createProgramClient(
     env,
     {
       contract,
+      defaults: settings.defaults,
       program: isReal ? ownProgram() : undefined,
       release: host.release,
       tracer,

@@ -11,16 +11,15 @@ import type { RunningFabric } from '../../host/index.ts'
 import type { MountedDashboard } from '../../http-api/index.ts'
 import type { MonitoringServer } from '../../management/index.ts'
 import type { Logins } from '../../systems/users/index.ts'
-import { UserAccess } from '../../systems/users/index.ts'
 import type { Access, SocketNetwork } from '../../transport/index.ts'
 import type { Attachment, AttachOptions } from './attach-api.ts'
 import type { Gateway } from './gateway.ts'
 import { internalFailure, sendError } from './gateway-answers.ts'
 import type { GatewayPaths } from './gateway-paths.ts'
+import { HttpVisitors } from './http-visitors.ts'
 import { fillInHost, type Interceptor, intercept, isHttp2Only, pathOf } from './intercept.ts'
 import { LiveClients } from './live-clients.ts'
 import { ServedPaths } from './served-paths.ts'
-import { WebAccess } from './web-access.ts'
 
 /** The parts of a running node that serve a web server. */
 export interface Serving {
@@ -76,7 +75,7 @@ export class AttachedServer implements Attachment, Interceptor {
       )
     }
     const protocol = this.server instanceof TlsServer ? 'wss' : 'ws'
-    const { web, users } = this.#accessOf(serving)
+    const { web, users } = this.#visitorsOf(serving)
     const access = users ?? web
     this.#live = new LiveClients(running, network, { protocol, access })
     if (access.credentialsRequired) return
@@ -153,17 +152,14 @@ export class AttachedServer implements Attachment, Interceptor {
     }
   }
 
-  #accessOf({ access, running: { host } }: Serving) {
-    const logins = this.#logins
-    const web = new WebAccess(access, host.settings, logins !== undefined)
-    return { web, users: logins && new UserAccess(web, web.origins, logins, host.users) }
+  #visitorsOf({ access, running }: Serving): HttpVisitors {
+    return new HttpVisitors(running.host, access, this.#logins)
   }
 
   #gatewayOf(serving: Serving, paths: GatewayPaths): Promise<Gateway> {
-    this.#gateway ??= import('./gateway.ts').then(({ Gateway }) => {
-      const { users, web } = this.#accessOf(serving)
-      return new Gateway(serving.running.host, web, paths, users)
-    })
+    this.#gateway ??= import('./gateway.ts').then(
+      ({ Gateway }) => new Gateway(serving.running.host, this.#visitorsOf(serving), paths),
+    )
     return this.#gateway
   }
 

@@ -1,10 +1,11 @@
-/** Checks the arguments of `node.attach`. */
+/** Checks the arguments of `node.attach` and `createHandler`. */
 import { Server } from 'node:net'
 import { type OptionRule, type OptionRules, optionProblem, optionRules } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import { USER_OPTIONS, userOptionsProblem } from '../../systems/users/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
 import type { AttachOptions, GatewayOptions } from './attach-api.ts'
+import type { HandlerOptions } from './create-handler.ts'
 
 /** Allows only characters that need no escaping in a URL, a cookie or an HTML attribute. */
 const PATH = /^(?:\/[\w~-][\w.~-]*)+$/
@@ -60,6 +61,13 @@ export function checkAttach(server: unknown, options: AttachOptions, settings: S
       "the dashboard needs monitoring: set monitoring_enabled, or leave out the option 'dashboard' of attach",
     )
   }
+}
+
+/** @throws {InvalidOptionError} If an option is invalid. */
+export function checkHandler(options: HandlerOptions): void {
+  const { canSubscribe: _, ...rules } = { ...USER_OPTIONS, path }
+  const problem = optionProblem('createHandler', options, rules) ?? userOptionsProblem(options)
+  if (problem !== undefined) throw new InvalidOptionError(problem)
 }
 
 function gatewayProblem({ gateway }: AttachOptions): string | undefined {

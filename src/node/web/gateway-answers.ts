@@ -2,7 +2,7 @@
 import type { ServerResponse } from 'node:http'
 import { isTransientError } from '../../base/index.ts'
 import type { AccessRefused } from '../../transport/index.ts'
-import { encodeJson, RPC_CODES, type RpcError } from '../../wire/index.ts'
+import { encodeJson, RPC_CODES, RpcError } from '../../wire/index.ts'
 
 /** An error that is sent as `{ "error": { "code", "message", "details" } }`. */
 export class GatewayError extends Error {
@@ -33,39 +33,75 @@ export function refusedAccess({ reason, status }: AccessRefused): GatewayError {
   return new GatewayError(status, code, `${reason}: ${advice}`)
 }
 
-/** Begins a response of Server-Sent Events. */
-export function beginEvents(response: ServerResponse): void {
-  response.writeHead(200, {
-    'Content-Type': 'text/event-stream; charset=utf-8',
-    'Cache-Control': 'no-store, no-transform',
-    'X-Accel-Buffering': 'no',
+/** The job of another user gets the same answer as one that does not exist. */
+export function unknownJob(): GatewayError {
+  return new GatewayError(404, 'job_not_found', 'there is no such job, or it is no longer kept')
+}
+
+/** Turns an `RpcError` from reading a job into an answer. Other errors stay as they are. */
+export function failureOfReading(error: unknown): unknown {
+  if (!(error instanceof RpcError)) return error
+  return error.rpcCode === RPC_CODES.forbidden
+    ? new GatewayError(403, 'forbidden', error.message)
+    : new GatewayError(503, 'unavailable', 'the job cannot be read now: try again')
+}
+
+export const EVENT_HEADERS = {
+  'Content-Type': 'text/event-stream; charset=utf-8',
+  'Cache-Control': 'no-store, no-transform',
+  'X-Accel-Buffering': 'no',
+} as const
+/** The beginning of each stream of Server-Sent Events. */
+export const EVENTS_START = `retry: ${RETRY_AFTER_SECONDS * 1000}\n\n`
+
+/** A whole response, for a server of either Node.js or the Fetch API. */
+export interface Answer {
+  readonly status: number
+  readonly headers: Readonly<Record<string, string>>
+  readonly text: string
+}
+
+export function jsonAnswer(status: number, text: string, more: Answer['headers'] = {}): Answer {
+  const headers = {
+    'Content-Type': 'application/json; charset=utf-8',
+    'Content-Length': `${Buffer.byteLength(text)}`,
+    'Cache-Control': 'no-store',
+    'X-Content-Type-Options': 'nosniff',
+    ...more,
+  }
+  return { status, headers, text }
+}
+
+export function errorAnswer(
+  { code, details, message, status }: GatewayError,
+  {
+    accept,
+    method,
+  }: { readonly accept?: string | null | undefined; readonly method?: string | undefined },
+): Answer {
+  const isTemporary = status === 429 || status === 503
+  // An `EventSource` gives up after any other status than 200, but comes back after an empty
+  // stream.
+  if (isTemporary && method === 'GET' && accept === 'text/event-stream')
+    return { status: 200, headers: EVENT_HEADERS, text: `${EVENTS_START}: ${code}\n\n` }
+  return jsonAnswer(status, encodeJson({ error: { code, message, details } }), {
+    ...(status === 401 && { 'WWW-Authenticate': 'Bearer' }),
+    ...(isTemporary && { 'Retry-After': `${RETRY_AFTER_SECONDS}` }),
   })
-  response.write(`retry: ${RETRY_AFTER_SECONDS * 1000}\n\n`)
 }
 
 export function sendJson(response: ServerResponse, status: number, text: string): void {
-  response.writeHead(status, {
-    'Content-Type': 'application/json; charset=utf-8',
-    'Content-Length': Buffer.byteLength(text),
-    'Cache-Control': 'no-store',
-    'X-Content-Type-Options': 'nosniff',
-  })
-  response.end(text)
+  send(response, jsonAnswer(status, text))
 }
 
 export function sendError(response: ServerResponse, error: GatewayError): void {
-  const { code, details, message, status } = error
-  const isTemporary = status === 429 || status === 503
   const { headers, method } = response.req
-  // An `EventSource` gives up after any other status than 200, but comes back after an empty
-  // stream.
-  if (isTemporary && method === 'GET' && headers.accept === 'text/event-stream') {
-    beginEvents(response)
-    return void response.end(`: ${code}\n\n`)
-  }
-  if (status === 401) response.setHeader('WWW-Authenticate', 'Bearer')
-  if (isTemporary) response.setHeader('Retry-After', RETRY_AFTER_SECONDS)
-  sendJson(response, status, encodeJson({ error: { code, message, details } }))
+  send(response, errorAnswer(error, { accept: headers.accept, method }))
+}
+
+function send(response: ServerResponse, { headers, status, text }: Answer): void {
+  response.writeHead(status, headers)
+  response.end(text)
 }
 
 /**

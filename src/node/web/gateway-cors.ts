@@ -14,7 +14,7 @@ const ALLOWED_HEADERS = [
 const PREFLIGHT_KEPT_SECONDS = 600
 
 export interface CorsHeaders {
-  readonly preflight: Readonly<Record<string, string | number>>
+  readonly preflight: Readonly<Record<string, string>>
   /** The value of `Access-Control-Expose-Headers`. */
   readonly exposed: string
 }
@@ -22,11 +22,11 @@ export interface CorsHeaders {
 export function corsHeaders({
   allowedHeaders = [],
   exposedHeaders = [],
-}: GatewayOptions): CorsHeaders {
+}: Pick<GatewayOptions, 'allowedHeaders' | 'exposedHeaders'>): CorsHeaders {
   return {
     preflight: {
       'Access-Control-Allow-Headers': [...ALLOWED_HEADERS, ...allowedHeaders].join(', '),
-      'Access-Control-Max-Age': PREFLIGHT_KEPT_SECONDS,
+      'Access-Control-Max-Age': `${PREFLIGHT_KEPT_SECONDS}`,
     },
     exposed: ['Retry-After', ...exposedHeaders].join(', '),
   }

@@ -1,28 +1,17 @@
-/** Admits the readers of output at a gateway, and ends them with their logins or their server. */
-import type { IncomingMessage, ServerResponse } from 'node:http'
-import { UserRights, userRefusal } from '../../authorization/index.ts'
+/** Admits the readers of output over HTTP, and ends them with their logins or their server. */
+import { UserRights } from '../../authorization/index.ts'
 import type { NodeHost } from '../../host/index.ts'
 import type { Caller } from '../../rpc/index.ts'
 import { isMessageId } from '../../systems/queue/index.ts'
 import { tokensSystem } from '../../systems/tokens/system.ts'
-import {
-  type AdmittedLogin,
-  endsLogin,
-  loginOf,
-  type UserConnection,
-} from '../../systems/users/index.ts'
-import type { RemoteIdentity } from '../../transport/index.ts'
-import { ownerOfJob, RPC_CODES, RpcError } from '../../wire/index.ts'
-import { GatewayError, refusedAccess } from './gateway-answers.ts'
+import { type AdmittedLogin, loginOf } from '../../systems/users/index.ts'
+import { failureOfReading, GatewayError, unknownJob } from './gateway-answers.ts'
 import type { OutputAddress } from './gateway-paths.ts'
-import { OutputStream, unknownJob } from './output-stream.ts'
+import type { HttpVisitor } from './http-visitors.ts'
+import { holdAsConnection } from './open-request.ts'
+import { type OutputPosition, OutputStream } from './output-stream.ts'
 
 const STREAMS_MAX = 10_000
-
-export interface GatewayVisitor {
-  readonly caller: Caller
-  readonly identity: RemoteIdentity
-}
 
 export class GatewayOutputs {
   readonly #host: NodeHost
@@ -33,33 +22,31 @@ export class GatewayOutputs {
     this.#host = host
   }
 
-  /** @throws {GatewayError} If the stream cannot begin. */
-  async serve(
+  /**
+   * @param gone Aborts when the reader has left.
+   * @returns Undefined if the reader has already had the last event.
+   * @throws {GatewayError} If the stream cannot begin.
+   */
+  async open(
     job: OutputAddress,
-    { caller, identity }: GatewayVisitor,
-    request: IncomingMessage,
-    response: ServerResponse,
-  ): Promise<void> {
-    const { systems, users } = this.#host
-    const tokens = systems.of(tokensSystem).api
-    const { name = '', token } = identity
-    const login = loginOf(identity)
-    if (this.#isClosed || this.#streams.size >= STREAMS_MAX) throw unavailable()
+    visitor: HttpVisitor,
+    position: OutputPosition,
+    gone: AbortSignal,
+  ): Promise<OutputStream | undefined> {
+    const login = loginOf(visitor.identity)
     if (!isMessageId(job.id)) throw unknownJob()
-    const reader = login === undefined ? caller : this.#admit(login, job, caller)
-    const stream = new OutputStream(this.#host, reader, job, response)
-    const connection = login && connectionOf(login, stream)
-    this.#streams.add(stream)
-    if (connection !== undefined) users.opened(connection)
+    let stream: OutputStream | undefined
     try {
-      await stream.send(request, () => !(token && tokens?.refusalOf({ ...token, name })))
+      if (login !== undefined && !(await this.#mayFollow(login, job))) throw unknownJob()
+      stream = this.#add(job, visitor, gone)
+      if (login !== undefined) holdAsConnection(this.#host.users, login, stream)
+      if (await stream.begin(position)) return stream
     } catch (error) {
-      if (!(error instanceof RpcError)) throw error
-      throw error.rpcCode === RPC_CODES.forbidden ? forbidden(error) : unavailable()
-    } finally {
-      this.#streams.delete(stream)
-      if (connection !== undefined) users.closed(connection)
+      stream?.end()
+      throw failureOfReading(error)
     }
+    stream.end()
+    return undefined
   }
 
   close(): void {
@@ -67,37 +54,33 @@ export class GatewayOutputs {
     for (const stream of this.#streams) stream.end()
   }
 
-  /** Returns a caller that may read output, if the job is the user's own. */
-  #admit(login: AdmittedLogin, { id, queue }: OutputAddress, caller: Caller): Caller {
-    const { users } = this.#host
-    if (!login.rights.mayFollowJobs(queue))
-      throw forbidden(userRefusal(`follow jobs of ${queue}`, 'jobs'))
-    if (ownerOfJob(id)?.id !== login.user.id) throw unknownJob()
-    const refusal = users.connectionRefusal(login)
-    if (refusal !== undefined) throw refusedAccess(refusal)
+  #add(job: OutputAddress, visitor: HttpVisitor, gone: AbortSignal): OutputStream {
+    if (this.#isClosed || this.#streams.size >= STREAMS_MAX || gone.aborted)
+      throw new GatewayError(503, 'unavailable', 'the output cannot be read now: try again')
+    const isAllowed = () => this.#isStillAllowed(visitor, job)
+    const stream = new OutputStream(this.#host, this.#readerOf(visitor), job, isAllowed)
+    this.#streams.add(stream)
+    stream.ended.addEventListener('abort', () => this.#streams.delete(stream))
+    gone.addEventListener('abort', () => stream.end(), { signal: stream.ended })
+    return stream
+  }
+
+  /** A user's grant has no function of the queues, so their stream gets the one that it needs. */
+  #readerOf({ caller, identity }: HttpVisitor): Caller {
+    const login = loginOf(identity)
+    if (login === undefined) return caller
     const rights = new UserRights({ call: ['queue_job_output'] })
-    return users.callerOf({ ...login.user }, rights, caller.connectionId, caller.remote)
+    return this.#host.users.callerOf({ ...login.user }, rights, caller.connectionId, caller.remote)
   }
-}
 
-/** A stream counts as a connection of its user. */
-function connectionOf(login: AdmittedLogin, stream: OutputStream): UserConnection {
-  return {
-    login,
-    subscriptionCount: 0,
-    obey(order) {
-      if (endsLogin(order, login)) stream.end()
-    },
-    checkDeadlines(now) {
-      if (login.expiresAt !== undefined && now >= login.expiresAt) stream.end()
-    },
+  #isStillAllowed({ identity }: HttpVisitor, job: OutputAddress): boolean | Promise<boolean> {
+    const { name = '', token } = identity
+    const login = loginOf(identity)
+    if (login !== undefined) return this.#mayFollow(login, job)
+    return !(token && this.#host.systems.of(tokensSystem).api?.refusalOf({ ...token, name }))
   }
-}
 
-function forbidden({ message }: Error): GatewayError {
-  return new GatewayError(403, 'forbidden', message)
-}
-
-function unavailable(): GatewayError {
-  return new GatewayError(503, 'unavailable', 'the output cannot be read now: try again')
+  async #mayFollow(login: AdmittedLogin, { id, queue }: OutputAddress): Promise<boolean> {
+    return (await this.#host.users.hiddenJobs(login, queue, [id])).length === 0
+  }
 }

@@ -36,13 +36,8 @@ export class GatewayPaths {
   /** Returns the job whose output has this path. */
   outputAt(path: string): OutputAddress | undefined {
     const { outputs } = this.options
-    const prefix = `${this.root}/output/`
-    if (outputs === undefined || !path.startsWith(prefix)) return undefined
-    const [queue = '', ...id] = path
-      .slice(prefix.length)
-      .split('/')
-      .map((one) => unescapeUrl(one))
-    return outputs.includes(queue) ? { queue, id: id.join('/') } : undefined
+    const job = outputs && jobAt(path, `${this.root}/output/`)
+    return job && outputs?.includes(job.queue) ? job : undefined
   }
 
   functionAt(path: string): string | undefined {
@@ -52,4 +47,14 @@ export class GatewayPaths {
       this.functions.get(path.replace(MAY_BE_BARE, (bare) => encodeURIComponent(bare)))
     )
   }
+}
+
+/** Reads a path of the form `PREFIX` `QUEUE/ID`. The slashes of an id need no escaping. */
+export function jobAt(path: string, prefix: string): OutputAddress | undefined {
+  if (!path.startsWith(prefix)) return undefined
+  const [queue = '', ...id] = path
+    .slice(prefix.length)
+    .split('/')
+    .map((one) => unescapeUrl(one))
+  return { queue, id: id.join('/') }
 }

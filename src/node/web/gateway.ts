@@ -2,18 +2,13 @@
  * The HTTP gateway. It turns each request into a call that is made with the name and rights of the
  * request's token.
  */
+import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { hostForUrl, LinkedList, type LogScope } from '../../base/index.ts'
+import { LinkedList, type LogScope } from '../../base/index.ts'
 import type { NodeHost } from '../../host/index.ts'
 import { type Caller, resultIn } from '../../rpc/index.ts'
-import { loginOf, type UserAccess } from '../../systems/users/index.ts'
 import { logOncePer, type OncePer } from '../../telemetry/index.ts'
-import {
-  type AccessRequest,
-  clientUsesTls,
-  proxyPrefix,
-  type RemoteIdentity,
-} from '../../transport/index.ts'
+import { type AccessRequest, clientUsesTls, proxyPrefix } from '../../transport/index.ts'
 import {
   answeredError,
   decodeRpcRequest,
@@ -23,20 +18,20 @@ import {
   type RpcRequest,
 } from '../../wire/index.ts'
 import {
+  EVENT_HEADERS,
   failureOfCall,
   GatewayError,
   internalFailure,
-  refusedAccess,
   sendError,
   sendJson,
 } from './gateway-answers.ts'
 import { readArguments } from './gateway-body.ts'
 import { type CorsHeaders, corsHeaders } from './gateway-cors.ts'
 import { GatewayDocument } from './gateway-document.ts'
-import { GatewayOutputs, type GatewayVisitor } from './gateway-outputs.ts'
-import type { GatewayPaths } from './gateway-paths.ts'
+import { GatewayOutputs } from './gateway-outputs.ts'
+import type { GatewayPaths, OutputAddress } from './gateway-paths.ts'
+import type { HttpVisitor, HttpVisitors } from './http-visitors.ts'
 import { pathOf, plainHeaders } from './intercept.ts'
-import type { WebAccess } from './web-access.ts'
 
 const LOG_INTERVAL_MS = 60_000
 const BODY_BYTES_MAX = 1024 * 1024
@@ -45,8 +40,7 @@ const COMMAND = 'call'
 
 export class Gateway {
   readonly #host: NodeHost
-  readonly #access: WebAccess
-  readonly #users: UserAccess | undefined
+  readonly #visitors: HttpVisitors
   readonly #paths: GatewayPaths
   readonly #document: GatewayDocument
   readonly #outputs: GatewayOutputs
@@ -59,19 +53,18 @@ export class Gateway {
   /** The number of calls that are currently running. */
   #calls = 0
 
-  constructor(host: NodeHost, access: WebAccess, paths: GatewayPaths, users?: UserAccess) {
+  constructor(host: NodeHost, visitors: HttpVisitors, paths: GatewayPaths) {
     const { options } = paths
     this.#host = host
     this.#log = host.env.log.scope('server')
     this.#overloads = logOncePer({ clock: host.env.clock, intervalMs: LOG_INTERVAL_MS })
-    this.#access = access
-    this.#users = users
+    this.#visitors = visitors
     this.#paths = paths
     this.#document = new GatewayDocument(
       host,
       paths.functions,
       options.title,
-      access.credentialsRequired,
+      visitors.web.credentialsRequired,
     )
     this.#outputs = new GatewayOutputs(host)
     this.#cors = corsHeaders(options)
@@ -102,17 +95,14 @@ export class Gateway {
   ): Promise<void> {
     const peer = request.socket.remoteAddress ?? ''
     const asked: AccessRequest = {
-      remoteAddress: this.#access.proxies?.addressOf(peer, request.headers) ?? peer,
+      remoteAddress: this.#visitors.web.proxies?.addressOf(peer, request.headers) ?? peer,
       headers: plainHeaders(request) as AccessRequest['headers'],
       // The query string is ignored, because a token there would end up in proxy logs.
       path: '/',
       usesTls: clientUsesTls(request.socket, request.headers),
     }
-    const { origin } = request.headers
-    if (origin !== undefined && this.#access.allowsOrigin(asked)) {
-      response.setHeader('Access-Control-Allow-Origin', origin)
-      response.setHeader('Access-Control-Expose-Headers', this.#cors.exposed)
-    }
+    const cors = this.#visitors.originHeaders(asked, this.#cors.exposed)
+    for (const [name, value] of Object.entries(cors)) response.setHeader(name, value)
     const method = fun === undefined ? 'GET' : 'POST'
     if (request.method !== method && !(method === 'GET' && request.method === 'HEAD')) {
       response.setHeader('Allow', method === 'GET' ? 'GET, HEAD, OPTIONS' : 'POST, OPTIONS')
@@ -120,42 +110,40 @@ export class Gateway {
       response.writeHead(204, this.#cors.preflight).end()
       return
     }
-    const visitor = await this.#identify(asked, request.socket.remotePort)
+    const visitor = await this.#visitors.identify(asked, request.socket.remotePort)
     const { caller } = visitor
     if (fun !== undefined) return this.#call(fun, caller, request, response)
     const job = this.#paths.outputAt(pathOf(request))
-    if (job !== undefined) return this.#outputs.serve(job, visitor, request, response)
+    if (job !== undefined) return this.#sendOutput(job, visitor, request, response)
     const prefix = proxyPrefix(request.headers, this.#paths.root)
     sendJson(response, 200, await this.#document.textFor(caller, prefix))
   }
 
-  /**
-   * @throws {GatewayError} With status 401 for a refused credential, or 403 for a refused origin.
-   */
-  async #identify(asked: AccessRequest, port: number | undefined): Promise<GatewayVisitor> {
-    const found = await (this.#users?.identify(asked) ??
-      this.#access.checkSigned(asked) ??
-      this.#access.check(asked))
-    if ('status' in found) throw refusedAccess(found)
-    return { identity: found, caller: this.#callerOf(found, asked, port) }
-  }
-
-  #callerOf(found: RemoteIdentity, asked: AccessRequest, port: number | undefined): Caller {
-    const { env, settings, users, visibility } = this.#host
-    const connectionId = `http-${env.random.ulid()}`
-    const remote = `${hostForUrl(asked.remoteAddress)}:${port ?? 0}`
-    const login = loginOf(found)
-    if (login !== undefined) return users.callerOf(login.user, login.rights, connectionId, remote)
-    const { isAdmin, tenantId } = visibility.viewers.identify(asked.headers)
-    const name = found.name ?? null
-    return {
-      connectionId,
-      remote,
-      viewerCluster: settings.clusterId,
-      viewerTenant: tenantId,
-      credential: name,
-      identity: name,
-      isAdmin,
+  async #sendOutput(
+    job: OutputAddress,
+    visitor: HttpVisitor,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> {
+    const gone = new AbortController()
+    if (response.destroyed) gone.abort()
+    else response.once('close', () => gone.abort())
+    const position = {
+      lastEventId: request.headers['last-event-id']?.toString(),
+      query: new URLSearchParams(request.url?.split('?')[1]),
+    }
+    const stream = await this.#outputs.open(job, visitor, position, gone.signal)
+    if (stream === undefined) return void response.writeHead(204).end()
+    response.writeHead(200, EVENT_HEADERS)
+    try {
+      for await (const text of request.method === 'HEAD' ? [] : stream.events())
+        if (!response.write(text)) await once(response, 'drain', { signal: stream.ended })
+    } catch {
+      // The stream has ended while the reader was behind.
+    } finally {
+      stream.end()
+      if (response.writableNeedDrain) response.destroy()
+      else response.end()
     }
   }
 

@@ -2,78 +2,85 @@
  * Sends the output of one job as Server-Sent Events. The id of each event is its offset, so a
  * browser resumes by itself (https://html.spec.whatwg.org/multipage/server-sent-events.html).
  */
-import { once } from 'node:events'
-import type { IncomingMessage, ServerResponse } from 'node:http'
 import { LinkedList } from '../../base/index.ts'
 import { readOutputPages } from '../../client/for-nodes.ts'
 import type { NodeHost } from '../../host/index.ts'
 import { type Caller, resultIn } from '../../rpc/index.ts'
 import { decodeRpcRequest, encodeJson, type OutputPage } from '../../wire/index.ts'
-import { beginEvents, GatewayError } from './gateway-answers.ts'
+import { EVENTS_START, GatewayError, unknownJob } from './gateway-answers.ts'
 import type { OutputAddress } from './gateway-paths.ts'
+import type { OpenRequest } from './open-request.ts'
 
 const READ = 'queue_job_output'
 /** No id of a job has a space, so no argument can be taken for this command's result. */
 const COMMAND = 'read output'
 
-export class OutputStream {
+/** Where a reader wants to begin: after the event of its header, or else after `?after=`. */
+export interface OutputPosition {
+  readonly lastEventId: string | null | undefined
+  readonly query: URLSearchParams
+}
+
+export class OutputStream implements OpenRequest {
   readonly #host: NodeHost
   readonly #job: OutputAddress
-  readonly #response: ServerResponse
   readonly #source: { readonly caller: Caller; readonly inFlight: LinkedList<object> }
-  readonly #ended = new AbortController()
+  readonly #isAllowed: () => boolean | Promise<boolean>
+  readonly #ending = new AbortController()
+  readonly ended = this.#ending.signal
+  #first: OutputPage | undefined
 
-  constructor(host: NodeHost, caller: Caller, job: OutputAddress, response: ServerResponse) {
+  /** @param isAllowed Is asked before each page, because a right may expire or be withdrawn. */
+  constructor(
+    host: NodeHost,
+    caller: Caller,
+    job: OutputAddress,
+    isAllowed: () => boolean | Promise<boolean>,
+  ) {
     this.#host = host
     this.#job = job
-    this.#response = response
+    this.#isAllowed = isAllowed
     this.#source = { caller, inFlight: new LinkedList() }
-    if (response.destroyed) this.end()
-    else response.once('close', () => this.end())
   }
 
-  /** Ends the response early. A browser then connects again, and is checked again. */
+  /** Ends the events early. A browser then connects again, and is checked again. */
   end(): void {
-    this.#ended.abort()
+    this.#ending.abort()
   }
 
   /**
-   * Rejects only before the response has begun.
-   * @param isAllowed Is asked before each page, because a token may expire or be revoked.
+   * Reads the first page. Resolves with false if the reader has had the last event. The status 204
+   * then tells a browser not to connect again.
    */
-  async send(request: IncomingMessage, isAllowed: () => boolean): Promise<void> {
-    const { env, executor } = this.#host
+  async begin(position: OutputPosition): Promise<boolean> {
     const { id, queue } = this.#job
-    const { signal } = this.#ended
-    const after = offsetOf(request)
-    const first = await this.#read({ queue_name: queue, job_id: id, after })
+    const first = await this.#read({ queue_name: queue, job_id: id, after: offsetOf(position) })
     if (first.end?.state === 'unknown') throw unknownJob()
-    // This status tells a browser that has had the last event not to connect again.
-    if (first.end !== null && request.headers['last-event-id'] === `${first.after}`)
-      return void this.#response.writeHead(204).end()
-    beginEvents(this.#response)
+    this.#first = first
+    return first.end === null || position.lastEventId !== `${first.after}`
+  }
+
+  /** Yields the text of the response, after {@link begin}. It never throws. */
+  async *events(): AsyncGenerator<string> {
+    const { env, executor } = this.#host
+    const [first, signal] = [this.#first as OutputPage, this.ended]
+    this.#first = undefined
     try {
-      await this.#write(first)
-      if (first.end !== null || request.method === 'HEAD') return
+      yield EVENTS_START + (signal.aborted ? '' : eventsOf(first))
+      if (first.end !== null) return
       const deps = { env, call: ({ kwargs }: { kwargs: object }) => this.#read(kwargs) }
       for await (const page of readOutputPages(deps, this.#job, { ...first, signal })) {
-        if (!isAllowed()) return
-        await this.#write(page)
+        if (!(await this.#isAllowed()) || signal.aborted) return
+        yield eventsOf(page)
       }
     } catch (error) {
       // The reader's next request gets the status for this error.
-      if (!signal.aborted) env.log.scope('server').debug(`output of job ${id} ended: ${error}`)
+      if (!signal.aborted)
+        env.log.scope('server').debug(`output of job ${this.#job.id} ended: ${error}`)
     } finally {
       executor.abandon(this.#source)
-      if (this.#response.writableNeedDrain) this.#response.destroy()
-      else this.#response.end()
+      this.end()
     }
-  }
-
-  async #write(page: OutputPage): Promise<void> {
-    const { signal } = this.#ended
-    signal.throwIfAborted()
-    if (!this.#response.write(eventsOf(page))) await once(this.#response, 'drain', { signal })
   }
 
   async #read(kwargs: object): Promise<OutputPage> {
@@ -91,16 +98,11 @@ export class OutputStream {
   }
 }
 
-/** The job of another user gets the same answer as one that does not exist. */
-export function unknownJob(): GatewayError {
-  return new GatewayError(404, 'job_not_found', 'there is no such job, or it is no longer kept')
-}
-
 /** A browser keeps the URL when it connects again, so its header counts more. */
-function offsetOf({ headers, url = '' }: IncomingMessage): number {
-  const given = headers['last-event-id'] || new URLSearchParams(url.split('?')[1]).get('after')
+function offsetOf({ lastEventId, query }: OutputPosition): number {
+  const given = lastEventId || query.get('after')
   if (given === null) return 0
-  if (/^\d+$/.test(`${given}`) && Number.isSafeInteger(Number(given))) return Number(given)
+  if (/^\d+$/.test(given) && Number.isSafeInteger(Number(given))) return Number(given)
   throw new GatewayError(400, 'invalid_offset', 'Last-Event-ID and after take the id of an event')
 }
 

@@ -1,12 +1,14 @@
 /** The web servers that a node is attached to. Start reading at attached-server.ts. */
 import type { Server } from 'node:net'
 import type { Listeners, NodeHost, RunningFabric } from '../../host/index.ts'
-import { admitsUsers, Logins } from '../../systems/users/index.ts'
+import { admitsUsers, Logins, type UserOptions } from '../../systems/users/index.ts'
 import type { Network, SocketNetwork } from '../../transport/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
 import type { Attachment, AttachOptions } from './attach-api.ts'
 import { AttachedServer, type Serving } from './attached-server.ts'
-import { checkAttach } from './check-attach.ts'
+import { checkAttach, checkHandler } from './check-attach.ts'
+import type { Handler, HandlerOptions } from './create-handler.ts'
+import type { FetchRoutes } from './fetch-routes.ts'
 
 export class WebServers {
   readonly #host: NodeHost
@@ -15,6 +17,8 @@ export class WebServers {
   /** The hooks of the node's own port, for servers that are attached without any. */
   readonly #logins: Logins | undefined
   readonly #attached: AttachedServer[] = []
+  /** Aborts when the node stops. It ends the open requests of all handlers. */
+  readonly #closing = new AbortController()
   /** Undefined unless the node is running. */
   #serving: Serving | undefined
 
@@ -44,11 +48,35 @@ export class WebServers {
     if (this.#network === undefined)
       throw new InvalidOptionError('attach needs a node on real sockets, and this one is simulated')
     const { env } = this.#host
-    const logins = admitsUsers(options) ? new Logins(env, options) : this.#logins
+    const logins = this.#loginsFor(options)
     const attached = new AttachedServer(server, options, env.log.scope('server'), logins)
     this.#attached.push(attached)
     if (this.#serving !== undefined) attached.open(this.#serving)
     return attached
+  }
+
+  /** @throws {InvalidOptionError} If an option is invalid, or nothing checks the logins. */
+  createHandler(options: HandlerOptions): Handler {
+    checkHandler(options)
+    if (this.#network === undefined)
+      throw new InvalidOptionError('createHandler needs a real node, and this one is simulated')
+    const logins = this.#loginsFor(options)
+    if (logins === undefined)
+      throw new InvalidOptionError(
+        "createHandler needs 'authenticate' or 'jwt', because anyone can reach its routes",
+      )
+    const { path = '/mpreg' } = options
+    const deps = { logins, path, serving: () => this.#serving, closing: this.#closing.signal }
+    let routes: Promise<FetchRoutes> | undefined
+    return async (request) => {
+      routes ??= import('./fetch-routes.ts').then(({ FetchRoutes }) => new FetchRoutes(deps))
+      return (await routes).handle(request)
+    }
+  }
+
+  #loginsFor(options: UserOptions): Logins | undefined {
+    const { env, settings } = this.#host
+    return admitsUsers(options) ? new Logins(env, options, settings.defaults) : this.#logins
   }
 
   /** Called once the node is running. */
@@ -63,6 +91,7 @@ export class WebServers {
   /** Stops serving the node's paths. The servers keep listening. */
   async close(): Promise<void> {
     this.#serving = undefined
+    this.#closing.abort()
     await Promise.all(this.#attached.map((attached) => attached.close()))
   }
 }

@@ -64,6 +64,22 @@ const listReplicas = statement<{ cluster: string }, Omit<Replica, 'urls'> & { ur
          is_measured AS "isMeasured", ${IS_LIVE} AS "isLive", ended IS NOT NULL AS "hasEnded"
   FROM mpreg.replica r WHERE cluster = @cluster ORDER BY started, id`)
 
+const listAllLive = statement<object, { cluster: string; url: string }>(`
+  SELECT cluster, urls[1] AS url
+  FROM mpreg.replica r
+  WHERE ended IS NULL AND urls[1] IS NOT NULL AND ${IS_LIVE}
+  ORDER BY started, id`)
+
+export interface LiveReplica {
+  readonly cluster: string
+  readonly url: string
+}
+
+/** Returns the running replicas of all clusters, the oldest first. */
+export function listLiveReplicas(query: Query): Promise<LiveReplica[]> {
+  return listAllLive(query, {})
+}
+
 /**
  * Deletes an ended replica and its data. Its namespaces sort between its prefix and that prefix
  * followed by the DEL character.

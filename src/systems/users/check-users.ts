@@ -27,6 +27,7 @@ export const USER_OPTIONS: OptionRules<UserOptions> = {
   authenticate: is.callback,
   jwt: is.object,
   canSubscribe: is.callback,
+  canFollow: is.callback,
   userLimits: is.object,
 }
 const LIMITS: OptionRules<UserLimits> = {
@@ -99,11 +100,13 @@ export function admitsUsers({ authenticate, jwt }: UserOptions): boolean {
 
 /** Returns an error message if the options, whose types have been checked, cannot work. */
 export function userOptionsProblem(options: UserOptions): string | undefined {
-  const { authenticate, canSubscribe, jwt, userLimits } = options
+  const { authenticate, canFollow, canSubscribe, jwt, userLimits } = options
   if (authenticate !== undefined && jwt !== undefined)
     return "give 'authenticate' or 'jwt', not both"
   if (!admitsUsers(options) && (canSubscribe ?? userLimits) !== undefined)
     return "'canSubscribe' and 'userLimits' need the option 'authenticate' or 'jwt'"
+  if (!admitsUsers(options) && canFollow !== undefined)
+    return "'canFollow' needs the option 'authenticate' or 'jwt'"
   return (jwt && jwtProblem(jwt)) ?? (userLimits && optionProblem('userLimits', userLimits, LIMITS))
 }
 

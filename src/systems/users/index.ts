@@ -4,13 +4,15 @@
  */
 
 export { admitsUsers, checkOwnPortUsers, USER_OPTIONS, userOptionsProblem } from './check-users.ts'
-export { type AdmittedLogin, Logins, type TopicAnswers } from './logins.ts'
+export { isOwnJob } from './hidden-jobs.ts'
+export { type AdmittedLogin, type HookAnswers, Logins } from './logins.ts'
 export type { NodeUsers, UserConnection } from './node-users.ts'
-export { isOwnPage } from './presented-login.ts'
+export { isOwnPage, mayUseCookies } from './presented-login.ts'
 export { loginOf, UserAccess } from './user-access.ts'
 export type { UserErrors } from './user-errors.ts'
 export { endsLogin, type KeptOrder } from './user-orders.ts'
 export {
+  type FollowedJob,
   type JwtOptions,
   type JwtUser,
   type Login,

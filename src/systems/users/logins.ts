@@ -2,8 +2,9 @@
 import { UserRights } from '../../authorization/index.ts'
 import { type Env, type User, withTimeLimit } from '../../base/index.ts'
 import { logOncePer, type OncePer } from '../../telemetry/index.ts'
-import { encodeJson } from '../../wire/index.ts'
+import { encodeJson, ownerOfJob, workflowOfQueue } from '../../wire/index.ts'
 import { grantProblem } from './check-users.ts'
+import { FollowedJobs } from './followed-jobs.ts'
 import {
   ExpiredTokenError,
   type HookFailure,
@@ -17,7 +18,14 @@ import type { Login, UserGrant, UserLimits, UserOptions } from './users-api.ts'
 
 export type Limits = { readonly [Name in keyof UserLimits]-?: number }
 
-type Hook = 'authenticate' | 'canSubscribe'
+/** The hooks, with what each of them checks. */
+const SUBJECTS = {
+  authenticate: 'a login',
+  canSubscribe: 'a subscription',
+  canFollow: 'the right to follow a job',
+} as const
+
+type Hook = keyof typeof SUBJECTS
 
 /** A login that the application has accepted. */
 export interface AdmittedLogin {
@@ -31,14 +39,15 @@ export interface AdmittedLogin {
   readonly startedMs: number
   /** A client that logged in with a cookie cannot renew its login on the open connection. */
   readonly hasToken: boolean
+  readonly followed: FollowedJobs
   /** The hooks that admitted the login. They also decide about its renewal and its topics. */
   readonly source: Logins
 }
 
-/** What `canSubscribe` has said about some topics. It has denied those that are in neither list. */
-export interface TopicAnswers {
+/** What a hook has said about some topics or jobs. It has denied those that are in neither list. */
+export interface HookAnswers {
   readonly allowed: readonly string[]
-  /** The topics for which the hook threw or did not return in time. */
+  /** Those for which the hook threw or did not return in time. */
   readonly unanswered: readonly string[]
 }
 
@@ -63,16 +72,22 @@ export class Logins {
   readonly #env: Env
   readonly #authenticate: NonNullable<UserOptions['authenticate']>
   readonly #canSubscribe: UserOptions['canSubscribe']
+  readonly #canFollow: UserOptions['canFollow']
+  /** Released applications refuse a bad token by throwing any error. */
+  readonly #refusesByThrowing: boolean
   readonly #limits: Limits
   readonly #once: OncePer
   #pending = 0
 
   /** @param options They must contain either `authenticate` or `jwt`. */
-  constructor(env: Env, { authenticate, canSubscribe, jwt, userLimits }: UserOptions) {
+  constructor(env: Env, options: UserOptions, defaults: string | null = null) {
+    const { authenticate, canFollow, canSubscribe, jwt, userLimits } = options
     const tokens = jwt && new JwtLogins(env, jwt)
     this.#env = env
     this.#authenticate = authenticate ?? ((login) => tokens?.authenticate(login))
     this.#canSubscribe = canSubscribe
+    this.#canFollow = canFollow
+    this.#refusesByThrowing = defaults === null
     this.#limits = withLimits(DEFAULT_LIMITS, userLimits)
     this.#once = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
   }
@@ -108,18 +123,45 @@ export class Logins {
   }
 
   /** Asks `canSubscribe` about all topics at once. Each fails on its own. Never rejects. */
-  async ask(user: User, topics: readonly string[]): Promise<TopicAnswers> {
+  ask(user: User, topics: readonly string[]): Promise<HookAnswers> {
+    return this.#askAll('canSubscribe', topics, (topic) => this.#canSubscribe?.(user, topic))
+  }
+
+  get decidesOnJobs(): boolean {
+    return this.#canFollow !== undefined
+  }
+
+  /** Asks `canFollow` like {@link ask}, and notes in the login what it has allowed. */
+  async askAboutJobs(
+    { followed, user }: AdmittedLogin,
+    queue: string,
+    ids: readonly string[],
+  ): Promise<HookAnswers> {
+    const askedMs = this.#env.clock.monotonic()
+    const workflow = workflowOfQueue(queue)
+    const answers = await this.#askAll('canFollow', ids, (id) =>
+      this.#canFollow?.(user, { queue, workflow, id, owner: ownerOfJob(id)?.id }),
+    )
+    for (const id of answers.allowed) followed.add(queue, id, askedMs)
+    return answers
+  }
+
+  async #askAll(
+    hook: Hook,
+    names: readonly string[],
+    ask: (name: string) => unknown,
+  ): Promise<HookAnswers> {
     const answers = await Promise.all(
-      topics.map((topic) =>
-        this.#inTime('canSubscribe', () => this.#canSubscribe?.(user, topic)).then(
+      names.map((name) =>
+        this.#inTime(hook, () => ask(name)).then(
           (answer) => answer === true,
-          (error) => (this.#failed('canSubscribe', error).isRefusal ? false : undefined),
+          (error) => (this.#failed(hook, error).isRefusal ? false : undefined),
         ),
       ),
     )
     return {
-      allowed: topics.filter((_, at) => answers[at] === true),
-      unanswered: topics.filter((_, at) => answers[at] === undefined),
+      allowed: names.filter((_, at) => answers[at] === true),
+      unanswered: names.filter((_, at) => answers[at] === undefined),
     }
   }
 
@@ -135,17 +177,18 @@ export class Logins {
       issuedAt: secondsOf(grant.issuedAt),
       startedMs,
       hasToken,
+      followed: new FollowedJobs(this.#env.clock),
       source: this,
     }
   }
 
   /** Classifies the error of a hook, and logs it unless it is a refusal that the client is told. */
   #failed(hook: Hook, error: unknown): HookFailure {
-    // Applications refuse a bad token by throwing. For a topic, a mistaken no would end a
-    // subscription for good.
-    const failure = hookFailureOf(error, hook === 'authenticate' ? 'refusal' : 'outage')
+    // A mistaken no would log a user out, or end a subscription for good.
+    const isNo = hook === 'authenticate' && this.#refusesByThrowing
+    const failure = hookFailureOf(error, isNo ? 'refusal' : 'outage')
     const { isRefusal, message, reason } = failure
-    const subject = hook === 'authenticate' ? 'a login' : 'a subscription'
+    const subject = SUBJECTS[hook]
     if (isRefusal) {
       if (reason === undefined)
         this.#warn(

@@ -29,6 +29,7 @@ import {
 import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
 import { RecordExchange } from '../records/index.ts'
 import { userIdRule } from './check-users.ts'
+import { hiddenJobs } from './hidden-jobs.ts'
 import type { LoginRefusal } from './hook-failures.ts'
 import { CLOCK_SKEW_SECONDS } from './jwt-logins.ts'
 import type { AdmittedLogin, Limits, Logins } from './logins.ts'
@@ -203,6 +204,19 @@ export class NodeUsers implements Users {
     const total = connections.reduce((sum, one) => sum + one.subscriptionCount, added)
     if (total <= subscriptionsMax) return undefined
     return this.#limit(`${subscriptionsMax} subscriptions`, 'subscriptionsMax')
+  }
+
+  /**
+   * Returns those of the jobs that a user may not follow. It returns a promise only if `canFollow`
+   * must be asked, which rejects with an `RpcError` if that is not possible now.
+   * @throws {RpcError} With code 403 if the grant does not name the queue.
+   */
+  hiddenJobs(
+    login: AdmittedLogin,
+    queue: string,
+    ids: readonly unknown[],
+  ): readonly unknown[] | Promise<readonly unknown[]> {
+    return hiddenJobs(login, queue, ids, (requests) => this.rateRefusal(login, requests))
   }
 
   /** Returns a caller that acts for the user with these rights. */

@@ -25,7 +25,10 @@ export function isOwnPage({ host, origin }: AccessRequest['headers']): boolean {
  * Prevents cross-site request forgery. This check is stricter than the one for tokens: the entry
  * `*` does not count, and a page on a loopback address counts only if the server is on one too.
  */
-function mayUseCookies({ headers, usesTls }: AccessRequest, origins: readonly string[]): boolean {
+export function mayUseCookies(
+  { headers, usesTls }: AccessRequest,
+  origins: readonly string[],
+): boolean {
   const { host, origin } = headers
   // Browsers send an origin with every WebSocket handshake and every POST.
   if (origin === undefined) return true

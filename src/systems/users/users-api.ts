@@ -9,9 +9,9 @@ export interface UserOptions {
   /**
    * Turns a login into a user with rights. It is called for each connection, token renewal and
    * gateway request that presents none of the tokens in the node's settings. To refuse the login,
-   * return nothing or throw. If the error is an outage, such as a network error, a driver's error
-   * or a {@link LoginUnavailableError}, or if the hook takes more than eight seconds, the login is
-   * refused with 503, and the client tries again.
+   * return nothing or throw a {@link LoginRefusedError}. If the hook meets an outage or takes more
+   * than eight seconds, the login is refused with 503, and the client tries again. An error that
+   * the node does not recognise is an outage with `defaults: '0.6'`, and otherwise a refusal.
    */
   readonly authenticate?: ((login: Login) => Promised<UserGrant | null | undefined>) | undefined
   /** Accepts JSON Web Tokens as logins. Use either this option or `authenticate`. */
@@ -23,8 +23,25 @@ export interface UserOptions {
    * an existing one stays for up to five minutes.
    */
   readonly canSubscribe?: ((user: User, topic: string) => Promised<boolean>) | undefined
+  /**
+   * Decides whether a user may read the status, the result and the output of a job or a run that is
+   * not their own. It is asked only about the queues under `jobs` and `submit` of their grant, and
+   * again at least every 30 seconds while they follow it. Only `true` allows it.
+   */
+  readonly canFollow?: ((user: User, job: FollowedJob) => Promised<boolean>) | undefined
   /** The limits of each user on each node. */
   readonly userLimits?: UserLimits | undefined
+}
+
+/** The job or run that a user asks for. It need not exist, and the user has chosen its id. */
+export interface FollowedJob {
+  readonly queue: string
+  /** The name of the workflow, if the queue is that of one. */
+  readonly workflow: string | undefined
+  /** The id of its handle. If it has an owner, the id begins with `mpreg-user/`. */
+  readonly id: string
+  /** The `user` for whom it was started, if there is one. */
+  readonly owner: string | undefined
 }
 
 /** What a client has presented. When it renews its token, `cookies` and `headers` are empty. */

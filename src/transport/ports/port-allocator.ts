@@ -49,6 +49,7 @@ export const PORT_RANGES: Readonly<Record<PortCategory, PortRange>> = {
 }
 
 export class PortAllocationError extends TransportError {
+  override readonly name: string = 'PortAllocationError'
   constructor(message: string) {
     super(message, { code: 'PORT_ALLOCATION' })
   }

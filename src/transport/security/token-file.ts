@@ -3,6 +3,7 @@ import { TransportError } from '../errors.ts'
 
 /** Thrown when a token file or an access setting is invalid. */
 export class AccessSettingsError extends TransportError {
+  override readonly name: string = 'AccessSettingsError'
   constructor(message: string, options: ErrorOptions = {}) {
     super(message, { code: 'ACCESS_SETTINGS', ...options })
   }

@@ -14,7 +14,9 @@ it.each(['queue_job_submit', 'queue_job_status', 'queue_job_cancel'])(
       { args: [], kwargs: { queue_name: ['mine'] } },
     ]) {
       const request = { u: 'u', cmds: [{ name: 'a', fun, ...given }] } as never as RpcRequest
-      expect(() => decideOnJobs(request, LOGIN, () => 'id')).toThrow('by name')
+      expect(() => decideOnJobs(request, LOGIN, () => 'id', { hiddenJobs: () => [] })).toThrow(
+        'by name',
+      )
     }
   },
 )

@@ -4,12 +4,11 @@
  */
 import { userRefusal } from '../../../authorization/index.ts'
 import { forbidden } from '../../../rpc/index.ts'
-import type { AdmittedLogin } from '../../../systems/users/index.ts'
+import { type AdmittedLogin, isOwnJob, type NodeUsers } from '../../../systems/users/index.ts'
 import {
   type Command,
   encodeJson,
   encodeRpcResponse,
-  ownerOfJob,
   RawJson,
   type RpcRequest,
   unknownOutput,
@@ -30,18 +29,21 @@ const JOB_FUNCTIONS = new Set([
   'queue_job_cancel',
 ])
 const NOT_OWN = 'this user has no job with that id'
+/** It does not depend on whether the job exists. */
+const HIDDEN = `${NOT_OWN}: use the id of its handle, or allow it with canFollow`
 const TRACE_HEADERS = new Set(['baggage', 'traceparent', 'tracestate'])
 
 /**
  * Returns undefined if the request is not about jobs. The user's ordinary rights then apply, which
- * never include a function of the queues.
+ * never include a function of the queues. It returns a promise only if `canFollow` is asked.
  * @throws {RpcError} With code 403 if the user may not make the request.
  */
 export function decideOnJobs(
   request: RpcRequest,
   login: AdmittedLogin,
   newId: () => string,
-): JobDecision | undefined {
+  users: Pick<NodeUsers, 'hiddenJobs'>,
+): JobDecision | Promise<JobDecision> | undefined {
   const [command] = request.cmds
   // In a request with several commands, an argument could be replaced by a result after this check.
   if (command === undefined || request.cmds.length > 1 || !JOB_FUNCTIONS.has(command.fun))
@@ -50,8 +52,12 @@ export function decideOnJobs(
   const { queue_name: queue } = kwargs
   if (args.length > 0 || typeof queue !== 'string')
     throw forbidden(`a user must pass the arguments of ${fun} by name`)
-  if (fun === 'queue_job_status' || fun === 'queue_job_output')
-    return readingDecision(request, command, queue, login)
+  if (fun === 'queue_job_status' || fun === 'queue_job_output') {
+    const ids = fun === 'queue_job_output' ? [kwargs.job_id] : listIn(kwargs.job_ids)
+    const hidden = users.hiddenJobs(login, queue, ids)
+    const decide = (known: readonly unknown[]) => readingDecision(request, command, known)
+    return hidden instanceof Promise ? hidden.then(decide) : decide(hidden)
+  }
   if (!login.rights.maySubmit(queue))
     throw userRefusal(`submit or cancel jobs of ${queue}`, 'submit')
   if (fun === 'queue_job_cancel') {
@@ -73,17 +79,12 @@ export function decideOnJobs(
  */
 function readingDecision(
   request: RpcRequest,
-  { fun, kwargs, name }: Command,
-  queue: string,
-  login: AdmittedLogin,
+  { fun, name }: Command,
+  hidden: readonly unknown[],
 ): JobDecision {
-  if (!login.rights.mayFollowJobs(queue)) throw userRefusal(`follow jobs of ${queue}`, 'jobs')
+  if (hidden.length === 0) return { request, fun }
   const isOutput = fun === 'queue_job_output'
-  const others = (isOutput ? [kwargs.job_id] : listIn(kwargs.job_ids)).filter(
-    (id) => !isOwn(id, login),
-  )
-  if (others.length === 0) return { request, fun }
-  const reports = encodeJson(isOutput ? unknownOutput(NOT_OWN) : others.map(unknownJob))
+  const reports = encodeJson(isOutput ? unknownOutput(HIDDEN) : hidden.map(unknownJob))
   return { answer: encodeRpcResponse(request.u, new Map([[name, reports]]), [], null) }
 }
 
@@ -106,11 +107,7 @@ function checkSubmission({ after, options, topic }: Arguments, login: AdmittedLo
 }
 
 function demandOwn(jobId: unknown, login: AdmittedLogin): void {
-  if (!isOwn(jobId, login)) throw forbidden(NOT_OWN)
-}
-
-function isOwn(jobId: unknown, { user }: AdmittedLogin): boolean {
-  return typeof jobId === 'string' && ownerOfJob(jobId)?.id === user.id
+  if (!isOwnJob(jobId, login)) throw forbidden(NOT_OWN)
 }
 
 function listIn(given: unknown): readonly unknown[] {
@@ -132,7 +129,7 @@ function unknownJob(id: unknown): object {
     progress: [],
     progress_count: 0,
     result: null,
-    error: NOT_OWN,
+    error: HIDDEN,
     waits_for: [],
   }
 }

@@ -3,22 +3,15 @@
  * passes here first, to be counted against the user's limits and to wait for `canSubscribe`. The
  * rights themselves are enforced where those of tokens are, by `Rights`.
  */
-import { UserRights } from '../../../authorization/index.ts'
-import { type Env, patternsOverlap } from '../../../base/index.ts'
+import { patternsOverlap } from '../../../base/index.ts'
 import type { Subscriber, TopicExchange } from '../../../pubsub/index.ts'
 import type { Caller, RequestSource } from '../../../rpc/index.ts'
 import type { NodePresence } from '../../../systems/presence/index.ts'
-import type {
-  AdmittedLogin,
-  NodeUsers,
-  TopicAnswers,
-  UserConnection,
-} from '../../../systems/users/index.ts'
+import type { AdmittedLogin, HookAnswers, UserConnection } from '../../../systems/users/index.ts'
 import { endsLogin, type KeptOrder } from '../../../systems/users/index.ts'
 import { type AccessRefused, CLOSE_REFUSED, type Connection } from '../../../transport/index.ts'
 import {
   asTemporary,
-  encodeRpcResponse,
   encodeSubscriptionEnded,
   type Frame,
   parseFrame,
@@ -27,10 +20,9 @@ import {
   type RpcRequest,
   TOKEN_EXPIRING_FRAME,
 } from '../../../wire/index.ts'
-import type { AdmittedRequests } from '../admitted-requests.ts'
 import { UnansweredTopics } from './unanswered-topics.ts'
 import { patternsReadBy, readsOutput, requestsIn, subscriptionIdIn } from './user-frames.ts'
-import { decideOnJobs } from './user-jobs.ts'
+import { serveUserRequest, type UserRequestDeps } from './user-requests.ts'
 import { type UserFrame, WaitingFrames } from './waiting-frames.ts'
 
 /** The session that serves the frames which pass. */
@@ -45,12 +37,9 @@ interface ServingSession extends Subscriber, RequestSource {
   disconnect(reason: string, code: number): void
 }
 
-export interface UserSessionDeps {
-  readonly env: Env
-  readonly users: NodeUsers
+export interface UserSessionDeps extends UserRequestDeps {
   readonly exchange: Pick<TopicExchange, 'heldBy'>
   readonly presence: Pick<NodePresence, 'watchesOf'>
-  readonly requests: Pick<AdmittedRequests, 'execute'>
 }
 
 /** A client is asked for a new token this long before the expiry, or halfway if that is later. */
@@ -59,7 +48,7 @@ const RENEWAL_SECONDS = 60
 const WAITED_FOR_MAX = 100
 const NOTHING: Readonly<Record<string, never>> = Object.freeze({})
 const NO_PATTERNS: readonly string[] = []
-const NO_ANSWERS: TopicAnswers = { allowed: NO_PATTERNS, unanswered: NO_PATTERNS }
+const NO_ANSWERS: HookAnswers = { allowed: NO_PATTERNS, unanswered: NO_PATTERNS }
 const EXPIRED: AccessRefused = { status: 401, reason: 'the login has expired' }
 const NOT_RENEWED: AccessRefused = {
   status: 503,
@@ -140,24 +129,12 @@ export class UserSession implements UserConnection {
    * @throws {RpcError} With code 403 if the user may not make the request.
    */
   execute(request: RpcRequest): boolean {
-    const { env, requests } = this.#deps
-    const { inFlight, origin } = this.#session
-    const respond = (text: string): void => this.#session.answer(request.u, text)
-    const [first] = request.cmds
-    // Clients of every release call `echo` to keep an idle connection alive.
-    if (first?.fun === 'echo' && request.u.startsWith('heartbeat-')) {
-      respond(encodeRpcResponse(request.u, new Map([[first.name, 'null']]), [], null))
-      return true
-    }
-    const decision = decideOnJobs(request, this.login, () => env.random.ulid())
-    if (decision === undefined) return false
-    if ('answer' in decision) respond(decision.answer)
-    else {
-      const rights = new UserRights({ call: [decision.fun] })
-      const caller = this.#callerWith({ user: { ...this.login.user }, rights })
-      requests.execute(decision.request, { caller, inFlight, origin }, respond)
-    }
-    return true
+    return serveUserRequest(this.#deps, request, {
+      login: this.login,
+      source: this.#session,
+      hasEnded: () => this.#isEnded,
+      respond: (text) => this.#session.answer(request.u, text),
+    })
   }
 
   obey(kept: KeptOrder): void {
@@ -251,7 +228,7 @@ export class UserSession implements UserConnection {
   }
 
   /** @throws {RpcError} If the frame exceeds a limit, or if its topics could not be checked. */
-  #serve(frame: Frame, text: string, patterns: readonly string[], answers: TopicAnswers): void {
+  #serve(frame: Frame, text: string, patterns: readonly string[], answers: HookAnswers): void {
     if (answers !== NO_ANSWERS) this.#demandAnswers(patterns, answers)
     if (frame.role === 'rpc-follow') this.#noteWaits(patterns)
     else if (patterns.length > 0 || frame.subscription !== undefined)
@@ -269,7 +246,7 @@ export class UserSession implements UserConnection {
    * A frame with a topic that is denied passes, because `Rights` then refuses it for good.
    * @throws {TemporaryRefusal} If only the missing answers stand against the frame.
    */
-  #demandAnswers(patterns: readonly string[], { allowed, unanswered }: TopicAnswers): void {
+  #demandAnswers(patterns: readonly string[], { allowed, unanswered }: HookAnswers): void {
     for (const topic of allowed) this.#unanswered?.confirm(topic)
     const isDenied = (pattern: string): boolean =>
       !allowed.includes(pattern) &&

@@ -6,7 +6,7 @@
  * different subscriptions pass each other, and no call waits for a check that has failed before.
  */
 
-import type { TopicAnswers } from '../../../systems/users/index.ts'
+import type { HookAnswers } from '../../../systems/users/index.ts'
 import type { Frame } from '../../../wire/index.ts'
 
 export interface UserFrame {
@@ -17,7 +17,7 @@ export interface UserFrame {
   /** Set only if the frame begins or ends a subscription or a presence watch. */
   readonly subscriptionId: string | undefined
   /** The session writes the remaining members. The answers are undefined until they arrive. */
-  answers: TopicAnswers | undefined
+  answers: HookAnswers | undefined
   /** The version of the user's rights for which the answers were requested. */
   rightsVersion: number
   /** Whether the previous check of each of its topics has failed. */

@@ -2,6 +2,8 @@
  * The errors that queue operations throw. A full queue or a duplicate message is reported in the
  * result, not as an error.
  */
+import { camelCase } from '../../../settings/index.ts'
+import { nearestName } from '../../../telemetry/index.ts'
 import { MpregError } from '../../../wire/index.ts'
 
 /** An option of a queue or a message has an invalid value. */
@@ -27,7 +29,12 @@ export class UnknownQueueOptionError extends MpregError {
   readonly code = 'unknown_queue_option'
 
   constructor(where: string, option: string, options: readonly string[]) {
-    super(`${where}: unknown option ${option}; the options are ${options.join(', ')}`)
+    const nearest = nearestName(option, options)
+    const advice =
+      nearest === undefined
+        ? ''
+        : `. Did you mean ${nearest}, or in JavaScript ${camelCase(nearest)}?`
+    super(`${where}: unknown option ${option}; the options are ${options.join(', ')}${advice}`)
   }
 }
 

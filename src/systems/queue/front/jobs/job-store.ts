@@ -17,6 +17,7 @@ import {
   type JobReport,
   type JobState,
   type JobsSummary,
+  ownerOfJob,
   type QueueConfig,
   type QueueMessage,
   type QueueSendOptions,
@@ -203,6 +204,11 @@ export function errorOfJob(state: JobState, error: string | null | undefined): s
   return error ?? STANDARD_ERRORS[state] ?? null
 }
 
+function whyUnknown(id: string, error: string | null | undefined): string {
+  const advice = '. If it was submitted for a user, pass that user too, or use the id of its handle'
+  return `${errorOfJob('unknown', error)}${ownerOfJob(id) === undefined ? advice : ''}`
+}
+
 export function jobReport(id: string, state: JobState, facts: JobFacts = {}): JobReport {
   const { attempts = 0, error, progress = [], progressCount = 0, result, waitsFor = [] } = facts
   const signals = state === 'running' ? (facts.signals ?? 0) : 0
@@ -215,7 +221,7 @@ export function jobReport(id: string, state: JobState, facts: JobFacts = {}): Jo
     progress_count: progressCount,
     ...(signals > 0 && { signal_count: signals }),
     result: state === 'completed' ? new RawJson(result ?? 'null') : null,
-    error: errorOfJob(state, error),
+    error: state === 'unknown' ? whyUnknown(id, error) : errorOfJob(state, error),
     waits_for: waitsFor,
   }
 }

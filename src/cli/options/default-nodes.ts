@@ -1,0 +1,68 @@
+/** Finds the nodes for a command that was given no `--url`. */
+import { networkInterfaces } from 'node:os'
+import { hostForUrl } from '../../base/index.ts'
+import { developmentUrl } from '../../platform/development-folder.ts'
+import { printable } from '../output/lines.ts'
+import { CommandFailure, UsageError } from '../output/outcome.ts'
+import { environmentText } from './option-values.ts'
+
+export interface DefaultNodes {
+  /** One URL, or several with commas. */
+  readonly urls: string
+  /** Where they came from, for messages. */
+  readonly source: string
+}
+
+const DATABASE_VARIABLES = ['MPREG_DATABASE_URL', 'DATABASE_URL']
+/** A command tries the nodes in turn, and each may take its whole time limit. */
+const NODES_MAX = 5
+
+/**
+ * Takes the first of these that is set: `MPREG_URL`, a PostgreSQL URL in the environment, and the
+ * node that runs in development in the working directory.
+ * @throws {CommandFailure} If the database cannot be read, or no node runs on it.
+ * @throws {UsageError} If several clusters run on it, and the environment names none.
+ */
+export async function defaultNodes(): Promise<DefaultNodes | undefined> {
+  const named = environmentText('MPREG_URL') ?? ''
+  if (named !== '') return { urls: named, source: 'MPREG_URL' }
+  for (const source of DATABASE_VARIABLES) {
+    const url = environmentText(source)?.trim() ?? ''
+    if (/^postgres(?:ql)?:\/\//i.test(url)) return { urls: await replicasAt(url, source), source }
+  }
+  const urls = developmentUrl()
+  return urls === undefined ? undefined : { urls, source: 'the development server' }
+}
+
+async function replicasAt(databaseUrl: string, source: string): Promise<string> {
+  const { loadLiveReplicas } = await import('../../storage/index.ts')
+  const { liveReplicas } = await loadLiveReplicas()
+  const all = await liveReplicas(databaseUrl).catch((cause: Error) => {
+    const text = `The nodes cannot be found through ${source}: ${cause.message}`
+    throw new CommandFailure([text, 'Name a node with --url or MPREG_URL instead.'], { cause })
+  })
+  const wanted = environmentText('MPREG_CLUSTER_ID') || undefined
+  const replicas = all.filter(({ cluster }) => cluster === (wanted ?? cluster))
+  const clusters = [...new Set(replicas.map(({ cluster }) => printable(cluster)))]
+  if (clusters.length > 1)
+    throw new UsageError(
+      `The database of ${source} has the clusters ${clusters.join(', ')}. Choose one with MPREG_CLUSTER_ID.`,
+    )
+  if (replicas.length === 0)
+    throw new CommandFailure(
+      `No node${wanted ? ` of cluster ${printable(wanted)}` : ''} is running on the database of ${source}. Start your application or its worker, or name a node with --url.`,
+    )
+  const urls = replicas.map(({ url }) => url)
+  const local = urls.flatMap((url) => onLoopback(url) ?? [])
+  // A node that listens on one address only is not on loopback, so its own URL stays in the list.
+  return [...new Set([...local.slice(0, NODES_MAX), ...urls.slice(0, NODES_MAX)])].join(',')
+}
+
+/** Returns the loopback URL of a node on this machine, where a replica asks for no token. */
+function onLoopback(url: string): string | undefined {
+  const parsed = URL.parse(url)
+  const own = Object.values(networkInterfaces()).flatMap((listed = []) => listed)
+  if (parsed?.protocol !== 'ws:') return undefined
+  const isOwn = own.some(({ address }) => hostForUrl(address) === parsed.hostname)
+  return isOwn ? `ws://127.0.0.1:${parsed.port}` : undefined
+}

@@ -1,0 +1,43 @@
+/** The contract of a node whose module a development server may load again. */
+import type { LogScope } from '../../base/index.ts'
+import { type Contract, type ContractChecks, contractRule } from '../../client/for-nodes.ts'
+
+export class ReloadedContract {
+  current: Contract | undefined
+  readonly #checks: ContractChecks | undefined
+  readonly #log: LogScope
+  #hasWarned = false
+
+  constructor(first: Contract | undefined, checks: ContractChecks | undefined, log: LogScope) {
+    this.current = first
+    this.#checks = checks
+    this.#log = log
+  }
+
+  /** Never throws, because the node keeps running with its previous contract. */
+  replace(next: Contract | undefined): void {
+    if (next === this.current) return
+    const problem = this.#problemWith(next)
+    if (problem === undefined) {
+      this.current = next
+      this.#checks?.replace(next as Contract)
+    } else if (!this.#hasWarned) {
+      this.#hasWarned = true
+      this.#log.warn(`hotNode keeps the node's previous contract: ${problem}`)
+    }
+  }
+
+  #problemWith(next: Contract | undefined): string | undefined {
+    if (!contractRule.holds(next))
+      return 'pass the contract to it too, as in hotNode(name, create, { contract }), or restart after each edit of the contract'
+    if (this.current === undefined) return 'restart the server to give the node a contract'
+    return richNamesOf(next) === richNamesOf(this.current)
+      ? undefined
+      : 'restart the server after you change richValues, or add a function that has them'
+  }
+}
+
+/** Calls are wrapped for rich values once, when the node is created. */
+function richNamesOf({ functions = {}, richValues }: Partial<Contract> = {}): string | undefined {
+  return richValues ? JSON.stringify(Object.keys(functions).sort()) : undefined
+}

@@ -1,0 +1,14 @@
+/** The note with which a node in development tells the command line where it is. */
+import { readFileSync } from 'node:fs'
+import { DEVELOPMENT_FOLDER } from '../base/index.ts'
+
+export const DEVELOPMENT_URL_FILE = `${DEVELOPMENT_FOLDER}/node-url`
+
+/** Returns undefined unless a node runs in development in the working directory. */
+export function developmentUrl(file = DEVELOPMENT_URL_FILE): string | undefined {
+  try {
+    return readFileSync(file).toString()
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,114 @@
+/** What `defaults: '0.6'` changes, and that a program without it stays as it was. */
+import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
+import { z } from 'zod'
+import {
+  connect,
+  createNode,
+  type Defaults,
+  defineContract,
+  LoginRefusedError,
+  type Node,
+  type TypedNode,
+} from '../../src/index.ts'
+import { startSite, until } from '../users/users-world.ts'
+import { connected, QUIET, startNode } from '../web/web-world.ts'
+
+const NEW = { defaults: '0.6' } as const
+
+type Worker = Pick<Node, 'workflow' | 'workflows'>
+
+async function behaviourOf(worker: Worker, options = {}) {
+  let cleansUp = false
+  const define: Parameters<Node['workflow']>[1] = (run) =>
+    run.waitFor('go').finally(() => run.step('undo', () => (cleansUp = true)))
+  worker.workflow('import', define, { onError() {}, ...options })
+  const takesKeys = await worker.workflows.start('import', null, { fairKey: 'a' }).then(
+    () => true,
+    () => false,
+  )
+  const run = await worker.workflows.start('import', null)
+  await until(async () => (await run.status()).state === 'suspended')
+  await run.cancel()
+  await run.result().catch(() => {})
+  const unknown = await worker.workflows
+    .get('import', 'other')
+    .cancel()
+    .catch(({ name }) => name)
+  return { cleansUp, takesKeys, again: await run.cancel(), unknown }
+}
+
+describe.each<[string, (options: object) => Promise<Worker>]>([
+  ['node', startNode],
+  ['client', async (options) => connected({ url: (await startNode()).url, ...options })],
+])('the workflows of a %s', (_, create) => {
+  it('clean up, take a fairKey and refuse to cancel an unknown run', async () => {
+    expect(await behaviourOf(await create(NEW))).toEqual({
+      cleansUp: true,
+      takesKeys: true,
+      again: false,
+      unknown: 'JobNotFoundError',
+    })
+  })
+
+  it('do none of that without the setting', async () => {
+    expect(await behaviourOf(await create({}))).toEqual({
+      cleansUp: false,
+      takesKeys: false,
+      again: false,
+      unknown: false,
+    })
+  })
+
+  it('can still choose the former behaviour', async () => {
+    const options = { cancellation: 'stop', queue: { fairShare: false } }
+    expect(await behaviourOf(await create(NEW), options)).toMatchObject({
+      cleansUp: false,
+      takesKeys: false,
+    })
+  })
+})
+
+it('gives the results of steps their stored types', async () => {
+  const contract = defineContract({ workflows: { date: { input: z.null() } } })
+  const [typed, untyped, former] = await Promise.all([
+    createNode({ ...QUIET, ...NEW }, { contract }),
+    createNode({ ...QUIET, ...NEW }),
+    createNode(QUIET, { contract }),
+  ])
+  onTestFinished(
+    async () => void (await Promise.all([typed, untyped, former].map((one) => one.stop()))),
+  )
+  await typed.start()
+  const client = await connect({ url: typed.url, contract, ...NEW })
+  onTestFinished(() => client.close())
+  const passed: TypedNode<typeof contract & Defaults> = typed
+  const now = () => new Date(0)
+  passed.workflow(
+    'date',
+    async (run) => expectTypeOf(await run.step('a', now)).toBeString() && run.step('b', now),
+  )
+  untyped.workflow('date', async (run) => expectTypeOf(await run.step('a', now)).toBeString())
+  former.workflow('date', async (run) =>
+    expectTypeOf(await run.step('a', now)).toEqualTypeOf<Date>(),
+  )
+  expect(await (await client.workflows.start('date', null)).result()).toBe(now().toISOString())
+  client.workflow('date', async (run) => expectTypeOf(await run.step('a', now)).toBeString())
+  expectTypeOf(typed).toExtend<TypedNode<typeof contract>>()
+})
+
+it.each([
+  [NEW, new TypeError('a bug'), 503],
+  [NEW, new LoginRefusedError('no'), 401],
+  [NEW, Object.assign(new Error('bad signature'), { name: 'JsonWebTokenError' }), 401],
+  [{}, new TypeError('a bug'), 401],
+])('with %j, a login whose hook throws %s gets %i', async (settings, error, status) => {
+  const site = await startSite({ authenticate: () => Promise.reject(error) }, settings)
+  await expect(site.logIn({ id: 'ada' })).rejects.toMatchObject({ status })
+})
+
+it('refuses the name of another release', async () => {
+  await expect(createNode({ defaults: '0.7' as never })).rejects.toThrow('"0.6"')
+  await expect(connect({ url: 'ws://127.0.0.1:1', defaults: 0.6 as never })).rejects.toThrow(
+    "'0.6'",
+  )
+})
