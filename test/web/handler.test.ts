@@ -112,7 +112,9 @@ describe('a client over HTTP', () => {
       return handler(request).finally(() => polls.long--)
     })
     const client = await logIn(undefined, { url: `http://${host}/mpreg` })
-    const runs = await Promise.all([1, 2, 3, 4, 5].map(() => client.workflows.start('import', null)))
+    const runs = await Promise.all(
+      [1, 2, 3, 4, 5].map(() => client.workflows.start('import', null)),
+    )
     const outputs = runs.map((run) => collect(run.output()))
     await until(() => polls.long === 3 && polls.brief >= 4)
     for (const { id } of runs) await node.workflows.get('import', id).signal('go', null)
