@@ -1,5 +1,6 @@
 import { optionRules as is, type OptionRules, optionProblem } from '../base/index.ts'
 import { type Contract, contractRule } from '../client/for-nodes.ts'
+import type { Defaults } from '../client/index.ts'
 import type { TypedNode } from '../node/index.ts'
 import { InvalidOptionError } from '../wire/index.ts'
 import type { NextNode, NextNodeOptions } from './next-node-api.ts'
@@ -22,8 +23,8 @@ const OPTIONS: OptionRules<KeptOptions> = {
 
 /** The node takes its types from the contract, and validates against it. */
 export function createNextNode<A extends Contract>(
-  options: NextNodeOptions<TypedNode<A>> & { readonly contract: A },
-): NextNode<TypedNode<A>>
+  options: NextNodeOptions<TypedNode<A & Defaults>> & { readonly contract: A },
+): NextNode<TypedNode<A & Defaults>>
 /**
  * Describes the one node of a Next.js server. Call it at the top level of one module. It starts
  * nothing, so `next build` can load that module.

@@ -1,7 +1,7 @@
 /** The options and the result of `createNextNode`. */
 import type { HandlerOptions, Node, ScopeMethods, SettingsInput } from '../node/index.ts'
 
-export interface NextNodeOptions<N = Node> extends HandlerOptions {
+export interface NextNodeOptions<N = Node> extends Omit<HandlerOptions, 'signal'> {
   /**
    * The PostgreSQL database that all servers and workers share. Without it, `next dev` stores work
    * in `.mpreg/`, and any other process refuses to start its node.

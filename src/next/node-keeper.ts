@@ -5,6 +5,7 @@ import type { Contract } from '../client/for-nodes.ts'
 import {
   createHandler,
   createNode,
+  type Handler,
   hotNode,
   lifecycleOf,
   type Node,
@@ -24,7 +25,7 @@ type Outcome =
   | {
       readonly kind: 'ready'
       readonly node: Node
-      readonly handle: (request: Request) => Promise<Response>
+      readonly handle: Handler
     }
   /** Another attempt follows. */
   | { readonly kind: 'unavailable'; readonly error: Error }
@@ -89,10 +90,10 @@ export class NodeKeeper {
 
   async handle(request: Request): Promise<Response> {
     const outcome = await this.#current()
-    if (outcome.kind === 'ready') return outcome.handle(request)
-    // The cause may name the database, so only the server's log has it.
-    const error = { code: 'node_unavailable', message: 'the node is not running; see the log' }
-    return Response.json({ error }, { status: 503, headers: { 'retry-after': '2' } })
+    const response = outcome.kind === 'ready' ? await outcome.handle(request) : notRunning()
+    // A browser would send its next poll on the same connection, and so keep Next.js from closing.
+    if (this.#stopping.signal.aborted) response.headers.set('connection', 'close')
+    return response
   }
 
   beginStop(): void {
@@ -162,7 +163,9 @@ export class NodeKeeper {
     const node = await hotNode('mpreg/next', () => createDurableNode(settings, contract), { contract })
     this.#running = { node, settings }
     if (this.#endsProcess) node.stopOnSignals({ cleanup: [] })
-    const handle = createHandler(node, { ...login, signal })
+    // An application without a login may have no route, so only its requests get that error.
+    const handler = (): Handler => createHandler(node, { ...login, signal })
+    const handle = (login.authenticate ?? login.jwt) ? handler() : (request: Request) => handler()(request)
     await setup?.(node, { isWorker: this.#isWorker })
     return { kind: 'ready', node, handle }
   }
@@ -191,4 +194,10 @@ function failureOf(error: unknown): Outcome {
 
 function unavailable(message: string, cause?: unknown): Outcome {
   return { kind: 'unavailable', error: new NodeUnavailableError(message, { cause }) }
+}
+
+/** The cause may name the database, so only the server's log has it. */
+function notRunning(): Response {
+  const error = { code: 'unavailable', message: "the node is not running: see the server's log" }
+  return Response.json({ error }, { status: 503, headers: { 'retry-after': '2' } })
 }

@@ -174,6 +174,27 @@ describe('the routes', () => {
     expect([connections(), requests[0]?.signal.aborted]).toEqual([0, true])
   })
 
+  it('end streams and polls when the server begins to stop, and let calls finish', async () => {
+    const stopping = new AbortController()
+    const { connections, get, logIn, node, run } = await start({ signal: stopping.signal })
+    const gate = Promise.withResolvers<string>()
+    let hasBegun = false
+    node.register('app.slow', () => {
+      hasBegun = true
+      return gate.promise
+    })
+    const client = await logIn()
+    const call = client.call('app.slow')
+    client.workflows.get('import', run.id).result().catch(() => {})
+    const stream = await get('output')
+    await until(() => hasBegun && connections() === 2)
+    stopping.abort()
+    expect(await stream.text()).not.toContain('event: end')
+    await until(() => connections() === 0)
+    gate.resolve('finished')
+    expect(await call).toBe('finished')
+  })
+
   it('take cookies only from the own origin and from listed ones', async () => {
     const { url } = await start({}, { allowedOrigins: ['https://app.example.org'] })
     const from = (Origin: string) =>

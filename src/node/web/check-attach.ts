@@ -65,7 +65,7 @@ export function checkAttach(server: unknown, options: AttachOptions, settings: S
 
 /** @throws {InvalidOptionError} If an option is invalid. */
 export function checkHandler(options: HandlerOptions): void {
-  const { canSubscribe: _, ...rules } = { ...USER_OPTIONS, path }
+  const { canSubscribe: _, ...rules } = { ...USER_OPTIONS, path, signal: optionRules.abortSignal }
   const problem = optionProblem('createHandler', options, rules) ?? userOptionsProblem(options)
   if (problem !== undefined) throw new InvalidOptionError(problem)
 }

@@ -19,9 +19,12 @@ const POLLS: ReadonlySet<string | undefined> = new Set(['queue_job_output', 'que
 
 export class HttpCalls {
   readonly #running: RunningFabric
+  readonly #draining: AbortSignal
   #open = 0
 
-  constructor(running: RunningFabric) {
+  /** @param draining Ends the polls, and lets calls finish. */
+  constructor(running: RunningFabric, draining: AbortSignal) {
+    this.#draining = draining
     this.#running = running
   }
 
@@ -34,11 +37,12 @@ export class HttpCalls {
    * @throws {FrameError} If the text is no request.
    * @throws {GatewayError} If the request has not begun, because a limit is reached.
    */
-  async execute(text: string, visitor: HttpVisitor, gone: AbortSignal): Promise<string> {
+  async execute(text: string, visitor: HttpVisitor, left: AbortSignal): Promise<string> {
     const frame = parseFrame(text)
     if (frame.role !== 'rpc')
       throw new GatewayError(400, 'invalid_body', 'only calls and jobs work without a WebSocket')
     const request = decodeRpcRequest(frame, text)
+    const gone = POLLS.has(request.cmds[0]?.fun) ? AbortSignal.any([left, this.#draining]) : left
     if (this.#open >= REQUESTS_MAX || gone.aborted)
       throw new GatewayError(503, 'overloaded', 'the node takes no more requests now: try again')
     const ending = new AbortController()

@@ -65,8 +65,8 @@ export class WebServers {
       throw new InvalidOptionError(
         "createHandler needs 'authenticate' or 'jwt', because anyone can reach its routes",
       )
-    const { path = '/mpreg' } = options
-    const deps = { logins, path, serving: () => this.#serving, closing: this.#closing.signal }
+    const { path = '/mpreg', signal: draining = this.#closing.signal } = options
+    const deps = { draining, logins, path, serving: () => this.#serving, closing: this.#closing.signal }
     let routes: Promise<FetchRoutes> | undefined
     return async (request) => {
       routes ??= import('./fetch-routes.ts').then(({ FetchRoutes }) => new FetchRoutes(deps))
