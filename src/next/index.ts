@@ -1,6 +1,7 @@
 /**
- * The next module ties a node to the life of a Next.js server. It imports nothing from Next.js. Only
- * the entry point `mpreg/next` loads it. Start reading at next-node-api.ts, then node-keeper.ts.
+ * The next module ties a node to the life of a Next.js server. It imports nothing from Next.js.
+ * Only the entry point `mpreg/next` loads it. Start reading at next-node-api.ts, then
+ * node-keeper.ts.
  */
 export { createNextNode } from './create-next-node.ts'
 export { NodeUnavailableError } from './errors.ts'

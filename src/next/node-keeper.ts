@@ -160,12 +160,15 @@ export class NodeKeeper {
     const before = this.#running
     if (before !== undefined && !isDeepStrictEqual(before.settings, settings))
       await before.node.stop()
-    const node = await hotNode('mpreg/next', () => createDurableNode(settings, contract), { contract })
+    const node = await hotNode('mpreg/next', () => createDurableNode(settings, contract), {
+      contract,
+    })
     this.#running = { node, settings }
     if (this.#endsProcess) node.stopOnSignals({ cleanup: [] })
     // An application without a login may have no route, so only its requests get that error.
     const handler = (): Handler => createHandler(node, { ...login, signal })
-    const handle = (login.authenticate ?? login.jwt) ? handler() : (request: Request) => handler()(request)
+    const handle =
+      (login.authenticate ?? login.jwt) ? handler() : (request: Request) => handler()(request)
     await setup?.(node, { isWorker: this.#isWorker })
     return { kind: 'ready', node, handle }
   }

@@ -1,4 +1,6 @@
-/** The application of the tutorial, created by the tutorial's own commands in a temporary folder. */
+/**
+ * The application of the tutorial, created by the tutorial's own commands in a temporary folder.
+ */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

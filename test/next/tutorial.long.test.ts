@@ -134,8 +134,13 @@ describe('the application of the tutorial', { shuffle: false }, () => {
     onTestFinished(() => project.write(original))
     const [report = '', contract = ''] = Object.values(original)
     project.write({
-      'workflows/report.ts': report.replace('{ pages }', '{ pages, unit }').replace('words.`', '` + unit'),
-      'workflows/contract.ts': contract.replace('{ pages:', "{ unit: z.string().default('signs'), pages:"),
+      'workflows/report.ts': report
+        .replace('{ pages }', '{ pages, unit }')
+        .replace('words.`', '` + unit'),
+      'workflows/contract.ts': contract.replace(
+        '{ pages:',
+        "{ unit: z.string().default('signs'), pages:",
+      ),
     })
     await page.reload()
     await writeReport(page, 'The report has 1500 signs')
@@ -204,8 +209,9 @@ describe('the application of the tutorial', { shuffle: false }, () => {
     await using server = await project.start(START, production)
     await using other = await project.start(START, production)
     await using worker = await project.start(WORKER, production, /node started/)
-    const nodes = async () => (await project.run('npx mpreg client list-peers --json', production))
-    const [, id = ''] = /node started id=(\S+)/.exec(await probe(server.url).then(server.output)) ?? []
+    const nodes = async () => await project.run('npx mpreg client list-peers --json', production)
+    const [, id = ''] =
+      /node started id=(\S+)/.exec(await probe(server.url).then(server.output)) ?? []
     await expect.poll(nodes).toMatch(/(?:ws:.*){2}/s)
     const page = await openReports(server.url)
     const streaming = page.waitForResponse(/mpreg\/status/)
@@ -227,7 +233,9 @@ describe('the application of the tutorial', { shuffle: false }, () => {
     project.write({ '../job': '' })
     expect(await ended).toBe(143)
     expect(server.output()).toMatch(/request finished.*job finished.*node stopped/s)
-    expect(await project.run('npx mpreg workflow list slow --json', production)).toContain('completed')
+    expect(await project.run('npx mpreg workflow list slow --json', production)).toContain(
+      'completed',
+    )
     expect(await nodes()).not.toContain(id)
     expect(await worker.signal('SIGTERM')).toBe(0)
     expect(other.output() + worker.output()).not.toMatch(/ALERT|ERROR|goodbye/)

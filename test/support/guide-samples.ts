@@ -22,8 +22,8 @@ export const GUIDES = [
 ] as const
 
 /** The pages whose samples must compile. */
-export const PAGES = ['README.md', ...globSync('{docs,skills}/**/*.md', { cwd: root })].filter((name) =>
-  name.endsWith('.md'),
+export const PAGES = ['README.md', ...globSync('{docs,skills}/**/*.md', { cwd: root })].filter(
+  (name) => name.endsWith('.md'),
 )
 
 export interface Sample {

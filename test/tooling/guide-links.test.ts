@@ -3,7 +3,10 @@ import path from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 
-const guides = globSync(['*.md', 'docs/**/*.md', 'bench/*.md', 'examples/*.md', 'skills/*/*.md', 'llms.txt'], { cwd: root })
+const guides = globSync(
+  ['*.md', 'docs/**/*.md', 'bench/*.md', 'examples/*.md', 'skills/*/*.md', 'llms.txt'],
+  { cwd: root },
+)
 
 const textOf = (file: string) => readFileSync(path.join(root, file), 'utf8')
 const withoutCode = (page: string) => page.replace(/^(`{3,}).*?^\1$/gms, '')

@@ -185,7 +185,10 @@ describe('the routes', () => {
     })
     const client = await logIn()
     const call = client.call('app.slow')
-    client.workflows.get('import', run.id).result().catch(() => {})
+    client.workflows
+      .get('import', run.id)
+      .result()
+      .catch(() => {})
     const stream = await get('output')
     await until(() => hasBegun && connections() === 2)
     stopping.abort()

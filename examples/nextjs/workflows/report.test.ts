@@ -5,7 +5,12 @@ import { contract } from './contract'
 import { defineReport } from './report'
 
 test('a report adds up the words of its pages', async (t) => {
-  const fabric = await createTestFabric({ nodes: 1, seed: 1, contract, settings: { defaults: '0.6' } })
+  const fabric = await createTestFabric({
+    nodes: 1,
+    seed: 1,
+    contract,
+    settings: { defaults: '0.6' },
+  })
   t.after(() => fabric.close())
   const node = fabric.node(0)
   defineReport(node)

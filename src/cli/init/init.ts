@@ -64,7 +64,10 @@ function stepsFor(project: Project): Step[] {
   const missing = ['mpreg', 'zod', ...(needsTsx ? ['tsx'] : [])].filter(
     (name) => !project.packages.includes(name),
   )
-  const install = { purpose: 'Install what is missing', command: `npm install ${missing.join(' ')}` }
+  const install = {
+    purpose: 'Install what is missing',
+    command: `npm install ${missing.join(' ')}`,
+  }
   return [
     ...(missing.length === 0 ? [] : [install]),
     ...(isNext

@@ -1,6 +1,6 @@
 /**
- * The files that `mpreg init` writes. They are those of examples/nextjs, which the package contains,
- * adapted to the project's language and layout.
+ * The files that `mpreg init` writes. They are those of examples/nextjs, which the package
+ * contains, adapted to the project's language and layout.
  */
 import { existsSync } from 'node:fs'
 import path from 'node:path'
@@ -79,7 +79,7 @@ function forNext({ folder, sources }: Project): Template[] {
   const hasLayout = SOURCE_EXTENSIONS.some((extension) =>
     existsSync(path.join(folder, sources, `app/layout${extension}`)),
   )
-  const layout = hasLayout ? {} : { 'app/report/layout.tsx': '<html' }
+  const layout: Record<string, string> = hasLayout ? {} : { 'app/report/layout.tsx': '<html' }
   return fromExample({ ...FOR_NEXT, ...layout }).map((template) =>
     template.file === 'instrumentation.ts'
       ? { ...template, addition: `// In the async function register:\n${bodyOf(template.text)}\n` }

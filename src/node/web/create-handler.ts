@@ -6,8 +6,9 @@ export interface HandlerOptions extends Omit<UserOptions, 'canSubscribe'> {
   /** The path below which the framework passes requests to the handler. Default: `/mpreg`. */
   readonly path?: string | undefined
   /**
-   * Abort this when your web server begins to stop. Streams and long polls then end at once, so that
-   * the server does not wait for them, and their clients go on at another replica. Calls finish.
+   * Abort this when your web server begins to stop. Streams and long polls then end at once, so
+   * that the server does not wait for them, and their clients go on at another replica. Calls
+   * finish.
    */
   readonly signal?: AbortSignal | undefined
 }

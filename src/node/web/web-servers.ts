@@ -66,7 +66,13 @@ export class WebServers {
         "createHandler needs 'authenticate' or 'jwt', because anyone can reach its routes",
       )
     const { path = '/mpreg', signal: draining = this.#closing.signal } = options
-    const deps = { draining, logins, path, serving: () => this.#serving, closing: this.#closing.signal }
+    const deps = {
+      draining,
+      logins,
+      path,
+      serving: () => this.#serving,
+      closing: this.#closing.signal,
+    }
     let routes: Promise<FetchRoutes> | undefined
     return async (request) => {
       routes ??= import('./fetch-routes.ts').then(({ FetchRoutes }) => new FetchRoutes(deps))

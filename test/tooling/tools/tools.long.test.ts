@@ -12,14 +12,7 @@ import { freePorts } from '../../../src/testing/free-ports.ts'
 import { findProgram, lacksProgram } from '../../support/installed-programs.ts'
 import { commonJsProject } from '../commonjs-types.ts'
 import { installPackage, installTools } from './installed-tools.ts'
-import {
-  Application,
-  IMPORTS,
-  PRINTS_SHOP,
-  REQUIRES,
-  SHOP,
-  SHOP_RESULT,
-} from './programs.ts'
+import { Application, IMPORTS, PRINTS_SHOP, REQUIRES, SHOP, SHOP_RESULT } from './programs.ts'
 
 let project: string
 beforeAll(() => {

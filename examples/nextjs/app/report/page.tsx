@@ -14,7 +14,9 @@ function Report() {
 
   function start() {
     setStartError('')
-    client?.call('report.start', { pages: 5 }).then(setRunId, ({ message }) => setStartError(message))
+    client
+      ?.call('report.start', { pages: 5 })
+      .then(setRunId, ({ message }) => setStartError(message))
   }
 
   return (
