@@ -9,6 +9,7 @@ import { benchCache } from './cache.ts'
 import { benchCacheCalls } from './cache-calls.ts'
 import { benchCacheMemory } from './cache-memory.ts'
 import { benchCacheWire } from './cache-wire.ts'
+import { benchColdStart } from './cold-start.ts'
 import { benchCoordination } from './coordination.ts'
 import { benchDrivers } from './drivers.ts'
 import { benchFabric } from './fabric.ts'
@@ -68,6 +69,10 @@ const benches: Readonly<
   workflows: {
     about: 'steps in PostgreSQL beside DBOS, 100,000 waiting runs, and long runs',
     run: benchWorkflows,
+  },
+  'cold-start': {
+    about: "from the import of the database client to its first start, beside DBOS's client",
+    run: benchColdStart,
   },
   streams: {
     about: 'output in PostgreSQL beside DBOS, with slow readers, and in long streams',

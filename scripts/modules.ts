@@ -228,6 +228,12 @@ export const layers: readonly Layer[] = [
     isReserved: true,
   },
   {
+    modules: ['database-client'],
+    holds: 'The client that needs only PostgreSQL. It runs the functions of queues by itself',
+    sees: ['base', 'wire', 'storage', 'rpc', 'systems/contract', 'client'],
+    isReserved: true,
+  },
+  {
     modules: ['host'],
     holds: 'Connects the parts of one node: functions, topics, systems, sessions and links',
     alsoSees: ['files', 'settings', ...SYSTEMS, 'http-api'],

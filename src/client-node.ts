@@ -16,6 +16,7 @@ import {
   connectWith,
   type Dial,
   type Functions,
+  InvalidOptionError,
   type TypedClient,
   type TypedClusterClient,
 } from './client/index.ts'
@@ -48,6 +49,7 @@ export function connect<A extends Api = never>(
  */
 export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
+  refuseDatabase(target)
   return connectWith(dialer(), await withTracer(withDefaults(connectOptions(target, second))))
 }
 
@@ -76,6 +78,19 @@ export function connectCluster<F = Functions>(
 ): Promise<ClusterClient<F>>
 export async function connectCluster(options: ClusterClientOptions): Promise<unknown> {
   return connectClusterWith(dialer(), await withTracer(withDefaults(options)))
+}
+
+/** The database client contains the queue engine, which this entry point must not load. */
+function refuseDatabase(target: string | ClientOptions): void {
+  const options: object = typeof target === 'string' ? { url: target } : Object(target)
+  const isDatabase =
+    'url' in options
+      ? /^postgres(?:ql)?:/i.test(String(options.url))
+      : 'databaseUrl' in options || 'pool' in options
+  if (!isDatabase) return
+  throw new InvalidOptionError(
+    "this connect needs the URL of a node. For a client that needs only the database, import { connect } from 'mpreg/postgres'",
+  )
 }
 
 /** Adds the defaults that only a Node.js process can give. */

@@ -44,6 +44,12 @@ const ENTRIES: readonly Entry[] = [
     detailed: ['NodeQueues'],
   },
   {
+    name: 'mpreg/postgres',
+    source: 'postgres',
+    about: 'The client that needs only the database',
+    main: ['connect', 'DatabaseClient'],
+  },
+  {
     name: 'mpreg/lite',
     source: 'client/lite',
     about: 'A small browser client that calls and subscribes',

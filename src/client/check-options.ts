@@ -20,6 +20,7 @@ import type { ConsumeOptions } from './queue/consumer-api.ts'
 import type { JobCancelOptions, JobWaitOptions, SubmitOptions } from './queue/job-api.ts'
 import type { RouteOptions, ScheduleOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
+import { runnerOf } from './queue/transaction-forms.ts'
 import type { SubscribeOptions } from './topics/subscription.ts'
 import type {
   StartOptions,
@@ -84,12 +85,9 @@ const CONSUME: OptionRules<ConsumeOptions> = {
 }
 
 const transaction: OptionRule = {
-  // A `pg` pool is rejected at once. Other pools are found out when they run the statements.
-  holds: (value) =>
-    ['query', 'sql'].some((method) => typeof Object(value)[method] === 'function') &&
-    !('idleCount' in Object(value)),
+  holds: (value) => runnerOf(value) !== undefined,
   wanted:
-    'the connection that runs the transaction, with query(text, values) or sql(parts, ...values); not a pool',
+    'the transaction of your library, or an object with query(text, values) or sql(parts, ...values); not a pool',
 }
 const SEND: OptionRules<SendOptions> = {
   topic: is.text,

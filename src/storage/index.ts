@@ -48,6 +48,9 @@ export { type LimitTable, LocalLimitTable } from './limit-table.ts'
 export type { LogBounds, LogStore } from './log-store.ts'
 export { MemoryJobs } from './memory/jobs.ts'
 export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
+export type { PostgresPool } from './postgres/client/borrowed-connection.ts'
+export { ClientDatabase } from './postgres/client/client-database.ts'
+export type { ClientStore, FoundQueue } from './postgres/client/client-store.ts'
 export type { NewJobSignal } from './postgres/job-signals.ts'
 export type { SharedJob, SharedJobCounts } from './postgres/job-statements.ts'
 export { JOB_BODY_START } from './postgres/jobs.ts'
@@ -63,6 +66,7 @@ export type {
   SharedLetter,
   SharedMessage,
   SharedOutcome,
+  SharedQueueDefinition,
   SharedQueueState,
   SharedRemoved,
   SharedReplaced,

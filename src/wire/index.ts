@@ -5,7 +5,7 @@
  */
 
 export * from './codec/canonical.ts'
-export { wholeCharacters } from './codec/carried-text.ts'
+export { refuseUnfit, wholeCharacters } from './codec/carried-text.ts'
 export * from './codec/ed25519.ts'
 export { memberNames, type RecordOf, readFrame } from './codec/fields.ts'
 export * from './codec/json.ts'

@@ -1,6 +1,6 @@
 /**
- * Runs the recipes that the manual gives for sending in the transactions of ORMs and query
- * builders. The libraries are installed into a cache folder on the first run.
+ * Sends in the transactions of ORMs and query builders, as they are and through adapters. The
+ * libraries are installed into a cache folder on the first run.
  */
 import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -23,6 +23,7 @@ const INSTALL_MS = 600_000
 const dependencies = {
   '@prisma/adapter-pg': '7.10.1',
   '@prisma/client': '7.10.1',
+  '@types/pg': '8.15.5',
   'drizzle-orm': '0.45.4',
   knex: '3.3.0',
   kysely: '0.29.10',
@@ -99,29 +100,54 @@ async function install(): Promise<void> {
   writeFileSync(stamp, manifest)
 }
 
-function recipeOf(library: string): string | undefined {
-  const manual = readFileSync(join(root, 'docs/build/jobs.md'), 'utf8').split('\n')
-  return manual.find((line) => line.startsWith(`| ${library} |`))?.split('`')[1]
+/** Applications wrote these before the transactions were accepted as they are. */
+const ADAPTERS: Readonly<Record<string, string>> = {
+  'Prisma 7.10': '{ sql: (parts, ...values) => tx.$queryRaw(parts, ...values) }',
+  'Drizzle 0.45': '{ sql: (parts, ...values) => tx.execute(sql(parts, ...values)) }',
+  'Kysely 0.29': '{ sql: (parts, ...values) => sql(parts, ...values).execute(tx) }',
+  'Knex 3.3': "{ sql: (parts, ...values) => tx.raw(parts.join('?'), values) }",
+  'TypeORM 1.1': '{ query: (text, values) => tx.query(text, values) }',
+  'postgres.js 4.3': '{ sql: tx }',
 }
 
+const entry = (name: string) => JSON.stringify(new URL(`../../src/${name}.ts`, import.meta.url))
+
 const programOf = (library: string): string => `
-  import { connect } from ${JSON.stringify(new URL('../../src/client-node.ts', import.meta.url))}
+  import { connect } from ${entry('client-node')}
+  import { connect as connectToDatabase } from ${entry('postgres')}
   const [url, nodeUrl, queue] = process.argv.slice(2)
   ${LIBRARIES[library]}
-  const client = await connect(nodeUrl)
-  const send = (tx, payload) => client.send(queue, payload, { transaction: ${recipeOf(library)} })
-  const outcomes = [
-    await transact(async (tx) => {
-      await send(tx, 'rolled back')
-      throw new Error('rollback')
-    }).catch((error) => error.message),
-    await transact((tx) => send(tx, "committed? it's $1 ü")).then(() => 'commit'),
-    await send(pool, 'pool').catch((error) => error.name),
-  ]
+  const outcomes = []
+  for (const client of [await connect(nodeUrl), await connectToDatabase(url)])
+    for (const wrap of [(tx) => tx, (tx) => (${ADAPTERS[library]})]) {
+      const send = (tx, payload) => client.send(queue, payload, { transaction: wrap(tx), fairKey: '"?' })
+      outcomes.push([
+        await transact(async (tx) => {
+          await send(tx, 'rolled back')
+          throw new Error('rollback')
+        }).catch((error) => error.message),
+        await transact((tx) => send(tx, "committed? it's $1 ü")).then(() => 'commit'),
+        await send(pool, 'pool').catch((error) => error.name),
+      ])
+    }
   console.log(JSON.stringify(outcomes))
   process.exit()`
 
-describe.runIf(isPostgresNeeded)('the recipe of the manual', () => {
+const TYPES = `
+  import type { Knex } from 'knex'
+  import type { PoolClient } from 'pg'
+  import type { EntityManager } from 'typeorm'
+  import type { LibraryTransaction, SqlTransaction } from ${JSON.stringify(join(root, 'src/client/queue/transaction-forms.ts'))}
+  import type { PrismaClient } from './prisma-client/index.js'
+  declare function take(transaction: LibraryTransaction | SqlTransaction): Promise<void>
+  declare const [prisma, knex, manager, client]: [PrismaClient, Knex, EntityManager, PoolClient]
+  await prisma.$transaction((tx) => take(tx))
+  await prisma.$extends({}).$transaction((tx) => take(tx))
+  await knex.transaction((tx) => take(tx))
+  await take(manager)
+  await take(client)`
+
+describe.runIf(isPostgresNeeded)('the option transaction', () => {
   let server: PostgresServer
   let node: Node
 
@@ -147,15 +173,23 @@ describe.runIf(isPostgresNeeded)('the recipe of the manual', () => {
     'sends only on commit with %s, and its pool is refused',
     async (library) => {
       const queue = library.replace(/\W/g, '')
-      await node.declareQueue(queue)
+      await node.declareQueue(queue, { maxSizePerKey: 10 })
       const program = join(folder, `${queue}.js`)
       writeFileSync(program, programOf(library))
       const { stdout } = await run(process.execPath, [program, server.url, node.url, queue])
-      expect(JSON.parse(stdout)).toEqual(['rollback', 'commit', 'InvalidOptionError'])
+      expect(JSON.parse(stdout)).toEqual(Array(4).fill(['rollback', 'commit', 'InvalidOptionError']))
       await using client = await connect(node.url)
-      expect(await client.call('queue_peek', queue)).toMatchObject([
-        { payload: "committed? it's $1 ü" },
-      ])
+      expect(await client.call('queue_peek', queue)).toMatchObject(Array(4).fill({ payload: "committed? it's $1 ü" }))
     },
   )
+
+  it('has a type that accepts the transactions of the libraries', async () => {
+    writeFileSync(join(folder, 'types.ts'), TYPES)
+    const compilerOptions = { noEmit: true, skipLibCheck: true }
+    const config = { extends: join(root, 'tsconfig.json'), compilerOptions, include: [], files: ['types.ts'] }
+    writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config))
+    const tsc = join(root, 'node_modules/typescript/bin/tsc')
+    const { stdout } = await run(process.execPath, [tsc, '-p', folder]).catch((error) => error)
+    expect(stdout).toBe('')
+  })
 })

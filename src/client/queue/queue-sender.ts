@@ -12,11 +12,12 @@ import { encodeJson, encodeValidated, fitsInList, RawJson } from '../../wire/bro
 import { type InternalTarget, IS_PLAIN_SEND, WITHIN } from '../call-frame.ts'
 import { CommandNotFoundError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
-import {
-  type SqlTemplateTransaction,
-  type SqlTransaction,
-  sendInTransaction,
-} from './transactional-send.ts'
+import type {
+  LibraryTransaction,
+  SqlTemplateTransaction,
+  SqlTransaction,
+} from './transaction-forms.ts'
+import { PREPARED_FOR, sendInTransaction } from './transactional-send.ts'
 
 export interface SendOptions {
   /** The topic of the message. Defaults to the name of the queue. */
@@ -46,7 +47,7 @@ export interface SendOptions {
    * transaction commits. Its delay counts from the send, not from the commit. The queue must be
    * stored in that database, or the send rejects with `QueueNotInDatabaseError`.
    */
-  readonly transaction?: SqlTransaction | SqlTemplateTransaction | undefined
+  readonly transaction?: SqlTransaction | SqlTemplateTransaction | LibraryTransaction | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
   /**
    * The id of the message. For five to ten minutes, further messages with this id are dropped as
@@ -213,12 +214,13 @@ export class QueueSender {
   async #sendAlone(queue: string, message: PendingMessage): Promise<void> {
     const { options, payload } = message
     try {
+      const transaction = options?.transaction
       const given = {
         kwargs: options && kwargsOf(options),
         [WITHIN]: message.caller,
         [IS_PLAIN_SEND]: message.mayJoin,
+        [PREPARED_FOR]: transaction,
       }
-      const transaction = options?.transaction
       const fun = transaction === undefined ? 'queue_send' : 'queue_prepare_send'
       const answer = await this.#ask(given, fun, queue, [payload])
       if (transaction === undefined) settle(message, answer as SendAnswer)

@@ -7,52 +7,51 @@
 import { DUPLICATE_TEXT, InvalidOptionError, idTakenText } from '../../wire/browser.ts'
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
+import { type RunStatement, runnerOf, type SqlTemplateTransaction, type Transaction } from './transaction-forms.ts'
 
 /**
- * A PostgreSQL connection on which the application has begun a transaction: a `pg` client, or
- * anything with the same interface. A connection pool does not qualify.
+ * An internal option of the calls that prepare a row. A client that has only the database reads
+ * through that transaction.
  */
-export interface SqlTransaction {
-  /** Runs a statement. Resolves with `{ rows }`, or with the rows themselves. */
-  query(text: string, values: string[]): PromiseLike<unknown>
-}
-
-/**
- * The transaction of a query builder or an ORM. These libraries have different placeholders, but
- * each can run a statement that is given as the parts of a template literal.
- */
-export interface SqlTemplateTransaction {
-  /** Runs a statement. Resolves with `{ rows }`, or with the rows themselves. */
-  sql(parts: TemplateStringsArray, ...values: string[]): PromiseLike<unknown>
-}
-
-type Transaction = SqlTransaction | SqlTemplateTransaction
+export const PREPARED_FOR = /* @__PURE__ */ Symbol('prepared for')
 
 /**
  * Identifies the caller's transaction at the moment of the call. A send first waits for checks and
  * for the node, and by then the connection may have rolled back, or begun another transaction.
  */
 class PinnedTransaction implements SqlTemplateTransaction {
-  readonly #given: Transaction
+  readonly given: Transaction
   readonly inspected: ReturnType<typeof inspect>
-  /** Whether this is one connection of `pg`, and thus certainly no pool. */
-  readonly isConnection: boolean
 
   constructor(given: Transaction) {
-    this.#given = given
-    this.isConnection = 'processID' in given
+    this.given = given
     this.inspected = inspect(this)
     this.inspected.catch(() => {})
   }
 
-  sql(parts: TemplateStringsArray, ...values: string[]): PromiseLike<unknown> {
-    const given = this.#given
-    if (!hasQuery(given)) return given.sql(parts, ...values)
-    return given.query(
-      parts.reduce((text, part, index) => `${text}$${index}${part}`),
-      values,
-    )
+  sql(parts: readonly string[], ...values: string[]): PromiseLike<unknown> {
+    return (runnerOf(this.given) as RunStatement)(parts, values)
   }
+
+  /**
+   * Runs a statement, and resolves with the column `answer`, or with undefined if there is no row
+   * or the value is null. An answer in JSON begins with a space, so that the library does not parse
+   * it, as Kysely's `ParseJSONResultsPlugin` would.
+   */
+  async ask(parts: readonly string[], values: string[]): Promise<string | undefined> {
+    const result = await this.sql(parts, ...values)
+    const rows = Array.isArray(result) ? result : Object(result).rows
+    if (!Array.isArray(rows))
+      throw new InvalidOptionError(
+        'the option transaction must run a statement and resolve with its rows, or with { rows }',
+      )
+    return (rows as readonly { readonly answer: string | null }[])[0]?.answer ?? undefined
+  }
+}
+
+export function transactionOfCall(options: object): PinnedTransaction | undefined {
+  const transaction = (options as { readonly [PREPARED_FOR]?: Transaction })[PREPARED_FOR]
+  return transaction && pinned(transaction)
 }
 
 /** Every method with the option `transaction` must call this before its first `await`. */
@@ -134,12 +133,12 @@ export async function insertPrepared(
   // connection of `pg` is no pool, so it may also send once the first statement has committed, as
   // it does without `BEGIN`.
   const { transactionId } = found
-  const allowedState = transaction.isConnection ? 'committed' : ''
+  const allowedState = 'processID' in transaction.given ? 'committed' : ''
   const answer = await answerOf(transaction, fun)`
     SELECT CASE
       WHEN ${transactionId}::text = pg_current_xact_id()::text
         OR pg_xact_status(${transactionId}::text::xid8) = ${allowedState}::text
-      THEN mpreg.FUNCTION(${queueId}::text::uuid, ${row}::text::json)::text
+      THEN ' ' || mpreg.FUNCTION(${queueId}::text::uuid, ${row}::text::json)::text
       ELSE 'outside'
     END AS answer`
   if (answer === 'outside')
@@ -159,13 +158,13 @@ export async function insertPrepared(
  * catalog first. It returns undefined if the functions are missing.
  */
 async function inspect(
-  transaction: SqlTemplateTransaction,
+  transaction: PinnedTransaction,
 ): Promise<
   | { readonly isAllowed: Readonly<Record<string, boolean>>; readonly transactionId: string }
   | undefined
 > {
   const answer = await answerOf(transaction)`
-    SELECT json_build_object(
+    SELECT ' ' || json_build_object(
       'isAllowed',
       json_object_agg(p.proname,
         has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')),
@@ -180,23 +179,13 @@ async function inspect(
 }
 
 /**
- * Returns a template tag that runs its statement and resolves with the column `answer`, or with
- * undefined if there is no row or the value is null.
+ * Returns a template tag for {@link PinnedTransaction.ask}.
  * @param fun It replaces the word `FUNCTION`, because a name cannot be a parameter.
  */
-function answerOf(transaction: SqlTemplateTransaction, fun = '') {
-  return async (parts: TemplateStringsArray, ...values: string[]): Promise<string | undefined> => {
-    const raw = parts.map((part) => part.replace('FUNCTION', fun))
-    const result = await transaction.sql(Object.assign([...raw], { raw }), ...values)
-    const rows = Array.isArray(result) ? result : Object(result).rows
-    if (!Array.isArray(rows))
-      throw new InvalidOptionError(
-        'the option transaction must run a statement and resolve with its rows, or with { rows }',
-      )
-    return (rows as readonly { readonly answer: string | null }[])[0]?.answer ?? undefined
-  }
-}
-
-function hasQuery(transaction: Transaction): transaction is SqlTransaction {
-  return typeof (transaction as Partial<SqlTransaction>).query === 'function'
+function answerOf(transaction: PinnedTransaction, fun = '') {
+  return (parts: TemplateStringsArray, ...values: string[]) =>
+    transaction.ask(
+      parts.map((part) => part.replace('FUNCTION', fun)),
+      values,
+    )
 }

@@ -16,7 +16,7 @@ import { jobErrorOf } from '../queue/job-errors.ts'
 import { FIRST_SIGNAL, MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
 import type { QueueManagement, ScheduleOptions } from '../queue/management-api.ts'
 import { IS_RUN, messageOptionsOf } from '../queue/queue-sender.ts'
-import { insertPrepared, withPinnedTransaction } from '../queue/transactional-send.ts'
+import { insertPrepared, PREPARED_FOR, withPinnedTransaction } from '../queue/transactional-send.ts'
 import type { Definition } from './run-driver.ts'
 import type {
   StartOptions,
@@ -155,7 +155,7 @@ export class ClientWorkflows implements WorkflowClient {
       const ids = { job_id: job.id, signal_id: options.id ?? this.#newSignalId() }
       const send = async (value: unknown) => {
         const kwargs = { queue_name: job.queue, ...ids, name, value: value ?? null }
-        const request = { kwargs, idempotent: true }
+        const request = { kwargs, idempotent: true, [PREPARED_FOR]: transaction }
         if (transaction === undefined)
           return onceMoved(this.#env, () => client.callWith(request, 'queue_job_signal'))
         const prepared = await client.callWith(request, 'queue_job_prepare_signal')

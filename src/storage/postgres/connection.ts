@@ -3,7 +3,7 @@ import type { Client } from 'pg'
 import type { Server } from './servers.ts'
 
 /** A server that does not answer within this time counts as unreachable. */
-const ANSWER_MS = 30_000
+export const ANSWER_MS = 30_000
 /**
  * The server gives up before the node does. Otherwise it could still store a message after its
  * sender heard that it was not stored.
@@ -55,7 +55,7 @@ const SET_UP_SESSION = `
   SET default_transaction_isolation = 'read committed';
   ${settingsFor('SESSION')}`
 /** The idle timeout releases the locks of a node that freezes before it has sent its `COMMIT`. */
-const BEGIN = `
+export const BEGIN = `
   BEGIN ISOLATION LEVEL READ COMMITTED;
   SET LOCAL idle_in_transaction_session_timeout = '5s';
   ${settingsFor('LOCAL')}`
@@ -105,7 +105,7 @@ export class Connection {
       keepAlive: true,
       keepAliveInitialDelayMillis: KEEP_ALIVE_MS,
       pipeline: true,
-      types: { getTypeParser: (type: number) => PARSERS.get(type) ?? ((text: string) => text) },
+      types: TYPES,
     })
     try {
       const [probed] = (await client.query<Probed>(PROBE)).rows as [Probed]
@@ -169,6 +169,11 @@ export class Connection {
     this.#names.set(text, name)
     return name
   }
+}
+
+/** Replaces the driver's parsers, which an application may have changed for its whole process. */
+export const TYPES = {
+  getTypeParser: (type: number) => PARSERS.get(type) ?? ((text: string) => text),
 }
 
 /**

@@ -6,10 +6,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describeThrown } from '../../base/index.ts'
 import { StorageError, storageClosed } from '../errors.ts'
+import { chooseServer } from './choose-server.ts'
 import { Connection } from './connection.ts'
 import { CONNECTIONS_MIN, connectionBudget } from './connection-budget.ts'
 import { ConnectionPool, type Lane, PoolTimeoutError } from './connection-pool.ts'
-import { isFull, sharedError, sqlStateOf } from './postgres-error.ts'
+import { DEADLOCK, DEADLOCK_ATTEMPTS_MAX, isFull, leavesConnectionUsable, sharedError, sqlStateOf } from './postgres-error.ts'
 import { type Server, serversOf } from './servers.ts'
 
 export interface DatabaseOptions {
@@ -29,11 +30,6 @@ export type StatementObserver = (
   failure: string | undefined,
 ) => void
 
-const DEADLOCK = '40P01'
-/** The server has rolled back the victim of a deadlock, so running it again is safe. */
-const ATTEMPTS_MAX = 3
-/** Errors of a statement's data, of a conflict or of a timeout leave its connection usable. */
-const OF_STATEMENT = /^(?:22|23|40|55P03|57014)/
 /**
  * A firewall can drop a connection without telling either end. Only an unanswered heartbeat reveals
  * that, so it does not wait as long as other statements.
@@ -112,7 +108,7 @@ export class Database {
         return rows
       } catch (error) {
         this.#observe(askedMs, begunMs, failureText(error))
-        if (sqlStateOf(error) !== DEADLOCK || attempt === ATTEMPTS_MAX) throw error
+        if (sqlStateOf(error) !== DEADLOCK || attempt === DEADLOCK_ATTEMPTS_MAX) throw error
       }
     }
   }
@@ -132,7 +128,7 @@ export class Database {
     } catch (error) {
       // A new connection also reaches the new primary if a failover has moved the address.
       if (connection !== undefined)
-        pool.release(connection, !OF_STATEMENT.test(String(sqlStateOf(error))))
+        pool.release(connection, !leavesConnectionUsable(error))
       const refusal = refusalIn(error)
       if (refusal !== undefined) throw this.#full(refusal)
       this.#failed(pool, error)
@@ -192,24 +188,8 @@ export class Database {
     void old.end()
   }
 
-  async #choose(): Promise<[Server, Connection]> {
-    const errors: unknown[] = []
-    for (const server of this.#servers) {
-      try {
-        const connection = await this.#connect(server)
-        if (!connection.isReadOnly || this.#servers.length === 1) return [server, connection]
-        await connection.end()
-      } catch (error) {
-        errors.push(error)
-      }
-    }
-    // Prefer an error that a server sent, such as a wrong password. It is more useful than the
-    // error for a server that is down.
-    throw (
-      errors.find((error) => 'severity' in Object(error)) ??
-      errors[0] ??
-      new StorageError('storage_unavailable', `${this.place} has no server that accepts writes`)
-    )
+  #choose(): Promise<[Server, Connection]> {
+    return chooseServer({ place: this.place, servers: this.#servers }, (one) => this.#connect(one))
   }
 
   async #connect(server: Server): Promise<Connection> {

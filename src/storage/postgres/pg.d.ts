@@ -20,7 +20,7 @@ declare module 'pg' {
   }
   /** It emits each message of the server under the message's name. */
   export interface Connection {
-    readonly stream: { destroy(): void }
+    readonly stream: { destroy(): void; unref(): void }
     on(name: string, listener: (message: { readonly mechanisms?: string[] }) => void): this
     once(name: string, listener: () => void): this
   }
@@ -66,6 +66,7 @@ declare module 'pg' {
     constructor(config: ClientConfig & { readonly max?: number })
     query<Row>(sql: string, values?: unknown[]): Promise<{ readonly rows: Row[] }>
     query<Row>(statement: Statement): Promise<{ readonly rows: Row[] }>
+    readonly idleCount: number
     connect(): Promise<PoolClient>
     end(): Promise<void>
     on(event: 'error', listener: (error: Error) => void): this

@@ -3,6 +3,10 @@ import { StorageError, type StorageErrorCode } from '../errors.ts'
 
 export const URL_SETTING = 'database_url or persistence_config.postgres_url'
 
+export const DEADLOCK = '40P01'
+/** The server has rolled back the victim of a deadlock, so running it again is safe. */
+export const DEADLOCK_ATTEMPTS_MAX = 3
+
 /** The node refuses to connect as it is told to. The message follows the name of the database. */
 export class ConnectError extends Error {
   override readonly name = 'ConnectError'
@@ -161,6 +165,11 @@ export function isFull(error: unknown): boolean {
 export function wasRolledBack(error: unknown): boolean {
   if (!(error instanceof StorageError)) return true
   return 'severity' in Object(error.cause) && !/^(?:08|57P)/.test(String(sqlStateOf(error)))
+}
+
+/** Errors of a statement's data, of a conflict or of a timeout leave its connection usable. */
+export function leavesConnectionUsable(error: unknown): boolean {
+  return /^(?:22|23|40|55P03|57014)/.test(String(sqlStateOf(error)))
 }
 
 export function isSchemaIncomplete(error: unknown): boolean {

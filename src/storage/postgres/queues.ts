@@ -57,6 +57,8 @@ export interface QueueTablesDeps {
   /** Returns the id by which other nodes know this node. */
   node(): string
   readonly wakes: Wakes
+  /** Wakes the nodes for messages in transactions. By default, the tables are polled for them. */
+  readonly commits?: Pick<AwaitedCommits, 'add' | 'onReady'>
   readonly cursorLimits?: CursorLimits
 }
 
@@ -74,7 +76,7 @@ export class PostgresQueueTables {
   readonly limits: PostgresLimitTable
   readonly openWork: PostgresOpenWork
   readonly wakes: Wakes
-  readonly commits: AwaitedCommits
+  readonly commits: Pick<AwaitedCommits, 'add' | 'onReady'>
   readonly cursors: Cursors
   readonly #deps: QueueTablesDeps
   readonly #query: Query
@@ -87,7 +89,7 @@ export class PostgresQueueTables {
     this.#deps = deps
     this.#query = query
     this.wakes = wakes
-    this.commits = new AwaitedCommits(query)
+    this.commits = deps.commits ?? new AwaitedCommits(query)
     this.cursors = new Cursors(query, cluster, deps.cursorLimits)
     this.#acknowledgements = new Acknowledgements(query, owner)
     this.#fetches = createFetches(query, owner, this.cursors, this.#acknowledgements)

@@ -150,13 +150,17 @@ async function readSchema(
   await run('SAVEPOINT reading')
   const [format = 0] = await numbers('format', 'format')
   await run('ROLLBACK TO reading; RELEASE reading')
-  if (format > FORMAT) {
-    throw new StorageError(
-      'storage_newer',
-      `the tables in ${place} have format ${format}, and this release of MPREG reads formats up to ${FORMAT}: run the newer release`,
-    )
-  }
+  checkFormat(format, place)
   return { tables, format, missing: migrations.filter(({ number }) => !applied.has(number)) }
+}
+
+/** @throws {StorageError} If a newer release has locked this one out. */
+export function checkFormat(format: number, place: string): void {
+  if (format <= FORMAT) return
+  throw new StorageError(
+    'storage_newer',
+    `the tables in ${place} have format ${format}, and this release of MPREG reads formats up to ${FORMAT}: run the newer release`,
+  )
 }
 
 function tablesInUse(place: string, cause: unknown): StorageError {

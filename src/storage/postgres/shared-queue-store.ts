@@ -3,7 +3,7 @@
 /** @param state The state after the previous decision, or null if this is the first one. */
 export type Decide = (state: string | null) => { readonly choice: string; readonly state: string }
 
-export interface SharedQueueState {
+export interface SharedQueueDefinition {
   /** The queue's number. This database never reuses it, not even for a queue with the same name. */
   readonly number: number
   /** An id that is unique across databases. */
@@ -13,6 +13,9 @@ export interface SharedQueueState {
   /** The configuration with which the queue was created, or null if it has never changed. */
   readonly firstConfig: string | null
   readonly isPaused: boolean
+}
+
+export interface SharedQueueState extends SharedQueueDefinition {
   /** How many runs wait for a slot, and whether any is being cancelled. */
   readonly held: number
   readonly hasCancelling: boolean

@@ -23,6 +23,8 @@ export interface WakeLinks {
 export interface WakeListener {
   woken(queue: number, cause: WakeCause): void
   completed(completion: Completion): void
+  /** Called when the queue has a blocked job that no node knows yet. */
+  blocked?(queue: number): void
 }
 
 /** The package's public types reach this file, and must not need the types of the driver. */
@@ -32,7 +34,11 @@ interface ListeningClient {
 }
 
 /** The notification channel. Each payload contains the sender's id, followed by queue numbers. */
-const CHANNEL = 'mpreg_wake'
+export const CHANNEL = 'mpreg_wake'
+/** The sender's id of every client that has only the database. */
+export const CLIENT = 'client'
+/** A client sends this in place of its id if it has left a blocked job to the nodes. */
+export const CLIENT_BLOCKED = 'client-blocked'
 /**
  * The minimum time between two notifications. They are throttled because the server sends each one
  * to every node.
@@ -122,7 +128,7 @@ export class Wakes {
    * the others would not know of it until their next heartbeat.
    */
   setOthers(owners: readonly string[]): void {
-    if (this.#others.size === 0 && owners.length > 0) this.#notify([this.owner])
+    if (this.#others.size === 0 && owners.length > 0) void this.notify([this.owner])
     this.#others = new Set(owners)
   }
 
@@ -187,20 +193,23 @@ export class Wakes {
     const texts: string[] = []
     for (let start = 0; start < queues.length; start += QUEUES_AT_ONCE)
       texts.push([this.owner, ...queues.slice(start, start + QUEUES_AT_ONCE)].join(' '))
-    this.#notify(texts)
+    void this.notify(texts)
   }
 
-  #notify(texts: readonly string[]): void {
+  /** Never rejects. */
+  protected async notify(texts: readonly string[]): Promise<void> {
     const sql = 'SELECT pg_notify($1, text) FROM unnest($2::text[]) AS text'
-    this.#query(sql, [CHANNEL, texts]).catch(() => {})
+    await this.#query(sql, [CHANNEL, texts]).catch(() => {})
   }
 
   #notified(text: string): void {
     const [from = '', ...queues] = text.split(' ')
     if (from === this.owner) return
-    this.#others.add(from)
-    for (const queue of queues)
-      for (const listener of this.#listeners) listener.woken(Number(queue), 'any')
+    if (from !== CLIENT && from !== CLIENT_BLOCKED) this.#others.add(from)
+    for (const queue of queues.map(Number))
+      for (const listener of this.#listeners)
+        if (from === CLIENT_BLOCKED) listener.blocked?.(queue)
+        else listener.woken(queue, 'any')
   }
 }
 

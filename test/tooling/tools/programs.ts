@@ -62,10 +62,13 @@ export const REQUIRES = "const mpreg = require('mpreg')\nconst client = require(
 export const PRINTS_SHOP = `${SHOP}\nshop().then((seen) => console.log(JSON.stringify(seen)))\n`
 
 /**
- * Returns the files of the guide to tools. Each of its samples names its file in its first line.
+ * Returns the files of the guides to tools and to serverless functions. Each sample names its file
+ * in its first line.
  */
 export function guideFiles(...names: readonly string[]): Record<string, string> {
-  const text = readFileSync(path.join(root, 'docs/build/tooling.md'), 'utf8')
+  const text = ['tooling', 'serverless']
+    .map((guide) => readFileSync(path.join(root, `docs/build/${guide}.md`), 'utf8'))
+    .join('')
   const samples = text.matchAll(/^```jsx?\n\/\/ (\S+)\n(.*?)^```$/gms)
   const all = new Map(Array.from(samples, ([, name, source]) => [name, source]))
   return Object.fromEntries(names.map((name) => [name, all.get(name) as string]))

@@ -1,7 +1,7 @@
 /** Statements about queues as a whole: their definitions, routes, schedules and statistics. */
 
 import { HELD, inSlotStages } from '../job-slots.ts'
-import type { SharedQueueState, SharedSchedule, SharedService } from '../shared-queue-store.ts'
+import type { SharedQueueDefinition, SharedQueueState, SharedSchedule, SharedService } from '../shared-queue-store.ts'
 import { statement } from '../statement.ts'
 import { DEAD } from './message-states.ts'
 import { type Bounds, readyIn, spansOf, TIMED } from './spans.ts'
@@ -20,13 +20,12 @@ interface Tick {
   readonly dueMs: number
 }
 
-export const listQueues = statement<
-  Bounds & { cluster: string; queue: number | undefined },
-  SharedQueueState
->(`
-  SELECT number, id::text AS id, name, config,
+const DEFINITION = `number, id::text AS id, name, config,
     first_config AS "firstConfig",
-    paused AS "isPaused",
+    paused AS "isPaused"`
+
+const STATES = `
+  SELECT ${DEFINITION},
     routes::text AS routes,
     shares::text AS shares,
     in_flight AS "inFlight",
@@ -48,9 +47,31 @@ export const listQueues = statement<
       SELECT count(consumers) AS in_flight, count(*) - count(consumers) AS delayed
       FROM mpreg.message
       WHERE queue = q.number AND ${TIMED}
-    ) timed
+    ) timed`
+
+export const listQueues = statement<
+  Bounds & { cluster: string; queue: number | undefined },
+  SharedQueueState
+>(`${STATES}
   WHERE cluster = @cluster AND (@queue::integer IS NULL OR number = @queue)
   ORDER BY number`)
+
+export const findQueue = statement<Bounds & Named, SharedQueueState & { blocked: number }>(`
+  SELECT *, (SELECT count(*) FROM mpreg.job WHERE queue = number AND state = 'blocked') AS blocked
+  FROM (${STATES}
+    WHERE cluster = @cluster AND name = @name) named`)
+
+export const findDefinition = statement<Named, SharedQueueDefinition>(`
+  SELECT ${DEFINITION}
+  FROM mpreg.queue
+  WHERE cluster = @cluster AND name = @name`)
+
+/** Lists a few of the clusters that have queues, beginning with the given one. */
+export const listClusters = statement<{ cluster: string }, { cluster: string }>(`
+  SELECT cluster FROM mpreg.queue
+  GROUP BY cluster
+  ORDER BY cluster <> @cluster, cluster
+  LIMIT 5`)
 
 /** After a restore, entering the epoch keeps the queue from getting the number of a lost one. */
 export const createQueue = statement<Named & { config: string }>(`

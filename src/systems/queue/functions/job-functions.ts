@@ -21,7 +21,7 @@ import { rawOf } from '../front/raw-payload.ts'
 import { checkCount, checkSeconds } from '../front/request-checks.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { checkParentDelivery } from '../jobs/parent-delivery.ts'
-import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
+import type { QueueAccess, JobFunctionsDeps } from '../serving/queue-access.ts'
 import { jobRepairFunctions } from './job-repair-functions.ts'
 import { APPEARING_MS, isMissing, notFound, waitMsOf, whyMissing } from './job-requests.ts'
 import { outputFunctions } from './output-functions.ts'
@@ -37,7 +37,7 @@ type Submission = Partial<QueueInput<'queue_job_submit'>> & { readonly queue_nam
 export function jobFunctions(
   access: QueueAccess,
   jobs: NodeJobs,
-  deps: QueueFunctionsDeps,
+  deps: JobFunctionsDeps,
 ): SystemFunction[] {
   const submit = createSubmit(access, jobs, deps)
   return [
@@ -98,7 +98,7 @@ export function jobFunctions(
   ]
 }
 
-function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: QueueFunctionsDeps) {
+function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobFunctionsDeps) {
   const { host, meters, queues } = deps
   /** It tells a client of this node that it may use `queue_job_submit_many`. */
   const invitation = { frame_bytes_max: host.settings.clientMessageBytesMax }
@@ -147,7 +147,7 @@ function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: QueueFunctionsD
  */
 async function createIfMissing(
   access: QueueAccess,
-  deps: QueueFunctionsDeps,
+  deps: JobFunctionsDeps,
   queueName: string,
 ): Promise<void> {
   if (!(await isMissing(access, deps, queueName, 0))) return
@@ -157,7 +157,7 @@ async function createIfMissing(
 function statusFunction(
   access: QueueAccess,
   jobs: NodeJobs,
-  { anywhere }: QueueFunctionsDeps,
+  { anywhere }: JobFunctionsDeps,
 ): SystemFunction {
   return operation('queue_job_status', async (input, call) => {
     const { job_ids: ids, local_only: isLocal, max_bytes: bytes, queue_name: queueName } = input

@@ -13,7 +13,7 @@ import type { NodeJobs, SubmitAnswer } from '../jobs/node-jobs.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
 import {
   type QueueAccess,
-  type QueueFunctionsDeps,
+  type JobFunctionsDeps,
   QueueNotFoundError,
 } from '../serving/queue-access.ts'
 
@@ -27,7 +27,7 @@ export const APPEARING_MS = 2_000
 
 export async function isMissing(
   access: QueueAccess,
-  { anywhere }: QueueFunctionsDeps,
+  { anywhere }: JobFunctionsDeps,
   queueName: string,
   waitMs: number,
 ): Promise<boolean> {

@@ -11,7 +11,7 @@ import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkCount, checkSeconds } from '../front/request-checks.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
-import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
+import type { QueueAccess, JobFunctionsDeps } from '../serving/queue-access.ts'
 import { checkPlaces, claimOf, waitMsOf, whyMissing } from './job-requests.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
 
@@ -24,7 +24,7 @@ const BATCH = `[job_id, after, lines], with 1 to ${LINES_CHARACTERS_MAX} charact
 export function outputFunctions(
   access: QueueAccess,
   jobs: NodeJobs,
-  deps: QueueFunctionsDeps,
+  deps: JobFunctionsDeps,
 ): SystemFunction[] {
   const { outputs } = jobs
   return [
@@ -50,7 +50,7 @@ export function outputFunctions(
 function readFunction(
   access: QueueAccess,
   jobs: NodeJobs,
-  { anywhere, queues }: QueueFunctionsDeps,
+  { anywhere, queues }: JobFunctionsDeps,
 ): SystemFunction {
   return operation('queue_job_output', async (input, call) => {
     const { after, job_id: id, max_bytes: bytes, queue_name: name, revision } = input

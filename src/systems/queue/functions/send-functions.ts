@@ -2,7 +2,7 @@
 
 import { type Call, originOf } from '../../../rpc/index.ts'
 import { type QueueInput, type QueueSendResult, quoted, RawJson } from '../../../wire/index.ts'
-import type { SystemFunction, SystemHost } from '../../contract/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../front/and-then.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { rawOf } from '../front/raw-payload.ts'
@@ -10,17 +10,17 @@ import { isRepeat } from '../front/send-result.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
 import type { RemoteSendInit } from '../remote/federation.ts'
-import type { QueueFunctionsDeps } from '../serving/queue-access.ts'
+import type { JobFunctionsDeps } from '../serving/queue-access.ts'
 import { operation, parsed } from './queue-operation.ts'
 
 /** Sends messages on behalf of callers, and reports each one as an event of the node. */
 class Sender {
-  readonly #host: SystemHost
+  readonly #host: JobFunctionsDeps['host']
   readonly #queues: QueueRegistry
   readonly #anywhere: FabricQueues
   readonly #meters: MessageMeters | undefined
 
-  constructor({ anywhere, host, meters, queues }: QueueFunctionsDeps) {
+  constructor({ anywhere, host, meters, queues }: JobFunctionsDeps) {
     this.#anywhere = anywhere
     this.#meters = meters
     this.#host = host
@@ -112,7 +112,7 @@ class Sender {
   }
 }
 
-export function sendFunctions(deps: QueueFunctionsDeps): SystemFunction[] {
+export function sendFunctions(deps: JobFunctionsDeps): SystemFunction[] {
   const { host } = deps
   const sender = new Sender(deps)
   return [

@@ -21,7 +21,7 @@ import type { Queue } from '../front/queue.ts'
 import { rawOf } from '../front/raw-payload.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { startOrSignal } from '../jobs/start-or-signal.ts'
-import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
+import type { QueueAccess, JobFunctionsDeps } from '../serving/queue-access.ts'
 import { APPEARING_MS, checkPlaces, isMissing, notFound } from './job-requests.ts'
 import { operation, operationAtQueue, parsed } from './queue-operation.ts'
 
@@ -33,7 +33,7 @@ const CLOSED_POLLS = { initialMs: 5, maxMs: 250 }
 export function signalFunctions(
   access: QueueAccess,
   jobs: NodeJobs,
-  deps: QueueFunctionsDeps,
+  deps: JobFunctionsDeps,
 ): SystemFunction[] {
   return [
     signalFunction(access, jobs, deps.host.env),
@@ -112,7 +112,7 @@ function signalFunction(
 function startOrSignalFunction(
   access: QueueAccess,
   jobs: NodeJobs,
-  deps: QueueFunctionsDeps,
+  deps: JobFunctionsDeps,
 ): SystemFunction {
   return operation(
     'queue_job_start_or_signal',

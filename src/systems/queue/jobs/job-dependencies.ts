@@ -141,12 +141,20 @@ export class JobDependencies {
   takeHolds(queue: Queue, id: string, waiter: Waiter): void {
     const job = this.#followed.get(queue)?.get(id)
     if (job === undefined) {
-      if (queue.moves?.isLeaving !== true) this.#holds.release(waiter)
+      // A client tracks no queue, and leaves the holds to the nodes.
+      if (this.#followed.has(queue) && queue.moves?.isLeaving !== true) this.#holds.release(waiter)
     } else if (job.holds?.repeatKey !== waiter.repeatKey) {
       // Another node may have ended an earlier job with this id, which this node still tracks.
       this.#releaseHolds(job, job.holds?.jobs.keys() ?? [])
       job.holds = holdsOf(waiter)
     }
+  }
+
+  /** Releases a blocked job that has no dependencies, without tracking it. Returns false for any other. */
+  async releaseIfFree(queue: Queue, id: string): Promise<boolean> {
+    const job = await queue.jobs.blockedJob(id)
+    if (job?.after.length === 0) await this.#enqueue({ id, queue }, job)
+    return !job?.after.length
   }
 
   close(): void {
@@ -251,12 +259,19 @@ export class JobDependencies {
     if (queue.moves?.isLeaving === true) throw new Error('its queue is moving to another node')
     const job = await queue.jobs.blockedJob(id)
     if (job === undefined) return
-    const { options, payload, repeatKey, topic } = job
-    const target = options.headers?.[JOB_RELAY_HEADER]
+    const target = job.options.headers?.[JOB_RELAY_HEADER]
     // The id becomes the name of the signal. Without the prefix, any sender of jobs could
     // send a signal that a workflow waits for, such as an approval.
     if (target !== undefined && id.startsWith(JOB_RELAY_PREFIX))
       return this.#relay(queue, id, target)
+    return this.#enqueue({ id, queue, stopped }, job)
+  }
+
+  async #enqueue(
+    { id, queue, stopped }: Pick<Followed, 'id' | 'queue'> & Partial<Followed>,
+    job: BlockedJob,
+  ): Promise<void> {
+    const { options, payload, repeatKey, topic } = job
     const send = (header: string) =>
       queue.enqueue({
         topic,
@@ -272,7 +287,7 @@ export class JobDependencies {
     const { error_code: code, error_message: refusal, message_id: sentId } = sent
     // A run that was held for a slot may be blocked again by now, on its way back into the queue.
     if (refusal === null && sentId === id)
-      return stopped.signal.aborted ? undefined : queue.jobs.released(id)
+      return stopped?.signal.aborted ? undefined : queue.jobs.released(id)
     if (refusal !== null && !LASTING_REFUSALS.includes(code)) throw new Error(refusal)
     // The queue gave the message a different id, which no handle of the job knows, so cancel it.
     if (refusal === null) await queue.jobs.cancel(sentId, 'its id was taken')

@@ -320,6 +320,11 @@ export class NodeJobs {
     return { retried: true }
   }
 
+  /** See {@link JobDependencies.releaseIfFree}. */
+  releaseIfFree(queue: Queue, id: string): Promise<boolean> {
+    return this.#dependencies.releaseIfFree(queue, id)
+  }
+
   /** Resolves with `{wait}`. A queue that is being merged may be about to get other runs. */
   obstacles(address: JobAddress, call: Call): Promise<unknown> {
     return this.at(address, call, {}, async (queue) => ({

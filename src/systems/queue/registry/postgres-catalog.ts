@@ -65,6 +65,8 @@ export class PostgresCatalog implements QueueCatalog {
    * consumer.
    */
   #delivered = new Map<number, Map<string, number>>()
+  /** The numbers of the queues to which clients have added blocked jobs since the last poll. */
+  readonly #withNewBlocked = new Set<number>()
   readonly #cancels = new Set<Cancel>()
   #reloading = Promise.resolve()
   /** The look that has not begun yet. It serves every caller that asks until then. */
@@ -189,6 +191,7 @@ export class PostgresCatalog implements QueueCatalog {
     shared.wakes.listen({
       woken: (number, cause) => this.#numbered(number)?.engine.wakeUps.wakeThisNode(cause),
       completed: (job) => this.#numbered(job[0])?.engine.jobs.completedElsewhere(job),
+      blocked: (number) => this.#numbered(number) && this.#withNewBlocked.add(number),
     })
     shared.commits.onReady((number) => this.#numbered(number)?.engine.wakeUps.wakeAllNodes())
     shared.onReplaced((replaced) => {
@@ -221,6 +224,10 @@ export class PostgresCatalog implements QueueCatalog {
       for (const outcome of failed)
         void this.#numbered(outcome.queue)?.engine.settlements.timedOut(outcome)
       for (const queue of ready) this.#numbered(queue)?.engine.wakeUps.wakeAllNodes()
+      for (const number of [...this.#withNewBlocked]) {
+        this.#withNewBlocked.delete(number)
+        await this.#numbered(number)?.jobs.findBlocked()
+      }
       if (this.#messageCounts.isDue) await this.#messageCounts.run(() => this.#reload())
     } catch (error) {
       this.#store.cursors.forget()

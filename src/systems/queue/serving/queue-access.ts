@@ -61,8 +61,12 @@ export class QueueFunctionMissingError extends QueueUnreachableError {
   }
 }
 
-export interface QueueFunctionsDeps {
-  readonly host: SystemHost
+/** What the functions for senders and jobs need. A client that has only the database has it too. */
+export interface JobFunctionsDeps {
+  readonly host: Pick<SystemHost, 'env' | 'nodeId'> &
+    Partial<Pick<SystemHost, 'events' | 'foreign' | 'visibility'>> & {
+      readonly settings: Pick<SystemHost['settings'], 'clientMessageBytesMax' | 'clusterId'>
+    }
   readonly queues: QueueRegistry
   readonly anywhere: FabricQueues
   /** Undefined if the node takes no measurements. */
@@ -71,6 +75,10 @@ export interface QueueFunctionsDeps {
   joined(): JoinedQueues | undefined
   /** Undefined if the queues are stored in PostgreSQL, where names are already unique. */
   readonly claims: Claims | undefined
+}
+
+export interface QueueFunctionsDeps extends JobFunctionsDeps {
+  readonly host: SystemHost
   /**
    * Called when a consumer asks for messages.
    * @param waits Whether the consumer also waits for messages that arrive later.
@@ -84,9 +92,9 @@ type Arguments = Readonly<Record<string, unknown>>
 export type QueueArguments = Arguments & { readonly queue_name: string }
 
 export class QueueAccess {
-  readonly #deps: QueueFunctionsDeps
+  readonly #deps: JobFunctionsDeps
 
-  constructor(deps: QueueFunctionsDeps) {
+  constructor(deps: JobFunctionsDeps) {
     this.#deps = deps
   }
 
@@ -332,14 +340,14 @@ export class QueueAccess {
   #notFound(queueName: string, { caller }: Call): MpregError {
     const { anywhere, host } = this.#deps
     const { foreign, visibility } = host
-    const [hidden] = foreign.of('queues', queueName)
-    if (hidden !== undefined) {
+    const [hidden] = foreign?.of('queues', queueName) ?? []
+    if (foreign !== undefined && hidden !== undefined) {
       return new QueueNotFoundError(
         `Queue ${queueName} is offered by cluster '${hidden.cluster_id}', ${foreign.remedy(hidden.cluster_id)}`,
       )
     }
     const names = anywhere.discover().map(({ queue_name }) => queue_name)
-    const nearest = nearestName(queueName, names, (other) => visibility.shows(other, caller))
+    const nearest = nearestName(queueName, names, (other) => visibility?.shows(other, caller) === true)
     const workflow = workflowOfQueue(queueName)
     if (workflow !== undefined) {
       const similar = nearest && workflowOfQueue(nearest)

@@ -6,6 +6,7 @@
  * {@link SharedSettlements} stores the outcome, and {@link SharedLetters} keeps it if it fails.
  */
 import type {
+  SharedQueueDefinition,
   SharedQueueState,
   SharedQueueStore,
   SharedReplaced,
@@ -269,19 +270,28 @@ export class PostgresEngine implements QueueEngine {
     return this.#rows.counts.delivered
   }
 
-  /** Applies the polled state of the queue. Resolves after the upkeep, and never rejects. */
-  async polled(found: SharedQueueState, deliveredBefore = this.delivered): Promise<void> {
-    const { counts, state } = this.#rows
-    const ready = found.waiting - found.delayed
-    this.#pollFailure = undefined
+  noteDefinition({ firstConfig, isPaused }: SharedQueueDefinition): void {
+    const { state } = this.#rows
+    if (firstConfig !== this.#firstConfig && firstConfig !== null)
+      state.setFirstConfig(JSON.parse(firstConfig) as QueueConfig)
+    this.#firstConfig = firstConfig
+    if (isPaused) state.gate.stop('paused')
+    else state.gate.lift('paused')
+  }
+
+  noteCounts(found: SharedQueueState, deliveredBefore = this.delivered): void {
+    const { counts, slots, state } = this.#rows
     counts.polled(found, state.arrivals.size, deliveredBefore)
     this.intake.polled()
-    this.#rows.slots.polled(found)
-    if (found.firstConfig !== this.#firstConfig && found.firstConfig !== null)
-      state.setFirstConfig(JSON.parse(found.firstConfig) as QueueConfig)
-    this.#firstConfig = found.firstConfig
-    if (found.isPaused) state.gate.stop('paused')
-    else state.gate.lift('paused')
+    slots.polled(found)
+  }
+
+  /** Applies the polled state of the queue. Resolves after the upkeep, and never rejects. */
+  async polled(found: SharedQueueState, deliveredBefore = this.delivered): Promise<void> {
+    const ready = found.waiting - found.delayed
+    this.#pollFailure = undefined
+    this.noteCounts(found, deliveredBefore)
+    this.noteDefinition(found)
     this.#deliveries.leftFlight()
     this.settlements.pushed.expire()
     // This node may have missed the notification of a message.

@@ -74,6 +74,8 @@ export class SharedJobs implements JobStore, SignalledJobs {
   #isStale = false
   /** Ids of blocked jobs: those that were submitted here, and those that the last review found. */
   readonly #blocked = new Set<string>()
+  /** The number of further blocked jobs. Only a client has any, because it tracks none for long. */
+  untracked = 0
   #blockedListener: BlockedListener | undefined
   #onFailedParent: (() => void) | undefined
   #suspended = 0
@@ -141,7 +143,7 @@ export class SharedJobs implements JobStore, SignalledJobs {
   }
 
   blockProblem(job: BlockedJob): string | undefined {
-    return this.#state.blockProblem(this.#blocked.size, job)
+    return this.#state.blockProblem(this.#blocked.size + this.untracked, job)
   }
 
   async block(id: string, job: BlockedJob): Promise<BlockAnswer> {
@@ -338,7 +340,10 @@ export class SharedJobs implements JobStore, SignalledJobs {
     this.#suspended = counts?.suspended ?? 0
     this.#outcomesKept = counts?.kept ?? 0
     if (counts?.hasFailedParents === true) this.#onFailedParent?.()
-    if ((counts?.blocked ?? 0) + this.#blocked.size === 0) return
+    if ((counts?.blocked ?? 0) + this.#blocked.size > 0) await this.findBlocked()
+  }
+
+  async findBlocked(): Promise<void> {
     const before = [...this.#blocked]
     const ids = await this.#store.blockedIds(this.#queue.number)
     const found = new Set(ids)

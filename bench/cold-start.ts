@@ -1,0 +1,90 @@
+/**
+ * Measures what a serverless function pays in a fresh process: the time from the import of the
+ * client until its first run is stored. Both packages are installed as a user would have them, and
+ * both schemas exist already. No worker runs meanwhile.
+ */
+import { execFile } from 'node:child_process'
+import { writeFile } from 'node:fs/promises'
+import path from 'node:path'
+import { promisify } from 'node:util'
+import { createPostgresServer } from '../test/storage/postgres-server.ts'
+import { packCheckout } from '../test/tooling/packed.ts'
+import type { BenchOptions } from './options.ts'
+import { measurePairs } from './pairs.ts'
+import { Report } from './report.ts'
+import { summarize } from './statistics.ts'
+
+const PREPARE = `
+import { DBOS } from '@dbos-inc/dbos-sdk'
+import { createNode } from 'mpreg'
+const [databaseUrl] = process.argv.slice(2)
+const node = await createNode({ databaseUrl, host: '127.0.0.1', port: 0, monitoringEnabled: false, logLevel: 'ERROR' })
+const worker = node.workflow('import', () => {})
+await node.start()
+await worker.ready
+await node.stop()
+DBOS.setConfig({ name: 'bench', systemDatabaseUrl: databaseUrl, enableOTLP: false, logLevel: 'error' })
+await DBOS.launch()
+await DBOS.registerQueue('imports')
+await DBOS.shutdown()
+console.log('{}')
+process.exit()`
+
+const timed = (load: string, start: string): string => `
+const [url] = process.argv.slice(2)
+const beganMs = performance.now()
+${load}
+const importMs = performance.now() - beganMs
+${start}
+console.log(JSON.stringify({ importMs, totalMs: performance.now() - beganMs }))
+process.exit()`
+
+const PROGRAMS = {
+  prepare: PREPARE,
+  mpreg: timed(
+    `const { connect } = await import('mpreg/postgres')`,
+    `const client = await connect({ databaseUrl: url })
+await client.workflows.start('import', { file: 'a.csv' })`,
+  ),
+  dbos: timed(
+    `const { DBOSClient } = await import('@dbos-inc/dbos-sdk')`,
+    `const client = await DBOSClient.create({ systemDatabaseUrl: url })
+await client.enqueue({ workflowName: 'import', queueName: 'imports' }, { file: 'a.csv' })`,
+  ),
+}
+
+export async function benchColdStart({ runs }: BenchOptions): Promise<void> {
+  const report = new Report('cold-start')
+  const project = packCheckout()
+  const server = await createPostgresServer({ fsync: true })
+  const run = async (name: keyof typeof PROGRAMS) => {
+    const file = path.join(project.folder, `${name}.mjs`)
+    await writeFile(file, PROGRAMS[name])
+    // A cold function has no compile cache from an earlier run.
+    const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: '1', NODE_OPTIONS: '' }
+    const { stdout } = await promisify(execFile)(process.execPath, [file, server.url], { env })
+    return JSON.parse(stdout.trim().split('\n').at(-1) ?? '') as Record<`${'import' | 'total'}Ms`, number>
+  }
+  const imports = { mpreg: [] as number[], dbos: [] as number[] }
+  const measure = async (side: keyof typeof imports): Promise<number> => {
+    const { importMs, totalMs } = await run(side)
+    imports[side].push(importMs)
+    return totalMs
+  }
+  try {
+    await server.start()
+    await run('prepare')
+    const outcome = await measurePairs(
+      runs,
+      () => measure('mpreg'),
+      () => measure('dbos'),
+    )
+    report.pair('first_start_vs_dbos', 'ms', ['first_start_mpreg', 'first_start_dbos'], outcome, '<= 1')
+    for (const [side, times] of Object.entries(imports))
+      report.result(`import_${side}`, 'ms', summarize(times))
+  } finally {
+    await server.dispose()
+    project.remove()
+  }
+  report.print()
+}

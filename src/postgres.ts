@@ -1,0 +1,56 @@
+/**
+ * The client that needs only PostgreSQL. It starts workflows and submits jobs in serverless
+ * functions and scripts, also while no worker is running.
+ */
+import './platform/node-version.ts'
+import type { WhereNamed } from './client/for-nodes.ts'
+import type { Api, Contract } from './client/index.ts'
+import {
+  connectToDatabase,
+  type DatabaseClient,
+  type DatabaseClientOptions,
+} from './database-client/index.ts'
+
+export {
+  ClientClosedError,
+  ConnectionLostError,
+  defineContract,
+  InvalidOptionError,
+  JobCancelledError,
+  JobError,
+  JobExpiredError,
+  JobFailedError,
+  JobNotFoundError,
+  JobRemovedError,
+  MpregError,
+  NotConnectedError,
+  OperationRefusedError,
+  RequestTimeoutError,
+  RpcError,
+  SchemaError,
+  WorkflowNotFoundError,
+} from './client/index.ts'
+export {
+  type DatabaseClient,
+  type DatabaseClientOptions,
+  DatabaseSetupError,
+} from './database-client/index.ts'
+
+/**
+ * Creates a client for the database of your workers. It connects at its first call, so this
+ * succeeds while the database is down. It takes its types from the contract, and validates inputs,
+ * signals and messages against it.
+ * @throws {InvalidOptionError} If an option is missing, unknown or invalid.
+ */
+export function connect<C extends Contract>(
+  options: DatabaseClientOptions & { readonly contract: C },
+): Promise<DatabaseClient<C>>
+/** Creates a client that takes its types from an {@link Api}: `connect<Shop>({ pool })`. */
+export function connect<A extends Api = never>(
+  target: WhereNamed<NoInfer<A>, string | DatabaseClientOptions>,
+): Promise<DatabaseClient<NoInfer<A>>>
+/** Creates a client that accepts any names and values. */
+export function connect(target: string | DatabaseClientOptions): Promise<DatabaseClient>
+export function connect(target: string | DatabaseClientOptions): Promise<unknown> {
+  return connectToDatabase(target)
+}
