@@ -1,6 +1,6 @@
 /**
- * The part of the client that a node uses for the application that embeds it. It imports no code
- * that opens connections.
+ * The part of the client that a node uses for the application that embeds it, and that the hooks
+ * for React use. It imports no code that opens sockets.
  */
 
 export { workflowQueue } from '../wire/browser.ts'
@@ -14,12 +14,14 @@ export type { Contract } from './contract/contract.ts'
 export type { TypedPresence, TypedQueueMethods } from './contract/typed-client.ts'
 export type { ValueForm } from './contract/value-forms.ts'
 export { rpcErrorOf } from './errors.ts'
+export { dialOverHttp } from './http-connection.ts'
 export { InProcessClient, type OwnNode, type PlainSend } from './in-process-client.ts'
 export { readOutputPages } from './output/read-output.ts'
 export type { QueueManagement, QueueOptions } from './queue/management-api.ts'
+export { progressIn } from './queue/progress-text.ts'
 export { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
 export { transactionOfCall } from './queue/transactional-send.ts'
 export { BacklogPosition, lendPosition, POSITION } from './topics/backlog-position.ts'
 export type { SubscriptionRequest } from './topics/subscription.ts'
 export type { ValueWarnings } from './value-warnings.ts'
-export type { WorkflowMethods } from './workflows/workflow-api.ts'
+export type { ExactWorkflows, WorkflowMethods } from './workflows/workflow-api.ts'
