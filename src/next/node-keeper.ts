@@ -164,7 +164,8 @@ export class NodeKeeper {
       contract,
     })
     this.#running = { node, settings }
-    if (this.#endsProcess) node.stopOnSignals({ cleanup: [] })
+    if (this.#endsProcess && node.instanceId !== before?.node.instanceId)
+      node.stopOnSignals({ servers: [() => this.beginStop()] })
     // An application without a login may have no route, so only its requests get that error.
     const handler = (): Handler => createHandler(node, { ...login, signal })
     const handle =
