@@ -11,7 +11,8 @@ const STRICT = '"use strict";\n'
 /** @param code A CommonJS file. It names the files that it imports by the hashes of theirs. */
 export function withOneCopyInNext(code: string): string {
   const key = createHash('sha256').update(code).digest('hex').slice(0, 16)
-  const kept = `globalThis[Symbol.for("mpreg.file.${key}")]`
+  // A file may declare its own `Symbol`, as TypeBox does.
+  const kept = `globalThis[globalThis.Symbol.for("mpreg.file.${key}")]`
   // Next.js replaces this variable with a constant in the code that it bundles.
   const isBundled = 'typeof process === "object" && process.env.NEXT_RUNTIME === "nodejs"'
   return `${STRICT}if (${kept}) { module.exports = ${kept}; return; }
