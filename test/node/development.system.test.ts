@@ -59,7 +59,7 @@ describe('a node in development', () => {
     expect(await job.text()).toContain('private text')
     expect(
       await mpreg(
-        'act queue job-signal workflow.review --input job_ids=first --input signal=verdict --input value=7',
+        'act queue job-signal workflow.review --input job_ids=first --input signal=verdict --input value=7 --yes',
       ),
     ).toMatchObject({ code: 0 })
     await second.printed(/result 7/)
@@ -99,6 +99,7 @@ it.skipIf(!isPostgresNeeded)(
     const { mpreg } = project()
     const server = await createPostgresServer()
     onTestFinished(() => server.dispose())
+    await server.start()
     const env = { DATABASE_URL: server.url }
     expect(await mpreg('queue list', env)).toMatchObject({
       code: 1,
