@@ -2,6 +2,7 @@
  * A connection that sends each request as an HTTP request of its own, to the routes of
  * `createHandler`. Calls, and the long polls that follow jobs, need nothing else.
  */
+import { createRealEnv, silentLog } from '../base/index.ts'
 import {
   AccessDeniedError,
   CLOSE_REFUSED,
@@ -15,15 +16,10 @@ import { InvalidOptionError, RPC_CODES } from '../wire/browser.ts'
 import type { ClientOptions, Dial } from './api.ts'
 import { encodeCall, NO_TARGET } from './call-frame.ts'
 import { HEARTBEAT_PREFIX } from './heartbeat.ts'
+import { HttpPolls } from './http-polls.ts'
 
 type Token = ClientOptions['authToken']
 
-/**
- * A browser opens six connections to a server of HTTP/1.1, and the page needs some too. Further
- * polls therefore wait only briefly.
- */
-const LONG_POLLS_MAX = 3
-const POLLS: readonly unknown[] = ['queue_job_output', 'queue_job_status']
 /** These frames end something that cannot have begun on this connection. */
 const ENDINGS = /^\{"role":"(?:pubsub-unsubscribe|rpc-cancel|rpc-taken)"/
 const CLOSE_ABNORMAL = 1006
@@ -42,6 +38,8 @@ const NOT_BEGUN: Readonly<Record<number, number>> = {
  */
 export function dialOverHttp(token?: Token): Dial {
   return async (url, options) => {
+    if (options?.apiKey !== undefined)
+      throw new InvalidOptionError("the transport 'http' sends no apiKey: use authToken")
     const connection = new HttpConnection(`${url.replace(/\/+$/, '')}/rpc`, token)
     await connection.open(options ?? {})
     return connection
@@ -58,13 +56,16 @@ class HttpConnection implements Connection {
   readonly identity = { method: 'none' } as const
   readonly bufferedBytes = 0
   readonly #token: Token
+  readonly #polls = new HttpPolls(createRealEnv({ log: silentLog }))
   readonly #closing = new AbortController()
   #handlers: ConnectionHandlers | undefined
-  #longPolls = 0
+  /** Whether cookies also go to another origin. */
+  #credentials: 'include' | 'same-origin'
 
   constructor(url: string, token: Token) {
     this.remote = url
     this.#token = token
+    this.#credentials = token === undefined ? 'include' : 'same-origin'
   }
 
   get isOpen(): boolean {
@@ -75,7 +76,19 @@ class HttpConnection implements Connection {
   async open({ connectTimeoutMs = CONNECT_TIMEOUT_MS, signal }: DialOptions): Promise<void> {
     const limits = [AbortSignal.timeout(connectTimeoutMs), ...(signal ? [signal] : [])]
     const heartbeat = encodeCall(`${HEARTBEAT_PREFIX}open`, 'echo', [null], NO_TARGET)
-    const { status, text } = await this.#post(heartbeat, AbortSignal.any(limits))
+    const post = () => this.#post(heartbeat, AbortSignal.any(limits))
+    const { status, text } = await post().catch(async (error: unknown) => {
+      // A server that admits every origin takes no cookies, and the browser hides its answer then.
+      if (this.#credentials !== 'include') throw error
+      this.#credentials = 'same-origin'
+      const answer = await post()
+      // If cookies work now, the first failure had another cause.
+      this.#credentials = 'include'
+      return post().catch(() => {
+        this.#credentials = 'same-origin'
+        return answer
+      })
+    })
     // A page that a server sends for every path has the status 200 too.
     if (status !== 200 || !text.startsWith('{')) throw this.#errorOf(status, text)
   }
@@ -111,13 +124,12 @@ class HttpConnection implements Connection {
 
   /** A request whose fate is unknown ends the connection, as it would on a socket. */
   async #exchange(frame: string): Promise<void> {
-    const brief = briefPollOf(frame)
-    const isLong = brief !== undefined && this.#longPolls < LONG_POLLS_MAX
-    if (isLong) this.#longPolls++
+    const { signal: closed } = this.#closing
     let answer: string | undefined
     try {
-      const sent = isLong ? frame : (brief ?? frame)
-      const { status, text } = await this.#post(sent, this.#closing.signal)
+      const { status, text } = await this.#polls.send(frame, (body, signal) =>
+        this.#post(body, signal ? AbortSignal.any([closed, signal]) : closed),
+      )
       answer = status === 200 ? text : refusalOf(frame, status, text)
       if (answer === undefined) throw this.#errorOf(status, text)
     } catch (error) {
@@ -126,7 +138,6 @@ class HttpConnection implements Connection {
       const code = isRefused ? CLOSE_REFUSED + status : CLOSE_ABNORMAL
       this.#end({ code, reason, error: error as Error })
     }
-    if (isLong) this.#longPolls--
     if (answer !== undefined && this.isOpen) this.#handlers?.message(answer)
   }
 
@@ -138,7 +149,7 @@ class HttpConnection implements Connection {
         'Content-Type': 'application/json',
         ...(token && { Authorization: `Bearer ${token}` }),
       }
-      const credentials = source === undefined ? 'include' : 'same-origin'
+      const credentials = this.#credentials
       return fetch(this.remote, { method: 'POST', headers, body, credentials, signal })
     }
     try {
@@ -166,15 +177,6 @@ class HttpConnection implements Connection {
   }
 }
 
-/** Returns the same request with a wait of one second, or undefined if it is no long poll. */
-function briefPollOf(frame: string): string | undefined {
-  const request = frame.includes('"wait_seconds"') ? JSON.parse(frame) : undefined
-  const [{ fun, kwargs }] = request?.cmds ?? [{}]
-  if (!POLLS.includes(fun) || !(kwargs?.wait_seconds > 1)) return undefined
-  kwargs.wait_seconds = 1
-  return JSON.stringify(request)
-}
-
 /** Returns the answer for a request that the handler has refused without beginning it. */
 function refusalOf(frame: string, status: number, text: string): string | undefined {
   const [code, message] = [NOT_BEGUN[status], messageIn(text)]
@@ -198,6 +200,6 @@ function messageIn(text: string): string | undefined {
 
 function needsSocket(): InvalidOptionError {
   return new InvalidOptionError(
-    "subscriptions, presence, publications and streamed calls need a WebSocket, and this client has the transport 'http': use the output of a job, or connect to a node's WebSocket",
+    "subscriptions, presence, publications, and calls that stream or have waitFor or id need a WebSocket, and this client has the transport 'http': use the output of a job, or connect to a node's WebSocket",
   )
 }

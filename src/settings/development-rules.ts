@@ -13,10 +13,11 @@ export function withDevelopment(
   place: Place,
 ): Settings {
   if (!settings.development) return settings
-  const { databaseUrl, host, listen, monitoringHost } = settings
+  const { databaseUrl, dnsListenHost, host, listen, monitoringHost } = settings
   const hosts = {
     host: [host],
     monitoringHost: [monitoringHost ?? '127.0.0.1'],
+    dnsListenHost: [dnsListenHost ?? '127.0.0.1'],
     listen: listen.map((url) => URL.parse(url)?.hostname ?? ''),
   }
   for (const [key, names] of Object.entries(hosts))

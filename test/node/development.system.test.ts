@@ -63,6 +63,12 @@ describe('a node in development', () => {
       ),
     ).toMatchObject({ code: 0 })
     await second.printed(/result 7/)
+    expect(
+      (await mpreg('queue list', { DATABASE_URL: 'postgres://127.0.0.1:1/app' })).stdout,
+    ).toContain('workflow.review')
+    second.process.kill('SIGKILL')
+    await second.finished
+    expect((await mpreg('doctor')).stderr).toContain('Provide --url')
   }, 60_000)
 
   it('is refused in production, and on an address that other machines reach', async () => {
@@ -73,6 +79,7 @@ describe('a node in development', () => {
     for (const open of [
       { host: '0.0.0.0' },
       { monitoringHost: '0.0.0.0' },
+      { dnsListenHost: '0.0.0.0' },
       { listen: ['ws://0.0.0.0:0'] },
     ])
       await expect(createNode({ ...settings, ...open })).rejects.toThrow(

@@ -54,6 +54,23 @@ it('follows allowed and own runs beside one that is denied', async () => {
   expect(await Promise.all(results)).toEqual(['done', 'done', 'JobNotFoundError'])
 })
 
+it('follows more runs than the rate admits at once', async () => {
+  const { logIn, node } = await siteWith(() => true)
+  const runs = await Promise.all(
+    Array.from({ length: 30 }, () => node.workflows.start('import', null)),
+  )
+  for (const run of runs) await run.signal('go', 'done')
+  const client = await logIn({ ...BOB, limits: { requestsPerSecond: 10, subscriptionsMax: 1 } })
+  const results = runs.map(({ id }) => client.workflows.get('import', id).result())
+  expect(new Set(await Promise.all(results))).toEqual(new Set(['done']))
+})
+
+it('refuses a list with something that is no id', async () => {
+  const client = await (await siteWith(() => false)).logIn(BOB)
+  const kwargs = { queue_name: 'workflow.import', job_ids: ['a', [[]]] }
+  await expect(client.callWith({ kwargs }, 'queue_job_status')).rejects.toThrow('must be a string')
+})
+
 it.each([1, 'yes', {}, undefined])('takes %j for a no', async (answer) => {
   const { logIn, node } = await siteWith(() => answer as never)
   const { id } = await node.workflows.start('import', null)

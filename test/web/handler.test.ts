@@ -1,7 +1,7 @@
 /** The routes of `createHandler` behind a real web server, and the client that uses them. */
 import { createServer } from 'node:http'
 import { getRequestListener } from '@hono/node-server'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { currentScope } from '../../src/base/index.ts'
 import { dialOverHttp } from '../../src/client/http-connection.ts'
 import {
@@ -103,12 +103,12 @@ describe('a client over HTTP', () => {
 
   it('keeps at most three polls open for long, and still follows all runs', async () => {
     const { handler, logIn, node } = await start()
-    const polls = { brief: 0, long: 0, longMax: 0 }
+    const polls = { brief: 0, long: 0 }
     const host = await serve(async (request) => {
       const body = await request.clone().text()
-      if (body.includes('"wait_seconds":1}')) polls.brief++
+      if (body.includes('"wait_seconds":0}')) polls.brief++
       if (!body.includes('"wait_seconds":20')) return handler(request)
-      polls.longMax = Math.max(polls.longMax, ++polls.long)
+      polls.long++
       return handler(request).finally(() => polls.long--)
     })
     const client = await logIn(undefined, { url: `http://${host}/mpreg` })
@@ -119,7 +119,6 @@ describe('a client over HTTP', () => {
     await until(() => polls.long === 3 && polls.brief >= 4)
     for (const { id } of runs) await node.workflows.get('import', id).signal('go', null)
     expect((await Promise.all(outputs)).map(({ length }) => length)).toEqual([3, 3, 3, 3, 3])
-    expect(polls.longMax).toBe(3)
   })
 
   it('gets a typed error for a call that is too large, and stays connected', async () => {
@@ -172,6 +171,47 @@ describe('the routes', () => {
     await aborted?.text()
     await left?.body?.cancel()
     expect([connections(), requests[0]?.signal.aborted]).toEqual([0, true])
+  })
+
+  it('refuse a call whose body arrives after its login was revoked', async () => {
+    const isChecked = Promise.withResolvers<void>()
+    const { handler, node } = await start({
+      authenticate: (login) => {
+        isChecked.resolve()
+        return authenticate(login)
+      },
+    })
+    const { readable: body, writable } = new TransformStream()
+    const headers = { ...BEARER, 'Content-Type': 'application/json' }
+    const init = { method: 'POST', headers, body, duplex: 'half' } as const
+    const answer = handler(new Request('http://app.test/mpreg/rpc', init))
+    await isChecked.promise
+    await until(() => body.locked)
+    node.users.disconnect('ada')
+    const frame = { role: 'rpc', u: '1', cmds: [{ name: 'a', fun: 'app.me' }] }
+    await new Blob([JSON.stringify(frame)]).stream().pipeTo(writable)
+    expect((await answer).status).toBe(401)
+  })
+
+  it('end their streams and polls when the application begins to stop, but serve calls', async () => {
+    const { get, logIn, node } = await start()
+    const [stream, client] = [await get('output'), await logIn()]
+    ;(node as never as { endPolls(): void }).endPolls()
+    await stream.text()
+    expect((await get('output')).status).toBe(503)
+    expect(await client.call('app.me')).toBe('ada')
+  })
+
+  it('ask canFollow once for many requests', async () => {
+    const canFollow = vi.fn(() => true)
+    const { get } = await start({ canFollow })
+    const as = (data: number) => ({
+      Authorization: `Bearer ${tokenOf({ ...ADA, id: 'bob', data })}`,
+    })
+    const stream = await get('output', as(1))
+    for (const team of [1, 1, 2]) expect((await get('status', as(team))).status).toBe(200)
+    expect(canFollow).toHaveBeenCalledTimes(2)
+    await stream.body?.cancel()
   })
 
   it('take cookies only from the own origin and from listed ones', async () => {

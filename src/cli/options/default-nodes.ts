@@ -4,6 +4,7 @@ import { hostForUrl } from '../../base/index.ts'
 import { developmentUrl } from '../../platform/development-folder.ts'
 import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
+import { notice } from '../output/remark.ts'
 import { environmentText } from './option-values.ts'
 
 export interface DefaultNodes {
@@ -18,20 +19,27 @@ const DATABASE_VARIABLES = ['MPREG_DATABASE_URL', 'DATABASE_URL']
 const NODES_MAX = 5
 
 /**
- * Takes the first of these that is set: `MPREG_URL`, a PostgreSQL URL in the environment, and the
- * node that runs in development in the working directory.
+ * Takes the first of these that is set: `MPREG_URL`, `MPREG_DATABASE_URL`, the node that runs in
+ * development in the working directory, and `DATABASE_URL`.
  * @throws {CommandFailure} If the database cannot be read, or no node runs on it.
  * @throws {UsageError} If several clusters run on it, and the environment names none.
  */
 export async function defaultNodes(): Promise<DefaultNodes | undefined> {
   const named = environmentText('MPREG_URL') ?? ''
   if (named !== '') return { urls: named, source: 'MPREG_URL' }
-  for (const source of DATABASE_VARIABLES) {
-    const url = environmentText(source)?.trim() ?? ''
-    if (/^postgres(?:ql)?:\/\//i.test(url)) return { urls: await replicasAt(url, source), source }
-  }
-  const urls = developmentUrl()
-  return urls === undefined ? undefined : { urls, source: 'the development server' }
+  const [source] = DATABASE_VARIABLES.filter((name) => /^postgres(?:ql)?:\/\//i.test(urlIn(name)))
+  const local = source === 'MPREG_DATABASE_URL' ? undefined : developmentUrl()
+  if (local === undefined)
+    return source === undefined
+      ? undefined
+      : { urls: await replicasAt(urlIn(source), source), source }
+  if (source !== undefined)
+    notice('This is the development server. For the nodes of a database, set MPREG_DATABASE_URL.')
+  return { urls: local, source: 'the development server' }
+}
+
+function urlIn(variable: string): string {
+  return environmentText(variable)?.trim() ?? ''
 }
 
 async function replicasAt(databaseUrl: string, source: string): Promise<string> {

@@ -100,12 +100,11 @@ export function refusalsIn(books: Books): { readonly missing: number; readonly a
 
 /**
  * Whether refusals have taken the place of served requests. Those of a scanner come on top of them.
- * Clients that retry are refused more often than they used to be served.
+ * Clients that retry are refused more often than they used to be served, but then hardly any are.
  */
 export function isRefusedInstead(books: Books): boolean {
   const { added, missing } = refusalsIn(books)
-  const hasHalved = missing > rateOf(books, undefined).before / 2
-  return added > missing / 2 && (missing > added / 2 || hasHalved)
+  return missing > added / 2 || missing > 0.9 * rateOf(books, undefined).before
 }
 
 /**

@@ -13,6 +13,7 @@ it.each<[string, WorkRow[], string | undefined]>([
   ['refusals in place of served requests', [served(100), refused(900)], 'rate refused'],
   ['refusals that clients retry', [refused(3_000)], 'rate refused'],
   ['the refusals of a scanner', [served(1_000), refused(900)], undefined],
+  ['less traffic beside a busy scanner', [served(400), refused(50_000)], 'rate undefined'],
   ['a stop beside a scanner', [served(50), refused(40)], 'rate undefined'],
   ['requests that are given up and never end', [lost({ abandoned: 1_000 })], 'failures undefined'],
 ])('finds the first effect on a route that has %s', (_, rows, effect) => {

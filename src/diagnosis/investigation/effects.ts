@@ -2,8 +2,8 @@
 import { mergeCells } from '../../telemetry/index.ts'
 import { OPEN_WORK, REFUSED_REQUEST, WAIT_FOR_TIMER, type WorkSubject } from '../../wire/index.ts'
 import { isRunning } from '../accounts/children.ts'
-import { isRefusedInstead, rateOf, stagesOf } from '../accounts/load.ts'
-import { openIn, per, type Sheet, unitsOf } from '../accounts/sheet.ts'
+import { isRefusedInstead, rateOf, refusalsIn, stagesOf } from '../accounts/load.ts'
+import { type Books, openIn, per, type Sheet, unitsOf } from '../accounts/sheet.ts'
 import { type Change, changeOf, growthOf } from '../accounts/time.ts'
 import { evidenceOfRise } from '../detectors/significance.ts'
 import type { Comparison, Lead, Measure, Work } from './comparison.ts'
@@ -59,7 +59,7 @@ export function hasWorsened(comparison: Comparison, lead: Lead): boolean {
       const evidence = Math.max(evidenceOfRise(all, even), evidenceOfRise(even, all))
       const hasMoved = amount.now >= 2 * amount.before || amount.now <= amount.before / 2
       const isComparable =
-        work.operation === REFUSED_REQUEST ? isRefusedInstead(books) : before.count > 0
+        work.operation === REFUSED_REQUEST ? isReplacing(books) : before.count > 0
       return isComparable && hasMoved && evidence >= EVIDENCE_MIN
     }
     case 'size':
@@ -71,6 +71,12 @@ export function hasWorsened(comparison: Comparison, lead: Lead): boolean {
       return books.before.lines.length > 0 && amount.now >= 2 * expected + OPEN_GROWTH_MIN
     }
   }
+}
+
+/** A few refusals do not account for many requests that are missing. */
+function isReplacing(books: Books): boolean {
+  const { added, missing } = refusalsIn(books)
+  return added > missing / 2 && isRefusedInstead(books)
 }
 
 export function amountOf(comparison: Comparison, { measure, work }: Lead): Change {

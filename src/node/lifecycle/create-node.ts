@@ -188,7 +188,8 @@ async function assemble(
 ): Promise<Node> {
   const { contract, machine, network } = deps
   checkDeps(deps)
-  if (resolved.settings.development) refuseInProduction(deps.environment ?? process.env)
+  if (resolved.settings.development)
+    [process.env, deps.environment ?? {}].forEach(refuseInProduction)
   const own = await withAddress(resolved.settings, deps)
   const supervised =
     network === undefined && isSupervisedProcess()

@@ -26,7 +26,7 @@ export function announceDevelopment(url: string, dashboard: string | null, log: 
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
     writeFileSync(resolve(dirname(file), '.gitignore'), '*\n')
-    writeFileSync(file, url)
+    writeFileSync(file, `${process.pid} ${url}`)
   } catch (error) {
     log.warn(`the command line needs --url ${url}, because ${file} was not written: ${error}`)
   }

@@ -689,6 +689,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return this.#web.createHandler(options)
   }
 
+  /** For frameworks that close their server by themselves. */
+  endPolls(): void {
+    this.#web.endPolls()
+  }
+
   stopOnSignals(options: StopOptions = {}): void {
     this.#programStop ??= new ProgramStop(this, this.#web, this.#env.log.scope('server'))
     this.#programStop.add(options)

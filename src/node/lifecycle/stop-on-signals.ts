@@ -82,7 +82,7 @@ const OPTIONS: OptionRules<StopOptions> = {
 
 export class ProgramStop {
   readonly #node: StoppedNode
-  readonly #web: Pick<WebServers, 'attached'>
+  readonly #web: Pick<WebServers, 'attached' | 'endPolls'>
   readonly #log: LogScope
   readonly #lists: Record<List, StopStep[]> = { servers: [], workers: [], clients: [], cleanup: [] }
   #timeoutMs: number
@@ -104,7 +104,7 @@ export class ProgramStop {
   readonly #serversDone = Promise.withResolvers<void>()
   #ended: Promise<void> | undefined
 
-  constructor(node: StoppedNode, web: Pick<WebServers, 'attached'>, log: LogScope) {
+  constructor(node: StoppedNode, web: Pick<WebServers, 'attached' | 'endPolls'>, log: LogScope) {
     this.#node = node
     this.#web = web
     this.#log = log
@@ -185,6 +185,7 @@ export class ProgramStop {
 
   async #stopAll(): Promise<void> {
     const limit = later(this.#timeoutMs, () => this.#giveUp())
+    this.#web.endPolls()
     let servers = this.#closeServers()
     if (servers !== undefined) {
       const done = Promise.race([servers, this.#serversDone.promise])

@@ -29,6 +29,8 @@ export interface FetchRoutesDeps {
   readonly logins: Logins
   /** Aborts when the node has stopped. */
   readonly closing: AbortSignal
+  /** Aborts when the application begins to stop. Only calls are served from then on. */
+  readonly draining: AbortSignal
   /** Returns undefined unless the node is running. */
   serving(): Serving | undefined
 }
@@ -99,9 +101,10 @@ export class FetchRoutes {
           lastEventId: request.headers.get('last-event-id'),
           query: url.searchParams,
         }
-        const stream = await parts.outputs.open(route.job, visitor, position, gone)
+        const ended = AbortSignal.any([request.signal, this.#deps.draining])
+        const stream = await parts.outputs.open(route.job, visitor, position, ended)
         if (stream === undefined) return new Response(null, { status: 204 })
-        return new Response(streamOf(stream, gone), { headers: EVENT_HEADERS })
+        return new Response(streamOf(stream, ended), { headers: EVENT_HEADERS })
       }
     }
   }
@@ -128,7 +131,7 @@ export class FetchRoutes {
     this.#parts ??= {
       running,
       visitors: new HttpVisitors(running.host, access, this.#deps.logins),
-      calls: new HttpCalls(running),
+      calls: new HttpCalls(running, this.#deps.draining),
       outputs: new GatewayOutputs(running.host),
     }
     return this.#parts

@@ -12,16 +12,19 @@ import {
 } from '../../wire/index.ts'
 import { GatewayError, refusedAccess } from './gateway-answers.ts'
 import type { HttpVisitor } from './http-visitors.ts'
-import { holdAsConnection } from './open-request.ts'
+import { holdAsConnection, type OpenRequest } from './open-request.ts'
 
 const REQUESTS_MAX = 10_000
 const POLLS: ReadonlySet<string | undefined> = new Set(['queue_job_output', 'queue_job_status'])
 
 export class HttpCalls {
   readonly #running: RunningFabric
+  readonly #draining: AbortSignal
   #open = 0
 
-  constructor(running: RunningFabric) {
+  /** @param draining Aborts when the web server wants to close, which a poll must not delay. */
+  constructor(running: RunningFabric, draining: AbortSignal) {
+    this.#draining = draining
     this.#running = running
   }
 
@@ -34,11 +37,12 @@ export class HttpCalls {
    * @throws {FrameError} If the text is no request.
    * @throws {GatewayError} If the request has not begun, because a limit is reached.
    */
-  async execute(text: string, visitor: HttpVisitor, gone: AbortSignal): Promise<string> {
+  async execute(text: string, visitor: HttpVisitor, left: AbortSignal): Promise<string> {
     const frame = parseFrame(text)
     if (frame.role !== 'rpc')
       throw new GatewayError(400, 'invalid_body', 'only calls and jobs work without a WebSocket')
     const request = decodeRpcRequest(frame, text)
+    const gone = POLLS.has(request.cmds[0]?.fun) ? AbortSignal.any([left, this.#draining]) : left
     if (this.#open >= REQUESTS_MAX || gone.aborted)
       throw new GatewayError(503, 'overloaded', 'the node takes no more requests now: try again')
     const ending = new AbortController()
@@ -56,9 +60,11 @@ export class HttpCalls {
     }
   }
 
-  /** The login has counted as one request already. */
-  #admit(login: AdmittedLogin, { cmds }: RpcRequest, open: Parameters<typeof holdAsConnection>[2]) {
+  /** The login has counted as one request already. It may have ended while the body arrived. */
+  #admit(login: AdmittedLogin, { cmds }: RpcRequest, open: OpenRequest): void {
     const { users } = this.#running.host
+    const ended = users.endOf(login)
+    if (ended !== undefined) throw refusedAccess(ended)
     const limited = cmds.length > 1 ? users.rateRefusal(login, cmds.length - 1) : undefined
     if (limited !== undefined) throw refusedAccess({ status: 429, reason: limited })
     if (POLLS.has(cmds[0]?.fun)) holdAsConnection(users, login, open)

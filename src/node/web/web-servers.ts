@@ -19,6 +19,7 @@ export class WebServers {
   readonly #attached: AttachedServer[] = []
   /** Aborts when the node stops. It ends the open requests of all handlers. */
   readonly #closing = new AbortController()
+  readonly #draining = new AbortController()
   /** Undefined unless the node is running. */
   #serving: Serving | undefined
 
@@ -66,7 +67,8 @@ export class WebServers {
         "createHandler needs 'authenticate' or 'jwt', because anyone can reach its routes",
       )
     const { path = '/mpreg' } = options
-    const deps = { logins, path, serving: () => this.#serving, closing: this.#closing.signal }
+    const [closing, draining] = [this.#closing.signal, this.#draining.signal]
+    const deps = { logins, path, serving: () => this.#serving, closing, draining }
     let routes: Promise<FetchRoutes> | undefined
     return async (request) => {
       routes ??= import('./fetch-routes.ts').then(({ FetchRoutes }) => new FetchRoutes(deps))
@@ -88,9 +90,17 @@ export class WebServers {
     for (const attached of this.#attached) attached.open(serving)
   }
 
+  /**
+   * Ends the long polls and streams of all handlers, which would keep their server from closing.
+   */
+  endPolls(): void {
+    this.#draining.abort()
+  }
+
   /** Stops serving the node's paths. The servers keep listening. */
   async close(): Promise<void> {
     this.#serving = undefined
+    this.endPolls()
     this.#closing.abort()
     await Promise.all(this.#attached.map((attached) => attached.close()))
   }

@@ -1,4 +1,4 @@
-/** What `canFollow` has allowed one login. A reader polls many times a second, so a yes is kept. */
+/** What `canFollow` has allowed one user. A reader polls many times a second, so a yes is kept. */
 import type { Clock } from '../../base/index.ts'
 
 /** A poll waits up to 20 s, so a right that is withdrawn ends within 30 s. */

@@ -4,7 +4,7 @@ import { type Env, type User, withTimeLimit } from '../../base/index.ts'
 import { logOncePer, type OncePer } from '../../telemetry/index.ts'
 import { encodeJson, ownerOfJob, workflowOfQueue } from '../../wire/index.ts'
 import { grantProblem } from './check-users.ts'
-import { FollowedJobs } from './followed-jobs.ts'
+import type { FollowedJobs } from './followed-jobs.ts'
 import {
   ExpiredTokenError,
   type HookFailure,
@@ -39,7 +39,6 @@ export interface AdmittedLogin {
   readonly startedMs: number
   /** A client that logged in with a cookie cannot renew its login on the open connection. */
   readonly hasToken: boolean
-  readonly followed: FollowedJobs
   /** The hooks that admitted the login. They also decide about its renewal and its topics. */
   readonly source: Logins
 }
@@ -131,11 +130,12 @@ export class Logins {
     return this.#canFollow !== undefined
   }
 
-  /** Asks `canFollow` like {@link ask}, and notes in the login what it has allowed. */
+  /** Asks `canFollow` like {@link ask}, and notes what it has allowed. */
   async askAboutJobs(
-    { followed, user }: AdmittedLogin,
+    user: User,
     queue: string,
     ids: readonly string[],
+    followed: FollowedJobs,
   ): Promise<HookAnswers> {
     const askedMs = this.#env.clock.monotonic()
     const workflow = workflowOfQueue(queue)
@@ -177,7 +177,6 @@ export class Logins {
       issuedAt: secondsOf(grant.issuedAt),
       startedMs,
       hasToken,
-      followed: new FollowedJobs(this.#env.clock),
       source: this,
     }
   }

@@ -18,6 +18,7 @@ import type { Caller } from '../../rpc/index.ts'
 import { logOncePer, type OncePer } from '../../telemetry/index.ts'
 import type { AccessRefused } from '../../transport/index.ts'
 import {
+  encodeJson,
   InvalidOptionError,
   MpregError,
   readUserOrders,
@@ -29,6 +30,7 @@ import {
 import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
 import { RecordExchange } from '../records/index.ts'
 import { userIdRule } from './check-users.ts'
+import { FollowedJobs } from './followed-jobs.ts'
 import { hiddenJobs } from './hidden-jobs.ts'
 import type { LoginRefusal } from './hook-failures.ts'
 import { CLOCK_SKEW_SECONDS } from './jwt-logins.ts'
@@ -55,6 +57,8 @@ interface Account {
   requests: TokenBucket
   /** When the user's reads of output will have been paid for, in monotonic milliseconds. */
   readsPaidMs?: number
+  /** The answers of `canFollow` hold only for the hooks and the data that it was asked with. */
+  followed?: { readonly source: Logins; readonly data: string; readonly jobs: FollowedJobs }
 }
 
 class TooManyRevocationsError extends MpregError {
@@ -207,16 +211,40 @@ export class NodeUsers implements Users {
   }
 
   /**
-   * Returns those of the jobs that a user may not follow. It returns a promise only if `canFollow`
-   * must be asked, which rejects with an `RpcError` if that is not possible now.
+   * Returns an empty list if a user may follow all these jobs, and otherwise some that they may
+   * not. It returns a promise only if `canFollow` must be asked, which rejects with an `RpcError`
+   * if that is not possible now.
    * @throws {RpcError} With code 403 if the grant does not name the queue.
    */
   hiddenJobs(
     login: AdmittedLogin,
     queue: string,
-    ids: readonly unknown[],
-  ): readonly unknown[] | Promise<readonly unknown[]> {
-    return hiddenJobs(login, queue, ids, (requests) => this.rateRefusal(login, requests))
+    ids: readonly string[],
+  ): readonly string[] | Promise<readonly string[]> {
+    const followed = () => this.#followedBy(login)
+    return hiddenJobs(
+      { login, followed, rateRefusal: () => this.rateRefusal(login, 1) },
+      queue,
+      ids,
+    )
+  }
+
+  /** Over HTTP, each request has a login of its own, so the answers belong to the account. */
+  #followedBy(login: AdmittedLogin): FollowedJobs {
+    const account = this.#accountOf(login)
+    const { source, user } = login
+    const data = encodeJson(user.data ?? null)
+    if (account.followed?.source !== source || account.followed.data !== data)
+      account.followed = { source, data, jobs: new FollowedJobs(this.#env.clock) }
+    return account.followed.jobs
+  }
+
+  /** Returns why a login that was admitted a while ago has ended since, if it has. */
+  endOf(login: AdmittedLogin): LoginRefusal | undefined {
+    const isExpired = login.expiresAt !== undefined && login.expiresAt <= this.#env.clock.wall()
+    if (isExpired) return { status: 401, code: 'expired', reason: 'the login has expired' }
+    const reason = this.#orders.reasonAgainst(login)
+    return reason === undefined ? undefined : { status: 401, code: 'revoked', reason }
   }
 
   /** Returns a caller that acts for the user with these rights. */
@@ -318,10 +346,8 @@ export class NodeUsers implements Users {
   }
 
   #loginRefusal(login: AdmittedLogin): LoginRefusal | undefined {
-    const isExpired = login.expiresAt !== undefined && login.expiresAt <= this.#env.clock.wall()
-    if (isExpired) return { status: 401, code: 'expired', reason: 'the login has expired' }
-    const reason = this.#orders.reasonAgainst(login)
-    if (reason !== undefined) return { status: 401, code: 'revoked', reason }
+    const ended = this.endOf(login)
+    if (ended !== undefined) return ended
     const account = this.#accountOf(login)
     // The latest login decides the limits, for example after the user has changed their plan.
     if (burstOf(account.limits) !== burstOf(login.limits)) account.requests = this.#bucket(login)
@@ -366,8 +392,9 @@ export class NodeUsers implements Users {
   /** Returns false if the order cannot be kept. */
   #carryOut(order: UserOrder): boolean {
     const kept = { order, givenMs: this.#env.clock.monotonic() - order.age_ms }
-    for (const connection of this.#accounts.get(order.user)?.connections ?? [])
-      connection.obey(kept)
+    const account = this.#accounts.get(order.user)
+    delete account?.followed
+    for (const connection of account?.connections ?? []) connection.obey(kept)
     return this.#orders.add(kept)
   }
 

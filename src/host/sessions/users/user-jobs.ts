@@ -31,6 +31,7 @@ const JOB_FUNCTIONS = new Set([
 const NOT_OWN = 'this user has no job with that id'
 /** It does not depend on whether the job exists. */
 const HIDDEN = `${NOT_OWN}: use the id of its handle, or allow it with canFollow`
+const NO_STRING = 'the id of a job must be a string'
 const TRACE_HEADERS = new Set(['baggage', 'traceparent', 'tracestate'])
 
 /**
@@ -54,6 +55,7 @@ export function decideOnJobs(
     throw forbidden(`a user must pass the arguments of ${fun} by name`)
   if (fun === 'queue_job_status' || fun === 'queue_job_output') {
     const ids = fun === 'queue_job_output' ? [kwargs.job_id] : listIn(kwargs.job_ids)
+    if (!ids.every((id) => typeof id === 'string')) throw forbidden(NO_STRING)
     const hidden = users.hiddenJobs(login, queue, ids)
     const decide = (known: readonly unknown[]) => readingDecision(request, command, known)
     return hidden instanceof Promise ? hidden.then(decide) : decide(hidden)
@@ -68,7 +70,7 @@ export function decideOnJobs(
   }
   checkSubmission(kwargs, login)
   const given = kwargs.job_id ?? newId()
-  if (typeof given !== 'string') throw forbidden('the id of a job must be a string')
+  if (typeof given !== 'string') throw forbidden(NO_STRING)
   const owned = { ...command, kwargs: { ...kwargs, job_id: userJobId(login.user.id, given) } }
   return { request: { ...request, cmds: [owned] }, fun }
 }

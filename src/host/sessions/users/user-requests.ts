@@ -6,7 +6,8 @@ import type { AdmittedLogin, NodeUsers } from '../../../systems/users/index.ts'
 import {
   encodeRpcError,
   encodeRpcResponse,
-  type RpcError,
+  RPC_CODES,
+  RpcError,
   type RpcRequest,
 } from '../../../wire/index.ts'
 import type { AdmittedRequests } from '../admitted-requests.ts'
@@ -52,8 +53,13 @@ export function serveUserRequest(
     const caller = users.callerOf({ ...login.user }, rights, connectionId ?? '', remote ?? '')
     requests.execute(decision.request, { caller, inFlight, origin }, respond)
   }
-  const refusal = (error: RpcError) => ({ answer: encodeRpcError(request.u, error.toObject()) })
-  if (decided instanceof Promise) void decided.catch(refusal).then(carryOut)
+  function refuse(error: unknown): void {
+    const isMeant = error instanceof RpcError
+    if (!isMeant) env.log.scope('server').error('the request of a user failed', error)
+    const failure = { code: RPC_CODES.internal, message: 'Internal server error', details: null }
+    if (!hasEnded()) respond(encodeRpcError(request.u, isMeant ? error.toObject() : failure))
+  }
+  if (decided instanceof Promise) void decided.then(carryOut).catch(refuse)
   else carryOut(decided)
   return true
 }
