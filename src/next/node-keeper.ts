@@ -49,7 +49,7 @@ export class NodeKeeper {
   /** False if Next.js handles the signals, and ends the process. */
   #endsProcess = false
   #loggedFailure: string | undefined
-  readonly #stopping = new AbortController()
+  #isStopping = false
   #stopped: Promise<void> | undefined
   /** Resolves with the first outcome that no retry follows. */
   readonly #settled = Promise.withResolvers<Outcome>()
@@ -92,14 +92,17 @@ export class NodeKeeper {
     const outcome = await this.#current()
     const response = outcome.kind === 'ready' ? await outcome.handle(request) : notRunning()
     // A browser would send its next poll on the same connection, and so keep Next.js from closing.
-    if (this.#stopping.signal.aborted) response.headers.set('connection', 'close')
+    if (this.#isStopping) response.headers.set('connection', 'close')
     return response
   }
 
   beginStop(): void {
-    this.#stopping.abort()
+    this.#isStopping = true
     clearTimeout(this.#retry)
-    if (this.#running !== undefined) lifecycleOf(this.#running.node).stopConsumers()
+    if (this.#running === undefined) return
+    const lifecycle = lifecycleOf(this.#running.node)
+    lifecycle.endPolls()
+    lifecycle.stopConsumers()
   }
 
   stop(): Promise<void> {
@@ -137,7 +140,7 @@ export class NodeKeeper {
 
   #conclude(outcome: Outcome): void {
     this.#outcome = Promise.resolve(outcome)
-    if (this.#stopping.signal.aborted) return
+    if (this.#isStopping) return
     const failure = outcome.kind === 'ready' ? undefined : outcome.error.message
     if (failure !== this.#loggedFailure) console.error(`mpreg: ${failure ?? 'the node is ready'}`)
     this.#loggedFailure = failure
@@ -146,8 +149,7 @@ export class NodeKeeper {
   }
 
   async #open(): Promise<Outcome> {
-    const { signal } = this.#stopping
-    if (signal.aborted) return unavailable('the server is stopping')
+    if (this.#isStopping) return unavailable('the server is stopping')
     const { contract, databaseUrl, settings: given, setup, ...login } = this.#options
     const settings: SettingsInput = {
       defaults: '0.6',
@@ -164,10 +166,11 @@ export class NodeKeeper {
       contract,
     })
     this.#running = { node, settings }
+    if (this.#isStopping) return unavailable('the server is stopping')
     if (this.#endsProcess && node.instanceId !== before?.node.instanceId)
       node.stopOnSignals({ servers: [() => this.beginStop()] })
     // An application without a login may have no route, so only its requests get that error.
-    const handler = (): Handler => createHandler(node, { ...login, signal })
+    const handler = (): Handler => createHandler(node, login)
     const handle =
       (login.authenticate ?? login.jwt) ? handler() : (request: Request) => handler()(request)
     await setup?.(node, { isWorker: this.#isWorker })

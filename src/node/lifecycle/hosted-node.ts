@@ -48,6 +48,8 @@ export interface HostedLifecycle {
   finishWork(): Promise<void>
   /** Lets the consumers take no more messages. `stop` waits for their handlers. */
   stopConsumers(): void
+  /** Ends the long polls and streams of route handlers, and lets their calls finish. */
+  endPolls(): void
 }
 
 export function lifecycleOf(node: Node): HostedLifecycle {

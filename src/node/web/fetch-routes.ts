@@ -29,7 +29,7 @@ export interface FetchRoutesDeps {
   readonly logins: Logins
   /** Aborts when the node has stopped. */
   readonly closing: AbortSignal
-  /** Aborts when streams and long polls must end. */
+  /** Aborts when the application begins to stop. Only calls are served from then on. */
   readonly draining: AbortSignal
   /** Returns undefined unless the node is running. */
   serving(): Serving | undefined
@@ -101,7 +101,7 @@ export class FetchRoutes {
           lastEventId: request.headers.get('last-event-id'),
           query: url.searchParams,
         }
-        const ended = AbortSignal.any([gone, this.#deps.draining])
+        const ended = AbortSignal.any([request.signal, this.#deps.draining])
         const stream = await parts.outputs.open(route.job, visitor, position, ended)
         if (stream === undefined) return new Response(null, { status: 204 })
         return new Response(streamOf(stream, ended), { headers: EVENT_HEADERS })

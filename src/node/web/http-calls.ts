@@ -12,7 +12,7 @@ import {
 } from '../../wire/index.ts'
 import { GatewayError, refusedAccess } from './gateway-answers.ts'
 import type { HttpVisitor } from './http-visitors.ts'
-import { holdAsConnection } from './open-request.ts'
+import { holdAsConnection, type OpenRequest } from './open-request.ts'
 
 const REQUESTS_MAX = 10_000
 const POLLS: ReadonlySet<string | undefined> = new Set(['queue_job_output', 'queue_job_status'])
@@ -22,7 +22,7 @@ export class HttpCalls {
   readonly #draining: AbortSignal
   #open = 0
 
-  /** @param draining Ends the polls, and lets calls finish. */
+  /** @param draining Aborts when the web server wants to close, which a poll must not delay. */
   constructor(running: RunningFabric, draining: AbortSignal) {
     this.#draining = draining
     this.#running = running
@@ -60,9 +60,11 @@ export class HttpCalls {
     }
   }
 
-  /** The login has counted as one request already. */
-  #admit(login: AdmittedLogin, { cmds }: RpcRequest, open: Parameters<typeof holdAsConnection>[2]) {
+  /** The login has counted as one request already. It may have ended while the body arrived. */
+  #admit(login: AdmittedLogin, { cmds }: RpcRequest, open: OpenRequest): void {
     const { users } = this.#running.host
+    const ended = users.endOf(login)
+    if (ended !== undefined) throw refusedAccess(ended)
     const limited = cmds.length > 1 ? users.rateRefusal(login, cmds.length - 1) : undefined
     if (limited !== undefined) throw refusedAccess({ status: 429, reason: limited })
     if (POLLS.has(cmds[0]?.fun)) holdAsConnection(users, login, open)
