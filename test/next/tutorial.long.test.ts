@@ -40,10 +40,14 @@ export async function probe() {
   }
 }`,
   'app/probe/page.tsx': `import { connection } from 'next/server'
+import { Suspense } from 'react'
 import { probe } from '../../lib/probe'
-export default async function Page() {
+async function Probe() {
   await connection()
   return <p>{await probe()}</p>
+}
+export default function Page() {
+  return <Suspense><Probe /></Suspense>
 }`,
   'app/api/probe/route.ts': `import { mpreg } from '../../../lib/mpreg'
 import { hold, probe } from '../../../lib/probe'
@@ -52,6 +56,10 @@ export async function POST() {
   const node = (await mpreg.node()).untyped
   node.workflow('slow', (run) => run.step('hold', () => hold('job')))
   await node.workflows.start('slow', null, { id: 'slow' })
+  process.once('SIGTERM', () => {
+    const { exit } = process
+    process.exit = (code) => (console.log('Next.js exits'), exit(code))
+  })
   await hold('request')
   return new Response((await node.workflows.get('slow', 'slow').status()).state)
 }`,
@@ -214,12 +222,11 @@ describe('the application of the tutorial', { shuffle: false }, () => {
       /node started id=(\S+)/.exec(await probe(server.url).then(server.output)) ?? []
     await expect.poll(nodes).toMatch(/(?:ws:.*){2}/s)
     const page = await openReports(server.url)
-    const streaming = page.waitForResponse(/mpreg\/status/)
     await page.route('**/mpreg/rpc', (route) =>
       route.continue({ postData: route.request().postData()?.replace('"pages":5', '"pages":100') }),
     )
     await page.getByText('Write a report').click()
-    await streaming
+    await page.getByText(/of 100 pages/).waitFor()
     const request = fetch(`${server.url}/api/probe`, { method: 'POST' })
     await server.printed(/job began/)
     await server.printed(/request began/)
@@ -228,11 +235,10 @@ describe('the application of the tutorial', { shuffle: false }, () => {
     await expect.poll(() => fetch(server.url).then(Boolean, () => false)).toBe(false)
     project.write({ '../request': '' })
     expect(await (await request).text()).toBe('running')
-    // Next.js has nothing left to do after its keep-alive timeout, but the job still runs.
-    await new Promise((resolve) => setTimeout(resolve, 8_000))
+    await server.printed(/Next.js exits/)
     project.write({ '../job': '' })
     expect(await ended).toBe(143)
-    expect(server.output()).toMatch(/request finished.*job finished.*node stopped/s)
+    expect(server.output()).toMatch(/request finished.*Next.js exits.*job finished.*node stopped/s)
     expect(await project.run('npx mpreg workflow list slow --json', production)).toContain(
       'completed',
     )
