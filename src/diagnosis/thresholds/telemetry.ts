@@ -26,6 +26,10 @@ import { type Contributor, type ContributorDeps, contributorTo } from './contrib
 import { mostFailedRequests } from './failed-requests.ts'
 import { watchVanishedPeers } from './vanished-peers.ts'
 
+const UNREACHED = Number.MAX_SAFE_INTEGER
+/** A development server compiles in the node's process, with every core that it can get. */
+const ANY_CPU = { cpu_usage_percent: { warning: UNREACHED, error: UNREACHED, critical: UNREACHED } }
+
 export interface NodeTelemetryDeps {
   readonly running: RunningFabric
   readonly meters: Meters
@@ -87,7 +91,7 @@ export class NodeTelemetry {
     this.thresholds = new ThresholdWatch(env, {
       contributor: (metric) => this.contributorTo(metric)?.text,
       nodeName: nodeName(settings.name, running.nodeId),
-      thresholds: ALERT_PRESETS[settings.alertPreset],
+      thresholds: { ...ALERT_PRESETS[settings.alertPreset], ...(settings.development && ANY_CPU) },
       throughputSamplesMin: THROUGHPUT_SAMPLES_MIN,
     })
     this.alerts = new Alerts(env)
