@@ -6,6 +6,8 @@
  * would mishandle an encoding, a line ending or a duplicate key that another place handles
  * correctly.
  */
+
+export { DEVELOPMENT_URL_FILE, developmentUrl } from './development-note.ts'
 export { FilePathError, filePath } from './file-path.ts'
 export { JsonTextError, parseJsonText } from './json-text.ts'
 export {

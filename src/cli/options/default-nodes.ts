@@ -1,7 +1,7 @@
 /** Finds the nodes for a command that was given no `--url`. */
 import { networkInterfaces } from 'node:os'
 import { hostForUrl } from '../../base/index.ts'
-import { developmentUrl } from '../../platform/development-folder.ts'
+import { developmentUrl } from '../../files/index.ts'
 import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'

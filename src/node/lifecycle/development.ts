@@ -2,7 +2,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { Cancel, LogScope } from '../../base/index.ts'
-import { DEVELOPMENT_URL_FILE, developmentUrl } from '../../platform/development-folder.ts'
+import { DEVELOPMENT_URL_FILE, developmentUrl } from '../../files/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
 
 /** @throws {InvalidOptionError} If the environment is that of production. */
