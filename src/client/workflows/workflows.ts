@@ -96,14 +96,8 @@ export class ClientWorkflows implements WorkflowClient {
 
   async #submit(name: string, input: unknown, options: SubmitOptions): Promise<WorkflowHandle> {
     const submission = { ...options, [MUST_EXIST]: true }
-    try {
-      const job = await this.#client.submit(await this.#queue(name), input, submission)
-      return this.#handle(name, job)
-    } catch (error) {
-      const isMissing =
-        error instanceof OperationRefusedError && error.errorCode === 'queue_not_found'
-      throw isMissing ? new WorkflowNotFoundError(name) : error
-    }
+    const submitting = this.#client.submit(await this.#queue(name), input, submission)
+    return this.#handle(name, await ofWorkflow(name, submitting))
   }
 
   get(name: string, id: string, owner?: JobOwner): WorkflowHandle {
@@ -127,14 +121,12 @@ export class ClientWorkflows implements WorkflowClient {
       payload: checks ? await checks.stripScheduled(queue, schedule, input) : input,
       options: { ...messageOptionsOf(ofRun), ...(user !== undefined && { user }) },
     }
-    const answer = await this.#client.callWith({ kwargs }, 'queue_schedule').catch((error) => {
-      throw thrownClassOf(error) === 'QueueNotFoundError' ? new WorkflowNotFoundError(name) : error
-    })
+    const answer = await ofWorkflow(name, this.#client.callWith({ kwargs }, 'queue_schedule'))
     return { dueAt: (answer as { readonly due_at: number }).due_at }
   }
 
   async unschedule(name: string, schedule: string): Promise<boolean> {
-    return this.#client.queues.unschedule(await this.#queue(name), schedule)
+    return ofWorkflow(name, this.#client.queues.unschedule(await this.#queue(name), schedule))
   }
 
   /** The id lets a client repeat its request, and makes one harmless that arrives late. */
@@ -173,8 +165,24 @@ export class ClientWorkflows implements WorkflowClient {
       if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
       return state !== 'completed' && state !== 'cancelled' && state !== 'removed'
     }
-    return Object.assign(job, { signal }, client.hasNewDefaults && { cancel: strictCancel(job) })
+    const cancel = client.hasNewDefaults ? strictCancel(job) : job.cancel.bind(job)
+    const retry = job.retry.bind(job)
+    return Object.assign(job, {
+      signal: (...given) => ofWorkflow(workflow, signal(...given)),
+      cancel: (...given) => ofWorkflow(workflow, cancel(...given)),
+      retry: () => ofWorkflow(workflow, retry()),
+    } satisfies Partial<WorkflowHandle>)
   }
+}
+
+/** A node reports a missing queue as a refusal or as an error, depending on the request. */
+function ofWorkflow<T>(name: string, request: Promise<T>): Promise<T> {
+  return request.catch((error: unknown) => {
+    const isMissing =
+      (error instanceof OperationRefusedError && error.errorCode === 'queue_not_found') ||
+      thrownClassOf(error) === 'QueueNotFoundError'
+    throw isMissing ? new WorkflowNotFoundError(name) : error
+  })
 }
 
 function withNewDefaults(options: WorkflowOptions): WorkflowOptions {
