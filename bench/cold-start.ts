@@ -63,7 +63,10 @@ export async function benchColdStart({ runs }: BenchOptions): Promise<void> {
     // A cold function has no compile cache from an earlier run.
     const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: '1', NODE_OPTIONS: '' }
     const { stdout } = await promisify(execFile)(process.execPath, [file, server.url], { env })
-    return JSON.parse(stdout.trim().split('\n').at(-1) ?? '') as Record<`${'import' | 'total'}Ms`, number>
+    return JSON.parse(stdout.trim().split('\n').at(-1) ?? '') as Record<
+      `${'import' | 'total'}Ms`,
+      number
+    >
   }
   const imports = { mpreg: [] as number[], dbos: [] as number[] }
   const measure = async (side: keyof typeof imports): Promise<number> => {
@@ -79,7 +82,13 @@ export async function benchColdStart({ runs }: BenchOptions): Promise<void> {
       () => measure('mpreg'),
       () => measure('dbos'),
     )
-    report.pair('first_start_vs_dbos', 'ms', ['first_start_mpreg', 'first_start_dbos'], outcome, '<= 1')
+    report.pair(
+      'first_start_vs_dbos',
+      'ms',
+      ['first_start_mpreg', 'first_start_dbos'],
+      outcome,
+      '<= 1',
+    )
     for (const [side, times] of Object.entries(imports))
       report.result(`import_${side}`, 'ms', summarize(times))
   } finally {

@@ -157,7 +157,11 @@ export type {
 } from './queue/management-api.ts'
 export type { SendOptions } from './queue/queue-sender.ts'
 export type { QueuedMessage } from './queue/queued-message.ts'
-export type { LibraryTransaction, SqlTemplateTransaction, SqlTransaction } from './queue/transaction-forms.ts'
+export type {
+  LibraryTransaction,
+  SqlTemplateTransaction,
+  SqlTransaction,
+} from './queue/transaction-forms.ts'
 export type { Message, MessageOf, SubscribeOptions, Subscription } from './topics/subscription.ts'
 export {
   collectTopicMetrics,

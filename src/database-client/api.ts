@@ -11,6 +11,8 @@ export interface DatabaseClientOptions extends Pick<ClientOptions, 'contract' | 
   readonly pool?: PostgresPool | undefined
   /** The `clusterId` of the workers. The default is `default-cluster`. */
   readonly clusterId?: string | undefined
+  /** This client has these defaults even without the option. */
+  readonly defaults?: '0.6' | undefined
 }
 
 /** Hands work to the workers of a database, and follows it. */

@@ -19,6 +19,7 @@ const RULES: OptionRules<DatabaseClientOptions> = {
   clusterId: is.text,
   contract: contractRule,
   tracer: is.object,
+  defaults: is.wordOf('0.6'),
 }
 
 export async function connectToDatabase(
@@ -37,7 +38,7 @@ export async function connectToDatabase(
     cluster: clusterId,
     onWarning: (text) => env.log.scope('client').warn(text),
   })
-  return new PostgresClient(env, { contract, tracer }, database)
+  return new PostgresClient(env, { contract, defaults: '0.6', tracer }, database)
 }
 
 /** The messages show neither value, because both can contain a password. */

@@ -1,7 +1,7 @@
 /**
- * The client whose calls run in this process, on the database. Nothing tells it of a change, because
- * `LISTEN` works neither behind a pooler nor in a frozen process. So it turns each long poll into
- * one read, followed by a pause if there is no news.
+ * The client whose calls run in this process, on the database. Nothing tells it of a change,
+ * because `LISTEN` works neither behind a pooler nor in a frozen process. So it turns each long
+ * poll into one read, followed by a pause if there is no news.
  */
 import { type Env, macroTurn, unlessAborted, withTimeLimit } from '../base/index.ts'
 import { type ProgramOptions, QueueClient, transactionOfCall } from '../client/for-nodes.ts'

@@ -1,6 +1,6 @@
 /** The errors of the client that needs only PostgreSQL. */
 import { rpcErrorOf } from '../client/for-nodes.ts'
-import { ConnectionLostError, NotConnectedError } from '../client/index.ts'
+import { ConnectionLostError, NotConnectedError, OperationRefusedError } from '../client/index.ts'
 import { failureObject } from '../rpc/index.ts'
 import { StorageError } from '../storage/index.ts'
 import { MpregError } from '../wire/index.ts'
@@ -34,6 +34,8 @@ export function callError(error: unknown, stage: 'lookup' | 'function'): unknown
         ? new NotConnectedError(error.message, options)
         : new ConnectionLostError(error.message, options)
   }
+  if (error instanceof MpregError && error.code === 'queue_not_found')
+    return new OperationRefusedError(error.message, { errorCode: 'queue_not_found' })
   const isRefusal = error instanceof StorageError || error instanceof MpregError
   return isRefusal ? rpcErrorOf(failureObject(error, false)) : error
 }

@@ -57,7 +57,12 @@ export { DEFAULT_VERSION } from './functions/function.ts'
 export * from './functions/mismatches.ts'
 export type { Absence, Candidate, NotFoundExplanation } from './functions/not-found.ts'
 export * from './functions/object-parameter.ts'
-export { bindArguments, declaredParameters, type ParameterInit, signatureOf } from './functions/parameters.ts'
+export {
+  bindArguments,
+  declaredParameters,
+  type ParameterInit,
+  signatureOf,
+} from './functions/parameters.ts'
 export {
   type RegisteredFunction,
   RegistrationError,

@@ -1,11 +1,17 @@
 /** Many cold handlers that start runs at the same moment, through PgBouncer. */
-import { spawn } from 'node:child_process'
+import type { Readable, Writable } from 'node:stream'
+import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { expect, onTestFinished } from 'vitest'
 import { startPgBouncer } from '../storage/pgbouncer.ts'
-import { TcpProxy } from '../support/tcp-proxy.ts'
 import { newName, type TestDatabase } from './database.ts'
+
+interface Handlers {
+  readonly child: ChildProcessByStdio<Writable, Readable, null>
+  readonly lines: AsyncIterator<string>
+  readonly closed: Promise<unknown>
+}
 
 const HANDLERS = 200
 
@@ -14,13 +20,21 @@ const HANDLERS = 200
  * outnumber the sessions of the pooler, so one that needed a second connection would never end.
  */
 const PROGRAM = `
+import { subscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { Pool } from 'pg'
 import { connect } from ${JSON.stringify(new URL('../../src/postgres.ts', import.meta.url))}
 const [databaseUrl, workflow, first, count] = process.argv.slice(1)
+const sockets = []
+let peak = 0
+subscribe('net.client.socket', ({ socket }) => {
+  sockets.push(socket)
+  peak = Math.max(peak, sockets.filter(({ destroyed }) => !destroyed).length)
+})
 async function handle(n) {
   if (n % 2 === 0) return (await connect({ databaseUrl })).workflows.start(workflow, n)
   const pool = new Pool({ connectionString: databaseUrl, max: 1, idleTimeoutMillis: 0, allowExitOnIdle: true })
+  pool.on('error', () => {})
   const client = await connect({ pool })
   const transaction = await pool.connect()
   await transaction.query('BEGIN')
@@ -32,7 +46,7 @@ async function handle(n) {
 console.log('loaded')
 await once(process.stdin, 'data')
 await Promise.all(Array.from({ length: Number(count) }, async (_, n) => (await handle(Number(first) + n)).status()))
-console.log('started')
+console.log('started with ' + peak + ' connections')
 await once(process.stdin.resume(), 'end')`
 
 /** @param processes The handlers are divided among this many, and each has a client of its own. */
@@ -44,11 +58,18 @@ export async function checkColdHandlers(database: TestDatabase, processes: numbe
   onTestFinished(() => worker.stop())
   await worker.ready
   await using pooler = await startPgBouncer(database.url, { default_pool_size: 10 })
-  await using proxy = await TcpProxy.start(pooler.url)
   const each = HANDLERS / processes
-  const children = []
+  const children: Handlers[] = []
   for (let at = 0; at < processes; at++) {
-    const args = ['--input-type=module', '--eval', PROGRAM, proxy.url, workflow, `${at * each}`, `${each}`]
+    const args = [
+      '--input-type=module',
+      '--eval',
+      PROGRAM,
+      pooler.url,
+      workflow,
+      `${at * each}`,
+      `${each}`,
+    ]
     const child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] })
     onTestFinished(() => void child.kill('SIGKILL'))
     const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
@@ -56,8 +77,7 @@ export async function checkColdHandlers(database: TestDatabase, processes: numbe
     expect((await lines.next()).value).toBe('loaded')
   }
   for (const { child } of children) child.stdin.write('go')
-  for (const { lines } of children) expect((await lines.next()).value).toBe('started')
-  expect(proxy.peak).toBe(HANDLERS)
+  for (const { lines } of children) expect((await lines.next()).value).toBe(`started with ${each} connections`)
   for (const { child } of children) child.stdin.end()
   for (const { closed } of children) expect(await closed).toEqual([0, null])
   await expect.poll(() => inputs.length).toBe(HANDLERS)

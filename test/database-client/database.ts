@@ -48,7 +48,8 @@ export function useDatabase(): TestDatabase {
     get node() {
       return node
     },
-    sql: async <Row>(text: string, values?: unknown[]) => (await admin.query<Row>(text, values)).rows,
+    sql: async <Row>(text: string, values?: unknown[]) =>
+      (await admin.query<Row>(text, values)).rows,
     async another() {
       const name = `other_${++databases}`
       await admin.query(`CREATE DATABASE ${name}`)

@@ -13,7 +13,7 @@ const client = await connect(
 )
 for await (const id of createInterface({ input: process.stdin })) {
   const run = await client.workflows.start('import', id, { id })
-  await Array.fromAsync(run.output())
+  for await (const { type } of run.output()) if (type === 'end') break
   const result = await run.result()
   await new Promise((resolve) => setImmediate(resolve))
   const held = process.getActiveResourcesInfo().filter((kind) => /Timeout|TCP/.test(kind))

@@ -1,4 +1,6 @@
-/** The transactions of libraries, as they are. `transaction-recipes.long.test.ts` has further ones. */
+/**
+ * The transactions of libraries, as they are. `transaction-recipes.long.test.ts` has further ones.
+ */
 import { drizzle as onPg } from 'drizzle-orm/node-postgres'
 import { drizzle as onPostgresJs } from 'drizzle-orm/postgres-js'
 import { CamelCasePlugin, Kysely, ParseJSONResultsPlugin, PostgresDialect } from 'kysely'
@@ -59,7 +61,8 @@ describe.runIf(isPostgresNeeded)('the option transaction', () => {
     await using remote = await connect(database.node.url)
     const name = newName()
     const queue = { maxOpenPerKey: 5, maxSizePerKey: 5 }
-    await remote.workflow(name, async (run, input) => [input, await run.waitFor('go')], { queue }).ready
+    await remote.workflow(name, async (run, input) => [input, await run.waitFor('go')], { queue })
+      .ready
     const text = `it's "$1" ? \\ ü`
     const senders = [database.node, remote, await clientOf(database.url)]
     for (const { workflows } of senders) {

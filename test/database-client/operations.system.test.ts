@@ -17,6 +17,7 @@ import {
 } from '../../src/postgres.ts'
 import { isPgBouncerNeeded, startPgBouncer } from '../storage/pgbouncer.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
+import { collect } from '../support/collect.ts'
 import { clientOf, inTransaction, newName, poolOf, useDatabase } from './database.ts'
 
 describe.runIf(isPostgresNeeded)('the database client', () => {
@@ -59,7 +60,7 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
         true,
         false,
       ])
-      const events = Array.fromAsync(run.output())
+      const events = collect(run.output())
       for await (const { state } of run.watch()) if (state === 'suspended') break
       expect(await run.status()).toMatchObject({ state: 'suspended', progress: 'written' })
       expect(await client.workflows.get(name, 'a').signal('go', 'ü')).toBe(true)
@@ -126,7 +127,7 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     )
     const sends = fc.array(send, { minLength: 4, maxLength: 10 })
     const property = fc.asyncProperty(config, sends, async (queueOptions, all) => {
-      const trial = async (sender: Pick<DatabaseClient, 'send' | 'submit'>) => {
+      const trial = async (sender: Pick<DatabaseClient, 'send'>) => {
         const queue = newName()
         await database.node.declareQueue(queue, queueOptions)
         const outcomes: string[] = []
@@ -134,7 +135,7 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
           const act = (transaction?: SubmitOptions['transaction']) =>
             sender[method as 'send'](queue, payload, { ...(options as object), transaction }).then(
               () => 'accepted',
-              (error) => `${error.name}: ${error.message.replaceAll(queue, 'QUEUE')}`,
+              (error) => `${error.name}: ${error.message.replaceAll(queue, 'QUEUE').replace(/ at 127\S+/, '')}`,
             )
           outcomes.push(await (isInTransaction ? inTransaction(pool, act) : act()))
         }
@@ -155,12 +156,19 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     await database.node.declareQueue(queue, { maxSize: 20 })
     const numbers = Array.from({ length: 30 }, (_, n) => n)
     const sent = numbers.map((n) => (n % 3 ? client.send(queue, n) : client.send(queue, n, {})))
-    const outcomes = await Promise.all(sent.map((one) => one.then(() => 'ok', (e) => e.errorCode)))
+    const outcomes = await Promise.all(
+      sent.map((one) =>
+        one.then(
+          () => 'ok',
+          (e) => e.errorCode,
+        ),
+      ),
+    )
     expect(outcomes).toEqual(numbers.map((n) => (n < 20 ? 'ok' : 'queue_full')))
     await using remote = await connectToNode(database.node.url)
     const waiting = await remote.queues.peek(queue, { limit: 30 })
     expect(waiting.map(({ payload }) => payload)).toEqual(numbers.slice(0, 20))
-    await expect((await clientOf(database.url)).send(queue, 0)).rejects.toThrow('full')
+    await expect((await clientOf(database.url)).send(queue, 0)).rejects.toThrow('maximum capacity')
     await database.node.declareQueue(queue, { maxSize: 21 })
     await expect.poll(() => client.send(queue, 20)).toBeTypeOf('string')
   })
@@ -173,7 +181,9 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     const first = await client.workflows.start(name, 1, options)
     for await (const { state } of first.watch()) if (state === 'suspended') break
     const start = (input: number) =>
-      inTransaction(pool, (transaction) => client.workflows.start(name, input, { ...options, transaction }))
+      inTransaction(pool, (transaction) =>
+        client.workflows.start(name, input, { ...options, transaction }),
+      )
     const second = await start(2)
     await expect(start(3)).rejects.toMatchObject({ errorCode: 'key_full' })
     await inTransaction(pool, (transaction) => second.signal('go', 'b', { transaction }))
@@ -189,7 +199,7 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     const after = [await database.node.submit(parts, 20)]
     const whole = await client.submit(wholes, null, { after })
     for (const sender of [client, await clientOf(database.url)])
-      await expect(sender.submit(wholes, null, { after })).rejects.toThrow('full')
+      await expect(sender.submit(wholes, null, { after })).rejects.toThrow('maximum capacity')
     const consumers = [
       database.node.consume<number>(parts, ({ payload }) => payload + 1),
       database.node.consume(wholes, () => 'whole'),
@@ -215,7 +225,9 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     await expect.poll(count).toBe(1)
     await inTransaction(poolOf(database.url), async (transaction) => {
       await client.send(queue, 2, { transaction })
-      await inTransaction(poolOf(database.url), (other) => client.send(queue, 3, { transaction: other }))
+      await inTransaction(poolOf(database.url), (other) =>
+        client.send(queue, 3, { transaction: other }),
+      )
       expect(await count()).toBe(1)
     })
     await expect.poll(count).toBe(2)

@@ -31,7 +31,11 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     async (way) => {
       await using proxy = await TcpProxy.start(database.url)
       const name = newName()
-      const args = [path.join(import.meta.dirname, 'handler.ts'), `${proxy.url}?application_name=${name}`, way]
+      const args = [
+        path.join(import.meta.dirname, 'handler.ts'),
+        `${proxy.url}?application_name=${name}`,
+        way,
+      ]
       const child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] })
       onTestFinished(() => void child.kill('SIGKILL'))
       const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
@@ -39,7 +43,9 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
       const faults: Readonly<Record<string, () => unknown>> = {
         cold() {},
         async terminated() {
-          expect(await database.sql(`SELECT pg_terminate_backend(pid) ${sessions}`, [name])).toHaveLength(1)
+          expect(
+            await database.sql(`SELECT pg_terminate_backend(pid) ${sessions}`, [name]),
+          ).toHaveLength(1)
           await expect.poll(() => database.sql(`SELECT ${sessions}`, [name])).toEqual([])
         },
         reset() {
@@ -55,7 +61,10 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
         child.stdin.write(`${name}-${fault}\n`)
         await sleep(50)
         child.kill('SIGCONT')
-        expect(JSON.parse((await lines.next()).value)).toEqual({ result: `${name}-${fault}`, held: [] })
+        expect(JSON.parse(String((await lines.next()).value))).toEqual({
+          result: `${name}-${fault}`,
+          held: [],
+        })
       }
       child.stdin.end()
       expect(await once(child, 'close')).toEqual([0, null])

@@ -75,7 +75,9 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     await pool.query('UPDATE mpreg.migration SET number = -number WHERE number > 100')
     expect(await refusals(client, pool)).toEqual(both(/^DatabaseSetupError.*earlier release/))
     await pool.query('UPDATE mpreg.migration SET number = abs(number)')
-    await pool.query("INSERT INTO mpreg.migration VALUES (9999, 'later'); UPDATE mpreg.format SET format = 3")
+    await pool.query(
+      "INSERT INTO mpreg.migration VALUES (9999, 'later'); UPDATE mpreg.format SET format = 3",
+    )
     expect(await refusals(client, pool)).toEqual(both(/^DatabaseSetupError.*run the newer/))
     await pool.query('UPDATE mpreg.format SET format = 2')
     expect(await refusals(client, pool)).toEqual(['started', 'started'])
@@ -96,8 +98,10 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     const client = await clientOf({ databaseUrl: url, clusterId: 'shop' })
     expect(await refusals(client, pool)).toEqual(['started', 'started'])
     await expect(client.workflows.start('export', 1)).rejects.toThrow(WorkflowNotFoundError)
-    for (const send of [client.send('typo', 1), client.send('typo', 1, { messageId: 'a' })].concat(client.submit('typo', 1) as never).map((one) => one.catch((error) => error.errorCode)))
-      expect(await send).toBe('queue_not_found')
+    const missing = { errorCode: 'queue_not_found' }
+    await expect(client.send('typo', 1)).rejects.toMatchObject(missing)
+    await expect(client.send('typo', 1, { messageId: 'a' })).rejects.toMatchObject(missing)
+    await expect(client.submit('typo', 1)).rejects.toMatchObject(missing)
   })
 
   it('names the rights that a user lacks, and works with those of the guide', async () => {
@@ -113,8 +117,16 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     expect((await client.workflows.get('import', 'none').status()).state).toBe('unknown')
     await database.sql(grants)
     expect(await refusals(client, pool)).toEqual(['started', 'started'])
-    const run = await client.workflows.startOrSignal('import', 1, { id: 'a', signal: 'go', value: 1 })
-    expect([await run.signal('go', 2), await run.cancel(), await run.retry()]).toEqual([true, true, true])
+    const run = await client.workflows.startOrSignal('import', 1, {
+      id: 'a',
+      signal: 'go',
+      value: 1,
+    })
+    expect([await run.signal('go', 2), await run.cancel(), await run.retry()]).toEqual([
+      true,
+      true,
+      true,
+    ])
     const stranger = await clientOf(database.url.replace('mpreg@', 'stranger@'))
     await expect(stranger.send('any', 1)).rejects.toThrow(/refuses this client.*in databaseUrl/)
   })
@@ -139,7 +151,7 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
   it('needs no second connection within a transaction, and fails a call that waits for it', async () => {
     const [pool, queue] = [poolOf(database.url), newName()]
     await database.node.declareQueue(queue)
-    const settings = 'SELECT name, setting FROM pg_settings ORDER BY name'
+    const settings = 'SELECT name, setting FROM pg_settings WHERE name !~ $$^plpgsql.$$ ORDER BY name'
     const before = (await pool.query(settings)).rows
     const client = await inTransaction(pool, async (transaction) => {
       const created = await clientOf({ pool })

@@ -177,16 +177,25 @@ describe.runIf(isPostgresNeeded)('the option transaction', () => {
       const program = join(folder, `${queue}.js`)
       writeFileSync(program, programOf(library))
       const { stdout } = await run(process.execPath, [program, server.url, node.url, queue])
-      expect(JSON.parse(stdout)).toEqual(Array(4).fill(['rollback', 'commit', 'InvalidOptionError']))
+      expect(JSON.parse(stdout)).toEqual(
+        Array(4).fill(['rollback', 'commit', 'InvalidOptionError']),
+      )
       await using client = await connect(node.url)
-      expect(await client.call('queue_peek', queue)).toMatchObject(Array(4).fill({ payload: "committed? it's $1 ü" }))
+      expect(await client.call('queue_peek', queue)).toMatchObject(
+        Array(4).fill({ payload: "committed? it's $1 ü" }),
+      )
     },
   )
 
   it('has a type that accepts the transactions of the libraries', async () => {
     writeFileSync(join(folder, 'types.ts'), TYPES)
     const compilerOptions = { noEmit: true, skipLibCheck: true }
-    const config = { extends: join(root, 'tsconfig.json'), compilerOptions, include: [], files: ['types.ts'] }
+    const config = {
+      extends: join(root, 'tsconfig.json'),
+      compilerOptions,
+      include: [],
+      files: ['types.ts'],
+    }
     writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config))
     const tsc = join(root, 'node_modules/typescript/bin/tsc')
     const { stdout } = await run(process.execPath, [tsc, '-p', folder]).catch((error) => error)

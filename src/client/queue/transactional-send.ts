@@ -7,7 +7,12 @@
 import { DUPLICATE_TEXT, InvalidOptionError, idTakenText } from '../../wire/browser.ts'
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
-import { type RunStatement, runnerOf, type SqlTemplateTransaction, type Transaction } from './transaction-forms.ts'
+import {
+  type RunStatement,
+  runnerOf,
+  type SqlTemplateTransaction,
+  type Transaction,
+} from './transaction-forms.ts'
 
 /**
  * An internal option of the calls that prepare a row. A client that has only the database reads

@@ -10,7 +10,14 @@ import { chooseServer } from './choose-server.ts'
 import { Connection } from './connection.ts'
 import { CONNECTIONS_MIN, connectionBudget } from './connection-budget.ts'
 import { ConnectionPool, type Lane, PoolTimeoutError } from './connection-pool.ts'
-import { DEADLOCK, DEADLOCK_ATTEMPTS_MAX, isFull, leavesConnectionUsable, sharedError, sqlStateOf } from './postgres-error.ts'
+import {
+  DEADLOCK,
+  DEADLOCK_ATTEMPTS_MAX,
+  isFull,
+  leavesConnectionUsable,
+  sharedError,
+  sqlStateOf,
+} from './postgres-error.ts'
 import { type Server, serversOf } from './servers.ts'
 
 export interface DatabaseOptions {
@@ -127,8 +134,7 @@ export class Database {
       return result
     } catch (error) {
       // A new connection also reaches the new primary if a failover has moved the address.
-      if (connection !== undefined)
-        pool.release(connection, !leavesConnectionUsable(error))
+      if (connection !== undefined) pool.release(connection, !leavesConnectionUsable(error))
       const refusal = refusalIn(error)
       if (refusal !== undefined) throw this.#full(refusal)
       this.#failed(pool, error)

@@ -6,8 +6,8 @@ import { StorageError } from '../../errors.ts'
 import { ANSWER_MS, BEGIN, TYPES } from '../connection.ts'
 import { leavesConnectionUsable } from '../postgres-error.ts'
 import type { Query } from '../query.ts'
-import { TEST_MS } from './own-connection.ts'
-import type { Connector } from './statement-line.ts'
+import { ageMs, now } from './moment.ts'
+import { type Connector, testLimitMs } from './statement-line.ts'
 
 /** A `Pool` of the package `pg`, or of one with the same interface. */
 export interface PostgresPool {
@@ -31,6 +31,7 @@ export class BorrowedConnection implements Connector {
   readonly option = 'the pool'
   readonly place = 'PostgreSQL'
   readonly #pool: PostgresPool
+  #used = now()
 
   constructor(pool: PostgresPool) {
     this.#pool = pool
@@ -38,10 +39,12 @@ export class BorrowedConnection implements Connector {
 
   /** `BEGIN` tests the connection. All idle ones may have died while the process was frozen. */
   async next(): Promise<Query> {
+    const testMs = testLimitMs(ageMs(this.#used))
     for (let suspects = this.#pool.idleCount; ; suspects--) {
       const client = await this.#borrow()
       try {
-        await client.query({ text: BEGIN, query_timeout: suspects > 0 ? TEST_MS : ANSWER_MS })
+        await client.query({ text: BEGIN, query_timeout: suspects > 0 ? testMs : ANSWER_MS })
+        this.#used = now()
         return (text, values = []) => finish(client, text, values)
       } catch (error) {
         giveBack(client, { isBroken: true })
@@ -57,7 +60,7 @@ export class BorrowedConnection implements Connector {
   async #borrow(): Promise<PooledClient> {
     const borrowing = this.#pool.connect() as Promise<PooledClient>
     const late = Promise.withResolvers<undefined>()
-    const timer = setTimeout(late.resolve, WAIT_MS)
+    const timer = setTimeout(() => late.resolve(undefined), WAIT_MS)
     const client = await Promise.race([borrowing, late.promise]).finally(() => clearTimeout(timer))
     if (client !== undefined) {
       client.on('error', ignore)
@@ -84,7 +87,7 @@ async function finish<Row>(
     return rows as Row[]
   } catch (error) {
     if (leavesConnectionUsable(error))
-      isBroken = await client.query({ text: 'ROLLBACK', query_timeout: TEST_MS }).then(
+      isBroken = await client.query({ text: 'ROLLBACK', query_timeout: ANSWER_MS }).then(
         () => false,
         () => true,
       )

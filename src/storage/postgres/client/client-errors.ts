@@ -1,4 +1,6 @@
-/** Words the errors of the database for a client, which has other options and rights than a node. */
+/**
+ * Words the errors of the database for a client, which has other options and rights than a node.
+ */
 import { StorageError } from '../../errors.ts'
 import { sharedError, sqlStateOf, URL_SETTING } from '../postgres-error.ts'
 

@@ -10,12 +10,10 @@ import { leavesConnectionUsable } from '../postgres-error.ts'
 import type { Query } from '../query.ts'
 import { type Servers, serversOf } from '../servers.ts'
 import { ageMs, type Moment, now } from './moment.ts'
-import type { Connector } from './statement-line.ts'
+import { type Connector, testLimitMs } from './statement-line.ts'
 
 /** The statements of one call follow each other more closely than this. */
 const TRUSTED_MS = 20
-/** A firewall can drop a connection without telling either end, so a test has a short limit. */
-export const TEST_MS = 2_000
 const IDLE_MS = 60_000
 
 /**
@@ -65,7 +63,7 @@ export class OwnConnection implements Connector {
     const connection = this.#current
     const idleMs = ageMs(this.#used)
     if (connection === undefined || idleMs < TRUSTED_MS) return connection
-    if (idleMs < IDLE_MS - TEST_MS && (await answers(connection))) return connection
+    if (idleMs < IDLE_MS && (await answers(connection, testLimitMs(idleMs)))) return connection
     this.#drop(connection)
     return undefined
   }
@@ -93,8 +91,8 @@ export class OwnConnection implements Connector {
   }
 }
 
-function answers({ client }: Connection): Promise<boolean> {
-  return client.query({ text: 'SELECT', query_timeout: TEST_MS }).then(
+function answers({ client }: Connection, limitMs: number): Promise<boolean> {
+  return client.query({ text: 'SELECT', query_timeout: limitMs }).then(
     () => true,
     () => false,
   )

@@ -17,6 +17,17 @@ export interface Connector {
   close(): Promise<void>
 }
 
+const RECENT_MS = 10_000
+const TEST_MS = { recent: 8_000, idle: 2_000 }
+
+/**
+ * Returns how long the test of a connection may take. A firewall can drop an idle connection
+ * without telling either end. One that was used recently more likely waits for a busy pooler.
+ */
+export function testLimitMs(idleMs: number): number {
+  return idleMs < RECENT_MS ? TEST_MS.recent : TEST_MS.idle
+}
+
 interface Waiting extends PromiseWithResolvers<unknown[]> {
   readonly text: string
   readonly values: readonly unknown[]

@@ -1,7 +1,12 @@
 /** Statements about queues as a whole: their definitions, routes, schedules and statistics. */
 
 import { HELD, inSlotStages } from '../job-slots.ts'
-import type { SharedQueueDefinition, SharedQueueState, SharedSchedule, SharedService } from '../shared-queue-store.ts'
+import type {
+  SharedQueueDefinition,
+  SharedQueueState,
+  SharedSchedule,
+  SharedService,
+} from '../shared-queue-store.ts'
 import { statement } from '../statement.ts'
 import { DEAD } from './message-states.ts'
 import { type Bounds, readyIn, spansOf, TIMED } from './spans.ts'

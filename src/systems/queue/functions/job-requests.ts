@@ -12,8 +12,8 @@ import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { NodeJobs, SubmitAnswer } from '../jobs/node-jobs.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
 import {
-  type QueueAccess,
   type JobFunctionsDeps,
+  type QueueAccess,
   QueueNotFoundError,
 } from '../serving/queue-access.ts'
 

@@ -11,7 +11,7 @@ import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkCount, checkSeconds } from '../front/request-checks.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
-import type { QueueAccess, JobFunctionsDeps } from '../serving/queue-access.ts'
+import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
 import { checkPlaces, claimOf, waitMsOf, whyMissing } from './job-requests.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
 

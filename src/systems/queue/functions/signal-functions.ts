@@ -21,7 +21,7 @@ import type { Queue } from '../front/queue.ts'
 import { rawOf } from '../front/raw-payload.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { startOrSignal } from '../jobs/start-or-signal.ts'
-import type { QueueAccess, JobFunctionsDeps } from '../serving/queue-access.ts'
+import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
 import { APPEARING_MS, checkPlaces, isMissing, notFound } from './job-requests.ts'
 import { operation, operationAtQueue, parsed } from './queue-operation.ts'
 

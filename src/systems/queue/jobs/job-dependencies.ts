@@ -150,7 +150,10 @@ export class JobDependencies {
     }
   }
 
-  /** Releases a blocked job that has no dependencies, without tracking it. Returns false for any other. */
+  /**
+   * Releases a blocked job that has no dependencies, without tracking it. Returns false for any
+   * other.
+   */
   async releaseIfFree(queue: Queue, id: string): Promise<boolean> {
     const job = await queue.jobs.blockedJob(id)
     if (job?.after.length === 0) await this.#enqueue({ id, queue }, job)

@@ -61,7 +61,8 @@ export class ClientCatalog implements QueueCatalog {
     const running = this.#lookups.get(name)
     await this.#lookupOf(name, withCounts).done
     // The queue may have been created after the shared lookup began, but before this call.
-    if (running !== undefined && !this.#queues.has(name)) await this.#lookupOf(name, withCounts).done
+    if (running !== undefined && !this.#queues.has(name))
+      await this.#lookupOf(name, withCounts).done
   }
 
   /** Stops tracking a blocked job, and tells the nodes that it waits for them. */

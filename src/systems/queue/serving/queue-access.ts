@@ -347,7 +347,11 @@ export class QueueAccess {
       )
     }
     const names = anywhere.discover().map(({ queue_name }) => queue_name)
-    const nearest = nearestName(queueName, names, (other) => visibility?.shows(other, caller) === true)
+    const nearest = nearestName(
+      queueName,
+      names,
+      (other) => visibility?.shows(other, caller) === true,
+    )
     const workflow = workflowOfQueue(queueName)
     if (workflow !== undefined) {
       const similar = nearest && workflowOfQueue(nearest)
