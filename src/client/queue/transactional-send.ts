@@ -139,13 +139,13 @@ export async function insertPrepared(
   // it does without `BEGIN`.
   const { transactionId } = found
   const allowedState = 'processID' in transaction.given ? 'committed' : ''
-  const answer = await answerOf(transaction, fun)`
-    SELECT CASE
-      WHEN ${transactionId}::text = pg_current_xact_id()::text
-        OR pg_xact_status(${transactionId}::text::xid8) = ${allowedState}::text
-      THEN ' ' || mpreg.FUNCTION(${queueId}::text::uuid, ${row}::text::json)::text
-      ELSE 'outside'
-    END AS answer`
+  const statement =
+    'SELECT CASE WHEN ?::text = pg_current_xact_id()::text ' +
+    'OR pg_xact_status(?::text::xid8) = ?::text ' +
+    `THEN ' ' || mpreg.${fun}(?::text::uuid, ?::text::json)::text ` +
+    "ELSE 'outside' END AS answer"
+  const values = [transactionId, transactionId, allowedState, queueId, row]
+  const answer = await transaction.ask(statement.split('?'), values)
   if (answer === 'outside')
     throw new InvalidOptionError(
       `the option transaction runs its statements outside a transaction, so nothing was sent to queue ${queue}: await the send before the transaction ends, and pass the object that your library gives to the transaction's callback, not the pool`,
@@ -168,29 +168,13 @@ async function inspect(
   | { readonly isAllowed: Readonly<Record<string, boolean>>; readonly transactionId: string }
   | undefined
 > {
-  const answer = await answerOf(transaction)`
-    SELECT ' ' || json_build_object(
-      'isAllowed',
-      json_object_agg(p.proname,
-        has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')),
-      'transactionId',
-      pg_current_xact_id()::text
-    )::text AS answer
-    FROM pg_catalog.pg_proc p
-    JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
-    WHERE n.nspname = 'mpreg' AND p.proname IN ('send_prepared', 'signal_prepared')
-    HAVING count(*) > 0`
+  const statement =
+    "SELECT ' ' || json_build_object('isAllowed', json_object_agg(p.proname, " +
+    "has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')), " +
+    "'transactionId', pg_current_xact_id()::text)::text AS answer " +
+    'FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace ' +
+    "WHERE n.nspname = 'mpreg' AND p.proname IN ('send_prepared', 'signal_prepared') " +
+    'HAVING count(*) > 0'
+  const answer = await transaction.ask([statement], [])
   return answer === undefined ? undefined : JSON.parse(answer)
-}
-
-/**
- * Returns a template tag for {@link PinnedTransaction.ask}.
- * @param fun It replaces the word `FUNCTION`, because a name cannot be a parameter.
- */
-function answerOf(transaction: PinnedTransaction, fun = '') {
-  return (parts: TemplateStringsArray, ...values: string[]) =>
-    transaction.ask(
-      parts.map((part) => part.replace('FUNCTION', fun)),
-      values,
-    )
 }
