@@ -15,26 +15,23 @@ export {
   ClientClosedError,
   ConnectionLostError,
   defineContract,
-  InvalidOptionError,
   JobCancelledError,
   JobError,
   JobExpiredError,
   JobFailedError,
   JobNotFoundError,
   JobRemovedError,
-  MpregError,
   NotConnectedError,
   OperationRefusedError,
   RequestTimeoutError,
-  RpcError,
-  SchemaError,
   WorkflowNotFoundError,
-} from './client/index.ts'
+} from './client/for-nodes.ts'
 export {
   type DatabaseClient,
   type DatabaseClientOptions,
   DatabaseSetupError,
 } from './database-client/index.ts'
+export { InvalidOptionError, MpregError, RpcError, SchemaError } from './wire/browser.ts'
 
 /**
  * Creates a client for the database of your workers. It connects at its first call, so this

@@ -4,6 +4,7 @@
  */
 
 import {
+  IS_BROWSER_BUILD,
   optionRules as is,
   type OptionRule,
   type OptionRules,
@@ -86,9 +87,10 @@ const CONSUME: OptionRules<ConsumeOptions> = {
 }
 
 const transaction: OptionRule = {
-  holds: (value) => runnerOf(value) !== undefined,
-  wanted:
-    'the transaction of your library, or an object with query(text, values) or sql(parts, ...values); not a pool',
+  holds: (value) => !IS_BROWSER_BUILD && runnerOf(value) !== undefined,
+  wanted: IS_BROWSER_BUILD
+    ? 'left out in the build for browsers; use mpreg/postgres, or the build for Node.js'
+    : 'the transaction of your library, or an object with query(text, values) or sql(parts, ...values); not a pool',
 }
 const SEND: OptionRules<SendOptions> = {
   topic: is.text,

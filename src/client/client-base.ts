@@ -32,7 +32,8 @@ import type { CallingClient } from './contract/rich-calls.ts'
 import { createClientCoordination } from './coordination.ts'
 import type { PartReceiver } from './followed-requests.ts'
 import type { MessageHeaders } from './headers.ts'
-import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
+import { QueueClient } from './queue/queue-client.ts'
+import type { ProgramOptions } from './queue/sending-client.ts'
 import {
   type MessagesOptions,
   type ReplyOptions,

@@ -17,7 +17,8 @@ import {
   TooManyPendingError,
 } from './errors.ts'
 import type { Consumer } from './queue/consumer-api.ts'
-import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
+import { QueueClient } from './queue/queue-client.ts'
+import type { ProgramOptions } from './queue/sending-client.ts'
 import type { ValueWarnings } from './value-warnings.ts'
 
 /** The node, as its own client sees it. */

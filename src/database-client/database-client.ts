@@ -4,13 +4,15 @@
  * poll into one read, followed by a pause if there is no news.
  */
 import { type Env, macroTurn, unlessAborted, withTimeLimit } from '../base/index.ts'
-import { type ProgramOptions, QueueClient, transactionOfCall } from '../client/for-nodes.ts'
 import {
-  type CallOptions,
   ClientClosedError,
+  type ProgramOptions,
   RequestTimeoutError,
+  SendingClient,
   TooManyPendingError,
-} from '../client/index.ts'
+  transactionOfCall,
+} from '../client/for-nodes.ts'
+import type { CallOptions } from '../client/index.ts'
 import { ownCall, ownCaller } from '../rpc/index.ts'
 import type { ClientDatabase } from '../storage/index.ts'
 import { ClientQueues } from '../systems/queue/for-clients.ts'
@@ -28,7 +30,7 @@ const PAUSE_MS_MAX = 500
 /** With any wait, `queue_job_status` reports only the jobs that have changed. */
 const SHORTEST_WAIT_SECONDS = 0.001
 
-export class PostgresClient extends QueueClient {
+export class PostgresClient extends SendingClient {
   readonly #env: Env
   readonly #timers: DormantTimers
   readonly #database: ClientDatabase
@@ -58,18 +60,6 @@ export class PostgresClient extends QueueClient {
     return this.#call(options, fun, { args, kwargs })
   }
 
-  override consume(): never {
-    throw needsNode('consume')
-  }
-
-  override consumeBatch(): never {
-    throw needsNode('consumeBatch')
-  }
-
-  override workflow(): never {
-    throw needsNode('workflow')
-  }
-
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -80,7 +70,8 @@ export class PostgresClient extends QueueClient {
   }
 
   async #close(): Promise<void> {
-    await this.handOver()
+    this.flushSends()
+    await this.checks?.pending
     // A start that was not awaited reaches `callWith` within this turn.
     await macroTurn()
     this.#isClosed = true

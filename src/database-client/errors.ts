@@ -1,6 +1,10 @@
 /** The errors of the client that needs only PostgreSQL. */
-import { rpcErrorOf } from '../client/for-nodes.ts'
-import { ConnectionLostError, NotConnectedError, OperationRefusedError } from '../client/index.ts'
+import {
+  ConnectionLostError,
+  NotConnectedError,
+  OperationRefusedError,
+  rpcErrorOf,
+} from '../client/for-nodes.ts'
 import { failureObject } from '../rpc/index.ts'
 import { StorageError } from '../storage/index.ts'
 import { MpregError } from '../wire/index.ts'

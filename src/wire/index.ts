@@ -22,6 +22,7 @@ export * from './fabric/hub.ts'
 export * from './fabric/node-questions.ts'
 export * from './fabric/output-news.ts'
 export * from './fabric/queue-news.ts'
+export * from './fabric/read-output-news.ts'
 export * from './fabric/revoked-tokens.ts'
 export * from './fabric/routes.ts'
 export {

@@ -1,8 +1,9 @@
 /** Many cold handlers that start runs at the same moment, through PgBouncer. */
-import type { Readable, Writable } from 'node:stream'
+
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
+import type { Readable, Writable } from 'node:stream'
 import { expect, onTestFinished } from 'vitest'
 import { startPgBouncer } from '../storage/pgbouncer.ts'
 import { newName, type TestDatabase } from './database.ts'
@@ -77,7 +78,8 @@ export async function checkColdHandlers(database: TestDatabase, processes: numbe
     expect((await lines.next()).value).toBe('loaded')
   }
   for (const { child } of children) child.stdin.write('go')
-  for (const { lines } of children) expect((await lines.next()).value).toBe(`started with ${each} connections`)
+  for (const { lines } of children)
+    expect((await lines.next()).value).toBe(`started with ${each} connections`)
   for (const { child } of children) child.stdin.end()
   for (const { closed } of children) expect(await closed).toEqual([0, null])
   await expect.poll(() => inputs.length).toBe(HANDLERS)

@@ -135,7 +135,8 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
           const act = (transaction?: SubmitOptions['transaction']) =>
             sender[method as 'send'](queue, payload, { ...(options as object), transaction }).then(
               () => 'accepted',
-              (error) => `${error.name}: ${error.message.replaceAll(queue, 'QUEUE').replace(/ at 127\S+/, '')}`,
+              (error) =>
+                `${error.name}: ${error.message.replaceAll(queue, 'QUEUE').replace(/ at 127\S+/, '')}`,
             )
           outcomes.push(await (isInTransaction ? inTransaction(pool, act) : act()))
         }

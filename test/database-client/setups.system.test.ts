@@ -151,7 +151,8 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
   it('needs no second connection within a transaction, and fails a call that waits for it', async () => {
     const [pool, queue] = [poolOf(database.url), newName()]
     await database.node.declareQueue(queue)
-    const settings = 'SELECT name, setting FROM pg_settings WHERE name !~ $$^plpgsql.$$ ORDER BY name'
+    const settings =
+      'SELECT name, setting FROM pg_settings WHERE name !~ $$^plpgsql.$$ ORDER BY name'
     const before = (await pool.query(settings)).rows
     const client = await inTransaction(pool, async (transaction) => {
       const created = await clientOf({ pool })

@@ -3,98 +3,47 @@
  * client, the cluster client and nodes themselves all share this class.
  */
 
-import {
-  currentScope,
-  type Env,
-  IS_BROWSER_BUILD,
-  inCurrentScope,
-  macroTurn,
-  type TraceSpan,
-  withTimeLimit,
-} from '../../base/index.ts'
-import { type ProgramName, userJobId } from '../../wire/browser.ts'
-import type { CallOptions, ClientOptions } from '../api.ts'
-import { checkCallback, checkName, checkOptions } from '../check-options.ts'
-import type { ContractChecks } from '../contract/checks.ts'
-import { endedWith, sendSpan, traceHeaders } from '../traced-call.ts'
-import { SHARED_WARNINGS, ValueWarnings } from '../value-warnings.ts'
+import { type Env, IS_BROWSER_BUILD, macroTurn, withTimeLimit } from '../../base/index.ts'
+import type { ProgramName } from '../../wire/browser.ts'
+import type { CallOptions } from '../api.ts'
+import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
 import type { Definition } from '../workflows/run-driver.ts'
+import { Trials } from '../workflows/trials.ts'
+import { Worker } from '../workflows/worker.ts'
 import type { WorkflowOptions, WorkflowWorker } from '../workflows/workflow-api.ts'
-import { ClientWorkflows } from '../workflows/workflows.ts'
 import { BatchConsumer, type BatchHandler, type ConsumeBatchOptions } from './batch-consumer.ts'
 import { QueueConsumer } from './consumer.ts'
 import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { HandlerScopes, type HandlerScopesDeps } from './handler-scopes.ts'
-import type { Job, JobListing, JobOwner, SubmitOptions } from './job-api.ts'
-import { Jobs, MUST_EXIST } from './job-handle.ts'
-import { createJobListing } from './job-listing.ts'
-import { withOwner } from './job-owner.ts'
-import { JobSubmitter } from './job-submitter.ts'
-import { createQueueManagement, declareQueue } from './management.ts'
-import type { DeclaredQueue, QueueManagement, QueueOptions } from './management-api.ts'
+import { declareQueue } from './management.ts'
+import type { DeclaredQueue, QueueOptions } from './management-api.ts'
 import { OwnHandler } from './own-handler.ts'
-import { IS_RUN, QueueSender, type SendOptions, type SendToQueue } from './queue-sender.ts'
 import type { QueuedMessage } from './queued-message.ts'
+import { type ProgramOptions, SendingClient } from './sending-client.ts'
 import { SPARE_RECEIVES, type SpareReceives } from './spare-receives.ts'
-import { withPinnedTransaction } from './transactional-send.ts'
 
 type Handler<T> = (message: QueuedMessage<T>) => unknown
-
-export type ProgramOptions = Pick<
-  ClientOptions,
-  'callGraph' | 'contract' | 'defaults' | 'program' | 'release' | 'tracer'
-> & {
-  readonly [SHARED_WARNINGS]?: ValueWarnings | undefined
-  /** Returns the 26 characters that make a consumer's id unique. By default they are a ULID. */
-  readonly uniqueId?: (() => string) | undefined
-}
 
 /** The longest time that `close()` waits for what the program has handed over. */
 const HAND_OVER_MS = 2_000
 
-export abstract class QueueClient {
-  /** The contract's validators, or undefined if the application has no contract. */
-  readonly checks: ContractChecks | undefined
-  readonly valueWarnings: ValueWarnings | undefined
+export abstract class QueueClient extends SendingClient {
   readonly release: string | undefined
-  /** Whether the application has asked for the recommended defaults. */
-  readonly hasNewDefaults: boolean
   readonly #env: Env
   readonly #program: ProgramName | undefined
   readonly #uniqueId: ProgramOptions['uniqueId']
-  readonly #sender = new QueueSender((options, fun, ...args) =>
-    this.callWith(options, fun, ...args),
-  )
-  /** At any time, only this or the sender has collected something, which keeps the order. */
-  readonly #submitter = new JobSubmitter({
-    call: (options, fun, ...args) => this.callWith(options, fun, ...args),
-    flushMessages: () => this.#sender.flush(),
-  })
-  readonly #sendToQueue: SendToQueue = (queue, payload, options) => {
-    this.#submitter.flush()
-    return this.#sender.send(queue, payload, options)
-  }
   /** The consumers that have not ended. */
   readonly #running = new Set<Pick<QueueConsumer<unknown>, 'leave'>>()
   readonly #scopeDeps: HandlerScopesDeps
-  #queues: QueueManagement | undefined
-  #cachedJobs: Jobs | undefined
-  #workflows: ClientWorkflows | undefined
+  readonly #trials: Trials
 
   constructor(env: Env, options: ProgramOptions) {
-    const { callGraph = true, contract, program, tracer } = options
-    this.checks = contract?.createChecks(env)
-    if (!IS_BROWSER_BUILD)
-      this.valueWarnings =
-        options[SHARED_WARNINGS] ??
-        new ValueWarnings(
-          env.log.scope('client.api'),
-          (site, name) => this.checks?.covers(site, name) === true,
-        )
+    super(env, options)
+    const { callGraph = true, program, tracer } = options
+    this.#trials = new Trials(env)
     this.#env = env
     this.#program = program
     this.release = options.release
-    this.hasNewDefaults = options.defaults === '0.6'
     this.#uniqueId = options.uniqueId
     this.#scopeDeps = {
       env,
@@ -102,16 +51,6 @@ export abstract class QueueClient {
       callGraph,
       call: (options, fun) => this.callWith(options, fun),
     }
-  }
-
-  abstract callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
-
-  get queues(): QueueManagement {
-    this.#queues ??= createQueueManagement(
-      (options, fun) => this.callWith(options, fun),
-      this.checks,
-    )
-    return this.#queues
   }
 
   declareQueue(queue: string, options?: QueueOptions): Promise<DeclaredQueue> {
@@ -152,104 +91,28 @@ export abstract class QueueClient {
     return this.adopt(new BatchConsumer<T>(this.#env, consume, scoped, options), stopped)
   }
 
-  async send(queue: string, payload: unknown, asked?: SendOptions): Promise<string> {
-    checkName('the name of a queue', queue)
-    if (asked !== undefined) checkOptions('send', asked)
-    const options = asked && withPinnedTransaction(asked)
-    if (!IS_BROWSER_BUILD) this.valueWarnings?.sample('a message for queue', queue, payload)
-    const span = sendSpan(this.#scopeDeps.tracer, queue)
-    if (span === undefined && currentScope() === undefined)
-      return this.#send(queue, payload, options)
-    return this.#asPartOfTrace(queue, span, options, (given) => this.#send(queue, payload, given))
-  }
-
-  #send(queue: string, payload: unknown, options: SendOptions | undefined): Promise<string> {
-    if (this.checks === undefined) return this.#sendToQueue(queue, payload, options)
-    const send = (kept: unknown) => this.#sendToQueue(queue, kept, options)
-    return this.checks.sending(queue, payload, send) as Promise<string>
-  }
-
-  async submit<R>(queue: string, payload: unknown, options: SubmitOptions = {}): Promise<Job<R>> {
-    checkName('the name of a queue', queue)
-    checkOptions('submit', options)
-    if (!IS_BROWSER_BUILD) this.valueWarnings?.sample('a message for queue', queue, payload)
-    const marked = MUST_EXIST in options ? { ...options, [IS_RUN]: true } : options
-    const owned = withOwner(withPinnedTransaction(marked), this.#env.random)
-    const span = sendSpan(this.#scopeDeps.tracer, queue)
-    let isNew: boolean | undefined
-    const onAnswer = (answer: boolean | undefined): void => {
-      isNew = answer
-    }
-    const id = await this.#asPartOfTrace(queue, span, owned, async (given) => {
-      const submit = (kept: unknown) => this.#jobs.submit(queue, kept, given, onAnswer)
-      return this.checks?.sending(queue, payload, submit) ?? submit(payload)
-    })
-    return this.#jobs.submitted(queue, id, isNew)
-  }
-
-  /**
-   * Sends a message as a step of the running function, and with the span's trace in its headers.
-   */
-  #asPartOfTrace<O extends Pick<SendOptions, 'headers'> | undefined>(
-    queue: string,
-    span: TraceSpan | undefined,
-    options: O,
-    send: (options: O) => Promise<string>,
-  ): Promise<string> {
-    return inCurrentScope(`send to queue ${queue}`, undefined, () => {
-      if (span === undefined) return send(options)
-      const headers = { ...traceHeaders(span.context), ...options?.headers }
-      return endedWith(
-        span,
-        span.within(() => send({ ...options, headers })),
-      )
-    })
-  }
-
-  job<R>(queue: string, id: string, owner?: JobOwner): Job<R> {
-    // Released versions ignored a third argument, such as the index that `map` passes.
-    if (owner?.user === undefined) return this.#jobs.handle(queue, id)
-    checkName('the option user', owner.user)
-    return this.#jobs.handle(queue, typeof id === 'string' ? userJobId(owner.user, id) : id)
-  }
-
-  get jobs(): JobListing {
-    return createJobListing((options, fun) => this.callWith(options, fun))
-  }
-
   workflow(
     name: string,
     define: (run: never, input: never) => unknown,
-    options?: WorkflowOptions<never, boolean>,
+    given: WorkflowOptions<never, boolean> = {},
   ): WorkflowWorker {
-    return this.workflows.define(name, define as Definition, options as WorkflowOptions)
-  }
-
-  get workflows(): ClientWorkflows {
-    this.#workflows ??= new ClientWorkflows(this.#env, this)
-    return this.#workflows
+    const options = given as WorkflowOptions
+    checkName('the name of a workflow', name)
+    checkCallback('the second argument of workflow', define)
+    checkOptions('workflow', options)
+    checkStepOptions(options.steps ?? {})
+    const worker = new Worker(
+      { env: this.#env, client: this, workflow: name, trials: this.#trials },
+      define as Definition,
+      this.hasNewDefaults ? withNewDefaults(options) : options,
+    )
+    this.workflows.declaring(name, worker.ready)
+    return worker
   }
 
   /** Calls a function of the application, with the rich values of the contract. */
   callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
     return this.callWith(options, fun, ...args)
-  }
-
-  get #jobs(): Jobs {
-    this.#cachedJobs ??= new Jobs(
-      this.#env,
-      (options, fun) => this.callWith(options, fun),
-      this.#sendToQueue,
-      this.checks,
-      this.#submitter,
-    )
-    return this.#cachedJobs
-  }
-
-  /** Clients call this before each request, so that it cannot overtake earlier messages. */
-  protected flushSends(): void {
-    this.#sender.flush()
-    this.#submitter.flush()
   }
 
   /**
@@ -307,5 +170,16 @@ export abstract class QueueClient {
     this.#running.add(consumer)
     void consumer.stopped.then(() => this.#running.delete(consumer))
     return consumer
+  }
+}
+
+function withNewDefaults(options: WorkflowOptions): WorkflowOptions {
+  const { cancellation = 'unwind', exactTypes = true, queue } = options
+  const fairShare = queue?.fairShare ?? true
+  return {
+    ...options,
+    cancellation,
+    exactTypes: exactTypes as false,
+    queue: { ...queue, fairShare },
   }
 }

@@ -7,7 +7,7 @@
  * keep their order, and the client calls {@link QueueSender.flush} before any other request.
  */
 
-import { currentScope, defined } from '../../base/index.ts'
+import { currentScope, defined, IS_BROWSER_BUILD } from '../../base/index.ts'
 import { encodeJson, encodeValidated, fitsInList, RawJson } from '../../wire/browser.ts'
 import { type InternalTarget, IS_PLAIN_SEND, WITHIN } from '../call-frame.ts'
 import { CommandNotFoundError } from '../errors.ts'
@@ -223,7 +223,7 @@ export class QueueSender {
       }
       const fun = transaction === undefined ? 'queue_send' : 'queue_prepare_send'
       const answer = await this.#ask(given, fun, queue, [payload])
-      if (transaction === undefined) settle(message, answer as SendAnswer)
+      if (IS_BROWSER_BUILD || transaction === undefined) settle(message, answer as SendAnswer)
       else message.resolve(await sendInTransaction(transaction, queue, answer))
     } catch (error) {
       message.reject(error)

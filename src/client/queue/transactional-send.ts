@@ -4,6 +4,7 @@
  * connection then inserts that row. The SQL statements are fixed in this file, and the node
  * supplies only values.
  */
+import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import { DUPLICATE_TEXT, InvalidOptionError, idTakenText } from '../../wire/browser.ts'
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
@@ -64,7 +65,8 @@ export function withPinnedTransaction<
   Options extends { readonly transaction?: Transaction | undefined },
 >(options: Options): Options {
   const { transaction } = options
-  return transaction === undefined ? options : { ...options, transaction: pinned(transaction) }
+  if (IS_BROWSER_BUILD || transaction === undefined) return options
+  return { ...options, transaction: pinned(transaction) }
 }
 
 function pinned(transaction: Transaction): PinnedTransaction {
@@ -139,11 +141,12 @@ export async function insertPrepared(
   // it does without `BEGIN`.
   const { transactionId } = found
   const allowedState = 'processID' in transaction.given ? 'committed' : ''
-  const statement =
-    'SELECT CASE WHEN ?::text = pg_current_xact_id()::text ' +
-    'OR pg_xact_status(?::text::xid8) = ?::text ' +
-    `THEN ' ' || mpreg.${fun}(?::text::uuid, ?::text::json)::text ` +
-    "ELSE 'outside' END AS answer"
+  const statement = `
+    SELECT CASE
+      WHEN ?::text = pg_current_xact_id()::text OR pg_xact_status(?::text::xid8) = ?::text
+      THEN ' ' || mpreg.${fun}(?::text::uuid, ?::text::json)::text
+      ELSE 'outside'
+    END AS answer`
   const values = [transactionId, transactionId, allowedState, queueId, row]
   const answer = await transaction.ask(statement.split('?'), values)
   if (answer === 'outside')
@@ -168,13 +171,18 @@ async function inspect(
   | { readonly isAllowed: Readonly<Record<string, boolean>>; readonly transactionId: string }
   | undefined
 > {
-  const statement =
-    "SELECT ' ' || json_build_object('isAllowed', json_object_agg(p.proname, " +
-    "has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')), " +
-    "'transactionId', pg_current_xact_id()::text)::text AS answer " +
-    'FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace ' +
-    "WHERE n.nspname = 'mpreg' AND p.proname IN ('send_prepared', 'signal_prepared') " +
-    'HAVING count(*) > 0'
+  const statement = `
+    SELECT ' ' || json_build_object(
+      'isAllowed',
+      json_object_agg(p.proname,
+        has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')),
+      'transactionId',
+      pg_current_xact_id()::text
+    )::text AS answer
+    FROM pg_catalog.pg_proc p
+    JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
+    WHERE n.nspname = 'mpreg' AND p.proname IN ('send_prepared', 'signal_prepared')
+    HAVING count(*) > 0`
   const answer = await transaction.ask([statement], [])
   return answer === undefined ? undefined : JSON.parse(answer)
 }

@@ -1,6 +1,6 @@
-/** Starts the runs of workflows, and creates their handles and workers. */
+/** Starts the runs of workflows, and creates their handles. */
 
-import type { Env } from '../../base/index.ts'
+import { type Env, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   GENERATED_SIGNAL_ID,
   JOB_HEADER,
@@ -9,7 +9,7 @@ import {
   thrownClassOf,
   workflowQueue,
 } from '../../wire/browser.ts'
-import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
+import { checkName, checkOptions } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
 import type { Job, JobOwner, SubmitOptions } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
@@ -17,7 +17,6 @@ import { FIRST_SIGNAL, MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
 import type { QueueManagement, ScheduleOptions } from '../queue/management-api.ts'
 import { IS_RUN, messageOptionsOf } from '../queue/queue-sender.ts'
 import { insertPrepared, PREPARED_FOR, withPinnedTransaction } from '../queue/transactional-send.ts'
-import type { Definition } from './run-driver.ts'
 import type {
   StartOptions,
   StartOrSignalOptions,
@@ -25,12 +24,10 @@ import type {
   WorkflowHandle,
   WorkflowScheduleOptions,
 } from './start-api.ts'
-import { Trials } from './trials.ts'
-import { Worker, type WorkerClient } from './worker.ts'
-import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
+import type { WorkerClient } from './worker.ts'
 import { WorkflowNotFoundError } from './workflow-errors.ts'
 
-export interface WorkflowsClient extends WorkerClient {
+export interface WorkflowsClient extends Pick<WorkerClient, 'callWith' | 'checks' | 'submit'> {
   readonly queues: QueueManagement
   readonly hasNewDefaults: boolean
   job(queue: string, id: string, owner?: JobOwner): Job
@@ -39,27 +36,18 @@ export interface WorkflowsClient extends WorkerClient {
 export class ClientWorkflows implements WorkflowClient {
   readonly #env: Env
   readonly #client: WorkflowsClient
-  readonly #trials: Trials
   /** The declarations that are under way, so that `start` can follow `workflow` at once. */
   readonly #declaring = new Map<string, Promise<unknown>>()
 
   constructor(env: Env, client: WorkflowsClient) {
     this.#env = env
     this.#client = client
-    this.#trials = new Trials(env)
   }
 
-  define(workflow: string, define: Definition, options: WorkflowOptions = {}): WorkflowWorker {
-    checkName('the name of a workflow', workflow)
-    checkCallback('the second argument of workflow', define)
-    checkOptions('workflow', options)
-    checkStepOptions(options.steps ?? {})
-    const deps = { env: this.#env, client: this.#client, workflow, trials: this.#trials }
-    const isNew = this.#client.hasNewDefaults
-    const worker = new Worker(deps, define, isNew ? withNewDefaults(options) : options)
+  /** Lets requests for a workflow wait until its worker has declared the queue. */
+  declaring(workflow: string, ready: Promise<void>): void {
     const forget = () => this.#declaring.delete(workflow)
-    this.#declaring.set(workflow, worker.ready.then(forget, forget))
-    return worker
+    this.#declaring.set(workflow, ready.then(forget, forget))
   }
 
   async start(name: string, input: unknown, options: StartOptions = {}): Promise<WorkflowHandle> {
@@ -150,7 +138,7 @@ export class ClientWorkflows implements WorkflowClient {
       const send = async (value: unknown) => {
         const kwargs = { queue_name: job.queue, ...ids, name, value: value ?? null }
         const request = { kwargs, idempotent: true, [PREPARED_FOR]: transaction }
-        if (transaction === undefined)
+        if (IS_BROWSER_BUILD || transaction === undefined)
           return onceMoved(this.#env, () => client.callWith(request, 'queue_job_signal'))
         const prepared = await client.callWith(request, 'queue_job_prepare_signal')
         return { state: await insertPrepared(transaction, 'signal_prepared', job.queue, prepared) }
@@ -183,17 +171,6 @@ function ofWorkflow<T>(name: string, request: Promise<T>): Promise<T> {
       thrownClassOf(error) === 'QueueNotFoundError'
     throw isMissing ? new WorkflowNotFoundError(name) : error
   })
-}
-
-function withNewDefaults(options: WorkflowOptions): WorkflowOptions {
-  const { cancellation = 'unwind', exactTypes = true, queue } = options
-  const fairShare = queue?.fairShare ?? true
-  return {
-    ...options,
-    cancellation,
-    exactTypes: exactTypes as false,
-    queue: { ...queue, fairShare },
-  }
 }
 
 /** The answer `false` would hide a wrong id, while the run that was meant goes on. */

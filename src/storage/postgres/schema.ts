@@ -11,12 +11,8 @@ import {
 import { MIGRATIONS } from './migrations/all.ts'
 import type { Migration } from './migrations/migration.ts'
 import { sqlStateOf } from './postgres-error.ts'
+import { checkFormat, FORMAT } from './schema-version.ts'
 
-/**
- * The highest number in `mpreg.format` that this release accepts. Every release refuses a higher
- * number than its own, so only a change that must lock older releases out may raise it.
- */
-const FORMAT = 2
 /** The key of the advisory lock under which nodes that start together migrate one at a time. */
 const SCHEMA_LOCK = 0x4d505247
 /** Indexing a large table takes a long time. */
@@ -152,15 +148,6 @@ async function readSchema(
   await run('ROLLBACK TO reading; RELEASE reading')
   checkFormat(format, place)
   return { tables, format, missing: migrations.filter(({ number }) => !applied.has(number)) }
-}
-
-/** @throws {StorageError} If a newer release has locked this one out. */
-export function checkFormat(format: number, place: string): void {
-  if (format <= FORMAT) return
-  throw new StorageError(
-    'storage_newer',
-    `the tables in ${place} have format ${format}, and this release of MPREG reads formats up to ${FORMAT}: run the newer release`,
-  )
 }
 
 function tablesInUse(place: string, cause: unknown): StorageError {

@@ -4,12 +4,9 @@
  * would abort a transaction of the application.
  */
 import { StorageError } from '../../errors.ts'
-import { MIGRATIONS } from '../migrations/all.ts'
 import type { Query } from '../query.ts'
-import { checkFormat } from '../schema.ts'
+import { checkFormat, LAST_MIGRATION } from '../schema-version.ts'
 import { lackOfRights } from './client-errors.ts'
-
-const NUMBERS = MIGRATIONS.map(({ number }) => number)
 
 const LIST_TABLES = `
   SELECT relname::text AS name,
@@ -20,7 +17,7 @@ const LIST_TABLES = `
 
 const READ_VERSION = `
   SELECT (SELECT max(format) FROM mpreg.format) AS format,
-    (SELECT count(*) FROM mpreg.migration WHERE number IN (${NUMBERS.join(', ')})) AS applied`
+    EXISTS (SELECT FROM mpreg.migration WHERE number = ${LAST_MIGRATION}) AS "isMigrated"`
 
 export class SchemaCheck {
   readonly place: string
@@ -44,10 +41,10 @@ export class SchemaCheck {
     const closed = tables.find(({ isReadable }) => !isReadable)
     if (closed !== undefined) throw lackOfRights(place, `it may not read mpreg.${closed.name}`)
     const [version] = tables.some(({ name }) => name === 'migration')
-      ? await query<{ format: number; applied: number }>(READ_VERSION)
+      ? await query<{ format: number; isMigrated: boolean }>(READ_VERSION)
       : []
     checkFormat(version?.format ?? 0, place)
-    if (version?.applied !== NUMBERS.length)
+    if (version?.isMigrated !== true)
       throw new StorageError(
         'storage_missing',
         `${place} has the schema of an earlier release of MPREG, and a client does not migrate it: deploy a worker with this release first`,

@@ -1,4 +1,5 @@
 import { FUNCTIONS } from '../functions/all.ts'
+import { LAST_MIGRATION } from '../schema-version.ts'
 import { queues } from './001-queues.ts'
 import { orderKeysAndSchedules } from './002-order-keys-and-schedules.ts'
 import { longKeys } from './003-long-keys.ts'
@@ -31,7 +32,7 @@ import type { Migration } from './migration.ts'
  * node of that release would apply its own bodies to a newer database.
  */
 const functions: Migration = {
-  number: 111,
+  number: LAST_MIGRATION,
   name: 'functions',
   locks: { message: 'ACCESS EXCLUSIVE', job: 'ACCESS EXCLUSIVE', queue: 'ACCESS EXCLUSIVE' },
   sql: FUNCTIONS,

@@ -1,12 +1,12 @@
 /** The outputs of the jobs that are being read or written on this node. */
 import type { Cancel, Env } from '../../../base/index.ts'
-import {
-  type OutputBatch,
-  type OutputChange,
-  type OutputPage,
-  type OutputPosition,
-  type OutputRequest,
-  readOutputNews,
+import type {
+  OutputBatch,
+  OutputChange,
+  OutputNews,
+  OutputPage,
+  OutputPosition,
+  OutputRequest,
 } from '../../../wire/index.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
@@ -67,11 +67,9 @@ export class NodeOutputs {
     return this.#feedOf(queue, claim.id).inTurn((stored) => stored.settleBeforeRestart(claim))
   }
 
-  /** @throws {FrameError} If the payload is invalid. */
-  receive(from: string, payload: unknown): void {
+  receive(from: string, { batches, wanted }: OutputNews): void {
     const links = this.#links
     if (this.#isClosed || links?.isSibling(from) !== true) return
-    const { batches, wanted } = readOutputNews(payload)
     for (const key of wanted) links.noteWish(from, key)
     this.#hear(batches)
     this.#startTicks()

@@ -17,7 +17,6 @@ import {
   errorLine,
   type Message,
   memberStarts,
-  messageObject,
   type QueueMessageGuarantee,
   type QueueSendResult,
   RawJson,
@@ -261,7 +260,8 @@ export class TopicRoutes {
  * headers must be strings.
  */
 function contentOf({ text }: Message): { payload: RawJson; headers: Record<string, string> } {
-  const fields = messageObject.parse(JSON.parse(text))
+  // The message was validated when it entered the node.
+  const fields = JSON.parse(text) as { readonly headers?: object }
   const at = memberStarts(text, 0).get('payload')
   const headers = Object.entries(fields.headers ?? {}).filter(
     (entry): entry is [string, string] => typeof entry[1] === 'string',

@@ -2,7 +2,9 @@
  * A node's part in the queues of the fabric: what it sends, what it receives, and what it knows
  * about other nodes. It is created when the node joins.
  */
+
 import type { NodeStorage } from '../../../storage/index.ts'
+import { readOutputNews } from '../../../wire/index.ts'
 import type { FabricHost, FabricPart, SystemHost } from '../../contract/index.ts'
 import { NewsLinks } from '../engines/postgres/news-links.ts'
 import { VOTE_TOPICS } from '../remote/cross-cluster/constants.ts'
@@ -156,7 +158,8 @@ export class JoinedQueues {
       ],
       frames: {
         'fabric-queue-news': (from, { payload }) => this.#news?.receive(from, payload),
-        'fabric-output': (from, { payload }) => this.#served()?.outputs.receive(from, payload),
+        'fabric-output': (from, { payload }) =>
+          this.#served()?.outputs.receive(from, readOutputNews(payload)),
       },
       explanations: {
         queue: (name) =>

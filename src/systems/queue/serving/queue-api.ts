@@ -1,5 +1,6 @@
 /** What the queue system offers to the other parts of its node. `ServedQueues` implements it. */
 import type {
+  OutputNews,
   OutputPage,
   OutputRequest,
   QueueConfig,
@@ -21,7 +22,7 @@ export interface QueueApi extends Pick<QueueRegistry, 'get' | 'list'> {
   readonly outputs: {
     read(queue: Queue, id: string, request: OutputRequest): Promise<OutputPage>
     /** Takes a `fabric-output` frame. */
-    receive(from: string, payload: unknown): void
+    receive(from: string, news: OutputNews): void
   }
   /** Returns the consumers that asked for messages within the last hour, most recent first. */
   asked(queue: string): readonly KnownConsumer[]

@@ -1,0 +1,19 @@
+/** The version of the schema that this release needs. A client reads it without any migration. */
+import { StorageError } from '../errors.ts'
+
+/**
+ * The highest number in `mpreg.format` that this release accepts. Every release refuses a higher
+ * number than its own, so only a change that must lock older releases out may raise it.
+ */
+export const FORMAT = 2
+/** The number of the last migration. All missing ones are applied together. */
+export const LAST_MIGRATION = 111
+
+/** @throws {StorageError} If a newer release has locked this one out. */
+export function checkFormat(format: number, place: string): void {
+  if (format <= FORMAT) return
+  throw new StorageError(
+    'storage_newer',
+    `the tables in ${place} have format ${format}, and this release of MPREG reads formats up to ${FORMAT}: run the newer release`,
+  )
+}
