@@ -74,11 +74,12 @@ const entries = `
 import * as main from 'mpreg'
 import * as client from 'mpreg/client'
 import * as ledger from 'mpreg/ledger'
+import * as postgres from 'mpreg/postgres'
 import * as testing from 'mpreg/testing'
 import * as transport from 'mpreg/transport'
 
 const copies = new Map()
-for (const entry of [main, client, ledger, testing, transport]) {
+for (const entry of [main, client, ledger, { ...postgres, connect: main.connect }, testing, transport]) {
   for (const [name, value] of Object.entries(entry)) copies.set(name, (copies.get(name) ?? new Set()).add(value))
 }
 const several = [...copies].filter(([, values]) => values.size > 1).map(([name]) => name)

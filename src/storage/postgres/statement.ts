@@ -21,15 +21,23 @@ const TOKENS = /--.*|'[^']*'|"[^"]*"|@([A-Za-z]\w*)/g
 export function statement<Parameters extends object = object, Row = unknown>(
   sql: string,
 ): Statement<Parameters, Row> {
+  // A process runs few of the statements that it declares, so each is converted on first use.
+  let converted: { readonly text: string; readonly names: readonly string[] } | undefined
+  return (query, parameters) => {
+    converted ??= numbered(sql)
+    return query<Row>(
+      converted.text,
+      converted.names.map((name) => parameters[name as keyof Parameters] ?? null),
+    )
+  }
+}
+
+function numbered(sql: string): { text: string; names: string[] } {
   const names: string[] = []
   const text = sql.trim().replace(TOKENS, (token, name: string | undefined) => {
     if (name === undefined) return token
     if (!names.includes(name)) names.push(name)
     return `$${names.indexOf(name) + 1}`
   })
-  return (query, parameters) =>
-    query<Row>(
-      text,
-      names.map((name) => parameters[name as keyof Parameters] ?? null),
-    )
+  return { text, names }
 }
