@@ -180,7 +180,9 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     const name = await waitingWorkflow({ queue: { maxOpenPerKey: 1, maxSizePerKey: 1 } })
     const options = { fairKey: 'acme' }
     const first = await client.workflows.start(name, 1, options)
-    for await (const { state } of first.watch()) if (state === 'suspended') break
+    // A run that waits for its slot is suspended too.
+    for await (const { progress, state } of first.watch())
+      if (state === 'suspended' && progress !== undefined) break
     const start = (input: number) =>
       inTransaction(pool, (transaction) =>
         client.workflows.start(name, input, { ...options, transaction }),
