@@ -23,7 +23,7 @@ const core = (names) => `^(?:node:)?${oneOf(names)}(?:/|$)`
 const platformFiles = '^src/platform/'
 const forNodes = '^src/client/for-nodes\\.ts$'
 const legacyQueues = '^src/systems/queue/serving/legacy-api\\.ts$'
-const queuesForClients = '^src/systems/queue/for-clients\\.ts$'
+const forClients = '^src/(?:storage|systems/queue)/for-clients\\.ts$'
 /** Single files of a module that certain others may import beside its index.ts. */
 const nodeEntries = [
   // Its program sends and consumes with the code of clients.
@@ -38,7 +38,7 @@ const nodeEntries = [
 ]
 const extraEntries = {
   client: ['^src/transport/browser\\.ts$', '^src/wire/browser\\.ts$'],
-  'database-client': [platformFiles, queuesForClients],
+  'database-client': [platformFiles, forClients],
   host: nodeEntries,
   diagnosis: nodeEntries,
   management: nodeEntries,
@@ -49,7 +49,7 @@ const extraEntries = {
   cli: ['^src/client-node\\.ts$', '^src/host/systems/definitions\\.ts$'],
 }
 // `src/extras/debug/tools.ts` is a table that every command line reads.
-const lightEntries = [...nodeEntries, queuesForClients, '^src/extras/debug/tools\\.ts$']
+const lightEntries = [...nodeEntries, forClients, '^src/extras/debug/tools\\.ts$']
 
 /**
  * Queues and discovery are no such systems: the monitoring service has fixed paths and pages for

@@ -8,7 +8,7 @@ import {
   optionProblem,
 } from '../base/index.ts'
 import { contractRule } from '../client/for-nodes.ts'
-import { ClientDatabase } from '../storage/index.ts'
+import { ClientDatabase } from '../storage/for-clients.ts'
 import { InvalidOptionError } from '../wire/index.ts'
 import type { DatabaseClientOptions } from './api.ts'
 import { PostgresClient } from './database-client.ts'

@@ -14,7 +14,7 @@ import {
 } from '../client/for-nodes.ts'
 import type { CallOptions } from '../client/index.ts'
 import { ownCall, ownCaller } from '../rpc/index.ts'
-import type { ClientDatabase } from '../storage/index.ts'
+import type { ClientDatabase } from '../storage/for-clients.ts'
 import { ClientQueues } from '../systems/queue/for-clients.ts'
 import { InvalidOptionError, type JobReference, type OutputPage } from '../wire/index.ts'
 import { DormantTimers } from './dormant-timers.ts'
