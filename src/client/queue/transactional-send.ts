@@ -4,10 +4,16 @@
  * connection then inserts that row. The SQL statements are fixed in this file, and the node
  * supplies only values.
  */
+import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import { DUPLICATE_TEXT, InvalidOptionError, idTakenText } from '../../wire/browser.ts'
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
-import { type RunStatement, runnerOf, type SqlTemplateTransaction, type Transaction } from './transaction-forms.ts'
+import {
+  type RunStatement,
+  runnerOf,
+  type SqlTemplateTransaction,
+  type Transaction,
+} from './transaction-forms.ts'
 
 /**
  * An internal option of the calls that prepare a row. A client that has only the database reads
@@ -59,7 +65,8 @@ export function withPinnedTransaction<
   Options extends { readonly transaction?: Transaction | undefined },
 >(options: Options): Options {
   const { transaction } = options
-  return transaction === undefined ? options : { ...options, transaction: pinned(transaction) }
+  if (IS_BROWSER_BUILD || transaction === undefined) return options
+  return { ...options, transaction: pinned(transaction) }
 }
 
 function pinned(transaction: Transaction): PinnedTransaction {
@@ -134,13 +141,14 @@ export async function insertPrepared(
   // it does without `BEGIN`.
   const { transactionId } = found
   const allowedState = 'processID' in transaction.given ? 'committed' : ''
-  const answer = await answerOf(transaction, fun)`
+  const statement = `
     SELECT CASE
-      WHEN ${transactionId}::text = pg_current_xact_id()::text
-        OR pg_xact_status(${transactionId}::text::xid8) = ${allowedState}::text
-      THEN ' ' || mpreg.FUNCTION(${queueId}::text::uuid, ${row}::text::json)::text
+      WHEN ?::text = pg_current_xact_id()::text OR pg_xact_status(?::text::xid8) = ?::text
+      THEN ' ' || mpreg.${fun}(?::text::uuid, ?::text::json)::text
       ELSE 'outside'
     END AS answer`
+  const values = [transactionId, transactionId, allowedState, queueId, row]
+  const answer = await transaction.ask(statement.split('?'), values)
   if (answer === 'outside')
     throw new InvalidOptionError(
       `the option transaction runs its statements outside a transaction, so nothing was sent to queue ${queue}: await the send before the transaction ends, and pass the object that your library gives to the transaction's callback, not the pool`,
@@ -163,7 +171,7 @@ async function inspect(
   | { readonly isAllowed: Readonly<Record<string, boolean>>; readonly transactionId: string }
   | undefined
 > {
-  const answer = await answerOf(transaction)`
+  const statement = `
     SELECT ' ' || json_build_object(
       'isAllowed',
       json_object_agg(p.proname,
@@ -175,17 +183,6 @@ async function inspect(
     JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
     WHERE n.nspname = 'mpreg' AND p.proname IN ('send_prepared', 'signal_prepared')
     HAVING count(*) > 0`
+  const answer = await transaction.ask([statement], [])
   return answer === undefined ? undefined : JSON.parse(answer)
-}
-
-/**
- * Returns a template tag for {@link PinnedTransaction.ask}.
- * @param fun It replaces the word `FUNCTION`, because a name cannot be a parameter.
- */
-function answerOf(transaction: PinnedTransaction, fun = '') {
-  return (parts: TemplateStringsArray, ...values: string[]) =>
-    transaction.ask(
-      parts.map((part) => part.replace('FUNCTION', fun)),
-      values,
-    )
 }
