@@ -244,7 +244,8 @@ describe('the application of the tutorial', { shuffle: false }, () => {
     )
     expect(await nodes()).not.toContain(id)
     expect(await worker.signal('SIGTERM')).toBe(0)
-    expect(other.output() + worker.output()).not.toMatch(/ALERT|ERROR|goodbye/)
+    await other.printed(/(?:left with a goodbye.*){2}/s)
+    expect(other.output() + worker.output()).not.toContain('vanished')
   })
 
   it.for([
