@@ -73,7 +73,7 @@ await node.stop()
  */
 const EXTERNAL_PACKAGES = [
   /^@(?:nestjs|opentelemetry)\//,
-  /^(?:nodemailer|pg|piscina|rolldown|vite|vitest)(?:\/|$)/,
+  /^(?:ai|nodemailer|pg|piscina|rolldown|vite|vitest)(?:\/|$)/,
 ]
 
 /**

@@ -33,7 +33,7 @@ const STARTED_FILES = /\.endsWith\('\.ts'\) \? '[^']+' : '\.\/([^']+)\.js'/g
  * all other modules.
  */
 const VERSION_CHECK = 'platform/node-version.js'
-const FOR_BROWSERS: readonly string[] = ['client/index', 'client/lite', 'react']
+const FOR_BROWSERS: readonly string[] = ['client/index', 'client/lite', 'react', 'ai-client']
 const COMMAND = 'cli/main'
 /**
  * This entry point is a real ES module for `import`, because it must get the same copy of NestJS as

@@ -320,6 +320,18 @@ export const layers: readonly Layer[] = [
     isReserved: true,
   },
   {
+    modules: ['ai/browser'],
+    holds: "The transport for the AI SDK's `useChat`",
+    sees: ['base', 'wire', 'client'],
+    isReserved: true,
+  },
+  {
+    modules: ['ai/server'],
+    holds: "Runs the AI SDK's loop as a workflow",
+    sees: ['base', 'wire', 'rpc', 'client', 'node', 'ai/browser'],
+    isReserved: true,
+  },
+  {
     modules: ['testing'],
     holds: 'Fabrics for tests, on real sockets',
     sees: ['base', 'transport', 'rpc', 'client', 'node', 'sim'],

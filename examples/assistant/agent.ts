@@ -1,8 +1,8 @@
 /**
  * The agent. Each model call and each tool call is a step, so any replica can continue an answer.
  */
-import type { OutputWriter, TypedNode } from '../../src/index.ts'
-import type { Approval, contract } from './contract.ts'
+import type { EndedRun, OutputWriter, TypedNode } from '../../src/index.ts'
+import type { Approval, contract, Turn } from './contract.ts'
 import { generate, type Message, type ToolCall } from './model.ts'
 import { holdRefund, listTurns, payRefund, releaseHold, saveTurn, trackOrder } from './services.ts'
 
@@ -82,12 +82,8 @@ export function runAgent(node: TypedNode<typeof contract>): void {
     {
       ...OPTIONS,
       queue: { maxOpenPerKey: 2 },
-      async onCancelled({ id: runId, input: { question, user } }) {
-        let answer = ''
-        for await (const event of node.workflows.get('answer', runId).output())
-          if (event.type === 'chunk') answer += event.value
-        await saveTurn(user, { runId, question, answer, isStopped: true })
-      },
+      onCancelled: (run) => saveUnfinished(node, run, { isStopped: true }),
+      onFailed: (run) => saveUnfinished(node, run, { hasFailed: true }),
     },
   )
 
@@ -99,6 +95,18 @@ export function runAgent(node: TypedNode<typeof contract>): void {
     },
     OPTIONS,
   )
+}
+
+/** Saves what the user has seen, because the run and its output are pruned after a day. */
+async function saveUnfinished(
+  node: TypedNode<typeof contract>,
+  { id: runId, input: { question, user } }: EndedRun<{ question: string; user: string }>,
+  ending: Pick<Turn, 'hasFailed' | 'isStopped'>,
+): Promise<void> {
+  let answer = ''
+  for await (const event of node.workflows.get('answer', runId).output())
+    if (event.type === 'chunk') answer += event.value
+  await saveTurn(user, { runId, question, answer, ...ending })
 }
 
 async function reply(

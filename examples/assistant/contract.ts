@@ -10,6 +10,7 @@ const turn = z.object({
   question,
   answer: z.string().optional(),
   isStopped: z.boolean().optional(),
+  hasFailed: z.boolean().optional(),
 })
 const decision = z.object({ step: z.string(), isApproved: z.boolean() })
 

@@ -57,6 +57,13 @@ const ENTRIES: readonly Entry[] = [
     detailed: ['createSocketFabric'],
   },
   { name: 'mpreg/react', source: 'react', about: 'Hooks for React', main: ['createHooks'] },
+  { name: 'mpreg/ai', source: 'ai', about: 'Durable chats for the AI SDK', main: ['serveChat'] },
+  {
+    name: 'mpreg/ai/client',
+    source: 'ai-client',
+    about: 'The transport for `useChat`',
+    main: ['openChat'],
+  },
   { name: 'mpreg/fastify', source: 'fastify', about: 'The plugin for Fastify', main: [] },
   {
     name: 'mpreg/nestjs',

@@ -4,6 +4,7 @@ import type { Browser } from 'playwright-core'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
+import { serve } from '../support/http-server.ts'
 import { type ModelCall, startPacedModel } from '../support/paced-model.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 import { connectAs, startReplicas } from './start-replicas.ts'
@@ -113,6 +114,17 @@ describe.skipIf(skipBrowser)('the assistant example', () => {
     await press('Send')
     await eventually(() => alerts.length).toBe(1)
     expect(alerts).toEqual(['That did not work. Please try again.'])
+  })
+
+  it('saves an answer that has failed', async () => {
+    const { url: modelUrl } = await serve(({ socket }) => socket.destroy())
+    const { url } = await startReplicas('assistant', {
+      MODEL_URL: modelUrl,
+      NODE_OPTIONS: `--import=${new URL('remote-model.ts', import.meta.url)}`,
+    })
+    await using ada = await connectAs(url, 'ada@acme')
+    await ada.call('chat.ask', 'track 7')
+    await eventually(() => ada.call('chat.turns')).toMatchObject([{ answer: '', hasFailed: true }])
   })
 
   it.runIf(isPostgresNeeded)(

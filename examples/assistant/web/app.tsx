@@ -52,11 +52,12 @@ function Chat({ user }: { user: string }) {
       <p>
         {user} is {state}
       </p>
-      {turns.map(({ answer, isStopped, question, runId }) => (
+      {turns.map(({ answer, hasFailed, isStopped, question, runId }) => (
         <article key={runId}>
           <h2>{question}</h2>
           {answer === undefined ? <LiveAnswer runId={runId} /> : <p>{answer}</p>}
           {isStopped && <footer>cancelled</footer>}
+          {hasFailed && <footer>failed</footer>}
         </article>
       ))}
       <form action={ask}>

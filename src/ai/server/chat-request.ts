@@ -1,0 +1,120 @@
+/**
+ * Checks a browser's request, and applies it to the stored chat. A browser can add only messages of
+ * the user, and replies to what the model has really asked.
+ */
+import { safeValidateUIMessages, type ToolSet, type UIMessage } from 'ai'
+import { RpcError } from '../../wire/index.ts'
+import { type ChatRequest, isToolPart, type ToolPart, type ToolReply } from '../browser/index.ts'
+import type { StoredChat } from './chat-api.ts'
+
+const CHAT_ID_CHARACTERS_MAX = 128
+const STALE = 'the chat has changed since this page loaded it: reload the page'
+
+/** Returns an error whose message reaches the browser as it is. */
+export function refusal(code: 400 | 401 | 403 | 409, message: string): RpcError {
+  return new RpcError({ code, message, details: null })
+}
+
+export function checkChatId(id: unknown): string {
+  if (typeof id === 'string' && id !== '' && id.length <= CHAT_ID_CHARACTERS_MAX) return id
+  throw refusal(400, `the id of a chat must be a text of 1 to ${CHAT_ID_CHARACTERS_MAX} characters`)
+}
+
+export async function parseRequest(text: unknown): Promise<ChatRequest> {
+  let request: ChatRequest | undefined
+  try {
+    request = JSON.parse(text as string)
+  } catch {
+    // The next check refuses it.
+  }
+  const { messages, replies } = request ?? {}
+  if (!request || !Array.isArray(messages) || !Array.isArray(replies) || !replies.every(isReply))
+    throw refusal(400, 'this is not a request of a chat: use the transport of openChat')
+  checkChatId(request.chatId)
+  if (messages.length === 0) return request
+  const checked = await safeValidateUIMessages({ messages })
+  if (checked.success && checked.data.every(isQuestion))
+    return { ...request, messages: checked.data }
+  throw refusal(
+    400,
+    'a browser can add only messages of the user, with texts, data and files that have a valid URL',
+  )
+}
+
+function isQuestion({ parts, role }: UIMessage): boolean {
+  const isAllowed = (part: UIMessage['parts'][number]) =>
+    part.type === 'file'
+      ? URL.canParse(part.url)
+      : part.type === 'text' || part.type.startsWith('data-')
+  return role === 'user' && parts.every(isAllowed)
+}
+
+function isReply(value: unknown): boolean {
+  const { approval, result, toolCallId } = Object(value) as ToolReply
+  const { approved, reason = '' } = Object(approval)
+  const isApproval = typeof approved === 'boolean' && typeof reason === 'string'
+  const isResult = 'output' in Object(result) || typeof Object(result).errorText === 'string'
+  return (
+    typeof toolCallId === 'string' &&
+    (approval === undefined || isApproval) &&
+    (result === undefined || isResult)
+  )
+}
+
+export function checkIsCurrent(chat: StoredChat, request: ChatRequest): void {
+  if ((chat.runId ?? null) !== request.runId) throw refusal(409, STALE)
+}
+
+/**
+ * Returns the messages with which the next answer begins.
+ * @throws {RpcError} If the request does not fit the chat.
+ */
+export function applyRequest(chat: StoredChat, request: ChatRequest, tools: ToolSet): UIMessage[] {
+  checkIsCurrent(chat, request)
+  const { after, replaces, replies } = request
+  const count = chat.messages.findIndex(({ id }) => id === after) + 1
+  if ((count === 0 && after !== null) || (count < chat.messages.length && !replaces))
+    throw refusal(409, STALE)
+  const kept = chat.messages.slice(0, count)
+  for (const reply of replies) kept.push(withReply(kept.pop(), reply, tools))
+  const messages = [...kept, ...request.messages]
+  if (messages.length === 0) throw refusal(400, 'the chat has no message to answer')
+  if (new Set(messages.map(({ id }) => id)).size < messages.length)
+    throw refusal(400, 'two messages of the chat have the same id')
+  return messages
+}
+
+function withReply(message: UIMessage | undefined, reply: ToolReply, tools: ToolSet): UIMessage {
+  const parts = message?.parts ?? []
+  const at = parts.findLastIndex((part) => isToolPart(part) && part.toolCallId === reply.toolCallId)
+  const call = at < 0 ? undefined : replied(parts[at] as ToolPart, reply, tools)
+  if (message !== undefined && call !== undefined) return { ...message, parts: parts.with(at, call) }
+  throw refusal(403, 'the model has not asked the browser for this approval or result')
+}
+
+/** Returns undefined if the call does not wait for this reply. */
+function replied(asked: ToolPart, { approval, result }: ToolReply, tools: ToolSet) {
+  let call = asked
+  if (approval !== undefined) {
+    const { approved, id, reason } = approval
+    if (call.approval?.id !== id) return undefined
+    if (call.state === 'approval-requested') {
+      const decided = { ...call.approval, approved, ...(reason !== undefined && { reason }) }
+      call = { ...call, state: 'approval-responded', approval: decided }
+    }
+    // A browser repeats its decision for as long as the call has no result.
+    else if (call.approval.approved !== approved) return undefined
+  }
+  if (result === undefined) return call
+  const name = call.type === 'dynamic-tool' ? call.toolName : call.type.slice('tool-'.length)
+  const isForBrowser = Object.hasOwn(tools, name) && tools[name]?.execute === undefined
+  const isOpen =
+    call.state === 'input-available' ||
+    (call.state === 'approval-responded' && call.approval.approved)
+  if (!isForBrowser || !isOpen || call.providerExecuted) return undefined
+  return (
+    'output' in result
+      ? { ...call, state: 'output-available', output: result.output }
+      : { ...call, state: 'output-error', errorText: result.errorText }
+  ) as ToolPart
+}

@@ -1,0 +1,14 @@
+/**
+ * The server's side of a chat with the AI SDK. Only the entry point `mpreg/ai` loads it. Start
+ * reading at serve-chat.ts, and then answer-steps.ts.
+ */
+export type {
+  AnswerOptions,
+  ChatKey,
+  ChatOptions,
+  ChatStore,
+  ChatTurn,
+  StoredChat,
+} from './chat-api.ts'
+export { UnsupportedSdkError } from './sdk-version.ts'
+export { serveChat } from './serve-chat.ts'

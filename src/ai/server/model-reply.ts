@@ -1,0 +1,43 @@
+/** The stream of one model call, in a form that can be stored and played again. */
+import type { LanguageModelMiddleware } from 'ai'
+
+export type ModelResponse = Awaited<ReturnType<NonNullable<LanguageModelMiddleware['wrapStream']>>>
+export type ModelPart = ModelResponse['stream'] extends ReadableStream<infer Part> ? Part : never
+
+/** Adds a part to a reply. It joins consecutive deltas, which would be mostly overhead. */
+export function addPart(reply: ModelPart[], part: ModelPart): void {
+  const last = reply.at(-1)
+  if (part.type === 'raw' || part.type === 'ping' || part.type === 'stream-start') return
+  if ('delta' in part && last?.type === part.type && last.id === part.id)
+    reply[reply.length - 1] = {
+      ...last,
+      delta: last.delta + part.delta,
+      ...(part.providerMetadata && { providerMetadata: part.providerMetadata }),
+    }
+  else if (isFile(part) && part.data.type === 'data' && typeof part.data.data !== 'string')
+    reply.push({
+      ...part,
+      data: { type: 'data', data: Buffer.from(part.data.data).toString('base64') },
+    })
+  else reply.push(part)
+}
+
+/** Restores what JSON has turned into texts. */
+export function revived(part: ModelPart): ModelPart {
+  if (part.type === 'response-metadata' && part.timestamp)
+    return { ...part, timestamp: new Date(part.timestamp) }
+  if (isFile(part) && part.data.type === 'url')
+    return { ...part, data: { ...part.data, url: new URL(part.data.url) } }
+  return part
+}
+
+/** Older packages of providers report a stream that was cut off as `other`, without a raw reason. */
+export function isWhole(finish: ModelPart | undefined): finish is ModelPart {
+  if (finish?.type !== 'finish') return false
+  const { raw, unified } = finish.finishReason
+  return unified !== 'interrupted' && unified !== 'error' && (unified !== 'other' || Boolean(raw))
+}
+
+function isFile(part: ModelPart) {
+  return part.type === 'file' || part.type === 'reasoning-file'
+}

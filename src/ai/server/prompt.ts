@@ -1,0 +1,57 @@
+/**
+ * Turns a chat into a prompt. A stopped or failed answer leaves parts behind that providers refuse,
+ * so this leaves them out: empty messages, calls without a result, and reasoning that led nowhere.
+ */
+import { convertToModelMessages, type ModelMessage, type ToolSet, type UIMessage } from 'ai'
+import { isToolPart } from '../browser/index.ts'
+
+type Part = UIMessage['parts'][number]
+
+export function promptOf(messages: readonly UIMessage[], tools: ToolSet): Promise<ModelMessage[]> {
+  const usable = messages.map((message, at) => {
+    if (message.role !== 'assistant') return message
+    const steps = stepsOf(message.parts)
+    const isLastMessage = at === messages.length - 1
+    const parts = steps.flatMap((step) => usableIn(step, isLastMessage && step === steps.at(-1)))
+    return { ...message, parts }
+  })
+  return convertToModelMessages(usable, { tools })
+}
+
+/** Groups the parts by the model call that has produced them. */
+function stepsOf(parts: readonly Part[]): Part[][] {
+  const steps: Part[][] = []
+  for (const part of parts)
+    if (part.type === 'step-start' || steps.length === 0) steps.push([part])
+    else steps.at(-1)?.push(part)
+  return steps
+}
+
+/** @param isLast Whether the approved calls of this step are about to run. */
+function usableIn(step: readonly Part[], isLast: boolean): Part[] {
+  const parts = step.filter((part) => {
+    if (part.type === 'reasoning') return part.state !== 'streaming'
+    if (!isToolPart(part)) return true
+    if (part.state === 'approval-responded') return isLast || !part.approval.approved
+    if (part.state === 'output-available') return part.preliminary !== true
+    return part.state === 'output-error' || part.state === 'output-denied'
+  })
+  if (parts.some(isResult)) return parts.flatMap((part) => (isCut(part) ? plainText(part) : part))
+  const texts = parts.flatMap(plainText)
+  return [{ type: 'step-start' }, ...texts]
+}
+
+/** Whether a part is something that the model has completed, apart from its reasoning. */
+function isResult(part: Part): boolean {
+  if (part.type === 'text') return !isCut(part) && part.text.trim() !== ''
+  return isToolPart(part) || part.type === 'file' || part.type === 'custom'
+}
+
+function isCut(part: Part): boolean {
+  return part.type === 'text' && part.state === 'streaming'
+}
+
+/** The metadata of a text that was cut off may refer to an item that the provider has not stored. */
+function plainText(part: Part): Part[] {
+  return part.type === 'text' && part.text.trim() !== '' ? [{ type: 'text', text: part.text }] : []
+}

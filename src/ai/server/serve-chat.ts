@@ -1,0 +1,77 @@
+/** Defines the workflow of a chat, and the functions that a browser calls. */
+import { randomUUID } from 'node:crypto'
+import type { ToolSet } from 'ai'
+import type { User } from '../../base/index.ts'
+import type { WorkflowWorker } from '../../client/index.ts'
+import type { Node } from '../../node/index.ts'
+import type { Call } from '../../rpc/index.ts'
+import { InvalidOptionError, ownerOfJob } from '../../wire/index.ts'
+import { type ChatPiece, DEFAULT_CHAT_NAME, splitText } from '../browser/index.ts'
+import { checkAnswerOptions } from './answer-options.ts'
+import type { ChatOptions } from './chat-api.ts'
+import { checkChatId, checkIsCurrent, parseRequest, refusal } from './chat-request.ts'
+import { ChatRun, type RunInput } from './chat-run.ts'
+import { Chats } from './chats.ts'
+import { checkSdkVersion } from './sdk-version.ts'
+
+const CONCURRENCY = 200
+/** A piece stays below the limit of a message even if each character takes three bytes. */
+const PIECE_CHARACTERS = 4_000_000
+
+/**
+ * Serves chats to the application's users. Grant them `call: ['chat.*']` and
+ * `jobs: ['workflow.chat']`. Each user reaches only their own chats.
+ * @returns The worker of the chat's workflow.
+ * @throws {UnsupportedSdkError} If the package `ai` is too old.
+ * @throws {InvalidOptionError} If the store or the model is missing.
+ */
+export function serveChat<Tools extends ToolSet = ToolSet>(
+  { untyped: node }: Pick<Node, 'untyped'>,
+  given: ChatOptions<Tools>,
+): WorkflowWorker {
+  checkSdkVersion()
+  const options = given as unknown as ChatOptions
+  const { answer, concurrency = CONCURRENCY, name = DEFAULT_CHAT_NAME, queue, store } = options
+  if (typeof store?.load !== 'function' || typeof store.save !== 'function')
+    throw new InvalidOptionError('serveChat needs a store with the methods load and save')
+  if (typeof answer !== 'function') checkAnswerOptions(answer)
+  const chats = new Chats(store, (runId) => node.workflows.get(name, runId))
+
+  async function load(call: Call, chatId: unknown, index: number): Promise<ChatPiece> {
+    const view = await chats.view({ userId: userOf(call).id, chatId: checkChatId(chatId) })
+    const pieces = splitText(JSON.stringify(view), PIECE_CHARACTERS)
+    const version = `${view.runId} ${view.isAnswering}`
+    return { version, count: pieces.length, text: pieces[index] ?? '' }
+  }
+
+  async function send(call: Call, text: string): Promise<string> {
+    const user = userOf(call)
+    const request = await parseRequest(text)
+    const { chatId } = request
+    // The run checks this again. But by then it has cancelled the answer that another tab reads.
+    checkIsCurrent(await chats.load({ userId: user.id, chatId }), request)
+    const input: RunInput = { request: text, userData: user.data, answerId: randomUUID() }
+    const fairKey = options.fairKey?.(user) ?? user.id
+    const start = { user: user.id, replaceKey: chatId, fairKey }
+    return (await node.workflows.start(name, input, start)).id
+  }
+
+  async function stop(call: Call, runId: unknown): Promise<void> {
+    if (typeof runId !== 'string' || ownerOfJob(runId)?.id !== userOf(call).id)
+      throw refusal(403, 'only the user who has asked can stop an answer')
+    await node.workflows.get(name, runId).cancel('the user has stopped the answer')
+  }
+
+  for (const [action, target] of Object.entries({ load, send, stop }))
+    node.register(`${name}.${action}`, target, { withCall: true })
+  return node.workflow(
+    name,
+    (run, input: RunInput) => new ChatRun({ chats, options }, run, input).execute(),
+    { cancellation: 'unwind', concurrency, queue: { fairShare: true, ...queue } },
+  )
+}
+
+function userOf({ caller }: Call): User {
+  if (caller.user !== undefined) return caller.user
+  throw refusal(401, 'a chat belongs to a user: log in, and give the node `authenticate` or `jwt`')
+}

@@ -1,0 +1,44 @@
+/** Holds the lowest version of the AI SDK that the manifest names against the registry's packages. */
+import { execFile } from 'node:child_process'
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { promisify } from 'node:util'
+import { expect, it, onTestFinished } from 'vitest'
+import { root } from '../../scripts/bootstrap.mjs'
+
+/** The packages that were released together with the lowest version, and the version before it. */
+const LOWEST = { ai: '7.0.171', '@ai-sdk/react': '4.0.175', '@ai-sdk/openai': '4.0.116', '@ai-sdk/anthropic': '4.0.103' }
+const TOO_OLD = { ai: '7.0.170' }
+
+/** Returns a function that runs Node.js in a copy of the sources that has these packages. */
+async function copyWith(dependencies: Record<string, string>) {
+  const base = mkdtempSync(path.join(tmpdir(), 'mpreg-ai-'))
+  onTestFinished(() => rmSync(base, { recursive: true, force: true }))
+  const cwd = path.join(base, 'copy')
+  symlinkSync(path.join(root, 'node_modules'), path.join(base, 'node_modules'))
+  for (const folder of ['src', 'scripts', 'test/ai', 'test/support'])
+    cpSync(path.join(root, folder), path.join(cwd, folder), { recursive: true })
+  writeFileSync(path.join(cwd, 'package.json'), JSON.stringify({ type: 'module', dependencies }))
+  const test = { testTimeout: 300_000, expect: { poll: { timeout: 60_000 } }, experimental: { viteModuleRunner: false, nodeLoader: false } }
+  writeFileSync(path.join(cwd, 'vitest.config.js'), `export default ${JSON.stringify({ test })}`)
+  const env = { ...process.env, NODE_OPTIONS: '', SOURCES_BUNDLE: undefined }
+  const run = (command: string, args: string[]) => promisify(execFile)(command, args, { cwd, env })
+  await run('npm', ['install', '--ignore-scripts', '--legacy-peer-deps', '--no-audit', '--no-fund'])
+  return (...args: string[]) => run(process.execPath, args)
+}
+
+it('passes the tests of chats with the lowest version that it names', async () => {
+  const { peerDependencies } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'))
+  expect(peerDependencies.ai).toBe(`>=${LOWEST.ai} <8`)
+  const node = await copyWith(LOWEST)
+  const vitest = path.join(root, 'node_modules/vitest/vitest.mjs')
+  const { stdout } = await node(vitest, 'run', 'ai/chat.system', 'ai/conversations.system').catch((error) => error)
+  expect(stdout).toMatch(/Test Files +2 passed \(2\)/)
+})
+
+it('refuses the version before it, and says what to install', async () => {
+  const node = await copyWith(TOO_OLD)
+  const serving = node('-e', "import('./src/ai.ts').then(({ serveChat }) => serveChat({}, {}))")
+  await expect(serving).rejects.toThrow(`UnsupportedSdkError: mpreg/ai needs the package ai in version ${LOWEST.ai}`)
+})
