@@ -19,10 +19,16 @@ const logged = (name: string, result: () => unknown) =>
     },
   })
 
-const node = await createNode({ port: 0, monitoringEnabled: false, logLevel: 'ERROR', persistenceConfig: { mode: 'sqlite', dataDir: fileOf('data') } })
+const node = await createNode({
+  port: 0,
+  monitoringEnabled: false,
+  logLevel: 'ERROR',
+  persistenceConfig: { mode: 'sqlite', dataDir: fileOf('data') },
+})
 serveChat(node, {
   store: {
-    load: () => (existsSync(fileOf('chat')) ? JSON.parse(readFileSync(fileOf('chat'), 'utf8')) : undefined),
+    load: () =>
+      existsSync(fileOf('chat')) ? JSON.parse(readFileSync(fileOf('chat'), 'utf8')) : undefined,
     save(_key, chat) {
       writeFileSync(fileOf('next'), JSON.stringify(chat))
       renameSync(fileOf('next'), fileOf('chat'))
@@ -37,6 +43,8 @@ serveChat(node, {
   },
 })
 const server = createServer()
-node.attach(server, { authenticate: () => ({ id: 'ada', call: ['chat.*'], jobs: ['workflow.chat'] }) })
+node.attach(server, {
+  authenticate: () => ({ id: 'ada', call: ['chat.*'], jobs: ['workflow.chat'] }),
+})
 await node.start()
 server.listen(Number(port), '127.0.0.1', () => console.log('ready'))

@@ -19,13 +19,21 @@ export function memoryStore(): ChatStore {
 }
 
 /** The token of a user is their id. */
-export async function startSite(options: Omit<ChatOptions, 'store'> & Partial<ChatOptions>, given?: Pick<Node, 'untyped'>) {
+export async function startSite(
+  options: Omit<ChatOptions, 'store'> & Partial<ChatOptions>,
+  given?: Pick<Node, 'untyped'>,
+) {
   const node = given?.untyped ?? (await createNode(QUIET))
   const { store = memoryStore() } = options
   serveChat(given ?? node, { modelSteps: { retryDelayMs: 1 }, ...options, store })
   const { host, server } = await serve(createServer())
   node.attach(server, {
-    authenticate: ({ token = '' }) => ({ id: token, data: { plan: `plan of ${token}` }, call: ['chat.*'], jobs: ['workflow.chat'] }),
+    authenticate: ({ token = '' }) => ({
+      id: token,
+      data: { plan: `plan of ${token}` },
+      call: ['chat.*'],
+      jobs: ['workflow.chat'],
+    }),
   })
   await node.start()
   onTestFinished(() => node.stop())
@@ -37,7 +45,14 @@ export async function startSite(options: Omit<ChatOptions, 'store'> & Partial<Ch
   }
   const client = await clientOf('ada')
   const stored = async () => await store.load({ userId: 'ada', chatId: 'first' })
-  return { client, clientOf, node, stored, url, open: (init?: ChatInit<UIMessage>) => openPage(client, 'first', init) }
+  return {
+    client,
+    clientOf,
+    node,
+    stored,
+    url,
+    open: (init?: ChatInit<UIMessage>) => openPage(client, 'first', init),
+  }
 }
 
 export type Page = Awaited<ReturnType<typeof openPage>>
@@ -53,7 +68,9 @@ export async function openPage(client: ChatClient, id: string, init: ChatInit<UI
 }
 
 export function textsOf(messages: readonly UIMessage[] = []): string[] {
-  return messages.map(({ parts }) => parts.map((part) => (part.type === 'text' ? part.text : '')).join(''))
+  return messages.map(({ parts }) =>
+    parts.map((part) => (part.type === 'text' ? part.text : '')).join(''),
+  )
 }
 
 export function asJson<T>(value: T): T {

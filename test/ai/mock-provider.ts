@@ -44,12 +44,16 @@ export class Script {
     const { blocks = [], code = 'failed', fault, status } = reply
     if (status !== undefined) {
       const error = { type: code, code, message: `refused for ${SECRET}` }
-      return void response.writeHead(status, reply.headers).end(JSON.stringify({ type: 'error', error }))
+      return void response
+        .writeHead(status, reply.headers)
+        .end(JSON.stringify({ type: 'error', error }))
     }
     response.on('close', () => response.writableEnded || this.closedEarly.push(index))
     const format = WIRE_FORMATS[this.api]
     const send = (events: readonly object[]) =>
-      new Promise((sent) => response.write(events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join(''), sent))
+      new Promise((sent) =>
+        response.write(events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join(''), sent),
+      )
     const name = fault === undefined ? `r${this.#soundReplies++}` : 'faulty'
     const events = blocks.map((block, at) => format.block(block, `${name}b${at}`, at))
     const [content = [], closing = []] = events.pop() ?? []

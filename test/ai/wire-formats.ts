@@ -41,16 +41,28 @@ const anthropic: WireFormat = {
       return [[start({ type: 'text', text: '' }), ...deltas], [stop]]
     }
     if ('thought' in block) {
-      const deltas = deltasOf(block.thought).map((thinking) => delta({ type: 'thinking_delta', thinking }))
+      const deltas = deltasOf(block.thought).map((thinking) =>
+        delta({ type: 'thinking_delta', thinking }),
+      )
       const signature = delta({ type: 'signature_delta', signature: `signature-${id}` })
-      return [[start({ type: 'thinking', thinking: '' }), ...deltas], [signature, stop]]
+      return [
+        [start({ type: 'thinking', thinking: '' }), ...deltas],
+        [signature, stop],
+      ]
     }
     if (!('tool' in block)) return [[], []]
-    const deltas = deltasOf(argumentsOf(block.input)).map((partial_json) => delta({ type: 'input_json_delta', partial_json }))
+    const deltas = deltasOf(argumentsOf(block.input)).map((partial_json) =>
+      delta({ type: 'input_json_delta', partial_json }),
+    )
     return [[start({ type: 'tool_use', id: `call_${id}`, name: block.tool }), ...deltas], [stop]]
   },
   finish(finish) {
-    const reasons = { stop: 'end_turn', tools: 'tool_use', length: 'max_tokens', refusal: 'refusal' }
+    const reasons = {
+      stop: 'end_turn',
+      tools: 'tool_use',
+      length: 'max_tokens',
+      refusal: 'refusal',
+    }
     const delta = { stop_reason: reasons[finish] }
     return [{ type: 'message_delta', delta, usage: { output_tokens: 5 } }, { type: 'message_stop' }]
   },
@@ -69,12 +81,23 @@ const chat: WireFormat = {
     if ('text' in block) return [deltasOf(block.text).map((content) => choice({ content })), []]
     if (!('tool' in block)) return [[], []]
     const call = (fields: object) => choice({ tool_calls: [{ index, ...fields }] })
-    const start = { id: `call_${id}`, type: 'function', function: { name: block.tool, arguments: '' } }
-    const deltas = deltasOf(argumentsOf(block.input)).map((text) => call({ function: { arguments: text } }))
+    const start = {
+      id: `call_${id}`,
+      type: 'function',
+      function: { name: block.tool, arguments: '' },
+    }
+    const deltas = deltasOf(argumentsOf(block.input)).map((text) =>
+      call({ function: { arguments: text } }),
+    )
     return [[call(start), ...deltas], []]
   },
   finish(finish) {
-    const reasons = { stop: 'stop', tools: 'tool_calls', length: 'length', refusal: 'content_filter' }
+    const reasons = {
+      stop: 'stop',
+      tools: 'tool_calls',
+      length: 'length',
+      refusal: 'content_filter',
+    }
     return [{ ...choice({}, reasons[finish]), usage: { prompt_tokens: 3, completion_tokens: 5 } }]
   },
   error: (message) => ({ error: { type: 'server_error', message } }),
@@ -83,17 +106,28 @@ const chat: WireFormat = {
 const responses: WireFormat = {
   start: [{ type: 'response.created', response: { id: 'resp', created_at: 1, model: 'gpt-5' } }],
   block(block, id, output_index) {
-    const event = (type: string, fields: object) => ({ type: `response.${type}`, item_id: id, output_index, ...fields })
+    const event = (type: string, fields: object) => ({
+      type: `response.${type}`,
+      item_id: id,
+      output_index,
+      ...fields,
+    })
     const added = (item: object) => event('output_item.added', { item: { id, ...item } })
     const done = (item: object) => event('output_item.done', { item: { id, ...item } })
     const deltas = (type: string, text: string) =>
       deltasOf(text).map((delta) => event(`${type}.delta`, { delta, summary_index: 0 }))
     if ('text' in block)
-      return [[added({ type: 'message' }), ...deltas('output_text', block.text)], [done({ type: 'message' })]]
+      return [
+        [added({ type: 'message' }), ...deltas('output_text', block.text)],
+        [done({ type: 'message' })],
+      ]
     if ('thought' in block) {
       const item = { type: 'reasoning', encrypted_content: `encrypted-${id}` }
       const part = (state: string) => event(`reasoning_summary_part.${state}`, { summary_index: 0 })
-      return [[added(item), part('added'), ...deltas('reasoning_summary_text', block.thought)], [part('done'), done(item)]]
+      return [
+        [added(item), part('added'), ...deltas('reasoning_summary_text', block.thought)],
+        [part('done'), done(item)],
+      ]
     }
     if ('picture' in block) {
       const type = 'image_generation_call'
@@ -108,11 +142,16 @@ const responses: WireFormat = {
   },
   finish(finish) {
     const usage = { input_tokens: 3, output_tokens: 5 }
-    if (finish === 'stop' || finish === 'tools') return [{ type: 'response.completed', response: { usage } }]
+    if (finish === 'stop' || finish === 'tools')
+      return [{ type: 'response.completed', response: { usage } }]
     const reason = finish === 'length' ? 'max_output_tokens' : 'content_filter'
     return [{ type: 'response.incomplete', response: { usage, incomplete_details: { reason } } }]
   },
-  error: (message) => ({ type: 'error', sequence_number: 9, error: { type: 'server_error', code: 'server_error', message } }),
+  error: (message) => ({
+    type: 'error',
+    sequence_number: 9,
+    error: { type: 'server_error', code: 'server_error', message },
+  }),
 }
 
 export const WIRE_FORMATS: Readonly<Record<Api, WireFormat>> = { anthropic, chat, responses }

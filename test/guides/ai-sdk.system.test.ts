@@ -1,4 +1,6 @@
-/** Runs the files of docs/build/ai-sdk.md, with a real provider package and `useChat` in Chromium. */
+/**
+ * Runs the files of docs/build/ai-sdk.md, with a real provider package and `useChat` in Chromium.
+ */
 import { writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { rolldown } from 'rolldown'

@@ -4,7 +4,6 @@
  */
 export { type AnswerEvent, encodeChunk, readAnswer } from './answer-output.ts'
 export { type ChatClient, type OpenedChat, openChat } from './open-chat.ts'
-export { splitText } from './split-text.ts'
 export {
   type ChatPiece,
   type ChatRequest,
@@ -14,3 +13,4 @@ export {
   type ToolPart,
   type ToolReply,
 } from './protocol.ts'
+export { splitText } from './split-text.ts'

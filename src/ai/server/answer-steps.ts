@@ -1,6 +1,6 @@
 /**
- * Runs the SDK's loop as the steps of a workflow. The step `model-N` makes one model call and stores
- * its reply. The step `tools-N` follows it, and has an inner step for each tool call.
+ * Runs the SDK's loop as the steps of a workflow. The step `model-N` makes one model call and
+ * stores its reply. The step `tools-N` follows it, and has an inner step for each tool call.
  *
  * The loop lives in memory from one step to the next. After a failed attempt, a suspension or a
  * crash, a new loop is given the stored replies and results, and so arrives at the same place.

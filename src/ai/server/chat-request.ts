@@ -88,7 +88,8 @@ function withReply(message: UIMessage | undefined, reply: ToolReply, tools: Tool
   const parts = message?.parts ?? []
   const at = parts.findLastIndex((part) => isToolPart(part) && part.toolCallId === reply.toolCallId)
   const call = at < 0 ? undefined : replied(parts[at] as ToolPart, reply, tools)
-  if (message !== undefined && call !== undefined) return { ...message, parts: parts.with(at, call) }
+  if (message !== undefined && call !== undefined)
+    return { ...message, parts: parts.with(at, call) }
   throw refusal(403, 'the model has not asked the browser for this approval or result')
 }
 

@@ -7,7 +7,14 @@ import type { Job } from '../../client/index.ts'
 import { type ChatView, readAnswer } from '../browser/index.ts'
 import type { ChatKey, ChatStore, StoredChat } from './chat-api.ts'
 
-const ENDED: readonly string[] = ['completed', 'cancelled', 'failed', 'expired', 'removed', 'unknown']
+const ENDED: readonly string[] = [
+  'completed',
+  'cancelled',
+  'failed',
+  'expired',
+  'removed',
+  'unknown',
+]
 
 export class Chats {
   readonly #store: ChatStore

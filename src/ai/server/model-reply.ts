@@ -31,7 +31,9 @@ export function revived(part: ModelPart): ModelPart {
   return part
 }
 
-/** Older packages of providers report a stream that was cut off as `other`, without a raw reason. */
+/**
+ * Older packages of providers report a stream that was cut off as `other`, without a raw reason.
+ */
 export function isWhole(finish: ModelPart | undefined): finish is ModelPart {
   if (finish?.type !== 'finish') return false
   const { raw, unified } = finish.finishReason

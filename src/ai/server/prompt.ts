@@ -51,7 +51,9 @@ function isCut(part: Part): boolean {
   return part.type === 'text' && part.state === 'streaming'
 }
 
-/** The metadata of a text that was cut off may refer to an item that the provider has not stored. */
+/**
+ * The metadata of a text that was cut off may refer to an item that the provider has not stored.
+ */
 function plainText(part: Part): Part[] {
   return part.type === 'text' && part.text.trim() !== '' ? [{ type: 'text', text: part.text }] : []
 }

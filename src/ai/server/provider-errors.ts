@@ -19,7 +19,13 @@ interface ProviderError {
  * cause.
  */
 export function modelFailure(cause: unknown): Error {
-  const { code, isRetryable, name = '', responseBody, statusCode = 0 } = Object(cause) as ProviderError
+  const {
+    code,
+    isRetryable,
+    name = '',
+    responseBody,
+    statusCode = 0,
+  } = Object(cause) as ProviderError
   // OpenAI reports an empty account with the status 429, which the SDK takes for a rate limit.
   const isOutOfQuota = `${code} ${responseBody}`.includes('insufficient_quota')
   // A connection that breaks after the status 200 is also marked as not retryable.

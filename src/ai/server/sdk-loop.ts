@@ -256,7 +256,9 @@ function watching(errors: unknown[]) {
   return new TransformStream<TextStreamPart<ToolSet>, TextStreamPart<ToolSet>>({
     transform(part, controller) {
       if (part.type === 'error') errors.push(part.error)
-      controller.enqueue('isEndOfReply' in part ? { type: 'custom', kind: END_OF_REPLY_KIND } : part)
+      controller.enqueue(
+        'isEndOfReply' in part ? { type: 'custom', kind: END_OF_REPLY_KIND } : part,
+      )
     },
   })
 }

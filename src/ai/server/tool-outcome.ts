@@ -30,7 +30,7 @@ export async function outcomeOf(
 
 /** Returns or throws what the tool did. */
 export function resultOf(outcome: ToolOutcome): unknown {
-  if ('error' in outcome) throw Object.assign(new Error(), outcome.error)
+  if ('error' in outcome) throw Object.assign(new Error(outcome.error.message), outcome.error)
   if ('thrown' in outcome) throw outcome.thrown
   return outcome.output
 }
