@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { inspect } from 'node:util'
+import { inspect, isDeepStrictEqual } from 'node:util'
 import {
   type ChatInit,
   generateText,
@@ -485,7 +485,10 @@ describe('large chats', () => {
   })
 
   it('fails an answer that outgrows its output, and goes on with the chat', async () => {
-    const tools = { dump: counted(() => 'x'.repeat(17_000_000)).tool }
+    const dump = counted(async function* () {
+      yield* Array(17).fill('x'.repeat(1_000_000))
+    })
+    const tools = { dump: dump.tool }
     const { page, stored } = await chatWith('chat', [use('dump'), say('Yes.')], { tools })
     await page.sendMessage({ text: 'All of it.' })
     expect(page.error?.message).toBe(FAILED)
@@ -509,7 +512,7 @@ describe('large chats', () => {
     ]
     for (let photo = 0; photo < 7; photo++) await page.sendMessage({ files })
     expect([page.error, occurrences(requests[6], '"image"')]).toEqual([undefined, 7])
-    expect(JSON.stringify((await open()).messages) === JSON.stringify(page.messages)).toBe(true)
+    expect(isDeepStrictEqual((await open()).messages, asJson(page.messages))).toBe(true)
   })
 })
 

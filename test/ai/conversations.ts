@@ -12,6 +12,7 @@ import {
   generateId,
   isStepCount,
   isToolUIPart,
+  type ModelMessage,
   smoothStream,
   streamText,
   type ToolSet,
@@ -185,7 +186,7 @@ function ownTransport({ messageMetadata, sendReasoning = true, ...options }: Ans
         tools,
         ignoreIncompleteToolCalls: true,
       })
-      const { stream } = streamText({ ...options, messages })
+      const { stream } = streamText({ ...options, messages: messages.filter(saysSomething) })
       const shown = {
         tools,
         sendReasoning,
@@ -196,6 +197,11 @@ function ownTransport({ messageMetadata, sendReasoning = true, ...options }: Ans
       return createUIMessageStreamResponse({ stream: toUIMessageStream({ stream, ...shown }) })
     },
   })
+}
+
+/** `mpreg/ai` deliberately leaves out an answer of which only the reasoning remains. */
+function saysSomething({ content }: ModelMessage): boolean {
+  return typeof content === 'string' || content.some(({ type }) => type !== 'reasoning' && type !== 'custom')
 }
 
 type Reload = (page: Chat<UIMessage>) => Promise<Chat<UIMessage>>

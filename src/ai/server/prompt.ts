@@ -44,7 +44,7 @@ function usableIn(step: readonly Part[], isLast: boolean): Part[] {
 /** Whether a part is something that the model has completed, apart from its reasoning. */
 function isResult(part: Part): boolean {
   if (part.type === 'text') return !isCut(part) && part.text.trim() !== ''
-  return isToolPart(part) || part.type === 'file' || part.type === 'custom'
+  return isToolPart(part) || part.type === 'file'
 }
 
 function isCut(part: Part): boolean {

@@ -64,6 +64,8 @@ export class SdkLoop {
   #finishReply: (() => void) | undefined
   /** The ids of the tool calls in the latest reply. */
   #callIds: string[]
+  /** The SDK goes on to end its step and its answer after an error, although a retry follows. */
+  #hasFailed = false
 
   constructor(options: AnswerOptions, messages: ModelMessage[], isMuted: boolean) {
     this.isMuted = isMuted
@@ -141,9 +143,11 @@ export class SdkLoop {
     const { prepareStep, stopWhen = isStepCount(STEPS_MAX) } = options
     const tools = options.tools && this.#pausingTools(options.tools)
     const { stream } = streamText({
-      // The default prints each error, and the step logs it already.
-      onError() {},
       ...this.#muted(others),
+      onError: async (event) => {
+        this.#hasFailed ||= !this.#abort.signal.aborted
+        if (!this.isMuted) await options.onError?.(event)
+      },
       ...(tools && { tools }),
       messages,
       stopWhen,
@@ -165,7 +169,11 @@ export class SdkLoop {
     for await (const chunk of chunks) {
       if (chunk.type === 'error') throw errors[0]
       if (chunk.type === 'abort') throw new Error(`the AI SDK has given up: ${chunk.reason}`)
-      this.#emit(isEndOfReply(chunk) ? { type: 'replied' } : { type: 'chunk', chunk })
+      if (chunk.type !== 'start')
+        this.#emit(isEndOfReply(chunk) ? { type: 'replied' } : { type: 'chunk', chunk })
+      // The run has already begun the message, with its id.
+      else if (chunk.messageMetadata != null)
+        this.#emit({ type: 'chunk', chunk: { type: 'message-metadata', messageMetadata: chunk.messageMetadata } })
     }
   }
 
@@ -244,9 +252,10 @@ export class SdkLoop {
   }
 
   #muted<T extends object>(options: T): T {
+    const isSilent = (name: string) => this.isMuted || (this.#hasFailed && !name.endsWith('Error'))
     const callbacks = Object.entries(options)
       .filter(([name, value]) => CALLBACK.test(name) && typeof value === 'function')
-      .map(([name, call]) => [name, (event: unknown) => (this.isMuted ? undefined : call(event))])
+      .map(([name, call]) => [name, (event: unknown) => (isSilent(name) ? undefined : call(event))])
     return { ...options, ...Object.fromEntries(callbacks) }
   }
 }
