@@ -589,6 +589,37 @@ describe('the server', () => {
     expect(textsOf(page.messages)).toEqual(['Where?', 'Looking. Here.'])
   })
 
+  it('waits for a store that fails, also if its first save has taken effect', async () => {
+    const { model, requests } = (await startProvider())('chat', [say('Here.')])
+    const rows = memoryStore()
+    let saves = 0
+    const save: typeof rows.save = (key, chat) => {
+      if (++saves !== 2) rows.save(key, chat)
+      if (saves <= 2) throw new Error('the connection was lost')
+    }
+    const { open, stored } = await startSite({ answer: { model }, store: { ...rows, save } })
+    const page = await open()
+    await page.sendMessage({ text: 'Where?' })
+    expect([textsOf((await stored())?.messages), saves, requests.length]).toEqual([['Where?', 'Here.'], 3, 1])
+  })
+
+  it.each([
+    ['timeoutMs', { modelSteps: { timeoutMs: 1_000, retryDelayMs: 1 } }, {}],
+    ["the SDK's timeout", {}, { timeout: { chunkMs: 1_000 } }],
+  ])('repeats a call that stalls for longer than %s', async (_, options, answer) => {
+    const { model } = (await startProvider())('chat', (index) => (index === 0 ? { ...say('In'), until: NEVER } : say('Here.')))
+    const page = await (await startSite({ ...options, answer: { model, ...answer } })).open()
+    await page.sendMessage({ text: 'Where?' })
+    expect(textsOf(page.messages)).toEqual(['Where?', 'Here.'])
+  })
+
+  it("keeps a tool's result and hides the error if the application's own code throws", async () => {
+    const prepareStep = ({ stepNumber }: { stepNumber: number }) => (stepNumber === 1 ? Promise.reject(new Error(SECRET)) : {})
+    const { page, stored } = await chatWith('chat', [use('find')], { tools: { find: counted().tool }, prepareStep })
+    await page.sendMessage({ text: 'Where?' })
+    expect([page.error?.message, occurrences(await stored(), '"output":"done"')]).toEqual([FAILED, 1])
+  })
+
   it('refuses options that it cannot honour', async () => {
     const { model } = (await startProvider())('chat', [])
     const [node, store] = [await createNode(QUIET), memoryStore()]

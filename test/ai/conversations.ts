@@ -72,7 +72,9 @@ const reply = fc
   })
   .map(({ calls, finish, hasText, picture, text, thought }): Reply => {
     const texts = hasText || calls.length === 0 || finish ? [{ text }] : []
-    return { blocks: [...thought, ...texts, ...picture, ...calls], ...(finish && { finish }) }
+    // The SDK's own loop fails for good after a call that it has approved and, at such an end, not run.
+    const sound = calls.filter((call) => !finish || !('tool' in call) || call.tool !== 'ship')
+    return { blocks: [...thought, ...texts, ...picture, ...sound], ...(finish && { finish }) }
   })
 const fault = fc.oneof(
   fc.record({
@@ -168,6 +170,7 @@ function optionsFor(plan: Conversation, script: Script, log: unknown[]): AnswerO
     onStepEnd: ({ finishReason, text }) => void log.push(`step ${finishReason} ${text}`),
     onEnd: ({ usage }) => void log.push(`end ${usage.totalTokens}`),
     onError() {},
+    onWarning() {},
     sendReasoning: plan.sendReasoning,
     messageMetadata: ({ part }) => {
       if (part.type === 'start') return { began: true }
@@ -191,6 +194,8 @@ function ownTransport({ messageMetadata, sendReasoning = true, ...options }: Ans
         tools,
         sendReasoning,
         originalMessages,
+        redactToolErrors: false,
+        onError: String,
         generateMessageId: generateId,
         ...(messageMetadata && { messageMetadata }),
       }

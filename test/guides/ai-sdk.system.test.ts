@@ -13,6 +13,7 @@ import { serve } from '../support/http-server.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 import { PageProject } from './page-project.ts'
 
+const DEFAULT_PROVIDER = "import { anthropic } from '@ai-sdk/anthropic'"
 const ENTRY = `
 import { connect } from 'mpreg/client'
 import { StrictMode } from 'react'
@@ -41,8 +42,14 @@ async function serveGuide(providerUrl: string): Promise<string> {
       ? response.setHeader('content-type', 'text/javascript; charset=utf-8').end(code)
       : response.end('<!doctype html><main></main><script type="module" src="/app.js"></script>'),
   )
-  Object.assign(process.env, { ANTHROPIC_BASE_URL: providerUrl, ANTHROPIC_API_KEY: 'mock' })
-  const { addChat } = await import(path.join(project.folder, 'chat-server.mts'))
+  // The package's default provider has its address from the time of its first import.
+  const source = project.block('ts', 'addChat')
+  expect(source).toContain(DEFAULT_PROVIDER)
+  const mocked = `import { createAnthropic } from '@ai-sdk/anthropic'
+const anthropic = createAnthropic({ baseURL: '${providerUrl}', apiKey: 'mock' })`
+  const file = path.join(project.folder, 'chat-server.mts')
+  writeFileSync(file, source.replace(DEFAULT_PROVIDER, mocked))
+  const { addChat } = await import(file)
   const node = await createNode(QUIET)
   addChat(node)
   node.attach(server, {
