@@ -118,7 +118,7 @@ export function apiPages(): ReadonlyMap<string, string> {
 }
 
 function pageOf(entryPoint: string): string {
-  return `api/${path.posix.basename(entryPoint)}.md`
+  return `api/${entryPoint.replace('mpreg/', '').replace('/', '-')}.md`
 }
 
 function linkTo(name: string, entryPoint: string): string {

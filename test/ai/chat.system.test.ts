@@ -600,24 +600,67 @@ describe('the server', () => {
     const { open, stored } = await startSite({ answer: { model }, store: { ...rows, save } })
     const page = await open()
     await page.sendMessage({ text: 'Where?' })
-    expect([textsOf((await stored())?.messages), saves, requests.length]).toEqual([['Where?', 'Here.'], 3, 1])
+    expect([textsOf((await stored())?.messages), saves, requests.length]).toEqual([
+      ['Where?', 'Here.'],
+      3,
+      1,
+    ])
   })
 
   it.each([
     ['timeoutMs', { modelSteps: { timeoutMs: 1_000, retryDelayMs: 1 } }, {}],
     ["the SDK's timeout", {}, { timeout: { chunkMs: 1_000 } }],
   ])('repeats a call that stalls for longer than %s', async (_, options, answer) => {
-    const { model } = (await startProvider())('chat', (index) => (index === 0 ? { ...say('In'), until: NEVER } : say('Here.')))
+    const { model } = (await startProvider())('chat', (index) =>
+      index === 0 ? { ...say('In'), until: NEVER } : say('Here.'),
+    )
     const page = await (await startSite({ ...options, answer: { model, ...answer } })).open()
     await page.sendMessage({ text: 'Where?' })
     expect(textsOf(page.messages)).toEqual(['Where?', 'Here.'])
   })
 
   it("keeps a tool's result and hides the error if the application's own code throws", async () => {
-    const prepareStep = ({ stepNumber }: { stepNumber: number }) => (stepNumber === 1 ? Promise.reject(new Error(SECRET)) : {})
-    const { page, stored } = await chatWith('chat', [use('find')], { tools: { find: counted().tool }, prepareStep })
+    const prepareStep = ({ stepNumber }: { stepNumber: number }) =>
+      stepNumber === 1 ? Promise.reject(new Error(SECRET)) : {}
+    const { page, stored } = await chatWith('chat', [use('find')], {
+      tools: { find: counted().tool },
+      prepareStep,
+    })
     await page.sendMessage({ text: 'Where?' })
-    expect([page.error?.message, occurrences(await stored(), '"output":"done"')]).toEqual([FAILED, 1])
+    expect([page.error?.message, occurrences(await stored(), '"output":"done"')]).toEqual([
+      FAILED,
+      1,
+    ])
+  })
+
+  it('takes any short text as the id of a chat, and continues a chat that has only its messages', async () => {
+    const { model } = (await startProvider())('chat', [say('Here.')])
+    const [store, chatId] = [memoryStore(), 'größer / 雨 #*']
+    const question: UIMessage = {
+      id: 'old',
+      role: 'user',
+      parts: [{ type: 'text', text: 'Where?' }],
+    }
+    store.save({ userId: 'ada', chatId }, { messages: [question] })
+    const { client } = await startSite({ answer: { model }, store })
+    const page = await openPage(client, chatId)
+    await page.regenerate()
+    expect(textsOf(page.messages)).toEqual(['Where?', 'Here.'])
+    await expect(openPage(client, 'x'.repeat(129))).rejects.toThrow(/1 to 128 characters/)
+  })
+
+  it('fails loudly if the store keeps only the messages', async () => {
+    const { model } = (await startProvider())('chat', [say('Here.')])
+    const rows = memoryStore()
+    const save: typeof rows.save = (key, { messages }) => rows.save(key, { messages })
+    const { node, open } = await startSite({ answer: { model }, store: { ...rows, save } })
+    const page = await open()
+    await page.sendMessage({ text: 'Where?' })
+    expect(page.error?.message).toBe(FAILED)
+    const [{ job_id: id = '' } = {}] = (await node.jobs.list('workflow.chat')).jobs
+    expect(JSON.stringify(await node.jobs.details('workflow.chat', id))).toContain(
+      'store the whole value',
+    )
   })
 
   it('refuses options that it cannot honour', async () => {

@@ -62,8 +62,12 @@ const reply = fc
     thought: upTo(1, fc.record({ thought: words })),
     text: words,
     hasText: fc.boolean(),
-    picture: sometimes<readonly Block[]>(fc.constant([{ picture: 'QUJD'.repeat(80_000) }]), fc.constant([]), 15),
-    calls: fc.oneof(fc.constant([]), upTo(3, call, 1), upTo(1, call, 1)),
+    picture: sometimes<readonly Block[]>(
+      fc.constant([{ picture: 'QUJD'.repeat(80_000) }]),
+      fc.constant([]),
+      15,
+    ),
+    calls: fc.oneof(fc.constant<Block[]>([]), upTo(3, call, 1), upTo(1, call, 1)),
     finish: sometimes(
       fc.constantFrom<Reply['finish']>('length', 'refusal'),
       fc.constant(undefined),
@@ -103,7 +107,10 @@ const conversation = fc.record({
   turns: upTo(4, turn, 1),
   replies: upTo(
     12,
-    fc.record({ reply, faults: sometimes<readonly Reply[]>(upTo(2, fault, 1), fc.constant([]), 3) }),
+    fc.record({
+      reply,
+      faults: sometimes<readonly Reply[]>(upTo(2, fault, 1), fc.constant([]), 3),
+    }),
     12,
   ),
   stepsMax: fc.constantFrom(1, 2, 3, 20, 20, 20),
@@ -206,7 +213,10 @@ function ownTransport({ messageMetadata, sendReasoning = true, ...options }: Ans
 
 /** `mpreg/ai` deliberately leaves out an answer of which only the reasoning remains. */
 function saysSomething({ content }: ModelMessage): boolean {
-  return typeof content === 'string' || content.some(({ type }) => type !== 'reasoning' && type !== 'custom')
+  return (
+    typeof content === 'string' ||
+    content.some(({ type }) => type !== 'reasoning' && type !== 'custom')
+  )
 }
 
 type Reload = (page: Chat<UIMessage>) => Promise<Chat<UIMessage>>

@@ -12,53 +12,64 @@ import { OWN_GLOBALS } from '../web/web-world.ts'
 import { asJson, memoryStore, openPage, QUIET, textsOf } from './chat-site.ts'
 import { NEVER, startProvider } from './mock-provider.ts'
 
-it.runIf(isPostgresNeeded)('hands an answer to another replica in a deploy, and stops it there', async () => {
-  const database = await createPostgresServer()
-  onTestFinished(() => database.dispose())
-  await database.start()
-  const deployed = Promise.withResolvers<void>()
-  const { closedEarly, model, requests } = (await startProvider())('responses', [
-    { blocks: [{ thought: 'Hmm' }, { text: 'Looking. ' }, { tool: 'report', input: {} }] },
-    { blocks: [{ text: 'It says' }], until: NEVER },
-  ])
-  const store = memoryStore()
-  const calls: string[] = []
-  async function startReplica(name: string) {
-    const node = await createNode({ ...QUIET, defaults: '0.6', databaseUrl: database.url })
-    const report = tool({
-      inputSchema: z.object({}),
-      async execute() {
-        calls.push(`${name} tool`)
-        await deployed.promise
-        return '\u0000🌧'.repeat(100_000)
-      },
-    })
-    const worker = serveChat(node, { store, answer: { model, tools: { report }, instructions: name } })
-    const authenticate = () => ({ id: 'ada', call: ['chat.*'], jobs: ['workflow.chat'] })
-    const listener = getRequestListener(createHandler(node, { authenticate }), OWN_GLOBALS)
-    await node.start()
-    onTestFinished(() => node.stop())
-    return { listener, worker }
-  }
-  const old = await startReplica('old')
-  const listeners = [old.listener]
-  let turn = 0
-  const { url } = await serve((...exchange) => listeners[turn++ % listeners.length]?.(...exchange))
-  await using client = await connectWith(dialOverHttp('ada'), { url: `${url}/mpreg` })
-  const page = await openPage(client, 'first')
-  const sent = page.sendMessage({ text: 'Well?' })
-  await expect.poll(() => calls).toContain('old tool')
+it.runIf(isPostgresNeeded)(
+  'hands an answer to another replica in a deploy, and stops it there',
+  async () => {
+    const database = await createPostgresServer()
+    onTestFinished(() => database.dispose())
+    await database.start()
+    const deployed = Promise.withResolvers<void>()
+    const { closedEarly, model, requests } = (await startProvider())('responses', [
+      { blocks: [{ thought: 'Hmm' }, { text: 'Looking. ' }, { tool: 'report', input: {} }] },
+      { blocks: [{ text: 'It says' }], until: NEVER },
+    ])
+    const store = memoryStore()
+    const calls: string[] = []
+    async function startReplica(name: string) {
+      const node = await createNode({ ...QUIET, defaults: '0.6', databaseUrl: database.url })
+      const report = tool({
+        inputSchema: z.object({}),
+        async execute() {
+          calls.push(`${name} tool`)
+          await deployed.promise
+          return '\u0000🌧'.repeat(100_000)
+        },
+      })
+      const worker = serveChat(node, {
+        store,
+        answer: { model, tools: { report }, instructions: name },
+      })
+      const authenticate = () => ({ id: 'ada', call: ['chat.*'], jobs: ['workflow.chat'] })
+      const listener = getRequestListener(createHandler(node, { authenticate }), OWN_GLOBALS)
+      await node.start()
+      onTestFinished(() => node.stop())
+      return { listener, worker }
+    }
+    const old = await startReplica('old')
+    const listeners = [old.listener]
+    let turn = 0
+    const { url } = await serve((...exchange) =>
+      listeners[turn++ % listeners.length]?.(...exchange),
+    )
+    await using client = await connectWith(dialOverHttp('ada'), { url: `${url}/mpreg` })
+    const page = await openPage(client, 'first')
+    const sent = page.sendMessage({ text: 'Well?' })
+    await expect.poll(() => calls).toContain('old tool')
 
-  listeners.push((await startReplica('new')).listener)
-  const stopped = old.worker.stop()
-  deployed.resolve()
-  await stopped
-  await expect.poll(() => textsOf(page.messages)).toEqual(['Well?', 'Looking. It says'])
-  await page.cancel()
-  await sent
-  expect(calls).toEqual(['old tool'])
-  expect(requests.map(({ input }) => (input as unknown[])[0])).toMatchObject([{ content: 'old' }, { content: 'new' }])
-  expect(JSON.stringify(requests[1]).split('🌧')).toHaveLength(100_001)
-  await expect.poll(() => closedEarly).toEqual([1])
-  expect((await openPage(client, 'first')).messages).toEqual(asJson(page.messages))
-})
+    listeners.push((await startReplica('new')).listener)
+    const stopped = old.worker.stop()
+    deployed.resolve()
+    await stopped
+    await expect.poll(() => textsOf(page.messages)).toEqual(['Well?', 'Looking. It says'])
+    await page.cancel()
+    await sent
+    expect(calls).toEqual(['old tool'])
+    expect(requests.map(({ input }) => (input as unknown[])[0])).toMatchObject([
+      { content: 'old' },
+      { content: 'new' },
+    ])
+    expect(JSON.stringify(requests[1]).split('🌧')).toHaveLength(100_001)
+    await expect.poll(() => closedEarly).toEqual([1])
+    expect((await openPage(client, 'first')).messages).toEqual(asJson(page.messages))
+  },
+)

@@ -207,7 +207,10 @@ describe('the packed package', () => {
   })
 
   it('answers a chat with the AI SDK of the application, and has a transport without Node.js', async () => {
-    const { url } = (await startProvider())('chat', [{ status: 401 }, { blocks: [{ text: 'Hi.' }] }])
+    const { url } = (await startProvider())('chat', [
+      { status: 401 },
+      { blocks: [{ text: 'Hi.' }] },
+    ])
     writeFileSync(path.join(project.folder, 'chat.mjs'), chat)
     expect((await node(['chat.mjs', url])).stdout).toBe('error Hi.\n')
     const input = path.join(project.folder, 'node_modules/mpreg/dist/ai-client.js')

@@ -40,9 +40,11 @@ export const OWN_OPTIONS = [
  */
 export type AnswerOptions<Tools extends ToolSet = ToolSet> = Omit<
   Parameters<typeof streamText<Tools>>[0],
-  (typeof OWN_OPTIONS)[number]
-> &
-  Pick<UIMessageStreamOptions<UIMessage>, 'messageMetadata' | 'sendReasoning' | 'sendSources'>
+  (typeof OWN_OPTIONS)[number] | 'tools'
+> & { readonly tools?: Tools } & Pick<
+    UIMessageStreamOptions<UIMessage>,
+    'messageMetadata' | 'sendReasoning' | 'sendSources'
+  >
 
 /** The question or reply that an answer follows. */
 export interface ChatTurn {

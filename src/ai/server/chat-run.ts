@@ -128,9 +128,12 @@ export class ChatRun implements AnswerSource {
     const chat = await this.#chats.load(this.#key)
     if (chat.runId === this.#run.id && chat.isAnswering)
       await this.#chats.save(this.#key, await this.#chats.withAnswer(chat))
-    else if (chat.runId === undefined && chat.messages.length > 0)
+    else if (
+      chat.messages.length > 0 &&
+      (chat.runId === undefined || chat.isAnswering === undefined)
+    )
       throw new NonRetryableError(
-        'the store has returned a chat without its runId: store the whole value that save is given',
+        'the store has returned a chat without its runId or isAnswering: store the whole value that save is given',
       )
   }
 }

@@ -173,7 +173,10 @@ export class SdkLoop {
         this.#emit(isEndOfReply(chunk) ? { type: 'replied' } : { type: 'chunk', chunk })
       // The run has already begun the message, with its id.
       else if (chunk.messageMetadata != null)
-        this.#emit({ type: 'chunk', chunk: { type: 'message-metadata', messageMetadata: chunk.messageMetadata } })
+        this.#emit({
+          type: 'chunk',
+          chunk: { type: 'message-metadata', messageMetadata: chunk.messageMetadata },
+        })
     }
   }
 

@@ -26,11 +26,14 @@ const PIECE_CHARACTERS = 4_000_000
  * @throws {InvalidOptionError} If the store or the model is missing.
  */
 export function serveChat<Tools extends ToolSet = ToolSet>(
-  { untyped: node }: Pick<Node, 'untyped'>,
-  given: ChatOptions<Tools>,
+  node: Pick<Node, 'untyped'>,
+  options: ChatOptions<Tools>,
 ): WorkflowWorker {
   checkSdkVersion()
-  const options = given as unknown as ChatOptions
+  return serve(node.untyped, options as unknown as ChatOptions)
+}
+
+function serve(node: Node, options: ChatOptions): WorkflowWorker {
   const { answer, concurrency = CONCURRENCY, name = DEFAULT_CHAT_NAME, queue, store } = options
   if (typeof store?.load !== 'function' || typeof store.save !== 'function')
     throw new InvalidOptionError('serveChat needs a store with the methods load and save')
@@ -41,7 +44,7 @@ export function serveChat<Tools extends ToolSet = ToolSet>(
     const view = await chats.view({ userId: userOf(call).id, chatId: checkChatId(chatId) })
     const pieces = splitText(JSON.stringify(view), PIECE_CHARACTERS)
     const version = `${view.runId} ${view.isAnswering}`
-    return { version, count: pieces.length, text: pieces[index] ?? '' }
+    return { version, count: pieces.length, text: pieces.at(index) ?? '' }
   }
 
   async function send(call: Call, text: string): Promise<string> {

@@ -27,7 +27,7 @@ export class OutputStream implements OpenRequest {
   readonly #source: { readonly caller: Caller; readonly inFlight: LinkedList<object> }
   readonly #isAllowed: () => boolean | Promise<boolean>
   readonly #ending = new AbortController()
-  readonly ended = this.#ending.signal
+  readonly ended: AbortSignal = this.#ending.signal
   #first: OutputPage | undefined
 
   /** @param isAllowed Is asked before each page, because a right may expire or be withdrawn. */
