@@ -9,13 +9,14 @@ import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 
-/** The packages that were released together with the lowest version, and the version before it. */
+/** The lowest version, with the oldest packages that fit it. */
 const LOWEST = {
   ai: '7.0.171',
-  '@ai-sdk/react': '4.0.175',
+  '@ai-sdk/react': '4.0.177',
   '@ai-sdk/openai': '4.0.116',
   '@ai-sdk/anthropic': '4.0.103',
 }
+const NEWEST = { ai: '7', '@ai-sdk/react': '4', '@ai-sdk/openai': '4', '@ai-sdk/anthropic': '4' }
 const TOO_OLD = { ai: '7.0.170' }
 
 /** Returns a function that runs Node.js in a copy of the sources that has these packages. */
@@ -39,15 +40,20 @@ async function copyWith(dependencies: Record<string, string>) {
   return (...args: string[]) => run(process.execPath, args)
 }
 
-it('passes the tests of chats with the lowest version that it names', async () => {
+it('names the lowest version in its manifest', () => {
   const { peerDependencies } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'))
   expect(peerDependencies.ai).toBe(`>=${LOWEST.ai} <8`)
-  const node = await copyWith(LOWEST)
+})
+
+it.each([
+  ['lowest', LOWEST],
+  ['newest', NEWEST],
+])('passes the tests of chats with the %s version', async (_, packages) => {
+  const node = await copyWith(packages)
   const vitest = path.join(root, 'node_modules/vitest/vitest.mjs')
-  const { stdout } = await node(vitest, 'run', 'ai/chat.system', 'ai/conversations.system').catch(
-    (error) => error,
-  )
-  expect(stdout).toMatch(/Test Files +2 passed \(2\)/)
+  const testing = node(vitest, 'run', 'ai/chat.system', 'ai/conversations.system')
+  const { stderr, stdout } = await testing.catch((error) => error)
+  expect(stdout, stderr).toMatch(/Test Files +2 passed \(2\)/)
 })
 
 it('refuses the version before it, and says what to install', async () => {
