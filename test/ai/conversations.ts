@@ -76,7 +76,8 @@ const reply = fc
   })
   .map(({ calls, finish, hasText, picture, text, thought }): Reply => {
     const texts = hasText || calls.length === 0 || finish ? [{ text }] : []
-    // The SDK's own loop fails for good after a call that it has approved and, at such an end, not run.
+    // The SDK's own loop fails for good after a call that it has approved and, at such an end, not
+    // run.
     const sound = calls.filter((call) => !finish || !('tool' in call) || call.tool !== 'ship')
     return { blocks: [...thought, ...texts, ...picture, ...sound], ...(finish && { finish }) }
   })
