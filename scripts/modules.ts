@@ -320,15 +320,15 @@ export const layers: readonly Layer[] = [
     isReserved: true,
   },
   {
-    modules: ['ai/browser'],
+    modules: ['ai-client'],
     holds: "The transport for the AI SDK's `useChat`",
-    sees: ['base', 'wire', 'client'],
+    sees: ['base', 'client'],
     isReserved: true,
   },
   {
-    modules: ['ai/server'],
+    modules: ['ai'],
     holds: "Runs the AI SDK's loop as a workflow",
-    sees: ['base', 'wire', 'rpc', 'client', 'node', 'ai/browser'],
+    sees: ['base', 'wire', 'rpc', 'client', 'node', 'ai-client'],
     isReserved: true,
   },
   {

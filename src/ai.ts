@@ -16,4 +16,4 @@ export {
   type StoredChat,
   serveChat,
   UnsupportedSdkError,
-} from './ai/server/index.ts'
+} from './ai/index.ts'

@@ -1,8 +1,7 @@
 /** Loads a chat, and gives `useChat` a transport that starts runs and reads their output. */
 import type { ChatTransport, UIMessage, UIMessageChunk } from 'ai'
-import { unlessAborted } from '../../base/index.ts'
-import type { OutputEvent } from '../../client/index.ts'
-import { InvalidOptionError, workflowQueue } from '../../wire/browser.ts'
+import { unlessAborted } from '../base/index.ts'
+import { InvalidOptionError, type OutputEvent } from '../client/index.ts'
 import { type AnswerEvent, readAnswer } from './answer-output.ts'
 import { chunksOf } from './message-chunks.ts'
 import { type ChatPiece, type ChatRequest, type ChatView, DEFAULT_CHAT_NAME } from './protocol.ts'
@@ -70,7 +69,7 @@ class ChatServer {
   }
 
   read(runId: string, signal?: AbortSignal): AsyncGenerator<AnswerEvent> {
-    const job = this.#client.job(workflowQueue(this.#name) as never, runId)
+    const job = this.#client.job(`workflow.${this.#name}` as never, runId)
     return readAnswer(job.output({ signal }))
   }
 }

@@ -4,7 +4,7 @@
  * begins with a mark.
  */
 import type { UIMessageChunk } from 'ai'
-import type { OutputEvent } from '../../client/index.ts'
+import type { OutputEvent } from '../client/index.ts'
 import { splitText } from './split-text.ts'
 
 /** Escaping can double the length of a piece, and a chunk of output has 100,000 characters. */

@@ -1,5 +1,5 @@
 /** Finds and checks the options of one answer. */
-import { InvalidOptionError } from '../../wire/index.ts'
+import { InvalidOptionError } from '../wire/index.ts'
 import { type AnswerOptions, type ChatOptions, type ChatTurn, OWN_OPTIONS } from './chat-api.ts'
 
 export async function answerOptionsFor(

@@ -1,5 +1,5 @@
 /** Decides what follows from the errors of the AI SDK and its providers. */
-import { NonRetryableError } from '../../client/index.ts'
+import { NonRetryableError } from '../client/index.ts'
 
 /** These errors are raised before a request is sent, and another attempt would raise them again. */
 const MISTAKES =

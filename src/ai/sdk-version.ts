@@ -1,6 +1,6 @@
 /** Refuses a release of the AI SDK that is too old. */
 import { toUIMessageChunk } from 'ai'
-import { MpregError } from '../../wire/index.ts'
+import { MpregError } from '../wire/index.ts'
 
 /** The installed package `ai` is older than the chat needs. */
 export class UnsupportedSdkError extends MpregError {

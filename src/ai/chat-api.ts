@@ -1,7 +1,7 @@
 /** The types with which an application describes its chat. */
 import type { streamText, ToolSet, UIMessage, UIMessageStreamOptions } from 'ai'
-import type { User } from '../../base/index.ts'
-import type { QueueOptions, StepOptions } from '../../client/index.ts'
+import type { User } from '../base/index.ts'
+import type { QueueOptions, StepOptions } from '../client/index.ts'
 
 export interface ChatOptions<Tools extends ToolSet = ToolSet> {
   readonly store: ChatStore

@@ -3,7 +3,7 @@
  * so this leaves them out: empty messages, calls without a result, and reasoning that led nowhere.
  */
 import { convertToModelMessages, type ModelMessage, type ToolSet, type UIMessage } from 'ai'
-import { isToolPart } from '../browser/index.ts'
+import { isToolPart } from '../ai-client/index.ts'
 
 type Part = UIMessage['parts'][number]
 

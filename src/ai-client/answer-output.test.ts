@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import type { OutputEvent } from '../../client/index.ts'
+import type { OutputEvent } from '../client/index.ts'
 import { encodeChunk, readAnswer } from './answer-output.ts'
 
 const texts = fc
