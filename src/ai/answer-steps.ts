@@ -6,9 +6,9 @@
  * crash, a new loop is given the stored replies and results, and so arrives at the same place.
  */
 import type { UIMessage, UIMessageChunk } from 'ai'
+import { encodeChunk } from '../ai-client/index.ts'
 import type { Step, StepOptions, WorkflowRun } from '../client/index.ts'
 import { restoredError, type StoredError, storedError } from '../wire/index.ts'
-import { encodeChunk } from '../ai-client/index.ts'
 import type { AnswerOptions } from './chat-api.ts'
 import type { ModelPart } from './model-reply.ts'
 import { promptOf } from './prompt.ts'

@@ -3,8 +3,8 @@
  * the user, and replies to what the model has really asked.
  */
 import { safeValidateUIMessages, type ToolSet, type UIMessage } from 'ai'
-import { RpcError } from '../wire/index.ts'
 import { type ChatRequest, isToolPart, type ToolPart, type ToolReply } from '../ai-client/index.ts'
+import { RpcError } from '../wire/index.ts'
 import type { StoredChat } from './chat-api.ts'
 
 const CHAT_ID_CHARACTERS_MAX = 128

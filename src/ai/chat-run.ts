@@ -3,9 +3,9 @@
  * runs of one chat share a `replaceKey`, so only one of them writes to the store at a time.
  */
 import type { UIMessage } from 'ai'
+import type { ChatRequest } from '../ai-client/index.ts'
 import { NonRetryableError, type Step, type WorkflowRun } from '../client/index.ts'
 import { RpcError } from '../wire/index.ts'
-import type { ChatRequest } from '../ai-client/index.ts'
 import { answerOptionsFor } from './answer-options.ts'
 import { type AnswerSource, AnswerSteps, writeChunk } from './answer-steps.ts'
 import type { AnswerOptions, ChatKey, ChatOptions } from './chat-api.ts'

@@ -3,8 +3,8 @@
  * browser builds it, so a reload shows what the user has seen.
  */
 import { consumeStream, createUIMessageStream, type UIMessage, type UIMessageChunk } from 'ai'
-import type { Job } from '../client/index.ts'
 import { type ChatView, readAnswer } from '../ai-client/index.ts'
+import type { Job } from '../client/index.ts'
 import type { ChatKey, ChatStore, StoredChat } from './chat-api.ts'
 
 const ENDED: readonly string[] = [

@@ -1,12 +1,12 @@
 /** Defines the workflow of a chat, and the functions that a browser calls. */
 import { randomUUID } from 'node:crypto'
 import type { ToolSet } from 'ai'
+import { type ChatPiece, DEFAULT_CHAT_NAME, splitText } from '../ai-client/index.ts'
 import type { User } from '../base/index.ts'
 import type { WorkflowWorker } from '../client/index.ts'
 import type { Node } from '../node/index.ts'
 import type { Call } from '../rpc/index.ts'
 import { InvalidOptionError, ownerOfJob } from '../wire/index.ts'
-import { type ChatPiece, DEFAULT_CHAT_NAME, splitText } from '../ai-client/index.ts'
 import { checkAnswerOptions } from './answer-options.ts'
 import type { ChatOptions } from './chat-api.ts'
 import { checkChatId, checkIsCurrent, parseRequest, refusal } from './chat-request.ts'

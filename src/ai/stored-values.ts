@@ -3,8 +3,8 @@
  * stored in inner steps, and the step returns only their names.
  */
 import { randomUUID } from 'node:crypto'
-import { NonRetryableError, type WorkflowRun } from '../client/index.ts'
 import { splitText } from '../ai-client/index.ts'
+import { NonRetryableError, type WorkflowRun } from '../client/index.ts'
 
 /** Escaping can double the length of a piece, and a step's result has 250,000 characters. */
 const PIECE_CHARACTERS = 120_000
