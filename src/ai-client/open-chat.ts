@@ -1,7 +1,7 @@
 /** Loads a chat, and gives `useChat` a transport that starts runs and reads their output. */
 import type { ChatTransport, UIMessage, UIMessageChunk } from 'ai'
 import { unlessAborted } from '../base/index.ts'
-import { InvalidOptionError, type OutputEvent } from '../client/index.ts'
+import type { OutputEvent } from '../client/index.ts'
 import { type AnswerEvent, readAnswer } from './answer-output.ts'
 import { chunksOf } from './message-chunks.ts'
 import { type ChatPiece, type ChatRequest, type ChatView, DEFAULT_CHAT_NAME } from './protocol.ts'
@@ -134,7 +134,7 @@ class RunTransport implements ChatTransport<UIMessage> {
     const isRegenerated = trigger === 'regenerate-message'
     const last = messages.at(-1)
     if (!isRegenerated && messageId !== undefined && messageId !== last?.id)
-      throw new InvalidOptionError(
+      throw new Error(
         `message ${messageId} cannot be continued, because later messages follow it: ask again`,
       )
     const editedId = !isRegenerated && last?.role === 'user' ? messageId : undefined
