@@ -5,7 +5,7 @@
  */
 
 export * from './codec/canonical.ts'
-export { wholeCharacters } from './codec/carried-text.ts'
+export { refuseUnfit, wholeCharacters } from './codec/carried-text.ts'
 export * from './codec/ed25519.ts'
 export { memberNames, type RecordOf, readFrame } from './codec/fields.ts'
 export * from './codec/json.ts'
@@ -22,6 +22,7 @@ export * from './fabric/hub.ts'
 export * from './fabric/node-questions.ts'
 export * from './fabric/output-news.ts'
 export * from './fabric/queue-news.ts'
+export * from './fabric/read-output-news.ts'
 export * from './fabric/revoked-tokens.ts'
 export * from './fabric/routes.ts'
 export {

@@ -1,5 +1,5 @@
 /**
- * Holds the lowest version of the AI SDK that the manifest names against the registry's packages.
+ * Holds the lowest version of the AI SDK that the guide names against the registry's packages.
  */
 import { execFile } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -40,9 +40,11 @@ async function copyWith(dependencies: Record<string, string>) {
   return (...args: string[]) => run(process.execPath, args)
 }
 
-it('names the lowest version in its manifest', () => {
-  const { peerDependencies } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'))
-  expect(peerDependencies.ai).toBe(`>=${LOWEST.ai} <8`)
+it('names the lowest version in the guide', () => {
+  // With a range in the manifest, npm would refuse MPREG beside an older `ai` that it never loads.
+  expect(readFileSync(path.join(root, 'docs/build/ai-sdk.md'), 'utf8')).toContain(
+    `\`ai\` ${LOWEST.ai}`,
+  )
 })
 
 it.each([

@@ -283,6 +283,8 @@ export class ContractChecks {
 
   /** Returns undefined if the results of this function leave as they are. */
   resultsOf(fun: string): ResultStripping | undefined {
+    // Only a node runs functions.
+    if (IS_BROWSER_BUILD) return undefined
     const schema = Object.hasOwn(this.#tables.functions, fun)
       ? this.#tables.functions[fun]?.returns
       : undefined

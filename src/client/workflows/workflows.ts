@@ -1,4 +1,4 @@
-/** Starts the runs of workflows, and creates their handles and workers. */
+/** Starts the runs of workflows, and creates their handles. */
 
 import type { Env } from '../../base/index.ts'
 import {
@@ -9,15 +9,14 @@ import {
   thrownClassOf,
   workflowQueue,
 } from '../../wire/browser.ts'
-import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
+import { checkName, checkOptions } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
 import type { Job, JobOwner, SubmitOptions } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
 import { FIRST_SIGNAL, MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
 import type { QueueManagement, ScheduleOptions } from '../queue/management-api.ts'
 import { IS_RUN, messageOptionsOf } from '../queue/queue-sender.ts'
-import { insertPrepared, withPinnedTransaction } from '../queue/transactional-send.ts'
-import type { Definition } from './run-driver.ts'
+import { insertPrepared, PREPARED_FOR, withPinnedTransaction } from '../queue/transactional-send.ts'
 import type {
   StartOptions,
   StartOrSignalOptions,
@@ -25,12 +24,10 @@ import type {
   WorkflowHandle,
   WorkflowScheduleOptions,
 } from './start-api.ts'
-import { Trials } from './trials.ts'
-import { Worker, type WorkerClient } from './worker.ts'
-import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
+import type { WorkerClient } from './worker.ts'
 import { WorkflowNotFoundError } from './workflow-errors.ts'
 
-export interface WorkflowsClient extends WorkerClient {
+export interface WorkflowsClient extends Pick<WorkerClient, 'callWith' | 'checks' | 'submit'> {
   readonly queues: QueueManagement
   readonly hasNewDefaults: boolean
   job(queue: string, id: string, owner?: JobOwner): Job
@@ -39,27 +36,18 @@ export interface WorkflowsClient extends WorkerClient {
 export class ClientWorkflows implements WorkflowClient {
   readonly #env: Env
   readonly #client: WorkflowsClient
-  readonly #trials: Trials
   /** The declarations that are under way, so that `start` can follow `workflow` at once. */
   readonly #declaring = new Map<string, Promise<unknown>>()
 
   constructor(env: Env, client: WorkflowsClient) {
     this.#env = env
     this.#client = client
-    this.#trials = new Trials(env)
   }
 
-  define(workflow: string, define: Definition, options: WorkflowOptions = {}): WorkflowWorker {
-    checkName('the name of a workflow', workflow)
-    checkCallback('the second argument of workflow', define)
-    checkOptions('workflow', options)
-    checkStepOptions(options.steps ?? {})
-    const deps = { env: this.#env, client: this.#client, workflow, trials: this.#trials }
-    const isNew = this.#client.hasNewDefaults
-    const worker = new Worker(deps, define, isNew ? withNewDefaults(options) : options)
+  /** Lets requests for a workflow wait until its worker has declared the queue. */
+  declaring(workflow: string, ready: Promise<void>): void {
     const forget = () => this.#declaring.delete(workflow)
-    this.#declaring.set(workflow, worker.ready.then(forget, forget))
-    return worker
+    this.#declaring.set(workflow, ready.then(forget, forget))
   }
 
   async start(name: string, input: unknown, options: StartOptions = {}): Promise<WorkflowHandle> {
@@ -96,14 +84,8 @@ export class ClientWorkflows implements WorkflowClient {
 
   async #submit(name: string, input: unknown, options: SubmitOptions): Promise<WorkflowHandle> {
     const submission = { ...options, [MUST_EXIST]: true }
-    try {
-      const job = await this.#client.submit(await this.#queue(name), input, submission)
-      return this.#handle(name, job)
-    } catch (error) {
-      const isMissing =
-        error instanceof OperationRefusedError && error.errorCode === 'queue_not_found'
-      throw isMissing ? new WorkflowNotFoundError(name) : error
-    }
+    const submitting = this.#client.submit(await this.#queue(name), input, submission)
+    return this.#handle(name, await ofWorkflow(name, submitting))
   }
 
   get(name: string, id: string, owner?: JobOwner): WorkflowHandle {
@@ -127,14 +109,12 @@ export class ClientWorkflows implements WorkflowClient {
       payload: checks ? await checks.stripScheduled(queue, schedule, input) : input,
       options: { ...messageOptionsOf(ofRun), ...(user !== undefined && { user }) },
     }
-    const answer = await this.#client.callWith({ kwargs }, 'queue_schedule').catch((error) => {
-      throw thrownClassOf(error) === 'QueueNotFoundError' ? new WorkflowNotFoundError(name) : error
-    })
+    const answer = await ofWorkflow(name, this.#client.callWith({ kwargs }, 'queue_schedule'))
     return { dueAt: (answer as { readonly due_at: number }).due_at }
   }
 
   async unschedule(name: string, schedule: string): Promise<boolean> {
-    return this.#client.queues.unschedule(await this.#queue(name), schedule)
+    return ofWorkflow(name, this.#client.queues.unschedule(await this.#queue(name), schedule))
   }
 
   /** The id lets a client repeat its request, and makes one harmless that arrives late. */
@@ -157,7 +137,7 @@ export class ClientWorkflows implements WorkflowClient {
       const ids = { job_id: job.id, signal_id: options.id ?? this.#newSignalId() }
       const send = async (value: unknown) => {
         const kwargs = { queue_name: job.queue, ...ids, name, value: value ?? null }
-        const request = { kwargs, idempotent: true }
+        const request = { kwargs, idempotent: true, [PREPARED_FOR]: transaction }
         if (transaction === undefined)
           return onceMoved(this.#env, () => client.callWith(request, 'queue_job_signal'))
         const prepared = await client.callWith(request, 'queue_job_prepare_signal')
@@ -173,19 +153,24 @@ export class ClientWorkflows implements WorkflowClient {
       if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
       return state !== 'completed' && state !== 'cancelled' && state !== 'removed'
     }
-    return Object.assign(job, { signal }, client.hasNewDefaults && { cancel: strictCancel(job) })
+    const cancel = client.hasNewDefaults ? strictCancel(job) : job.cancel.bind(job)
+    const retry = job.retry.bind(job)
+    return Object.assign(job, {
+      signal: (...given) => ofWorkflow(workflow, signal(...given)),
+      cancel: (...given) => ofWorkflow(workflow, cancel(...given)),
+      retry: () => ofWorkflow(workflow, retry()),
+    } satisfies Partial<WorkflowHandle>)
   }
 }
 
-function withNewDefaults(options: WorkflowOptions): WorkflowOptions {
-  const { cancellation = 'unwind', exactTypes = true, queue } = options
-  const fairShare = queue?.fairShare ?? true
-  return {
-    ...options,
-    cancellation,
-    exactTypes: exactTypes as false,
-    queue: { ...queue, fairShare },
-  }
+/** A node reports a missing queue as a refusal or as an error, depending on the request. */
+function ofWorkflow<T>(name: string, request: Promise<T>): Promise<T> {
+  return request.catch((error: unknown) => {
+    const isMissing =
+      (error instanceof OperationRefusedError && error.errorCode === 'queue_not_found') ||
+      thrownClassOf(error) === 'QueueNotFoundError'
+    throw isMissing ? new WorkflowNotFoundError(name) : error
+  })
 }
 
 /** The answer `false` would hide a wrong id, while the run that was meant goes on. */
