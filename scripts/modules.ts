@@ -332,6 +332,18 @@ export const layers: readonly Layer[] = [
     isReserved: true,
   },
   {
+    modules: ['ai-client'],
+    holds: "The transport for the AI SDK's `useChat`",
+    sees: ['base', 'client'],
+    isReserved: true,
+  },
+  {
+    modules: ['ai'],
+    holds: "Runs the AI SDK's loop as a workflow",
+    sees: ['base', 'wire', 'rpc', 'client', 'node', 'ai-client'],
+    isReserved: true,
+  },
+  {
     modules: ['testing'],
     holds: 'Fabrics for tests, on real sockets',
     sees: ['base', 'transport', 'rpc', 'client', 'node', 'sim'],

@@ -64,6 +64,13 @@ const ENTRIES: readonly Entry[] = [
   },
   { name: 'mpreg/react', source: 'react', about: 'Hooks for React', main: ['createHooks'] },
   { name: 'mpreg/next', source: 'next', about: 'The node of a Next.js server', main: [] },
+  { name: 'mpreg/ai', source: 'ai', about: 'Durable chats for the AI SDK', main: ['serveChat'] },
+  {
+    name: 'mpreg/ai/client',
+    source: 'ai-client',
+    about: 'The transport for `useChat`',
+    main: ['openChat'],
+  },
   { name: 'mpreg/fastify', source: 'fastify', about: 'The plugin for Fastify', main: [] },
   {
     name: 'mpreg/nestjs',
@@ -118,7 +125,7 @@ export function apiPages(): ReadonlyMap<string, string> {
 }
 
 function pageOf(entryPoint: string): string {
-  return `api/${path.posix.basename(entryPoint)}.md`
+  return `api/${entryPoint.replace('mpreg/', '').replace('/', '-')}.md`
 }
 
 function linkTo(name: string, entryPoint: string): string {

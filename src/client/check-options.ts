@@ -87,10 +87,8 @@ const CONSUME: OptionRules<ConsumeOptions> = {
 }
 
 const transaction: OptionRule = {
-  holds: (value) => !IS_BROWSER_BUILD && runnerOf(value) !== undefined,
-  wanted: IS_BROWSER_BUILD
-    ? 'left out in the build for browsers; use mpreg/postgres, or the build for Node.js'
-    : 'the transaction of your library, or an object with query(text, values) or sql(parts, ...values); not a pool',
+  holds: (value) => runnerOf(value) !== undefined,
+  wanted: `${IS_BROWSER_BUILD ? '' : 'the transaction of your library, or '}an object with query(text, values) or sql(parts, ...values); not a pool`,
 }
 const SEND: OptionRules<SendOptions> = {
   topic: is.text,

@@ -11,8 +11,10 @@ import {
 } from 'node:fs'
 import path from 'node:path'
 import { promisify } from 'node:util'
+import { rolldown } from 'rolldown'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
+import { startProvider } from '../ai/mock-provider.ts'
 import { PAGES, samplesOf } from '../support/guide-samples.ts'
 import { connectAgent } from '../support/mcp-client.ts'
 import { commonJsProject } from './commonjs-types.ts'
@@ -100,6 +102,35 @@ const page = await (await fetch(node.monitoringUrl + '/ui/')).text()
 const [script] = /\\/ui\\/assets\\/[\\w-]+\\.js/.exec(page) ?? []
 console.log((await fetch(node.monitoringUrl + script)).headers.get('content-type'))
 await node.stop()
+`
+
+/** A script that asks twice. The model refuses the first question for good. */
+const chat = `
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { createOpenAI } from '@ai-sdk/openai'
+import { Chat } from '@ai-sdk/react'
+import { connect, createNode } from 'mpreg'
+import { serveChat } from 'mpreg/ai'
+import { openChat } from 'mpreg/ai/client'
+
+let stored
+const node = await createNode({ port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' })
+const model = createOpenAI({ baseURL: process.argv[2], apiKey: 'mock' }).chat('gpt-5')
+serveChat(node, { store: { load: () => stored, save: (_, chat) => (stored = chat) }, answer: { model } })
+const server = createServer()
+node.attach(server, { authenticate: () => ({ id: 'ada', call: ['chat.*'], jobs: ['workflow.chat'] }) })
+await node.start()
+await once(server.listen(0, '127.0.0.1'), 'listening')
+const client = await connect({ url: 'ws://127.0.0.1:' + server.address().port + '/mpreg', authToken: 'ada' })
+const page = new Chat(await openChat(client, 'first'))
+await page.sendMessage({ text: 'Hello?' })
+const { status } = page
+await page.regenerate()
+console.log(status, page.lastMessage.parts.at(-1).text)
+await client.close()
+await node.stop()
+server.close()
 `
 
 /** A script that prints what a running node with default settings has loaded. */
@@ -194,6 +225,20 @@ describe('the packed package', () => {
     expect((await node(['entries.mjs'])).stdout).toBe(
       '[] true true 1\ntext/javascript; charset=utf-8\n',
     )
+  })
+
+  it('answers a chat with the AI SDK of the application, and has a transport without Node.js', async () => {
+    const { url } = (await startProvider())('chat', [
+      { status: 401 },
+      { blocks: [{ text: 'Hi.' }] },
+    ])
+    writeFileSync(path.join(project.folder, 'chat.mjs'), chat)
+    expect((await node(['chat.mjs', url])).stdout).toBe('error Hi.\n')
+    const input = path.join(project.folder, 'node_modules/mpreg/dist/ai-client.js')
+    await using bundle = await rolldown({ input, platform: 'browser' })
+    const [{ code, imports }] = (await bundle.generate({ minify: true })).output
+    expect(imports).toEqual([])
+    expect(code.length).toBeLessThan(10_000)
   })
 
   it('starts a node from few files, and does not load what it does not use', async () => {

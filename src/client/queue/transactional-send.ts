@@ -4,7 +4,6 @@
  * connection then inserts that row. The SQL statements are fixed in this file, and the node
  * supplies only values.
  */
-import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import { DUPLICATE_TEXT, InvalidOptionError, idTakenText } from '../../wire/browser.ts'
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
@@ -65,7 +64,7 @@ export function withPinnedTransaction<
   Options extends { readonly transaction?: Transaction | undefined },
 >(options: Options): Options {
   const { transaction } = options
-  if (IS_BROWSER_BUILD || transaction === undefined) return options
+  if (transaction === undefined) return options
   return { ...options, transaction: pinned(transaction) }
 }
 

@@ -5,6 +5,7 @@
  * Of several waits for one signal, the oldest gets it. But a wait that has lost a plain
  * `Promise.race` is still open, and it gives way to any newer one.
  */
+import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import { SchemaError, type StepRecord, workflowQueue } from '../../wire/browser.ts'
 import { AwaitProbe } from './await-probe.ts'
 import type { PlacedRecord, PlacedSignal } from './history.ts'
@@ -44,6 +45,7 @@ export class WaitStep extends OpenStep {
 
   /** Whether the step has probably used up a signal that was meant for another one. */
   get mayHaveWastedSignal(): boolean {
+    if (IS_BROWSER_BUILD) return false
     const hasRival = this.signalNames.some((name) => this.#init.waits.has(name))
     return this.#checked !== undefined && !this.#isAwaited && (this.#wasAwaited || hasRival)
   }

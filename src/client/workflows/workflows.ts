@@ -1,6 +1,6 @@
 /** Starts the runs of workflows, and creates their handles. */
 
-import { type Env, IS_BROWSER_BUILD } from '../../base/index.ts'
+import type { Env } from '../../base/index.ts'
 import {
   GENERATED_SIGNAL_ID,
   JOB_HEADER,
@@ -138,7 +138,7 @@ export class ClientWorkflows implements WorkflowClient {
       const send = async (value: unknown) => {
         const kwargs = { queue_name: job.queue, ...ids, name, value: value ?? null }
         const request = { kwargs, idempotent: true, [PREPARED_FOR]: transaction }
-        if (IS_BROWSER_BUILD || transaction === undefined)
+        if (transaction === undefined)
           return onceMoved(this.#env, () => client.callWith(request, 'queue_job_signal'))
         const prepared = await client.callWith(request, 'queue_job_prepare_signal')
         return { state: await insertPrepared(transaction, 'signal_prepared', job.queue, prepared) }
