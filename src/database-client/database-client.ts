@@ -12,16 +12,18 @@ import {
   TooManyPendingError,
   transactionOfCall,
 } from '../client/for-nodes.ts'
-import type { CallOptions } from '../client/index.ts'
+import type { CallOptions, Job, SendOptions, SubmitOptions } from '../client/index.ts'
 import { ownCall, ownCaller } from '../rpc/index.ts'
 import type { ClientDatabase } from '../storage/for-clients.ts'
 import { ClientQueues } from '../systems/queue/for-clients.ts'
 import { InvalidOptionError, type JobReference, type OutputPage } from '../wire/index.ts'
 import { DormantTimers } from './dormant-timers.ts'
-import { callError } from './errors.ts'
+import { callError, rethrowSendError } from './errors.ts'
 import { type Arguments, copiedArguments, runFunction } from './run-function.ts'
 
 const CALLS_MAX = 10_000
+/** `startOrSignal` validates its signal, and then its input. */
+const SCHEMAS_PER_CALL_MAX = 2
 const CALL_MS = 35_000
 /** A poll pauses for this share of the time since the client's last call or news. */
 const PAUSE_SHARE = 0.25
@@ -60,6 +62,14 @@ export class PostgresClient extends SendingClient {
     return this.#call(options, fun, { args, kwargs })
   }
 
+  override send(queue: string, payload: unknown, options?: SendOptions): Promise<string> {
+    return super.send(queue, payload, options).catch(rethrowSendError)
+  }
+
+  override submit<R>(queue: string, payload: unknown, options?: SubmitOptions): Promise<Job<R>> {
+    return super.submit<R>(queue, payload, options).catch(rethrowSendError)
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -71,9 +81,13 @@ export class PostgresClient extends SendingClient {
 
   async #close(): Promise<void> {
     this.flushSends()
-    await this.checks?.pending
-    // A start that was not awaited reaches `callWith` within this turn.
+    // A call that was not awaited reaches its next schema, or `callWith`, within one turn.
     await macroTurn()
+    for (let passed = 0; passed < SCHEMAS_PER_CALL_MAX && this.checks?.pending; passed++) {
+      await this.checks.pending
+      await macroTurn()
+    }
+    this.flushSends()
     this.#isClosed = true
     for (const end of this.#pauses) end()
     await Promise.allSettled(this.#calls)
@@ -141,9 +155,8 @@ export class PostgresClient extends SendingClient {
     }
     try {
       const caller = ownCaller(this.#database.store.cluster)
-      const answer = await runFunction(fn, ownCall(this.#env, caller, fun, CALL_MS), given)
-      await queues.finish()
-      return answer
+      const call = ownCall(this.#env, caller, fun, CALL_MS)
+      return await runFunction(fn, call, given).finally(() => queues.finish())
     } catch (error) {
       throw callError(error, 'function')
     }

@@ -6,6 +6,7 @@ import {
   rpcErrorOf,
 } from '../client/for-nodes.ts'
 import { failureObject } from '../rpc/index.ts'
+import { isRefusalOfUser } from '../storage/for-clients.ts'
 import { StorageError } from '../storage/index.ts'
 import { MpregError } from '../wire/index.ts'
 
@@ -42,4 +43,11 @@ export function callError(error: unknown, stage: 'lookup' | 'function'): unknown
     return new OperationRefusedError(error.message, { errorCode: 'queue_not_found' })
   const isRefusal = error instanceof StorageError || error instanceof MpregError
   return isRefusal ? rpcErrorOf(failureObject(error, false)) : error
+}
+
+/** A queue answers any error of its storage with `storage_failed`, which advises a repetition. */
+export function rethrowSendError(error: unknown): never {
+  const hasFailed = error instanceof OperationRefusedError && error.errorCode === 'storage_failed'
+  if (!hasFailed || !isRefusalOfUser(error.message)) throw error
+  throw new DatabaseSetupError(error.message.replace(/^StorageError: /, ''), { cause: error })
 }

@@ -3,3 +3,4 @@
  * load as a whole, so that they do not load that client with it.
  */
 export { ClientDatabase } from './postgres/client/client-database.ts'
+export { isRefusalOfUser } from './postgres/client/client-errors.ts'

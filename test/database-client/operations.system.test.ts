@@ -1,4 +1,5 @@
 /** What the client of `mpreg/postgres` does, from a URL, from a pool and through PgBouncer. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import fc from 'fast-check'
 import { Client } from 'pg'
 import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
@@ -15,6 +16,7 @@ import {
   SchemaError,
   WorkflowNotFoundError,
 } from '../../src/postgres.ts'
+import { JOB_PARTS } from '../../src/storage/index.ts'
 import { isPgBouncerNeeded, startPgBouncer } from '../storage/pgbouncer.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { collect } from '../support/collect.ts'
@@ -211,6 +213,43 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     await Promise.all(consumers.map((consumer) => consumer.stop()))
   })
 
+  async function holdsOn(id: string): Promise<string[]> {
+    const holds = await database.sql<{ name: string }>(
+      'SELECT name FROM mpreg.job_part WHERE job = $1 AND starts_with(name, $2)',
+      [id, JOB_PARTS.hold],
+    )
+    return holds.map(({ name }) => name)
+  }
+
+  it('retries across queues that it has not used yet', async () => {
+    const [parts, wholes, { node }] = [newName(), newName(), database]
+    await node.declareQueue(parts)
+    await node.declareQueue(wholes)
+    const part = await node.submit(parts, null)
+    const whole = await node.submit(wholes, null, { after: [part] })
+    await part.cancel()
+    await expect(whole.result()).rejects.toThrow(JobFailedError)
+    expect(await (await clientOf(database.url)).job(parts, part.id).retry()).toBe(true)
+    expect((await whole.status()).state).toBe('blocked')
+
+    await whole.cancel()
+    const earlier = await holdsOn(part.id)
+    expect(await (await clientOf(database.url)).job(wholes, whole.id).retry()).toBe(true)
+    expect((await holdsOn(part.id)).filter((hold) => !earlier.includes(hold))).toHaveLength(1)
+  })
+
+  it('has released the holds of a refused job when the call returns', async () => {
+    const [pool, queue] = [poolOf(database.url), newName()]
+    const client = await clientOf({ pool })
+    await database.node.declareQueue(queue)
+    const part = await client.submit(queue, null)
+    for (const absent of [client.job(queue, 'absent'), client.job('absent', 'a')]) {
+      await expect(client.submit(queue, null, { after: [part, absent] })).rejects.toThrow('absent')
+      expect([pool.idleCount, pool.waitingCount]).toEqual([1, 0])
+      expect(await holdsOn(part.id)).toEqual([])
+    }
+  })
+
   it('notifies the nodes, also at a commit, but from only one open transaction', async () => {
     const [client, queue] = [await clientOf(database.url), newName()]
     await database.node.declareQueue(queue)
@@ -273,6 +312,25 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     await expect(client.workflows.start(name, 3)).rejects.toThrow(ClientClosedError)
   })
 
+  it.each(['start', 'startOrSignal'])(
+    'finishes a %s whose schemas are slow when it is closed',
+    async (method) => {
+      const name = await waitingWorkflow()
+      const slow = z.number().refine(() => sleep(30, true))
+      const contract = defineContract({
+        workflows: { [name]: { input: slow, signals: { go: slow } } },
+      })
+      const client = await clientOf({ databaseUrl: database.url, contract })
+      const started =
+        method === 'start'
+          ? client.workflows.start(name, 1)
+          : client.workflows.startOrSignal(name, 1, { id: 'a', signal: 'go', value: 2 })
+      const outcome = started.then(({ isNew }) => isNew, String)
+      await client.close()
+      expect(await Promise.race([outcome, sleep(0, 'pending')])).toBe(true)
+    },
+  )
+
   it.each(['a node', 'its client', 'the database client'])(
     'says that a workflow does not exist, whatever %s asks of it',
     async (who) => {
@@ -292,9 +350,13 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
           run.cancel(),
           run.retry(),
         ]
-        return Promise.all(attempts.map((one) => one.catch((error) => error.name)))
+        return Promise.all(attempts.map((one) => one.catch((error) => error)))
       })
-      expect(errors).toEqual(Array(9).fill('WorkflowNotFoundError'))
+      expect(errors.map(({ name }) => name)).toEqual(Array(9).fill('WorkflowNotFoundError'))
+      for (const { cause, message } of errors) {
+        expect(cause?.message).toContain('workflow.absent does not exist')
+        expect(message).not.toContain('no run was started')
+      }
     },
   )
 })

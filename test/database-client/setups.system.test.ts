@@ -1,5 +1,7 @@
 /** The databases, users and pools with which the client of `mpreg/postgres` cannot work at once. */
-import { readFileSync } from 'node:fs'
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { Pool } from 'pg'
 import postgres from 'postgres'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -12,6 +14,7 @@ import {
   NotConnectedError,
   WorkflowNotFoundError,
 } from '../../src/postgres.ts'
+import { isPgBouncerNeeded, startPgBouncer } from '../storage/pgbouncer.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 import { clientOf, inTransaction, newName, poolOf, startNode, useDatabase } from './database.ts'
@@ -129,6 +132,72 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     ])
     const stranger = await clientOf(database.url.replace('mpreg@', 'stranger@'))
     await expect(stranger.send('any', 1)).rejects.toThrow(/refuses this client.*in databaseUrl/)
+  })
+
+  it('checks the user and the database of every transaction, which can then continue', async () => {
+    const [pool, queue] = [poolOf(database.url), newName()]
+    await database.node.declareQueue(queue)
+    await database.sql('CREATE ROLE visitor')
+    const client = await clientOf(database.url)
+    const send = (through: Pool, setUp: string, name = queue) =>
+      inTransaction(through, async (transaction) => {
+        await transaction.query(setUp)
+        const outcome = await client.send(name, 1, { transaction }).catch((error) => error)
+        await transaction.query('SELECT')
+        return outcome
+      })
+    const empty = poolOf(await database.another())
+    for (const name of [queue, 'unread']) {
+      expect(await send(pool, 'SELECT')).toBeTypeOf('string')
+      expect(await send(pool, 'SET LOCAL ROLE visitor', name)).toBeInstanceOf(DatabaseSetupError)
+      expect(await send(empty, 'SELECT', name)).toBeInstanceOf(DatabaseSetupError)
+    }
+    const url = await database.another()
+    const other = await startNode(url)
+    onTestFinished(() => other.stop())
+    await other.declareQueue(queue)
+    for (const through of [pool, poolOf(url), pool])
+      expect(await send(through, 'SELECT')).toBeTypeOf('string')
+  })
+
+  it('names the rights that a user who may only read lacks', async () => {
+    const queue = newName()
+    await defineImport(database.url)
+    await database.node.declareQueue(queue)
+    await database.sql(`CREATE ROLE reader LOGIN; GRANT USAGE ON SCHEMA mpreg TO reader;
+      GRANT SELECT ON ALL TABLES IN SCHEMA mpreg TO reader`)
+    const client = await clientOf(database.url.replace('mpreg@', 'reader@'))
+    const after = [await database.node.submit(queue, 0)]
+    const calls = [
+      client.send(queue, 1),
+      client.send(queue, 2),
+      client.submit(queue, 3),
+      client.submit(queue, 4, { after }),
+      client.workflows.start('import', 5),
+      client.workflows.startOrSignal('import', 6, { id: 'read', signal: 'go', value: 1 }),
+    ].map((call) => call.then(String, String))
+    expect(await Promise.all(calls)).toEqual(
+      Array(6).fill(expect.stringMatching(/^DatabaseSetupError: PostgreSQL.*grant USAGE/)),
+    )
+  })
+
+  it.runIf(isPgBouncerNeeded)('says that PgBouncer refuses the login', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'mpreg-users-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    chmodSync(folder, 0o755)
+    const file = join(folder, 'users.txt')
+    writeFileSync(file, '"mpreg" "right"\n', { mode: 0o644 })
+    const settings = { auth_type: 'scram-sha-256', auth_file: file }
+    await using pooler = await startPgBouncer(database.url, settings)
+    for (const wrong of [{ password: 'wrong' }, { username: 'other' }, { pathname: '/absent' }]) {
+      const { href } = Object.assign(new URL(pooler.url), { password: 'right' }, wrong)
+      for (const target of [href, { pool: poolOf(href) }]) {
+        const client = await clientOf(target)
+        expect
+          .soft(await client.send('any', 1).catch(String))
+          .toMatch(/^DatabaseSetupError.*check the user, password and database/)
+      }
+    }
   })
 
   it.each(['a URL', 'a pool'])('with %s, outlasts an outage of the database', async (way) => {

@@ -243,6 +243,31 @@ describe('clusters that are not admitted', () => {
     })
   })
 
+  it('offer workflows that are not reported as missing', async () => {
+    const { fabric } = await createFederation({
+      nodes: { alpha: 1, beta: 1, gamma: 1 },
+      bridges: chain(['alpha', 'beta', 'gamma']),
+      admitted: { alpha: [], gamma: [] },
+      settings: { enableDefaultQueue: true },
+    })
+    onTestFinished(() => fabric.close())
+    await fabric.settle(fabric.node(0).declareQueue('workflow.import'))
+    await fabric.advance(5_000)
+    const cancel = (name: string) =>
+      fabric.settle(
+        fabric
+          .node(2)
+          .workflows.get(name, 'a')
+          .cancel()
+          .catch((error) => error),
+      )
+    expect((await cancel('import')).message).toContain("is offered by cluster 'alpha'")
+    expect(await cancel('export')).toMatchObject({
+      name: 'WorkflowNotFoundError',
+      cause: { message: expect.stringContaining('look in its log') },
+    })
+  })
+
   it('offer functions and queues whose callers are told that the cluster is not allowed, and how to allow it', async () => {
     const names = ['alpha', 'beta', 'gamma']
     const { fabric } = await createFederation({

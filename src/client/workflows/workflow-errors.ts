@@ -81,9 +81,10 @@ export class WorkflowNotFoundError extends MpregError {
   override readonly name = 'WorkflowNotFoundError'
   readonly code = 'workflow_not_found'
 
-  constructor(workflow: string) {
+  constructor(workflow: string, options?: ErrorOptions) {
     super(
-      `workflow ${workflow} does not exist, so no run was started; check the name, or start the application that calls workflow('${workflow}', …) first`,
+      `workflow ${workflow} does not exist; check the name, or start the application that calls workflow('${workflow}', …) first`,
+      options,
     )
   }
 }

@@ -163,13 +163,19 @@ export class ClientWorkflows implements WorkflowClient {
   }
 }
 
-/** A node reports a missing queue as a refusal or as an error, depending on the request. */
+/**
+ * A node reports a missing queue as a refusal or as an error, depending on the request. It uses the
+ * same class for a queue that has moved or is in another cluster, so only the text tells them
+ * apart.
+ */
 function ofWorkflow<T>(name: string, request: Promise<T>): Promise<T> {
   return request.catch((error: unknown) => {
     const isMissing =
       (error instanceof OperationRefusedError && error.errorCode === 'queue_not_found') ||
       thrownClassOf(error) === 'QueueNotFoundError'
-    throw isMissing ? new WorkflowNotFoundError(name) : error
+    throw isMissing && /does not exist(?! in)/.test((error as Error).message)
+      ? new WorkflowNotFoundError(name, { cause: error })
+      : error
   })
 }
 

@@ -67,7 +67,7 @@ export class ClientQueues {
       claims: undefined,
     }
     const access = new QueueAccess(deps)
-    const jobs = new NodeJobs(env, queues, access)
+    const jobs = new NodeJobs(env, queues, access, catalog)
     this.#store = store
     this.#catalog = catalog
     this.#jobs = jobs
@@ -97,6 +97,7 @@ export class ClientQueues {
   /** Waits for the work that the calls so far have caused. */
   async finish(): Promise<void> {
     await Promise.all(this.#releases)
+    await this.#jobs.holdsReleased()
     await this.#store.wakes.sent()
   }
 

@@ -24,10 +24,11 @@ export class ClientDatabase {
       typeof source === 'string'
         ? new OwnConnection(source, onWarning)
         : new BorrowedConnection(source)
-    const knowledge = (place: string) => new ClientKnowledge(cluster, new SchemaCheck(place))
+    const own = new ClientKnowledge(cluster, new SchemaCheck(connector.place, 'alike'))
+    const check = new SchemaCheck('the database of the transaction', 'varying')
     this.#line = new StatementLine(connector)
-    this.store = new ClientStore(this.#line.query, knowledge(connector.place))
-    this.#ofTransactions = knowledge('the database of the transaction')
+    this.store = new ClientStore(this.#line.query, own)
+    this.#ofTransactions = new ClientKnowledge(cluster, check)
   }
 
   /**

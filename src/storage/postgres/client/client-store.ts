@@ -24,10 +24,11 @@ const KEPT_PER_READING_MS = 10
 const KEPT_MS_MAX = 5_000
 const READINGS_MAX = 1_000
 
-/** What a client knows about a database. All its transactions share one of these. */
+/** What a client knows about its databases. All its transactions share one of these. */
 export class ClientKnowledge {
   readonly cluster: string
   readonly schema: SchemaCheck
+  /** A key consists of the result of the schema check and the name of a queue. */
   readonly #readings = new Map<string, Reading>()
 
   constructor(cluster: string, schema: SchemaCheck) {
@@ -35,18 +36,18 @@ export class ClientKnowledge {
     this.schema = schema
   }
 
-  recent(name: string): FoundQueue | undefined {
-    const reading = this.#readings.get(name)
+  recent(key: string): FoundQueue | undefined {
+    const reading = this.#readings.get(key)
     return reading && ageMs(reading.since) < reading.keptMs ? reading.found : undefined
   }
 
-  note(name: string, found: FoundQueue | undefined, tookMs: number): void {
-    this.#readings.delete(name)
+  note(key: string, found: FoundQueue | undefined, tookMs: number): void {
+    this.#readings.delete(key)
     if (found === undefined) return
     if (this.#readings.size >= READINGS_MAX) this.#readings.clear()
     const countingMs = 'waiting' in found ? KEPT_PER_READING_MS * tookMs : 0
     const keptMs = Math.min(KEPT_MS_MAX, Math.max(KEPT_MS_MIN, countingMs))
-    this.#readings.set(name, { found, since: now(), keptMs })
+    this.#readings.set(key, { found, since: now(), keptMs })
   }
 }
 
@@ -75,15 +76,15 @@ export class ClientStore {
    * @param withCounts Whether its counts are needed too.
    */
   async find(name: string, withCounts: boolean): Promise<FoundQueue | undefined> {
-    const recent = this.#knowledge.recent(name)
+    const key = `${await this.#knowledge.schema.run(this.#query)}\n${name}`
+    const recent = this.#knowledge.recent(key)
     if (recent !== undefined && (!withCounts || 'waiting' in recent)) return recent
-    await this.#knowledge.schema.run(this.#query)
     const named = { cluster: this.cluster, name }
     const startedMs = performance.now()
     const [found] = await (withCounts
       ? findQueue(this.#query, { ...this.tables.cursors.bounds, ...named })
       : findDefinition(this.#query, named))
-    this.#knowledge.note(name, found, performance.now() - startedMs)
+    this.#knowledge.note(key, found, performance.now() - startedMs)
     if (found === undefined) await this.#checkCluster()
     return found
   }

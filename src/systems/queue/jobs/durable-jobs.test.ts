@@ -29,7 +29,7 @@ function start(data = createMemoryData(), writesLeft = Number.POSITIVE_INFINITY,
   const place = { storage, messages, nowMs: () => env.clock.wall() * 1000 }
   const config: QueueConfig = { ...QUEUES_PRESETS.reliable.queue, ...more }
   const queue = createQueue({ env, name: 'q', config, place })
-  new JobDependencies(env, new JobHolds(env, { async setHolds() {} }), {
+  new JobDependencies(env, new JobHolds(env, { repeatsReleases: true, async setHolds() {} }), {
     isDivided: () => false,
     resume: async () => {},
     async awaitJobs(_name, ids) {

@@ -21,6 +21,8 @@ const MISSING_REQUESTS_MAX = 20
 export type Waiter = Pick<BlockedJob, 'after' | 'repeatKey'>
 
 export interface HoldTarget {
+  /** A client does no work between its calls, so it tries each release only once. */
+  readonly repeatsReleases: boolean
   /** Places or releases holds in every queue of this name. */
   setHolds(queue: string, holds: readonly JobHold[], change: 'place' | 'release'): Promise<void>
 }
@@ -31,6 +33,7 @@ export class JobHolds {
   readonly #target: HoldTarget
   /** The releases by queue. A queue has an entry while its releases are being sent. */
   readonly #unsent = new Map<string, { holds: JobHold[]; readonly closed: AbortController }>()
+  readonly #sending = new Set<Promise<unknown>>()
   #isClosed = false
 
   constructor(env: Env, target: HoldTarget) {
@@ -54,9 +57,18 @@ export class JobHolds {
     if (this.#isClosed) return
     for (const [queue, holds] of holdsOf(waiter)) {
       const unsent = this.#unsent.get(queue)?.holds
-      if (unsent === undefined) void this.#send(queue, holds)
-      else if (unsent.length < UNSENT_MAX) unsent.push(...holds)
+      if (unsent === undefined) {
+        const sent: Promise<unknown> = this.#send(queue, holds).then(() =>
+          this.#sending.delete(sent),
+        )
+        this.#sending.add(sent)
+      } else if (unsent.length < UNSENT_MAX) unsent.push(...holds)
     }
+  }
+
+  /** Resolves when the releases so far have been sent or given up. */
+  released(): Promise<unknown> {
+    return Promise.all(this.#sending)
   }
 
   close(): void {
@@ -77,7 +89,7 @@ export class JobHolds {
       } catch (error) {
         this.#log.debug(`jobs not released queue=${queue} ${errorLine(error)}`)
         const isDeleted = ++failures >= MISSING_REQUESTS_MAX && error instanceof QueueNotFoundError
-        if (isDeleted) break
+        if (isDeleted || !this.#target.repeatsReleases) break
         await backOff(this.#env, failures, closed.signal).catch(() => {})
       }
     }

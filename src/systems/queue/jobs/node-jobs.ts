@@ -75,6 +75,11 @@ export interface JobAddress {
   readonly local_only: boolean
 }
 
+/** The queues of a client that has only the database. It opens each one when it needs it. */
+export interface QueuesOnDemand {
+  lookUp(name: string, withCounts: boolean): Promise<void>
+}
+
 /** Extra time allowed for the reply to a long poll. */
 const ANSWER_MS = 5_000
 /**
@@ -87,6 +92,7 @@ export class NodeJobs {
   readonly #env: Env
   readonly #queues: QueueRegistry
   readonly #access: QueueAccess
+  readonly #onDemand: QueuesOnDemand | undefined
   readonly #reports: JobReports
   readonly search: JobSearch
   readonly outputs: NodeOutputs
@@ -108,8 +114,9 @@ export class NodeJobs {
   /** When `start` was called, in monotonic milliseconds. */
   #startedMs = 0
 
-  constructor(env: Env, queues: QueueRegistry, access: QueueAccess) {
+  constructor(env: Env, queues: QueueRegistry, access: QueueAccess, onDemand?: QueuesOnDemand) {
     this.#env = env
+    this.#onDemand = onDemand
     this.#queues = queues
     this.#access = access
     this.#reports = new JobReports(env.timers, queues, access)
@@ -118,9 +125,12 @@ export class NodeJobs {
     this.failingHooks = new FailingHooks(env.clock)
     this.outputs = new NodeOutputs(env, access)
     this.#holds = new JobHolds(env, {
+      repeatsReleases: onDemand === undefined,
       setHolds: (name, holds, change) =>
-        this.search.changeAll(name, this.#ownCall('queue_job_hold'), { holds, change }, (queue) =>
-          this.setHolds(queue, holds, change),
+        this.#onceOpen(name, () =>
+          this.search.changeAll(name, this.#ownCall('queue_job_hold'), { holds, change }, (queue) =>
+            this.setHolds(queue, holds, change),
+          ),
         ),
     })
     this.#dependencies = new JobDependencies(env, this.#holds, {
@@ -325,6 +335,11 @@ export class NodeJobs {
     return this.#dependencies.releaseIfFree(queue, id)
   }
 
+  /** See {@link JobHolds.released}. */
+  holdsReleased(): Promise<unknown> {
+    return this.#holds.released()
+  }
+
   /** Resolves with `{wait}`. A queue that is being merged may be about to get other runs. */
   obstacles(address: JobAddress, call: Call): Promise<unknown> {
     return this.at(address, call, {}, async (queue) => ({
@@ -374,7 +389,13 @@ export class NodeJobs {
   #resume({ job_id: id, queue_name: queueName }: JobReference, cause: JobReference) {
     const call = this.#ownCall('queue_job_retry')
     const run = (queue: Queue) => this.retry(queue, id, cause)
-    return this.at({ queue_name: queueName, job_id: id, local_only: false }, call, { cause }, run)
+    const address = { queue_name: queueName, job_id: id, local_only: false }
+    return this.#onceOpen(queueName, () => this.at(address, call, { cause }, run))
+  }
+
+  /** Runs `work` on a queue that the caller has not named, and that a client must open first. */
+  #onceOpen<T>(name: string, work: () => Promise<T>): Promise<T> {
+    return this.#onDemand?.lookUp(name, true).then(work) ?? work()
   }
 
   /** Submits a job with dependencies. They must already exist, which also rules out cycles. */
