@@ -1,9 +1,10 @@
 /**
  * Checks that a database has the schema of this release. A client never migrates, because that
- * locks tables under the running nodes. No statement here fails for a missing table or right, which
- * would abort a transaction of the application.
+ * locks tables under the running nodes. In a transaction of the application, no statement here
+ * fails for a missing table or right, because that would abort it.
  */
 import { StorageError } from '../../errors.ts'
+import { isSchemaIncomplete } from '../postgres-error.ts'
 import type { Query } from '../query.ts'
 import { checkFormat, LAST_MIGRATION } from '../schema-version.ts'
 import { lackOfRights } from './client-errors.ts'
@@ -19,6 +20,11 @@ const LIST_TABLES = `
 const READ_VERSION = `
   SELECT (SELECT max(format) FROM mpreg.format) AS format,
     EXISTS (SELECT FROM mpreg.migration WHERE number = ${LAST_MIGRATION}) AS "isMigrated"`
+
+interface Version {
+  readonly format: number
+  readonly isMigrated: boolean
+}
 
 const SCHEMAS_MAX = 1_000
 
@@ -38,12 +44,31 @@ export class SchemaCheck {
   }
 
   /**
-   * Resolves with a text that identifies the schema among those of all servers, or rejects with
+   * Resolves with a text that tells the schemas of varying sessions apart, or rejects with
    * `StorageError`. If the sessions are alike, it runs no statements once it has passed.
    */
   async run(query: Query): Promise<string> {
-    const [known] = this.#passed
-    if (known !== undefined && this.#sessions === 'alike') return known
+    const schema = this.#sessions === 'alike' ? '' : await this.#readableSchema(query)
+    if (this.#passed.has(schema)) return schema
+    const version = await this.#versionOf(query)
+    checkFormat(version?.format ?? 0, this.place)
+    if (version?.isMigrated !== true) throw this.#outdated()
+    if (this.#passed.size >= SCHEMAS_MAX) this.#passed.clear()
+    this.#passed.add(schema)
+    return schema
+  }
+
+  /** Outside a transaction a statement may fail, so the tables are listed only to explain that. */
+  async #versionOf(query: Query): Promise<Version | undefined> {
+    try {
+      return (await query<Version>(READ_VERSION))[0]
+    } catch (error) {
+      if (isSchemaIncomplete(error) && this.#sessions === 'alike') await this.#readableSchema(query)
+      throw error
+    }
+  }
+
+  async #readableSchema(query: Query): Promise<string> {
     const { place } = this
     const tables = await query<{ name: string; isReadable: boolean; schema: string }>(LIST_TABLES)
     const schema = tables[0]?.schema
@@ -54,18 +79,14 @@ export class SchemaCheck {
       )
     const closed = tables.find(({ isReadable }) => !isReadable)
     if (closed !== undefined) throw lackOfRights(place, `it may not read mpreg.${closed.name}`)
-    if (this.#passed.has(schema)) return schema
-    const [version] = tables.some(({ name }) => name === 'migration')
-      ? await query<{ format: number; isMigrated: boolean }>(READ_VERSION)
-      : []
-    checkFormat(version?.format ?? 0, place)
-    if (version?.isMigrated !== true)
-      throw new StorageError(
-        'storage_missing',
-        `${place} has the schema of an earlier release of MPREG, and a client does not migrate it: deploy a worker with this release first`,
-      )
-    if (this.#passed.size >= SCHEMAS_MAX) this.#passed.clear()
-    this.#passed.add(schema)
+    if (!tables.some(({ name }) => name === 'migration')) throw this.#outdated()
     return schema
+  }
+
+  #outdated(): StorageError {
+    return new StorageError(
+      'storage_missing',
+      `${this.place} has the schema of an earlier release of MPREG, and a client does not migrate it: deploy a worker with this release first`,
+    )
   }
 }
