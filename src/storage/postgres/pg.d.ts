@@ -67,6 +67,7 @@ declare module 'pg' {
     query<Row>(sql: string, values?: unknown[]): Promise<{ readonly rows: Row[] }>
     query<Row>(statement: Statement): Promise<{ readonly rows: Row[] }>
     readonly idleCount: number
+    readonly waitingCount: number
     connect(): Promise<PoolClient>
     end(): Promise<void>
     on(event: 'error', listener: (error: Error) => void): this
