@@ -32,7 +32,10 @@ type Outcome =
   /** Only other options can help. */
   | { readonly kind: 'refused'; readonly error: Error }
 
+const SCOPE = 'mpreg/next'
 const RETRY_MS = 2_000
+/** A `setup` may take jobs before it fails, so the wait doubles with each failure, up to this. */
+const SETUP_RETRY_MS_MAX = 60_000
 /** A request waits this long for the first attempt. It does not wait for later ones. */
 const WAIT_MS_MAX = 15_000
 
@@ -44,6 +47,11 @@ export class NodeKeeper {
   /** The end of the latest attempt. Attempts take turns. */
   #attempts: Promise<unknown> = Promise.resolve()
   #retry: NodeJS.Timeout | undefined
+  #failedSetups = 0
+  /** Ends the wait for a `setup` that has not returned, because an edit or the stop has come. */
+  #abandonSetup: () => void = () => {}
+  /** The node that `setup` was given. Code that `setup` calls must not wait for `setup`. */
+  readonly #nodeInSetup = new AsyncLocalStorage<Node>()
   /** The node that has started, even if `setup` has failed since. */
   #running: { readonly node: Node; readonly settings: SettingsInput } | undefined
   /** False if Next.js handles the signals, and ends the process. */
@@ -64,6 +72,7 @@ export class NodeKeeper {
   reload(options: KeptOptions): void {
     if (!isNextDev()) return
     this.#options = options
+    this.#abandonSetup()
     if (this.#outcome !== undefined) this.#outcome = this.#attempt()
   }
 
@@ -85,7 +94,7 @@ export class NodeKeeper {
   }
 
   async node(): Promise<Node> {
-    return nodeOf(await this.#current())
+    return this.#nodeInSetup.getStore() ?? nodeOf(await this.#current())
   }
 
   async handle(request: Request): Promise<Response> {
@@ -98,6 +107,7 @@ export class NodeKeeper {
 
   beginStop(): void {
     this.#isStopping = true
+    this.#abandonSetup()
     clearTimeout(this.#retry)
     if (this.#running === undefined) return
     const lifecycle = lifecycleOf(this.#running.node)
@@ -122,7 +132,16 @@ export class NodeKeeper {
     const timer = setTimeout(() => {
       late.resolve(unavailable('the node is still starting, or its setup has not returned'))
     }, WAIT_MS_MAX)
-    return Promise.race([this.#outcome, late.promise]).finally(() => clearTimeout(timer))
+    return Promise.race([this.#latest(this.#outcome), late.promise]).finally(() => {
+      clearTimeout(timer)
+    })
+  }
+
+  /** Whoever waits for an attempt that an edit overtakes gets the outcome of the later one. */
+  async #latest(awaited: Promise<Outcome>): Promise<Outcome> {
+    const outcome = await awaited
+    const latest = this.#outcome ?? awaited
+    return latest === awaited ? outcome : this.#latest(latest)
   }
 
   #attempt(): Promise<Outcome> {
@@ -145,12 +164,16 @@ export class NodeKeeper {
     if (failure !== this.#loggedFailure) console.error(`mpreg: ${failure ?? 'the node is ready'}`)
     this.#loggedFailure = failure
     if (outcome.kind !== 'unavailable') this.#settled.resolve(outcome)
-    else this.#retry = setTimeout(() => void this.#attempt(), RETRY_MS)
+    else {
+      const waitMs = RETRY_MS * 2 ** Math.max(this.#failedSetups - 1, 0)
+      this.#retry = setTimeout(() => void this.#attempt(), Math.min(waitMs, SETUP_RETRY_MS_MAX))
+    }
   }
 
   async #open(): Promise<Outcome> {
     if (this.#isStopping) return unavailable('the server is stopping')
-    const { contract, databaseUrl, settings: given, setup, ...login } = this.#options
+    const options = this.#options
+    const { contract, databaseUrl, settings: given, setup, ...login } = options
     const settings: SettingsInput = {
       defaults: '0.6',
       development: isNextDev(),
@@ -162,7 +185,7 @@ export class NodeKeeper {
     const before = this.#running
     if (before !== undefined && !isDeepStrictEqual(before.settings, settings))
       await before.node.stop()
-    const node = await hotNode('mpreg/next', () => createDurableNode(settings, contract), {
+    const node = await hotNode(SCOPE, () => createDurableNode(settings, contract), {
       contract,
     })
     this.#running = { node, settings }
@@ -173,8 +196,28 @@ export class NodeKeeper {
     const handler = (): Handler => createHandler(node, login)
     const handle =
       (login.authenticate ?? login.jwt) ? handler() : (request: Request) => handler()(request)
-    await setup?.(node, { isWorker: this.#isWorker })
-    return { kind: 'ready', node, handle }
+    const isSetUp = options === this.#options && (await this.#setUp(node, setup))
+    if (isSetUp) return { kind: 'ready', node, handle }
+    return unavailable('the server has reloaded or stopped before its setup returned')
+  }
+
+  /** Resolves with false if `setup` is abandoned. A `setup` that fails leaves nothing defined. */
+  async #setUp(node: Node, setup: KeptOptions['setup']): Promise<boolean> {
+    const abandoned = Promise.withResolvers<boolean>()
+    this.#abandonSetup = () => abandoned.resolve(false)
+    const returned = this.#nodeInSetup.run(node, async () => {
+      await setup?.(node, { isWorker: this.#isWorker })
+      return true
+    })
+    try {
+      const isSetUp = await Promise.race([returned, abandoned.promise])
+      this.#failedSetups = 0
+      return isSetUp
+    } catch (error) {
+      this.#failedSetups += 1
+      node.scope(SCOPE)
+      throw error
+    }
   }
 }
 
@@ -196,7 +239,7 @@ function failureOf(error: unknown): Outcome {
   if (error instanceof InvalidOptionError || error instanceof SettingsError)
     return { kind: 'refused', error }
   const reason = error instanceof Error ? error.message : String(error)
-  return unavailable(`the node is not ready, and tries again every 2 s: ${reason}`, error)
+  return unavailable(`the node is not ready, and tries again: ${reason}`, error)
 }
 
 function unavailable(message: string, cause?: unknown): Outcome {

@@ -19,7 +19,7 @@ const REQUESTS_MS_MAX = 30_000
 
 export function stopWithNext(node: StoppedWithNext): void {
   let hasBegun = false
-  function onSignal(): void {
+  function onSignal(signal: NodeJS.Signals): void {
     // Like Next.js, this ignores a repeated signal, which wrappers such as npm cause.
     if (hasBegun) return
     hasBegun = true
@@ -27,8 +27,13 @@ export function stopWithNext(node: StoppedWithNext): void {
     process.exit = ((code) => {
       void node.stop().then(() => exit.call(process, code))
     }) as typeof process.exit
-    setTimeout(() => void node.stop(), REQUESTS_MS_MAX).unref()
+    setTimeout(() => void node.stop().then(() => passOn(signal)), REQUESTS_MS_MAX).unref()
     node.beginStop()
+  }
+  /** In a custom server, the other listener may end the process only if it is the only one. */
+  function passOn(signal: NodeJS.Signals): void {
+    for (const name of SIGNALS) process.off(name, onSignal)
+    process.kill(process.pid, signal)
   }
   for (const signal of SIGNALS) process.prependListener(signal, onSignal)
 }

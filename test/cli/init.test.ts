@@ -102,6 +102,42 @@ describe('mpreg init', () => {
     )
   })
 
+  it.for([NEXT, { 'package.json': '{}' }])(
+    'brings back no replaced sample in %j',
+    async (files) => {
+      const folder = projectWith(files)
+      await init(folder)
+      for (const [name, text] of Object.entries(filesIn(folder))) {
+        if (name.includes('report')) rmSync(path.join(folder, name))
+        else writeFileSync(path.join(folder, name), text.replaceAll('report', 'refund'))
+      }
+      const adapted = filesIn(folder)
+      const { stdout } = await mpreg(['init', folder])
+      expect(filesIn(folder)).toEqual(adapted)
+      expect(stdout).not.toContain('report')
+    },
+  )
+
+  it.for(['app/(shop)/report/page.js', 'app/report/route.js', 'pages/report/index.js'])(
+    'adds no second route beside %s',
+    async (route) => {
+      const folder = projectWith({ ...NEXT, [route]: '' })
+      await init(folder)
+      const routes = Object.keys(filesIn(folder)).filter((name) =>
+        /^(app|pages).*report/.test(name),
+      )
+      expect(routes).toEqual([route])
+    },
+  )
+
+  it('appends nothing to notes in UTF-16', async () => {
+    const folder = projectWith(NEXT)
+    const notes = Buffer.from('\ufeff# Rules\r\n', 'utf16le')
+    writeFileSync(path.join(folder, 'AGENTS.md'), notes)
+    expect((await init(folder)).files.at(-1)).toMatchObject({ action: 'add_by_hand' })
+    expect(readFileSync(path.join(folder, 'AGENTS.md'))).toEqual(notes)
+  })
+
   it('prints the lines for existing files, the missing packages and the MCP server', async () => {
     const folder = projectWith({ ...NEXT, 'next.config.mjs': '', 'instrumentation.js': '' })
     const { stdout } = await mpreg(['init', folder])

@@ -1,4 +1,7 @@
 /** What `mpreg/next` does without a Next.js server. tutorial.long.test.ts covers the rest. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, expect, it, onTestFinished } from 'vitest'
 import { createNextNode } from '../../src/next.ts'
@@ -32,6 +35,32 @@ it.for([
     .finished
   expect([code, stderr]).toEqual([1, expect.stringContaining(advice)])
   expect(stderr).not.toContain('node started')
+})
+
+function programOnDisk(mode: string) {
+  const dataDir = mkdtempSync(path.join(tmpdir(), 'mpreg-next-'))
+  onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
+  return startProgram(PROGRAM, [mode, dataDir])
+}
+
+it.for([
+  ['hanging', /^in setup$/m],
+  ['nested', /^server$/m],
+  ['beside a passive listener', /^server$/m],
+] as const)('SIGTERM ends the process: %s', { timeout: 60_000 }, async ([mode, line]) => {
+  const program = programOnDisk(mode)
+  await program.printed(line)
+  program.process.kill('SIGTERM')
+  expect(await program.finished).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('node stopped'),
+  })
+})
+
+it('a setup that fails leaves nothing registered', async () => {
+  const program = programOnDisk('failing')
+  await program.printed(/^registered/m)
+  expect(program.stdout).toContain('registered: 0')
 })
 
 it('a mistyped option is refused at once', () => {

@@ -5,5 +5,7 @@ import type { Login } from 'mpreg'
  * `login.cookies`. Until you do, only `next dev` admits anyone.
  */
 export async function userIdOf(_login: Login) {
-  return process.env.NODE_ENV === 'development' ? 'developer' : undefined
+  // Some builds for debugging have the NODE_ENV of development too.
+  const isDev = process.env.NODE_ENV === 'development' && process.env.__NEXT_DEV_SERVER === '1'
+  return isDev ? 'developer' : undefined
 }

@@ -15,10 +15,7 @@ interface Step {
 }
 
 const MCP = { mcpServers: { mpreg: { command: 'npx', args: ['--no', 'mpreg', 'mcp'] } } }
-const START_NEXT: Step = {
-  purpose: 'Start the server, and open http://localhost:3000/report',
-  command: 'npm run dev',
-}
+const OPEN_PAGE = ', and open http://localhost:3000/report'
 const START_RUN: Step = {
   purpose: 'Start a run from another terminal',
   command: `npx mpreg workflow start report '{"pages":3}'`,
@@ -30,7 +27,7 @@ export function declareInit(command: Command): void {
     const project = projectIn(path.resolve(folder))
     const changes = planFor(project)
     for (const change of changes) apply(project, change)
-    const steps = stepsFor(project)
+    const steps = stepsFor(project, changes)
     const files = changes.map((change) =>
       change.action === 'add_by_hand' ? change : { action: change.action, file: change.file },
     )
@@ -55,7 +52,7 @@ function apply({ folder }: Project, change: Change): void {
   }
 }
 
-function stepsFor(project: Project): Step[] {
+function stepsFor(project: Project, changes: readonly Change[]): Step[] {
   const isNext = project.kind === 'nextjs'
   // Node.js itself does not resolve imports without an extension, as Next.js projects write them.
   const needsTsx = isNext || project.isTypeScript
@@ -68,15 +65,18 @@ function stepsFor(project: Project): Step[] {
     purpose: 'Install what is missing',
     command: `npm install ${missing.join(' ')}`,
   }
+  const has = (part: string): boolean => changes.some(({ file }) => file.includes(part))
+  const start = isNext
+    ? { purpose: `Start the server${has('report/page') ? OPEN_PAGE : ''}`, command: 'npm run dev' }
+    : { purpose: 'Start the worker for development', command: `${worker} --dev` }
+  const test = {
+    purpose: 'Run the test',
+    command: `${node} --test ${fileIn(project, 'workflows/report.test.ts')}`,
+  }
   return [
     ...(missing.length === 0 ? [] : [install]),
-    ...(isNext
-      ? [START_NEXT]
-      : [{ purpose: 'Start the worker for development', command: `${worker} --dev` }, START_RUN]),
-    {
-      purpose: 'Run the test',
-      command: `${node} --test ${fileIn(project, 'workflows/report.test.ts')}`,
-    },
+    start,
+    ...(has('report.test') ? [...(has('report/page') ? [] : [START_RUN]), test] : []),
     { purpose: 'Run a worker in production, with DATABASE_URL set', command: worker },
   ]
 }

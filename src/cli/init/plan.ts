@@ -1,5 +1,5 @@
 /** Decides what `mpreg init` does to each file of a project. It changes nothing itself. */
-import { type Project, textIn } from './project.ts'
+import { isUtf16, type Project, textIn } from './project.ts'
 import { exampleText, SOURCE_EXTENSIONS, type Template, templatesFor } from './templates.ts'
 
 export type Change =
@@ -8,6 +8,9 @@ export type Change =
   | { readonly action: 'add_by_hand'; readonly file: string; readonly text: string }
   | { readonly action: 'keep'; readonly file: string }
 
+const WORKER = /workflows\/worker\./
+const CONTRACT = /workflows\/contract\./
+const SAMPLE = /\/report[./]/
 const SKILL = 'node_modules/mpreg/skills/mpreg/SKILL.md'
 const FOR_AGENTS = `## MPREG
 
@@ -18,8 +21,13 @@ To inspect runs and problems, use \`npx mpreg doctor\`, or the MCP server \`npx 
 
 export function planFor(project: Project): Change[] {
   const sources = [...templatesFor(project), ...(project.kind === 'nextjs' ? [nextConfig()] : [])]
+  const changes = sources.map((template) => writing(project, template))
+  const actionOn = (file: RegExp): string | undefined =>
+    changes.find((change) => file.test(change.file))?.action
+  // A project that is set up, and whose contract lacks the sample, has replaced the sample.
+  const isAdapted = actionOn(WORKER) === 'keep' && actionOn(CONTRACT) === 'add_by_hand'
   return [
-    ...sources.map((template) => writing(project, template)),
+    ...changes.filter(({ file }) => !(isAdapted && (CONTRACT.test(file) || SAMPLE.test(file)))),
     appending(project, { file: 'AGENTS.md', text: FOR_AGENTS, sign: SKILL }),
   ]
 }
@@ -52,5 +60,6 @@ function appending(project: Project, { file, sign, text }: Template): Change {
   const present = textIn(project, file)
   if (present === undefined) return { action: 'create', file, text }
   if (present.includes(sign)) return { action: 'keep', file }
+  if (isUtf16(project, file)) return { action: 'add_by_hand', file, text }
   return { action: 'append', file, text: `${present.endsWith('\n') ? '\n' : '\n\n'}${text}` }
 }

@@ -1,5 +1,5 @@
 /** Finds out what kind of project a folder holds. */
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { parseJsonText, readTextFileSync } from '../../files/index.ts'
 import { CommandFailure, firstLine } from '../output/outcome.ts'
@@ -38,6 +38,23 @@ export function projectIn(folder: string): Project {
 export function textIn({ folder }: Project, name: string): string | undefined {
   const file = path.join(folder, name)
   return existsSync(file) ? readTextFileSync(file) : undefined
+}
+
+export function isUtf16({ folder }: Project, name: string): boolean {
+  return ['fffe', 'feff'].includes(readFileSync(path.join(folder, name)).toString('hex', 0, 2))
+}
+
+/** Returns the files of a Next.js project that serve `/name`, without their extensions. */
+export function routesOf({ folder, sources }: Project, name: string): string[] {
+  const serves = new RegExp(`^(app/(\\([^/]+\\)/)*${name}/(page|route)|pages/${name}(/index)?)$`)
+  return ['app', 'pages']
+    .filter((router) => existsSync(path.join(folder, sources, router)))
+    .flatMap((router) =>
+      readdirSync(path.join(folder, sources, router), { recursive: true, encoding: 'utf8' }).map(
+        (file) => `${router}/${file.replaceAll(path.sep, '/').replace(/\.\w+$/, '')}`,
+      ),
+    )
+    .filter((file) => serves.test(file))
 }
 
 function packagesIn(file: string): string[] {

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { readTextFileSync } from '../../files/index.ts'
-import type { Project } from './project.ts'
+import { type Project, routesOf } from './project.ts'
 
 export interface Template {
   /** The path in the project. */
@@ -19,7 +19,7 @@ export interface Template {
 }
 
 const SHARED = {
-  'workflows/contract.ts': 'defineContract(',
+  'workflows/contract.ts': 'report:',
   'workflows/report.ts': '.workflow(',
   'workflows/report.test.ts': 'createTestFabric(',
 }
@@ -30,7 +30,6 @@ const FOR_NEXT = {
   'lib/mpreg-login.ts': 'userIdOf',
   'instrumentation.ts': 'mpreg.start(',
   'app/mpreg/[...path]/route.ts': 'mpreg.handlers',
-  'app/report/page.tsx': 'mpreg/react',
 }
 
 const PLAIN_WORKER = `import { createNode, settingsFromEnvironment } from 'mpreg'
@@ -43,13 +42,17 @@ const development = process.argv.includes('--dev')
 const databaseUrl = process.env.DATABASE_URL
 if (!development && !databaseUrl) throw new Error('Set DATABASE_URL, or pass --dev.')
 
-const node = await createNode(
-  { defaults: '0.6', development, databaseUrl, ...settingsFromEnvironment() },
-  { contract },
-)
-defineReport(node)
-await node.start()
-node.stopOnSignals()
+async function main() {
+  const node = await createNode(
+    { defaults: '0.6', development, databaseUrl, ...settingsFromEnvironment() },
+    { contract },
+  )
+  defineReport(node)
+  await node.start()
+  node.stopOnSignals()
+}
+
+void main()
 `
 
 export const SOURCE_EXTENSIONS = ['.ts', '.tsx', '.mts', '.js', '.jsx', '.mjs', '.cjs'] as const
@@ -74,13 +77,17 @@ export function exampleText(file: string): string {
   return readTextFileSync(path.join(fileURLToPath(url), file))
 }
 
-function forNext({ folder, sources }: Project): Template[] {
+function forNext(project: Project): Template[] {
+  const { folder, sources } = project
   // A page needs a root layout, which a project with only the Pages Router or route groups lacks.
   const hasLayout = SOURCE_EXTENSIONS.some((extension) =>
     existsSync(path.join(folder, sources, `app/layout${extension}`)),
   )
   const layout: Record<string, string> = hasLayout ? {} : { 'app/report/layout.tsx': '<html' }
-  return fromExample({ ...FOR_NEXT, ...layout }).map((template) =>
+  // Two files for one route fail the build.
+  const isTaken = routesOf(project, 'report').some((file) => file !== 'app/report/page')
+  const page = isTaken ? {} : { 'app/report/page.tsx': 'mpreg/react', ...layout }
+  return fromExample({ ...FOR_NEXT, ...page }).map((template) =>
     template.file === 'instrumentation.ts'
       ? { ...template, addition: `// In the async function register:\n${bodyOf(template.text)}\n` }
       : template,
