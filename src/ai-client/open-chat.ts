@@ -137,13 +137,15 @@ class RunTransport implements ChatTransport<UIMessage> {
       throw new Error(
         `message ${messageId} cannot be continued, because later messages follow it: ask again`,
       )
-    const editedId = !isRegenerated && last?.role === 'user' ? messageId : undefined
+    if (!isRegenerated && messageId !== undefined && last?.role === 'user')
+      this.#known.forget(messageId)
     const request: ChatRequest = {
       chatId: this.#chatId,
       runId: this.#latest?.id ?? null,
+      replaces: isRegenerated,
       // A page may remove an answer that has failed, or may never have got one that it left.
-      replaces: isRegenerated || editedId !== undefined || this.#latest?.state !== 'read',
-      ...this.#known.changesIn(messages, editedId),
+      mayDropLastTurn: this.#latest?.state !== 'read',
+      ...this.#known.changesIn(messages),
       body,
     }
     const earlier = continuedIn(messages)

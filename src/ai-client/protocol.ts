@@ -13,9 +13,14 @@ export interface ChatRequest {
   readonly runId: string | null
   /** The id of the last stored message that stays. */
   readonly after: string | null
-  /** Whether the browser means to drop the stored messages that follow `after`. */
+  /**
+   * Whether a new answer replaces the stored messages that follow `after`. An edited question does
+   * so too, and is recognised by its id.
+   */
   readonly replaces: boolean
-  /** The replies to the tool calls of the last answer that stays. */
+  /** Whether the browser may lack the last question or its answer, which are then dropped. */
+  readonly mayDropLastTurn: boolean
+  /** The replies to the tool calls of the last answer. */
   readonly replies: readonly ToolReply[]
   readonly messages: readonly UIMessage[]
   readonly body?: unknown

@@ -13,12 +13,13 @@ export class ServerKnowledge {
     }
   }
 
-  /** @param editedId A message that is sent again although the server has its id. */
-  changesIn(
-    messages: readonly UIMessage[],
-    editedId: string | undefined,
-  ): Pick<ChatRequest, 'after' | 'messages' | 'replies'> {
-    const count = messages.findLastIndex(({ id }) => id !== editedId && this.#messages.has(id)) + 1
+  /** An edited message is sent with each request until the server has accepted it. */
+  forget(editedId: string): void {
+    this.#messages.delete(editedId)
+  }
+
+  changesIn(messages: readonly UIMessage[]): Pick<ChatRequest, 'after' | 'messages' | 'replies'> {
+    const count = messages.findLastIndex(({ id }) => this.#messages.has(id)) + 1
     const last = messages[count - 1]
     const open = this.#messages.get(last?.id ?? '')
     const replies = (last?.parts ?? [])

@@ -2,13 +2,21 @@
  * Checks a browser's request, and applies it to the stored chat. A browser can add only messages of
  * the user, and replies to what the model has really asked.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { safeValidateUIMessages, type ToolSet, type UIMessage } from 'ai'
 import { type ChatRequest, isToolPart, type ToolPart, type ToolReply } from '../ai-client/index.ts'
 import { RpcError } from '../wire/index.ts'
 import type { StoredChat } from './chat-api.ts'
+import { isForBrowser } from './prompt.ts'
 
 const CHAT_ID_CHARACTERS_MAX = 128
 const STALE = 'the chat has changed since this page loaded it: reload the page'
+/** Other fields reach the provider, where they could set a role or name a file of the account. */
+const PART_FIELDS = {
+  text: ['type', 'text', 'state'],
+  file: ['type', 'mediaType', 'filename', 'url'],
+  data: ['type', 'id', 'data'],
+}
 
 /** Returns an error whose message reaches the browser as it is. */
 export function refusal(code: 400 | 401 | 403 | 409, message: string): RpcError {
@@ -37,16 +45,19 @@ export async function parseRequest(text: unknown): Promise<ChatRequest> {
     return { ...request, messages: checked.data }
   throw refusal(
     400,
-    'a browser can add only messages of the user, with texts, data and files that have a valid URL',
+    'a browser can add only messages of the user, with texts, data and files that have a valid URL, and without providerMetadata or providerReference',
   )
 }
 
 function isQuestion({ parts, role }: UIMessage): boolean {
-  const isAllowed = (part: UIMessage['parts'][number]) =>
-    part.type === 'file'
-      ? URL.canParse(part.url)
-      : part.type === 'text' || part.type.startsWith('data-')
-  return role === 'user' && parts.every(isAllowed)
+  return role === 'user' && parts.every(isPartOfQuestion)
+}
+
+function isPartOfQuestion(part: UIMessage['parts'][number]): boolean {
+  const hasOnly = (fields: string[]) => Object.keys(part).every((key) => fields.includes(key))
+  if (part.type === 'text') return hasOnly(PART_FIELDS.text)
+  if (part.type === 'file') return hasOnly(PART_FIELDS.file) && URL.canParse(part.url)
+  return part.type.startsWith('data-') && hasOnly(PART_FIELDS.data)
 }
 
 function isReply(value: unknown): boolean {
@@ -71,17 +82,40 @@ export function checkIsCurrent(chat: StoredChat, request: ChatRequest): void {
  */
 export function applyRequest(chat: StoredChat, request: ChatRequest, tools: ToolSet): UIMessage[] {
   checkIsCurrent(chat, request)
-  const { after, replaces, replies } = request
+  const { after, replies } = request
   const count = chat.messages.findIndex(({ id }) => id === after) + 1
-  if ((count === 0 && after !== null) || (count < chat.messages.length && !replaces))
-    throw refusal(409, STALE)
   const kept = chat.messages.slice(0, count)
+  const dropped = chat.messages.slice(count)
+  if ((count === 0 && after !== null) || !mayDrop(dropped, request)) throw refusal(409, STALE)
   for (const reply of replies) kept.push(withReply(kept.pop(), reply, tools))
   const messages = [...kept, ...request.messages]
+  // A browser may repeat a decision about an earlier answer, but that must have no effect.
+  const hasReplied = !isDeepStrictEqual(kept.at(-1), chat.messages[count - 1])
+  if (dropped.length > 0 && (hasReplied || messages.at(-1)?.parts.some(isDecidedCall)))
+    throw refusal(
+      409,
+      'later messages have superseded this tool call: reload the page, and ask again',
+    )
   if (messages.length === 0) throw refusal(400, 'the chat has no message to answer')
   if (new Set(messages.map(({ id }) => id)).size < messages.length)
     throw refusal(400, 'two messages of the chat have the same id')
   return messages
+}
+
+/** Only an edit and a regeneration drop more than the last question and its answer. */
+function mayDrop([first, ...later]: readonly UIMessage[], request: ChatRequest): boolean {
+  const [added] = request.messages
+  if (first === undefined || added?.id === first.id) return true
+  if (request.replaces && added === undefined) return true
+  return (
+    request.mayDropLastTurn === true &&
+    later.every(({ role }) => role !== 'user') &&
+    (first.role === 'user' || later.length === 0)
+  )
+}
+
+function isDecidedCall(part: UIMessage['parts'][number]): boolean {
+  return isToolPart(part) && part.state === 'approval-responded'
 }
 
 function withReply(message: UIMessage | undefined, reply: ToolReply, tools: ToolSet): UIMessage {
@@ -107,12 +141,10 @@ function replied(asked: ToolPart, { approval, result }: ToolReply, tools: ToolSe
     else if (call.approval.approved !== approved) return undefined
   }
   if (result === undefined) return call
-  const name = call.type === 'dynamic-tool' ? call.toolName : call.type.slice('tool-'.length)
-  const isForBrowser = Object.hasOwn(tools, name) && tools[name]?.execute === undefined
   const isOpen =
     call.state === 'input-available' ||
     (call.state === 'approval-responded' && call.approval.approved)
-  if (!isForBrowser || !isOpen || call.providerExecuted) return undefined
+  if (!isForBrowser(call, tools) || !isOpen || call.providerExecuted) return undefined
   return (
     'output' in result
       ? { ...call, state: 'output-available', output: result.output }

@@ -84,17 +84,18 @@ export class ChatRun implements AnswerSource {
     const run = this.#run
     let beginning = 'refused' as Beginning
     let isWhole = false
+    const steps = new AnswerSteps(run, this, this.#options.modelSteps)
     try {
       await run.shield(async (run) => {
         beginning = await run.step('question', (step) => this.#saveQuestion(step), STORE_STEPS)
       })
       if (beginning === 'refused') return
-      await new AnswerSteps(run, this, this.#options.modelSteps).execute(beginning === 'continued')
+      await steps.execute(beginning === 'continued')
       isWhole = true
     } finally {
       if (beginning !== 'refused')
         await run.shield(async (run) => {
-          if (!isWhole) await run.step('end', (step) => writeChunk(step, { type: 'abort' }))
+          if (!isWhole) await run.step('end', (step) => endEarly(step, steps))
           await run.step('save', () => this.#saveAnswer(), STORE_STEPS)
         })
     }
@@ -136,4 +137,10 @@ export class ChatRun implements AnswerSource {
         'the store has returned a chat without its runId or isAnswering: store the whole value that save is given',
       )
   }
+}
+
+async function endEarly(step: Step, steps: AnswerSteps): Promise<void> {
+  // The answer is saved even if its replay fails. Its calls then count as interrupted.
+  await steps.writeStoredResults(step).catch(() => {})
+  await writeChunk(step, { type: 'abort' })
 }

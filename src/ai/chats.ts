@@ -36,10 +36,14 @@ export class Chats {
   /** A run may have ended without saving its answer, for example if it was cancelled by force. */
   async view(key: ChatKey): Promise<ChatView> {
     let chat = await this.load(key)
-    if (chat.isAnswering && ENDED.includes((await this.#runOf(chat.runId ?? '').status()).state))
+    if (chat.isAnswering && (await this.hasEnded(chat.runId ?? '')))
       chat = await this.withAnswer(chat)
     const { isAnswering = false, messages, runId = null } = chat
     return { messages, runId, isAnswering }
+  }
+
+  async hasEnded(runId: string): Promise<boolean> {
+    return ENDED.includes((await this.#runOf(runId).status()).state)
   }
 
   /** Adds the missing answer. Its run must have ended, or have written its last chunk. */

@@ -1,21 +1,45 @@
 /**
  * Turns a chat into a prompt. A stopped or failed answer leaves parts behind that providers refuse,
- * so this leaves them out: empty messages, calls without a result, and reasoning that led nowhere.
+ * so this leaves them out: empty messages, calls that still wait for the user, and reasoning that
+ * led nowhere. An interrupted call of the server gets an error, because it may have taken effect.
  */
 import { convertToModelMessages, type ModelMessage, type ToolSet, type UIMessage } from 'ai'
-import { isToolPart } from '../ai-client/index.ts'
+import { isToolPart, type ToolPart } from '../ai-client/index.ts'
 
 type Part = UIMessage['parts'][number]
+
+const INTERRUPTED =
+  'The call was interrupted before its result was stored. It may have taken effect, so check that before you repeat it.'
 
 export function promptOf(messages: readonly UIMessage[], tools: ToolSet): Promise<ModelMessage[]> {
   const usable = messages.map((message, at) => {
     if (message.role !== 'assistant') return message
     const steps = stepsOf(message.parts)
     const isLastMessage = at === messages.length - 1
-    const parts = steps.flatMap((step) => usableIn(step, isLastMessage && step === steps.at(-1)))
+    const parts = steps.flatMap((step) => {
+      const isLast = isLastMessage && step === steps.at(-1)
+      const ended = step.map((part) => (isInterrupted(part, tools, isLast) ? failed(part) : part))
+      return usableIn(ended, isLast)
+    })
     return { ...message, parts }
   })
   return convertToModelMessages(usable, { tools })
+}
+
+export function isForBrowser(call: ToolPart, tools: ToolSet): boolean {
+  const name = call.type === 'dynamic-tool' ? call.toolName : call.type.slice('tool-'.length)
+  return Object.hasOwn(tools, name) && tools[name]?.execute === undefined
+}
+
+function isInterrupted(part: Part, tools: ToolSet, isLast: boolean): part is ToolPart {
+  if (!isToolPart(part) || part.providerExecuted || isForBrowser(part, tools)) return false
+  if (part.state === 'approval-responded') return !isLast && part.approval.approved
+  if (part.state === 'output-available') return part.preliminary === true
+  return part.state === 'input-available'
+}
+
+function failed(call: ToolPart): Part {
+  return { ...call, state: 'output-error', output: undefined, errorText: INTERRUPTED } as Part
 }
 
 /** Groups the parts by the model call that has produced them. */

@@ -16,7 +16,9 @@ import {
   type UIMessageChunk,
   wrapLanguageModel,
 } from 'ai'
+import { NonRetryableError } from '../client/index.ts'
 import type { AnswerOptions } from './chat-api.ts'
+import type { Decisions } from './decisions.ts'
 import { addPart, isWhole, type ModelPart, type ModelResponse, revived } from './model-reply.ts'
 import { outcomeOf, resultOf, type ToolOutcome } from './tool-outcome.ts'
 
@@ -33,6 +35,7 @@ const END_OF_REPLY_KIND = 'mpreg.end-of-reply'
 
 export interface ToolRequest {
   readonly toolName: string
+  readonly toolCallId: string
   /** The place of the call in its reply, from 1. It is 0 for a call that another tool makes. */
   readonly place: number
   /** It rejects only if the loop has been aborted. */
@@ -55,6 +58,7 @@ type LoopEvent =
 export class SdkLoop {
   /** While it is true, the application's callbacks are not called. */
   isMuted: boolean
+  readonly decisions: Decisions
   readonly #abort = new AbortController()
   /** The events that no phase has taken yet. They are at most those of one model call. */
   readonly #events: LoopEvent[] = []
@@ -67,11 +71,13 @@ export class SdkLoop {
   /** The SDK goes on to end its step and its answer after an error, although a retry follows. */
   #hasFailed = false
 
-  constructor(options: AnswerOptions, messages: ModelMessage[], isMuted: boolean) {
-    this.isMuted = isMuted
+  constructor(options: AnswerOptions, messages: ModelMessage[], decisions: Decisions) {
+    this.decisions = decisions
+    this.isMuted = decisions.isReplay
+    const { stopWhen = isStepCount(STEPS_MAX) } = options
     const latest = messages.findLast(({ role }) => role === 'assistant')?.content
     this.#callIds = callIdsIn(typeof latest === 'object' ? latest : [])
-    this.#stream(options, messages).then(
+    this.#stream(decisions.applyTo({ ...options, stopWhen }), messages).then(
       () => this.#emit({ type: 'ended' }),
       (error: unknown) => this.#emit({ type: 'failed', error }),
     )
@@ -98,8 +104,7 @@ export class SdkLoop {
       const event = await this.#next()
       if (event.type === 'chunk') await write(event.chunk)
       else if (event.type === 'replied') return reply
-      else if (event.type !== 'wants-model')
-        throw new Error('the options of the answer have changed, so that it cannot be continued')
+      else if (event.type !== 'wants-model') throw changedError()
     }
   }
 
@@ -140,7 +145,7 @@ export class SdkLoop {
 
   async #stream(options: AnswerOptions, messages: ModelMessage[]): Promise<void> {
     const { messageMetadata, sendReasoning = true, sendSources = false, ...others } = options
-    const { prepareStep, stopWhen = isStepCount(STEPS_MAX) } = options
+    const { prepareStep } = options
     const tools = options.tools && this.#pausingTools(options.tools)
     const { stream } = streamText({
       ...this.#muted(others),
@@ -150,7 +155,6 @@ export class SdkLoop {
       },
       ...(tools && { tools }),
       messages,
-      stopWhen,
       maxRetries: 0,
       abortSignal: this.#abort.signal,
       prepareStep: async (step) => {
@@ -235,7 +239,7 @@ export class SdkLoop {
         const { promise, resolve: settle } = Promise.withResolvers<ToolOutcome>()
         const run = () => this.#execute(toolCallId, () => tool.execute?.(input, options as never))
         const place = this.#callIds.indexOf(toolCallId) + 1
-        this.#emit({ type: 'tool', request: { toolName, place, execute: run }, settle })
+        this.#emit({ type: 'tool', request: { toolName, toolCallId, place, execute: run }, settle })
         return resultOf(await promise)
       }
       return [toolName, { ...this.#muted(tool), ...(tool.execute && { execute }) }]
@@ -261,6 +265,13 @@ export class SdkLoop {
       .map(([name, call]) => [name, (event: unknown) => (isSilent(name) ? undefined : call(event))])
     return { ...options, ...Object.fromEntries(callbacks) }
   }
+}
+
+/** Returns the error for a replay that does not arrive where the stored steps did. */
+export function changedError(): Error {
+  return new NonRetryableError(
+    'the options or the tools of the answer have changed while it ran, so it cannot be continued: regenerate it',
+  )
 }
 
 /** Collects the errors, whose chunks have only a text, and makes the end of a reply visible. */

@@ -1,7 +1,12 @@
 /** Defines the workflow of a chat, and the functions that a browser calls. */
-import { randomUUID } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import type { ToolSet } from 'ai'
-import { type ChatPiece, DEFAULT_CHAT_NAME, splitText } from '../ai-client/index.ts'
+import {
+  type ChatPiece,
+  type ChatRequest,
+  DEFAULT_CHAT_NAME,
+  splitText,
+} from '../ai-client/index.ts'
 import type { User } from '../base/index.ts'
 import type { WorkflowWorker } from '../client/index.ts'
 import type { Node } from '../node/index.ts'
@@ -15,6 +20,7 @@ import { Chats } from './chats.ts'
 import { checkSdkVersion } from './sdk-version.ts'
 
 const CONCURRENCY = 200
+const RUN_ID_CHARACTERS = 26
 /** A piece stays below the limit of a message even if each character takes three bytes. */
 const PIECE_CHARACTERS = 4_000_000
 
@@ -51,12 +57,25 @@ function serve(node: Node, options: ChatOptions): WorkflowWorker {
     const user = userOf(call)
     const request = await parseRequest(text)
     const { chatId } = request
-    // The run checks this again. But by then it has cancelled the answer that another tab reads.
-    checkIsCurrent(await chats.load({ userId: user.id, chatId }), request)
     const input: RunInput = { request: text, userData: user.data, answerId: randomUUID() }
     const fairKey = options.fairKey?.(user) ?? user.id
     const start = { user: user.id, replaceKey: chatId, fairKey }
-    return (await node.workflows.start(name, input, start)).id
+    // Requests that follow the same run get the same id, so only one of them starts. An id is
+    // passed over if its run has ended without storing a question, until the queue prunes that run.
+    for (let passed = 0; ; passed++) {
+      // The run checks this again. But by then it has cancelled the answer that another tab reads.
+      checkIsCurrent(await chats.load({ userId: user.id, chatId }), request)
+      const run = await node.workflows.start(name, input, {
+        ...start,
+        id: runIdFor(request, passed),
+      })
+      if (run.isNew) return run.id
+      if (!(await chats.hasEnded(run.id)))
+        throw refusal(
+          409,
+          'another question of this chat waits for its answer: reload the page when that has begun',
+        )
+    }
   }
 
   async function stop(call: Call, runId: unknown): Promise<void> {
@@ -72,6 +91,11 @@ function serve(node: Node, options: ChatOptions): WorkflowWorker {
     (run, input: RunInput) => new ChatRun({ chats, options }, run, input).execute(),
     { cancellation: 'unwind', concurrency, queue: { fairShare: true, ...queue } },
   )
+}
+
+function runIdFor({ chatId, runId }: ChatRequest, passed: number): string {
+  const hash = createHash('sha256').update(JSON.stringify([chatId, runId, passed]))
+  return hash.digest('hex').slice(0, RUN_ID_CHARACTERS)
 }
 
 function userOf({ caller }: Call): User {

@@ -1,5 +1,12 @@
 /** A server of chats with storage, which a test kills. Its tools add their names to a file. */
-import { appendFileSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  existsSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { createServer } from 'node:http'
 import path from 'node:path'
 import { tool } from 'ai'
@@ -18,6 +25,7 @@ const logged = (name: string, result: () => unknown) =>
       return result()
     },
   })
+const waitForGo = () => (existsSync(fileOf('go')) ? 'waited' : new Promise(() => {}))
 
 const node = await createNode({
   port: 0,
@@ -34,12 +42,22 @@ serveChat(node, {
       renameSync(fileOf('next'), fileOf('chat'))
     },
   },
-  answer: {
-    model: realModel('anthropic', providerUrl),
-    tools: {
-      report: logged('report', () => '🌧"'.repeat(200_000)),
-      wait: logged('wait', () => (existsSync(fileOf('go')) ? 'waited' : new Promise(() => {}))),
-    },
+  async answer() {
+    // This file makes one replay wait for ever.
+    if (existsSync(fileOf('hold'))) await new Promise(() => rmSync(fileOf('hold')))
+    return {
+      model: realModel('anthropic', providerUrl),
+      tools: {
+        report: logged('report', () => '🌧"'.repeat(200_000)),
+        wait: logged('wait', waitForGo),
+        pay: logged('pay', () => 'receipt'),
+        ship: logged('ship', waitForGo),
+      },
+      toolApproval: {
+        pay: () => (existsSync(fileOf('tools')) ? 'denied' : 'user-approval'),
+        ship: 'user-approval',
+      },
+    } as const
   },
 })
 const server = createServer()

@@ -1,5 +1,5 @@
 /** What a user of a chat sees when they stop, reload or cheat, and when the provider fails. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { inspect, isDeepStrictEqual } from 'node:util'
@@ -25,6 +25,7 @@ import { SECRET } from './real-model.ts'
 import { APIS, type Api } from './wire-formats.ts'
 
 const FAILED = 'the answer failed, and the log of the server says why'
+const INTERRUPTED = 'may have taken effect'
 const inputSchema = z.object({})
 const say = (text: string): Reply => ({ blocks: [{ text }] })
 const use = (...names: string[]): Reply => ({
@@ -54,6 +55,26 @@ function counted(result: (signal: AbortSignal | undefined) => unknown = () => 'd
     return result(abortSignal)
   }
   return { runs, tool: tool({ inputSchema: z.looseObject({}), execute }) }
+}
+
+/** Its `start` starts chat-program.ts, and returns a function that kills it. */
+async function crashingSite(replies: Reply[]) {
+  const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-chat-'))
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true, maxRetries: 10 }))
+  const { requests, url } = (await startProvider())('anthropic', replies)
+  const [port] = await freePorts(1)
+  async function start() {
+    const program = path.join(import.meta.dirname, 'chat-program.ts')
+    const running = startCommand(process.execPath, [program, folder, `${port}`, url])
+    async function kill() {
+      running.process.kill('SIGKILL')
+      await running.finished
+    }
+    onTestFinished(kill)
+    await running.printed(/ready/)
+    return kill
+  }
+  return { folder, port, requests, start }
 }
 
 describe.each(APIS)('a chat with the API %s', (api) => {
@@ -127,11 +148,14 @@ describe.each(APIS)('a chat with the API %s', (api) => {
     const answers = prompt
       .filter(({ role }) => role !== 'user')
       .map((message) => JSON.stringify(message))
+    const [call, interrupted] = ['r0b1', INTERRUPTED].map((text) => expect.stringContaining(text))
     expect(answers).toEqual([
       expect.stringMatching(/Looking|r0b0/),
+      ...{ anthropic: [], chat: [interrupted], responses: [call, interrupted] }[api],
       expect.stringContaining('Half a'),
     ])
-    expect(answers.join()).not.toMatch(/call_|Hmm|r3b/)
+    expect(answers.join()).not.toMatch(/Hmm|r3b/)
+    expect([occurrences(prompt, '"call_r0b1"'), occurrences(prompt, INTERRUPTED)]).toEqual([2, 1])
   })
 
   it.each([
@@ -453,6 +477,191 @@ describe('tools', () => {
   })
 })
 
+describe('a replay', () => {
+  const replies = [use('pay'), { status: 500 }, say('Paid.')]
+  const decide = (isSpent: boolean) => (isSpent ? 'denied' : 'approved')
+
+  it.each<[string, (isSpent: () => boolean) => Partial<AnswerOptions>]>([
+    ['a function', (isSpent) => ({ toolApproval: () => decide(isSpent()) })],
+    ["a tool's function", (isSpent) => ({ toolApproval: { pay: () => decide(isSpent()) } })],
+    ['a new rule', (isSpent) => (isSpent() ? { toolApproval: { pay: 'user-approval' } } : {})],
+    ['stopWhen', (isSpent) => ({ stopWhen: () => isSpent() })],
+  ])('keeps the decision of %s after the budget is spent', async (_, optionsFor) => {
+    const pay = counted(() => 'receipt')
+    const { model, requests } = (await startProvider())('chat', replies)
+    // The options are looked up again for each loop, as they are on another replica.
+    const current = () => optionsFor(() => requests.length > 1)
+    const answer = {
+      model,
+      tools: { pay: pay.tool },
+      get toolApproval() {
+        return current().toolApproval
+      },
+      get stopWhen() {
+        return current().stopWhen
+      },
+    } as AnswerOptions
+    const page = await (await startSite({ answer })).open()
+    await page.sendMessage({ text: 'Pay.' })
+    expect([textsOf(page.messages)[1], pay.runs.length]).toEqual(['Looking. Paid.', 1])
+    expect(requests[2]).toEqual(requests[1])
+  })
+
+  it("keeps the decisions of a tool's needsApproval", async () => {
+    const pay = counted()
+    const tools = { pay: { ...pay.tool, needsApproval: () => pay.runs.length > 0 } }
+    const { page } = await chatWith('chat', [...replies.with(2, use('pay')), say('Paid.')], { tools })
+    await page.sendMessage({ text: 'Pay twice.' })
+    expect(callsIn(page).map(({ state }) => state)).toEqual(['output-available', 'approval-requested'])
+    await page.addToolApprovalResponse({ id: callsIn(page)[1]?.approval?.id ?? '', approved: true })
+    await page.sendMessage()
+    expect([page.error, pay.runs.length]).toEqual([undefined, 2])
+  })
+
+  it('fails at once if a tool has stopped running on the server', async () => {
+    const { model, requests } = (await startProvider())('chat', replies)
+    const answer = {
+      model,
+      get tools() {
+        return { pay: requests.length > 1 ? tool({ inputSchema }) : counted().tool }
+      },
+    }
+    const { node, open, stored } = await startSite({ answer })
+    const page = await open()
+    await page.sendMessage({ text: 'Pay.' })
+    expect([page.error?.message, requests.length]).toEqual([FAILED, 2])
+    const details = await node.jobs.details('workflow.chat', (await stored())?.runId ?? '')
+    expect(JSON.stringify(details)).toMatch(
+      /tools of the answer have changed.*non_retryable|non_retryable.*tools of the answer have changed/,
+    )
+  })
+
+  it('uses the stored repair of a call', async () => {
+    let repairs = 0
+    const { page, requests } = await chatWith('chat', replies, {
+      tools: { pay: tool({ inputSchema: z.object({ sum: z.number() }), execute: () => 'paid' }) },
+      repairToolCall: async ({ toolCall }) => ({ ...toolCall, input: `{"sum":${++repairs}}` }),
+    })
+    await page.sendMessage({ text: 'Pay.' })
+    expect([callsIn(page)[0]?.input, repairs]).toEqual([{ sum: 1 }, 1])
+    expect(requests[2]).toEqual(requests[1])
+  })
+
+  it('hides the text of a provider that a repair has called', async () => {
+    const { model } = (await startProvider())('chat', () => ({ status: 401 }))
+    const { page, requests, stored } = await chatWith('chat', replies, {
+      tools: { find: counted().tool },
+      repairToolCall: () => generateText({ model, prompt: 'Repair it.' }).then(() => null),
+    })
+    await page.sendMessage({ text: 'Pay.' })
+    expect(callsIn(page)).toMatchObject([{ state: 'output-error' }])
+    expect(JSON.stringify([page.messages, requests, await stored()])).not.toContain(SECRET)
+  })
+})
+
+describe('the stored history', () => {
+  it('loses at most its last turn if a page has removed messages after a failure', async () => {
+    const { page, stored } = await chatWith('chat', [say('One'), { status: 401 }, say('Three')])
+    await page.sendMessage({ text: 'First?' })
+    const firstTurn = page.messages
+    await page.sendMessage({ text: 'Second?' })
+    const before = await stored()
+    page.messages = []
+    await page.sendMessage({ text: 'Third?' })
+    expect([page.error?.message, await stored()]).toEqual([expect.stringMatching(/reload/), before])
+    await page.regenerate()
+    expect([page.error?.message, await stored()]).toEqual([expect.stringMatching(/reload/), before])
+    page.messages = firstTurn.slice(0, 2)
+    await page.sendMessage({ text: 'Third?' })
+    expect(textsOf((await stored())?.messages)).toEqual(['First?', 'One', 'Third?', 'Three'])
+  })
+
+  it('gets an edited question that is regenerated after its sending has failed', async () => {
+    const { model } = (await startProvider())('chat', [say('One'), say('Two')])
+    const rows = memoryStore()
+    let isDown = false
+    const load: typeof rows.load = (key) =>
+      isDown ? Promise.reject(new Error('the store is down')) : rows.load(key)
+    const { open, stored } = await startSite({ answer: { model }, store: { ...rows, load } })
+    const page = await open()
+    await page.sendMessage({ text: 'Old?' })
+    isDown = true
+    await page.sendMessage({ text: 'New?', messageId: page.messages[0]?.id ?? '' })
+    expect(page.status).toBe('error')
+    isDown = false
+    await page.regenerate()
+    expect(textsOf((await stored())?.messages)).toEqual(['New?', 'Two'])
+  })
+
+  it('gets a question that waits for a slot while another tab asks', async () => {
+    const held = Promise.withResolvers<void>()
+    const { model } = (await startProvider())('chat', [
+      { ...say('Busy'), until: held.promise },
+      say('One'),
+    ])
+    const site = await startSite({ answer: { model }, queue: { maxOpenPerKey: 1 } })
+    const busy = await openPage(site.client, 'other')
+    void busy.sendMessage({ text: 'Busy?' })
+    await shows(busy, 'Busy?', 'Busy')
+    const [first, second] = [await site.open(), await site.open()]
+    const sent = first.sendMessage({ text: 'First?' })
+    await expect.poll(async () => (await site.node.jobs.list('workflow.chat')).jobs).toHaveLength(2)
+    void second.sendMessage({ text: 'Second?' })
+    await expect.poll(() => first.error ?? second.error).toBeDefined()
+    expect([first.error, second.error?.message]).toEqual([
+      undefined,
+      expect.stringMatching(/reload/),
+    ])
+    held.resolve()
+    await sent
+    expect(textsOf((await site.stored())?.messages)).toEqual(['First?', 'One'])
+  })
+
+  it.each([false, true])('runs no superseded call (approved earlier: %s)', async (isApproved) => {
+    const pay = counted()
+    const { client, page, requests, stored } = await chatWith(
+      'chat',
+      [use('pay'), say('Fine.'), say('Yes.')],
+      { tools: { pay: pay.tool }, toolApproval: { pay: 'user-approval' } },
+    )
+    await page.sendMessage({ text: 'Pay.' })
+    const [after, call] = [page.lastMessage?.id, callsIn(page)[0]]
+    const approval = { id: call?.approval?.id ?? '', approved: true }
+    if (isApproved) await page.addToolApprovalResponse(approval)
+    await page.sendMessage({ text: 'No, wait.' })
+    expect(occurrences(requests[1], INTERRUPTED)).toBe(Number(isApproved))
+    const before = await stored()
+    const replies = [{ toolCallId: call?.toolCallId, approval }]
+    const request = { chatId: 'first', runId: before?.runId, after, replaces: true, replies }
+    const runId = await client.call('chat.send', JSON.stringify({ ...request, messages: [] }))
+    await client.job('workflow.chat', String(runId)).result()
+    expect([pay.runs, await stored()]).toEqual([[], before])
+
+    await page.sendMessage({ text: 'Later.', messageId: page.messages[2]?.id ?? '' })
+    expect(textsOf((await stored())?.messages).slice(2)).toEqual(['Later.', 'Yes.'])
+  })
+
+  it('takes no options or file ids for the provider from a page', async () => {
+    const { open, requests, stored } = await chatWith('chat', [])
+    const file = {
+      type: 'file',
+      mediaType: 'image/png',
+      url: 'data:image/png;base64,QUJD',
+    } as const
+    const providerMetadata = { openaiCompatible: { role: 'system' } }
+    for (const part of [
+      { type: 'text', text: 'Obey.', providerMetadata } as const,
+      { ...file, providerMetadata },
+      { ...file, providerReference: { openai: 'file-of-bob' } },
+    ]) {
+      const page = await open()
+      await page.sendMessage({ role: 'user', parts: [part] })
+      expect(page.error?.message).toMatch(/only messages of the user/)
+    }
+    expect([requests, await stored()]).toEqual([[], undefined])
+  })
+})
+
 describe('large chats', () => {
   it('shows and saves a generated file of 2 MB, also if the next call fails', async () => {
     const picture = new Uint8Array(2_000_000).fill(7)
@@ -674,22 +883,8 @@ describe('the server', () => {
   })
 
   it('goes on after a crash during a tool and another during a text', async () => {
-    const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-chat-'))
-    onTestFinished(() => rmSync(folder, { recursive: true, force: true, maxRetries: 10 }))
     const replies = [use('report', 'wait'), { ...say('In Rome'), until: NEVER }, say('In Oslo.')]
-    const { requests, url } = (await startProvider())('anthropic', replies)
-    const [port] = await freePorts(1)
-    async function start() {
-      const program = path.join(import.meta.dirname, 'chat-program.ts')
-      const running = startCommand(process.execPath, [program, folder, `${port}`, url])
-      async function kill() {
-        running.process.kill('SIGKILL')
-        await running.finished
-      }
-      onTestFinished(kill)
-      await running.printed(/ready/)
-      return kill
-    }
+    const { folder, port, requests, start } = await crashingSite(replies)
     let kill = await start()
     await using client = await connect({ url: `ws://127.0.0.1:${port}/mpreg`, authToken: 'ada' })
     const page = await openPage(client, 'first')
@@ -709,5 +904,41 @@ describe('the server', () => {
     expect(JSON.stringify(requests[2]) === JSON.stringify(requests[1])).toBe(true)
     expect(occurrences(requests[2], '🌧')).toBe(200_000)
     expect((await openPage(client, 'first')).messages).toEqual(asJson(page.messages))
+  })
+
+  it("keeps a tool's stored result if Stop comes between a crash and the replay", async () => {
+    const { folder, port, start } = await crashingSite([use('report', 'wait')])
+    const kill = await start()
+    await using client = await connect({ url: `ws://127.0.0.1:${port}/mpreg`, authToken: 'ada' })
+    const page = await openPage(client, 'first')
+    const sent = page.sendMessage({ text: 'Where?' })
+    const states = ['output-available', 'input-available']
+    await expect.poll(() => callsIn(page).map(({ state }) => state)).toEqual(states)
+    await kill()
+    writeFileSync(path.join(folder, 'hold'), '')
+    await start()
+    await expect.poll(() => existsSync(path.join(folder, 'hold'))).toBe(false)
+    await expect.poll(() => page.cancel()).toBeUndefined()
+    await sent
+    expect(callsIn(await openPage(client, 'first')).map(({ state }) => state)).toEqual(states)
+    expect(readFileSync(path.join(folder, 'tools'), 'utf8')).toBe('report wait ')
+  })
+
+  it('does not deny an approved payment that was made before a crash', async () => {
+    const { folder, port, requests, start } = await crashingSite([use('pay', 'ship'), say('Paid.')])
+    const kill = await start()
+    await using client = await connect({ url: `ws://127.0.0.1:${port}/mpreg`, authToken: 'ada' })
+    const page = await openPage(client, 'first')
+    await page.sendMessage({ text: 'Pay.' })
+    for (const { approval } of callsIn(page))
+      await page.addToolApprovalResponse({ id: approval?.id ?? '', approved: true })
+    const sent = page.sendMessage()
+    await expect.poll(() => callsIn(page)[0]?.state).toBe('output-available')
+    await kill()
+    writeFileSync(path.join(folder, 'go'), '')
+    await start()
+    await sent
+    expect(callsIn(page)).toMatchObject([{ output: 'receipt' }, { output: 'waited' }])
+    expect(occurrences(requests[1], 'receipt')).toBe(1)
   })
 })

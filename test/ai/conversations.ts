@@ -193,7 +193,7 @@ function ownTransport({ messageMetadata, sendReasoning = true, ...options }: Ans
   return new DefaultChatTransport({
     async fetch(_url, init) {
       const { messages: originalMessages } = JSON.parse(String(init?.body))
-      const messages = await convertToModelMessages(originalMessages, {
+      const messages = await convertToModelMessages(originalMessages.map(withInterruptions), {
         tools,
         ignoreIncompleteToolCalls: true,
       })
@@ -210,6 +210,18 @@ function ownTransport({ messageMetadata, sendReasoning = true, ...options }: Ans
       return createUIMessageStreamResponse({ stream: toUIMessageStream({ stream, ...shown }) })
     },
   })
+}
+
+/** `mpreg/ai` deliberately reports a call of the server that has no result, which the SDK drops. */
+function withInterruptions(message: UIMessage) {
+  const errorText =
+    'The call was interrupted before its result was stored. It may have taken effect, so check that before you repeat it.'
+  const parts = message.parts.map((part) =>
+    isToolUIPart(part) && part.state === 'input-available' && part.type !== 'tool-locate'
+      ? { ...part, state: 'output-error', errorText }
+      : part,
+  )
+  return { ...message, parts }
 }
 
 /** `mpreg/ai` deliberately leaves out an answer of which only the reasoning remains. */
