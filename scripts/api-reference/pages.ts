@@ -63,6 +63,7 @@ const ENTRIES: readonly Entry[] = [
     detailed: ['createSocketFabric'],
   },
   { name: 'mpreg/react', source: 'react', about: 'Hooks for React', main: ['createHooks'] },
+  { name: 'mpreg/next', source: 'next', about: 'The node of a Next.js server', main: [] },
   { name: 'mpreg/ai', source: 'ai', about: 'Durable chats for the AI SDK', main: ['serveChat'] },
   {
     name: 'mpreg/ai/client',
