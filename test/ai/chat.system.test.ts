@@ -510,9 +510,14 @@ describe('a replay', () => {
   it("keeps the decisions of a tool's needsApproval", async () => {
     const pay = counted()
     const tools = { pay: { ...pay.tool, needsApproval: () => pay.runs.length > 0 } }
-    const { page } = await chatWith('chat', [...replies.with(2, use('pay')), say('Paid.')], { tools })
+    const { page } = await chatWith('chat', [...replies.with(2, use('pay')), say('Paid.')], {
+      tools,
+    })
     await page.sendMessage({ text: 'Pay twice.' })
-    expect(callsIn(page).map(({ state }) => state)).toEqual(['output-available', 'approval-requested'])
+    expect(callsIn(page).map(({ state }) => state)).toEqual([
+      'output-available',
+      'approval-requested',
+    ])
     await page.addToolApprovalResponse({ id: callsIn(page)[1]?.approval?.id ?? '', approved: true })
     await page.sendMessage()
     expect([page.error, pay.runs.length]).toEqual([undefined, 2])
