@@ -9,6 +9,7 @@ import {
   hotNode,
   lifecycleOf,
   type Node,
+  type ScopeMethods,
   SettingsError,
   type SettingsInput,
   settingsFromEnvironment,
@@ -202,7 +203,7 @@ export class NodeKeeper {
   }
 
   /** Resolves with false if `setup` is abandoned. A `setup` that fails leaves nothing defined. */
-  async #setUp(node: Node, setup: KeptOptions['setup']): Promise<boolean> {
+  async #setUp(node: Node & ScopeMethods, setup: KeptOptions['setup']): Promise<boolean> {
     const abandoned = Promise.withResolvers<boolean>()
     this.#abandonSetup = () => abandoned.resolve(false)
     const returned = this.#nodeInSetup.run(node, async () => {

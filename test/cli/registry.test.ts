@@ -188,7 +188,9 @@ describe('the cluster registry', () => {
   it('is cleared only after confirmation', async () => {
     const { run } = withRegistry()
     await run('register', 'a', 'a', 'eu', ...nowhere, '--no-verify')
-    expect(await run('cleanup')).toMatchObject({ code: 0, stdout: 'Cleanup cancelled\n' })
+    // The second command runs in the same thread, whose input has ended by then.
+    for (const _ of [1, 2])
+      expect(await run('cleanup')).toMatchObject({ code: 0, stdout: 'Cleanup cancelled\n' })
     expect(await run('cleanup', '--force')).toMatchObject({
       code: 0,
       stdout: 'Removed 1 clusters\n',

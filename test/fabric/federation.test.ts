@@ -248,7 +248,7 @@ describe('clusters that are not admitted', () => {
       nodes: { alpha: 1, beta: 1, gamma: 1 },
       bridges: chain(['alpha', 'beta', 'gamma']),
       admitted: { alpha: [], gamma: [] },
-      settings: { enableDefaultQueue: true },
+      settings: { enableDefaultQueue: true, defaults: '0.6' },
     })
     onTestFinished(() => fabric.close())
     await fabric.settle(fabric.node(0).declareQueue('workflow.import'))

@@ -2,6 +2,7 @@
 import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import {
+  type Contract,
   connect,
   createNode,
   type Defaults,
@@ -37,9 +38,35 @@ async function behaviourOf(worker: Worker, options = {}) {
   return { cleansUp, takesKeys, again: await run.cancel(), unknown }
 }
 
-describe.each<[string, (options: object) => Promise<Worker>]>([
-  ['node', startNode],
-  ['client', async (options) => connected({ url: (await startNode()).url, ...options })],
+/** Returns how each request about a mistyped name ends. */
+async function mistakesOf(worker: Worker) {
+  worker.workflow('order', (run) => run.waitFor('paid'))
+  const run = await worker.workflows.start('order', null)
+  const missing = worker.workflows.get('oder', 'a')
+  const requests = [
+    run.signal('payed', 1),
+    missing.signal('paid', 1),
+    missing.cancel(),
+    missing.retry(),
+    worker.workflows.unschedule('oder', 'daily'),
+  ]
+  return Promise.all(requests.map((request) => request.catch(({ name }) => name)))
+}
+
+async function nodeWith(options: object, contract?: Contract): Promise<Worker> {
+  const node = await createNode({ ...QUIET, enableDefaultQueue: true, ...options }, { contract })
+  onTestFinished(() => node.stop())
+  await node.start()
+  return node
+}
+
+describe.each<[string, typeof nodeWith]>([
+  ['node', nodeWith],
+  [
+    'client',
+    async (options, contract) =>
+      connected({ url: (await startNode()).url, ...options, ...(contract && { contract }) }),
+  ],
 ])('the workflows of a %s', (_, create) => {
   it('clean up, take a fairKey and refuse to cancel an unknown run', async () => {
     expect(await behaviourOf(await create(NEW))).toEqual({
@@ -48,6 +75,19 @@ describe.each<[string, (options: object) => Promise<Worker>]>([
       again: false,
       unknown: 'JobNotFoundError',
     })
+  })
+
+  it('name a mistyped signal or workflow, but only with the setting', async () => {
+    const contract = defineContract({
+      workflows: { order: { input: z.null(), signals: { paid: z.unknown() } } },
+    })
+    expect(await mistakesOf(await create(NEW, contract))).toEqual([
+      'InvalidOptionError',
+      ...Array(4).fill('WorkflowNotFoundError'),
+    ])
+    const [signal, ...others] = await mistakesOf(await create({}, contract))
+    expect(signal).toBe(true)
+    expect(others).not.toContain('WorkflowNotFoundError')
   })
 
   it('do none of that without the setting', async () => {

@@ -7,6 +7,8 @@ import { notice } from '../output/remark.ts'
  * @param interrupted Called on Ctrl-C. By default, it ends the process.
  */
 export async function confirmed(question: string, interrupted = abort): Promise<boolean> {
+  // Input that has ended before the question would never close the interface.
+  if (process.stdin.readableEnded) return false
   const lines = createInterface({ input: process.stdin, output: process.stderr })
   lines.on('SIGINT', () => {
     interrupted()

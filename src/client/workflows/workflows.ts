@@ -114,7 +114,8 @@ export class ClientWorkflows implements WorkflowClient {
   }
 
   async unschedule(name: string, schedule: string): Promise<boolean> {
-    return ofWorkflow(name, this.#client.queues.unschedule(await this.#queue(name), schedule))
+    const request = this.#client.queues.unschedule(await this.#queue(name), schedule)
+    return this.#client.hasNewDefaults ? ofWorkflow(name, request) : request
   }
 
   /** The id lets a client repeat its request, and makes one harmless that arrives late. */
@@ -143,17 +144,20 @@ export class ClientWorkflows implements WorkflowClient {
         const prepared = await client.callWith(request, 'queue_job_prepare_signal')
         return { state: await insertPrepared(transaction, 'signal_prepared', job.queue, prepared) }
       }
-      const answer = await (client.checks?.signalling(workflow, name, given, send) ?? send(given))
+      const undeclared = client.hasNewDefaults ? 'refuse' : 'warn'
+      const answer = await (client.checks?.signalling(workflow, name, given, send, undeclared) ??
+        send(given))
       const { state } = answer as { state: JobState | 'full' }
       if (state === 'full')
         throw new OperationRefusedError(
           `run ${job.id} already has ${JOB_STEPS_MAX} signals: let it continue as a new run`,
         )
-      const error = `signal '${name}' was not delivered; start the run first, or pass the user with which it was started`
+      const error = `signal '${name}' was not delivered; start the run first, or pass its user`
       if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
       return state !== 'completed' && state !== 'cancelled' && state !== 'removed'
     }
-    const cancel = client.hasNewDefaults ? strictCancel(job) : job.cancel.bind(job)
+    if (!client.hasNewDefaults) return Object.assign(job, { signal })
+    const cancel = strictCancel(job)
     const retry = job.retry.bind(job)
     return Object.assign(job, {
       signal: (...given) => ofWorkflow(workflow, signal(...given)),
