@@ -15,6 +15,9 @@ import { startSite, until } from '../users/users-world.ts'
 import { connected, QUIET, startNode } from '../web/web-world.ts'
 
 const NEW = { defaults: '0.6' } as const
+const ORDERS = defineContract({
+  workflows: { order: { input: z.null(), signals: { paid: z.unknown() } } },
+})
 
 type Worker = Pick<Node, 'workflow' | 'workflows'>
 
@@ -78,16 +81,31 @@ describe.each<[string, typeof nodeWith]>([
   })
 
   it('name a mistyped signal or workflow, but only with the setting', async () => {
-    const contract = defineContract({
-      workflows: { order: { input: z.null(), signals: { paid: z.unknown() } } },
-    })
-    expect(await mistakesOf(await create(NEW, contract))).toEqual([
+    expect(await mistakesOf(await create(NEW, ORDERS))).toEqual([
       'InvalidOptionError',
       ...Array(4).fill('WorkflowNotFoundError'),
     ])
-    const [signal, ...others] = await mistakesOf(await create({}, contract))
+    const [signal, ...others] = await mistakesOf(await create({}, ORDERS))
     expect(signal).toBe(true)
     expect(others).not.toContain('WorkflowNotFoundError')
+  })
+
+  it('fail a run that waits for a mistyped signal, and keep its signal for the retry', async () => {
+    const worker = await create(NEW, ORDERS)
+    let name = 'paid'
+    let cleanUps = 0
+    const define: Parameters<Node['workflow']>[1] = (run) =>
+      run.waitFor(name).finally(() => run.step('release', () => cleanUps++))
+    worker.workflow('order', define, { onError() {} })
+    const run = await worker.workflows.start('order', null)
+    await until(async () => (await run.status()).state === 'suspended')
+    name = 'payed'
+    await run.signal('paid', 7)
+    await expect(run.result({ timeoutMs: 5_000 })).rejects.toThrow(/no signal 'payed'.*\[paid\]/)
+    expect(cleanUps).toBe(0)
+    name = 'paid'
+    await run.retry()
+    expect(await run.result()).toBe(7)
   })
 
   it('do none of that without the setting', async () => {

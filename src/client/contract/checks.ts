@@ -105,6 +105,16 @@ export class ContractChecks {
     return this.#checkOutgoing(this.#schemaOf(topic), payload, `event on ${topic}`, publish)
   }
 
+  /** Returns what is wrong if the workflow lists its signals, and this name is not among them. */
+  signalProblem(workflow: string, name: string): string | false | undefined {
+    const declared = this.#tables.workflows[workflow]?.signals
+    return (
+      declared &&
+      !Object.hasOwn(declared, name) &&
+      `the contract has no signal '${name}' for workflow '${workflow}': use one of [${Object.keys(declared).join(', ')}], or add it`
+    )
+  }
+
   /**
    * Calls `send` with the stripped value of a signal if it fits its workflow.
    * @param undeclared What to do with a name that is missing from the workflow's `signals`. A run
@@ -119,12 +129,10 @@ export class ContractChecks {
     undeclared: 'refuse' | 'warn' = 'warn',
   ): T | Promise<T> {
     const schema = this.#signalSchema(workflow, name)
-    const declared = this.#tables.workflows[workflow]?.signals
-    if (declared !== undefined && schema === undefined) {
-      const problem = `the contract has no signal '${name}' for workflow '${workflow}': use one of [${Object.keys(declared).join(', ')}], or add it to the contract`
+    const problem = this.signalProblem(workflow, name)
+    if (problem) {
       if (undeclared === 'refuse') throw new InvalidOptionError(problem)
-      if (!this.#warnedOfSignal.has(workflow))
-        this.#log.warn(`${problem}. It is sent unchecked. Further such cases are not reported`)
+      if (!this.#warnedOfSignal.has(workflow)) this.#log.warn(`${problem}. It is sent unchecked`)
       this.#warnedOfSignal.add(workflow)
     }
     if (schema === undefined) return send(this.encodeFor(workflowQueue(workflow), value))

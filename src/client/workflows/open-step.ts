@@ -16,6 +16,7 @@ import { StepFailedError } from './workflow-errors.ts'
 /** What steps need of their client. */
 export interface RunClient {
   readonly release?: string | undefined
+  readonly hasNewDefaults?: boolean
   readonly checks: ContractChecks | undefined
   readonly valueWarnings: ValueWarnings | undefined
   callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>

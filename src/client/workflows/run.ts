@@ -115,6 +115,8 @@ export class Run {
     checkOptions('waitFor', options)
     const { step = names.join(' or '), timeoutMs = NEVER } = options
     const { waits } = this.#execution
+    if (!IS_BROWSER_BUILD && haltsForSignals(this.#execution, step, names))
+      return new Promise(() => {})
     return this.#begin(step, 'wait', (init) => new WaitStep(init, { signals, timeoutMs, waits }))
   }
 
@@ -210,6 +212,18 @@ export class Run {
 
 export const UNRETURNED =
   'the function continued after it called continueAsNew: write return run.continueAsNew(input)'
+
+/**
+ * With the new defaults, nobody can send a signal that the contract lacks, so the run would be
+ * stranded. A wait that older code has already stored is left as it is.
+ */
+function haltsForSignals(execution: Execution, step: string, names: readonly string[]): boolean {
+  const { client, workflow } = execution.deps
+  if (!client.hasNewDefaults || execution.store.history.lastRecord(step) !== undefined) return false
+  const problem = names.map((name) => client.checks?.signalProblem(workflow, name)).find(Boolean)
+  if (problem) execution.halt(problem)
+  return Boolean(problem)
+}
 
 /**
  * @throws {InvalidOptionError} If no signal can have this name, so that the wait would never end.
