@@ -95,7 +95,8 @@ describe('mpreg init', () => {
         expect(after['AGENTS.md']).toMatch(new RegExp(`^${agents}\\s+## MPREG`))
         const advised = files.filter(({ action, text }) => action === 'add_by_hand' && text)
         expect(advised.map(({ file }) => file).sort()).toEqual(own.toSorted())
-        await init(folder)
+        const again = (await init(folder)).files.filter(({ action }) => action === 'add_by_hand')
+        expect(again).toEqual(advised)
         expect(filesIn(folder)).toEqual(after)
       }),
       { numRuns: 15 },

@@ -92,10 +92,10 @@ describe.each<[string, typeof nodeWith]>([
 
   it('fail a run that waits for a mistyped signal, and keep its signal for the retry', async () => {
     const worker = await create(NEW, ORDERS)
-    let name = 'paid'
+    let name: string | string[] = 'paid'
     let cleanUps = 0
     const define: Parameters<Node['workflow']>[1] = (run) =>
-      run.waitFor(name).finally(() => run.step('release', () => cleanUps++))
+      run.waitFor(name as string).finally(() => run.step('release', () => cleanUps++))
     worker.workflow('order', define, { onError() {} })
     const run = await worker.workflows.start('order', null)
     await until(async () => (await run.status()).state === 'suspended')
@@ -103,9 +103,9 @@ describe.each<[string, typeof nodeWith]>([
     await run.signal('paid', 7)
     await expect(run.result({ timeoutMs: 5_000 })).rejects.toThrow(/no signal 'payed'.*\[paid\]/)
     expect(cleanUps).toBe(0)
-    name = 'paid'
+    name = ['paid', 'former']
     await run.retry()
-    expect(await run.result()).toBe(7)
+    expect(await run.result()).toEqual({ name: 'paid', value: 7 })
   })
 
   it('do none of that without the setting', async () => {

@@ -25,6 +25,15 @@ function reachable(references: readonly WeakRef<object>[]) {
 }
 
 describe('hot reloading', () => {
+  it('replaces what a library has registered through the untyped node', async () => {
+    for (const version of [1, 2]) {
+      const node = await hotNode('untyped', create)
+      onTestFinished(() => node.stop())
+      node.untyped.register('version', () => version)
+      expect(await node.call('version')).toBe(version)
+    }
+  })
+
   it("runs the edited code for calls and jobs, in Vite's server", async () => {
     const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-hot-'))
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }))

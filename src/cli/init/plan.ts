@@ -24,8 +24,11 @@ export function planFor(project: Project): Change[] {
   const changes = sources.map((template) => writing(project, template))
   const actionOn = (file: RegExp): string | undefined =>
     changes.find((change) => file.test(change.file))?.action
-  // A project that is set up, and whose contract lacks the sample, has replaced the sample.
-  const isAdapted = actionOn(WORKER) === 'keep' && actionOn(CONTRACT) === 'add_by_hand'
+  // A project that is set up, but lacks the sample's workflow and contract, has replaced them.
+  const isAdapted =
+    actionOn(WORKER) === 'keep' &&
+    actionOn(CONTRACT) === 'add_by_hand' &&
+    actionOn(SAMPLE) === 'create'
   return [
     ...changes.filter(({ file }) => !(isAdapted && (CONTRACT.test(file) || SAMPLE.test(file)))),
     appending(project, { file: 'AGENTS.md', text: FOR_AGENTS, sign: SKILL }),

@@ -214,15 +214,17 @@ export const UNRETURNED =
   'the function continued after it called continueAsNew: write return run.continueAsNew(input)'
 
 /**
- * With the new defaults, nobody can send a signal that the contract lacks, so the run would be
- * stranded. A wait that older code has already stored is left as it is.
+ * With the new defaults, nobody can send a signal that the contract lacks, so a wait for only such
+ * signals would strand the run. A wait or a signal that older code has stored is left as it is.
  */
 function haltsForSignals(execution: Execution, step: string, names: readonly string[]): boolean {
   const { client, workflow } = execution.deps
-  if (!client.hasNewDefaults || execution.store.history.lastRecord(step) !== undefined) return false
-  const problem = names.map((name) => client.checks?.signalProblem(workflow, name)).find(Boolean)
-  if (problem) execution.halt(problem)
-  return Boolean(problem)
+  const { history } = execution.store
+  if (!client.hasNewDefaults || history.lastRecord(step) !== undefined) return false
+  const problems = names.map((name) => client.checks?.signalProblem(workflow, name))
+  if (!problems.every(Boolean) || names.some((name) => history.unusedSignal(name))) return false
+  execution.halt(problems.join('; '))
+  return true
 }
 
 /**

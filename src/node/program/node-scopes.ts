@@ -79,7 +79,8 @@ export class NodeScopes<N extends ScopedNode> {
       else void this.#run(name, cleanUp)
     }
     return new Proxy(node, {
-      get(_, key) {
+      get(_, key, scope: unknown) {
+        if (key === 'untyped') return scope
         if (key === 'onReplace') return onReplace
         const member: unknown = Reflect.get(node, key)
         if (typeof member !== 'function') return member
