@@ -123,8 +123,11 @@ describe('hot reloading', () => {
     await expect(hotNode('again', () => Promise.reject(new Error('no')))).rejects.toThrow('no')
     const nodes: WeakRef<object>[] = []
     async function cycle(): Promise<void> {
-      const node = await hotNode('again', create)
-      nodes.push(new WeakRef(node.untyped))
+      const node = await hotNode('again', async () => {
+        const created = await create()
+        nodes.push(new WeakRef(created))
+        return created
+      })
       node.stopOnSignals()
       await node.stop()
     }
