@@ -36,6 +36,9 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   call: ['cli/client'],
 }
 
+/** Entry points that are loaded only beside a node or a client. They would only split groups. */
+const ADDITIONS: readonly string[] = ['ai', 'ai-client']
+
 /**
  * Size classes for the remaining CLI commands, by the amount of code that they need. The classes
  * keep a small command from loading the code that a large command shares with a node.
@@ -68,7 +71,7 @@ export function loadGroups(dist: string, chunks: readonly OutputChunk[]): Map<st
   for (const [name, modules] of Object.entries(PROGRAMS))
     programs.set(name, loadedBy(modules.map(chunkOf)))
   for (const entry of chunks.filter(({ isEntry }) => isEntry).filter(hasNoNode))
-    programs.set(entry.name, loadedBy([entry]))
+    if (!ADDITIONS.includes(entry.name)) programs.set(entry.name, loadedBy([entry]))
 
   const commands = chunkOf('cli/commands')
     .dynamicImports.flatMap((file) => byFile.get(file) ?? [])

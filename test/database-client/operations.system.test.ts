@@ -20,7 +20,7 @@ import { JOB_PARTS } from '../../src/storage/index.ts'
 import { isPgBouncerNeeded, startPgBouncer } from '../storage/pgbouncer.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { collect } from '../support/collect.ts'
-import { clientOf, inTransaction, newName, poolOf, useDatabase } from './database.ts'
+import { clientOf, inTransaction, newName, poolOf, startNode, useDatabase } from './database.ts'
 
 describe.runIf(isPostgresNeeded)('the database client', () => {
   const database = useDatabase()
@@ -334,9 +334,11 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
   it.each(['a node', 'its client', 'the database client'])(
     'says that a workflow does not exist, whatever %s asks of it',
     async (who) => {
-      await using remote = await connectToNode(database.node.url)
+      const node = await startNode(database.url, { defaults: '0.6' })
+      onTestFinished(() => node.stop())
+      await using remote = await connectToNode({ url: node.url, defaults: '0.6' })
       const own = await clientOf(database.url)
-      const { workflows } = who === 'a node' ? database.node : who === 'its client' ? remote : own
+      const { workflows } = who === 'a node' ? node : who === 'its client' ? remote : own
       const run = workflows.get('absent', 'a')
       const errors = await inTransaction(poolOf(database.url), async (transaction) => {
         const attempts = [

@@ -152,7 +152,7 @@ export class ClientWorkflows implements WorkflowClient {
         throw new OperationRefusedError(
           `run ${job.id} already has ${JOB_STEPS_MAX} signals: let it continue as a new run`,
         )
-      const error = `signal '${name}' was not delivered; start the run first, or pass its user`
+      const error = `signal '${name}' was not delivered; start the run first, or pass the user`
       if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
       return state !== 'completed' && state !== 'cancelled' && state !== 'removed'
     }
