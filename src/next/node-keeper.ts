@@ -138,7 +138,7 @@ export class NodeKeeper {
     })
   }
 
-  /** Whoever waits for an attempt that an edit overtakes gets the outcome of the later one. */
+  /** If a reload starts another attempt meanwhile, this returns the outcome of that attempt. */
   async #latest(awaited: Promise<Outcome>): Promise<Outcome> {
     const outcome = await awaited
     const latest = this.#outcome ?? awaited
