@@ -90,10 +90,14 @@ class RunTransport implements ChatTransport<UIMessage> {
   readonly #chatId: string
   readonly #known: ServerKnowledge
   #latest: LatestRun | undefined
-  /** Resolves when the server has stored or refused the latest request. */
+  /** Resolves when the server has stored or refused the latest request of this page. */
   #settled: Promise<unknown> = Promise.resolve()
+  /** The run that had not yet stored its request when this page loaded. */
+  #waitingRunId: string | null
 
-  constructor(server: ChatServer, chatId: string, { isAnswering, messages, runId }: ChatView) {
+  constructor(server: ChatServer, chatId: string, view: ChatView) {
+    const { isAnswering, isWaiting, messages, runId } = view
+    this.#waitingRunId = isWaiting ? runId : null
     this.#server = server
     this.#chatId = chatId
     this.#known = new ServerKnowledge(messages)
@@ -127,10 +131,20 @@ class RunTransport implements ChatTransport<UIMessage> {
   /** It waits for the question to be stored, because a run that is cancelled earlier loses it. */
   async cancel(): Promise<void> {
     await this.#settled
+    await this.#waitForLoadedRequest()
     if (this.#latest?.state === 'unread') await this.#server.call('stop', this.#latest.id)
   }
 
+  async #waitForLoadedRequest(): Promise<void> {
+    const runId = this.#waitingRunId
+    if (runId === null) return
+    // The first chunk follows the storing of the request, or its refusal.
+    for await (const event of this.#server.read(runId)) if (event.type === 'chunk') break
+    this.#waitingRunId = null
+  }
+
   async #send({ body, messageId, messages, trigger }: Sending): Promise<LatestRun> {
+    await this.#waitForLoadedRequest()
     const isRegenerated = trigger === 'regenerate-message'
     const last = messages.at(-1)
     if (!isRegenerated && messageId !== undefined && messageId !== last?.id)

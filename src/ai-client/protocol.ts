@@ -38,6 +38,8 @@ export interface ChatView {
   readonly runId: string | null
   /** Whether the answer of that run must still be read from its output. */
   readonly isAnswering: boolean
+  /** It is set if the messages include a request that the run has not stored yet. */
+  readonly isWaiting?: true
 }
 
 /** A part of the JSON of a {@link ChatView}, which may be too large for one message. */

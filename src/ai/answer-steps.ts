@@ -218,8 +218,10 @@ export class AnswerSteps {
     signal.throwIfAborted()
     // Only `tools-0` both checks approvals and runs their tools, so it stores each check at once.
     let checks = 0
-    const keep = (decide: () => unknown) =>
-      this.#run.step(`approval-${++checks}`, decide, { retries: 0 })
+    const keep = async (decide: () => unknown) => {
+      const put = async () => this.#values.put((await decide()) ?? null)
+      return this.#values.get(await this.#run.step(`approval-${++checks}`, put, { retries: 0 }))
+    }
     const isChecking = this.#openTools?.round === 0
     const decisions = new Decisions([...stored, ...further], isChecking ? keep : undefined)
     return new SdkLoop(options, prompt, decisions)

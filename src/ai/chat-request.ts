@@ -3,11 +3,10 @@
  * the user, and replies to what the model has really asked.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { safeValidateUIMessages, type ToolSet, type UIMessage } from 'ai'
+import { safeValidateUIMessages, type UIMessage } from 'ai'
 import { type ChatRequest, isToolPart, type ToolPart, type ToolReply } from '../ai-client/index.ts'
 import { RpcError } from '../wire/index.ts'
 import type { StoredChat } from './chat-api.ts'
-import { isForBrowser } from './prompt.ts'
 
 const CHAT_ID_CHARACTERS_MAX = 128
 const STALE = 'the chat has changed since this page loaded it: reload the page'
@@ -17,6 +16,9 @@ const PART_FIELDS = {
   file: ['type', 'mediaType', 'filename', 'url'],
   data: ['type', 'id', 'data'],
 }
+
+/** Returns whether the browser may give the result of a call. */
+type MayAnswer = (call: ToolPart) => boolean
 
 /** Returns an error whose message reaches the browser as it is. */
 export function refusal(code: 400 | 401 | 403 | 409, message: string): RpcError {
@@ -80,14 +82,18 @@ export function checkIsCurrent(chat: StoredChat, request: ChatRequest): void {
  * Returns the messages with which the next answer begins.
  * @throws {RpcError} If the request does not fit the chat.
  */
-export function applyRequest(chat: StoredChat, request: ChatRequest, tools: ToolSet): UIMessage[] {
+export function applyRequest(
+  chat: StoredChat,
+  request: ChatRequest,
+  mayAnswer: MayAnswer,
+): UIMessage[] {
   checkIsCurrent(chat, request)
   const { after, replies } = request
   const count = chat.messages.findIndex(({ id }) => id === after) + 1
   const kept = chat.messages.slice(0, count)
   const dropped = chat.messages.slice(count)
   if ((count === 0 && after !== null) || !mayDrop(dropped, request)) throw refusal(409, STALE)
-  for (const reply of replies) kept.push(withReply(kept.pop(), reply, tools))
+  for (const reply of replies) kept.push(withReply(kept.pop(), reply, mayAnswer))
   const messages = [...kept, ...request.messages]
   // A browser may repeat a decision about an earlier answer, but that must have no effect.
   const hasReplied = !isDeepStrictEqual(kept.at(-1), chat.messages[count - 1])
@@ -118,17 +124,21 @@ function isDecidedCall(part: UIMessage['parts'][number]): boolean {
   return isToolPart(part) && part.state === 'approval-responded'
 }
 
-function withReply(message: UIMessage | undefined, reply: ToolReply, tools: ToolSet): UIMessage {
+function withReply(
+  message: UIMessage | undefined,
+  reply: ToolReply,
+  mayAnswer: MayAnswer,
+): UIMessage {
   const parts = message?.parts ?? []
   const at = parts.findLastIndex((part) => isToolPart(part) && part.toolCallId === reply.toolCallId)
-  const call = at < 0 ? undefined : replied(parts[at] as ToolPart, reply, tools)
+  const call = at < 0 ? undefined : replied(parts[at] as ToolPart, reply, mayAnswer)
   if (message !== undefined && call !== undefined)
     return { ...message, parts: parts.with(at, call) }
   throw refusal(403, 'the model has not asked the browser for this approval or result')
 }
 
 /** Returns undefined if the call does not wait for this reply. */
-function replied(asked: ToolPart, { approval, result }: ToolReply, tools: ToolSet) {
+function replied(asked: ToolPart, { approval, result }: ToolReply, mayAnswer: MayAnswer) {
   let call = asked
   if (approval !== undefined) {
     const { approved, id, reason } = approval
@@ -144,7 +154,7 @@ function replied(asked: ToolPart, { approval, result }: ToolReply, tools: ToolSe
   const isOpen =
     call.state === 'input-available' ||
     (call.state === 'approval-responded' && call.approval.approved)
-  if (!isForBrowser(call, tools) || !isOpen || call.providerExecuted) return undefined
+  if (!mayAnswer(call) || !isOpen || call.providerExecuted) return undefined
   return (
     'output' in result
       ? { ...call, state: 'output-available', output: result.output }

@@ -10,16 +10,8 @@ import { answerOptionsFor } from './answer-options.ts'
 import { type AnswerSource, AnswerSteps, writeChunk } from './answer-steps.ts'
 import type { AnswerOptions, ChatKey, ChatOptions } from './chat-api.ts'
 import { applyRequest, parseRequest } from './chat-request.ts'
-import type { Chats } from './chats.ts'
-
-export interface RunInput {
-  /** The JSON of a `ChatRequest`. */
-  readonly request: string
-  /** The `data` of the user's grant, which a run does not have by itself. */
-  readonly userData: unknown
-  /** The id of the answer, unless the run continues an earlier one. */
-  readonly answerId: string
-}
+import type { Chats, RunInput } from './chats.ts'
+import { isForBrowser } from './prompt.ts'
 
 export interface ChatRunDeps {
   readonly chats: Chats
@@ -106,11 +98,12 @@ export class ChatRun implements AnswerSource {
     const { id: runId } = this.#run
     const stored = await this.#chats.load(this.#key)
     let { messages } = stored
-    if (stored.runId !== runId) {
+    if (stored.runId !== runId || !stored.isAnswering) {
       const chat = await this.#chats.withAnswer(stored)
       const { tools = {} } = this.#request.replies?.length ? await this.answerOptions() : {}
       try {
-        messages = applyRequest(chat, await parseRequest(this.#input.request), tools)
+        const request = await parseRequest(this.#input.request)
+        messages = applyRequest(chat, request, (call) => isForBrowser(call, tools))
       } catch (error) {
         if (!(error instanceof RpcError)) throw error
         await writeChunk(step, { type: 'error', errorText: error.message })

@@ -1,12 +1,18 @@
 /**
- * Records what the application's approvals and repairs have decided, and gives a replay the same
- * decisions. Asked again, they could decide otherwise, for example because a budget is now spent.
+ * Records what the application's approvals, repairs and refinements have decided, and gives a
+ * replay the same decisions. Asked again, they could decide otherwise, for example because a budget
+ * is now spent.
  */
-import type { StopCondition, ToolCallRepairFunction, ToolSet } from 'ai'
+import {
+  InvalidToolInputError,
+  type StopCondition,
+  type ToolCallRepairFunction,
+  type ToolSet,
+} from 'ai'
 import type { AnswerOptions } from './chat-api.ts'
 import { outcomeOf, resultOf, type ToolOutcome } from './tool-outcome.ts'
 
-/** The decisions of one phase, by their kind and the id of their tool call. */
+/** The decisions of one phase, by their kind and the id or number of their tool call. */
 export type Decided = Record<string, unknown>
 
 /** Makes a decision of the first phase, and may store it at once. */
@@ -23,6 +29,8 @@ export class Decisions {
   readonly #keepFirst: KeepDecision | undefined
   #phase = 0
   #made: Decided = {}
+  /** The SDK tells a refinement no id, but it refines the calls of a phase one after another. */
+  #refinements = 0
 
   /** @param stored The decisions of the phases that the loop replays. */
   constructor(stored: readonly Decided[], keepFirst?: KeepDecision) {
@@ -38,6 +46,7 @@ export class Decisions {
   endPhase(): Decided {
     const made = this.#made
     this.#made = {}
+    this.#refinements = 0
     this.#phase++
     return made
   }
@@ -52,6 +61,7 @@ export class Decisions {
       ...(options.tools && { tools: Object.fromEntries(entries) }),
       toolApproval: this.#toolApproval(options),
       repairToolCall: (event) => this.#repair(repair, event),
+      experimental_refineToolInput: this.#refiners(options),
       // A phase is replayed only if the answer has gone on after it.
       stopWhen: [stopWhen].flat().map(
         (isMet): StopCondition<ToolSet> =>
@@ -113,6 +123,28 @@ export class Decisions {
     return (resultOf((outcome ?? {}) as ToolOutcome) ?? null) as never
   }
 
+  #refiners({ experimental_refineToolInput: given = {} }: AnswerOptions) {
+    const entries = Object.entries(given).map(([toolName, refine]) => [
+      toolName,
+      refine && ((input: unknown) => this.#refine(toolName, input, () => refine(input))),
+    ])
+    return Object.fromEntries(entries)
+  }
+
+  /** The user and the model read the error of a refinement too. */
+  async #refine(toolName: string, input: unknown, refine: () => unknown): Promise<unknown> {
+    const decide = () => outcomeOf(refine, () => {})
+    const key = `refinement ${toolName} ${++this.#refinements}`
+    // Nothing is stored for a phase that was stopped, and the SDK must still arrive at its tools.
+    const outcome = ((await this.#decide(key, decide)) ?? (await decide())) as ToolOutcome
+    // The SDK asks for a repair only if the error is of this class.
+    if ('error' in outcome && outcome.error.name === 'AI_InvalidToolInputError') {
+      const details = { toolName, toolInput: JSON.stringify(input), cause: undefined }
+      throw Object.assign(new InvalidToolInputError(details), outcome.error)
+    }
+    return revivedLike(input, resultOf(outcome))
+  }
+
   async #decide(key: string, decide: () => unknown): Promise<unknown> {
     if (this.#replayed !== undefined) return this.#replayed[key]
     const keep = this.#phase === 0 ? this.#keepFirst : undefined
@@ -120,4 +152,22 @@ export class Decisions {
     this.#made[key] = decision
     return decision
   }
+}
+
+/** Restores the dates and other objects that a schema has put into an input, and JSON has lost. */
+function revivedLike(parsed: unknown, stored: unknown): unknown {
+  if (typeof parsed !== 'object' || parsed === null) return stored
+  if (parsed instanceof Date && typeof stored === 'string') return new Date(stored)
+  if (Array.isArray(parsed) && Array.isArray(stored))
+    return stored.map((item, at) => revivedLike(parsed[at], item))
+  if (isPlain(parsed) && isPlain(stored))
+    return Object.fromEntries(
+      Object.entries(stored).map(([name, value]) => [name, revivedLike(parsed[name], value)]),
+    )
+  const isJson = typeof stored === 'string' || isPlain(stored)
+  return isJson && JSON.stringify(parsed) === JSON.stringify(stored) ? parsed : stored
+}
+
+function isPlain(value: unknown): value is Record<string, unknown> {
+  return value != null && Object.getPrototypeOf(value) === Object.prototype
 }

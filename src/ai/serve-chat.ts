@@ -1,12 +1,7 @@
 /** Defines the workflow of a chat, and the functions that a browser calls. */
-import { createHash, randomUUID } from 'node:crypto'
+import { randomUUID } from 'node:crypto'
 import type { ToolSet } from 'ai'
-import {
-  type ChatPiece,
-  type ChatRequest,
-  DEFAULT_CHAT_NAME,
-  splitText,
-} from '../ai-client/index.ts'
+import { type ChatPiece, DEFAULT_CHAT_NAME, splitText } from '../ai-client/index.ts'
 import type { User } from '../base/index.ts'
 import type { WorkflowWorker } from '../client/index.ts'
 import type { Node } from '../node/index.ts'
@@ -15,12 +10,12 @@ import { InvalidOptionError, ownerOfJob } from '../wire/index.ts'
 import { checkAnswerOptions } from './answer-options.ts'
 import type { ChatOptions } from './chat-api.ts'
 import { checkChatId, checkIsCurrent, parseRequest, refusal } from './chat-request.ts'
-import { ChatRun, type RunInput } from './chat-run.ts'
-import { Chats } from './chats.ts'
+import { ChatRun } from './chat-run.ts'
+import { Chats, nextRunId, type RunInput } from './chats.ts'
 import { checkSdkVersion } from './sdk-version.ts'
 
 const CONCURRENCY = 200
-const RUN_ID_CHARACTERS = 26
+const UNUSED_SIGNAL = { signal: 'asked', value: null }
 /** A piece stays below the limit of a message even if each character takes three bytes. */
 const PIECE_CHARACTERS = 4_000_000
 
@@ -44,12 +39,13 @@ function serve(node: Node, options: ChatOptions): WorkflowWorker {
   if (typeof store?.load !== 'function' || typeof store.save !== 'function')
     throw new InvalidOptionError('serveChat needs a store with the methods load and save')
   if (typeof answer !== 'function') checkAnswerOptions(answer)
-  const chats = new Chats(store, (runId) => node.workflows.get(name, runId))
+  const chats = new Chats(store, node, name)
 
   async function load(call: Call, chatId: unknown, index: number): Promise<ChatPiece> {
     const view = await chats.view({ userId: userOf(call).id, chatId: checkChatId(chatId) })
-    const pieces = splitText(JSON.stringify(view), PIECE_CHARACTERS)
-    const version = `${view.runId} ${view.isAnswering}`
+    const json = JSON.stringify(view)
+    const pieces = splitText(json, PIECE_CHARACTERS)
+    const version = `${view.runId} ${view.isAnswering} ${json.length}`
     return { version, count: pieces.length, text: pieces.at(index) ?? '' }
   }
 
@@ -59,23 +55,21 @@ function serve(node: Node, options: ChatOptions): WorkflowWorker {
     const { chatId } = request
     const input: RunInput = { request: text, userData: user.data, answerId: randomUUID() }
     const fairKey = options.fairKey?.(user) ?? user.id
-    const start = { user: user.id, replaceKey: chatId, fairKey }
-    // Requests that follow the same run get the same id, so only one of them starts. An id is
-    // passed over if its run has ended without storing a question, until the queue prunes that run.
-    for (let passed = 0; ; passed++) {
-      // The run checks this again. But by then it has cancelled the answer that another tab reads.
-      checkIsCurrent(await chats.load({ userId: user.id, chatId }), request)
-      const run = await node.workflows.start(name, input, {
-        ...start,
-        id: runIdFor(request, passed),
-      })
-      if (run.isNew) return run.id
-      if (!(await chats.hasEnded(run.id)))
-        throw refusal(
-          409,
-          'another question of this chat waits for its answer: reload the page when that has begun',
-        )
+    // Requests that follow the same run get the same id, so only one of them starts.
+    const id = nextRunId(chatId, request.runId)
+    const start = { id, user: user.id, replaceKey: chatId, fairKey }
+    // The run checks this again. But by then it has cancelled the answer that another tab reads.
+    const check = async () => checkIsCurrent(await chats.load({ userId: user.id, chatId }), request)
+    await check()
+    let run = await node.workflows.start(name, input, start)
+    if (!run.isNew && (await chats.hasEnded(run.id))) {
+      // If the chat is still the same, that run has ended without storing its question. Only
+      // `startOrSignal` replaces an ended run atomically, and no run waits for its signal.
+      await check()
+      run = await node.workflows.startOrSignal(name, input, { ...start, ...UNUSED_SIGNAL })
     }
+    if (run.isNew) return run.id
+    throw refusal(409, 'another question of this chat waits for its answer: reload the page')
   }
 
   async function stop(call: Call, runId: unknown): Promise<void> {
@@ -91,11 +85,6 @@ function serve(node: Node, options: ChatOptions): WorkflowWorker {
     (run, input: RunInput) => new ChatRun({ chats, options }, run, input).execute(),
     { cancellation: 'unwind', concurrency, queue: { fairShare: true, ...queue } },
   )
-}
-
-function runIdFor({ chatId, runId }: ChatRequest, passed: number): string {
-  const hash = createHash('sha256').update(JSON.stringify([chatId, runId, passed]))
-  return hash.digest('hex').slice(0, RUN_ID_CHARACTERS)
 }
 
 function userOf({ caller }: Call): User {

@@ -6,6 +6,7 @@ import { inspect, isDeepStrictEqual } from 'node:util'
 import {
   type ChatInit,
   generateText,
+  InvalidToolInputError,
   isToolUIPart,
   lastAssistantMessageIsCompleteWithApprovalResponses,
   lastAssistantMessageIsCompleteWithToolCalls,
@@ -561,6 +562,148 @@ describe('a replay', () => {
     await page.sendMessage({ text: 'Pay.' })
     expect(callsIn(page)).toMatchObject([{ state: 'output-error' }])
     expect(JSON.stringify([page.messages, requests, await stored()])).not.toContain(SECRET)
+  })
+})
+
+describe('a refined input', () => {
+  const schema = z.object({ sum: z.number(), due: z.string().transform((day) => new Date(day)) })
+  const paying: Reply = {
+    blocks: [1, 2].map((sum) => ({ tool: 'pay', input: { sum, due: '2030-01-01' } })),
+  }
+
+  it('is stored, and a replay gets it with its dates', async () => {
+    let calls = 0
+    const seen: unknown[] = []
+    const { page, requests } = await chatWith('chat', [paying, { status: 500 }, say('Paid.')], {
+      tools: { pay: tool({ inputSchema: schema, execute: () => 'paid' }) },
+      experimental_refineToolInput: { pay: (input) => ({ ...Object(input), sum: ++calls * 10 }) },
+      prepareStep: ({ steps }) => void seen.push(...(steps[0]?.toolCalls ?? [])),
+    })
+    await page.sendMessage({ text: 'Pay.' })
+    const refined = [10, 20].map((sum) => ({ input: { sum, due: new Date('2030-01-01') } }))
+    expect(seen).toMatchObject([...refined, ...refined])
+    expect([requests[2], calls]).toEqual([requests[1], 2])
+  })
+
+  it('is checked once after its approval', async () => {
+    let calls = 0
+    const pay = counted()
+    const { page } = await chatWith('chat', [use('pay'), { status: 500 }, say('Paid.')], {
+      tools: { pay: pay.tool },
+      toolApproval: { pay: 'user-approval' },
+      experimental_refineToolInput: { pay: () => ({ isLate: ++calls > 2 }) },
+    })
+    await page.sendMessage({ text: 'Pay.' })
+    await page.addToolApprovalResponse({ id: callsIn(page)[0]?.approval?.id ?? '', approved: true })
+    await page.sendMessage()
+    expect([page.error, pay.runs, calls]).toEqual([undefined, [{ isLate: false }], 2])
+  })
+
+  it('is repaired if the refinement calls it invalid', async () => {
+    const pay = counted()
+    const invalid = new InvalidToolInputError({ toolName: 'pay', toolInput: '{}', cause: 'no sum' })
+    const { page, requests } = await chatWith('chat', [use('pay'), { status: 500 }, say('Paid.')], {
+      tools: { pay: pay.tool },
+      experimental_refineToolInput: {
+        pay: (input) => (Object(input).sum ? input : Promise.reject(invalid)),
+      },
+      repairToolCall: async ({ toolCall }) => ({ ...toolCall, input: '{"sum":1}' }),
+    })
+    await page.sendMessage({ text: 'Pay.' })
+    expect([pay.runs, requests[2]]).toEqual([[{ sum: 1 }], requests[1]])
+  })
+
+  it('hides the text of a provider that the refinement has called', async () => {
+    const { model } = (await startProvider())('chat', () => ({ status: 401 }))
+    const { page, requests, stored } = await chatWith('chat', [use('pay'), say('Sorry.')], {
+      tools: { pay: counted().tool },
+      experimental_refineToolInput: { pay: () => generateText({ model, prompt: 'Refine it.' }) },
+    })
+    await page.sendMessage({ text: 'Pay.' })
+    expect(callsIn(page)).toMatchObject([{ state: 'output-error' }])
+    expect(JSON.stringify([page.messages, requests, await stored()])).not.toContain(SECRET)
+  })
+})
+
+describe('a question that waits', () => {
+  /** After `occupy`, another chat of the user has their only slot until `release`. */
+  async function siteWithOneSlot(replies: Reply[], answer: Partial<AnswerOptions> = {}) {
+    const held = Promise.withResolvers<void>()
+    const provider = await startProvider()
+    const { model } = provider('chat', replies)
+    const other = provider('chat', [{ ...say('Busy'), until: held.promise }])
+    const site = await startSite({
+      answer: ({ chatId }) => ({ ...answer, model: chatId === 'first' ? model : other.model }),
+      queue: { maxOpenPerKey: 1 },
+    })
+    async function occupy() {
+      const busy = await openPage(site.client, 'other')
+      void busy.sendMessage({ text: 'Busy?' })
+      await shows(busy, 'Busy?', 'Busy')
+    }
+    const list = () => site.node.jobs.list('workflow.chat', { state: 'suspended' })
+    const hasWaitingRun = () => expect.poll(async () => (await list()).jobs).toHaveLength(1)
+    return { ...site, hasWaitingRun, occupy, release: held.resolve }
+  }
+
+  it.each(['answered', 'stopped'])('for a slot is shown after a reload, and %s', async (end) => {
+    const site = await siteWithOneSlot([end === 'answered' ? say('One') : { until: NEVER }])
+    await site.occupy()
+    const sent = (await site.open()).sendMessage({ text: 'First?' })
+    await site.hasWaitingRun()
+    const reloaded = await site.open()
+    expect([textsOf(reloaded.messages), reloaded.status]).toEqual([['First?'], 'submitted'])
+    expect((await openPage(await site.clientOf('bob'), 'first')).messages).toEqual([])
+    const stopped = end === 'stopped' && reloaded.cancel()
+    await site.client.call('chat.load', 'first', 0)
+    site.release()
+    await Promise.all([sent, stopped, reloaded.resumed])
+    expect(textsOf(reloaded.messages)).toEqual(['First?', stopped ? '' : 'One'])
+    expect((await site.stored())?.messages).toEqual(asJson(reloaded.messages))
+  })
+
+  it('for the user is shown after a reload, and so is their reply while it waits', async () => {
+    const pay = counted()
+    const site = await siteWithOneSlot([use('pay', 'locate'), say('Paid.')], {
+      tools: { pay: pay.tool, locate: tool({ inputSchema }) },
+      toolApproval: { pay: 'user-approval' },
+    })
+    const statesIn = (page: Page) => callsIn(page).map(({ state }) => state)
+    await (await site.open()).sendMessage({ text: 'Pay.' })
+    const page = await site.open()
+    expect(statesIn(page)).toEqual(['approval-requested', 'input-available'])
+    await site.occupy()
+    await page.addToolApprovalResponse({ id: callsIn(page)[0]?.approval?.id ?? '', approved: true })
+    await page.addToolOutput({ tool: 'locate', toolCallId: 'call_r0b2', output: 'Oslo' })
+    const sent = page.sendMessage()
+    await site.hasWaitingRun()
+    const reloaded = await site.open()
+    expect(statesIn(reloaded)).toEqual(['approval-responded', 'output-available'])
+    site.release()
+    await Promise.all([sent, reloaded.resumed])
+    expect([textsOf(reloaded.messages), pay.runs]).toEqual([['Pay.', 'Looking. Paid.'], [{}]])
+    expect((await site.stored())?.messages).toEqual(asJson(reloaded.messages))
+  })
+
+  it('is not cancelled by another tab after a refused run has been pruned', async () => {
+    const site = await siteWithOneSlot([say('One')])
+    const [first, second] = [await site.open(), await site.open()]
+    await first.sendMessage()
+    expect(first.error?.message).toMatch(/no message/)
+    await site.occupy()
+    const sent = first.sendMessage({ text: 'First?' })
+    await site.hasWaitingRun()
+    await site.node.anywhere.queues.update('workflow.chat', { keepJobsSeconds: 1 })
+    await expect.poll(async () => (await site.node.jobs.list('workflow.chat')).jobs).toHaveLength(2)
+    void second.sendMessage({ text: 'Second?' })
+    await expect.poll(() => first.error ?? second.error).toBeDefined()
+    expect([first.error, second.error?.message]).toEqual([
+      undefined,
+      expect.stringMatching(/reload/),
+    ])
+    site.release()
+    await sent
+    expect(textsOf((await site.stored())?.messages)).toEqual(['First?', 'One'])
   })
 })
 

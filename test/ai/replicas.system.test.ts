@@ -5,11 +5,11 @@ import { expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { serveChat } from '../../src/ai.ts'
 import { dialOverHttp } from '../../src/client/http-connection.ts'
-import { connectWith, createHandler, createNode } from '../../src/index.ts'
+import { connectWith, createHandler, createNode, defineContract } from '../../src/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
 import { serve } from '../support/http-server.ts'
 import { OWN_GLOBALS } from '../web/web-world.ts'
-import { asJson, memoryStore, openPage, QUIET, textsOf } from './chat-site.ts'
+import { asJson, memoryStore, openPage, QUIET, startSite, textsOf } from './chat-site.ts'
 import { NEVER, startProvider } from './mock-provider.ts'
 
 it.runIf(isPostgresNeeded)(
@@ -73,3 +73,32 @@ it.runIf(isPostgresNeeded)(
     expect((await openPage(client, 'first')).messages).toEqual(asJson(page.messages))
   },
 )
+
+it.runIf(isPostgresNeeded)('shows a waiting question that follows a refused one', async () => {
+  const database = await createPostgresServer()
+  onTestFinished(() => database.dispose())
+  await database.start()
+  const { model } = (await startProvider())('chat', [
+    { blocks: [{ text: 'Busy' }], until: NEVER },
+    { blocks: [{ text: 'One' }] },
+  ])
+  const contract = defineContract({ richValues: true })
+  const settings = { ...QUIET, defaults: '0.6', databaseUrl: database.url } as const
+  const { client, node, open } = await startSite(
+    { answer: { model }, queue: { maxOpenPerKey: 1 } },
+    await createNode(settings, { contract }),
+  )
+  const [first, busy] = [await open(), await openPage(client, 'other')]
+  await first.sendMessage()
+  expect(first.error?.message).toMatch(/no message/)
+  void busy.sendMessage({ text: 'Busy?' })
+  await expect.poll(() => textsOf(busy.messages)).toEqual(['Busy?', 'Busy'])
+  const sent = first.sendMessage({ text: 'First?' })
+  const list = () => node.jobs.list('workflow.chat', { state: 'suspended' })
+  await expect.poll(async () => (await list()).jobs).toHaveLength(1)
+  const reloaded = await open()
+  expect(textsOf(reloaded.messages)).toEqual(['First?'])
+  await busy.cancel()
+  await Promise.all([sent, reloaded.resumed])
+  for (const { messages } of [first, reloaded]) expect(textsOf(messages)).toEqual(['First?', 'One'])
+})
