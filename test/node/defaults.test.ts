@@ -170,3 +170,16 @@ it('refuses the name of another release', async () => {
     "'0.6'",
   )
 })
+
+it('warns of a workflow whose name is nearly one of the contract', async () => {
+  const lines: string[] = []
+  const logSink = (line: string) => void lines.push(line)
+  const settings = { ...QUIET, ...NEW, enableDefaultQueue: true, logLevel: 'WARNING' } as const
+  const node = await createNode(settings, { contract: ORDERS, logSink })
+  onTestFinished(() => node.stop())
+  await node.start()
+  for (const name of ['order', 'chat', 'ordr']) await node.untyped.workflow(name, () => {}).ready
+  expect(lines.filter((line) => line.includes('contract'))).toEqual([
+    expect.stringMatching(/no workflow 'ordr'.*did you mean 'order'/),
+  ])
+})

@@ -440,7 +440,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     details: (...given) => this.#client.jobs.details(...given),
   }
 
-  readonly workflow: Node['workflow'] = (...given) => this.#client.workflow(...given)
+  readonly workflow: Node['workflow'] = (...given) => {
+    const worker = this.#client.workflow(...given)
+    this.#contract.checkWorkflowName(given[0])
+    return worker
+  }
 
   get workflows(): Node['workflows'] {
     return this.#client.workflows

@@ -1,6 +1,7 @@
 /** The contract of a node whose module a development server may load again. */
 import type { LogScope } from '../../base/index.ts'
 import { type Contract, type ContractChecks, contractRule } from '../../client/for-nodes.ts'
+import { didYouMean } from '../../telemetry/index.ts'
 
 export class ReloadedContract {
   current: Contract | undefined
@@ -25,6 +26,16 @@ export class ReloadedContract {
       this.#hasWarned = true
       this.#log.warn(`hotNode keeps the node's previous contract: ${problem}`)
     }
+  }
+
+  /** A workflow may be outside the contract on purpose, so only a likely typo is reported. */
+  checkWorkflowName(name: string): void {
+    const declared = Object.keys(this.current?.workflows ?? {})
+    const suggestion = declared.includes(name) ? '' : didYouMean(name, declared)
+    if (suggestion !== '')
+      this.#log.warn(
+        `the contract has no workflow '${name}', so nothing validates its runs${suggestion}`,
+      )
   }
 
   #problemWith(next: Contract | undefined): string | undefined {
