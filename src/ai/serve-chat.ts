@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type { ToolSet } from 'ai'
 import { type ChatPiece, DEFAULT_CHAT_NAME, splitText } from '../ai-client/index.ts'
 import type { User } from '../base/index.ts'
-import type { WorkflowWorker } from '../client/index.ts'
+import type { OperationRefusedError, WorkflowWorker } from '../client/index.ts'
 import type { Node } from '../node/index.ts'
 import type { Call } from '../rpc/index.ts'
 import { InvalidOptionError, ownerOfJob } from '../wire/index.ts'
@@ -61,8 +61,8 @@ function serve(node: Node, options: ChatOptions): WorkflowWorker {
     // The run checks this again. But by then it has cancelled the answer that another tab reads.
     const check = async () => checkIsCurrent(await chats.load({ userId: user.id, chatId }), request)
     await check()
-    let run = await node.workflows.start(name, input, start)
-    if (!run.isNew && (await chats.hasEnded(run.id))) {
+    let run = await node.workflows.start(name, input, start).catch(ignoreTakenId)
+    if (run === undefined || (!run.isNew && (await chats.hasEnded(run.id)))) {
       // If the chat is still the same, that run has ended without storing its question. Only
       // `startOrSignal` replaces an ended run atomically, and no run waits for its signal.
       await check()
@@ -85,6 +85,11 @@ function serve(node: Node, options: ChatOptions): WorkflowWorker {
     (run, input: RunInput) => new ChatRun({ chats, options }, run, input).execute(),
     { cancellation: 'unwind', concurrency, queue: { fairShare: true, ...queue } },
   )
+}
+
+/** The queue refuses the id of a run that it has pruned within the last minutes. */
+function ignoreTakenId(error: unknown): undefined {
+  if ((error as OperationRefusedError).errorCode !== 'id_taken') throw error
 }
 
 function userOf({ caller }: Call): User {

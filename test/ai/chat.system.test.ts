@@ -685,6 +685,16 @@ describe('a question that waits', () => {
     expect((await site.stored())?.messages).toEqual(asJson(reloaded.messages))
   })
 
+  it('can follow a refused one whose run has just been pruned', async () => {
+    const { node, page } = await chatWith('chat', [say('One')])
+    await page.sendMessage()
+    expect(page.error?.message).toMatch(/no message/)
+    await node.anywhere.queues.update('workflow.chat', { keepJobsSeconds: 1 })
+    await expect.poll(async () => (await node.jobs.list('workflow.chat')).jobs).toEqual([])
+    await page.sendMessage({ text: 'First?' })
+    expect([page.error, textsOf(page.messages)]).toEqual([undefined, ['First?', 'One']])
+  })
+
   it('is not cancelled by another tab after a refused run has been pruned', async () => {
     const site = await siteWithOneSlot([say('One')])
     const [first, second] = [await site.open(), await site.open()]
