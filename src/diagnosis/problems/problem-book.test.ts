@@ -283,6 +283,22 @@ describe('the problems of a fabric', () => {
     expect(brief(book.present())).toEqual(['alert_active errors'])
   })
 
+  it.for([
+    ['do not begin with failures that are detected only after their cause has ended', 'b', 0, []],
+    ['include such failures if they go on', 'b', 30, ['work_failing a']],
+    ['include such failures if they have another cause', 'c', 0, ['work_failing a']],
+  ] as const)('%s', async ([, place, laterSeconds, expected]) => {
+    const { book, env, heard, holds } = setUp()
+    const since = env.clock.wall()
+    await holds(20, gone('b', { since }))
+    const seenAt = [since + 10, env.clock.wall() + laterSeconds]
+    await holds(10 + laterSeconds)
+    const parts = [{ of: 'nodes', effect: faults.nodeUnavailable(place), share: 1, isJoint: true }]
+    await holds(30, finding('work_failing', 'a', { since, seenAt, parts }))
+    expect(brief(book.present())).toEqual(expected)
+    expect([...new Set(brief(heard))]).toEqual(['peer_vanished b', ...expected])
+  })
+
   it('do not include an alert of a node that was cut off on what failed there meanwhile', async () => {
     const { book, env, holds } = setUp()
     const rate = (lastAt: number) =>

@@ -29,6 +29,7 @@ import {
 import type { FabricHealth, Problem, Silence } from '../../wire/index.ts'
 import { type RootCause, rootCauses } from '../doctor/root-causes.ts'
 import { crowded } from './crowds.ts'
+import { EndedCauses } from './ended-causes.ts'
 import { findingId, problemId, readProblemId } from './problem-id.ts'
 
 export type ProblemHealth = Pick<
@@ -102,6 +103,7 @@ export class ProblemBook {
    * id.
    */
   readonly #symptomsExplainedAt = new Map<string, number>()
+  readonly #endedCauses = new EndedCauses()
   /** When each node was last unreachable, in Unix seconds. */
   readonly #unreachableAt = new Map<string, number>()
   /** The ended problems, in the order in which they ended. */
@@ -397,6 +399,10 @@ export class ProblemBook {
     for (const { consequences } of found)
       for (const one of consequences)
         if (vagueness(one) > 0) this.#symptomsExplainedAt.set(findingId(one), now)
+    for (const { at, finding } of this.#endedCauses.update(findings, now)) {
+      const id = findingId(finding)
+      this.#symptomsExplainedAt.set(id, Math.max(at, this.#symptomsExplainedAt.get(id) ?? 0))
+    }
     for (const { refutedBy = [] } of findings)
       for (const id of refutedBy) this.#unreachableAt.set(id, now)
     for (const known of [this.#symptomsExplainedAt, this.#unreachableAt])
