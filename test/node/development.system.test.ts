@@ -1,5 +1,5 @@
 /** The setting `development`, and how the command line finds nodes without `MPREG_URL`. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -103,7 +103,7 @@ describe('a node in development', () => {
 it.skipIf(!isPostgresNeeded)(
   'finds the nodes of DATABASE_URL for the command line',
   async () => {
-    const { mpreg } = project()
+    const { cwd, mpreg } = project()
     const server = await createPostgresServer()
     onTestFinished(() => server.dispose())
     await server.start()
@@ -121,6 +121,18 @@ it.skipIf(!isPostgresNeeded)(
     await (await startNode(replica)).declareQueue('mails')
     expect((await mpreg('queue list', env)).stdout).toContain('mails')
     expect(await mpreg('node ready', env)).toMatchObject({ code: 0 })
+
+    const unset = { DATABASE_URL: undefined, NODE_ENV: undefined } as never
+    const dead = 'DATABASE_URL=postgres://127.0.0.1:1/app'
+    mkdirSync(join(cwd, '.env'))
+    writeFileSync(join(cwd, '.env.development'), dead)
+    writeFileSync(join(cwd, '.env.production.local'), dead)
+    writeFileSync(join(cwd, '.env.local'), `\ufeffOWN="${server.url}"\r\nDATABASE_URL=$OWN\r\n`)
+    expect(await mpreg('queue list', unset)).toMatchObject({
+      stdout: expect.stringContaining('mails'),
+      stderr: expect.stringContaining('DATABASE_URL in .env.local'),
+    })
+    expect((await mpreg('doctor', { DATABASE_URL: '' })).stderr).toContain('Provide --url')
 
     await (await startNode({ ...replica, clusterId: 'other' })).declareQueue('invoices')
     expect((await mpreg('queue list', env)).stderr).toContain('MPREG_CLUSTER_ID')

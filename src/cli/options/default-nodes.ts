@@ -1,7 +1,7 @@
 /** Finds the nodes for a command that was given no `--url`. */
 import { networkInterfaces } from 'node:os'
 import { hostForUrl } from '../../base/index.ts'
-import { developmentUrl } from '../../files/index.ts'
+import { developmentUrl, FileError, readEnvFiles } from '../../files/index.ts'
 import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
@@ -14,25 +14,33 @@ export interface DefaultNodes {
   readonly source: string
 }
 
+interface Database {
+  readonly url: string
+  readonly source: string
+  readonly cluster?: string | undefined
+}
+
+const POSTGRES_URL = /^postgres(?:ql)?:\/\//i
 const DATABASE_VARIABLES = ['MPREG_DATABASE_URL', 'DATABASE_URL']
 /** A command tries the nodes in turn, and each may take its whole time limit. */
 const NODES_MAX = 5
 
 /**
  * Takes the first of these that is set: `MPREG_URL`, `MPREG_DATABASE_URL`, the node that runs in
- * development in the working directory, and `DATABASE_URL`.
- * @throws {CommandFailure} If the database cannot be read, or no node runs on it.
- * @throws {UsageError} If several clusters run on it, and the environment names none.
+ * development in the working directory, `DATABASE_URL`, and a database in the `.env` files.
+ * @throws {CommandFailure} If a `.env` file or the database cannot be read, or no node runs on it.
+ * @throws {UsageError} If several clusters run on it, and the environment names none, or if a
+ *   `.env` file cannot be read.
  */
 export async function defaultNodes(): Promise<DefaultNodes | undefined> {
   const named = environmentText('MPREG_URL') ?? ''
   if (named !== '') return { urls: named, source: 'MPREG_URL' }
-  const [source] = DATABASE_VARIABLES.filter((name) => /^postgres(?:ql)?:\/\//i.test(urlIn(name)))
+  const source = DATABASE_VARIABLES.find((name) => POSTGRES_URL.test(urlIn(name)))
   const local = source === 'MPREG_DATABASE_URL' ? undefined : developmentUrl()
-  if (local === undefined)
-    return source === undefined
-      ? undefined
-      : { urls: await replicasAt(urlIn(source), source), source }
+  if (local === undefined) {
+    const database = source === undefined ? databaseOfFiles() : { url: urlIn(source), source }
+    return database && { urls: await replicasAt(database), source: database.source }
+  }
   if (source !== undefined)
     notice('This is the development server. For the nodes of a database, set MPREG_DATABASE_URL.')
   return { urls: local, source: 'the development server' }
@@ -42,14 +50,40 @@ function urlIn(variable: string): string {
   return environmentText(variable)?.trim() ?? ''
 }
 
-async function replicasAt(databaseUrl: string, source: string): Promise<string> {
+/**
+ * No token is taken from the files. They may name a production database, whose nodes on other
+ * machines then refuse the command until the user has chosen to give a token.
+ */
+function databaseOfFiles(): Database | undefined {
+  const variable = envFiles()
+  for (const name of DATABASE_VARIABLES) {
+    const found = variable(name)
+    if (found === undefined || !POSTGRES_URL.test(found.value)) continue
+    const source = `${name} in ${found.file}`
+    notice(`Using the nodes of ${source}.`)
+    return { url: found.value, source, cluster: variable('MPREG_CLUSTER_ID')?.value }
+  }
+  return undefined
+}
+
+function envFiles(): ReturnType<typeof readEnvFiles> {
+  try {
+    return readEnvFiles(process.env)
+  } catch (error) {
+    if (!(error instanceof FileError)) throw error
+    const lines = [`${error.message}.`, 'Name a node with --url or MPREG_URL instead.']
+    throw new CommandFailure(lines, { cause: error })
+  }
+}
+
+async function replicasAt({ cluster: named, source, url: databaseUrl }: Database): Promise<string> {
   const { loadLiveReplicas } = await import('../../storage/index.ts')
   const { liveReplicas } = await loadLiveReplicas()
   const all = await liveReplicas(databaseUrl).catch((cause: Error) => {
     const text = `The nodes cannot be found through ${source}: ${cause.message}`
     throw new CommandFailure([text, 'Name a node with --url or MPREG_URL instead.'], { cause })
   })
-  const wanted = environmentText('MPREG_CLUSTER_ID') || undefined
+  const wanted = environmentText('MPREG_CLUSTER_ID') || named || undefined
   const replicas = all.filter(({ cluster }) => cluster === (wanted ?? cluster))
   const clusters = [...new Set(replicas.map(({ cluster }) => printable(cluster)))]
   if (clusters.length > 1)
