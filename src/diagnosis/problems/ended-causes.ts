@@ -2,7 +2,7 @@
  * Remembers the findings of rules for a while after they have ended. A detector needs several
  * intervals, so it may report the failures of a short outage only when that outage is over.
  */
-import { type Finding, vagueness } from '../../telemetry/index.ts'
+import { type Finding, faultText, vagueness } from '../../telemetry/index.ts'
 import { rootCauses } from '../doctor/root-causes.ts'
 import { findingId } from './problem-id.ts'
 
@@ -21,7 +21,7 @@ export class EndedCauses {
   #seen = new Map<string, Seen>()
 
   /**
-   * Takes all current findings, and returns the symptoms that an ended cause explains. Each has the
+   * Takes all current findings, and returns those that an ended cause explains. Each has the
    * time at which that cause was last reported.
    * @param now Unix seconds.
    */
@@ -32,17 +32,19 @@ export class EndedCauses {
       [...this.#seen].filter(([id, { at }]) => !ongoing.has(id) && now - at <= KEPT_SECONDS),
     )
     this.#seen = new Map([...ended, ...ongoing].slice(-CAUSES_MAX))
-    if (ended.size === 0 || !findings.some(isSymptom)) return []
-    const all = [...findings, ...[...ended.values()].map(({ finding }) => finding)]
-    return rootCauses(all).flatMap(({ consequences, finding: root }) => {
+    if (ended.size === 0) return []
+    const effects = new Set(findings.flatMap(effectsOf))
+    const fitting = [...ended.values()]
+      .map(({ finding }) => finding)
+      .filter((finding) => finding.causes?.some((fault) => effects.has(faultText(fault))))
+    if (fitting.length === 0) return []
+    return rootCauses([...findings, ...fitting]).flatMap(({ consequences, finding: root }) => {
       const at = ended.get(findingId(root))?.at
-      return at === undefined
-        ? []
-        : consequences.filter(isSymptom).map((finding) => ({ finding, at }))
+      return at === undefined ? [] : consequences.map((finding) => ({ finding, at }))
     })
   }
 }
 
-function isSymptom(finding: Finding): boolean {
-  return vagueness(finding) > 0
+function effectsOf({ effects = [], parts = [] }: Finding): string[] {
+  return [...effects, ...parts.map(({ effect }) => effect)].map(faultText)
 }

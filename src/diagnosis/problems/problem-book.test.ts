@@ -299,6 +299,18 @@ describe('the problems of a fabric', () => {
     expect([...new Set(brief(heard))]).toEqual(['peer_vanished b', ...expected])
   })
 
+  it.for([
+    ['that outlasts its cause', [stuck]],
+    ['that is seen only after its cause', []],
+  ] as const)('do not begin with a consequence %s, unless it stays', async ([, meanwhile]) => {
+    const { book, heard, holds } = setUp()
+    await holds(20, gone('b'), ...meanwhile)
+    await holds(10, stuck)
+    expect([...new Set(brief(heard))]).toEqual(['peer_vanished b'])
+    await holds(5, stuck)
+    expect(brief(book.present())).toEqual(['queue_unattended orders'])
+  })
+
   it('do not include an alert of a node that was cut off on what failed there meanwhile', async () => {
     const { book, env, holds } = setUp()
     const rate = (lastAt: number) =>

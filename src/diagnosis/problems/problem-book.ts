@@ -98,11 +98,8 @@ export class ProblemBook {
   #explained = new Map<string, { readonly entry: Entry; readonly cause: string }>()
   /** Maps each listed finding to its problem, which may be a group covering several nodes. */
   #listed = new Map<string, Entry>()
-  /**
-   * When each metric alert or symptom was last explained by a problem, in Unix seconds, by finding
-   * id.
-   */
-  readonly #symptomsExplainedAt = new Map<string, number>()
+  /** When each finding was last explained by another, in Unix seconds, by finding id. */
+  readonly #explainedAt = new Map<string, number>()
   readonly #endedCauses = new EndedCauses()
   /** When each node was last unreachable, in Unix seconds. */
   readonly #unreachableAt = new Map<string, number>()
@@ -368,22 +365,23 @@ export class ProblemBook {
   }
 
   /**
-   * Returns whether a metric alert or symptom is only the aftermath of a cause that has ended.
+   * Returns whether a finding is only the aftermath of a cause that has ended.
    * Metrics cover the last few minutes, so if nothing has failed since the cause ended, the alert
    * is over too. Likewise, a node that was cut off reports old failures when it returns.
    */
   #isAftermath({ consequences, finding }: RootCause): boolean {
-    if (vagueness(finding) === 0) return false
     // A former consequence may turn out to be the cause of a problem that has not ended.
     if (consequences.some((one) => !isFigure(one) && this.#present.has(findingId(one))))
       return false
-    // A degradation that was a problem before its supposed cause does not end with that cause.
+    // A fault that was a problem before its supposed cause does not end with that cause.
     const id = findingId(finding)
-    if (isDegradation(finding) && (this.#present.has(id) || this.#explained.has(id))) return false
-    const explainedAt = Math.max(
-      this.#symptomsExplainedAt.get(findingId(finding)) ?? 0,
-      this.#unreachableAt.get(finding.node) ?? 0,
-    )
+    if (!isFigure(finding) && (this.#present.has(id) || this.#explained.has(id))) return false
+    const causedAt = this.#explainedAt.get(id) ?? Number.NEGATIVE_INFINITY
+    // A state such as a full pool needs a moment to recover, and a reading lasts for its interval.
+    const readSeconds = finding.code === 'limit_near' ? WORK_INTERVAL_SECONDS : 0
+    if (vagueness(finding) === 0)
+      return this.#clock.wall() <= causedAt + AFTERMATH_SECONDS + readSeconds
+    const explainedAt = Math.max(causedAt, this.#unreachableAt.get(finding.node) ?? 0)
     const { seenAt = [] } = finding
     const lastAt = seenAt.length === 0 ? this.#clock.wall() : Math.max(...seenAt)
     // A degradation is dated by the end of the interval in which it was measured.
@@ -397,15 +395,14 @@ export class ProblemBook {
     const now = this.#clock.wall()
     const found = crowded(rootCauses(findings))
     for (const { consequences } of found)
-      for (const one of consequences)
-        if (vagueness(one) > 0) this.#symptomsExplainedAt.set(findingId(one), now)
+      for (const one of consequences) this.#explainedAt.set(findingId(one), now)
     for (const { at, finding } of this.#endedCauses.update(findings, now)) {
       const id = findingId(finding)
-      this.#symptomsExplainedAt.set(id, Math.max(at, this.#symptomsExplainedAt.get(id) ?? 0))
+      this.#explainedAt.set(id, Math.max(at, this.#explainedAt.get(id) ?? 0))
     }
     for (const { refutedBy = [] } of findings)
       for (const id of refutedBy) this.#unreachableAt.set(id, now)
-    for (const known of [this.#symptomsExplainedAt, this.#unreachableAt])
+    for (const known of [this.#explainedAt, this.#unreachableAt])
       for (const [key, at] of known) if (now - at > FLICKER_SECONDS) known.delete(key)
     return found.filter((one) => !this.#isAftermath(one)).slice(0, PRESENT_MAX)
   }
