@@ -15,4 +15,5 @@ export {
   type NextNode,
   type NextNodeOptions,
   NodeUnavailableError,
+  startThroughRoute,
 } from './next/index.ts'

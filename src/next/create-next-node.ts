@@ -4,10 +4,8 @@ import type { Defaults } from '../client/index.ts'
 import type { TypedNode } from '../node/index.ts'
 import { InvalidOptionError } from '../wire/index.ts'
 import type { NextNode, NextNodeOptions } from './next-node-api.ts'
-import { type KeptOptions, NodeKeeper } from './node-keeper.ts'
-
-/** Next.js evaluates the application's module once for each bundle, and again after each edit. */
-const KEEPER = Symbol.for('mpreg.next-node')
+import type { KeptOptions } from './node-keeper.ts'
+import { isStartRequest, keeperWith } from './process-keeper.ts'
 
 const OPTIONS: OptionRules<KeptOptions> = {
   databaseUrl: { holds: (value) => typeof value === 'string', wanted: 'a PostgreSQL URL' },
@@ -35,11 +33,9 @@ export function createNextNode(given: object = {}): unknown {
   const options = given as KeptOptions
   const problem = optionProblem('createNextNode', options, OPTIONS)
   if (problem !== undefined) throw new InvalidOptionError(problem)
-  const holder = globalThis as { [KEEPER]?: NodeKeeper }
-  holder[KEEPER]?.reload(options)
-  holder[KEEPER] ??= new NodeKeeper(options)
-  const keeper = holder[KEEPER]
-  const handle = (request: Request): Promise<Response> => keeper.handle(request)
+  const keeper = keeperWith(options)
+  const handle = async (request: Request): Promise<Response> =>
+    isStartRequest(request) ? new Response(null, { status: 204 }) : keeper.handle(request)
   return {
     start: () => keeper.start(),
     node: () => keeper.node(),

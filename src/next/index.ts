@@ -6,3 +6,4 @@
 export { createNextNode } from './create-next-node.ts'
 export { NodeUnavailableError } from './errors.ts'
 export type { NextNode, NextNodeOptions } from './next-node-api.ts'
+export { startThroughRoute } from './process-keeper.ts'

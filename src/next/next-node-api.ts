@@ -22,7 +22,8 @@ export interface NextNodeOptions<N = Node> extends HandlerOptions {
 export interface NextNode<N = Node> {
   /**
    * Starts the node in the background, and tries again for as long as its database is down. Call it
-   * in `instrumentation.ts`, so that open runs continue before the first request.
+   * in `instrumentation.ts`, so that open runs continue before the first request. Under
+   * `next dev`, call `startThroughRoute` there instead.
    */
   start(): void
   /**

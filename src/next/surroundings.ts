@@ -14,6 +14,11 @@ export function isNextBuild(): boolean {
   return variables.NEXT_PHASE === 'phase-production-build'
 }
 
+/** Returns the address of the Next.js server of this process. A custom server has none. */
+export function ownOrigin(): string | undefined {
+  return variables.__NEXT_PRIVATE_ORIGIN
+}
+
 /** @throws {InvalidOptionError} On a platform that freezes the process between requests. */
 export function refuseServerless(): void {
   const sign = ['VERCEL_REGION', 'AWS_LAMBDA_FUNCTION_NAME'].find((name) => variables[name])

@@ -143,7 +143,9 @@ describe('mpreg init', () => {
     const folder = projectWith({ ...NEXT, 'next.config.mjs': '', 'instrumentation.js': '' })
     const { stdout } = await mpreg(['init', folder])
     expect(stdout).toMatch(/next\.config\.mjs already exists.*\n.*\n +serverExternalPackages/)
-    expect(stdout).toMatch(/instrumentation\.js already exists.*\n.*\n +if \(.*mpreg\.start\(\)\n/)
+    expect(stdout).toMatch(
+      /instrumentation\.js already exists.*\n.*\n +if .*\n.*\n.*mpreg\.start\(\)/,
+    )
     expect(stdout).toContain('npm install mpreg zod tsx')
     expect(stdout).toContain('"args":["--no","mpreg","mcp"]')
   })

@@ -165,6 +165,18 @@ describe('the application of the tutorial', { shuffle: false }, () => {
       .toMatch(/(?:mpreg-user\/developer.*){3}/s)
   })
 
+  it('survives a syntax error at the start, and starts the node after its correction', async () => {
+    const original = { 'workflows/report.ts': project.read('workflows/report.ts') }
+    onTestFinished(() => project.write(original))
+    project.write({ 'workflows/report.ts': `${original['workflows/report.ts']}const = (` })
+    await using server = await project.start(DEV)
+    await server.printed(/workflows\/report\.ts/)
+    await server.printed(/GET \/mpreg\/start 500/)
+    project.write(original)
+    await server.printed(/node started/)
+    await writeReport(await openReports(server.url))
+  })
+
   it('has a test that passes', async () => {
     expect(await project.run(commandsWith('--test')[0] as string)).toMatch(/pass 1\n/)
   })

@@ -32,9 +32,13 @@ const FOR_NEXT = {
   'app/mpreg/[...path]/route.ts': 'mpreg.handlers',
 }
 
-const PLAIN_WORKER = `import { createNode, settingsFromEnvironment } from 'mpreg'
+const PLAIN_WORKER = `import { existsSync } from 'node:fs'
+import { createNode, settingsFromEnvironment } from 'mpreg'
 import { contract } from './contract'
 import { defineReport } from './report'
+
+// The command line reads these files too. A variable that is already set keeps its value.
+for (const file of ['.env.local', '.env']) if (existsSync(file)) process.loadEnvFile(file)
 
 // With --dev and no database, work is stored in .mpreg/. Never pass it in production, because it
 // also opens the dashboard to every user of the machine.
@@ -104,7 +108,7 @@ function fromExample(signs: Readonly<Record<string, string>>): Template[] {
 }
 
 function bodyOf(functionText: string): string {
-  return functionText.trim().split('\n').slice(1, -1).join('\n').trim()
+  return functionText.trim().split('\n').slice(1, -1).join('\n').replace(/^ {2}/gm, '')
 }
 
 function adapted({ isTypeScript, kind }: Project, text: string): string {
