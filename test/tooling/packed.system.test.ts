@@ -180,6 +180,8 @@ describe('the packed package', () => {
         timeout: 60_000,
       })
       .toContain('The report has 600 words.')
+    app.write({ '.env': 'DATABASE_URL=postgres://127.0.0.1:1/app' })
+    await expect(app.run(['workflows/worker.mjs'])).rejects.toThrow('127.0.0.1:1/app')
   })
 
   it('serves its manual to a coding agent, with the SDK that it contains', async () => {
