@@ -115,7 +115,11 @@ export class Run {
     checkOptions('waitFor', options)
     const { step = names.join(' or '), timeoutMs = NEVER } = options
     const { waits } = this.#execution
-    if (!IS_BROWSER_BUILD && haltsForSignals(this.#execution, step, names))
+    if (
+      !IS_BROWSER_BUILD &&
+      !this.#branch.isClosed &&
+      haltsForSignals(this.#execution, step, names)
+    )
       return new Promise(() => {})
     return this.#begin(step, 'wait', (init) => new WaitStep(init, { signals, timeoutMs, waits }))
   }
@@ -215,12 +219,14 @@ export const UNRETURNED =
 
 /**
  * With the new defaults, nobody can send a signal that the contract lacks, so a wait for only such
- * signals would strand the run. A wait or a signal that older code has stored is left as it is.
+ * signals is a mistake. A wait or a signal that older code has stored is left as it is, and so is
+ * a wait in an attempt that has been aborted.
  */
 function haltsForSignals(execution: Execution, step: string, names: readonly string[]): boolean {
   const { client, workflow } = execution.deps
   const { history } = execution.store
   if (!client.hasNewDefaults || history.lastRecord(step) !== undefined) return false
+  if (outerAttemptOf(execution)?.running.signal.aborted) return false
   const problems = names.map((name) => client.checks?.signalProblem(workflow, name))
   if (!problems.every(Boolean) || names.some((name) => history.unusedSignal(name))) return false
   execution.halt(problems.join('; '))
