@@ -22,6 +22,7 @@ const core = (names) => `^(?:node:)?${oneOf(names)}(?:/|$)`
  */
 const platformFiles = '^src/platform/'
 const forNodes = '^src/client/for-nodes\\.ts$'
+const forReplay = '^src/client/for-replay\\.ts$'
 const legacyQueues = '^src/systems/queue/serving/legacy-api\\.ts$'
 const forClients = '^src/(?:storage|systems/queue)/for-clients\\.ts$'
 /** Single files of a module that certain others may import beside its index.ts. */
@@ -49,7 +50,7 @@ const extraEntries = {
   cli: ['^src/client-node\\.ts$', '^src/host/systems/definitions\\.ts$'],
 }
 // `src/extras/debug/tools.ts` is a table that every command line reads.
-const lightEntries = [...nodeEntries, forClients, '^src/extras/debug/tools\\.ts$']
+const lightEntries = [...nodeEntries, forClients, forReplay, '^src/extras/debug/tools\\.ts$']
 
 /**
  * Queues and discovery are no such systems: the monitoring service has fixed paths and pages for

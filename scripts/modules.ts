@@ -234,6 +234,13 @@ export const layers: readonly Layer[] = [
     isReserved: true,
   },
   {
+    modules: ['replay'],
+    holds:
+      'Runs the code of workflows on exported histories, and checks new code against open runs',
+    sees: ['base', 'files', 'wire', 'client'],
+    isReserved: true,
+  },
+  {
     modules: ['host'],
     holds: 'Connects the parts of one node: functions, topics, systems, sessions and links',
     alsoSees: ['files', 'settings', ...SYSTEMS, 'http-api'],
@@ -369,6 +376,8 @@ export const layers: readonly Layer[] = [
       'systems/dns',
       'systems/autodiscovery',
       'client',
+      'database-client',
+      'replay',
       'diagnosis',
       'node',
       'sim',

@@ -3,7 +3,7 @@
  * headers on the WebSocket upgrade request.
  */
 import './platform/node-version.ts'
-import { createRealEnv, isOpenTelemetryRegistered, silentLog } from './base/index.ts'
+import { createRealEnv, isOpenTelemetryRegistered, silentLog, substituteFor } from './base/index.ts'
 import {
   connectOptions,
   type DefaultsName,
@@ -55,7 +55,8 @@ export function connect<A extends Api = never>(
 export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
   refuseDatabase(target)
-  return connectWith(dialer(), await withTracer(withDefaults(connectOptions(target, second))))
+  const options = connectOptions(target, second)
+  return substituteOf(options) ?? connectWith(dialer(), await withTracer(withDefaults(options)))
 }
 
 /**
@@ -82,7 +83,13 @@ export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
 ): Promise<ClusterClient<F>>
 export async function connectCluster(options: ClusterClientOptions): Promise<unknown> {
-  return connectClusterWith(dialer(), await withTracer(withDefaults(options)))
+  return (
+    substituteOf(options) ?? connectClusterWith(dialer(), await withTracer(withDefaults(options)))
+  )
+}
+
+function substituteOf(options: Pick<ClientOptions, 'contract' | 'defaults'> | undefined): unknown {
+  return substituteFor({ contract: options?.contract, defaults: options?.defaults })
 }
 
 /** The database client contains the queue engine, which this entry point must not load. */

@@ -3,6 +3,7 @@
  * functions and scripts, also while no worker is running.
  */
 import './platform/node-version.ts'
+import { substituteFor } from './base/index.ts'
 import type { WhereNamed } from './client/for-nodes.ts'
 import type { Api, Contract } from './client/index.ts'
 import {
@@ -48,6 +49,6 @@ export function connect<A extends Api = never>(
 ): Promise<DatabaseClient<NoInfer<A>>>
 /** Creates a client that accepts any names and values. */
 export function connect(target: string | DatabaseClientOptions): Promise<DatabaseClient>
-export function connect(target: string | DatabaseClientOptions): Promise<unknown> {
-  return connectToDatabase(target)
+export async function connect(target: string | DatabaseClientOptions): Promise<unknown> {
+  return substituteFor({}) ?? connectToDatabase(target)
 }

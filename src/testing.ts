@@ -27,6 +27,7 @@ import { type Api, type Client, type Contract, connectWith } from './client/inde
 import type {
   CacheOn,
   Flag,
+  Node,
   QueuesOn,
   SettingsInput,
   SettingsWith,
@@ -34,6 +35,16 @@ import type {
   TypedNode,
   Urls,
 } from './node/index.ts'
+import {
+  type ReplayReport,
+  type RunExport,
+  RunExportError,
+  type RunSource,
+  readExport,
+  exportRun as readRun,
+  replayReport,
+  WorkflowCode,
+} from './replay/index.ts'
 import {
   createFabric,
   type Fabric,
@@ -57,6 +68,12 @@ import {
   type Topology,
 } from './testing/index.ts'
 
+export {
+  type ReplayDifference,
+  type ReplayReport,
+  type RunExport,
+  RunExportError,
+} from './replay/index.ts'
 export {
   type Conditions,
   type CrashOptions,
@@ -88,6 +105,42 @@ export {
   WaitTimeoutError,
   waitUntil,
 } from './testing/index.ts'
+
+/**
+ * Reads the history of a run through a node or a client, as `mpreg workflow export` does.
+ * @throws {RunExportError} If there is no such run.
+ */
+export async function exportRun(
+  source: RunSource,
+  workflow: string,
+  id: string,
+): Promise<RunExport> {
+  const run = await readRun(source, workflow, id)
+  if (run !== undefined) return run
+  throw new RunExportError(
+    `workflow ${workflow} has no run ${id}: check the id, or export it sooner`,
+  )
+}
+
+/**
+ * Runs the code of a workflow on an exported run, and reports where it leaves the history. It
+ * executes no step.
+ * @param run The file that `mpreg workflow export` has written, or what `exportRun` has returned.
+ * @param setup Defines the workflow on its argument. Whatever else it does with it has no effect.
+ * @param options.contract The contract of your node, if it has one.
+ * @throws {RunExportError} If the file is missing, damaged or not an export.
+ * @throws {InvalidOptionError} If `setup` does not define the run's workflow.
+ */
+export async function replay<N = Node>(
+  run: string | URL | RunExport,
+  setup: (node: N) => unknown,
+  options: { readonly contract?: Contract | undefined } = {},
+): Promise<ReplayReport> {
+  const exported = await readExport(run)
+  const code = new WorkflowCode()
+  await setup(code.createNode({ contract: options.contract, defaults: 'as exported' }) as N)
+  return replayReport(exported, code)
+}
 
 export type TestFabric = Fabric<Client>
 

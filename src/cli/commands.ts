@@ -185,7 +185,7 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'workflow',
-    summary: 'Start, inspect, signal, cancel and retry the runs of workflows.',
+    summary: 'Start, inspect, control and replay the runs of workflows.',
     declare: async (command) => (await import('./workflow.ts')).declareWorkflowCommands(command),
     examples: {
       start: 'mpreg workflow start document \'{"pages":3}\' --id report-7',
@@ -195,6 +195,9 @@ export const topCommands: readonly TopCommand[] = [
       show: 'mpreg workflow show document report-7',
       cancel: 'mpreg workflow cancel document report-7 --reason "not needed"',
       retry: 'mpreg workflow retry document report-7',
+      export: 'mpreg workflow export document report-7',
+      replay: 'mpreg workflow replay run.json workflows/worker.ts',
+      check: 'mpreg workflow check workflows/worker.ts',
     },
   },
   {

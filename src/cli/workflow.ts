@@ -15,6 +15,7 @@ import { type ConnectionFlags, connecting, LASTING, print, value, withClient } f
 import { jobListText, jobText } from './job-text.ts'
 import { CommandFailure } from './output/outcome.ts'
 import { printTable } from './output/table.ts'
+import { declareReplayCommands } from './replay-commands.ts'
 
 type Flags<More> = ConnectionFlags & Readonly<More>
 
@@ -70,6 +71,8 @@ export function declareWorkflowCommands(workflow: Command): void {
     (name: string, id: string, flags: ConnectionFlags) =>
       change([name, id], flags, 'retried', (run) => run.retry()),
   )
+
+  declareReplayCommands(workflow)
 
   connecting(workflow.command('limits'))
     .description('List the limits that steps are using. In a pipe, it prints JSON.')

@@ -1,4 +1,4 @@
-import { optionRules as is, type OptionRules, optionProblem } from '../base/index.ts'
+import { optionRules as is, type OptionRules, optionProblem, substituteFor } from '../base/index.ts'
 import { type Contract, contractRule } from '../client/for-nodes.ts'
 import type { Defaults } from '../client/index.ts'
 import type { TypedNode } from '../node/index.ts'
@@ -33,6 +33,11 @@ export function createNextNode(given: object = {}): unknown {
   const options = given as KeptOptions
   const problem = optionProblem('createNextNode', options, OPTIONS)
   if (problem !== undefined) throw new InvalidOptionError(problem)
+  const { contract, settings, setup } = options
+  const defaults = settings?.defaults === undefined ? '0.6' : settings.defaults
+  const asWorker = (node: never) => setup?.(node, { isWorker: true })
+  const substitute = substituteFor({ contract, defaults, setup: asWorker })
+  if (substitute !== undefined) return substitute
   const keeper = keeperWith(options)
   const handle = async (request: Request): Promise<Response> =>
     isStartRequest(request) ? new Response(null, { status: 204 }) : keeper.handle(request)

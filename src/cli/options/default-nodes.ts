@@ -14,7 +14,7 @@ export interface DefaultNodes {
   readonly source: string
 }
 
-interface Database {
+export interface Database {
   readonly url: string
   readonly source: string
   readonly cluster?: string | undefined
@@ -33,13 +33,22 @@ const NODES_MAX = 5
  *   `.env` file cannot be read.
  */
 export async function defaultNodes(): Promise<DefaultNodes | undefined> {
+  const target = defaultTarget()
+  if (target === undefined || 'urls' in target) return target
+  return { urls: await replicasAt(target), source: target.source }
+}
+
+/** Like {@link defaultNodes}, but returns a database without looking for its nodes. */
+export function defaultTarget(): DefaultNodes | Database | undefined {
   const named = environmentText('MPREG_URL') ?? ''
   if (named !== '') return { urls: named, source: 'MPREG_URL' }
   const source = DATABASE_VARIABLES.find((name) => POSTGRES_URL.test(urlIn(name)))
   const local = source === 'MPREG_DATABASE_URL' ? undefined : developmentUrl()
   if (local === undefined) {
-    const database = source === undefined ? databaseOfFiles() : { url: urlIn(source), source }
-    return database && { urls: await replicasAt(database), source: database.source }
+    const database: Database | undefined =
+      source === undefined ? databaseOfFiles() : { url: urlIn(source), source }
+    const cluster = environmentText('MPREG_CLUSTER_ID') || database?.cluster || undefined
+    return database && { ...database, cluster }
   }
   if (source !== undefined)
     notice('This is the development server. For the nodes of a database, set MPREG_DATABASE_URL.')
@@ -60,7 +69,7 @@ function databaseOfFiles(): Database | undefined {
     const found = variable(name)
     if (found === undefined || !POSTGRES_URL.test(found.value)) continue
     const source = `${name} in ${found.file}`
-    notice(`Using the nodes of ${source}.`)
+    notice(`Using ${source}.`)
     return { url: found.value, source, cluster: variable('MPREG_CLUSTER_ID')?.value }
   }
   return undefined
@@ -76,14 +85,17 @@ function envFiles(): ReturnType<typeof readEnvFiles> {
   }
 }
 
-async function replicasAt({ cluster: named, source, url: databaseUrl }: Database): Promise<string> {
+async function replicasAt({
+  cluster: wanted,
+  source,
+  url: databaseUrl,
+}: Database): Promise<string> {
   const { loadLiveReplicas } = await import('../../storage/index.ts')
   const { liveReplicas } = await loadLiveReplicas()
   const all = await liveReplicas(databaseUrl).catch((cause: Error) => {
     const text = `The nodes cannot be found through ${source}: ${cause.message}`
     throw new CommandFailure([text, 'Name a node with --url or MPREG_URL instead.'], { cause })
   })
-  const wanted = environmentText('MPREG_CLUSTER_ID') || named || undefined
   const replicas = all.filter(({ cluster }) => cluster === (wanted ?? cluster))
   const clusters = [...new Set(replicas.map(({ cluster }) => printable(cluster)))]
   if (clusters.length > 1)

@@ -173,7 +173,7 @@ export abstract class QueueClient extends SendingClient {
   }
 }
 
-function withNewDefaults(options: WorkflowOptions): WorkflowOptions {
+export function withNewDefaults(options: WorkflowOptions): WorkflowOptions {
   const { cancellation = 'unwind', exactTypes = true, queue } = options
   const fairShare = queue?.fairShare ?? true
   return {

@@ -114,7 +114,7 @@ export class CodeStep extends OpenStep {
     this.#attempt?.abort(reason, isForced ? this.graceMs : undefined)
   }
 
-  protected resultOf({ result }: StepRecord): unknown {
+  resultOf({ result }: StepRecord): unknown {
     const { client, workflow } = this.host.deps
     return client.checks === undefined
       ? result

@@ -9,6 +9,7 @@
  */
 
 import { IS_BROWSER_BUILD, runOwningRejections } from '../../base/index.ts'
+import type { StepRecord } from '../../wire/browser.ts'
 import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
 import { Agenda } from './agenda.ts'
 import {
@@ -70,7 +71,7 @@ export class Execution implements StepHost {
   readonly #idling: Idling
   readonly #names: StepNames
   readonly #rejections: RunRejections | undefined
-  readonly #fit: HistoryFit
+  protected readonly fit: HistoryFit
   /** The races and shields that have not settled, oldest first, and whether each is closing. */
   readonly #groups = new Map<Group, boolean>()
   /** The waits that began in the function's present reaction. */
@@ -90,8 +91,8 @@ export class Execution implements StepHost {
     this.#idling = new Idling(deps, store)
     this.#names = new StepNames(store.history)
     if (!IS_BROWSER_BUILD) this.#rejections = new RunRejections(deps, store.message.messageId)
-    this.#fit = new HistoryFit(deps, store, reading)
-    this.#fit.catchUp(this.#names)
+    this.fit = new HistoryFit(deps, store, reading)
+    this.fit.catchUp(this.#names)
     store.onChange = this.#storeChanged
   }
 
@@ -107,14 +108,14 @@ export class Execution implements StepHost {
   patched(change: string): boolean {
     const inside = outerAttemptOf(this)?.step.name
     const mayNote = !this.hasHalted && !this.root.isClosed
-    return this.#fit.patched(change, this.#seen, { mayNote, inside })
+    return this.fit.patched(change, this.#seen, { mayNote, inside })
   }
 
   /** The other readings of `patched` under which the history might fit this code. */
   trials(): Reading[] {
     return IS_BROWSER_BUILD
-      ? this.#fit.answers.trials()
-      : this.#fit.work.trials(this.#fit.answers.trials())
+      ? this.fit.answers.trials()
+      : this.fit.work.trials(this.fit.answers.trials())
   }
 
   start(work: () => unknown): void {
@@ -135,7 +136,7 @@ export class Execution implements StepHost {
       return this.#refused(step.branch)
     }
     step.after = step.latest?.record.after ?? this.#seen
-    this.#fit.reach(step)
+    this.fit.reach(step)
     step.branch.members.add(step)
     this.#agenda.add(step)
     if (step instanceof WaitStep) this.#newWaits.push(step)
@@ -179,7 +180,7 @@ export class Execution implements StepHost {
   async proceed(): Promise<Verdict | HandBack> {
     const agenda = this.#agenda
     this.#idling.begin()
-    this.#fit.catchUp(this.#names)
+    this.fit.catchUp(this.#names)
     this.#storeChanged()
     agenda.reviewAll()
     try {
@@ -193,13 +194,22 @@ export class Execution implements StepHost {
           return await this.#verdictAfter(state)
         const limitMs = Math.min(this.#haltIfStuck(), this.#haltIfStopping())
         if (this.hasHalted || !(await this.#idling.wait(agenda, limitMs))) continue
-        this.#fit.warnOfReplacedStep(false)
+        this.fit.warnOfReplacedStep(false)
         return 'suspended'
       }
     } catch (error) {
       this.#stopFor(error)
     }
     return this.#windDown()
+  }
+
+  /** A replay overrides this and the next method, so that no step acts. */
+  protected moveOf(step: OpenStep): Move {
+    return step.nextMove(step.latest?.record)
+  }
+
+  resultOf(step: OpenStep, record: StepRecord): unknown {
+    return step.resultOf(record)
   }
 
   get #live(): LiveState | undefined {
@@ -228,7 +238,7 @@ export class Execution implements StepHost {
     this.#readsKnown = store.readsEnded
     // No step moves between the request for a cancellation and its record.
     if (outcome !== undefined && this.#isCancelRequested) return false
-    if (this.#fit.needsCheck) {
+    if (this.fit.needsCheck) {
       // Only a function that has received all outcomes has come to all the steps that it has.
       if (outcome !== undefined) return false
       if (!this.#admitSteps()) return true
@@ -269,7 +279,7 @@ export class Execution implements StepHost {
     const reason = String(noted?.record.result ?? history.cancelRequest?.reason)
     const { unwinds } = this.deps
     // The code for which the run is meant may have a cleanup, even if this code has none.
-    const { needsCheck } = this.#fit
+    const { needsCheck } = this.fit
     if (!unwinds && !needsCheck) return this.#haltWith({ cancelled: reason })
     const isNext =
       (this.#agenda.nextOutcome?.place ?? history.length) >= (noted?.place ?? history.length)
@@ -281,7 +291,7 @@ export class Execution implements StepHost {
     this.#see(noted ?? this.store.note('cancellation', { result: reason, signal }))
     this.#state = { ...state, cancelReason: reason }
     this.root.cancel(cancellationOf(`the run was cancelled: ${reason}`))
-    const missed = noted === undefined ? this.#fit.nextStored : undefined
+    const missed = noted === undefined ? this.fit.nextStored : undefined
     if (missed !== undefined) this.#warn('cancelled before a stored step', { stored: missed })
     return true
   }
@@ -330,7 +340,7 @@ export class Execution implements StepHost {
     const mustWait = step.cancellation === undefined && !step.isLeft && step.branch.isAborting
     if (mustWait) step.isHeld = true
     else if (step.isHeld) step.release()
-    return mustWait ? { to: 'pause', until: NEVER } : step.nextMove(step.latest?.record)
+    return mustWait ? { to: 'pause', until: NEVER } : this.moveOf(step)
   }
 
   #planMoves(): void {
@@ -367,7 +377,7 @@ export class Execution implements StepHost {
     if (due === undefined) return false
     const { at, step } = due
     // Another step may have taken the signal meanwhile.
-    const move = step.nextMove(step.latest?.record)
+    const move = this.moveOf(step)
     const change = move.to === 'decide' && move.at === at ? await move.decide() : undefined
     // An outcome that has come during the decision may cancel the step.
     this.#record(step, this.#agenda.nextOutcome === undefined ? change : undefined)
@@ -393,7 +403,7 @@ export class Execution implements StepHost {
     // Another branch may win in this very reaction, or by an outcome that is already stored.
     if (step.branch.isInRace) return
     // It is not known yet whether this code may continue the run.
-    if (this.#fit.needsCheck) return
+    if (this.fit.needsCheck) return
     // After a crash, a replay must come to this step again. It does so only if the outcomes and the
     // notes that have led here are stored.
     if (store.storedLength < Math.max(this.#seen, history.notedLength)) return
@@ -464,14 +474,14 @@ export class Execution implements StepHost {
     const agenda = this.#agenda
     // A function with nothing open awaits something else, and may still come to its steps.
     if ((agenda.size > 0 || this.#state.is === 'ending') && this.#haltIfUnfit()) return false
-    for (const step of agenda.unreviewed) if (step.latest === undefined) this.#fit.mark(step)
+    for (const step of agenda.unreviewed) if (step.latest === undefined) this.fit.mark(step)
     return true
   }
 
   #haltIfUnfit(): boolean {
-    const misfit = this.#fit.misfit(this.#agenda.steps)
+    const misfit = this.fit.misfit(this.#agenda.steps)
     if (misfit !== undefined) return this.#haltWith({ handBack: misfit })
-    this.#fit.confirm()
+    this.fit.confirm()
     return false
   }
 
@@ -483,7 +493,7 @@ export class Execution implements StepHost {
     const cancelled = this.#live?.cancelReason ?? this.store.history.cancelRequest?.reason
     if (cancelled === undefined || this.#agenda.size > 0) return NEVER
     const leftMs = STUCK_MS - this.#idling.idleMs
-    if (leftMs > 0 || (this.#fit.needsCheck && this.#haltIfUnfit())) return leftMs
+    if (leftMs > 0 || (this.fit.needsCheck && this.#haltIfUnfit())) return leftMs
     this.#warn('cancelled while stuck', { seconds: STUCK_MS / 1000 })
     this.#haltWith({ cancelled })
     return 0
@@ -516,7 +526,7 @@ export class Execution implements StepHost {
     this.#rejections?.end()
     await this.store.flush()
     // What is a mistake in this code may be none in the code for which the run is meant.
-    const misfit = 'error' in halt && this.#fit.needsCheck ? this.#fit.misfit([]) : undefined
+    const misfit = 'error' in halt && this.fit.needsCheck ? this.fit.misfit([]) : undefined
     return misfit === undefined ? halt : { handBack: misfit }
   }
 
@@ -557,7 +567,7 @@ export class Execution implements StepHost {
     await this.#idling.nextTurn()
     this.root.isClosed = true
     this.#state = { is: 'over' }
-    this.#fit.warnOfReplacedStep(cancelled === undefined && 'result' in ending)
+    this.fit.warnOfReplacedStep(cancelled === undefined && 'result' in ending)
     const unhandled = this.#rejections?.conclude() ?? []
     if ('error' in ending && !(cancelled !== undefined && isCancellation(ending.error)))
       return ending

@@ -32,12 +32,12 @@ export class HistoryFit implements Changes {
   readonly #store: RunStore
   readonly #history: History
   readonly answers: PatchAnswers
-  readonly #unreached = new UnreachedSteps()
+  readonly unreached = new UnreachedSteps()
   /** Browsers cannot tell that a step has begun inside another one. */
   readonly #inner: InnerFit | undefined
   /** The build for browsers has none. */
   declare readonly work: WorkFit
-  /** The number of records that `#unreached` knows of. */
+  /** The number of records that `unreached` knows of. */
   #readLength = 0
   /** The first step with an effect that was inserted at each value of `after`. */
   readonly #inserted = new Map<number, string>()
@@ -60,14 +60,14 @@ export class HistoryFit implements Changes {
 
   /** The name of a stored step that the function may still come to. */
   get nextStored(): string | undefined {
-    return this.#unreached.next
+    return this.unreached.next
   }
 
   /** While this is true, no step may move unless {@link misfit} has just found nothing. */
   get needsCheck(): boolean {
     const { changes, unasked } = this.#history
     if (this.#isOnTrial || this.answers.unconfirmed.size > 0) return true
-    if (unasked.size > 0 && this.#unreached.size > 0) return true
+    if (unasked.size > 0 && this.unreached.size > 0) return true
     for (const change of changes.keys()) if (this.isForeign(change)) return true
     return !IS_BROWSER_BUILD && (this.#inner?.hasOtherSteps === true || this.work.hasOtherSteps)
   }
@@ -78,12 +78,12 @@ export class HistoryFit implements Changes {
       const { followed_by, inside, name, note, reopened_for } = placed.record
       // Once a reopened wait has its signal, the function may pass by the waits that had followed
       // it.
-      if (reopened_for !== undefined) this.#unreached.drop(name)
+      if (reopened_for !== undefined) this.unreached.drop(name)
       else if (inside !== undefined && note === undefined && !begun.has(name))
         this.#inner?.add(placed)
       // A replay does not ask for the steps inside a step that has ended.
       if ((note ?? followed_by ?? inside ?? reopened_for) === undefined && !begun.has(name))
-        this.#unreached.add(placed)
+        this.unreached.add(placed)
     }
     this.#readLength = this.#history.length
   }
@@ -91,7 +91,7 @@ export class HistoryFit implements Changes {
   /** The function has asked for this step. */
   reach(step: OpenStep): void {
     const stored = this.#history.lastRecord(step.name)
-    if (stored !== undefined) this.#unreached.reach(stored)
+    if (stored !== undefined) this.unreached.reach(stored)
     this.#inner?.reach(step.name)
     if (!IS_BROWSER_BUILD) this.work.reach(step)
     step.isInserted = stored === undefined ? this.nextStored !== undefined : !!stored.is_inserted
@@ -168,7 +168,7 @@ export class HistoryFit implements Changes {
     const firstPlace = Math.min(
       ...[...unconfirmed].map((one) => this.#history.changes.get(one)?.place ?? 0),
     )
-    const isMissing = this.#unreached.all().some(({ place }) => place >= firstPlace)
+    const isMissing = this.unreached.all().some(({ place }) => place >= firstPlace)
     // A trial that has changed no answer is the first reading again.
     const isWrong = unconfirmed.size === 0 ? this.#isOnTrial : isMissing && reading.is !== 'final'
     return isWrong
@@ -214,10 +214,10 @@ export class HistoryFit implements Changes {
   /** Warns if a step stands where the run has another one, which is how a renamed step looks. */
   warnOfReplacedStep(hasEnded: boolean): void {
     if (this.#inserted.size === 0) return
-    for (const placed of this.#unreached.all()) {
+    for (const placed of this.unreached.all()) {
       const { after, kind, name } = placed.record
       const inserted = this.#inserted.get(after)
-      const isSkipped = hasEnded || !this.#unreached.isAhead(placed)
+      const isSkipped = hasEnded || !this.unreached.isAhead(placed)
       if (inserted === undefined || !isSkipped || kind === 'sleep' || kind === 'wait') continue
       this.#deps.adviseOnce('replaced step', {
         run: this.#store.message.messageId,
@@ -234,7 +234,7 @@ export class HistoryFit implements Changes {
     repeated: OpenStep | undefined,
   ): Misfit | undefined {
     const isForeign = this.isForeign(change)
-    const missed = this.#unreached
+    const missed = this.unreached
       .all()
       .filter(({ place, record }) =>
         isForeign ? place > note.place : record.unasked?.includes(change),
@@ -244,7 +244,7 @@ export class HistoryFit implements Changes {
       // The new side of a change may be no more than a step that the old code passes. Elsewhere, a
       // step that has been passed is more likely one that a deploy has added or removed.
       const isOnNewSide = isForeign && this.#history.answers.get(change) === true
-      const isLacking = isOnNewSide || missed.some((one) => this.#unreached.isAhead(one))
+      const isLacking = isOnNewSide || missed.some((one) => this.unreached.isAhead(one))
       const reason = `this code has not come to its stored step '${first.record.name}'`
       return { change, reason, kind: isLacking && !this.#isBefore(note) ? 'certain' : 'doubt' }
     }
@@ -255,13 +255,13 @@ export class HistoryFit implements Changes {
 
   /** Whether the function may yet come to the place of a note, as after an inserted step. */
   #isBefore(note: PlacedRecord): boolean {
-    return this.#unreached
+    return this.unreached
       .all()
       .some(
         (placed) =>
           placed.place < note.place &&
           placed.record.state !== 'waiting' &&
-          this.#unreached.isAhead(placed),
+          this.unreached.isAhead(placed),
       )
   }
 

@@ -151,7 +151,7 @@ export class JobStep extends OpenStep {
     return { to: 'act', act: () => this.#begin(planned) }
   }
 
-  protected resultOf({ job, signal = 0 }: StepRecord): unknown {
+  resultOf({ job, signal = 0 }: StepRecord): unknown {
     const { deps, store } = this.host
     const { result } = (store.history.signal(signal) as PlacedSignal).value as JobReport<unknown>
     const { checks } = deps.client

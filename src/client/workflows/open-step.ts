@@ -52,6 +52,8 @@ export interface StepHost {
   readonly store: RunStore
   /** Whether the execution has halted, so that the error of an attempt says nothing. */
   readonly hasHalted: boolean
+  /** Returns the value that the function gets for a step, or a promise of it. */
+  resultOf(step: OpenStep, record: StepRecord): unknown
   /** The step must be asked for its next move again. */
   review(step: OpenStep): void
   /** The function has done something that changes the step's next move. */
@@ -188,7 +190,7 @@ export abstract class OpenStep implements Member {
   abstract nextMove(waiting: StepRecord | undefined): Move
 
   /** Turns the last record of a step that has not failed into its value, or a promise of it. */
-  protected abstract resultOf(record: StepRecord): unknown
+  abstract resultOf(record: StepRecord): unknown
 
   cancel(cancellation: Cancellation): void {
     this.cancellation = cancellation
@@ -211,7 +213,7 @@ export abstract class OpenStep implements Member {
     if (this.cancellation !== undefined) reject(this.cancellation.error)
     else if (record.is_cancelled === true) this.#forgottenPlace = place
     else if (record.error !== undefined) reject(new StepFailedError(this.name, record.error))
-    else resolve(await this.resultOf(record))
+    else resolve(await this.host.resultOf(this, record))
     return this.#forgottenPlace !== place
   }
 

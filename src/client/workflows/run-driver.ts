@@ -9,7 +9,7 @@ import { JobMessage } from '../queue/job-message.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
 import { conclude } from './conclusion.ts'
 import { handleEndedRun } from './ended-runs.ts'
-import { Execution, type Verdict } from './execution.ts'
+import type { Execution, Verdict } from './execution.ts'
 import type { HandBack } from './execution-state.ts'
 import { handBack } from './hand-back.ts'
 import { HISTORY_CHARACTERS_MAX } from './history.ts'
@@ -28,6 +28,8 @@ import { WorkflowCrashError, WorkflowDefinitionError } from './workflow-errors.t
 export interface DriverDeps
   extends Pick<RunDeps, 'adviseOnce' | 'client' | 'env' | 'report' | 'workflow'> {
   readonly trials: Trials
+  /** A replay has its own kind of execution. */
+  createExecution(deps: RunDeps, store: RunStore, reading: Reading): Execution
 }
 
 export type Definition = (run: Run, input: unknown) => unknown
@@ -144,7 +146,7 @@ export class RunDriver {
 
   async #start(store: RunStore, reading: Reading): Promise<Execution> {
     const input = await inputOf(this.#deps, store)
-    const execution = new Execution(this.#deps, store, reading)
+    const execution = this.#deps.createExecution(this.#deps, store, reading)
     const state: RunState = {}
     execution.start(async () => {
       const result = await this.#define(new Run(execution, execution.root, state), input)

@@ -39,7 +39,7 @@ export class RunStore {
   #writing: Promise<void> | undefined
   #canWrite = true
   /** It is stored with the next record, so that it costs no write of its own. */
-  #forOperators: Pick<StepRecord, 'input' | 'release'> | undefined
+  #forOperators: Pick<StepRecord, 'input' | 'origin' | 'release'> | undefined
   /** The number of signals that the run is known to have. */
   #signalCount = 0
   #reading: Promise<void> | undefined
@@ -165,8 +165,11 @@ export class RunStore {
 
   /** Call it before the function of a new run can change its input. */
   keepInput(): void {
-    const input = encodeJson(this.message.payload).slice(0, RUN_INPUT_KEPT).toWellFormed()
+    const json = encodeJson(this.message.payload)
+    const input = json.slice(0, RUN_INPUT_KEPT).toWellFormed()
     this.#forOperators = { ...this.#forOperators, input }
+    const origin = IS_BROWSER_BUILD ? undefined : originOf(json, this.message.headers)
+    if (origin !== undefined) this.#forOperators = { ...this.#forOperators, origin }
   }
 
   note(note: RunNote, more: Partial<StepRecord> = {}): PlacedRecord {
@@ -313,6 +316,15 @@ export class RunStore {
     const generation = start?.generation
     return encodeJson(defined({ generation, ...record, at: this.now(), retry: retryKey }))
   }
+}
+
+function originOf(
+  json: string,
+  { due_at, schedule }: Readonly<Record<string, string>>,
+): StepRecord['origin'] {
+  const isKept = json.length >= RUN_INPUT_KEPT && json.length <= JOB_RESULT_CHARACTERS_MAX
+  if (!isKept && schedule === undefined) return undefined
+  return defined({ input: isKept ? json : undefined, schedule, due_at })
 }
 
 /** Another delivery would repeat the step, and be refused in the same way. */

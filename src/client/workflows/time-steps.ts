@@ -22,7 +22,7 @@ export class SleepStep extends OpenStep {
     return { to: 'decide', at, decide: async () => ({ state: 'completed', started_at }) }
   }
 
-  protected resultOf(): undefined {
+  resultOf(): undefined {
     return undefined
   }
 
@@ -46,7 +46,7 @@ export class NowStep extends OpenStep {
     return { to: 'record', change: { state: 'completed', started_at, result } }
   }
 
-  protected resultOf({ result }: StepRecord): unknown {
+  resultOf({ result }: StepRecord): unknown {
     return result
   }
 }
@@ -62,7 +62,7 @@ export class UuidStep extends OpenStep {
     return this.withdrawal(undefined) ?? { to: 'record', change }
   }
 
-  protected resultOf({ result }: StepRecord): unknown {
+  resultOf({ result }: StepRecord): unknown {
     return result
   }
 }

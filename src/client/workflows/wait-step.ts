@@ -107,13 +107,18 @@ export class WaitStep extends OpenStep {
     this.#reviewFirsts()
   }
 
-  protected async resultOf({ signal: place }: StepRecord): Promise<unknown> {
+  async resultOf({ signal: place }: StepRecord): Promise<unknown> {
     const signal = this.host.store.history.signal(place ?? -1)
     if (signal === undefined) return undefined
     // The signal was valid when the run took it. A stricter schema must not fail the replay.
     const { value } =
       this.#checked ?? (await this.#check(signal).catch(() => this.#decoded(signal)))
-    return typeof this.#init.signals === 'string' ? value : { name: signal.name, value }
+    return this.resultWith(signal.name, value)
+  }
+
+  /** Returns what the function gets for a signal of this name. */
+  resultWith(name: string, value: unknown): unknown {
+    return typeof this.#init.signals === 'string' ? value : { name, value }
   }
 
   #line(): void {

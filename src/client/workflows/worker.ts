@@ -8,6 +8,7 @@ import type { QueueOptions } from '../queue/management-api.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
 import { SPARE_RECEIVES, SpareReceives } from '../queue/spare-receives.ts'
 import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
+import { Execution } from './execution.ts'
 import type { RunClient } from './open-step.ts'
 import { type Definition, type DriverDeps, RunDriver } from './run-driver.ts'
 import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
@@ -47,6 +48,7 @@ export class Worker implements WorkflowWorker {
     this.#options = options
     const driverDeps: DriverDeps = {
       ...deps,
+      createExecution: (...given) => new Execution(...given),
       report: (error, runId) => this.#report(error, runId),
       adviseOnce: (topic, facts) => this.#adviseOnce(topic, facts),
     }

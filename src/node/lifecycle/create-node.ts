@@ -8,7 +8,7 @@
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { createRealEnv, type Env, memberAt, realClock } from '../../base/index.ts'
+import { createRealEnv, type Env, memberAt, realClock, substituteFor } from '../../base/index.ts'
 import {
   type Api,
   type Contract,
@@ -188,6 +188,8 @@ async function assemble(
 ): Promise<Node> {
   const { contract, machine, network } = deps
   checkDeps(deps)
+  const substitute = substituteFor({ contract, defaults: resolved.settings.defaults })
+  if (substitute !== undefined) return substitute as Node
   if (resolved.settings.development)
     [process.env, deps.environment ?? {}].forEach(refuseInProduction)
   const own = await withAddress(resolved.settings, deps)

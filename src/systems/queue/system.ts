@@ -77,6 +77,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
       'queue_note_work',
       'queue_progress',
     ],
+    queue_job_details: ['queue_job_export'],
     queue_job_status: ['queue_job_output'],
     queue_job_signal: ['queue_job_prepare_signal'],
     queue_job_submit: ['queue_job_output', 'queue_job_status', 'queue_job_submit_many'],

@@ -183,6 +183,16 @@ export interface StepRecord {
    * because a completed job has no payload.
    */
   readonly input?: string | undefined
+  /** What else a replay of the completed run needs, if anything. It stands beside `input`. */
+  readonly origin?: StoredOrigin | undefined
+}
+
+export interface StoredOrigin {
+  /** The whole input as JSON, if the record's `input` is cut. A very large one is not kept. */
+  readonly input?: string | undefined
+  /** The values of the headers `schedule` and `due_at`. */
+  readonly schedule?: string | undefined
+  readonly due_at?: string | undefined
 }
 
 interface LimitWait {

@@ -145,6 +145,8 @@ export interface JobsSummary {
 /** The filters of `queue_job_list`. A job is listed if it matches all that are given. */
 export interface JobQuery {
   readonly state?: Exclude<JobState, 'unknown'> | undefined
+  /** If true, only the jobs that have not ended are listed. */
+  readonly open?: boolean | undefined
   readonly id?: string | undefined
   /** See {@link ListedJob.key}. */
   readonly key?: string | undefined

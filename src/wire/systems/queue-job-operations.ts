@@ -1,4 +1,6 @@
 /** The entries of `QUEUE_OPERATIONS` for jobs, and for the steps of workflows. */
+
+import type { RawJson } from '../codec/json.ts'
 import type { OutputBatch, OutputChange, OutputPage, OutputPosition } from './job-output.ts'
 import type { Closing, JobHistoryPage } from './job-steps.ts'
 import {
@@ -27,6 +29,7 @@ import {
   token,
   topic,
 } from './queue-parameters.ts'
+import type { RunExportPage } from './run-export.ts'
 import type { JobObstacles, Lender } from './run-slots.ts'
 import {
   LIMITS_QUEUE,
@@ -302,6 +305,12 @@ export const JOB_OPERATIONS = {
     summary: 'Reads the stored steps and signals of a job, as many as fit in one answer.',
     input: { queue_name, job_id, ...skipped, local_only },
     output: output<JobHistoryPage>(),
+  },
+  queue_job_export: {
+    summary:
+      'Reads a run with its input, steps and signals for a replay, as much as fits in one answer. The answer is null for an unknown run.',
+    input: { queue_name, job_id, ...skipped, local_only },
+    output: output<RunExportPage<RawJson> | null>(),
   },
   queue_job_read: {
     summary:

@@ -34,6 +34,7 @@ const text: Rule = [(value) => typeof value === 'string', 'a string']
 const time: Rule = [(value) => typeof value === 'number' && value >= 0, 'a time in Unix seconds']
 const FILTERS: Readonly<Record<keyof JobQuery, Rule>> = {
   state: [(value) => JOB_STATES.some((one) => one === value), `one of ${JOB_STATES.join(', ')}`],
+  open: [(value) => typeof value === 'boolean', 'true or false'],
   id: [isMessageId, 'the id of a job'],
   key: text,
   error: text,

@@ -1,6 +1,7 @@
 /** The functions with which workers store the steps of jobs. */
 import {
   CANCEL_SIGNAL,
+  encodeJson,
   type JobHistoryPage,
   RpcError,
   type StepRecord,
@@ -12,6 +13,7 @@ import { LATEST_SECONDS, storedWaitOf } from '../front/jobs/run-waits.ts'
 import { checkCount } from '../front/request-checks.ts'
 import { checkedLenders, lendSlots } from '../jobs/lend-slots.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
+import { beginExport } from '../jobs/run-export.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { checkPlaces, claimOf } from './job-requests.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
@@ -26,6 +28,7 @@ export function stepFunctions(
 ): SystemFunction[] {
   return [
     historyFunction(access, jobs),
+    exportFunction(access, jobs),
     operationAtQueue(access, 'queue_job_read', async (queue, input) => {
       const { attempt, job_id: id, signals, steps } = input
       checkPlaces(queue.name, id, { attempt, steps, signals })
@@ -119,6 +122,23 @@ function historyFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
       if (report?.state === 'unknown') throw new JobMovingError(queueName, id)
       if (isCancelling && report?.state === 'running') throw cannotUnwind(queueName, id)
       return fitting(page, kwargs.max_bytes)
+    })
+  })
+}
+
+function exportFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
+  return operation('queue_job_export', (input, call) => {
+    const { job_id: id, max_bytes: bytes, queue_name: queueName, signals, steps } = input
+    checkPlaces(queueName, id, { steps, signals })
+    checkCount(queueName, 'max_bytes', bytes)
+    const kwargs = { steps, signals, max_bytes: access.bytesFor(call, bytes) }
+    return jobs.at(input, call, kwargs, async (queue) => {
+      if (steps + signals > 0)
+        return fitting(await queue.jobs.steps.history(id, steps, signals), kwargs.max_bytes)
+      const { head, page } = (await beginExport(queue, id)) ?? {}
+      if (head === undefined || page === undefined) return null
+      const room = kwargs.max_bytes - Buffer.byteLength(encodeJson(head))
+      return { ...fitting(page, room), head }
     })
   })
 }

@@ -4,6 +4,7 @@ import { hasEnded, JOB_PARTS, type JobScan, type ScannedJob } from '../../../sto
 import { errorPattern } from '../../../telemetry/index.ts'
 import {
   type DependencyOutcome,
+  isOpenJob,
   isRetryableJob,
   JOB_RELAY_PREFIX,
   type JobDetails,
@@ -33,7 +34,8 @@ const PARENTS_LISTED = 1_000
 /** The stores shorten a long reason. Its start names the dependency, and how that has ended. */
 const REASON_COMPARED = 500
 const FAILED_STATES = ['failed', 'cancelled', 'expired', 'removed']
-const STORED_STATES = ['blocked', 'queued', 'suspended', 'completed', ...FAILED_STATES]
+const OPEN_STATES = ['blocked', 'queued', 'suspended']
+const STORED_STATES = [...OPEN_STATES, 'completed', ...FAILED_STATES]
 /** The start of the year 10000, and a text that sorts after every id. */
 const LATEST = { submittedMs: 253_402_300_800_000, id: '\x7f' }
 
@@ -217,18 +219,20 @@ export async function dependenciesOf(
   return outcomes
 }
 
-function statesOf({ error, state }: JobQuery): string[] {
+function statesOf({ error, open, state }: JobQuery): string[] {
+  if (state === undefined && open === true) return OPEN_STATES
   if (state === undefined) return error === undefined ? STORED_STATES : FAILED_STATES
   return [state === 'waiting' || state === 'running' ? 'queued' : state]
 }
 
-function matcherOf({ error, key, state }: JobQuery): (job: ScannedJob) => boolean {
+function matcherOf({ error, key, open, state }: JobQuery): (job: ScannedJob) => boolean {
   const text = error?.toLowerCase()
   const isSought = (found: string | null): boolean =>
     found !== null && (found.toLowerCase().includes(text ?? '') || errorPattern(found) === error)
   return (job) =>
     !job.id.startsWith(JOB_RELAY_PREFIX) &&
     (state === undefined || job.state === state) &&
+    (open !== true || isOpenJob(job.state as JobState)) &&
     (key === undefined || job.key === key) &&
     (text === undefined || isSought(listedError(job)))
 }

@@ -1,4 +1,5 @@
-/** Collects the input of a run, and the releases that have worked on it, from its records. */
+/** Finds the input of a run, and the releases that have worked on it, in its records. */
+import { defined } from '../../../base/index.ts'
 import {
   encodeJson,
   type JobValue,
@@ -6,6 +7,7 @@ import {
   type RunStart,
   type StepRecord,
 } from '../../../wire/index.ts'
+import type { StoredJob } from '../front/jobs/job-store.ts'
 
 const RELEASES_MAX = 20
 const RELEASE_LENGTH_MAX = 100
@@ -36,4 +38,28 @@ export class RunOrigin {
       is_cut: this.#input.length >= RUN_INPUT_KEPT,
     }
   }
+}
+
+export interface RunMessage {
+  /** It is undefined if the run has completed, and its records do not have the whole input. */
+  readonly payload: string | undefined
+  readonly headers: Readonly<Record<string, string>>
+}
+
+/**
+ * Returns the payload and the headers with which a run was started. A completed job no longer has
+ * its message, so they then come from the records.
+ * @param lists The first stored lists of records.
+ */
+export function messageOfRun({ message }: StoredJob, lists: readonly string[]): RunMessage {
+  if (message !== undefined)
+    return { payload: message.payload, headers: message.options.headers ?? {} }
+  for (const text of lists)
+    for (const { input, origin } of JSON.parse(text) as StepRecord[]) {
+      if (typeof input !== 'string') continue
+      const { due_at, input: whole, schedule } = origin ?? {}
+      const payload = input.length < RUN_INPUT_KEPT ? input : whole
+      return { payload, headers: defined({ due_at, schedule }) }
+    }
+  return { payload: undefined, headers: {} }
 }

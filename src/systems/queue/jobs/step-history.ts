@@ -48,8 +48,9 @@ export async function describeSteps(
       used.add(record.signal)
       if (record.followed_by !== undefined || record.note !== undefined) continue
       errors.add(record)
-      const isSmall = text.length - (record.input?.length ?? 0) <= RESULT_CHARACTERS_MAX
-      characters += isSmall ? text.length : 0
+      const size = lengthWithoutInput(text, record)
+      const isSmall = size <= RESULT_CHARACTERS_MAX
+      characters += isSmall ? size : 0
       const isShown = withData && isSmall && characters <= RESULTS_CHARACTERS_MAX
       const result = record.kind === 'wait' ? signals[record.signal ?? -1]?.value : record.result
       const step = stepOf(record, steps.get(record.name), isShown ? result : null)
@@ -67,6 +68,10 @@ export async function describeSteps(
       .filter(({ name }) => !name.startsWith(JOB_RELAY_PREFIX))
       .slice(-LISTED_MAX),
   }
+}
+
+function lengthWithoutInput(list: string, { input = '', origin }: StepRecord): number {
+  return list.length - input.length - (JSON.stringify(origin)?.length ?? 0)
 }
 
 /** A record counts all attempts that were told to wait, so a higher count marks such a wait. */

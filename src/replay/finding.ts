@@ -1,0 +1,30 @@
+/** What a replay has found, and how the other runs of its workflow can change the verdict. */
+
+/** A place where the code leaves the history of a run. */
+export interface ReplayDifference {
+  /**
+   * - `throws`: the run would fail.
+   * - `repeats`: it would run a new step in the place of a stored one, as after a rename.
+   * - `skips-cleanup`: it would not run a step of its cleanup.
+   * - `stalls`: it would wait for something that does not come.
+   */
+  readonly kind: 'throws' | 'repeats' | 'skips-cleanup' | 'stalls'
+  /** The stored step that is concerned, if there is one. */
+  readonly step: string | undefined
+  /** What would happen, and why. */
+  readonly message: string
+  readonly remedy: string
+  /** The place in the code, such as `src/order.ts:14`, if it is known. */
+  readonly line: string | undefined
+}
+
+export interface Finding extends ReplayDifference {
+  /** It is false if the finding rests on an assumed outcome, or if the harm may be intended. */
+  readonly isCertain: boolean
+  /** It tells findings of one kind apart, without the names and values of one run. */
+  readonly subject: string
+  /** The finding is void if one run has stored all these steps. They then differ in their work. */
+  readonly unlessTogether?: readonly string[]
+  /** The finding is certain if some run has stored this step. It is then not new. */
+  readonly ifStored?: string
+}

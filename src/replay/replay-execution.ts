@@ -1,0 +1,138 @@
+/**
+ * An execution in which no step acts. A step that would is held, like one that waits. A rehearsal
+ * can then assume its outcome, to see what the function does next.
+ */
+import {
+  Execution,
+  type Move,
+  NEVER,
+  type OpenStep,
+  type PlacedRecord,
+  type Reading,
+  type RunDeps,
+  type RunStore,
+  storedWorkOf,
+} from '../client/for-replay.ts'
+import type { StepRecord } from '../wire/index.ts'
+import { captureStack } from './code-lines.ts'
+import type { StoredReads } from './stored-reads.ts'
+
+/** A step that the function has asked for. */
+export interface AskedStep {
+  readonly step: OpenStep
+  /** Its latest record in the export. A step without one is new. */
+  readonly stored: StepRecord | undefined
+  /** The `after` that it would have if the new steps before it took no place in the history. */
+  readonly after: number
+  /** Whether the function had yet to come to a stored step. */
+  readonly isInserted: boolean
+  readonly isCleanup: boolean
+  /** The stack trace of the call. It is kept only for new and refused steps. */
+  readonly call: { readonly stack?: string } | undefined
+  /** Whether a worker would have run its code, or submitted its job. */
+  wouldAct: boolean
+}
+
+export class ReplayExecution extends Execution {
+  /** The steps in the order in which the function has asked for them. */
+  readonly asked = new Map<OpenStep, AskedStep>()
+  /** The step that the engine has refused, which fails the run. */
+  refused: AskedStep | undefined
+  readonly #reads: StoredReads | undefined
+  readonly #exportedLength: number
+  /** The values of the steps whose outcome is assumed. */
+  readonly #assumed = new Map<OpenStep, () => unknown>()
+  /** The `after` of the steps that begin once an assumed outcome has been given. */
+  #afterAssumed = 0
+  /**
+   * The places at which a stored step has begun that the function has come to, and was inserted.
+   */
+  readonly #replacedAt = new Set<number>()
+
+  constructor(deps: RunDeps, store: RunStore, reading: Reading, reads: StoredReads | undefined) {
+    super(deps, store, reading)
+    this.#reads = reads
+    this.#exportedLength = store.storedLength
+  }
+
+  /** The stored steps that the function has not asked for, in the order of the history. */
+  get unreached(): PlacedRecord[] {
+    return this.fit.unreached.all().sort((a, b) => a.place - b.place)
+  }
+
+  /**
+   * Those of them that the function has not passed yet. A step that an earlier deploy has removed
+   * does not count, if the run has already gone on without it.
+   */
+  get ahead(): PlacedRecord[] {
+    return this.unreached.filter(
+      (placed) => this.fit.unreached.isAhead(placed) && !this.#replacedAt.has(placed.record.after),
+    )
+  }
+
+  /** The steps that wait or are held. */
+  get open(): AskedStep[] {
+    return [...this.asked.values()].filter(
+      ({ step, wouldAct }) =>
+        (step.latest?.record.state ?? 'waiting') === 'waiting' && (wouldAct || !step.isLeft),
+    )
+  }
+
+  override begin(step: OpenStep): Promise<unknown> {
+    if (this.hasHalted || step.branch.isClosed) return super.begin(step)
+    const stored = this.store.history.lastRecord(step.name)
+    const promise = super.begin(step)
+    if (stored?.is_inserted) this.#replacedAt.add(stored.after)
+    const asked: AskedStep = {
+      step,
+      stored,
+      after: step.after > this.#exportedLength ? this.#afterAssumed : step.after,
+      isInserted: stored === undefined && step.isInserted,
+      isCleanup: step.branch.isCleaningUp,
+      call: stored === undefined || this.hasHalted ? captureStack() : undefined,
+      wouldAct: false,
+    }
+    if (this.hasHalted) this.refused = asked
+    else this.asked.set(step, asked)
+    return promise
+  }
+
+  /**
+   * Lets a step complete.
+   * @param value It is called when the function is about to get the value.
+   */
+  assume({ step }: AskedStep, value: () => unknown): void {
+    this.#assumed.set(step, value)
+    this.review(step)
+  }
+
+  fingerprintOf({ step }: AskedStep): string | undefined {
+    return storedWorkOf(step)?.work
+  }
+
+  protected override moveOf(step: OpenStep): Move {
+    if (this.#assumed.has(step))
+      return { to: 'record', change: { state: 'completed', started_at: this.store.now() } }
+    const move = super.moveOf(step)
+    if (move.to !== 'act') return move
+    const asked = this.asked.get(step)
+    if (asked !== undefined) asked.wouldAct = true
+    return { to: 'pause', until: NEVER }
+  }
+
+  override resultOf(step: OpenStep, record: StepRecord): unknown {
+    const asked = this.asked.get(step)
+    const isExported = (step.latest?.place ?? 0) < this.#exportedLength
+    if (isExported) this.#afterAssumed = Math.max(this.#afterAssumed, (step.latest?.place ?? 0) + 1)
+    else this.#afterAssumed = Math.max(this.#afterAssumed, asked?.after ?? 0)
+    const assumed = this.#assumed.get(step)
+    if (assumed !== undefined) return assumed()
+    const value = super.resultOf(step, record)
+    const reads = this.#reads
+    if (reads === undefined) return value
+    const source = `the stored result of step '${step.name}'`
+    return value instanceof Promise
+      ? value.then((settled) => reads.watch(settled, source))
+      : reads.watch(value, source)
+  }
+}

@@ -1,0 +1,74 @@
+/**
+ * Watches what a function reads from stored values, to tell whether one of them has made it throw.
+ * The watched values are proxies, which some code refuses. So only a second rehearsal uses them,
+ * and it counts only if it throws the same error.
+ */
+
+interface Read {
+  /** For example "the stored result of step 'quote'". */
+  readonly source: string
+  readonly path: string
+  readonly key: string
+  readonly owner: object
+}
+
+/** The runtime asks for these of any value. */
+const IMPLICIT = new Set(['then', 'toJSON', 'constructor'])
+const FIELDS_LISTED = 8
+
+export class StoredReads {
+  #latest: Read | undefined
+  readonly #proxies = new WeakMap<object, object>()
+
+  /** The function has used a value that is not stored, which may be the cause from now on. */
+  forget(): void {
+    this.#latest = undefined
+  }
+
+  watch(value: unknown, source: string, path = ''): unknown {
+    if (!isPlain(value)) return value
+    const known = this.#proxies.get(value)
+    if (known !== undefined) return known
+    const proxy = new Proxy(value, {
+      get: (owner, key) => {
+        const member: unknown = Reflect.get(owner, key)
+        if (typeof key === 'symbol' || IMPLICIT.has(key) || typeof member === 'function')
+          return member
+        const read = { source, path: path === '' ? key : `${path}.${key}`, key, owner }
+        this.#latest = read
+        return Object.isFrozen(owner) ? member : this.watch(member, source, read.path)
+      },
+    })
+    this.#proxies.set(value, proxy)
+    return proxy
+  }
+
+  /** Returns a sentence if the last thing that the function has read explains this error. */
+  explain(message: string): string | undefined {
+    if (this.#latest === undefined) return undefined
+    const { key, owner, path, source } = this.#latest
+    if (key in owner) {
+      const isNamed = message.split(/[^\p{L}\p{N}_$]+/u).includes(key)
+      const value: unknown = Reflect.get(owner, key)
+      const isEmpty = value === null && message.includes('null')
+      return isNamed || isEmpty ? `In ${source}, '${path}' is ${kindOf(value)}.` : undefined
+    }
+    const fields = Object.keys(owner)
+    const listed = fields.slice(0, FIELDS_LISTED).join(', ')
+    const has = Array.isArray(owner)
+      ? `is a list of ${owner.length} there`
+      : `has only [${listed}${fields.length > FIELDS_LISTED ? ', …' : ''}] there`
+    return `The code has just looked for '${path}' in ${source}, which ${has}.`
+  }
+}
+
+function isPlain(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false
+  return Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype
+}
+
+function kindOf(value: unknown): string {
+  if (value === null || value === undefined) return `${value}`
+  if (Array.isArray(value)) return 'a list'
+  return typeof value === 'object' ? 'an object' : `a ${typeof value}`
+}
