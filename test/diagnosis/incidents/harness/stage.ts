@@ -22,6 +22,7 @@ const SOURCES = new URL('../../../../scripts/load-sources.mjs', import.meta.url)
 const CHILD = new URL('./child.ts', import.meta.url).href
 const DATABASE_KEEPER = join(import.meta.dirname, 'database-keeper.ts')
 const COMMANDS = join(import.meta.dirname, '../../../../bin')
+const COMMAND_LINE = join(import.meta.dirname, '../../../../src/cli/main.ts')
 const START_MS = 180_000
 const STOP_MS = 60_000
 const ANSWER_MS = 5_000
@@ -100,6 +101,17 @@ export class Stage implements Deployment {
     return new Promise((resolve) => {
       execFile('sh', ['-c', command], { env, timeout: STOP_MS }, (_error, output, errors) =>
         resolve(output + errors),
+      )
+    })
+  }
+
+  /** Runs `mpreg` as a pipeline does, which knows the replicas' database but no node. */
+  runOnDatabase(words: string[]): Promise<{ code: number; output: string; progress: string }> {
+    const env = { ...process.env, MPREG_DATABASE_URL: this.#databaseUrl, MPREG_URL: '' }
+    const all = ['--import', SOURCES, COMMAND_LINE, ...words]
+    return new Promise((resolve) => {
+      execFile(process.execPath, all, { env }, (error, output, progress) =>
+        resolve({ code: error === null ? 0 : Number(error.code), output, progress }),
       )
     })
   }
