@@ -269,6 +269,7 @@ export const layers: readonly Layer[] = [
       cases: 'Finds what separates the bad cases of some work from its good ones',
       detectors: 'Finds the work that has become worse, in the table of measurements',
       investigation: 'Follows the accounts of the history from an effect to its cause, on request',
+      releases: 'Says whether a release has made any work worse, from the history of its rollout',
       doctor: 'Runs all rules, and sorts the findings under their causes',
       problems: 'The list of problems over time',
       alerts: 'Watches thresholds, shows alerts, and decides whom to notify',

@@ -283,6 +283,13 @@ export const topCommands: readonly TopCommand[] = [
     examples: { '': 'mpreg investigate' },
   },
   {
+    name: 'release',
+    summary: 'Check whether a new release of your application does harm.',
+    declare: async (command, { withCommand }) =>
+      (await import('./work/release.ts')).declareReleaseCommands(command, withCommand),
+    examples: { check: 'mpreg release check 1.4.0 --wait 10m' },
+  },
+  {
     name: 'work',
     summary: 'Show rate, failures, latency and losses of functions, queues and topics.',
     declare: async (command) => (await import('./work/commands.ts')).declareWorkCommands(command),

@@ -27,6 +27,8 @@ export { type ComparedFindings, comparedFindings } from './problems/known-findin
 /** @internal Tests of other modules use this. */
 export { ProblemBook } from './problems/problem-book.ts'
 export { type SilencedThing, silenceOf } from './problems/silenced.ts'
+export { isStartOf, latestStart, type RolloutHistory, type TimedRow } from './releases/rollout.ts'
+export { judgeRelease } from './releases/verdict.ts'
 export { canBeMissed, lossOf } from './rules/lost-nodes.ts'
 export { keepAcknowledgements, keepIncidents } from './thresholds/kept-alerts.ts'
 export { QuietAlerts } from './thresholds/quiet-alerts.ts'

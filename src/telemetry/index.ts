@@ -29,6 +29,8 @@ export {
   type Problem,
   type Profile,
   profiledAmount,
+  RELEASE_CHECK_DEFAULTS,
+  type ReleaseCheck,
   rankOf,
   SEVERITIES,
   sizeText,

@@ -41,6 +41,7 @@ export function modelViews(size: number, changes: Partial<ManagementViews> = {})
     investigations: investigationViews({
       ...{ now: () => fabric.startedAt, work: noWork(), queues: () => [], hasLeft: () => false },
       jobs: { list: noQueue, counts: noQueue, detail: noQueue, output: noQueue },
+      nodes: () => [],
       profiles: { take: noQueue, find: none },
       problems: {
         refresh: () => {},

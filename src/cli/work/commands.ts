@@ -1,7 +1,7 @@
 /**
  * `mpreg work` and `mpreg what happened`: the measurements of the whole fabric, now and earlier.
  */
-import { type Command, InvalidArgumentError, Option } from 'commander'
+import { type Command, Option } from 'commander'
 import { WORK_KINDS, WORK_SPLITS, type WorkKind } from '../../telemetry/index.ts'
 import {
   type MonitoringFlags,
@@ -9,7 +9,7 @@ import {
   monitoringOptions,
 } from '../options/monitoring-options.ts'
 import { type FormatFlags, formatOption } from '../output/body-output.ts'
-import { secondsOf } from './local-time.ts'
+import { span } from './local-time.ts'
 import { WorkQuestions } from './work-questions.ts'
 import { changesText, graphText, resourcesText, summariesText } from './work-text.ts'
 
@@ -78,13 +78,6 @@ function asking(parent: Command, name: string, description: string, last?: strin
   return last === undefined
     ? command
     : command.option('--last <span>', `such as 90s, 10m, 2h or 7d; default: ${last}`, span)
-}
-
-/** A number without a unit is seconds, as in the other commands. */
-function span(word: string): number {
-  const seconds = secondsOf(word) ?? secondsOf(`${word}s`)
-  if (seconds === undefined) throw new InvalidArgumentError('Expected 90s, 10m, 2h or 7d.')
-  return seconds
 }
 
 async function print(flags: WorkFlags, text: (ask: WorkQuestions) => Promise<string>) {

@@ -44,7 +44,7 @@ export function investigationText(found: Investigation, completed: NextCommand):
     .join('\n\n')
 }
 
-function section(title: string, lines: readonly string[]): string {
+export function section(title: string, lines: readonly string[]): string {
   if (lines.length === 0) return ''
   return [colors.bold(printable(title)), ...lines.map((line) => `  ${printable(line)}`)].join('\n')
 }

@@ -1,4 +1,5 @@
 /** Reads a time as an operator types it, in the time zone of this machine. */
+import { InvalidArgumentError } from 'commander'
 import { UsageError } from '../output/outcome.ts'
 
 const SECONDS_OF: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 }
@@ -50,4 +51,11 @@ function clockTime(text: string, now: Date): number {
       +second,
     ).getTime()
   return day === undefined && daysAgo(0) <= now.getTime() ? daysAgo(0) : daysAgo(1)
+}
+
+/** A number without a unit is seconds, as in the other commands. */
+export function span(word: string): number {
+  const seconds = secondsOf(word) ?? secondsOf(`${word}s`)
+  if (seconds === undefined) throw new InvalidArgumentError('Expected 90s, 10m, 2h or 7d.')
+  return seconds
 }

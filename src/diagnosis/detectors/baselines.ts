@@ -13,7 +13,7 @@ import {
   type Shift,
   type SizeMeasure,
 } from './measures.ts'
-import { shareOf } from './significance.ts'
+import { type Proportion, shareOf } from './significance.ts'
 
 export interface Baseline {
   /** @param wasSuspected Whether the interval may meet one of the criteria. */
@@ -29,7 +29,7 @@ export interface Baseline {
 }
 
 /** A baseline is used once it has seen this many operations, in this many intervals. */
-const OPERATIONS_MIN = 15
+export const BASELINE_OPERATIONS_MIN = 15
 const INTERVALS_MIN = 3
 /** Every five minutes of work, weights fade by this factor. That gives a half-life of an hour. */
 const FADE_INTERVALS = 30
@@ -47,6 +47,29 @@ const SPOTLESS = { fromBucket: 0, usual: { bad: 0, total: 10_000 }, isAssumed: t
 
 export function createBaseline(measure: Measure, saved: readonly number[] = []): Baseline {
   return isSized(measure) ? new SizeBaseline(measure, saved) : new ShareBaseline(measure, saved)
+}
+
+/**
+ * Returns the criteria for a comparison with exactly these rows, whichever intervals they are from.
+ * Unlike a baseline, it accepts an outage and a handful of operations as usual.
+ */
+export function criteriaAgainst(
+  measure: Measure,
+  rows: readonly JudgedRow[],
+): readonly Criterion[] {
+  const usual = proportionIn(rows, measure, 0)
+  if (usual.total === 0) return []
+  if (!isSized(measure)) return [shareCriterion(measure, usual)]
+  const baseline = new SizeBaseline(measure, [])
+  baseline.learn(rows)
+  return baseline.presentCriteria()
+}
+
+function shareCriterion({ riseMin }: ShareMeasure, usual: Proportion): Criterion {
+  const share = shareOf(usual)
+  // A share above a third cannot usefully double. Then the good share must halve instead.
+  const shareMin = Math.max(share + riseMin, Math.min(2 * share, (1 + share) / 2))
+  return { fromBucket: 0, usual, shareMin }
 }
 
 /** Returns the saved form of a share that has been zero so far. */
@@ -96,12 +119,9 @@ class ShareBaseline implements Baseline {
   criteria(): readonly Criterion[] {
     const { isNeverUsual, riseMin } = this.#measure
     if (isNeverUsual) return [{ ...SPOTLESS, shareMin: riseMin }]
-    if (this.#total < OPERATIONS_MIN || this.#intervals < INTERVALS_MIN)
+    if (this.#total < BASELINE_OPERATIONS_MIN || this.#intervals < INTERVALS_MIN)
       return this.#measure.name === 'failures' ? [{ ...SPOTLESS, shareMin: OUTAGE_SHARE }] : []
-    const share = this.typical
-    // A share above a third cannot usefully double. Then the good share must halve instead.
-    const shareMin = Math.max(share + riseMin, Math.min(2 * share, (1 + share) / 2))
-    return [{ fromBucket: 0, usual: { bad: this.#bad, total: this.#total }, shareMin }]
+    return [shareCriterion(this.#measure, { bad: this.#bad, total: this.#total })]
   }
 
   save(): number[] {
@@ -167,8 +187,14 @@ class SizeBaseline implements Baseline {
   }
 
   criteria(): readonly Criterion[] {
-    if (this.#total < OPERATIONS_MIN || this.#intervals < INTERVALS_MIN) return []
-    this.#criteria ??= this.#measure.shifts.map((shift, index) => {
+    if (this.#total < BASELINE_OPERATIONS_MIN || this.#intervals < INTERVALS_MIN) return []
+    this.#criteria ??= this.presentCriteria()
+    return this.#criteria
+  }
+
+  /** Returns the criteria for what has been learned, however little that is. */
+  presentCriteria(): readonly Criterion[] {
+    return this.#measure.shifts.map((shift, index) => {
       const fromBucket = shiftedBucket(this.#quantile(shift.quantile), shift)
       const beyond = this.#weights.slice(Math.max(0, fromBucket - this.#firstBucket))
       const bad = beyond.reduce((sum, weight) => sum + weight, 0)
@@ -177,7 +203,6 @@ class SizeBaseline implements Baseline {
       const shareMin = Math.max(1 - shift.quantile, Math.min(2 * shareOf(usual), 0.8))
       return { fromBucket, usual, shareMin, noisyShare: this.#noise[index] ?? 0 }
     })
-    return this.#criteria
   }
 
   save(): number[] {

@@ -1,5 +1,5 @@
-/** What `/investigation` needs from a node. */
-import type { Investigation, WorkKind } from '../../wire/index.ts'
+/** What `/investigation` and `/release` need from a node. */
+import type { Investigation, ReleaseCheck, ReleaseQuestion, WorkKind } from '../../wire/index.ts'
 
 /** Without a problem and a name, it asks for the first problem. */
 export interface InvestigationQuestion {
@@ -22,4 +22,5 @@ export interface ReaderRights {
 export interface InvestigationViews {
   /** Rejects with `RequestRefusal` if the subject is unknown or ambiguous. */
   investigate(question: InvestigationQuestion, rights: ReaderRights): Promise<Investigation>
+  checkRelease(question: ReleaseQuestion, rights: ReaderRights): Promise<ReleaseCheck>
 }

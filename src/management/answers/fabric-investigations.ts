@@ -23,11 +23,9 @@ import {
   workflowQueue,
 } from '../../wire/index.ts'
 import { resolutionAt } from '../work/work-history.ts'
-import type { FabricWork } from './fabric-work.ts'
+import { checkRelease, type ReleaseDeps } from './fabric-releases.ts'
 
-export interface InvestigationDeps {
-  readonly now: () => number
-  readonly work: FabricWork
+export interface InvestigationDeps extends ReleaseDeps {
   readonly jobs: JobViews
   readonly problems: Pick<ProblemViews, 'find' | 'present' | 'refresh'>
   readonly profiles: ProfileViews
@@ -42,7 +40,13 @@ const SEARCHED_WORKFLOWS_MAX = 50
 const WITHHELD = 'Payloads, results and stack traces are shown only to operators.'
 
 export function investigationViews(deps: InvestigationDeps): InvestigationViews {
-  return { investigate: (question, rights) => investigate(deps, question, rights) }
+  return {
+    investigate: (question, rights) => investigate(deps, question, rights),
+    checkRelease(question, rights) {
+      deps.problems.refresh()
+      return checkRelease(deps, question, new Investigator(new FabricReadings(deps, rights)))
+    },
+  }
 }
 
 /** Lists each queue once for each cluster, and those of the node's own cluster first. */

@@ -117,6 +117,11 @@ export class FabricWork implements WorkViews {
     return this.#steps({ kind, name, ...EVERY_KIND }, range, 'reason')
   }
 
+  /** Returns all work step by step. The `name` of each row is its label `release`. */
+  stepsByRelease(range: TimeRange) {
+    return this.#steps(EVERY_KIND, range, 'release')
+  }
+
   async graph(range: TimeRange, newer: NewerWork = {}) {
     const query = { ...this.#aligned(range), ...newer, labels: ['caller', 'program'] as const }
     const { rows, seconds, ...coverage } = await this.#totals(query)

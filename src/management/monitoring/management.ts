@@ -263,6 +263,7 @@ export class NodeManagement {
     const investigations = investigationViews({
       ...{ now, work: this.#work, jobs, problems, profiles: this.profiles },
       queues: () => queuesOf(details.fabric.catalog, details.clusterId),
+      nodes: () => table.rows(),
       hasLeft: (node) =>
         !table.rows().some((row) => row.name === node && row.status !== 'unavailable'),
     })

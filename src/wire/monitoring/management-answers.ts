@@ -31,6 +31,7 @@ import { investigation } from './management-investigation.ts'
 import { jobCounts, jobDetail, jobOutput, jobRow } from './management-jobs.ts'
 import { deadLetterGroup, deadLetterRow, messageRow } from './management-messages.ts'
 import { profile } from './management-profiles.ts'
+import { releaseCheck } from './management-release.ts'
 import { nodeSettings, settingDifference } from './management-settings.ts'
 import { silence } from './management-silences.ts'
 import { tokenRow } from './management-tokens.ts'
@@ -217,6 +218,7 @@ export const managementAnswers = {
   '/work/changes': answer({ ...workCoverage, changes: list(listedChange) }),
   '/work/resources': answer({ ...workCoverage, resources: list(resourceRow) }),
   '/investigation': answer({ ...investigation.properties }),
+  '/release': answer({ ...releaseCheck.properties }),
   '/work/moment': answer({ ...workMoment.properties }),
 } as const
 

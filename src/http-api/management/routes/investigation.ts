@@ -1,8 +1,16 @@
-/** `/investigation` says why a problem, some work or one run is slow, failing or stuck. */
-import { managementAnswers, WORK_KINDS } from '../../../wire/index.ts'
+/**
+ * `/investigation` says why a problem, some work or one run is slow, failing or stuck. `/release`
+ * says whether a release has made anything worse.
+ */
+import {
+  managementAnswers,
+  RELEASE_CHECK_DEFAULTS,
+  type ReleaseQuestion,
+  WORK_KINDS,
+} from '../../../wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
 import { queryText } from '../../route.ts'
-import type { InvestigationQuestion } from '../investigation-views.ts'
+import type { InvestigationQuestion, ReaderRights } from '../investigation-views.ts'
 import {
   type ManagementContext,
   type ManagementRequest,
@@ -33,17 +41,45 @@ export function investigationRoutes(
         since: 'When that work changed, in Unix seconds; by default the node finds that time',
       },
       answer: managementAnswers['/investigation'],
-      reply(request) {
-        const { actor } = request
-        const changes = actor?.permissions.includes('read_changes') === true
-        return views.investigations.investigate(questionOf(request, now()), {
-          changes,
-          payloads: actor?.permissions.includes('operate') === true,
-          profiles: changes && askerOf(actor) !== 'anybody',
-        })
+      reply: (request) =>
+        views.investigations.investigate(questionOf(request, now()), rightsOf(request)),
+    },
+    {
+      method: 'GET',
+      path: '/release',
+      description:
+        'Whether a release of the application is good or bad in comparison with the previous one, or what that verdict still needs',
+      permission: 'read',
+      query: {
+        name: 'The name of the release',
+        warm_up: `For how many seconds a new process may be slow; by default ${RELEASE_CHECK_DEFAULTS.warmUpSeconds}`,
+        operations: `How many operations a good release must have handled; by default ${RELEASE_CHECK_DEFAULTS.operationsMin}`,
       },
+      answer: managementAnswers['/release'],
+      reply: (request) =>
+        views.investigations.checkRelease(releaseQuestionOf(request), rightsOf(request)),
     },
   ]
+}
+
+function rightsOf({ actor }: ManagementRequest): ReaderRights {
+  const changes = actor?.permissions.includes('read_changes') === true
+  return {
+    changes,
+    payloads: actor?.permissions.includes('operate') === true,
+    profiles: changes && askerOf(actor) !== 'anybody',
+  }
+}
+
+/** @throws {RequestRefusal} With status 400 if the name is missing or a number is negative. */
+function releaseQuestionOf(request: ManagementRequest): ReleaseQuestion {
+  const release = queryText(request, 'name')
+  const warmUpSeconds = queryNumber(request, 'warm_up') ?? RELEASE_CHECK_DEFAULTS.warmUpSeconds
+  const operationsMin = queryNumber(request, 'operations') ?? RELEASE_CHECK_DEFAULTS.operationsMin
+  if (!release) throw new RequestRefusal(400, 'give the name of the release')
+  if (Math.min(warmUpSeconds, operationsMin) < 0)
+    throw new RequestRefusal(400, 'warm_up and operations cannot be negative')
+  return { release, warmUpSeconds, operationsMin }
 }
 
 /** @throws {RequestRefusal} With status 400 if the parameters do not fit together. */

@@ -1,0 +1,228 @@
+/**
+ * Judges a release. The history around its rollout is replayed through fresh detectors, so the
+ * verdict does not depend on which node is asked, or on what an operator has acknowledged.
+ *
+ * Start reading here. `rollout.ts` describes the rollout, and `blame.ts` decides which of the
+ * degradations the release has caused.
+ */
+import { setImmediate } from 'node:timers/promises'
+import { callerLabel, counted } from '../../base/index.ts'
+import { type Finding, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
+import type {
+  NodeRow,
+  Problem,
+  ReleaseCheck,
+  ReleaseFinding,
+  ReleaseQuestion,
+} from '../../wire/index.ts'
+import { BASELINE_OPERATIONS_MIN } from '../detectors/baselines.ts'
+import type { Degradation } from '../detectors/degradation.ts'
+import { findingsAbout } from '../detectors/degradation-findings.ts'
+import { isUnconfirmed, lostSecondsOf } from '../detectors/harm.ts'
+import { FAILURES, TIME } from '../detectors/measures.ts'
+import type { Series } from '../detectors/slices.ts'
+import { capitalized, operationsOf } from '../detectors/wording.ts'
+import { seriesKey, WorkJudge } from '../detectors/work-judge.ts'
+import { Blamer, isWorse, latestOf } from './blame.ts'
+import { problemsOfNodes, restartLoop } from './crashes.ts'
+import { countOf, isExecuted, Rollout, type RolloutHistory } from './rollout.ts'
+
+interface ReleaseFacts {
+  /** It is undefined if the release has not been seen. */
+  readonly history: RolloutHistory | undefined
+  readonly nodes: readonly NodeRow[]
+  readonly problems: readonly Problem[]
+  readonly asked: number
+  readonly answered: number
+}
+
+type ReleaseVerdict = Omit<ReleaseCheck, 'investigation'>
+type State = Pick<ReleaseVerdict, 'state' | 'summary'>
+
+/** The slowest detectors need five intervals, and the first one is incomplete. */
+const ALONE_SECONDS = 6 * WORK_INTERVAL_SECONDS
+const WARM_SECONDS = 2 * WORK_INTERVAL_SECONDS
+/** Silence is suspicious from this many missing operations on, until the detectors have decided. */
+const MISSING_MIN = 5
+const MISSING_MAX = 40
+const LISTED_MAX = 20
+/** The findings serve only for their sentences and severities, which need none of these names. */
+const NO_NAMES = {
+  clusterId: '',
+  nodeId: '',
+  nodeIdOf: () => undefined,
+  subscribedPatterns: () => [],
+}
+
+export async function judgeRelease(
+  question: ReleaseQuestion,
+  facts: ReleaseFacts,
+): Promise<ReleaseVerdict> {
+  const { release, warmUpSeconds } = question
+  const { answered, asked, history, nodes } = facts
+  const nothing = { previous: null, since: null, operations: 0, not_compared: [] }
+  const common = { release, ...nothing, faults: [], other_findings: [], asked, answered }
+  if (history === undefined) return { ...notRunning(release, nodes, 'has not started'), ...common }
+
+  const rollout = new Rollout(release, history, warmUpSeconds)
+  const degradations = await degradationsIn(history, answered === asked)
+  const blamer = new Blamer(rollout, degradations)
+  const found = [...findingsAbout(degradations, NO_NAMES)]
+    .map(([finding, degradation]) => ({
+      finding,
+      degradation,
+      blame: blamer.blameFor(degradation),
+    }))
+    .sort((a, b) => (lostSecondsOf(b.degradation) ?? 0) - (lostSecondsOf(a.degradation) ?? 0))
+  const warnings = found.filter(({ finding }) => finding.severity !== 'info')
+  const caused = warnings.filter(({ blame, finding }) => blame === 'release' && !finding.minor)
+  const faults = [...processFaults(rollout, facts), ...caused.map(({ finding }) => listed(finding))]
+  const open = warnings.find(
+    ({ blame, degradation }) => blame === 'undecided' || isUnconfirmed(degradation),
+  )
+  const suspected = open?.degradation.series ?? suspectedSeries(rollout, blamer, degradations)
+  const operations = countOf(rollout.own.filter(isExecuted))
+  const [fault] = faults
+  return {
+    ...(fault === undefined
+      ? stateWithoutFault(rollout, question, facts, { operations, suspected })
+      : { state: 'bad', summary: `Release ${release} is bad. ${fault.summary}` }),
+    ...common,
+    previous: rollout.previous ?? null,
+    since: history.startedAt,
+    operations,
+    faults: faults.slice(0, LISTED_MAX),
+    other_findings: found
+      .filter((one) => !caused.includes(one) && !one.finding.minor)
+      .slice(0, LISTED_MAX)
+      .map(({ finding }) => listed(finding)),
+    not_compared: rareSeries(rollout)
+      .slice(0, LISTED_MAX)
+      .map(({ kind, name }) => ({ kind, name })),
+  }
+}
+
+/** Returns the degradations that last until the end of the history. */
+async function degradationsIn(
+  history: RolloutHistory,
+  isComplete: boolean,
+): Promise<Degradation[]> {
+  const { changes, from, rows, until } = history
+  const judge = new WorkJudge(from)
+  const byInterval = Map.groupBy(rows, ({ at }) => at)
+  let found: Degradation[] = []
+  for (let start = from; start < until; start += WORK_INTERVAL_SECONDS) {
+    for (const change of changes)
+      if (change.at >= start && change.at < start + WORK_INTERVAL_SECONDS) judge.changed(change)
+    found = judge.judge({ start, rows: byInterval.get(start) ?? [], isComplete: () => isComplete })
+    // The node's own work goes on between the intervals.
+    await setImmediate()
+  }
+  return found
+}
+
+function processFaults(rollout: Rollout, { nodes, problems }: ReleaseFacts): ReleaseFinding[] {
+  const ofRules = problemsOfNodes(rollout, nodes, problems)
+  if (ofRules.length > 0)
+    return ofRules.map(({ code, since, summary }) => ({ code, summary, work: null, since }))
+  const loop = restartLoop(rollout, runningNodes(nodes, rollout.release).length)
+  return loop === undefined ? [] : [loop]
+}
+
+function stateWithoutFault(
+  rollout: Rollout,
+  { operationsMin }: ReleaseQuestion,
+  { answered, asked, nodes }: ReleaseFacts,
+  { operations, suspected }: { operations: number; suspected: Series | undefined },
+): State {
+  const { history, previous, release, starts } = rollout
+  const waiting = (state: State['state'], text: string): State => ({
+    state,
+    summary: `Release ${release} ${text}`,
+  })
+  const isOfNodes = starts.length > 0 && starts.every(({ labels }) => labels.program === undefined)
+  if (isOfNodes && runningNodes(nodes, release).length === 0)
+    return notRunning(release, nodes, 'has started, but no longer runs')
+  if (answered < asked)
+    return waiting('incomplete', `is not fully known: ${answered} of ${asked} nodes answered.`)
+  const sharedUntil = rollout.sharedUntil()
+  const earlier = previous === undefined ? 'the previous release' : `release ${previous}`
+  if (sharedUntil > rollout.firstAt && sharedUntil >= history.until - WORK_INTERVAL_SECONDS)
+    return waiting('rolling_out', `still shares its work with ${earlier}.`)
+  const leftSeconds = Math.ceil(
+    Math.max(sharedUntil + ALONE_SECONDS, rollout.warmAt() + WARM_SECONDS) - history.until,
+  )
+  const handled = `has handled ${counted(operations, 'operation')}`
+  if (leftSeconds > 0)
+    return waiting('warming_up', `${handled}, and must be measured for ${leftSeconds} s more.`)
+  if (operations < operationsMin)
+    return waiting('too_little_work', `${handled}, and needs ${operationsMin}.`)
+  if (suspected !== undefined) {
+    const doubt = `${capitalized(operationsOf(suspected))} look worse, but the evidence is not enough yet.`
+    return waiting('too_little_work', `${handled}. ${doubt}`)
+  }
+  const isCompared = rareSeries(rollout).length < rollout.executedSeries().length
+  const result = isCompared
+    ? `and has made nothing worse than ${earlier}`
+    : 'and the detectors find no fault of its own. There is no earlier work to compare it with'
+  return waiting('good', `is good. It ${handled}, ${result}.`)
+}
+
+function notRunning(release: string, nodes: readonly NodeRow[], what: string): State {
+  const others = new Set(runningNodes(nodes).flatMap((node) => node.release ?? []))
+  const running =
+    others.size === 0
+      ? 'No node names its release, which MPREG_RELEASE sets.'
+      : `The nodes run ${[...others].slice(0, LISTED_MAX).join(', ')}.`
+  return { state: 'not_running', summary: `Release ${release} ${what}. ${running}` }
+}
+
+function runningNodes(nodes: readonly NodeRow[], release?: string): NodeRow[] {
+  return nodes.filter(
+    (node) => node.status !== 'unavailable' && (release === undefined || node.release === release),
+  )
+}
+
+/** Returns work that looks worse, but has not yet had the intervals that the detectors demand. */
+function suspectedSeries(
+  rollout: Rollout,
+  blamer: Blamer,
+  degradations: readonly Degradation[],
+): Series | undefined {
+  const { firstAt, history, release } = rollout
+  const decided = new Set(degradations.map(({ series }) => seriesKey(series)))
+  const isFailingOrSlow = (series: Series): boolean => {
+    const rows = rollout.rowsOf(series)
+    const past = rows.filter(({ at }) => at < firstAt)
+    const own = rows.filter((row) => row.labels.release === release && rollout.isWarm(row))
+    return [FAILURES, TIME].some((measure) => isWorse(measure, latestOf(own), past))
+  }
+  const isMissing = (series: Series): boolean => {
+    const rows = rollout.rowsOf(series)
+    const since = Math.max(firstAt, (rows.at(-1)?.at ?? 0) + WORK_INTERVAL_SECONDS)
+    const rate = countOf(rows.filter(({ at }) => at < firstAt)) / (firstAt - history.from)
+    const missing = rate * (history.until - since)
+    const isOpen = missing < MISSING_MAX || history.until - since < ALONE_SECONDS
+    return missing >= MISSING_MIN && isOpen && blamer.hasDropped(series, undefined, since)
+  }
+  const isUndecided = (series: Series): boolean =>
+    !decided.has(seriesKey(series)) && rollout.concerns(series)
+  return (
+    rollout.executedSeries().filter(isUndecided).find(isFailingOrSlow) ??
+    rollout.series().filter(isUndecided).find(isMissing)
+  )
+}
+
+function rareSeries(rollout: Rollout): Series[] {
+  const rare = rollout.executedSeries().filter((series) => {
+    const rows = rollout.rowsOf(series)
+    const past = rows.filter(({ at }) => at < rollout.firstAt)
+    const own = rows.filter(({ labels }) => labels.release === rollout.release)
+    return Math.min(countOf(past), countOf(own)) < BASELINE_OPERATIONS_MIN
+  })
+  return [...new Map(rare.map((series) => [callerLabel(series), series])).values()]
+}
+
+function listed({ code, since = 0, summary, work }: Finding): ReleaseFinding {
+  return { code, summary, work: work ? { kind: work.kind, name: work.name } : null, since }
+}

@@ -1,0 +1,102 @@
+/** Gathers the history around the rollout of a release, from which the diagnosis judges it. */
+import {
+  type Investigator,
+  isStartOf,
+  judgeRelease,
+  latestStart,
+  type RolloutHistory,
+  type TimedRow,
+} from '../../diagnosis/index.ts'
+import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
+import type {
+  NodeRow,
+  Problem,
+  ReleaseCheck,
+  ReleaseQuestion,
+  WorkSubject,
+} from '../../wire/index.ts'
+import { ROW_LABELS } from '../work/top-rows.ts'
+import { floorTo } from '../work/work-history.ts'
+import type { FabricWork } from './fabric-work.ts'
+
+export interface ReleaseDeps {
+  readonly now: () => number
+  readonly work: FabricWork
+  readonly problems: { present(): readonly Problem[] }
+  nodes(): readonly NodeRow[]
+}
+
+interface Coverage {
+  readonly asked: number
+  readonly answered: number
+}
+
+/** The history has single intervals for an hour. */
+const SEARCHED_SECONDS = 3_600
+const BEFORE_SECONDS = 900
+const INTERVALS_AT_ONCE = 10
+
+export async function checkRelease(
+  deps: ReleaseDeps,
+  question: ReleaseQuestion,
+  investigator: Investigator,
+): Promise<ReleaseCheck> {
+  const coverages: Coverage[] = []
+  const history = await historyOf(deps, question.release, coverages)
+  const [{ answered, asked }] = coverages.sort(
+    (a, b) => b.asked - b.answered - (a.asked - a.answered),
+  ) as [Coverage]
+  const problems = deps.problems.present()
+  const facts = { history, nodes: deps.nodes(), problems, asked, answered }
+  const verdict = await judgeRelease(question, facts)
+  for (const { since, summary, work } of verdict.faults) {
+    const problem = problems.find((one) => one.summary === summary)
+    if (work !== null)
+      return { ...verdict, investigation: await investigator.ofWork(work as WorkSubject, since) }
+    if (problem !== undefined)
+      return { ...verdict, investigation: await investigator.ofProblem(problem) }
+  }
+  return { ...verdict, investigation: null }
+}
+
+/** @param coverages Receives how many nodes have answered each question. */
+async function historyOf(
+  { now, work }: ReleaseDeps,
+  release: string,
+  coverages: Coverage[],
+): Promise<RolloutHistory | undefined> {
+  const searched = { since: now() - SEARCHED_SECONDS, until: now() }
+  const [stepped, changed] = await Promise.all([
+    work.stepsByRelease(searched),
+    work.changes(searched, false),
+  ])
+  coverages.push(stepped, changed)
+  const { knownSince, since, step, steps, until } = stepped
+  const { changes } = changed
+  const startedAt = latestStart([
+    ...changes.filter((change) => isStartOf(release, change)).map(({ at }) => at),
+    // The end of a step is no earlier than the start that led to its work.
+    ...steps
+      .filter(([, rows]) => rows.some(({ name }) => name === release))
+      .map(([start]) => Math.min(until, start + step)),
+  ])
+  if (startedAt === undefined) return undefined
+  const earliest = Math.max(since, knownSince, startedAt - BEFORE_SECONDS)
+  const from = floorTo(earliest, WORK_INTERVAL_SECONDS)
+  const starts = Array.from(
+    { length: Math.max(0, (until - from) / WORK_INTERVAL_SECONDS) },
+    (_, index) => from + index * WORK_INTERVAL_SECONDS,
+  )
+  // Nodes of every version answer this question, and the previous release may run an older one.
+  const rowsAt = async (at: number): Promise<TimedRow[]> => {
+    const answer = await work.rows({}, { since: at, until: at + WORK_INTERVAL_SECONDS }, ROW_LABELS)
+    coverages.push({ asked: answer.asked, answered: answer.answered })
+    return answer.rows.filter(({ kind }) => kind !== 'storage').map((row) => ({ ...row, at }))
+  }
+  const intervals: TimedRow[][] = []
+  while (starts.length > 0)
+    intervals.push(...(await Promise.all(starts.splice(0, INTERVALS_AT_ONCE).map(rowsAt))))
+  const rows = intervals.flat()
+  // The time before the first work would look like a pause of all traffic.
+  return { from: rows[0]?.at ?? from, startedAt, until, rows, changes }
+}
