@@ -28,7 +28,9 @@ interface CheckFlags extends MonitoringFlags {
 const WAIT_SECONDS = 600
 /** The history keeps single intervals for an hour, and the previous release must be among them. */
 const WAIT_SECONDS_MAX = 2_700
-const POLL_MS = 5_000
+/** Nodes have new measurements this often. A verdict is confirmed sooner. */
+const POLL_MS = 10_000
+const CONFIRM_MS = 4_000
 const EXIT_CODES: Readonly<Record<Outcome['verdict'], number>> = {
   good: EXIT_OK,
   bad: EXIT_FAILURE,
@@ -110,7 +112,7 @@ async function awaitOutcome(release: string, flags: CheckFlags): Promise<Outcome
     last = check ?? undefined
     if (summary !== shown && check?.state !== outcome.verdict) notice(summary)
     shown = summary
-    await sleep(Math.min(POLL_MS, leftMs))
+    await sleep(Math.min(check?.state === outcome.verdict ? CONFIRM_MS : POLL_MS, leftMs))
   }
 }
 

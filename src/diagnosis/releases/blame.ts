@@ -82,15 +82,15 @@ export class Blamer {
   #blameByOwnRows(degradation: Degradation, measure: Measure, own: readonly TimedRow[]): Blame {
     const rollout = this.#rollout
     const healthy = this.#rowsIn(degradation).filter(({ at }) => at < degradation.since)
-    const isAffected = (rows: readonly TimedRow[]): boolean =>
-      healthy.length === 0 || isWorse(measure, rows, healthy, 0)
+    const isAffected = (rows: readonly TimedRow[], evidence?: number): boolean =>
+      healthy.length === 0 || isWorse(measure, rows, healthy, evidence)
     const affected = own.filter(({ at }) => at >= degradation.since)
     // Failures are harm during a warm-up too, but only for as long as they last.
     if (!isSized(measure) || measure.name === 'bytes')
-      return isAffected(latestOf(affected, 1)) ? 'release' : 'undecided'
-    const warm = latestOf(affected.filter((row) => rollout.isWarm(row)))
+      return isAffected(latestOf(affected, 1), 0) ? 'release' : 'undecided'
+    const warm = affected.filter((row) => rollout.isWarm(row))
     const intervals = new Set(warm.map(({ at }) => at)).size
-    const isSlow = intervals >= WARM_INTERVALS_MIN && isAffected(latestOf(warm, 1))
+    const isSlow = intervals >= WARM_INTERVALS_MIN && isAffected(latestOf(warm, 1), 0)
     return isSlow && isAffected(warm) ? 'release' : 'undecided'
   }
 

@@ -45,6 +45,8 @@ const WARM_SECONDS = 2 * WORK_INTERVAL_SECONDS
 /** Silence is suspicious from this many missing operations on, until the detectors have decided. */
 const MISSING_MIN = 5
 const MISSING_MAX = 40
+/** After it has replayed this much history, the node lets its own work go on. */
+const BATCH_SECONDS = 100
 const LISTED_MAX = 20
 /** The findings serve only for their sentences and severities, which need none of these names. */
 const NO_NAMES = {
@@ -59,10 +61,10 @@ export async function judgeRelease(
   facts: ReleaseFacts,
 ): Promise<ReleaseVerdict> {
   const { release, warmUpSeconds } = question
-  const { answered, asked, history, nodes } = facts
+  const { answered, asked, history } = facts
   const nothing = { previous: null, since: null, operations: 0, not_compared: [] }
   const common = { release, ...nothing, faults: [], other_findings: [], asked, answered }
-  if (history === undefined) return { ...notRunning(release, nodes, 'has not started'), ...common }
+  if (history === undefined) return { ...stateWithoutHistory(release, facts), ...common }
 
   const rollout = new Rollout(release, history, warmUpSeconds)
   const degradations = await degradationsIn(history, answered === asked)
@@ -115,8 +117,7 @@ async function degradationsIn(
     for (const change of changes)
       if (change.at >= start && change.at < start + WORK_INTERVAL_SECONDS) judge.changed(change)
     found = judge.judge({ start, rows: byInterval.get(start) ?? [], isComplete: () => isComplete })
-    // The node's own work goes on between the intervals.
-    await setImmediate()
+    if (start > from && (start - from) % BATCH_SECONDS === 0) await setImmediate()
   }
   return found
 }
@@ -132,19 +133,19 @@ function processFaults(rollout: Rollout, { nodes, problems }: ReleaseFacts): Rel
 function stateWithoutFault(
   rollout: Rollout,
   { operationsMin }: ReleaseQuestion,
-  { answered, asked, nodes }: ReleaseFacts,
+  facts: ReleaseFacts,
   { operations, suspected }: { operations: number; suspected: Series | undefined },
 ): State {
   const { history, previous, release, starts } = rollout
+  const { answered, asked, nodes } = facts
   const waiting = (state: State['state'], text: string): State => ({
     state,
     summary: `Release ${release} ${text}`,
   })
+  if (answered < asked) return incomplete(facts)
   const isOfNodes = starts.length > 0 && starts.every(({ labels }) => labels.program === undefined)
   if (isOfNodes && runningNodes(nodes, release).length === 0)
     return notRunning(release, nodes, 'has started, but no longer runs')
-  if (answered < asked)
-    return waiting('incomplete', `is not fully known: ${answered} of ${asked} nodes answered.`)
   const sharedUntil = rollout.sharedUntil()
   const earlier = previous === undefined ? 'the previous release' : `release ${previous}`
   if (sharedUntil > rollout.firstAt && sharedUntil >= history.until - WORK_INTERVAL_SECONDS)
@@ -166,6 +167,17 @@ function stateWithoutFault(
     ? `and has made nothing worse than ${earlier}`
     : 'and the detectors find no fault of its own. There is no earlier work to compare it with'
   return waiting('good', `is good. It ${handled}, ${result}.`)
+}
+
+function stateWithoutHistory(release: string, facts: ReleaseFacts): State {
+  if (facts.answered < facts.asked) return incomplete(facts)
+  if (runningNodes(facts.nodes, release).length === 0)
+    return notRunning(release, facts.nodes, 'has not started')
+  return { state: 'warming_up', summary: `Release ${release} has not been measured yet.` }
+}
+
+function incomplete({ answered, asked }: ReleaseFacts): State {
+  return { state: 'incomplete', summary: `Only ${answered} of ${asked} nodes have answered.` }
 }
 
 function notRunning(release: string, nodes: readonly NodeRow[], what: string): State {

@@ -15,7 +15,6 @@ import type {
   ReleaseQuestion,
   WorkSubject,
 } from '../../wire/index.ts'
-import { ROW_LABELS } from '../work/top-rows.ts'
 import { floorTo } from '../work/work-history.ts'
 import type { FabricWork } from './fabric-work.ts'
 
@@ -34,7 +33,8 @@ interface Coverage {
 /** The history has single intervals for an hour. */
 const SEARCHED_SECONDS = 3_600
 const BEFORE_SECONDS = 900
-const INTERVALS_AT_ONCE = 10
+/** The intervals of this much time fit one reply of a node. */
+const ASKED_SECONDS = 300
 
 export async function checkRelease(
   deps: ReleaseDeps,
@@ -83,20 +83,14 @@ async function historyOf(
   if (startedAt === undefined) return undefined
   const earliest = Math.max(since, knownSince, startedAt - BEFORE_SECONDS)
   const from = floorTo(earliest, WORK_INTERVAL_SECONDS)
-  const starts = Array.from(
-    { length: Math.max(0, (until - from) / WORK_INTERVAL_SECONDS) },
-    (_, index) => from + index * WORK_INTERVAL_SECONDS,
-  )
-  // Nodes of every version answer this question, and the previous release may run an older one.
-  const rowsAt = async (at: number): Promise<TimedRow[]> => {
-    const answer = await work.rows({}, { since: at, until: at + WORK_INTERVAL_SECONDS }, ROW_LABELS)
-    coverages.push({ asked: answer.asked, answered: answer.answered })
-    return answer.rows.filter(({ kind }) => kind !== 'storage').map((row) => ({ ...row, at }))
+  const parts: TimedRow[][] = []
+  for (let at = from; at < until; at += ASKED_SECONDS) {
+    const range = { since: at, until: Math.min(until, at + ASKED_SECONDS) }
+    const { rows, ...coverage } = await work.intervals(range)
+    coverages.push(coverage)
+    parts.push(rows.filter(({ kind }) => kind !== 'storage'))
   }
-  const intervals: TimedRow[][] = []
-  while (starts.length > 0)
-    intervals.push(...(await Promise.all(starts.splice(0, INTERVALS_AT_ONCE).map(rowsAt))))
-  const rows = intervals.flat()
+  const rows = parts.flat()
   // The time before the first work would look like a pause of all traffic.
   return { from: rows[0]?.at ?? from, startedAt, until, rows, changes }
 }

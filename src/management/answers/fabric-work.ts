@@ -23,7 +23,7 @@ import { alignedRange, floorTo, resolutionAt } from '../work/work-history.ts'
 import { knownSeconds, operationsOf, type SteppedWork, timesOf } from '../work/work-lines.ts'
 import { movesBetween } from '../work/work-moves.ts'
 import { numbersOf } from '../work/work-numbers.ts'
-import { labelOf, mergeSteps, type WorkQuery } from '../work/work-query.ts'
+import { labelOf, mergeSteps, rowsOf, type WorkQuery } from '../work/work-query.ts'
 import { idsOf } from './fabric-sources.ts'
 
 export interface FabricWorkDeps {
@@ -120,6 +120,16 @@ export class FabricWork implements WorkViews {
   /** Returns all work step by step. The `name` of each row is its label `release`. */
   stepsByRelease(range: TimeRange) {
     return this.#steps(EVERY_KIND, range, 'release')
+  }
+
+  /** Returns the rows of each interval with all their labels. A long range would not fit a reply. */
+  async intervals(range: TimeRange) {
+    const { answers, ...coverage } = await this.#askAll('workIntervals', range)
+    const rows = answers
+      .flatMap(({ answer }) => answer)
+      .sort((a, b) => a.start - b.start)
+      .flatMap((period) => rowsOf(period, EVERY_KIND).map((row) => ({ ...row, at: period.start })))
+    return { ...coverage, rows }
   }
 
   async graph(range: TimeRange, newer: NewerWork = {}) {

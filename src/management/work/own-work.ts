@@ -70,6 +70,8 @@ export class OwnWork {
       knownSince: this.#knownSince(),
       steps: await stepsOf(this.#cover(query.since, query.until, query.step), query),
     }),
+    workIntervals: ({ since, until }: { since: number; until: number }) =>
+      this.#cover(since, until, WORK_INTERVAL_SECONDS),
     workChanges: (range: { since: number; until: number }, askingCluster?: string) =>
       [...this.archive.changes, ...this.#changes]
         .filter(({ at }) => at >= range.since && at <= range.until)

@@ -105,7 +105,7 @@ export function labelOf(
   return cell.level === undefined ? label : (label ?? labels.reason ?? labels.key ?? labels.program)
 }
 
-function rowsOf({ packed }: Period, filter: WorkFilter): WorkRow[] {
+export function rowsOf({ packed }: Period, filter: WorkFilter): WorkRow[] {
   const { all, kind, name, node, program, routes } = filter
   return unpackRows(packed, kind, name)
     .filter((row) =>

@@ -110,9 +110,12 @@ export class Stage implements Deployment {
     const env = { ...process.env, MPREG_DATABASE_URL: this.#databaseUrl, MPREG_URL: '' }
     const all = ['--import', SOURCES, COMMAND_LINE, ...words]
     return new Promise((resolve) => {
-      execFile(process.execPath, all, { env }, (error, output, progress) =>
+      const child = execFile(process.execPath, all, { env }, (error, output, progress) =>
         resolve({ code: error === null ? 0 : Number(error.code), output, progress }),
       )
+      const end = () => child.kill()
+      process.once('exit', end)
+      child.once('exit', () => process.off('exit', end))
     })
   }
 

@@ -100,9 +100,9 @@ function surroundings({ tax, trafficFactor = 1 }: ReleasePlan): ProgramPlan {
       }).listen(role.httpPort, '127.0.0.1')
       const client = await role.connectCluster()
       const visit = (factor: number): void => {
-        role.repeat('checkout', 1.5 * factor, (no) => client.call('checkout', no))
-        role.repeat('search', 3 * factor, (no) => client.call('search', no))
-        role.repeat('fulfil', 0.5 * factor, (no) => client.workflows.start('fulfil', no))
+        role.repeat('checkout', factor, (no) => client.call('checkout', no))
+        role.repeat('search', 2 * factor, (no) => client.call('search', no))
+        role.repeat('fulfil', 0.4 * factor, (no) => client.workflows.start('fulfil', no))
       }
       visit(1)
       if (trafficFactor > 1) role.onFault(() => visit(trafficFactor - 1))
