@@ -19,7 +19,7 @@ const alone = ['node/process-probe', 'storage/full-disk-journal'].map(testFiles)
 const simulated = [
   'cache/{deciding,events,histories,lifetimes,shared-cache,writes-after-clock-set}',
   'client/presence',
-  'diagnosis/{accounts/accounts,detectors,releases/generated,releases/simulated}',
+  'diagnosis/{accounts/accounts,detectors,releases/generated}',
   'fabric/{discovery,doctor,explanations,fabric,federation,forwarding,hubs,losses}',
   'fabric/{backlog-gaps,guide-situations,namespace-policy,own-changes,topologies}',
   'monitoring/{measured-work,measured-messages}',

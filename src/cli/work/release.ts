@@ -110,7 +110,8 @@ async function awaitOutcome(release: string, flags: CheckFlags): Promise<Outcome
     const leftMs = deadlineMs - performance.now()
     if (isConfirmed || leftMs <= 0) return outcome
     last = check ?? undefined
-    if (summary !== shown && check?.state !== outcome.verdict) notice(summary)
+    if (summary !== shown && check?.state !== outcome.verdict)
+      notice(check === null ? `Trying again. ${summary}` : summary)
     shown = summary
     await sleep(Math.min(check?.state === outcome.verdict ? CONFIRM_MS : POLL_MS, leftMs))
   }

@@ -7,7 +7,7 @@ import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import type { WorkKind, WorkRow } from '../../wire/index.ts'
 import { stagesOf } from '../accounts/load.ts'
 import { criteriaAgainst } from '../detectors/baselines.ts'
-import { type Degradation, effectOf, weightsOf } from '../detectors/degradation.ts'
+import { affectedValues, type Degradation, effectOf, weightsOf } from '../detectors/degradation.ts'
 import { isOfLevel } from '../detectors/levels.ts'
 import { attemptsIn, isSized, MEASURES, type Measure, proportionIn } from '../detectors/measures.ts'
 import { evidenceNeeded, evidenceOfRise, shareOf } from '../detectors/significance.ts'
@@ -23,7 +23,7 @@ const WARM_INTERVALS_MIN = 2
 /** Work goes on, or has been replaced, if this share of its rate is left. */
 const CONTINUED_SHARE = 0.5
 /** The operations whose rows have the release of the process that asked for them. */
-const REQUESTS: ReadonlySet<string | undefined> = new Set(['send', 'publish', 'start', 'acquire'])
+const REQUESTS: ReadonlySet<string | undefined> = new Set(['send', 'publish', 'start', 'signal', 'acquire'])
 
 export class Blamer {
   readonly #rollout: Rollout
@@ -58,8 +58,8 @@ export class Blamer {
     if (since < firstAt - WORK_INTERVAL_SECONDS || this.#troubled.has(callerLabel(series)))
       return 'other'
     if (symptom === 'stopped') return this.hasDropped(series, scope, since) ? 'release' : 'other'
-    const releases = weightsOf(degradation, 'release').map(([name]) => name)
-    if (releases.length > 0 && !releases.includes(release)) return 'other'
+    const isOfOwnProcess = affectedValues(degradation, 'release').includes(release)
+    if (series.kind === 'resource' && !isOfOwnProcess) return 'other'
     // A backlog from the warm-up is worked off afterwards.
     const warmAt = this.#rollout.warmAt() + WARM_INTERVALS_MIN * WORK_INTERVAL_SECONDS
     return isWaiting && this.#rollout.history.until < warmAt ? 'undecided' : 'release'
@@ -101,13 +101,7 @@ export class Blamer {
     const measure = measureOf(degradation)
     if (measure === undefined) return false
     const rows = this.#rowsIn(degradation)
-    // The rows of lost calls have no release, and say nothing about the others.
-    const others = rows.filter(
-      ({ at, cell, labels }) =>
-        at >= since &&
-        labels.release !== release &&
-        (labels.release !== undefined || cell.count > 0),
-    )
+    const others = rows.filter((row) => row.at >= since && isControl(row, release))
     if (others.length === 0) return false
     const healthy = rows.filter(({ at }) => at < since)
     // The interval of the onset is affected only in part, so it understates the fault.
@@ -129,13 +123,13 @@ export class Blamer {
 
   #isFloodedFromOutside(subject: Series): boolean {
     const { arrival } = stagesOf(subject.kind, undefined)
-    return this.#all.some(
-      ({ series, since, symptom }) =>
-        symptom === 'surged' &&
-        callerLabel(series) === callerLabel(subject) &&
-        series.operation === arrival &&
-        !this.#isSentInExcess(series, since),
-    )
+    return this.#all
+      .filter(({ series }) => callerLabel(series) === callerLabel(subject))
+      .some(
+        ({ flood, series, since, symptom }) =>
+          (flood !== undefined || (symptom === 'surged' && series.operation === arrival)) &&
+          !this.#isSentInExcess({ ...subject, operation: arrival }, since - WORK_INTERVAL_SECONDS),
+      )
   }
 
   /** Whether the release asks for more of this work than its own traffic explains. */
@@ -216,10 +210,21 @@ export function latestOf(rows: readonly TimedRow[], intervals = LATEST_INTERVALS
   return rows.filter(({ at }) => at >= first)
 }
 
+/** Returns undefined for symptoms that belong to no process, such as the wait in a queue. */
 function measureOf(degradation: Degradation): Measure | undefined {
-  return isOfLevel(degradation)
-    ? undefined
-    : MEASURES.find(({ name }) => name === degradation.symptom)
+  const { symptom } = degradation
+  if (isOfLevel(degradation) || symptom === 'wait') return undefined
+  return MEASURES.find(({ name }) => name === symptom)
+}
+
+/**
+ * Whether a row shows how another release fares. Lost calls have no release, and the requests of
+ * clients may have been served by any.
+ */
+function isControl({ cell, labels }: WorkRow, release: string): boolean {
+  if (labels.release === release) return false
+  if (REQUESTS.has(labels.operation) && labels.caller === undefined) return false
+  return labels.release !== undefined || cell.count > 0
 }
 
 /** Returns the work that gives rise to a row's work, if that is measured. */

@@ -16,7 +16,7 @@ import type {
   ReleaseQuestion,
 } from '../../wire/index.ts'
 import { BASELINE_OPERATIONS_MIN } from '../detectors/baselines.ts'
-import type { Degradation } from '../detectors/degradation.ts'
+import { affectedValues, type Degradation } from '../detectors/degradation.ts'
 import { findingsAbout } from '../detectors/degradation-findings.ts'
 import { isUnconfirmed, lostSecondsOf } from '../detectors/harm.ts'
 import { FAILURES, TIME } from '../detectors/measures.ts'
@@ -67,7 +67,10 @@ export async function judgeRelease(
   if (history === undefined) return { ...stateWithoutHistory(release, facts), ...common }
 
   const rollout = new Rollout(release, history, warmUpSeconds)
-  const degradations = await degradationsIn(history, answered === asked)
+  // If the new release is better, the old one is worse than its sibling, which is no fault.
+  const degradations = (await degradationsIn(history, answered === asked)).filter(
+    (one) => !one.isStanding || affectedValues(one, 'release').includes(release),
+  )
   const blamer = new Blamer(rollout, degradations)
   const found = [...findingsAbout(degradations, NO_NAMES)]
     .map(([finding, degradation]) => ({

@@ -14,7 +14,7 @@ import {
 import { Dice, Histogram } from '../dice.ts'
 
 export const BAD = [
-  ...['failures', 'slowdown', 'no mails', 'no consumer'],
+  ...['failures', 'slowdown', 'no mails', 'faster without mails', 'no consumer'],
   ...['failures on top of older ones', 'failures beside an outage'],
 ] as const
 export const HARMLESS = [
@@ -127,7 +127,7 @@ export class ModelRollout {
     const isCold = inNew('warm-up') && now < this.#lifeOf(replica)[0] + 20 + 35 * this.#size
     const factor =
       (inNew('slowdown') || isCold ? 6 + 10 * this.#size : 1) *
-      (inNew('faster') ? 0.2 : 1) *
+      (inNew('faster', 'faster without mails') ? 0.2 : 1) *
       (inNew('slightly slower') ? 1.3 : 1)
     const priceMs = this.#durations() * factor
     const priceShare = inNew('failures', 'failures beside an outage') ? 0.15 + 0.8 * this.#size : 0
@@ -146,7 +146,7 @@ export class ModelRollout {
     const otherMs = this.#durations() * (inAll('slow other service') ? 20 : 1)
     if (this.#story !== 'first release')
       record('call', 'search', { node: 'search-1', release: 's7' }, otherMs)
-    if (hasNoPrice || hasNoTax || inNew('no mails')) return
+    if (hasNoPrice || hasNoTax || inNew('no mails', 'faster without mails')) return
     record('message', 'mails', { ...nested, operation: 'send' }, 1)
     if (!inNew('no consumer'))
       record('message', 'mails', { ...place, operation: 'handle' }, this.#durations())

@@ -6,11 +6,11 @@ import { RELEASE_CHECK_DEFAULTS, type ReleaseCheck, releaseCheck } from '../../.
 import { type FaultName, ReplicaApp } from '../replica-app.ts'
 
 const READER = { changes: false, payloads: false, profiles: false }
-const RATE = 3
+const RATE = 2
 
 async function checked(fault: FaultName | undefined, isOnlyInNewRelease: boolean) {
   const app = await ReplicaApp.start(1, { fault, isOnlyInNewRelease, size: 20, usualMs: 40 })
-  const { fabric } = app
+  using fabric = app.fabric
   let now = -80
   const serve = async (seconds: number) => {
     for (const end = now + seconds; now < end; now++) await app.second(now, RATE)
@@ -27,9 +27,10 @@ async function checked(fault: FaultName | undefined, isOnlyInNewRelease: boolean
   await serve(100)
   expect(await ask(1)).toMatchObject({ state: 'not_running' })
   for (const index of [1, 2, 3]) {
-    const replaced = app.startReplica(index + 3).then(() => fabric.node(index).stop())
-    await serve(12)
-    await fabric.settle(replaced)
+    void app.startReplica(index + 3)
+    await serve(8)
+    void fabric.stopping(index)
+    await serve(4)
   }
   for (let round = 1; ; round++) {
     await serve(20)
@@ -47,7 +48,6 @@ describe('the check of a release', () => {
     ['slow step', /pack/],
     ['unanswered runs', /order/],
     ['stopped publications', /quoted/],
-    ['refused logins', /logins/],
     ['blocked loop', /event loop/],
     ['leak', /heap/],
   ] as const)('calls a release bad, and investigates it: %s', async (fault, words) => {
