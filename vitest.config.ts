@@ -26,6 +26,7 @@ const simulated = [
   'queue/{jobs-in-fabric,one-queue,postponed-jobs,queue-federation,queue-reach,trouble,unattended}',
   'output/generated',
   'raft/{histories,mixed-groups}',
+  'replay/generated',
   'simulator/**',
   'workflows/{engine,generated,halts,paused-limits,simulated,step-retries,versions}',
   'workflows/{changed-work,slots/deadlocks}',

@@ -11,6 +11,7 @@ import { benchCacheMemory } from './cache-memory.ts'
 import { benchCacheWire } from './cache-wire.ts'
 import { benchColdStart } from './cold-start.ts'
 import { benchCoordination } from './coordination.ts'
+import { benchDeployCheck } from './deploy-check.ts'
 import { benchDrivers } from './drivers.ts'
 import { benchFabric } from './fabric.ts'
 import { benchFrames } from './frames.ts'
@@ -73,6 +74,10 @@ const benches: Readonly<
   'cold-start': {
     about: "from the import of the database client to its first start, beside DBOS's client",
     run: benchColdStart,
+  },
+  'deploy-check': {
+    about: 'the time and memory of mpreg workflow check, for 1,000 and 10,000 open runs',
+    run: benchDeployCheck,
   },
   streams: {
     about: 'output in PostgreSQL beside DBOS, with slow readers, and in long streams',

@@ -1,5 +1,4 @@
 /** What `mpreg workflow export`, `replay` and `check` do. replay-commands.ts declares them. */
-import { maskCredentials } from '../base/index.ts'
 import {
   checkDeploy,
   exportRun,
@@ -62,6 +61,11 @@ export function checkCommand(file: string, flags: CheckFlags): Promise<never> {
           `${file} does not define the workflow '${unknown}'${didYouMean(unknown, code.names) || '.'}`,
         )
       const check = await checkDeploy(source, code, { workflows, finished })
+      if (!check.workflows.some(({ isDeployed }) => isDeployed))
+        throw new CommandFailure([
+          `No worker has defined any of the workflows [${workflows.join(', ')}] there, so nothing was checked.`,
+          'Check that this is the right database or node. The first deploy of a workflow needs no check.',
+        ])
       const text = isJsonMode() ? jsonText(check) : checkText(check, file)
       outcome = [text, check.isSafe ? EXIT_OK : EXIT_FAILURE]
     })
@@ -86,7 +90,7 @@ async function withRuns(
   } catch (cause) {
     if (cause instanceof CommandFailure || !(cause instanceof Error)) throw cause
     throw new CommandFailure(
-      `The runs cannot be read through ${target.source}: ${maskCredentials(cause.message)}`,
+      `The runs cannot be read through ${target.source}: ${cause.message.replace('as clusterId', 'in MPREG_CLUSTER_ID')}`,
       { cause },
     )
   } finally {

@@ -87,7 +87,8 @@ export class FindingGroups {
     return part === undefined || this.#isVoid(part.finding) ? undefined : part
   }
 
-  #isVoid({ unlessTogether }: Finding): boolean {
+  #isVoid({ unlessFailedWith, unlessTogether }: Finding): boolean {
+    if (unlessFailedWith !== undefined && this.#seen.hasFailedWith(unlessFailedWith)) return true
     return unlessTogether !== undefined && this.#seen.hasAll(unlessTogether)
   }
 }

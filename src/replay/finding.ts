@@ -21,10 +21,16 @@ export interface ReplayDifference {
 export interface Finding extends ReplayDifference {
   /** It is false if the finding rests on an assumed outcome, or if the harm may be intended. */
   readonly isCertain: boolean
+  /** A sentence that says why it is not certain. */
+  readonly doubt?: string | undefined
+  /** Whether a new step has the fingerprint of the stored one that it replaces. */
+  readonly isSameWork?: boolean
   /** It tells findings of one kind apart, without the names and values of one run. */
   readonly subject: string
   /** The finding is void if one run has stored all these steps. They then differ in their work. */
   readonly unlessTogether?: readonly string[]
+  /** The finding is void if a finished run has failed with this message, which is then not new. */
+  readonly unlessFailedWith?: string
   /** The finding is certain if some run has stored this step. It is then not new. */
   readonly ifStored?: string
 }

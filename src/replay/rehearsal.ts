@@ -14,6 +14,7 @@ import {
   type AdviceFacts,
   type AdviceTopic,
   CHECKS_OWN_PAYLOAD,
+  type OpenStep,
   type PlacedRecord,
   RunDriver,
   Trials,
@@ -27,8 +28,12 @@ import { StoredReads } from './stored-reads.ts'
 import type { DefinedWorkflow } from './workflow-code.ts'
 
 export interface Plan {
-  /** Whether a new step gets the result of the stored step in whose place it stands. */
-  readonly lendsResults: boolean
+  /**
+   * What a new step gets while stored steps are ahead. With `lent`, it is the result of the stored
+   * step in whose place it stands. With `at once`, the step also outruns the stored outcomes of
+   * other branches, which could otherwise win a race against it.
+   */
+  readonly newSteps: 'placeholder' | 'lent' | 'nothing' | 'true' | 'at once'
   /** Which of the events that the run waits for happens first. See {@link Rehearsal.events}. */
   readonly firstEvent: number
   /** When the run is cancelled: before any new step, or once it has come to all stored ones. */
@@ -39,7 +44,8 @@ export interface Plan {
 }
 
 export type Ending =
-  | { readonly is: 'returns'; readonly json: string }
+  /** The result is left out if it may contain a placeholder. */
+  | { readonly is: 'returns'; readonly json: string | undefined }
   | { readonly is: 'throws'; readonly error: unknown }
   | { readonly is: LastRequest | 'stuck' }
 
@@ -88,6 +94,8 @@ export class Rehearsal {
    * The steps that were open at the end of the history, and how many had been asked for by then.
    */
   frontier: { readonly open: readonly AskedStep[]; readonly count: number } | undefined
+  /** The first new step that has kept the function from its stored steps. */
+  inserted: AskedStep | undefined
   /** The number of events that could have come first. */
   events = 0
   /** The warnings that a worker would have logged. */
@@ -104,6 +112,11 @@ export class Rehearsal {
     this.#queue.onPause = (wakeAt) => this.#goOn(wakeAt)
     if (plan.cancels !== undefined) this.#queue.hideCancellation()
     if (plan.cancels === 'at once') this.#queue.cancel()
+  }
+
+  /** The steps that the function has asked for, in that order. */
+  get asked(): AskedStep[] {
+    return [...(this.execution?.asked.values() ?? [])]
   }
 
   /** Never rejects. */
@@ -127,6 +140,7 @@ export class Rehearsal {
       .then((result): Ending => {
         const { lastRequest } = this.#queue
         if (lastRequest !== undefined) return { is: lastRequest }
+        if (this.unknown !== 'none') return { is: 'returns', json: undefined }
         return { is: 'returns', json: message.encoded(result ?? null).text }
       })
       .catch((error: unknown): Ending => ({ is: 'throws', error }))
@@ -152,6 +166,7 @@ export class Rehearsal {
         adviseOnce: (topic, facts = {}) => void this.advice.set(topic, facts),
         createExecution: (deps, store, reading) => {
           this.execution = new ReplayExecution(deps, store, reading, reads)
+          if (this.#plan.newSteps === 'at once') this.execution.skip = (step) => this.#skip(step)
           return this.execution
         },
       },
@@ -172,6 +187,7 @@ export class Rehearsal {
       isCancelled ? step.kind !== 'wait' : stored === undefined && ahead.length > 0,
     )
     if (passed.length > 0 && (ahead.length > 0 || this.#plan.cancels !== undefined)) {
+      if (!isCancelled) this.inserted ??= passed[0]
       for (const asked of passed) this.#assume(asked, ahead)
       this.#newStepsLeft -= passed.length
       return this.#newStepsLeft > 0
@@ -222,27 +238,35 @@ export class Rehearsal {
     }))
   }
 
+  #skip(step: OpenStep): Promise<unknown> | undefined {
+    return this.#newStepsLeft-- > 0 ? Promise.resolve(this.#placeholderFor(step)) : undefined
+  }
+
+  #placeholderFor(step: OpenStep, signal?: string): unknown {
+    if (!(step instanceof WaitStep)) return this.#placeholder
+    return step.resultWith(signal ?? (step.signalNames[0] as string), this.#placeholder)
+  }
+
   #wake(at: number): void {
     this.#queue.now = at
   }
 
   #assume(asked: AskedStep, ahead: readonly PlacedRecord[], signal?: string): void {
     const { after, step } = asked
+    const newSteps = ahead.length > 0 ? this.#plan.newSteps : 'placeholder'
     const lent = ahead.find(
       ({ record }) =>
-        this.#plan.lendsResults &&
-        record.after === after &&
-        record.kind === step.kind &&
-        record.state === 'completed',
+        record.after === after && record.kind === step.kind && record.state === 'completed',
     )
     this.assumption ??= `step '${step.name}' has ended`
     this.execution?.assume(asked, () => {
       if (step.kind === 'sleep') return undefined
-      // Nothing shows whether the function looks at a lent result.
-      this.#noteUnknown(lent === undefined ? 'given' : 'used')
-      if (lent !== undefined) return step.resultOf(lent.record)
-      if (!(step instanceof WaitStep)) return this.#placeholder
-      return step.resultWith(signal ?? (step.signalNames[0] as string), this.#placeholder)
+      // Only a placeholder shows whether the function looks at it.
+      this.#noteUnknown(newSteps === 'placeholder' ? 'given' : 'used')
+      if (newSteps === 'nothing') return undefined
+      if (newSteps === 'true') return true
+      if (newSteps === 'lent' && lent !== undefined) return step.resultOf(lent.record)
+      return this.#placeholderFor(step, signal)
     })
   }
 

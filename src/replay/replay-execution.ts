@@ -38,6 +38,8 @@ export class ReplayExecution extends Execution {
   readonly asked = new Map<OpenStep, AskedStep>()
   /** The step that the engine has refused, which fails the run. */
   refused: AskedStep | undefined
+  /** If it returns a promise, the function gets that for a new step that precedes stored ones. */
+  skip: ((step: OpenStep) => Promise<unknown> | undefined) | undefined
   readonly #reads: StoredReads | undefined
   readonly #exportedLength: number
   /** The values of the steps whose outcome is assumed. */
@@ -81,6 +83,8 @@ export class ReplayExecution extends Execution {
   override begin(step: OpenStep): Promise<unknown> {
     if (this.hasHalted || step.branch.isClosed) return super.begin(step)
     const stored = this.store.history.lastRecord(step.name)
+    const skipped = stored === undefined && this.fit.nextStored ? this.skip?.(step) : undefined
+    if (skipped !== undefined) return skipped
     const promise = super.begin(step)
     if (stored?.is_inserted) this.#replacedAt.add(stored.after)
     const asked: AskedStep = {
@@ -125,6 +129,7 @@ export class ReplayExecution extends Execution {
     const isExported = (step.latest?.place ?? 0) < this.#exportedLength
     if (isExported) this.#afterAssumed = Math.max(this.#afterAssumed, (step.latest?.place ?? 0) + 1)
     else this.#afterAssumed = Math.max(this.#afterAssumed, asked?.after ?? 0)
+    this.#reads?.forget()
     const assumed = this.#assumed.get(step)
     if (assumed !== undefined) return assumed()
     const value = super.resultOf(step, record)

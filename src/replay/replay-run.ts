@@ -1,10 +1,16 @@
 /** Replays one run: chooses the rehearsals that it needs, and has them judged. */
-import { adviceText } from '../client/for-replay.ts'
+import { adviceText, type PlacedRecord } from '../client/for-replay.ts'
 import { CANCEL_SIGNAL } from '../wire/index.ts'
 import type { Finding } from './finding.ts'
 import { type Plan, Rehearsal } from './rehearsal.ts'
 import { isOpen, type RunExport } from './run-export.ts'
-import { cleanupBehind, replacedStep, skippedCleanup } from './step-findings.ts'
+import {
+  cleanupBehind,
+  isMisled,
+  isPlainRename,
+  replacedStep,
+  skippedCleanup,
+} from './step-findings.ts'
 import { thrownFinding } from './thrown-findings.ts'
 import type { DefinedWorkflow } from './workflow-code.ts'
 
@@ -16,6 +22,8 @@ export interface Replayed {
   readonly findings: readonly Finding[]
 }
 
+const OTHER_OUTCOMES = ['lent', 'nothing', 'true', 'at once'] as const
+
 type Rehearse = (changes?: Partial<Plan>) => Promise<Rehearsal>
 
 export async function replayRun(
@@ -23,7 +31,7 @@ export async function replayRun(
   workflow: DefinedWorkflow,
   patienceMs: number = PATIENCE_MS,
 ): Promise<Replayed> {
-  const plan: Plan = { lendsResults: false, firstEvent: 0, patienceMs }
+  const plan: Plan = { newSteps: 'placeholder', firstEvent: 0, patienceMs }
   const rehearse: Rehearse = (changes) =>
     new Rehearsal(run, workflow, { ...plan, ...changes }).perform()
   const first = await rehearse()
@@ -41,61 +49,98 @@ export async function replayRun(
   }
   // The steps after an error are missed only because of it.
   if (thrown?.isCertain && first.frontier === undefined) return { first, findings: [thrown] }
-  const ofSteps = await stepFinding(run, all, rehearse)
-  const cleanup = ofSteps?.isCertain
+  const { finding, missed } = await stepFinding(run, all, rehearse)
+  const judged = reconciled(thrown, finding, missed)
+  const cleanup = finding?.isCertain
     ? undefined
     : await cleanupAtRisk(run, workflow, first, rehearse)
-  // A new step in the wrong place explains an error that rests on its result.
-  if (ofSteps?.isCertain && !thrown?.isCertain) thrown = undefined
-  return { first, findings: [thrown, ofSteps, cleanup, stalled].flatMap((one) => one ?? []) }
+  return { first, findings: [...judged, cleanup, stalled].flatMap((one) => one ?? []) }
+}
+
+/** Decides between an error that may rest on an assumed result, and a step in the wrong place. */
+function reconciled(
+  thrown: Finding | undefined,
+  ofStep: Finding | undefined,
+  missed: readonly PlacedRecord[],
+): (Finding | undefined)[] {
+  if (thrown === undefined || thrown.isCertain) return [thrown, ofStep]
+  // With another result, the function has come to the stored step before which it threw.
+  const isAvoided =
+    thrown.step !== undefined && !missed.some(({ record }) => record.name === thrown.step)
+  if (isAvoided) return [ofStep]
+  if (!ofStep?.isCertain) return [thrown, ofStep]
+  // The new step is probably that of a `catch` block, through which the error has passed.
+  const { unlessTogether } = ofStep
+  const certain = {
+    ...thrown,
+    isCertain: true,
+    doubt: undefined,
+    ...(unlessTogether && { unlessTogether }),
+  }
+  return [thrown.step === ofStep.step && !ofStep.isSameWork ? certain : ofStep]
 }
 
 /**
- * A placeholder may lead the function astray, so a stored step counts as missed only if the result
- * of that very step does not lead to it either.
+ * A placeholder may lead the function astray, so a stored step counts as missed only if no other
+ * outcome of the new steps leads to it either.
  */
 async function stepFinding(
   run: RunExport,
   earlier: readonly Rehearsal[],
   rehearse: Rehearse,
-): Promise<Finding | undefined> {
+): Promise<{ readonly finding?: Finding | undefined; readonly missed: readonly PlacedRecord[] }> {
   const [first] = earlier as [Rehearsal]
-  const unreached = first.execution?.unreached ?? []
-  if (unreached.length === 0) return undefined
-  const all =
-    first.unknown === 'none' ? earlier : [...earlier, await rehearse({ lendsResults: true })]
-  const reached = new Set(
-    all.flatMap(({ execution }) => [...(execution?.asked.keys() ?? [])].map(({ name }) => name)),
-  )
-  const missed = unreached.filter(({ record }) => !reached.has(record.name))
+  const all = [...earlier]
+  let missed = earlier.reduce(missedBy, first.execution?.unreached ?? [])
+  const hasInserted = first.asked.some(({ isInserted }) => isInserted)
+  for (const newSteps of hasInserted ? OTHER_OUTCOMES : []) {
+    if (missed.length === 0 || isPlainRename(first, missed)) break
+    // A cancelled run begins no new step, so one that ends at once would hide what it skips.
+    if (newSteps === 'at once' && isCancelled(run)) break
+    const other = await rehearse({ newSteps })
+    missed = missedBy(missed, other)
+    if (newSteps !== 'at once') all.push(other)
+  }
+  if (missed.length === 0) return { missed }
   const replaced = all.flatMap((rehearsal) => replacedStep(run, rehearsal, missed) ?? [])
-  const isMisled = all.every(({ ending, unknown }) => ending.is === 'throws' && unknown === 'used')
-  return (
+  const finding =
     replaced.find(({ isCertain }) => isCertain) ??
-    (isMisled ? undefined : skippedCleanup(run, first, missed)) ??
+    (all.every(isMisled) ? undefined : skippedCleanup(run, first, missed)) ??
     replaced[0]
-  )
+  return { finding, missed }
+}
+
+function missedBy(missed: PlacedRecord[], rehearsal: Rehearsal): PlacedRecord[] {
+  if (missed.length === 0) return missed
+  const reached = new Set(rehearsal.asked.map(({ step }) => step.name))
+  return missed.filter(({ record }) => !reached.has(record.name))
 }
 
 /** Compares the cleanup of a run that is cancelled before an inserted step, and after it. */
 async function cleanupAtRisk(
   run: RunExport,
   { options }: DefinedWorkflow,
-  { execution }: Rehearsal,
+  first: Rehearsal,
   rehearse: Rehearse,
 ): Promise<Finding | undefined> {
-  const inserted = [...(execution?.asked.values() ?? [])].find(({ isInserted }) => isInserted)
-  const isTold = run.records.some(({ note }) => note === 'cancellation')
-  if (inserted === undefined || options.cancellation !== 'unwind' || !isOpen(run) || isTold)
+  const hasInserted = first.asked.some(({ isInserted }) => isInserted)
+  if (!hasInserted || options.cancellation !== 'unwind' || !isOpen(run) || isCancelled(run))
     return undefined
-  const cleanupIf = async (cancels: Plan['cancels']): Promise<string[]> => {
-    const asked = (await rehearse({ cancels })).execution?.asked.values() ?? []
-    return [...asked].filter((one) => one.isCleanup && one.wouldAct).map(({ step }) => step.name)
-  }
-  const early = new Set(await cleanupIf('at once'))
-  const skipped = (await cleanupIf('later')).find((name) => !early.has(name))
+  const later = await rehearse({ cancels: 'later' })
+  if (later.inserted === undefined) return undefined
+  const early = new Set(cleanupOf(await rehearse({ cancels: 'at once' })))
+  const skipped = cleanupOf(later).find((name) => !early.has(name))
   const isCancelling = run.signals.some(({ name }) => name === CANCEL_SIGNAL)
-  return skipped === undefined ? undefined : cleanupBehind(inserted, skipped, isCancelling)
+  return skipped === undefined ? undefined : cleanupBehind(later.inserted, skipped, isCancelling)
+}
+
+function cleanupOf(rehearsal: Rehearsal): string[] {
+  return rehearsal.asked.filter((one) => one.isCleanup && one.wouldAct).map(({ step }) => step.name)
+}
+
+/** Whether the function has been told of a cancellation. It then begins no new step before it. */
+function isCancelled({ records }: RunExport): boolean {
+  return records.some(({ note }) => note === 'cancellation')
 }
 
 function stallIn({ id: run }: RunExport, rehearsal: Rehearsal): Finding | undefined {

@@ -45,7 +45,7 @@ export async function replayReport(run: RunExport, code: WorkflowCode): Promise<
       `run ${run.id} has completed, and has not kept its input: add it to the export as "input"`,
     )
   const { findings, first } = await replayRun(run, workflow)
-  const asked = [...(first.execution?.asked.values() ?? [])].slice(0, first.frontier?.count)
+  const asked = first.asked.slice(0, first.frontier?.count)
   return {
     workflow: run.workflow,
     id: run.id,
@@ -61,8 +61,15 @@ export async function replayReport(run: RunExport, code: WorkflowCode): Promise<
   }
 }
 
-export function differenceOf({ kind, line, message, remedy, step }: Finding): ReplayDifference {
-  return { kind, step, message, remedy, line }
+export function differenceOf({
+  doubt,
+  kind,
+  line,
+  message,
+  remedy,
+  step,
+}: Finding): ReplayDifference {
+  return { kind, step, message: doubt ? `${message} ${doubt}` : message, remedy, line }
 }
 
 function endingOf(run: RunExport, { assumption, ending, frontier }: Rehearsal): string {
@@ -75,6 +82,7 @@ function endingOf(run: RunExport, { assumption, ending, frontier }: Rehearsal): 
   switch (ending.is) {
     case 'returns': {
       const { json } = ending
+      if (json === undefined) return `${subject} returns.`
       const returns = `${subject} returns ${shortened(json)}`
       if (run.state !== 'completed') return `${returns}.`
       return isDeepStrictEqual(parseJson(json), run.result)

@@ -5,6 +5,7 @@ import type { RunExport } from './run-export.ts'
 const PATHS_MAX = 500
 const NAMES_MAX = 200_000
 const CHANGES_MAX = 1_000
+const ERRORS_MAX = 200
 
 /** Tells on which code a run began. */
 export interface RunEra {
@@ -27,6 +28,7 @@ export class SeenRuns {
   /** The names of the steps of some runs. No set is a part of an earlier one. */
   readonly #paths: ReadonlySet<string>[] = []
   #names = 0
+  readonly #errors = new Set<string>()
   #latest: RunEra | undefined
   /** When the latest run began that has taken each change. */
   readonly #changes = new Map<string, number>()
@@ -37,6 +39,7 @@ export class SeenRuns {
     for (const change of era.changes)
       if (this.#changes.has(change) || this.#changes.size < CHANGES_MAX)
         this.#changes.set(change, Math.max(era.beganAt, this.#changes.get(change) ?? 0))
+    if (run.state === 'failed' && this.#errors.size < ERRORS_MAX) this.#errors.add(run.error ?? '')
     if (this.#paths.length >= PATHS_MAX || this.#names >= NAMES_MAX) return
     const names = run.records.filter(({ note }) => note === undefined).map(({ name }) => name)
     if (this.hasAll(names)) return
@@ -47,6 +50,10 @@ export class SeenRuns {
   /** Whether one run has stored all of these steps. */
   hasAll(names: readonly string[]): boolean {
     return this.#paths.some((path) => names.every((name) => path.has(name)))
+  }
+
+  hasFailedWith(message: string): boolean {
+    return this.#errors.values().some((error) => error.includes(message))
   }
 
   /** Whether a run began on earlier code than the latest runs, so that no new run is like it. */

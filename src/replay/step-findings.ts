@@ -22,19 +22,28 @@ const OLD_NAME = 'Give the step its old name again, or put the change behind run
  */
 export function replacedStep(
   run: RunExport,
-  { ending, execution }: Rehearsal,
+  rehearsal: Rehearsal,
   missed: readonly PlacedRecord[],
 ): Finding | undefined {
+  const { execution } = rehearsal
   if (execution === undefined) return undefined
+  const uncertain = new Set(isMisled(rehearsal) ? execution.ahead.map(({ record }) => record) : [])
   const found = replacementsIn(execution, missed)
-    // A function that has thrown or hangs might have come to the stored step otherwise.
-    .filter(
-      ({ isSameWork }) =>
-        isSameWork || !(ending.is === 'throws' || ending.is === 'stuck') || run.state === 'failed',
-    )
+    .filter(({ isSameWork, stored }) => isSameWork || !uncertain.has(stored))
     .sort((a, b) => rankOf(b) - rankOf(a))
     .flatMap((replacement) => findingFor(run, replacement) ?? [])
   return found.find(({ isCertain }) => isCertain) ?? found[0]
+}
+
+/** Whether an assumed result may have kept the function from the stored steps that were ahead. */
+export function isMisled({ ending, unknown }: Rehearsal): boolean {
+  return ending.is === 'stuck' || (ending.is === 'throws' && unknown === 'used')
+}
+
+/** Whether a new step has both the place and the work of a stored one. */
+export function isPlainRename({ execution }: Rehearsal, missed: readonly PlacedRecord[]): boolean {
+  const all = execution === undefined ? [] : replacementsIn(execution, missed)
+  return all.some(({ isSamePlace, isSameWork }) => isSamePlace && isSameWork)
 }
 
 function replacementsIn(
@@ -68,12 +77,15 @@ function findingFor(run: RunExport, replacement: Replacement): Finding | undefin
   const common = {
     step: stored.name,
     remedy: OLD_NAME,
+    isSameWork,
     line: lineIn(asked.call?.stack),
     subject: `${step.name} ${stored.name}`,
     // The history of a completed run shows that the previous code had no such step in it.
     ...(run.state !== 'completed' && { unlessTogether: [step.name, stored.name] }),
   }
   if (asked.wouldAct && hasEffect(stored)) {
+    // No run comes to the step after one that always fails, so that step looks new.
+    const hasSucceeded = stored.state === 'completed' || stored.kind === 'job'
     const harm = isSameWork
       ? 'Both do the same work, so its effect would be repeated, with another idempotency key.'
       : 'If that is the same work under a new name, its effect would be repeated.'
@@ -81,7 +93,7 @@ function findingFor(run: RunExport, replacement: Replacement): Finding | undefin
       ...common,
       kind: 'repeats',
       message: `The code runs the new step '${step.name}', and never comes to the stored step '${stored.name}'. ${harm}`,
-      isCertain: isSamePlace || run.state === 'completed',
+      isCertain: (isSamePlace || run.state === 'completed') && (isSameWork || hasSucceeded),
     }
   }
   if (stored.state !== 'completed' || stored.kind !== step.kind || hasEffect(stored))
@@ -114,7 +126,7 @@ function hasEffect({ attempt, is_begun, kind, work }: StepRecord): boolean {
 /** Finds a stored step of the run's cleanup that the code has not come to. */
 export function skippedCleanup(
   { records }: RunExport,
-  { execution }: Rehearsal,
+  { asked }: Rehearsal,
   missed: readonly PlacedRecord[],
 ): Finding | undefined {
   const cancelledAt = records.findIndex(({ note }) => note === 'cancellation')
@@ -124,7 +136,7 @@ export function skippedCleanup(
   const skipped = missed.find(({ record }) => record.after > from && hasEffect(record))
   if (from === -1 || skipped === undefined) return undefined
   const { name } = skipped.record
-  const inserted = [...(execution?.asked.values() ?? [])].find(({ isInserted }) => isInserted)
+  const inserted = asked.find(({ isInserted }) => isInserted)
   const cause = cancelledAt === -1 ? `step '${failed?.name}' has failed` : 'the run is cancelled'
   if (inserted?.step.cancellation !== undefined) return cleanupBehind(inserted, name, true)
   return {

@@ -3,6 +3,8 @@
  * The watched values are proxies, which some code refuses. So only a second rehearsal uses them,
  * and it counts only if it throws the same error.
  */
+import { describeThrown } from '../base/index.ts'
+import { captureStack, lineIn } from './code-lines.ts'
 
 interface Read {
   /** For example "the stored result of step 'quote'". */
@@ -18,9 +20,11 @@ const FIELDS_LISTED = 8
 
 export class StoredReads {
   #latest: Read | undefined
+  /** The latest read of a missing member in each line. An error may pass a cleanup on its way. */
+  readonly #missing = new Map<string | undefined, Read>()
   readonly #proxies = new WeakMap<object, object>()
 
-  /** The function has used a value that is not stored, which may be the cause from now on. */
+  /** The function has got or used something else, which may be the cause from now on. */
   forget(): void {
     this.#latest = undefined
   }
@@ -36,6 +40,7 @@ export class StoredReads {
           return member
         const read = { source, path: path === '' ? key : `${path}.${key}`, key, owner }
         this.#latest = read
+        if (!(key in owner)) this.#missing.set(lineIn(captureStack().stack), read)
         return Object.isFrozen(owner) ? member : this.watch(member, source, read.path)
       },
     })
@@ -43,23 +48,29 @@ export class StoredReads {
     return proxy
   }
 
-  /** Returns a sentence if the last thing that the function has read explains this error. */
-  explain(message: string): string | undefined {
-    if (this.#latest === undefined) return undefined
-    const { key, owner, path, source } = this.#latest
-    if (key in owner) {
-      const isNamed = message.split(/[^\p{L}\p{N}_$]+/u).includes(key)
-      const value: unknown = Reflect.get(owner, key)
-      const isEmpty = value === null && message.includes('null')
-      return isNamed || isEmpty ? `In ${source}, '${path}' is ${kindOf(value)}.` : undefined
-    }
-    const fields = Object.keys(owner)
-    const listed = fields.slice(0, FIELDS_LISTED).join(', ')
-    const has = Array.isArray(owner)
-      ? `is a list of ${owner.length} there`
-      : `has only [${listed}${fields.length > FIELDS_LISTED ? ', …' : ''}] there`
-    return `The code has just looked for '${path}' in ${source}, which ${has}.`
+  /** Returns a sentence if a read explains the error. It is the last one, or in the same line. */
+  explain(error: unknown): string | undefined {
+    const { message } = describeThrown(error)
+    const line = lineIn(Object(error).stack)
+    const ofLine = line === undefined ? undefined : this.#missing.get(line)
+    return [this.#latest, ofLine].map((read) => read && sentenceOf(read, message)).find(Boolean)
   }
+}
+
+function sentenceOf({ key, owner, path, source }: Read, message: string): string | undefined {
+  if (key in owner) {
+    const isNamed = message.split(/[^\p{L}\p{N}_$]+/u).includes(key)
+    const value: unknown = Reflect.get(owner, key)
+    const isEmpty = value === null && message.includes('null')
+    const isOfType = /is not (?:a function|iterable)/.test(message) && isNamed
+    return isOfType || isEmpty ? `In ${source}, '${path}' is ${kindOf(value)}.` : undefined
+  }
+  const fields = Object.keys(owner)
+  const listed = fields.slice(0, FIELDS_LISTED).join(', ')
+  const has = Array.isArray(owner)
+    ? `is a list of ${owner.length} there`
+    : `has only [${listed}${fields.length > FIELDS_LISTED ? ', …' : ''}] there`
+  return `The code has just looked for '${path}' in ${source}, which ${has}.`
 }
 
 function isPlain(value: unknown): value is object {

@@ -1,7 +1,8 @@
 /**
  * Decides whether an error of the function is due to the code. The previous code is not at hand,
  * and may throw in the same place on purpose, for example after a timeout. So an error counts only
- * if the history has gone on from there, or if it is a mistake in any program.
+ * if the history has gone on from there, if it is a mistake in any program, or if a stored value
+ * lacks what the code has just looked for.
  */
 import { describeThrown } from '../base/index.ts'
 import {
@@ -24,64 +25,102 @@ const MISTAKES = [
 /** The queue shortens the error of a run. */
 const COMPARED_CHARACTERS = 200
 
+const DOUBTS = {
+  certain: undefined,
+  assumed: 'The replay has assumed a result, which may be the cause.',
+  'perhaps intended': 'The previous code may do the same.',
+}
+
+/** Why an error may be due to the code. */
+type Ground = 'went on' | 'mistake' | 'only a stored value'
+
 /** @param watch Repeats the rehearsal, and watches what it reads. */
 export async function thrownFinding(
   run: RunExport,
   rehearsal: Rehearsal,
   watch: () => Promise<Rehearsal>,
 ): Promise<Finding | undefined> {
-  const { assumption, ending, execution, unknown } = rehearsal
+  const { assumption, ending, execution } = rehearsal
   if (ending.is !== 'throws') return undefined
   const { error } = ending
+  const ground = groundFor(run, rehearsal, error)
+  if (ground === undefined) return undefined
+  const cause = await storedCause(error, watch)
+  const verdict = verdictOn(rehearsal, error, ground, cause)
+  if (verdict === undefined) return undefined
+
   const { message, name } = describeThrown(error)
   const [next] = execution?.ahead ?? []
-  if (!isSuspect(run, rehearsal, error)) return undefined
-  const cause = await storedCause(message, watch)
-  const isOfCode = error instanceof ReferenceError || execution?.refused !== undefined
-  const isCertain =
-    unknown === 'none' ||
-    (cause !== undefined && isMistake(error)) ||
-    (isOfCode && (unknown === 'given' || error instanceof ReferenceError))
-  if (!isCertain && unknown === 'used') return undefined
-
   const line = lineIn((execution?.refused?.call ?? Object(error)).stack)
   const when = assumption === undefined ? 'The code' : `Once ${assumption}, the code`
   const where =
     next === undefined ? '' : ` before it comes to the stored step '${next.record.name}'`
-  const doubt = isCertain ? '' : 'The replay has assumed a result, which may be the cause.'
   return {
     kind: 'throws',
     step: next?.record.name,
-    message: [`${when} throws${where}: ${name}: ${sentence(message)}`, cause, doubt]
+    message: [`${when} throws${where}: ${name}: ${sentence(message)}`, cause]
       .filter(Boolean)
       .join(' '),
     remedy: remedyFor(error, cause),
     line,
-    isCertain,
+    doubt: DOUBTS[verdict],
+    isCertain: verdict === 'certain',
+    ...(isOpen(run) && !isMistake(error) && { unlessFailedWith: comparedPartOf(error) }),
     subject: `${name} ${line ?? message}`,
   }
 }
 
-function isSuspect(run: RunExport, { execution, frontier }: Rehearsal, error: unknown): boolean {
-  const message = describeThrown(error).message.slice(0, COMPARED_CHARACTERS)
-  if (run.state === 'failed' && run.error?.includes(message)) return false
-  const hasStepsAhead = execution !== undefined && execution.ahead.length > 0
-  if (frontier === undefined && (hasStepsAhead || run.state === 'completed')) return true
+function groundFor(
+  run: RunExport,
+  { execution, frontier, unknown }: Rehearsal,
+  error: unknown,
+): Ground | undefined {
+  if (run.state === 'failed' && run.error?.includes(comparedPartOf(error))) return undefined
+  // Code without a step that has failed comes further than the run did.
+  const hasStepsAhead = execution?.ahead.some(({ record }) => record.state !== 'failed')
+  if (frontier === undefined && (hasStepsAhead || run.state === 'completed')) return 'went on'
   // A run that was stopped or has failed says nothing about the code after its last step.
-  return isOpen(run) && isMistake(error)
+  if (!isOpen(run) || isOfStep(error)) return undefined
+  if (isMistake(error)) return 'mistake'
+  return unknown === 'none' ? 'only a stored value' : undefined
+}
+
+/** @param cause The stored value that explains the error, if one does. */
+function verdictOn(
+  { assumption, execution, unknown }: Rehearsal,
+  error: unknown,
+  ground: Ground,
+  cause: string | undefined,
+): keyof typeof DOUBTS | undefined {
+  if (ground === 'only a stored value') {
+    if (cause === undefined) return undefined
+    return assumption === undefined ? 'certain' : 'perhaps intended'
+  }
+  if (unknown === 'none' || cause !== undefined || error instanceof ReferenceError) return 'certain'
+  if (unknown === 'used') return undefined
+  return execution?.refused === undefined ? 'assumed' : 'certain'
+}
+
+function comparedPartOf(error: unknown): string {
+  return describeThrown(error).message.slice(0, COMPARED_CHARACTERS)
 }
 
 async function storedCause(
-  message: string,
+  error: unknown,
   watch: () => Promise<Rehearsal>,
 ): Promise<string | undefined> {
+  const { message } = describeThrown(error)
   const { ending, reads } = await watch()
   const isSame = ending.is === 'throws' && describeThrown(ending.error).message === message
-  return isSame ? reads?.explain(message) : undefined
+  return isSame ? reads?.explain(ending.error) : undefined
+}
+
+function isOfStep(error: unknown): boolean {
+  return causeOfKind(error, StepFailedError) !== undefined
 }
 
 function isMistake(error: unknown): boolean {
-  if (causeOfKind(error, StepFailedError) !== undefined) return false
+  if (isOfStep(error)) return false
   // Zod, Valibot and others report a value that does not fit with a list of issues.
   return MISTAKES.some((kind) => error instanceof kind) || Array.isArray(Object(error).issues)
 }

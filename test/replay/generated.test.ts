@@ -1,0 +1,14 @@
+/** A sample of generated programs. generated.long.test.ts has many more. */
+import { expect, it } from 'vitest'
+import { replayPrefixes } from './prefixes.ts'
+import { checkEdits } from './sweeps.ts'
+
+it('a replay of each prefix of a history finds no difference, and runs no step', async () => {
+  for (const seed of [1, 4, 20]) expect((await replayPrefixes(seed)).prefixes).toBeGreaterThan(50)
+})
+
+it('the check finds the edits that harm an open run, and none of the safe ones', async () => {
+  const { harmful, safe } = await checkEdits(1, 60)
+  expect(harmful).toBeGreaterThan(2)
+  expect(safe).toBeGreaterThan(10)
+})
