@@ -86,6 +86,7 @@ export class ReplayExecution extends Execution {
     const skipped = stored === undefined && this.fit.nextStored ? this.skip?.(step) : undefined
     if (skipped !== undefined) return skipped
     const promise = super.begin(step)
+    this.#afterAssumed = Math.max(this.#afterAssumed, stored?.after ?? 0)
     if (stored?.is_inserted) this.#replacedAt.add(stored.after)
     const asked: AskedStep = {
       step,

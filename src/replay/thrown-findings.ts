@@ -50,13 +50,15 @@ export async function thrownFinding(
   if (verdict === undefined) return undefined
 
   const { message, name } = describeThrown(error)
+  const failed = causeOfKind(error, StepFailedError)?.step
   const [next] = execution?.ahead ?? []
   const line = lineIn((execution?.refused?.call ?? Object(error)).stack)
   const when = assumption === undefined ? 'The code' : `Once ${assumption}, the code`
   const where =
     next === undefined ? '' : ` before it comes to the stored step '${next.record.name}'`
   return {
-    kind: 'throws',
+    // What a run did after a step had failed was probably its cleanup.
+    kind: failed !== undefined && run.state !== 'completed' ? 'skips-cleanup' : 'throws',
     step: next?.record.name,
     message: [`${when} throws${where}: ${name}: ${sentence(message)}`, cause]
       .filter(Boolean)
@@ -66,7 +68,7 @@ export async function thrownFinding(
     doubt: DOUBTS[verdict],
     isCertain: verdict === 'certain',
     ...(isOpen(run) && !isMistake(error) && { unlessFailedWith: comparedPartOf(error) }),
-    subject: `${name} ${line ?? message}`,
+    subject: `${name} ${failed ?? line ?? message}`,
   }
 }
 
