@@ -1,7 +1,7 @@
 /**
  * Lets a command load an application's code without starting its node. While a substitute is set,
- * each function that would create a node or a client returns the substitute's object instead. The
- * application may have its own copy of this package, so the substitute is kept in `globalThis`.
+ * each function that would create a node or a client returns the substitute's object instead. A
+ * dependency of the application may have its own copy of this package, so it is in `globalThis`.
  */
 
 export interface SubstitutedNode {

@@ -1,6 +1,6 @@
 /** Loads an application's file with placeholders for its nodes, and collects its workflows. */
-import { statSync } from 'node:fs'
-import { createRequire } from 'node:module'
+import { realpathSync, statSync } from 'node:fs'
+import { createRequire, findPackageJSON } from 'node:module'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
@@ -24,6 +24,7 @@ export async function loadApplication(file: string): Promise<WorkflowCode> {
   const absolute = path.resolve(file)
   if (statSync(absolute, { throwIfNoEntry: false })?.isFile() !== true)
     throw new CommandFailure([`${file} is not a file.`, ADVICE])
+  refuseOtherCopy(absolute)
   const code = new WorkflowCode()
   const setups: Promise<unknown>[] = []
   setNodeSubstitute(({ setup, ...options }) => {
@@ -38,7 +39,7 @@ export async function loadApplication(file: string): Promise<WorkflowCode> {
     await import(pathToFileURL(absolute).href)
     await Promise.all(setups)
   } catch (cause) {
-    throw new CommandFailure(failureLines(file, cause), { cause })
+    throw new CommandFailure(failureLines(`${file} cannot be loaded`, cause), { cause })
   }
   for (let [known, waitedMs] = [-1, 0]; code.names.length !== known; waitedMs += QUIET_MS) {
     if (code.names.length > 0 || waitedMs >= FIRST_WORKFLOW_MS) known = code.names.length
@@ -69,8 +70,15 @@ export async function runBesideApplication(
     process.exitCode = failureCode
   }
   process.on('exit', onEarlyExit)
+  const crashed = new Promise<never>((_, reject) =>
+    process.on('uncaughtException', (cause) =>
+      reject(
+        new CommandFailure(failureLines("The application's code has thrown", cause), { cause }),
+      ),
+    ),
+  )
   Object.assign(stdout, { write: stderr.write.bind(stderr) })
-  const [output, exitCode] = await work().catch((error: unknown) => {
+  const [output, exitCode] = await Promise.race([work(), crashed]).catch((error: unknown) => {
     const isKnown = error instanceof CommandFailure
     report(
       isKnown ? error : new CommandFailure(describeThrown(error).message, { cause: error }),
@@ -97,15 +105,34 @@ async function useTsxOf(file: string): Promise<void> {
   await import(pathToFileURL(loader).href)
 }
 
-function failureLines(file: string, cause: unknown): string[] {
+function failureLines(what: string, cause: unknown): string[] {
   const { message, name } = describeThrown(cause)
   const { code, stack } = Object(cause) as NodeJS.ErrnoException
   const line = lineIn(stack)
   const needsTsx = /^ERR_(?:MODULE_NOT_FOUND|UNSUPPORTED_|UNKNOWN_FILE_EXT)/.test(code ?? '')
   return [
-    `${file} cannot be loaded${line === undefined ? '' : `, at ${line}`}: ${name}: ${message}`,
+    `${what}${line === undefined ? '' : `, at ${line}`}: ${name}: ${message}`,
     ...(needsTsx
       ? ['If the code needs a compiler, install tsx in the project, or name a compiled file.']
       : []),
   ]
+}
+
+/**
+ * An older copy of this package would start a real node. Any other copy has its own classes of
+ * errors, so the application would not recognise those of the replay.
+ */
+function refuseOtherCopy(file: string): void {
+  let imported: string | undefined
+  try {
+    imported = findPackageJSON('mpreg', pathToFileURL(realpathSync(file)))
+  } catch {
+    return
+  }
+  const own = realpathSync(new URL('../../package.json', import.meta.url))
+  if (imported === undefined || realpathSync(imported) === own) return
+  throw new CommandFailure([
+    `The application imports mpreg from ${path.dirname(imported)}, and this command is another copy.`,
+    "Run the application's own command, with npx mpreg in its folder.",
+  ])
 }

@@ -8,7 +8,7 @@ import {
   replayReport,
 } from '../replay/index.ts'
 import { didYouMean } from '../telemetry/index.ts'
-import { encodeJson, RPC_CODES, RpcError, thrownClassOf } from '../wire/index.ts'
+import { encodeJson, RPC_CODES, RpcError, thrownClassOf, workflowOfQueue } from '../wire/index.ts'
 import { loadApplication, runBesideApplication } from './application-code.ts'
 import { type ConnectionFlags, withClient } from './client.ts'
 import { defaultTarget } from './options/default-nodes.ts'
@@ -52,7 +52,7 @@ export function checkCommand(file: string, flags: CheckFlags): Promise<never> {
   return runBesideApplication(options, async () => {
     let outcome: readonly [string, number] = ['', EXIT_UNCHECKED]
     // The command's own connection must exist before the application is loaded.
-    await withRuns(flags, async (source) => {
+    await withRuns(flags, async (source, queueNames) => {
       const code = await loadApplication(file)
       const { finished, workflow: workflows = code.names } = flags
       const unknown = workflows.find((name) => !code.names.includes(name))
@@ -60,7 +60,9 @@ export function checkCommand(file: string, flags: CheckFlags): Promise<never> {
         throw new CommandFailure(
           `${file} does not define the workflow '${unknown}'${didYouMean(unknown, code.names) || '.'}`,
         )
-      const check = await checkDeploy(source, code, { workflows, finished })
+      const queues = flags.workflow === undefined ? await queueNames() : []
+      const deployed = queues.flatMap((queue) => workflowOfQueue(queue) ?? [])
+      const check = await checkDeploy(source, code, { workflows, deployed, finished })
       if (!check.workflows.some(({ isDeployed }) => isDeployed))
         throw new CommandFailure([
           `No worker has defined any of the workflows [${workflows.join(', ')}] there, so nothing was checked.`,
@@ -76,17 +78,17 @@ export function checkCommand(file: string, flags: CheckFlags): Promise<never> {
 /** Reads runs from the database if there is one, so that no node has to be reachable. */
 async function withRuns(
   flags: ConnectionFlags,
-  use: (source: RunSource) => Promise<void>,
+  use: (source: RunSource, queueNames: () => Promise<string[]>) => Promise<void>,
 ): Promise<void> {
   const target = flags.url === undefined ? defaultTarget() : undefined
   if (target === undefined || 'urls' in target)
     return withClient({ ...flags, ...(target && { url: target.urls }) }, (client) =>
-      use(client).catch(explainOldNode),
+      use(client, () => queuesAt(client)).catch(explainOldNode),
     )
   const { connectToDatabase } = await import('../database-client/index.ts')
   const client = await connectToDatabase({ databaseUrl: target.url, clusterId: target.cluster })
   try {
-    await use(client)
+    await use(client, () => client.queueNames())
   } catch (cause) {
     if (cause instanceof CommandFailure || !(cause instanceof Error)) throw cause
     throw new CommandFailure(
@@ -96,6 +98,17 @@ async function withRuns(
   } finally {
     await client.close()
   }
+}
+
+/** A token need not have the right to list queues. */
+async function queuesAt(node: RunSource): Promise<string[]> {
+  const listed = await node.callWith({ kwargs: {} }, 'queue_list').catch((error: unknown) => {
+    if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) return []
+    throw error
+  })
+  return [
+    ...new Set((listed as { readonly queue_name: string }[]).map(({ queue_name }) => queue_name)),
+  ]
 }
 
 function explainOldNode(cause: unknown): never {

@@ -1,4 +1,5 @@
 /** The reports of `mpreg workflow replay` and `check`, as text. */
+import { counted } from '../base/index.ts'
 import type { DeployCheck, FindingGroup, ReplayDifference, ReplayReport } from '../replay/index.ts'
 import { shellCommand } from '../telemetry/index.ts'
 import { printable } from './output/lines.ts'
@@ -20,7 +21,7 @@ export function replayText(report: ReplayReport): string {
     all.flatMap((one) => ['', `${opening} ${HARMS[one.kind]}.`, ...detailsOf(one)])
   return textOf([
     `Run ${id} of workflow ${workflow}`,
-    ...(earlier > 0 ? [`  (${count(earlier, 'earlier step')})`] : []),
+    ...(earlier > 0 ? [`  (${counted(earlier, 'earlier step')})`] : []),
     ...shown.map(({ kind, name, state }) => `  ${state.padEnd(11)} ${kind.padEnd(5)} ${name}`),
     ...unreached.slice(0, STEPS_SHOWN).map((name) => `  not reached       ${name}`),
     ending,
@@ -30,12 +31,19 @@ export function replayText(report: ReplayReport): string {
   ])
 }
 
-export function checkText({ groups, isSafe, workflows }: DeployCheck, file: string): string {
+export function checkText(
+  { groups, isSafe, undefinedWorkflows, workflows }: DeployCheck,
+  file: string,
+): string {
   const lines = workflows.map(({ finishedRuns, isDeployed, name, openRuns, skippedRuns }) => {
     if (!isDeployed) return `${name}: no worker has defined this workflow yet.`
     const skipped = skippedRuns > 0 ? ` ${skippedRuns} more have not kept their input.` : ''
-    return `${name}: replayed ${count(openRuns, 'open run')} and ${finishedRuns} finished.${skipped}`
+    return `${name}: replayed ${counted(openRuns, 'open run')} and ${finishedRuns} finished.${skipped}`
   })
+  for (const name of undefinedWorkflows)
+    lines.push(
+      `Warning: workflow ${name} has open runs, and this code does not define it. They would wait for ever, unless another application does.`,
+    )
   const verdict = isSafe ? 'The code fits these runs.' : 'Do not deploy this code.'
   return textOf([...lines, ...groups.flatMap((group) => groupLines(group, file)), '', verdict])
 }
@@ -43,12 +51,12 @@ export function checkText({ groups, isSafe, workflows }: DeployCheck, file: stri
 function groupLines(group: FindingGroup, file: string): string[] {
   const { example, finishedRuns, isWarning, kind, openRuns, workflow } = group
   const finished =
-    finishedRuns > 0 ? ` The same holds for ${count(finishedRuns, 'finished run')}.` : ''
+    finishedRuns > 0 ? ` The same holds for ${counted(finishedRuns, 'finished run')}.` : ''
   const would = `${isWarning ? 'may' : 'would'} ${HARMS[kind]}`
   const title =
     openRuns > 0
-      ? `${count(openRuns, 'open run')} of ${workflow} ${would}.${finished}`
-      : `Runs of ${workflow} that are open during the deploy ${would}, as ${count(finishedRuns, 'finished run')} show${finishedRuns === 1 ? 's' : ''}.`
+      ? `${counted(openRuns, 'open run')} of ${workflow} ${would}.${finished}`
+      : `Runs of ${workflow} that are open during the deploy ${would}, as ${counted(finishedRuns, 'finished run')} show${finishedRuns === 1 ? 's' : ''}.`
   return [
     '',
     (isWarning ? 'Warning: ' : '') + title,
@@ -60,10 +68,6 @@ function groupLines(group: FindingGroup, file: string): string[] {
 
 function detailsOf({ line, message, remedy }: ReplayDifference): string[] {
   return [...(line === undefined ? [] : [`  At ${line}`]), `  ${message}`, `  ${remedy}`]
-}
-
-function count(number: number, noun: string): string {
-  return `${number.toLocaleString('en-US')} ${noun}${number === 1 ? '' : 's'}`
 }
 
 function textOf(lines: readonly string[]): string {

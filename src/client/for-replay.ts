@@ -21,4 +21,6 @@ export {
   causeOfKind,
   StepFailedError,
   WorkflowDefinitionError,
+  WorkflowNotFoundError,
 } from './workflows/workflow-errors.ts'
+export { ofWorkflow } from './workflows/workflows.ts'

@@ -70,6 +70,11 @@ export class PostgresClient extends SendingClient {
     return super.submit<R>(queue, payload, options).catch(rethrowSendError)
   }
 
+  /** Only the command line asks for this. */
+  queueNames(): Promise<string[]> {
+    return withTimeLimit(this.#env.timers, CALL_MS, () => this.#database.store.names(), noAnswer)
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -135,7 +140,7 @@ export class PostgresClient extends SendingClient {
       this.#env.timers,
       CALL_MS,
       () => this.#run(options, fun, copied),
-      () => new RequestTimeoutError(`no answer from PostgreSQL within ${CALL_MS / 1000} s`),
+      noAnswer,
     )
     this.#calls.add(call)
     return call.finally(() => this.#calls.delete(call))
@@ -175,6 +180,10 @@ export class PostgresClient extends SendingClient {
     this.#ofTransactions.set(pinned.given, queues)
     return queues
   }
+}
+
+function noAnswer(): RequestTimeoutError {
+  return new RequestTimeoutError(`no answer from PostgreSQL within ${CALL_MS / 1000} s`)
 }
 
 function hasNews(answer: unknown, offset: unknown): boolean {

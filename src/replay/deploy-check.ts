@@ -1,6 +1,7 @@
 /** Replays the open runs of some workflows, and their latest finished ones, on new code. */
 import { mapConcurrently } from '../base/index.ts'
-import { type JobPage, type JobQuery, thrownClassOf, workflowQueue } from '../wire/index.ts'
+import { ofWorkflow, WorkflowNotFoundError } from '../client/for-replay.ts'
+import { type JobPage, type JobQuery, workflowQueue } from '../wire/index.ts'
 import { type FindingGroup, FindingGroups } from './finding-groups.ts'
 import { PATIENCE_MS, replayRun, STUCK } from './replay-run.ts'
 import { exportRun, hasInput, isOpen, type RunSource } from './run-export.ts'
@@ -13,6 +14,8 @@ export interface DeployCheck {
   readonly isSafe: boolean
   readonly workflows: readonly CheckedWorkflow[]
   readonly groups: readonly FindingGroup[]
+  /** The workflows that have open runs, and that the code does not define. */
+  readonly undefinedWorkflows: readonly string[]
 }
 
 interface CheckedWorkflow {
@@ -27,6 +30,10 @@ interface CheckedWorkflow {
 
 export interface CheckOptions {
   readonly workflows: readonly string[]
+  /**
+   * The names of the workflows that exist, if the caller wants to know which ones the code lacks.
+   */
+  readonly deployed?: readonly string[] | undefined
   /** The number of completed runs, and also of failed and of cancelled ones. */
   readonly finished: number
 }
@@ -40,7 +47,7 @@ const SHORT_PATIENCE_MS = 100
 export async function checkDeploy(
   source: RunSource,
   code: WorkflowCode,
-  { finished, workflows: names }: CheckOptions,
+  { deployed = [], finished, workflows: names }: CheckOptions,
 ): Promise<DeployCheck> {
   const workflows: CheckedWorkflow[] = []
   const groups: FindingGroup[] = []
@@ -49,7 +56,17 @@ export async function checkDeploy(
     workflows.push(await check.run(finished))
     groups.push(...check.groups.list())
   }
-  return { isSafe: groups.every(({ isWarning }) => isWarning), workflows, groups }
+  const undefinedWorkflows: string[] = []
+  for (const name of deployed.filter((one) => !code.names.includes(one)))
+    if ((await listRuns(source, name, { open: true, limit: 1 })).jobs.length > 0)
+      undefinedWorkflows.push(name)
+  const isSafe = groups.every(({ isWarning }) => isWarning)
+  return { isSafe, workflows, groups, undefinedWorkflows }
+}
+
+async function listRuns(source: RunSource, workflow: string, query: JobQuery): Promise<JobPage> {
+  const kwargs = { queue_name: workflowQueue(workflow), query }
+  return (await source.callWith({ kwargs }, 'queue_job_list')) as JobPage
 }
 
 class WorkflowCheck {
@@ -70,9 +87,9 @@ class WorkflowCheck {
   async run(finished: number): Promise<CheckedWorkflow> {
     const name = this.#name
     try {
-      await this.#list({ limit: 1 })
+      await ofWorkflow(name, this.#list({ limit: 1 }))
     } catch (error) {
-      if (thrownClassOf(error) !== 'QueueNotFoundError') throw error
+      if (!(error instanceof WorkflowNotFoundError)) throw error
       return { name, isDeployed: false, ...this.#counts }
     }
     for (const state of ['completed', 'failed', 'cancelled'] as const)
@@ -91,9 +108,8 @@ class WorkflowCheck {
     }
   }
 
-  async #list(query: JobQuery): Promise<JobPage> {
-    const kwargs = { queue_name: workflowQueue(this.#name), query }
-    return (await this.#source.callWith({ kwargs }, 'queue_job_list')) as JobPage
+  #list(query: JobQuery): Promise<JobPage> {
+    return listRuns(this.#source, this.#name, query)
   }
 
   async #replay(id: string): Promise<void> {
@@ -102,7 +118,8 @@ class WorkflowCheck {
     if (run === undefined || (!isOpen(run) && run.records.length === 0)) return
     if (!hasInput(run)) return void this.#counts.skippedRuns++
     const { findings } = await replayRun(run, this.#code.workflowOf(run), this.#patienceMs)
-    if (findings.some(({ subject }) => subject === STUCK)) this.#patienceMs = SHORT_PATIENCE_MS
+    if (findings.some(({ isCertain, subject }) => isCertain && subject === STUCK))
+      this.#patienceMs = SHORT_PATIENCE_MS
     this.#counts[isOpen(run) ? 'openRuns' : 'finishedRuns']++
     this.groups.add(run, findings)
   }

@@ -2,13 +2,12 @@
  * Reads and validates the export of a run. Users edit these files, for example to remove secrets.
  */
 import { fileURLToPath } from 'node:url'
-import { describeThrown, printable } from '../base/index.ts'
+import { describeThrown, isObject, printable } from '../base/index.ts'
 import { FileError, readTextFile } from '../files/index.ts'
 import { CANCEL_SIGNAL, JOB_STATES, parseJson, type StepRecord } from '../wire/index.ts'
 import { RunExportError } from './errors.ts'
 import { EXPORT_FORMAT, EXPORT_VERSION, type RunExport } from './run-export.ts'
 
-type Members = Readonly<Record<string, unknown>>
 type Rule = readonly [holds: (value: unknown) => boolean, wanted: string]
 type Rules = Readonly<Record<string, Rule>>
 
@@ -141,8 +140,4 @@ function foreign(source: string): RunExportError {
   return new RunExportError(
     `${source} is not the export of a run: write one with mpreg workflow export WORKFLOW ID`,
   )
-}
-
-function isObject(value: unknown): value is Members {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -29,6 +29,8 @@ const GROUPS_MAX = 100
 export class FindingGroups {
   readonly #workflow: string
   readonly #seen = new SeenRuns()
+  /** The completed runs in which nothing was found. */
+  readonly #passed = new SeenRuns()
   readonly #groups = new Map<string, { open?: Part; finished?: Part }>()
 
   constructor(workflow: string) {
@@ -37,6 +39,8 @@ export class FindingGroups {
 
   add(run: RunExport, findings: readonly Finding[]): void {
     this.#seen.add(run)
+    if (run.state === 'completed' && findings.length === 0)
+      this.#passed.add(run, ({ state }) => state === 'completed')
     for (const finding of findings) {
       // A void finding must not become the example of runs for which it would hold.
       if (this.#isVoid(finding)) continue
@@ -65,14 +69,14 @@ export class FindingGroups {
       // A finished run stands for those that will be open at the time of the deploy.
       const part = open ?? (finished && !this.#seen.isOutdated(finished.era) ? finished : undefined)
       if (part === undefined) return []
-      const { ifStored, isCertain } = part.finding
       return {
         workflow: this.#workflow,
         ...differenceOf(part.finding),
         openRuns: open?.count ?? 0,
         finishedRuns: finished?.count ?? 0,
         example: part.example,
-        isWarning: !isCertain && !(ifStored !== undefined && this.#seen.hasAll([ifStored])),
+        isWarning:
+          !this.#isCertain(part.finding) && !(finished && this.#isCertain(finished.finding)),
       }
     })
     return groups.sort(
@@ -81,6 +85,12 @@ export class FindingGroups {
         b.openRuns - a.openRuns ||
         b.finishedRuns - a.finishedRuns,
     )
+  }
+
+  /** A run that has really passed the assumed steps is better evidence than their placeholders. */
+  #isCertain({ ifStored, isCertain, unlessPassed }: Finding): boolean {
+    if (isCertain) return unlessPassed === undefined || !this.#passed.hasAll(unlessPassed)
+    return ifStored !== undefined && this.#seen.hasAll([ifStored])
   }
 
   #standing(part: Part | undefined): Part | undefined {

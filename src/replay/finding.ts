@@ -31,6 +31,8 @@ export interface Finding extends ReplayDifference {
   readonly unlessTogether?: readonly string[]
   /** The finding is void if a finished run has failed with this message, which is then not new. */
   readonly unlessFailedWith?: string
+  /** The finding is only a warning if the code has completed a run that has all these steps. */
+  readonly unlessPassed?: readonly string[]
   /** The finding is certain if some run has stored this step. It is then not new. */
   readonly ifStored?: string
 }

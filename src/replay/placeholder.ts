@@ -13,6 +13,8 @@ export function createPlaceholder(
     [Symbol.iterator]: () => [].values(),
     [Symbol.asyncIterator]: undefined,
     toJSON: () => null,
+    length: 0,
+    size: 0,
     ...members,
   }
   function used<T>(result: T): T {

@@ -15,7 +15,6 @@ import {
   type AdviceTopic,
   CHECKS_OWN_PAYLOAD,
   type OpenStep,
-  type PlacedRecord,
   RunDriver,
   Trials,
   WaitStep,
@@ -38,6 +37,8 @@ export interface Plan {
   readonly firstEvent: number
   /** When the run is cancelled: before any new step, or once it has come to all stored ones. */
   readonly cancels?: 'at once' | 'later' | undefined
+  /** Whether the steps after the end of the history return false. Signals stay placeholders. */
+  readonly isNegative?: boolean | undefined
   readonly watchesReads?: boolean | undefined
   /** For how long the function may await something that is not a step. */
   readonly patienceMs: number
@@ -61,6 +62,8 @@ const ROUNDS_MAX = 4
 const FIRST_EVENTS_MAX = 4
 /** A loop may have an inserted step before each stored one, so the limit grows with the history. */
 const NEW_STEPS_MIN = 50
+/** A loop that follows a placeholder, as in `while (node) node = node.parent`, never ends. */
+const USES_MAX = 100_000
 /** Patience is counted in ticks, so that it does not run out at a breakpoint. */
 const TICK_MS = 50
 
@@ -77,7 +80,8 @@ export class Rehearsal {
   readonly #workflow: DefinedWorkflow
   readonly #plan: Plan
   readonly #queue: ExportedQueue
-  readonly #placeholder = createPlaceholder(() => this.#noteUnknown('used'))
+  readonly #placeholder = createPlaceholder(() => this.#noteUse())
+  #usesLeft = USES_MAX
   #newStepsLeft: number
   #rounds = 0
   #mustCancel: boolean
@@ -88,6 +92,8 @@ export class Rehearsal {
   ending: Ending = { is: 'waits' }
   /** Whether the function has got a value that the history does not have, and has looked at it. */
   unknown: 'none' | 'given' | 'used' = 'none'
+  /** The steps whose results were assumed. */
+  readonly assumed: string[] = []
   /** The first event that was assumed. */
   assumption: string | undefined
   /**
@@ -179,16 +185,17 @@ export class Rehearsal {
   async #goOn(wakeAt: number | null): Promise<boolean> {
     const execution = this.execution as ReplayExecution
     if (wakeAt !== null && wakeAt <= this.#queue.now) return true
-    const { ahead, open } = execution
-    if (ahead.length > 0 && (await this.#linger(execution))) return true
+    const { hasStepsAhead, open } = execution
+    if (hasStepsAhead && (await this.#linger(execution))) return true
     const isCancelled = execution.root.cancellation !== undefined
     // A function that has ended or is cleaning up waits only for steps that end by themselves.
     const passed = open.filter(({ step, stored }) =>
-      isCancelled ? step.kind !== 'wait' : stored === undefined && ahead.length > 0,
+      isCancelled ? step.kind !== 'wait' : stored === undefined && hasStepsAhead,
     )
-    if (passed.length > 0 && (ahead.length > 0 || this.#plan.cancels !== undefined)) {
+    if (passed.length > 0 && (hasStepsAhead || this.#plan.cancels !== undefined)) {
       if (!isCancelled) this.inserted ??= passed[0]
-      for (const asked of passed) this.#assume(asked, ahead)
+      for (const asked of passed)
+        this.#assume(asked, hasStepsAhead ? this.#plan.newSteps : 'placeholder')
       this.#newStepsLeft -= passed.length
       return this.#newStepsLeft > 0
     }
@@ -231,10 +238,15 @@ export class Rehearsal {
     const { step } = asked
     if (step.kind === 'sleep') return []
     if (!(step instanceof WaitStep))
-      return [{ words: `step '${step.name}' has ended`, happen: () => this.#assume(asked, []) }]
+      return [
+        {
+          words: `step '${step.name}' has ended`,
+          happen: () => this.#assume(asked, 'placeholder'),
+        },
+      ]
     return step.signalNames.map((name) => ({
       words: `it has got the signal '${name}'`,
-      happen: () => this.#assume(asked, [], name),
+      happen: () => this.#assume(asked, 'placeholder', name),
     }))
   }
 
@@ -251,23 +263,30 @@ export class Rehearsal {
     this.#queue.now = at
   }
 
-  #assume(asked: AskedStep, ahead: readonly PlacedRecord[], signal?: string): void {
+  #assume(asked: AskedStep, newSteps: Plan['newSteps'], signal?: string): void {
     const { after, step } = asked
-    const newSteps = ahead.length > 0 ? this.#plan.newSteps : 'placeholder'
+    const ahead = newSteps === 'lent' ? (this.execution?.ahead ?? []) : []
     const lent = ahead.find(
       ({ record }) =>
         record.after === after && record.kind === step.kind && record.state === 'completed',
     )
     this.assumption ??= `step '${step.name}' has ended`
+    if (step.kind !== 'sleep') this.assumed.push(step.name)
     this.execution?.assume(asked, () => {
       if (step.kind === 'sleep') return undefined
       // Only a placeholder shows whether the function looks at it.
       this.#noteUnknown(newSteps === 'placeholder' ? 'given' : 'used')
+      if (this.#plan.isNegative && step.kind !== 'wait') return false
       if (newSteps === 'nothing') return undefined
       if (newSteps === 'true') return true
-      if (newSteps === 'lent' && lent !== undefined) return step.resultOf(lent.record)
+      if (lent !== undefined) return step.resultOf(lent.record)
       return this.#placeholderFor(step, signal)
     })
+  }
+
+  #noteUse(): void {
+    this.#noteUnknown('used')
+    if (this.#usesLeft-- <= 0) throw new Error('the replay ends here, because a result is unknown')
   }
 
   #noteUnknown(level: 'given' | 'used'): void {

@@ -44,8 +44,9 @@ export class ReplayExecution extends Execution {
   readonly #exportedLength: number
   /** The values of the steps whose outcome is assumed. */
   readonly #assumed = new Map<OpenStep, () => unknown>()
-  /** The `after` of the steps that begin once an assumed outcome has been given. */
-  #afterAssumed = 0
+  readonly #unsettled = new Set<AskedStep>()
+  /** The number of exported records up to the latest one that the function has received. */
+  #seenExported = 0
   /**
    * The places at which a stored step has begun that the function has come to, and was inserted.
    */
@@ -72,9 +73,14 @@ export class ReplayExecution extends Execution {
     )
   }
 
+  get hasStepsAhead(): boolean {
+    const hasAny = this.fit.nextStored !== undefined
+    return hasAny && (this.#replacedAt.size === 0 || this.ahead.length > 0)
+  }
+
   /** The steps that wait or are held. */
   get open(): AskedStep[] {
-    return [...this.asked.values()].filter(
+    return [...this.#unsettled].filter(
       ({ step, wouldAct }) =>
         (step.latest?.record.state ?? 'waiting') === 'waiting' && (wouldAct || !step.isLeft),
     )
@@ -85,20 +91,22 @@ export class ReplayExecution extends Execution {
     const stored = this.store.history.lastRecord(step.name)
     const skipped = stored === undefined && this.fit.nextStored ? this.skip?.(step) : undefined
     if (skipped !== undefined) return skipped
+    const settled = () => this.#noteSettled(step)
+    step.outcome.then(settled, settled)
     const promise = super.begin(step)
-    this.#afterAssumed = Math.max(this.#afterAssumed, stored?.after ?? 0)
     if (stored?.is_inserted) this.#replacedAt.add(stored.after)
     const asked: AskedStep = {
       step,
       stored,
-      after: step.after > this.#exportedLength ? this.#afterAssumed : step.after,
+      after: step.after > this.#exportedLength ? this.#seenExported : step.after,
       isInserted: stored === undefined && step.isInserted,
       isCleanup: step.branch.isCleaningUp,
       call: stored === undefined || this.hasHalted ? captureStack() : undefined,
       wouldAct: false,
     }
     if (this.hasHalted) this.refused = asked
-    else this.asked.set(step, asked)
+    else this.#unsettled.add(asked)
+    if (!this.hasHalted) this.asked.set(step, asked)
     return promise
   }
 
@@ -126,10 +134,6 @@ export class ReplayExecution extends Execution {
   }
 
   override resultOf(step: OpenStep, record: StepRecord): unknown {
-    const asked = this.asked.get(step)
-    const isExported = (step.latest?.place ?? 0) < this.#exportedLength
-    if (isExported) this.#afterAssumed = Math.max(this.#afterAssumed, (step.latest?.place ?? 0) + 1)
-    else this.#afterAssumed = Math.max(this.#afterAssumed, asked?.after ?? 0)
     this.#reads?.forget()
     const assumed = this.#assumed.get(step)
     if (assumed !== undefined) return assumed()
@@ -140,5 +144,14 @@ export class ReplayExecution extends Execution {
     return value instanceof Promise
       ? value.then((settled) => reads.watch(settled, source))
       : reads.watch(value, source)
+  }
+
+  #noteSettled(step: OpenStep): void {
+    const asked = this.asked.get(step)
+    if (asked === undefined) return
+    this.#unsettled.delete(asked)
+    const place = step.latest?.place ?? this.#exportedLength
+    const seen = place < this.#exportedLength ? place + 1 : asked.after
+    this.#seenExported = Math.max(this.#seenExported, seen)
   }
 }

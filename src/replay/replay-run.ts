@@ -40,7 +40,7 @@ export async function replayRun(
 
   const all = [first]
   const thrownIn = (rehearsal: Rehearsal, changes?: Partial<Plan>) =>
-    thrownFinding(run, rehearsal, () => rehearse({ ...changes, watchesReads: true }))
+    thrownFinding(run, rehearsal, (more) => rehearse({ ...changes, ...more }))
   let thrown = await thrownIn(first)
   for (let firstEvent = 1; firstEvent < first.events && !thrown?.isCertain; firstEvent++) {
     all.push(await rehearse({ firstEvent }))

@@ -1,5 +1,6 @@
 /** What the runs of one workflow show of the code that is deployed. Its size is bounded. */
 import { noteName } from '../client/for-replay.ts'
+import type { StepRecord } from '../wire/index.ts'
 import type { RunExport } from './run-export.ts'
 
 const PATHS_MAX = 500
@@ -33,7 +34,8 @@ export class SeenRuns {
   /** When the latest run began that has taken each change. */
   readonly #changes = new Map<string, number>()
 
-  add(run: RunExport): void {
+  /** @param isWanted Selects the records whose steps count as stored. */
+  add(run: RunExport, isWanted = ({ note }: StepRecord) => note === undefined): void {
     const era = eraOf(run)
     if (era.beganAt > (this.#latest?.beganAt ?? 0)) this.#latest = era
     for (const change of era.changes)
@@ -41,7 +43,7 @@ export class SeenRuns {
         this.#changes.set(change, Math.max(era.beganAt, this.#changes.get(change) ?? 0))
     if (run.state === 'failed' && this.#errors.size < ERRORS_MAX) this.#errors.add(run.error ?? '')
     if (this.#paths.length >= PATHS_MAX || this.#names >= NAMES_MAX) return
-    const names = run.records.filter(({ note }) => note === undefined).map(({ name }) => name)
+    const names = run.records.filter(isWanted).map(({ name }) => name)
     if (this.hasAll(names)) return
     this.#paths.push(new Set(names))
     this.#names += names.length
@@ -53,7 +55,7 @@ export class SeenRuns {
   }
 
   hasFailedWith(message: string): boolean {
-    return this.#errors.values().some((error) => error.includes(message))
+    return message !== '' && this.#errors.values().some((error) => error.includes(message))
   }
 
   /** Whether a run began on earlier code than the latest runs, so that no new run is like it. */

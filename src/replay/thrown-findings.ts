@@ -14,7 +14,7 @@ import {
 import { InvalidOptionError } from '../wire/index.ts'
 import { lineIn } from './code-lines.ts'
 import type { Finding } from './finding.ts'
-import type { Rehearsal } from './rehearsal.ts'
+import type { Plan, Rehearsal } from './rehearsal.ts'
 import { isOpen, type RunExport } from './run-export.ts'
 
 const MISTAKES = [
@@ -34,20 +34,27 @@ const DOUBTS = {
 /** Why an error may be due to the code. */
 type Ground = 'went on' | 'mistake' | 'only a stored value'
 
-/** @param watch Repeats the rehearsal, and watches what it reads. */
+/** Repeats the rehearsal that has thrown, with a change. */
+type Repeat = (changes: Partial<Plan>) => Promise<Rehearsal>
+
 export async function thrownFinding(
   run: RunExport,
   rehearsal: Rehearsal,
-  watch: () => Promise<Rehearsal>,
+  repeat: Repeat,
 ): Promise<Finding | undefined> {
-  const { assumption, ending, execution } = rehearsal
+  const { assumed, assumption, ending, execution } = rehearsal
   if (ending.is !== 'throws') return undefined
   const { error } = ending
   const ground = groundFor(run, rehearsal, error)
   if (ground === undefined) return undefined
-  const cause = await storedCause(error, watch)
-  const verdict = verdictOn(rehearsal, error, ground, cause)
+  const cause = (await throwingAgain(error, repeat({ watchesReads: true })))?.reads?.explain(error)
+  let verdict = verdictOn(rehearsal, error, ground, cause)
   if (verdict === undefined) return undefined
+  // A placeholder is true, and may lead into a branch that this run would never take.
+  const mayBeAstray =
+    verdict === 'certain' && assumed.length > 0 && !(error instanceof ReferenceError)
+  if (mayBeAstray && !(await throwingAgain(error, repeat({ isNegative: true }))))
+    verdict = 'assumed'
 
   const { message, name } = describeThrown(error)
   const failed = causeOfKind(error, StepFailedError)?.step
@@ -67,7 +74,8 @@ export async function thrownFinding(
     line,
     doubt: DOUBTS[verdict],
     isCertain: verdict === 'certain',
-    ...(isOpen(run) && !isMistake(error) && { unlessFailedWith: comparedPartOf(error) }),
+    ...(ground === 'only a stored value' && { unlessFailedWith: comparedPartOf(error) }),
+    ...(rehearsal.frontier !== undefined && assumed.length > 0 && { unlessPassed: assumed }),
     subject: `${name} ${failed ?? line ?? message}`,
   }
 }
@@ -78,9 +86,10 @@ function groundFor(
   error: unknown,
 ): Ground | undefined {
   if (run.state === 'failed' && run.error?.includes(comparedPartOf(error))) return undefined
-  // Code without a step that has failed comes further than the run did.
-  const hasStepsAhead = execution?.ahead.some(({ record }) => record.state !== 'failed')
-  if (frontier === undefined && (hasStepsAhead || run.state === 'completed')) return 'went on'
+  // Code without a step that fails comes further than the run did.
+  const hasStepsAhead = execution?.ahead.some(({ record }) => record.error === undefined)
+  const hasEndedCleanly = run.state === 'completed' || run.records.at(-1)?.note === 'unwound'
+  if (frontier === undefined && (hasStepsAhead || hasEndedCleanly)) return 'went on'
   // A run that was stopped or has failed says nothing about the code after its last step.
   if (!isOpen(run) || isOfStep(error)) return undefined
   if (isMistake(error)) return 'mistake'
@@ -107,14 +116,15 @@ function comparedPartOf(error: unknown): string {
   return describeThrown(error).message.slice(0, COMPARED_CHARACTERS)
 }
 
-async function storedCause(
+/** Resolves with the rehearsal if it throws the same error. */
+async function throwingAgain(
   error: unknown,
-  watch: () => Promise<Rehearsal>,
-): Promise<string | undefined> {
-  const { message } = describeThrown(error)
-  const { ending, reads } = await watch()
-  const isSame = ending.is === 'throws' && describeThrown(ending.error).message === message
-  return isSame ? reads?.explain(ending.error) : undefined
+  repetition: Promise<Rehearsal>,
+): Promise<Rehearsal | undefined> {
+  const rehearsal = await repetition
+  const { ending } = rehearsal
+  const again = ending.is === 'throws' ? describeThrown(ending.error).message : undefined
+  return again === describeThrown(error).message ? rehearsal : undefined
 }
 
 function isOfStep(error: unknown): boolean {

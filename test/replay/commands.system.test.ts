@@ -1,5 +1,5 @@
 /** Follows docs/operate/replay.md with real processes, PostgreSQL and a debugger. */
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -93,6 +93,14 @@ describe.runIf(isPostgresNeeded)('with the read-only role of the guide', () => {
     expect(groups).toMatchObject([{ kind: 'repeats', step: 'hold', openRuns: 2 }])
   })
 
+  it('the check warns of open runs whose workflow the code has lost', async () => {
+    const worker = database.node.workflow('refund', (run) => run.waitFor('approval'))
+    const run = await database.node.workflows.start('refund', null)
+    onTestFinished(() => run.cancel().then(() => worker.stop()))
+    const { code, stdout } = await mpreg(['check', writeWorker('same.mjs')], env)
+    expect([code, stdout]).toEqual([0, expect.stringContaining('workflow refund has open runs')])
+  })
+
   it('a replay prints what the guide shows', async () => {
     const reading = ORDER.replace('// before hold', 'quote.total.toFixed(2)')
     const { code, stdout } = await mpreg(['replay', 'run.json', writeWorker('shape.mjs', reading)])
@@ -104,6 +112,10 @@ describe.runIf(isPostgresNeeded)('with the read-only role of the guide', () => {
   it('a check that could not be made says why, and never passes', async () => {
     const elsewhere = { ...env, MPREG_CLUSTER_ID: 'other' }
     const down = { DATABASE_URL: 'postgres://mpreg@127.0.0.1:1/mpreg' }
+    const other = join(folder, 'other')
+    mkdirSync(join(other, 'node_modules/mpreg'), { recursive: true })
+    writeFileSync(join(other, 'node_modules/mpreg/package.json'), '{ "name": "mpreg" }')
+    writeFileSync(join(other, 'worker.mjs'), "import 'mpreg'")
     const cases: [string, Record<string, string>, RegExp][] = [
       ['missing.mjs', env, /missing.mjs is not a file/],
       [writeWorker('throws.mjs', ORDER, 'missing()'), env, /at throws.mjs:10: ReferenceError/],
@@ -114,6 +126,12 @@ describe.runIf(isPostgresNeeded)('with the read-only role of the guide', () => {
         /nothing was checked/,
       ],
       [writeWorker('same.mjs'), elsewhere, /no queues .* of cluster 'other'.* MPREG_CLUSTER_ID/],
+      [
+        writeWorker('late.mjs', ORDER, `${START}\nsetTimeout(() => missing())`),
+        env,
+        /has thrown, at late.mjs:15/,
+      ],
+      [join(other, 'worker.mjs'), env, /this command is another copy/],
       ['same.mjs', down, /cannot be read through DATABASE_URL/],
     ]
     for (const [file, given, message] of cases) {

@@ -24,7 +24,7 @@ export async function holdAndShip(run: WorkflowRun, approve = () => run.waitFor(
   }
 }
 
-export const order: Code = (run) => quote(run).then(() => holdAndShip(run))
+export const order = (run: WorkflowRun, _input?: never) => quote(run).then(() => holdAndShip(run))
 
 /** Starts a run with the id `open`, and one for each of the given endings, under its name. */
 export async function ordersOn(code: Code, endings: ('completed' | 'cancelled')[] = []) {

@@ -45,6 +45,24 @@ describe('a replay of the same code', () => {
       },
     ],
     [
+      'takes a list apart that a later step returns',
+      async (run) => {
+        await run.waitFor('approval')
+        const ids = await run.step('list', () => [1, 2])
+        while (ids.length) ids.splice(0, 1)
+        let folder = await run.step('folder', (): { parent?: unknown } | undefined => ({}))
+        while (folder) folder = folder.parent as typeof folder
+      },
+    ],
+    [
+      'reads an optional field only if a later step says so',
+      async (run, input) => {
+        await run.waitFor('approval')
+        const hasNote = await run.step('has note', () => 'note' in input)
+        return hasNote ? (input.note as string).length : 0
+      },
+    ],
+    [
       'validates the value of a signal',
       async (run) => z.object({ by: z.string() }).parse(await run.waitFor('approval')),
     ],
@@ -66,7 +84,12 @@ describe('a replay of the same code', () => {
     const input = z.object({ text: z.string(), at: z.date() })
     const workflows = { digest: { input, result: z.unknown() } }
     const contract = defineContract({ richValues: true, workflows })
-    using fabric = await createTestFabric({ nodes: 1, contract, settings: { defaults: '0.6' } })
+    using fabric = await createTestFabric({
+      nodes: 1,
+      seed: 1,
+      contract,
+      settings: { defaults: '0.6' },
+    })
     const node = fabric.node(0) as unknown as Node
     const setup = (on: Node) =>
       on.workflow('digest', async (run, { at, text }: z.infer<typeof input>) => {
@@ -97,7 +120,9 @@ describe('a change is found if the run', () => {
 
   it('throws on the old shape of a result, with the field and the line', async () => {
     const orders = await ordersOn(order)
-    const report = await orders.replay(async (run) => ((await quote(run)).total as string).length)
+    const report = await orders.replay(
+      async (run) => ((await quote(run)).total as unknown as string).length,
+    )
     expect(report.differences).toMatchObject([{ kind: 'throws', step: 'hold', line: inThisFile }])
     expect(report.differences[0]?.message).toContain(
       "'total' in the stored result of step 'quote', which has only [amount, currency]",
@@ -136,6 +161,24 @@ describe('a change is found if the run', () => {
     expect(differences[0]?.message).toContain(words)
   })
 
+  it('throws an error with which other runs have rightly failed', async () => {
+    const code = (field: string) => async (run: WorkflowRun) => {
+      const verdict: Record<string, boolean> = await run.step('review', () => ({
+        approved: run.id === 'open',
+      }))
+      if (!verdict[field]) throw new Error('order rejected')
+      await run.waitFor('approval')
+    }
+    const { groups } = await (await ordersOn(code('approved'), ['completed'])).check(code('ok'))
+    expect(groups).toMatchObject([{ kind: 'throws', openRuns: 1, isWarning: false }])
+  })
+
+  it('throws at the end of its cleanup', async () => {
+    const broken: Code = (run) => order(run).catch((error) => error.details.length)
+    const { groups } = await (await ordersOn(order, ['cancelled'])).check(broken)
+    expect(groups).toMatchObject([{ kind: 'throws', example: 'cancelled', isWarning: false }])
+  })
+
   it('waits again for a signal that it has used', async () => {
     const code = (step: string) => async (run: WorkflowRun) => {
       await run.waitFor('approval', { step })
@@ -149,7 +192,7 @@ describe('a change is found if the run', () => {
   it('is cancelled at an inserted step, and so really skips its cleanup', async () => {
     const inserted: Code = async (run) => {
       await run.step('screen', () => true)
-      return order(run, null as never)
+      return order(run)
     }
     const { check, fabric, node, replay, worker } = await ordersOn(order, ['cancelled'])
     const found = { kind: 'skips-cleanup', step: 'release', line: inThisFile }
@@ -210,7 +253,7 @@ describe('the check passes', () => {
       'a new step behind patched',
       async (run) => {
         if (run.patched('screen')) await run.step('screen', () => true)
-        return order(run, null as never)
+        return order(run)
       },
     ],
     [
@@ -224,7 +267,7 @@ describe('the check passes', () => {
         })
       },
     ],
-    ['a new last step', async (run) => [await order(run, null as never), await hold(run, 'thank')]],
+    ['a new last step', async (run) => [await order(run), await hold(run, 'thank')]],
   ])('%s', async (name, code) => {
     const endings = name.includes('try') ? [] : (['cancelled'] as const)
     const { groups, workflows } = await (await ordersOn(order, ['completed', ...endings])).check(
@@ -232,6 +275,14 @@ describe('the check passes', () => {
     )
     expect(groups).toEqual([])
     expect(workflows).toMatchObject([{ openRuns: 1, finishedRuns: 1 + endings.length }])
+  })
+
+  it('a read that depends on a signal, if a completed run has shown that it works', async () => {
+    const code = async (run: WorkflowRun, input: { gift?: { text: string } }) => {
+      const { isGift } = (await run.waitFor('approval')) as { isGift?: true }
+      return isGift ? (input.gift as { text: string }).text : 'no gift'
+    }
+    expect((await (await ordersOn(code, ['completed'])).check(code)).isSafe).toBe(true)
   })
 
   it('the removal of patched, once the runs on its old path have ended', async () => {

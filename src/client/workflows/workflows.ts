@@ -172,7 +172,7 @@ export class ClientWorkflows implements WorkflowClient {
  * same class for a queue that has moved or is in another cluster, so only the text tells them
  * apart.
  */
-function ofWorkflow<T>(name: string, request: Promise<T>): Promise<T> {
+export function ofWorkflow<T>(name: string, request: Promise<T>): Promise<T> {
   return request.catch((error: unknown) => {
     const isMissing =
       (error instanceof OperationRefusedError && error.errorCode === 'queue_not_found') ||

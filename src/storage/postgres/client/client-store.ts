@@ -3,7 +3,7 @@ import { StorageError } from '../../errors.ts'
 import type { Query } from '../query.ts'
 import { PostgresQueueTables, type SharedQueueStore } from '../queues.ts'
 import type { SharedQueueDefinition, SharedQueueState } from '../shared-queue-store.ts'
-import { findDefinition, findQueue, listClusters } from '../statements/queues.ts'
+import { findDefinition, findQueue, listClusters, listQueueNames } from '../statements/queues.ts'
 import { CLIENT } from '../wakes.ts'
 import { ClientWakes } from './client-wakes.ts'
 import { ageMs, type Moment, now } from './moment.ts'
@@ -87,6 +87,12 @@ export class ClientStore {
     this.#knowledge.note(key, found, performance.now() - startedMs)
     if (found === undefined) await this.#checkCluster()
     return found
+  }
+
+  /** Returns the names of the cluster's queues. Rejects like {@link find}. */
+  async names(): Promise<string[]> {
+    await this.#knowledge.schema.run(this.#query)
+    return (await listQueueNames(this.#query, { cluster: this.cluster })).map(({ name }) => name)
   }
 
   async #checkCluster(): Promise<void> {

@@ -71,6 +71,11 @@ export const findDefinition = statement<Named, SharedQueueDefinition>(`
   FROM mpreg.queue
   WHERE cluster = @cluster AND name = @name`)
 
+export const listQueueNames = statement<{ cluster: string }, { name: string }>(`
+  SELECT name FROM mpreg.queue
+  WHERE cluster = @cluster
+  ORDER BY name`)
+
 /** Lists a few of the clusters that have queues, beginning with the given one. */
 export const listClusters = statement<{ cluster: string }, { cluster: string }>(`
   SELECT cluster FROM mpreg.queue
