@@ -14,7 +14,7 @@ import {
   type AdviceFacts,
   type AdviceTopic,
   CHECKS_OWN_PAYLOAD,
-  type PlacedRecord,
+  type OpenStep,
   RunDriver,
   Trials,
   WaitStep,
@@ -27,19 +27,26 @@ import { StoredReads } from './stored-reads.ts'
 import type { DefinedWorkflow } from './workflow-code.ts'
 
 export interface Plan {
-  /** Whether a new step gets the result of the stored step in whose place it stands. */
-  readonly lendsResults: boolean
+  /**
+   * What a new step gets while stored steps are ahead. With `lent`, it is the result of the stored
+   * step in whose place it stands. With `at once`, the step also outruns the stored outcomes of
+   * other branches, which could otherwise win a race against it.
+   */
+  readonly newSteps: 'placeholder' | 'lent' | 'nothing' | 'true' | 'at once'
   /** Which of the events that the run waits for happens first. See {@link Rehearsal.events}. */
   readonly firstEvent: number
   /** When the run is cancelled: before any new step, or once it has come to all stored ones. */
   readonly cancels?: 'at once' | 'later' | undefined
+  /** Whether the steps after the end of the history return false. Signals stay placeholders. */
+  readonly isNegative?: boolean | undefined
   readonly watchesReads?: boolean | undefined
   /** For how long the function may await something that is not a step. */
   readonly patienceMs: number
 }
 
 export type Ending =
-  | { readonly is: 'returns'; readonly json: string }
+  /** The result is left out if it may contain a placeholder. */
+  | { readonly is: 'returns'; readonly json: string | undefined }
   | { readonly is: 'throws'; readonly error: unknown }
   | { readonly is: LastRequest | 'stuck' }
 
@@ -55,6 +62,8 @@ const ROUNDS_MAX = 4
 const FIRST_EVENTS_MAX = 4
 /** A loop may have an inserted step before each stored one, so the limit grows with the history. */
 const NEW_STEPS_MIN = 50
+/** A loop that follows a placeholder, as in `while (node) node = node.parent`, never ends. */
+const USES_MAX = 100_000
 /** Patience is counted in ticks, so that it does not run out at a breakpoint. */
 const TICK_MS = 50
 
@@ -71,7 +80,8 @@ export class Rehearsal {
   readonly #workflow: DefinedWorkflow
   readonly #plan: Plan
   readonly #queue: ExportedQueue
-  readonly #placeholder = createPlaceholder(() => this.#noteUnknown('used'))
+  readonly #placeholder = createPlaceholder(() => this.#noteUse())
+  #usesLeft = USES_MAX
   #newStepsLeft: number
   #rounds = 0
   #mustCancel: boolean
@@ -82,12 +92,16 @@ export class Rehearsal {
   ending: Ending = { is: 'waits' }
   /** Whether the function has got a value that the history does not have, and has looked at it. */
   unknown: 'none' | 'given' | 'used' = 'none'
+  /** The steps whose results were assumed. */
+  readonly assumed: string[] = []
   /** The first event that was assumed. */
   assumption: string | undefined
   /**
    * The steps that were open at the end of the history, and how many had been asked for by then.
    */
   frontier: { readonly open: readonly AskedStep[]; readonly count: number } | undefined
+  /** The first new step that has kept the function from its stored steps. */
+  inserted: AskedStep | undefined
   /** The number of events that could have come first. */
   events = 0
   /** The warnings that a worker would have logged. */
@@ -104,6 +118,11 @@ export class Rehearsal {
     this.#queue.onPause = (wakeAt) => this.#goOn(wakeAt)
     if (plan.cancels !== undefined) this.#queue.hideCancellation()
     if (plan.cancels === 'at once') this.#queue.cancel()
+  }
+
+  /** The steps that the function has asked for, in that order. */
+  get asked(): AskedStep[] {
+    return [...(this.execution?.asked.values() ?? [])]
   }
 
   /** Never rejects. */
@@ -127,6 +146,7 @@ export class Rehearsal {
       .then((result): Ending => {
         const { lastRequest } = this.#queue
         if (lastRequest !== undefined) return { is: lastRequest }
+        if (this.unknown !== 'none') return { is: 'returns', json: undefined }
         return { is: 'returns', json: message.encoded(result ?? null).text }
       })
       .catch((error: unknown): Ending => ({ is: 'throws', error }))
@@ -152,6 +172,7 @@ export class Rehearsal {
         adviseOnce: (topic, facts = {}) => void this.advice.set(topic, facts),
         createExecution: (deps, store, reading) => {
           this.execution = new ReplayExecution(deps, store, reading, reads)
+          if (this.#plan.newSteps === 'at once') this.execution.skip = (step) => this.#skip(step)
           return this.execution
         },
       },
@@ -164,15 +185,17 @@ export class Rehearsal {
   async #goOn(wakeAt: number | null): Promise<boolean> {
     const execution = this.execution as ReplayExecution
     if (wakeAt !== null && wakeAt <= this.#queue.now) return true
-    const { ahead, open } = execution
-    if (ahead.length > 0 && (await this.#linger(execution))) return true
+    const { hasStepsAhead, open } = execution
+    if (hasStepsAhead && (await this.#linger(execution))) return true
     const isCancelled = execution.root.cancellation !== undefined
     // A function that has ended or is cleaning up waits only for steps that end by themselves.
     const passed = open.filter(({ step, stored }) =>
-      isCancelled ? step.kind !== 'wait' : stored === undefined && ahead.length > 0,
+      isCancelled ? step.kind !== 'wait' : stored === undefined && hasStepsAhead,
     )
-    if (passed.length > 0 && (ahead.length > 0 || this.#plan.cancels !== undefined)) {
-      for (const asked of passed) this.#assume(asked, ahead)
+    if (passed.length > 0 && (hasStepsAhead || this.#plan.cancels !== undefined)) {
+      if (!isCancelled) this.inserted ??= passed[0]
+      for (const asked of passed)
+        this.#assume(asked, hasStepsAhead ? this.#plan.newSteps : 'placeholder')
       this.#newStepsLeft -= passed.length
       return this.#newStepsLeft > 0
     }
@@ -215,35 +238,55 @@ export class Rehearsal {
     const { step } = asked
     if (step.kind === 'sleep') return []
     if (!(step instanceof WaitStep))
-      return [{ words: `step '${step.name}' has ended`, happen: () => this.#assume(asked, []) }]
+      return [
+        {
+          words: `step '${step.name}' has ended`,
+          happen: () => this.#assume(asked, 'placeholder'),
+        },
+      ]
     return step.signalNames.map((name) => ({
       words: `it has got the signal '${name}'`,
-      happen: () => this.#assume(asked, [], name),
+      happen: () => this.#assume(asked, 'placeholder', name),
     }))
+  }
+
+  #skip(step: OpenStep): Promise<unknown> | undefined {
+    return this.#newStepsLeft-- > 0 ? Promise.resolve(this.#placeholderFor(step)) : undefined
+  }
+
+  #placeholderFor(step: OpenStep, signal?: string): unknown {
+    if (!(step instanceof WaitStep)) return this.#placeholder
+    return step.resultWith(signal ?? (step.signalNames[0] as string), this.#placeholder)
   }
 
   #wake(at: number): void {
     this.#queue.now = at
   }
 
-  #assume(asked: AskedStep, ahead: readonly PlacedRecord[], signal?: string): void {
+  #assume(asked: AskedStep, newSteps: Plan['newSteps'], signal?: string): void {
     const { after, step } = asked
+    const ahead = newSteps === 'lent' ? (this.execution?.ahead ?? []) : []
     const lent = ahead.find(
       ({ record }) =>
-        this.#plan.lendsResults &&
-        record.after === after &&
-        record.kind === step.kind &&
-        record.state === 'completed',
+        record.after === after && record.kind === step.kind && record.state === 'completed',
     )
     this.assumption ??= `step '${step.name}' has ended`
+    if (step.kind !== 'sleep') this.assumed.push(step.name)
     this.execution?.assume(asked, () => {
       if (step.kind === 'sleep') return undefined
-      // Nothing shows whether the function looks at a lent result.
-      this.#noteUnknown(lent === undefined ? 'given' : 'used')
+      // Only a placeholder shows whether the function looks at it.
+      this.#noteUnknown(newSteps === 'placeholder' ? 'given' : 'used')
+      if (this.#plan.isNegative && step.kind !== 'wait') return false
+      if (newSteps === 'nothing') return undefined
+      if (newSteps === 'true') return true
       if (lent !== undefined) return step.resultOf(lent.record)
-      if (!(step instanceof WaitStep)) return this.#placeholder
-      return step.resultWith(signal ?? (step.signalNames[0] as string), this.#placeholder)
+      return this.#placeholderFor(step, signal)
     })
+  }
+
+  #noteUse(): void {
+    this.#noteUnknown('used')
+    if (this.#usesLeft-- <= 0) throw new Error('the replay ends here, because a result is unknown')
   }
 
   #noteUnknown(level: 'given' | 'used'): void {
