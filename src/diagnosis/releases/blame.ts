@@ -20,6 +20,8 @@ export type Blame = 'release' | 'other' | 'undecided'
 /** The present state of some work is read from this many of its intervals. */
 const LATEST_INTERVALS = 3
 const WARM_INTERVALS_MIN = 2
+/** The test is repeated throughout a warm-up, in which a few outliers must not confirm it. */
+const WARM_EVIDENCE_MIN = 12
 /** Work goes on, or has been replaced, if this share of its rate is left. */
 const CONTINUED_SHARE = 0.5
 /** The operations whose rows have the release of the process that asked for them. */
@@ -82,7 +84,7 @@ export class Blamer {
   #blameByOwnRows(degradation: Degradation, measure: Measure, own: readonly TimedRow[]): Blame {
     const rollout = this.#rollout
     const healthy = this.#rowsIn(degradation).filter(({ at }) => at < degradation.since)
-    const isAffected = (rows: readonly TimedRow[], evidence?: number): boolean =>
+    const isAffected = (rows: readonly TimedRow[], evidence: number): boolean =>
       healthy.length === 0 || isWorse(measure, rows, healthy, evidence)
     const affected = own.filter(({ at }) => at >= degradation.since)
     // Failures are harm during a warm-up too, but only for as long as they last.
@@ -91,7 +93,7 @@ export class Blamer {
     const warm = affected.filter((row) => rollout.isWarm(row))
     const intervals = new Set(warm.map(({ at }) => at)).size
     const isSlow = intervals >= WARM_INTERVALS_MIN && isAffected(latestOf(warm, 1), 0)
-    return isSlow && isAffected(warm) ? 'release' : 'undecided'
+    return isSlow && isAffected(warm, WARM_EVIDENCE_MIN) ? 'release' : 'undecided'
   }
 
   /** Whether other releases have the fault too, and this one has not clearly made it worse. */

@@ -80,7 +80,11 @@ export async function judgeRelease(
     }))
     .sort((a, b) => (lostSecondsOf(b.degradation) ?? 0) - (lostSecondsOf(a.degradation) ?? 0))
   const warnings = found.filter(({ finding }) => finding.severity !== 'info')
-  const caused = warnings.filter(({ blame, finding }) => blame === 'release' && !finding.minor)
+  // If the node with the old history is silent, an older fault would look like a new one.
+  const hasControl = answered === asked || rollout.previous !== undefined
+  const caused = warnings.filter(
+    ({ blame, finding }) => hasControl && blame === 'release' && !finding.minor,
+  )
   const faults = [...processFaults(rollout, facts), ...caused.map(({ finding }) => listed(finding))]
   const open = warnings.find(
     ({ blame, degradation }) => blame === 'undecided' || isUnconfirmed(degradation),
@@ -231,7 +235,7 @@ function suspectedSeries(
 function rareSeries(rollout: Rollout): Series[] {
   const rare = rollout.executedSeries().filter((series) => {
     const rows = rollout.rowsOf(series)
-    const past = rows.filter(({ at }) => at < rollout.firstAt)
+    const past = rows.filter(({ labels }) => labels.release !== rollout.release)
     const own = rows.filter(({ labels }) => labels.release === rollout.release)
     return Math.min(countOf(past), countOf(own)) < BASELINE_OPERATIONS_MIN
   })
