@@ -1,5 +1,5 @@
 /** An application that the script of the deploy guide rolls out, on real sockets. */
-import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,7 +9,7 @@ import { createNode, type Node } from '../../src/index.ts'
 import { freePorts } from '../../src/testing/index.ts'
 import { PageProject } from './page-project.ts'
 
-const WORKER = `import { createNode } from 'mpreg'
+const WORKER = `import { createNode } from '${new URL('../../src/index.ts', import.meta.url)}'
 const node = await createNode({})
 node.workflow('fulfil', (run) => run.step('pack', () => 1))
 await node.start()
@@ -40,6 +40,7 @@ export async function deployedApp(perSecond: number) {
       if (release === 'failing' && no % 2 === 0) throw new Error('no such currency')
     })
     await node.start()
+    await node.workflow('fulfil', (run) => run.step('pack', () => 1)).ready
     // The old node can hand its history over once it knows the new one.
     while (old !== undefined && !knows(old, node)) await sleep(100)
     running = node
@@ -63,6 +64,8 @@ export async function deployedApp(perSecond: number) {
   writeFileSync(file('roll-out.sh'), `#!/bin/sh\n${order}`)
   chmodSync(file('roll-out.sh'), 0o755)
   mkdirSync(file('workflows'))
+  // The worker and the command must be the same copy of the package, so both are the sources.
+  rmSync(file('node_modules/mpreg'), { recursive: true })
   mkdirSync(file('node_modules/.bin'))
   symlinkSync(path.join(root, 'bin/mpreg'), file('node_modules/.bin/mpreg'))
   return {

@@ -7,7 +7,9 @@ import { deployedApp } from './deployed-app.ts'
 describe('the script of the deploy guide', () => {
   it('deploys nothing if the workflows cannot be checked', async () => {
     const { deploy, rolledOut } = await deployedApp(1)
-    expect((await deploy('r2 r1', 'throw new Error("broken")')).code).toBe(3)
+    const { code, stderr } = await deploy('r2 r1', 'throw new Error("broken")')
+    expect(stderr).toContain('Error: broken')
+    expect(code).toBe(3)
     expect(rolledOut).toEqual(['r1'])
   })
 
