@@ -29,3 +29,7 @@ export function outcomeText({ check, summary, verdict }: Outcome, completed: Nex
     .filter((part) => part !== '')
     .join('\n\n')
 }
+
+export function progressText({ check, summary }: Outcome): string {
+  return check === null ? `Trying again. ${summary}` : summary
+}

@@ -17,7 +17,7 @@ import { nextCommands, type WithCommand } from '../output/next-commands.ts'
 import { CommandFailure, EXIT_FAILURE, EXIT_OK, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { span } from './local-time.ts'
-import { type Outcome, outcomeText } from './release-text.ts'
+import { type Outcome, outcomeText, progressText } from './release-text.ts'
 
 interface CheckFlags extends MonitoringFlags {
   readonly wait: number
@@ -88,7 +88,7 @@ export function declareReleaseCommands(release: Command, withCommand: WithComman
 async function awaitOutcome(release: string, flags: CheckFlags): Promise<Outcome> {
   const deadlineMs = performance.now() + flags.wait * 1000
   let client: MonitorClient | undefined
-  let last: ReleaseCheck | undefined
+  let last: ReleaseCheck | null = null
   let shown = ''
   for (;;) {
     let outcome: Outcome
@@ -104,16 +104,16 @@ async function awaitOutcome(release: string, flags: CheckFlags): Promise<Outcome
       client = undefined
     }
     const { check, summary } = outcome
+    const isVerdict = check?.state === outcome.verdict
     // The history of a replica that has just stopped is missing until another one has taken it
     // over.
-    const isConfirmed = check?.state === outcome.verdict && check.state === last?.state
+    const isConfirmed = isVerdict && check?.state === last?.state
     const leftMs = deadlineMs - performance.now()
     if (isConfirmed || leftMs <= 0) return outcome
-    last = check ?? undefined
-    if (summary !== shown && check?.state !== outcome.verdict)
-      notice(check === null ? `Trying again. ${summary}` : summary)
+    last = check
+    if (summary !== shown && !isVerdict) notice(progressText(outcome))
     shown = summary
-    await sleep(Math.min(check?.state === outcome.verdict ? CONFIRM_MS : POLL_MS, leftMs))
+    await sleep(Math.min(isVerdict ? CONFIRM_MS : POLL_MS, leftMs))
   }
 }
 

@@ -25,7 +25,13 @@ const WARM_EVIDENCE_MIN = 12
 /** Work goes on, or has been replaced, if this share of its rate is left. */
 const CONTINUED_SHARE = 0.5
 /** The operations whose rows have the release of the process that asked for them. */
-const REQUESTS: ReadonlySet<string | undefined> = new Set(['send', 'publish', 'start', 'signal', 'acquire'])
+const REQUESTS: ReadonlySet<string | undefined> = new Set([
+  'send',
+  'publish',
+  'start',
+  'signal',
+  'acquire',
+])
 
 export class Blamer {
   readonly #rollout: Rollout

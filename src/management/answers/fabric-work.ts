@@ -122,7 +122,9 @@ export class FabricWork implements WorkViews {
     return this.#steps(EVERY_KIND, range, 'release')
   }
 
-  /** Returns the rows of each interval with all their labels. A long range would not fit a reply. */
+  /**
+   * Returns the rows of each interval with all their labels. A long range would not fit a reply.
+   */
   async intervals(range: TimeRange) {
     const { answers, ...coverage } = await this.#askAll('workIntervals', range)
     const rows = answers

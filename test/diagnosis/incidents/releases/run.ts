@@ -66,7 +66,10 @@ if (unknown !== undefined || !/^[1-9]\d*$/.test(values.parallel)) {
 // A regular exit removes the temporary folders. The children end when their channel closes.
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
 
-const chosen = positionals.length === 0 ? all : positionals.flatMap((word) => all.filter(({ name }) => name === word))
+const chosen =
+  positionals.length === 0
+    ? all
+    : positionals.flatMap((word) => all.filter(({ name }) => name === word))
 const waiting = chosen.values()
 let right = 0
 await Promise.all(
