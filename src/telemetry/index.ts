@@ -335,3 +335,4 @@ export {
 export { WORK_INTERVAL_SECONDS, type WorkFeed } from './work/work-feed.ts'
 export type { WorkMeter, WorkSeries } from './work/work-meter.ts'
 export { WorkTable } from './work/work-table.ts'
+export { restartLoop } from './doctor/restart-loop.ts'

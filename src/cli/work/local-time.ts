@@ -25,7 +25,7 @@ export function timeOf(text: string, now: Date = new Date()): number {
 }
 
 /** Reads a span such as `90s`, `10m`, `2h` or `7d`. Returns undefined for any other text. */
-export function secondsOf(text: string): number | undefined {
+function secondsOf(text: string): number | undefined {
   const [, number, unit = ''] = SPAN.exec(text) ?? []
   return number === undefined ? undefined : Number(number) * (SECONDS_OF[unit] ?? 1)
 }

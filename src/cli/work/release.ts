@@ -18,6 +18,7 @@ import { CommandFailure, EXIT_FAILURE, EXIT_OK, UsageError } from '../output/out
 import { notice } from '../output/remark.ts'
 import { span } from './local-time.ts'
 import { type Outcome, outcomeText, progressText } from './release-text.ts'
+import { SeenStarts } from './seen-starts.ts'
 
 interface CheckFlags extends MonitoringFlags {
   readonly wait: number
@@ -87,6 +88,7 @@ export function declareReleaseCommands(release: Command, withCommand: WithComman
 /** Asks until two answers in a row have the same verdict, or until the time is up. */
 async function awaitOutcome(release: string, flags: CheckFlags): Promise<Outcome> {
   const deadlineMs = performance.now() + flags.wait * 1000
+  const starts = new SeenStarts()
   let client: MonitorClient | undefined
   let last: ReleaseCheck | null = null
   let shown = ''
@@ -94,7 +96,7 @@ async function awaitOutcome(release: string, flags: CheckFlags): Promise<Outcome
     let outcome: Outcome
     try {
       client ??= await findMonitorClient(flags)
-      const check = await askNode(client, release, flags)
+      const check = starts.judge(await askNode(client, release, flags))
       outcome = { verdict: VERDICTS_AT_LIMIT[check.state], summary: check.summary, check }
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error
@@ -107,7 +109,8 @@ async function awaitOutcome(release: string, flags: CheckFlags): Promise<Outcome
     const isVerdict = check?.state === outcome.verdict
     // The history of a replica that has just stopped is missing until another one has taken it
     // over.
-    const isConfirmed = isVerdict && check?.state === last?.state
+    const isCrashing = check?.faults[0]?.code === 'node_restarting'
+    const isConfirmed = isCrashing || (isVerdict && check?.state === last?.state)
     const leftMs = deadlineMs - performance.now()
     if (isConfirmed || leftMs <= 0) return outcome
     last = check

@@ -45,7 +45,7 @@ export function isExecuted({ kind, labels: { operation } }: WorkRow): boolean {
   return kind === 'call' || kind === 'route' ? operation === undefined : operation === 'handle'
 }
 
-export function keyOf({ kind, labels: { operation }, name }: WorkRow): string {
+function keyOf({ kind, labels: { operation }, name }: WorkRow): string {
   return seriesKey({ kind, name, operation })
 }
 

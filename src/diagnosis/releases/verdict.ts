@@ -7,7 +7,7 @@
  */
 import { setImmediate } from 'node:timers/promises'
 import { callerLabel, counted } from '../../base/index.ts'
-import { type Finding, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
+import { type Finding, restartLoop, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import type {
   NodeRow,
   Problem,
@@ -24,7 +24,7 @@ import type { Series } from '../detectors/slices.ts'
 import { capitalized, operationsOf } from '../detectors/wording.ts'
 import { seriesKey, WorkJudge } from '../detectors/work-judge.ts'
 import { Blamer, isWorse, latestOf } from './blame.ts'
-import { problemsOfNodes, restartLoop } from './crashes.ts'
+import { nodeStarts, peakReplicas, problemsOfNodes } from './crashes.ts'
 import { countOf, isExecuted, Rollout, type RolloutHistory } from './rollout.ts'
 
 interface ReleaseFacts {
@@ -62,7 +62,7 @@ export async function judgeRelease(
 ): Promise<ReleaseVerdict> {
   const { release, warmUpSeconds } = question
   const { answered, asked, history } = facts
-  const nothing = { previous: null, since: null, operations: 0, not_compared: [] }
+  const nothing = { previous: null, since: null, starts: [], operations: 0, not_compared: [] }
   const common = { release, ...nothing, faults: [], other_findings: [], asked, answered }
   if (history === undefined) return { ...stateWithoutHistory(release, facts), ...common }
 
@@ -99,6 +99,7 @@ export async function judgeRelease(
     ...common,
     previous: rollout.previous ?? null,
     since: history.startedAt,
+    starts: nodeStarts(rollout),
     operations,
     faults: faults.slice(0, LISTED_MAX),
     other_findings: found
@@ -133,7 +134,8 @@ function processFaults(rollout: Rollout, { nodes, problems }: ReleaseFacts): Rel
   const ofRules = problemsOfNodes(rollout, nodes, problems)
   if (ofRules.length > 0)
     return ofRules.map(({ code, since, summary }) => ({ code, summary, work: null, since }))
-  const loop = restartLoop(rollout, runningNodes(nodes, rollout.release).length)
+  const replicas = Math.max(peakReplicas(rollout), runningNodes(nodes, rollout.release).length)
+  const loop = restartLoop(nodeStarts(rollout), replicas)
   return loop === undefined ? [] : [loop]
 }
 

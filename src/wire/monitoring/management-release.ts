@@ -50,6 +50,8 @@ export const releaseCheck = record({
   previous: nullable(text),
   /** When the release first started. */
   since: nullable(time),
+  /** The latest starts of its nodes that the history has. */
+  starts: list(record({ node: text, at: time })),
   /** The calls, requests to routes, messages and steps that the release has handled. */
   operations: count,
   /** What has become worse because of the release, the most harmful first. */
