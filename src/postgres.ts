@@ -25,6 +25,7 @@ export {
   NotConnectedError,
   OperationRefusedError,
   RequestTimeoutError,
+  RunRequestError,
   WorkflowNotFoundError,
 } from './client/for-nodes.ts'
 export {

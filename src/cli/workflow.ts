@@ -58,6 +58,28 @@ export function declareWorkflowCommands(workflow: Command): void {
       change([name, id], flags, 'signalled', (run) => run.signal(signal, value(given))),
     )
 
+  onRun('request', 'Send a request to a run, and print its answer.')
+    .argument('<request>', 'name of the request')
+    .argument('[input]', 'its input, as JSON or plain text', 'null')
+    .option(
+      '--request-id <id>',
+      'a repetition with this id gets the same answer; default: a new id',
+    )
+    .action(
+      (
+        name: string,
+        id: string,
+        request: string,
+        input: string,
+        flags: Flags<{ requestId?: string }>,
+      ) =>
+        withClient(flags, async (client) => {
+          const run = client.workflows.get(name, id)
+          const answer = await run.request(request, value(input), { id: flags.requestId })
+          print(encodeJson(answer ?? null))
+        }),
+    )
+
   onRun('cancel', 'Cancel a run. No further step begins, apart from those of its cleanup.')
     .option('--reason <text>', 'reason, reported to callers that wait for the run')
     .option('--force', 'end the run at once, without its cleanup')

@@ -24,6 +24,7 @@ import type { SendOptions } from './queue/queue-sender.ts'
 import { runnerOf } from './queue/transaction-forms.ts'
 import type { SubscribeOptions } from './topics/subscription.ts'
 import type {
+  RunRequestOptions,
   StartOptions,
   StartOrSignalOptions,
   WorkflowScheduleOptions,
@@ -115,6 +116,7 @@ const EACH_RUN = {
   delaySeconds: is.finiteSeconds,
   fairKey: is.text,
   headers: is.object,
+  timeoutMs: is.positiveMilliseconds,
 }
 const START = { id: is.text, ...EACH_RUN }
 
@@ -229,6 +231,11 @@ const RULES = {
   limit: STEP_LIMIT_RULES,
   waitFor: { timeoutMs: is.milliseconds, step: is.text } satisfies OptionRules<WaitOptions>,
   signal: { id: is.text, transaction },
+  'run.request': {
+    id: is.text,
+    timeoutMs: is.positiveMilliseconds,
+    signal: is.abortSignal,
+  } satisfies OptionRules<RunRequestOptions>,
   progress: { signal: is.abortSignal },
   output: {
     after: {

@@ -26,4 +26,4 @@ export { BacklogPosition, lendPosition, POSITION } from './topics/backlog-positi
 export type { SubscriptionRequest } from './topics/subscription.ts'
 export type { ValueWarnings } from './value-warnings.ts'
 export type { ExactWorkflows, WorkflowMethods } from './workflows/workflow-api.ts'
-export { WorkflowNotFoundError } from './workflows/workflow-errors.ts'
+export { RunRequestError, WorkflowNotFoundError } from './workflows/workflow-errors.ts'

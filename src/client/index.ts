@@ -173,6 +173,7 @@ export {
 } from './topics/topic-helpers.ts'
 export type { TracedCall } from './traced-call.ts'
 export type {
+  RunHandle,
   StartOptions,
   StartOrSignalOptions,
   WorkflowClient,
@@ -183,6 +184,7 @@ export type {
   ChildOptions,
   Continuation,
   EndedRun,
+  RunContext,
   Step,
   StepJobOptions,
   StepOptions,
@@ -194,6 +196,7 @@ export type {
 } from './workflows/workflow-api.ts'
 export {
   CancelledError,
+  RunRequestError,
   StepFailedError,
   WorkflowCrashError,
   WorkflowDefinitionError,

@@ -21,7 +21,7 @@ const METHODS = {
     'pruneJobs',
     'countHeld',
     'groupSuspended',
-    'openTickets',
+    'openParts',
   ],
   logs: ['bounds', 'write', 'read', 'trim'],
   queues: [

@@ -33,6 +33,8 @@ export {
   LASTING_KEYS_KEPT,
   needsNoInput,
   numberedPart,
+  OVERDUE_AGAIN_MS,
+  OVERDUE_AT_ONCE,
   PART_CHARACTERS_MAX,
   type PrunedJobs,
   type PruningLimits,

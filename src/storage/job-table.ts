@@ -14,10 +14,8 @@ export interface JobTable {
   /** Returns the suspended jobs that are due, and the time at which the next one is. */
   dueJobs(queue: string, untilMs: number, max: number): DueJobs
   countSuspended(queue: string): number
-  /**
-   * Returns the part {@link JOB_PARTS.ticket} of each job that is open, or is arriving in a merge.
-   */
-  openTickets(queue: string): readonly StoredTicket[]
+  /** Returns the part with this name of each job that is open, or is arriving in a merge. */
+  openParts(queue: string, part: IndexedPart): readonly OpenPart[]
   /** Groups the `max` oldest and the `max` newest suspended jobs by what they wait for. */
   groupSuspended(queue: string, max: number): readonly SuspendedGroup[]
   scanJobs(queue: string, scan: JobScan): readonly ScannedJob[]
@@ -104,7 +102,10 @@ export interface JobPartSize {
   readonly size: number
 }
 
-export interface StoredTicket extends Pick<ScannedJob, 'state'>, Pick<JobPart, 'value'> {}
+/** The parts that a queue reads for all of its open jobs when it starts. */
+export type IndexedPart = (typeof JOB_PARTS)['deadline' | 'ticket']
+
+export interface OpenPart extends Pick<ScannedJob, 'state'>, Pick<JobPart, 'value'> {}
 
 export interface DueJobs {
   readonly ids: readonly string[]
@@ -188,6 +189,10 @@ export const JOB_PARTS = {
   ticket: 'input/ticket',
   /** The loans of a run that is about to join its line. PostgreSQL has a table for them. */
   loans: 'input/loans',
+  /** The deadline of a run. PostgreSQL has a column for it. */
+  deadline: 'input/deadline',
+  /** See systems/queue/jobs/checkpoints.ts. */
+  checkpoint: 'input/checkpoint/',
   /** The running delivery, if its consumer can outlive the node. PostgreSQL has the message. */
   delivery: 'input/delivery',
   /** How many further deliveries the job has got by being told to wait, and since when. */
@@ -197,6 +202,8 @@ export const JOB_PARTS = {
   signal: 'signal/',
   /** Marks the key of a signal as taken. */
   signalKey: 'signalled/',
+  /** The outcome of a request. See systems/queue/jobs/run-answers.ts. */
+  answer: 'answer/',
   /** The number of signals. PostgreSQL has a column for it. */
   signalCount: 'signals',
   /** See systems/queue/output/stored-output.ts. */
@@ -237,6 +244,10 @@ export const INTERRUPTED_NOTE = {
     '"name":"(interrupted)","note":"interrupted","kind":"step","state":"completed","after":-1',
   generation: /^\[\{("generation":[0-9]+,)/,
 } as const
+
+/** A run that is still open this long after it was reported as overdue is reported again. */
+export const OVERDUE_AGAIN_MS = 5_000
+export const OVERDUE_AT_ONCE = 200
 
 export const PART_CHARACTERS_MAX = 4_000_000
 /** How long after the end of a job its holds count. It bounds the cost of waiters that vanish. */

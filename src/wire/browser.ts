@@ -117,6 +117,8 @@ export {
 export {
   CANCEL_SIGNAL,
   type CancelRequest,
+  CHECKPOINT_CHARACTERS_MAX,
+  type CheckpointAnswer,
   type Closing,
   GENERATED_SIGNAL_ID,
   JOB_PLACE_MAX,
@@ -129,6 +131,7 @@ export {
   RETRY_LATER,
   RUN_INPUT_KEPT,
   RUN_INSTANCE_HEADER,
+  RUN_TIMED_OUT,
   RUN_WAIT_NAMES_MAX,
   type RunNote,
   type RunStart,
@@ -177,6 +180,12 @@ export {
   readQueueRefusal,
 } from './systems/queue-refusals.ts'
 export { carriedPause, retryAfterMs } from './systems/retry-after.ts'
+export {
+  REQUEST_NAME_CHARACTERS_MAX,
+  REQUEST_SIGNAL_PREFIX,
+  type RequestReport,
+  type RequestSignal,
+} from './systems/run-answers.ts'
 export {
   LENDERS_MAX,
   LENDERS_SIGNAL,

@@ -117,6 +117,7 @@ export {
 export * from './systems/queue-payloads.ts'
 export * from './systems/queue-refusals.ts'
 export * from './systems/retry-after.ts'
+export * from './systems/run-answers.ts'
 export type * from './systems/run-export.ts'
 export * from './systems/run-slots.ts'
 export * from './systems/step-limits.ts'

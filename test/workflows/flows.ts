@@ -6,15 +6,15 @@ import {
   connect,
   type Job,
   type Node,
+  type RunContext,
   type WorkflowOptions,
-  type WorkflowRun,
 } from '../../src/index.ts'
 
 let names = 0
 export let sender: Client
 export let worker: Client
 
-export type Definition = (run: WorkflowRun, input: never) => unknown
+export type Definition = (run: RunContext, input: never) => unknown
 
 export async function define(
   definition: Definition,

@@ -1,4 +1,5 @@
 /** Tests the guarantees of workflows, for every kind of queue storage. */
+
 import { describe, expect, it } from 'vitest'
 import {
   JobCancelledError,
@@ -9,6 +10,8 @@ import {
   WorkflowNotFoundError,
   type WorkflowRun,
 } from '../../src/index.ts'
+import { checkpointPromises } from './checkpoint-promises.ts'
+import { deadlinePromises } from './deadline-promises.ts'
 import { endingPromises } from './ending-promises.ts'
 import { errorPromises } from './error-promises.ts'
 import {
@@ -23,6 +26,7 @@ import {
 } from './flows.ts'
 import { limitPromises } from './limit-promises.ts'
 import { plainConsumerPromises } from './plain-consumer-promises.ts'
+import { requestPromises } from './request-promises.ts'
 import { slotPromises } from './slots/promises.ts'
 import { treePromises } from './tree-promises.ts'
 import { versionPromises } from './version-promises.ts'
@@ -46,6 +50,9 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('deploys', deployPromises)
   describe('operations', operationPromises)
   errorPromises(nodes)
+  describe('requests', requestPromises)
+  describe('deadlines', deadlinePromises)
+  describe('checkpoints', () => checkpointPromises(nodes))
   limitPromises()
   treePromises()
   slotPromises(nodes)

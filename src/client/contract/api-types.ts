@@ -24,8 +24,9 @@ type Table = object & { readonly [Symbol.hasInstance]?: never }
  *   matches any number of words.
  * - `queues` maps each name to a payload type, or to a signature whose parameter is the payload and
  *   whose return type is the job's result.
- * - `workflows` maps each name to `{ input, result, output, progress, signals }`, where `output` is
- *   the type of one chunk, and `signals` maps the name of each signal to the type of its value.
+ * - `workflows` maps each name to `{ input, result, output, progress, signals, requests }`, where
+ *   `output` is the type of one chunk, `signals` maps the name of each signal to the type of its
+ *   value, and `requests` maps the name of each request to `{ input, result }`.
  *
  * The type of a contract is also an `Api`: `typeof defineContract({ … })`.
  */
@@ -165,6 +166,16 @@ export type SignalValue<A, W, Name, S extends Side> = ValueOf<
   Signals<A, W>[Name & keyof Signals<A, W>],
   S
 >
+
+type Requests<A, W> = Section<WorkflowOf<A, W>, 'requests', Record<string, unknown>>
+type RequestOf<A, W, Name> = Requests<A, W>[Name & keyof Requests<A, W>]
+
+export type RequestName<A, W> = keyof Requests<A, W> & string
+export type RequestInput<A, W, Name, S extends Side> = ValueOf<
+  Section<RequestOf<A, W, Name>, 'input', unknown>,
+  S
+>
+export type RequestResult<A, W, Name> = DeclaredResult<RequestOf<A, W, Name>, 'result'>
 
 type Topics<A> = Section<A, 'topics', { '#': unknown }>
 type TopicKey<A> = keyof Topics<A> & string

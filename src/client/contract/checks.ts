@@ -29,7 +29,7 @@ import { withFirstValues } from './first-values.ts'
 import { InOrder } from './in-order.ts'
 import { checksOwnPayload } from './own-payload.ts'
 import { RichCalls } from './rich-calls.ts'
-import type { ContractSchemas } from './schemas.ts'
+import type { ContractSchemas, RequestSchemas } from './schemas.ts'
 import { strip, stripPart } from './strip.ts'
 import { type Tables, tablesOf } from './tables.ts'
 import { PLAIN_JSON, RICH_VALUES, type ValueForm } from './value-forms.ts'
@@ -140,6 +140,27 @@ export class ContractChecks {
   }
 
   /**
+   * Returns the stripped input of a request, or a promise of it.
+   * @throws SchemaError, EncodingError, InvalidOptionError
+   */
+  requesting(workflow: string, name: string, input: unknown): unknown {
+    const schema = this.requestSchemas(workflow, name)?.input
+    if (schema === undefined) return this.encodeFor(workflowQueue(workflow), input)
+    return this.#checkOutgoing(schema, input, `request ${name}`, (kept) => kept)
+  }
+
+  /**
+   * @throws {InvalidOptionError} If the workflow lists its requests, and this is not among them.
+   */
+  requestSchemas(workflow: string, name: string): RequestSchemas | undefined {
+    const declared = this.#tables.workflows[workflow]?.requests
+    if (declared === undefined || Object.hasOwn(declared, name)) return declared?.[name]
+    throw new InvalidOptionError(
+      `the contract has no request '${name}' for workflow '${workflow}': use one of [${Object.keys(declared).join(', ')}], or add it`,
+    )
+  }
+
+  /**
    * Calls `write` with the stripped chunk if it fits the output of its queue.
    * @throws SchemaError, EncodingError
    */
@@ -233,7 +254,7 @@ export class ContractChecks {
    */
   stripMessage(queue: string, payload: unknown): unknown {
     const schema = this.#tables.queues.get(queue)?.payload
-    return schema === undefined ? payload : this.#leaving(schema, payload)
+    return schema === undefined ? payload : this.leaving(schema, payload)
   }
 
   /**
@@ -281,7 +302,7 @@ export class ContractChecks {
   /** Strips a progress report. Returns a promise only if the schema is asynchronous. */
   stripProgress(queue: string, report: unknown): unknown {
     const schema = this.#tables.queues.get(queue)?.progress
-    return schema === undefined ? report : this.#leaving(schema, report)
+    return schema === undefined ? report : this.leaving(schema, report)
   }
 
   /** Reverses the encoding of {@link stripProgress}. */
@@ -299,7 +320,7 @@ export class ContractChecks {
     if (schema === undefined && !this.#isRichFunction(fun)) return undefined
     const form = this.#form
     return {
-      strip: (result) => this.#leaving(schema, result),
+      strip: (result) => this.leaving(schema, result),
       reporting(report) {
         const order = new InOrder()
         return async (part) =>
@@ -319,7 +340,7 @@ export class ContractChecks {
     const schema = this.#tables.queues.get(queue)?.payload
     if (schema === undefined) return [handle, options]
     const handleAndStrip: Handler = async (message) =>
-      this.#leaving(this.#tables.queues.get(queue)?.result, await handle(message))
+      this.leaving(this.#tables.queues.get(queue)?.result, await handle(message))
     if (checksOwnPayload(options)) return [handleAndStrip, options]
     // Only messages that fail validation skip their retries. A SchemaError thrown by the handler is
     // about other data, and a schema that throws may work next time, so both cases are retried.
@@ -406,7 +427,7 @@ export class ContractChecks {
   }
 
   /** Strips and encodes a value. Returns a promise only if the schema is asynchronous. */
-  #leaving(schema: StandardSchema | undefined, value: unknown): unknown {
+  leaving(schema: StandardSchema | undefined, value: unknown): unknown {
     const { encode } = this.#form
     if (schema === undefined) return encode(value)
     const outcome = strip(schema, value, this.#form)

@@ -76,8 +76,12 @@ export function defineContract<const S extends ContractSchemas>(
   for (const [name, entry] of Object.entries(queues))
     if (!isStandardSchema(entry))
       checkMembers(`queue '${name}'`, entry, { payload: schema, ...outcomes }, 'payload')
-  for (const [name, entry] of Object.entries(workflows))
-    checkMembers(`workflow '${name}'`, entry, { input: schema, ...outcomes, signals }, 'input')
+  for (const [name, entry] of Object.entries(workflows)) {
+    const rules = { input: schema, ...outcomes, signals, requests: is.object }
+    checkMembers(`workflow '${name}'`, entry, rules, 'input')
+    for (const [key, request] of Object.entries(entry.requests ?? {}))
+      checkMembers(`request '${key}'`, request, { input: schema, result: schema }, 'input')
+  }
   for (const [key, entry] of Object.entries(topics)) checkTopic(key, entry)
   return { ...given, createChecks: (env) => new ContractChecks(env, given) }
 }

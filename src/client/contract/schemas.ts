@@ -44,7 +44,14 @@ export interface ContractSchemas {
     /** The schema of one progress report. */
     readonly progress?: StandardSchema | undefined
     readonly signals?: ByName<StandardSchema>
+    /** The requests that its runs answer. `result` provides the type of the answer. */
+    readonly requests?: ByName<RequestSchemas>
   }>
+}
+
+export interface RequestSchemas {
+  readonly input: StandardSchema
+  readonly result?: StandardSchema | undefined
 }
 
 type ByName<T> = Readonly<Record<string, T>> | undefined

@@ -1,5 +1,11 @@
 /** The base class of the errors for a job that ended without a result. */
-import { type JobReport, type JobState, MpregError, restoredError } from '../../wire/browser.ts'
+import {
+  type JobReport,
+  type JobState,
+  MpregError,
+  RUN_TIMED_OUT,
+  restoredError,
+} from '../../wire/browser.ts'
 
 export abstract class JobError extends MpregError {
   readonly queue: string
@@ -38,6 +44,8 @@ export class JobFailedError extends JobError {
 export class JobCancelledError extends JobError {
   override readonly name = 'JobCancelledError'
   readonly code = 'job_cancelled'
+  /** It is set if a run was cancelled because of its `timeoutMs`. */
+  declare readonly details?: { readonly timedOut: true }
 }
 
 /** The job waited longer than the `message_ttl_seconds` of its queue. */
@@ -74,5 +82,6 @@ export function jobErrorOf(
 ): JobError {
   const [Class, ending] = ENDINGS[report.state] ?? [JobFailedError, 'failed']
   const options = report.error_details && { cause: restoredError(report.error_details) }
-  return new Class(queue, report.job_id, ending, report.error ?? report.state, options)
+  const error = new Class(queue, report.job_id, ending, report.error ?? report.state, options)
+  return Object.assign(error, report.error === RUN_TIMED_OUT && { details: { timedOut: true } })
 }

@@ -272,6 +272,21 @@ function kwargsOf(options: SendOptions): Record<string, unknown> {
 /** An internal option that marks the start of a run, whose `replaceKey` also cancels. */
 export const IS_RUN = Symbol('is run')
 
+/** An internal option with the `timeoutMs` of a run, which other jobs do not have. */
+const RUN_TIMEOUT = Symbol('run timeout')
+
+interface RunOptions {
+  readonly [RUN_TIMEOUT]?: number | undefined
+}
+
+/** Turns the options of a run into those of `submit`. */
+export function withRunTimeout<O extends { readonly timeoutMs?: number | undefined }>({
+  timeoutMs,
+  ...others
+}: O): Omit<O, 'timeoutMs'> & RunOptions {
+  return { ...others, [RUN_TIMEOUT]: Number.isFinite(timeoutMs) ? timeoutMs : undefined }
+}
+
 /** Converts send options into the `options` of a message, under their wire names. */
 export function messageOptionsOf(options: SendOptions): Record<string, unknown> {
   const { delaySeconds, headers, orderKey, priority } = options
@@ -281,6 +296,7 @@ export function messageOptionsOf(options: SendOptions): Record<string, unknown> 
     order_key: orderKey,
     [IS_RUN in options ? 'run_replace_key' : 'replace_key']: options.replaceKey,
     fair_key: options.fairKey,
+    run_timeout_ms: (options as RunOptions)[RUN_TIMEOUT],
     headers,
   }
   return defined(ofMessage)

@@ -1,16 +1,13 @@
 /** A step that runs code: the function of `run.step`, or the call of `run.call`. */
+
 import {
   currentContext,
-  describeThrown,
   type InContext,
   IS_BROWSER_BUILD,
   runOwningRejections,
 } from '../../base/index.ts'
 import {
-  encodeJson,
-  encodeValidated,
-  JOB_RESULT_CHARACTERS_MAX,
-  RawJson,
+  type RawJson,
   RUN_INSTANCE_HEADER,
   type StepLimit,
   type StepRecord,
@@ -39,6 +36,7 @@ import { attributesOfAttempt } from './run-attributes.ts'
 import type { RunningAttempt } from './running-attempts.ts'
 import { type FailedAttempt, retryAfterFailure } from './step-retries.ts'
 import { StepScope } from './step-scope.ts'
+import { storedResult } from './stored-result.ts'
 import type { Step, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
@@ -278,19 +276,9 @@ export class CodeStep extends OpenStep {
       this.host.deps.adviseOnce('returned a generator', { step: this.name })
     else if (!IS_BROWSER_BUILD && !hasExactTypes)
       client.valueWarnings?.sample('a step result of workflow', workflow, value)
-    let text: string
-    try {
-      text = encodeValidated(
-        encodeJson,
-        client.checks?.encodeFor(workflowQueue(workflow), value) ?? value,
-      )
-    } catch (cause) {
-      const problem = `the result of step '${this.name}' cannot be stored (${describeThrown(cause).message}): return plain data`
-      throw new WorkflowDefinitionError(problem, { cause })
-    }
-    if (text.length <= JOB_RESULT_CHARACTERS_MAX) return new RawJson(text)
-    throw new WorkflowDefinitionError(
-      `the result of step '${this.name}' has ${text.length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}: return a reference to the data instead`,
+    return storedResult(
+      this.name,
+      () => client.checks?.encodeFor(workflowQueue(workflow), value) ?? value,
     )
   }
 }

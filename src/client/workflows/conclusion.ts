@@ -1,8 +1,10 @@
 /** Stores what the history must say about the end of a run. */
-import { backOff } from '../../base/index.ts'
+
+import { backOff, IS_BROWSER_BUILD } from '../../base/index.ts'
 import { JOB_PLACE_MAX } from '../../wire/browser.ts'
 import type { Execution, Verdict } from './execution.ts'
 import type { RunEnd } from './execution-state.ts'
+import { declineAbandoned } from './request-step.ts'
 import { NextGeneration } from './run.ts'
 import { type NextInput, nextStart } from './run-input.ts'
 import type { RunStore } from './run-store.ts'
@@ -60,6 +62,7 @@ async function restart(execution: Execution, next: NextInput): Promise<Verdict> 
   const { deps, store } = execution
   const [start] = await Promise.allSettled([nextStart(deps, store.history, next)])
   if (start.status === 'rejected') return conclude(execution, { error: start.reason })
+  if (!IS_BROWSER_BUILD) declineAbandoned(store)
   await store.restart(start.value)
   return 'suspended'
 }

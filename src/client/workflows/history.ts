@@ -9,6 +9,7 @@
  * Each record is parsed from the text that is stored, so the first execution sees exactly what a
  * replay will see.
  */
+import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   CANCEL_SIGNAL,
   type CancelRequest,
@@ -17,6 +18,7 @@ import {
   type Lender,
   type LendersSignal,
   parseJson,
+  REQUEST_SIGNAL_PREFIX,
   type RunNote,
   type RunStart,
   type SignalRecord,
@@ -70,6 +72,8 @@ export class History {
   readonly changes = new Map<string, PlacedRecord>()
   /** The changes among those under which a worker has begun a step without asking for them. */
   readonly unasked = new Set<string>()
+  /** The keys of the requests that have an outcome. Most runs have none. */
+  declare answeredKeys: Set<string> | undefined
   /** When the first of the workers handed the run back that have done so since its last step. */
   handedBackAt: number | undefined
   /** The number of records at the latest loss of a delivery, or -1. */
@@ -173,7 +177,10 @@ export class History {
   /** Returns the places of the signals that a new generation of the run does not need. */
   spentSignals(): number[] {
     const isOutcome = (name: string) =>
-      name.startsWith(JOB_RELAY_PREFIX) && name !== CANCEL_SIGNAL && name !== BUSY_SIGNAL
+      name.startsWith(JOB_RELAY_PREFIX) &&
+      name !== CANCEL_SIGNAL &&
+      name !== BUSY_SIGNAL &&
+      (IS_BROWSER_BUILD || !name.startsWith(REQUEST_SIGNAL_PREFIX))
     const offers = new Set(this.#lenders.values())
     const spent = this.#signals.filter(
       (one) => this.#used.has(one.place) || (isOutcome(one.name) && !offers.has(one)),
@@ -219,6 +226,8 @@ export class History {
     this.trials = record.note === 'trial' ? this.trials + 1 : 0
     if (record.output !== undefined) this.outputs.set(record.name, record.output)
     if (record.signal !== undefined) this.useSignal(record.signal)
+    if (!IS_BROWSER_BUILD && record.answer !== undefined)
+      this.answeredKeys = (this.answeredKeys ?? new Set<string>()).add(record.answer.key)
     if (record.retry !== this.retryKey)
       this.#seenBeforeRetry = Math.max(this.#seenBeforeRetry, record.after)
     return placed

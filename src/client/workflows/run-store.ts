@@ -202,6 +202,7 @@ export class RunStore {
     // A later record would get a place of the old history.
     this.#canWrite = false
     const first = { ...this.#noteOf('start'), result: start, generation: start.generation }
+    if (!IS_BROWSER_BUILD && this.history.answeredKeys) Object.assign(first, { has_answered: true })
     const records = `[${this.#textOf(first)}]`
     const isOver = await this.#requests.restart(records, this.history.spentSignals())
     if (!isOver) await this.#requests.suspend(JOB_PLACE_MAX, 0)

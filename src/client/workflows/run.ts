@@ -1,9 +1,12 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
+
 import { defined, IS_BROWSER_BUILD, type User } from '../../base/index.ts'
 import { InvalidOptionError, ownerOfJob, type StepKind, workflowQueue } from '../../wire/browser.ts'
 import type { CallTarget } from '../call-frame.ts'
 import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
 import { MUST_EXIST } from '../queue/job-handle.ts'
+import { withRunTimeout } from '../queue/queue-sender.ts'
+import { answerRequest } from './answer-request.ts'
 import type { Branch } from './branches.ts'
 import { CodeStep } from './code-step.ts'
 import type { Execution } from './execution.ts'
@@ -12,6 +15,7 @@ import { laneHeaders } from './lanes.ts'
 import type { GateOptions } from './limit-gate.ts'
 import { NEVER, type OpenStep, type StepInit } from './open-step.ts'
 import { outerAttemptOf } from './outer-attempt.ts'
+import { ResumableStep } from './resumable-step.ts'
 import { NowStep, SleepStep, UuidStep } from './time-steps.ts'
 import { WaitStep } from './wait-step.ts'
 import type {
@@ -41,7 +45,7 @@ export class NextGeneration implements Continuation {
   }
 }
 
-/** Implements `WorkflowRun`. Its methods are properties, so that a workflow can take them out. */
+/** Implements `RunContext`. Its methods are properties, so that a workflow can take them out. */
 export class Run {
   readonly id: string
   readonly user: User | undefined
@@ -68,6 +72,19 @@ export class Run {
 
   readonly step = (name: string, work: (step: Step) => unknown, options: StepOptions = {}) => {
     checkCallback('the second argument of step', work)
+    if (
+      !IS_BROWSER_BUILD &&
+      typeof options === 'object' &&
+      options !== null &&
+      'checkpoint' in options
+    ) {
+      const { checkpoint, ...others } = options
+      checkStepOptions(others)
+      const all = this.#withDefaults(others)
+      return this.#begin(name, 'step', (init) => new ResumableStep(init, work, all, checkpoint))
+    }
+    if (IS_BROWSER_BUILD && (options as { checkpoint?: unknown })?.checkpoint !== undefined)
+      needsNode('a checkpoint')
     checkStepOptions(options)
     return this.#begin(
       name,
@@ -124,6 +141,11 @@ export class Run {
     return this.#begin(step, 'wait', (init) => new WaitStep(init, { signals, timeoutMs, waits }))
   }
 
+  readonly answer = (...given: Parameters<typeof answerRequest>[2]) =>
+    IS_BROWSER_BUILD
+      ? needsNode('answer')
+      : answerRequest(this.#execution, (...step) => this.#begin(...step), given)
+
   readonly job = (name: string, queue: string, payload: unknown, given: StepJobOptions = {}) => {
     checkName('the queue of a step, which follows the name of the step,', queue)
     checkOptions('job', given)
@@ -140,7 +162,7 @@ export class Run {
     const { adviseOnce, unwinds } = this.#execution.deps
     if (!unwinds && !isDetached) adviseOnce('child is not cancelled', { step: name })
     const headers = { ...others.headers, ...laneHeaders(this.#execution.store) }
-    const options = { ...others, headers, messageId, [MUST_EXIST]: true }
+    const options = { ...withRunTimeout(others), headers, messageId, [MUST_EXIST]: true }
     const job = { queue: workflowQueue(workflow), payload, options, isDetached, isChild: true }
     return this.#begin(name, 'job', (init) => new JobStep(init, job))
   }
@@ -212,6 +234,10 @@ export class Run {
     const skipsPause = given.limit === undefined && this.#branch.isCleaningUp
     return { ...this.#execution.deps.defaults, ...defined(given), skipsPause }
   }
+}
+
+function needsNode(what: string): never {
+  throw new InvalidOptionError(`${what} needs a worker on Node.js`)
 }
 
 export const UNRETURNED =

@@ -1,5 +1,8 @@
 /** The types with which an application starts, signals and schedules the runs of workflows. */
 import type {
+  RequestInput,
+  RequestName,
+  RequestResult,
   SignalName,
   SignalValue,
   WorkflowChunk,
@@ -8,7 +11,7 @@ import type {
   WorkflowProgress,
   WorkflowResult,
 } from '../contract/api-types.ts'
-import type { Job, JobOwner, SubmitOptions } from '../queue/job-api.ts'
+import type { Job, JobOwner, JobWaitOptions, SubmitOptions } from '../queue/job-api.ts'
 
 export interface StartOptions
   extends Omit<
@@ -25,6 +28,12 @@ export interface StartOptions
    * `user`. The new run begins when they have ended.
    */
   readonly replaceKey?: string | undefined
+  /**
+   * The run is cancelled if it has not ended this long after its start, wherever it waits. Its
+   * `JobCancelledError` then has `details.timedOut`. The time goes on through `continueAsNew`, and
+   * begins again at a retry.
+   */
+  readonly timeoutMs?: number | undefined
 }
 
 /**
@@ -45,6 +54,29 @@ export interface WorkflowHandle<A = unknown, W = string>
     value: SignalValue<A, W, S, 'input'>,
     options?: { readonly id?: string | undefined } & Pick<StartOptions, 'transaction'>,
   ): Promise<boolean>
+}
+
+export interface RunRequestOptions extends Pick<JobWaitOptions, 'signal'> {
+  /** A run handles one request under each name and id. A repetition gets the same answer. */
+  readonly id?: string | undefined
+  /**
+   * How long to wait for the answer. The run may still handle the request later. Default 30,000.
+   */
+  readonly timeoutMs?: number | undefined
+}
+
+/** The handle that `workflows` returns. */
+export interface RunHandle<A = unknown, W = string> extends WorkflowHandle<A, W> {
+  /**
+   * Sends a request, which is stored until the run calls `answer`, and resolves with the answer. It
+   * rejects with a `RunRequestError` if the run refuses it or cannot answer it, with a
+   * `RequestTimeoutError` after the timeout, and with a `JobNotFoundError` if there is no such run.
+   */
+  request<R extends RequestName<A, W>>(
+    name: R,
+    input: RequestInput<A, W, R, 'input'>,
+    options?: RunRequestOptions,
+  ): Promise<RequestResult<A, W, R>>
 }
 
 /** The options that a schedule shares with `start` apply to each of its runs. */
@@ -68,6 +100,17 @@ export interface StartOrSignalOptions<Name = string, Value = unknown>
 
 /** What nodes and clients have as `workflows`. */
 export interface WorkflowClient<A = unknown> extends Workflows<A> {
+  /** Starts a run. It rejects with a `WorkflowNotFoundError` if no worker has ever defined it. */
+  start<W extends WorkflowName<A>>(
+    name: W,
+    input: WorkflowInput<A, W, 'input'>,
+    options?: StartOptions,
+  ): Promise<RunHandle<A, W>>
+  /**
+   * Returns the handle of a run, without asking whether it exists. If the run was started with an
+   * `id` and a `user`, pass both again.
+   */
+  get<W extends WorkflowName<A>>(name: W, id: string, options?: JobOwner): RunHandle<A, W>
   /**
    * Signals the open run with this id. If there is none, it starts one with that signal, in place
    * of any that has ended. A run that has waited for signals of this name, and would complete
@@ -78,7 +121,7 @@ export interface WorkflowClient<A = unknown> extends Workflows<A> {
     name: W,
     input: WorkflowInput<A, W, 'input'>,
     options: StartOrSignalOptions<S, SignalValue<A, W, S, 'input'>>,
-  ): Promise<WorkflowHandle<A, W>>
+  ): Promise<RunHandle<A, W>>
 }
 
 export interface Workflows<A = unknown> {

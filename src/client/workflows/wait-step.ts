@@ -111,8 +111,7 @@ export class WaitStep extends OpenStep {
     const signal = this.host.store.history.signal(place ?? -1)
     if (signal === undefined) return undefined
     // The signal was valid when the run took it. A stricter schema must not fail the replay.
-    const { value } =
-      this.#checked ?? (await this.#check(signal).catch(() => this.#decoded(signal)))
+    const { value } = this.#checked ?? (await this.check(signal).catch(() => this.decoded(signal)))
     return this.resultWith(signal.name, value)
   }
 
@@ -161,14 +160,18 @@ export class WaitStep extends OpenStep {
     return this.#wasAwaited && !this.#isAwaited && this.#init.waits.get(name)?.at(-1) !== this
   }
 
-  /** Skips a signal that the contract refuses. Only a sender without the contract can send one. */
   async #take(signal: PlacedSignal, started_at: number): Promise<StepChange | undefined> {
-    const { deps, store } = this.host
     await this.probe()
     if (this.#givesWay(signal.name)) return void this.#reviewFirsts()
+    this.#checked = await this.accept(signal)
+    return this.#checked && { state: 'completed', started_at, signal: signal.place }
+  }
+
+  /** Skips a signal that the contract refuses. Only a sender without the contract can send one. */
+  protected async accept(signal: PlacedSignal): Promise<{ readonly value: unknown } | undefined> {
+    const { deps, store } = this.host
     try {
-      this.#checked = await this.#check(signal)
-      return { state: 'completed', started_at, signal: signal.place }
+      return await this.check(signal)
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error
       store.history.useSignal(signal.place)
@@ -179,12 +182,12 @@ export class WaitStep extends OpenStep {
     }
   }
 
-  async #check({ name, value }: PlacedSignal): Promise<{ readonly value: unknown }> {
+  protected async check({ name, value }: PlacedSignal): Promise<{ readonly value: unknown }> {
     const { client, workflow } = this.host.deps
     return { value: client.checks ? await client.checks.readSignal(workflow, name, value) : value }
   }
 
-  #decoded({ value }: PlacedSignal): { readonly value: unknown } {
+  protected decoded({ value }: PlacedSignal): { readonly value: unknown } {
     const { client, workflow } = this.host.deps
     return { value: client.checks?.decodeFor(workflowQueue(workflow), value) }
   }

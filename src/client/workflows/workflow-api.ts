@@ -17,6 +17,9 @@ import type {
   FunctionsOf,
   JobResult,
   QueueName,
+  RequestInput,
+  RequestName,
+  RequestResult,
   SentPayload,
   SignalName,
   SignalValue,
@@ -79,6 +82,31 @@ export interface Step<Chunk = unknown> {
   /** Adds to the run's output. If this attempt fails, its chunks are taken back. */
   readonly output: OutputWriter<Chunk>
 }
+
+/** What the function of a step with the option `checkpoint` receives. */
+interface ResumableStep<Value> extends Omit<Step, 'output'> {
+  /** The value that an earlier attempt has saved last, or else the value of the option. */
+  readonly checkpoint: Value
+  /** Replaces the checkpoint with up to 64,000 characters of JSON. Resolves once that is stored. */
+  saveCheckpoint(value: Value): Promise<void>
+}
+
+export interface AnswerOptions<Input = unknown> extends WaitOptions {
+  /**
+   * Returns the reason to refuse a request, which its caller gets. The run then goes on waiting. It
+   * may read the function's variables, but must not change them or begin a step.
+   */
+  readonly refuse?: ((input: Input) => string | false | undefined) | undefined
+}
+
+interface Answered<A, W, R> {
+  readonly input: RequestInput<A, W, R, 'output'>
+  readonly result: RequestResult<A, W, R>
+}
+
+type RequestHandler<A, W, R> = (
+  input: RequestInput<A, W, R, 'output'>,
+) => RequestResult<A, W, R> | PromiseLike<RequestResult<A, W, R>>
 
 export interface WaitOptions {
   /** The time after which the wait resolves with undefined. By default there is no limit. */
@@ -222,6 +250,50 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
   reportProgress(progress: WorkflowProgress<A, W, unknown>): void
 }
 
+/**
+ * What the function of a workflow receives: a {@link WorkflowRun} with requests and checkpoints.
+ */
+export interface RunContext<A = unknown, W = string, Exact extends boolean = false>
+  extends WorkflowRun<A, W, Exact> {
+  /**
+   * Runs a long function that saves checkpoints, from which its next attempt goes on. The option
+   * `checkpoint` is the value for the first attempt. It needs a worker on Node.js.
+   */
+  step<T, Value>(
+    name: string,
+    work: (step: ResumableStep<StepResult<Value, A, Exact>>) => T,
+    options: StepOptions & { readonly checkpoint: Value },
+  ): Promise<StepResult<Awaited<T>, A, Exact>>
+  /** Runs a function, and stores its result. The result is the stored one, decoded again. */
+  step<T>(
+    name: string,
+    work: (step: Step<WorkflowChunk<A, W>>) => T,
+    options?: StepOptions,
+  ): Promise<StepResult<Awaited<T>, A, Exact>>
+  /**
+   * Waits without a worker for the oldest request of this name, and answers it with what `handle`
+   * returns. `handle` is code of the workflow: it may await steps, and runs again at each replay.
+   * This resolves with undefined if no request has arrived by the timeout. It needs a worker on
+   * Node.js.
+   */
+  answer<R extends RequestName<A, W>>(
+    request: R,
+    handle: RequestHandler<A, W, R>,
+    options?: AnswerOptions<RequestInput<A, W, R, 'output'>> & { readonly timeoutMs?: undefined },
+  ): Promise<Answered<A, W, R>>
+  answer<R extends RequestName<A, W>>(
+    request: R,
+    handle: RequestHandler<A, W, R>,
+    options: AnswerOptions<RequestInput<A, W, R, 'output'>>,
+  ): Promise<Answered<A, W, R> | undefined>
+  /** See {@link WorkflowRun.race}. */
+  race<Branches extends Record<string, (branch: RunContext<A, W, Exact>) => unknown>>(
+    branches: Branches,
+  ): Promise<RaceWinner<Branches>>
+  /** See {@link WorkflowRun.shield}. */
+  shield<T>(define: (branch: RunContext<A, W, Exact>) => T): Promise<Awaited<T>>
+}
+
 /** A run that has failed or was cancelled, as a hook receives it. */
 export interface EndedRun<Input = unknown> {
   readonly id: string
@@ -276,7 +348,7 @@ export interface WorkflowMethods<A = unknown> {
   workflow<W extends WorkflowName<A>, Exact extends boolean = A extends Defaults ? true : false>(
     name: W,
     define: (
-      run: WorkflowRun<A, W, NoInfer<Exact>>,
+      run: RunContext<A, W, NoInfer<Exact>>,
       input: WorkflowInput<A, W, 'output'>,
     ) => WorkflowResult<A, W> | Continuation | PromiseLike<WorkflowResult<A, W> | Continuation>,
     options?: WorkflowOptions<WorkflowInput<A, W, 'output'>, Exact>,
@@ -291,7 +363,7 @@ export interface UntypedWorkflowMethods<ByDefault extends boolean = false>
   /** Defines a workflow: it declares the workflow's queue, and works on its runs. */
   workflow<Input = unknown, Exact extends boolean = ByDefault>(
     name: string,
-    define: (run: WorkflowRun<unknown, string, NoInfer<Exact>>, input: Input) => unknown,
+    define: (run: RunContext<unknown, string, NoInfer<Exact>>, input: Input) => unknown,
     options?: WorkflowOptions<Input, Exact>,
   ): WorkflowWorker
 }

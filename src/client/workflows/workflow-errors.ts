@@ -88,3 +88,24 @@ export class WorkflowNotFoundError extends MpregError {
     )
   }
 }
+
+/** A run has not answered a request. */
+export class RunRequestError extends MpregError {
+  override readonly name = 'RunRequestError'
+  /**
+   * - `request_refused`: the run has refused it, and is unchanged.
+   * - `request_failed`: its handler has thrown or was cancelled. It may have run some steps.
+   * - `request_unanswered`: the run has ended first. A retry of the run may still answer.
+   */
+  readonly code: `request_${Unanswered}`
+  /** For a refusal, it is the text that `refuse` has returned. */
+  readonly reason: string
+
+  constructor(request: string, outcome: Unanswered, reason: string) {
+    super(`${request} ${outcome === 'failed' ? 'has' : 'is'} ${outcome}: ${reason}`)
+    this.code = `request_${outcome}`
+    this.reason = reason
+  }
+}
+
+type Unanswered = 'refused' | 'failed' | 'unanswered'

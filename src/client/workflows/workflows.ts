@@ -15,9 +15,11 @@ import type { Job, JobOwner, SubmitOptions } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
 import { FIRST_SIGNAL, MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
 import type { QueueManagement, ScheduleOptions } from '../queue/management-api.ts'
-import { IS_RUN, messageOptionsOf } from '../queue/queue-sender.ts'
+import { IS_RUN, messageOptionsOf, withRunTimeout } from '../queue/queue-sender.ts'
 import { insertPrepared, PREPARED_FOR, withPinnedTransaction } from '../queue/transactional-send.ts'
+import { askRun } from './ask-run.ts'
 import type {
+  RunHandle,
   StartOptions,
   StartOrSignalOptions,
   WorkflowClient,
@@ -50,7 +52,7 @@ export class ClientWorkflows implements WorkflowClient {
     this.#declaring.set(workflow, ready.then(forget, forget))
   }
 
-  async start(name: string, input: unknown, options: StartOptions = {}): Promise<WorkflowHandle> {
+  async start(name: string, input: unknown, options: StartOptions = {}): Promise<RunHandle> {
     checkOptions('start', options)
     const { id: messageId, ...others } = withPinnedTransaction(options)
     return this.#submit(name, input, { ...others, messageId })
@@ -60,7 +62,7 @@ export class ClientWorkflows implements WorkflowClient {
     name: string,
     input: unknown,
     options: StartOrSignalOptions,
-  ): Promise<WorkflowHandle> {
+  ): Promise<RunHandle> {
     checkOptions('startOrSignal', options)
     const {
       id: messageId,
@@ -82,13 +84,17 @@ export class ClientWorkflows implements WorkflowClient {
     } as SubmitOptions)
   }
 
-  async #submit(name: string, input: unknown, options: SubmitOptions): Promise<WorkflowHandle> {
-    const submission = { ...options, [MUST_EXIST]: true }
+  async #submit(
+    name: string,
+    input: unknown,
+    options: SubmitOptions & Pick<StartOptions, 'timeoutMs'>,
+  ): Promise<RunHandle> {
+    const submission = { ...withRunTimeout(options), [MUST_EXIST]: true }
     const submitting = this.#client.submit(await this.#queue(name), input, submission)
     return this.#handle(name, await ofWorkflow(name, submitting))
   }
 
-  get(name: string, id: string, owner?: JobOwner): WorkflowHandle {
+  get(name: string, id: string, owner?: JobOwner): RunHandle {
     checkName('the name of a workflow', name)
     return this.#handle(name, this.#client.job(workflowQueue(name), id, owner))
   }
@@ -107,7 +113,7 @@ export class ClientWorkflows implements WorkflowClient {
       time_zone: timeZone,
       topic: (options as ScheduleOptions).topic,
       payload: checks ? await checks.stripScheduled(queue, schedule, input) : input,
-      options: { ...messageOptionsOf(ofRun), ...(user !== undefined && { user }) },
+      options: { ...messageOptionsOf(withRunTimeout(ofRun)), ...(user !== undefined && { user }) },
     }
     const answer = await ofWorkflow(name, this.#client.callWith({ kwargs }, 'queue_schedule'))
     return { dueAt: (answer as { readonly due_at: number }).due_at }
@@ -129,7 +135,7 @@ export class ClientWorkflows implements WorkflowClient {
     return workflowQueue(name)
   }
 
-  #handle(workflow: string, job: Job): WorkflowHandle {
+  #handle(workflow: string, job: Job): RunHandle {
     const client = this.#client
     const signal: WorkflowHandle['signal'] = async (name, given, options = {}) => {
       checkName('the name of a signal', name)
@@ -156,10 +162,13 @@ export class ClientWorkflows implements WorkflowClient {
       if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
       return state !== 'completed' && state !== 'cancelled' && state !== 'removed'
     }
-    if (!client.hasNewDefaults) return Object.assign(job, { signal })
+    const request: RunHandle['request'] = (name, input, options = {}) =>
+      ofWorkflow(workflow, askRun(this.#env, client, { workflow, job, name, input }, options))
+    const handle = Object.assign(job, { signal, request })
+    if (!client.hasNewDefaults) return handle
     const cancel = strictCancel(job)
     const retry = job.retry.bind(job)
-    return Object.assign(job, {
+    return Object.assign(handle, {
       signal: (...given) => ofWorkflow(workflow, signal(...given)),
       cancel: (...given) => ofWorkflow(workflow, cancel(...given)),
       retry: () => ofWorkflow(workflow, retry()),

@@ -4,6 +4,7 @@ import {
   dueAmong,
   firstParts,
   hasEnded,
+  type IndexedPart,
   JOB_PARTS,
   type JobChange,
   type JobFlag,
@@ -14,10 +15,10 @@ import {
   type JobTable,
   mayEndHold,
   needsNoInput,
+  type OpenPart,
   type PrunedJobs,
   type PruningLimits,
   type ScannedJob,
-  type StoredTicket,
   type SuspendedGroup,
   scanned,
   waitOf,
@@ -89,9 +90,9 @@ export class MemoryJobs implements JobTable {
     return this.#rows(queue).filter(({ state }) => state === 'suspended').length
   }
 
-  openTickets(queue: string): StoredTicket[] {
+  openParts(queue: string, part: IndexedPart): OpenPart[] {
     return [...this.#of(queue).all.values()].flatMap(({ parts, row }) => {
-      const value = parts.get(JOB_PARTS.ticket)
+      const value = parts.get(part)
       const isOpen = !hasEnded(row) || row.state === 'arriving'
       return value !== undefined && isOpen ? { state: row.state, value } : []
     })

@@ -2,8 +2,16 @@
  * The steps of jobs in PostgreSQL. Calls of different jobs that come at the same time
  * share one statement, and therefore one commit.
  */
+import type { Cancel } from '../../base/index.ts'
 import type { Closing, JobHistoryPage, Suspension } from '../../wire/index.ts'
-import { JOB_PARTS, numberedPart, type StoredWait } from '../job-table.ts'
+import {
+  JOB_PARTS,
+  type JobPart,
+  numberedPart,
+  OVERDUE_AGAIN_MS,
+  OVERDUE_AT_ONCE,
+  type StoredWait,
+} from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
 import { isClaimed } from './functions/fragments.ts'
 import { gathered } from './gather.ts'
@@ -25,7 +33,11 @@ interface Claimed extends OneJob {
 
 type Reading = OneJob &
   Partial<Claimed> & { readonly stepPlace: number; readonly signalPlace: number }
-type Appending = Claimed & { readonly place: number; readonly records: string }
+type Appending = Claimed & {
+  readonly place: number
+  readonly records: string
+  readonly parts?: readonly JobPart[] | undefined
+}
 type Suspending = Claimed & {
   readonly signalsSeen: number
   readonly wakeAt: number | null
@@ -92,7 +104,7 @@ const readHistories = statement<
   ORDER BY place, p.name`)
 
 /** The lock keeps a delivery from ending until its step is committed. */
-const appendSteps = statement<Columns, OneJob & Appended & { name: string }>(`
+const APPEND = `
   INSERT INTO mpreg.job_part AS p (queue, job, name, value)
   SELECT s.queue, s.job, s.name, s.value
   FROM unnest(${CLAIMS},
@@ -103,7 +115,21 @@ const appendSteps = statement<Columns, OneJob & Appended & { name: string }>(`
     SELECT true FROM mpreg.job_part WHERE queue = s.queue AND job = s.job AND name = s.previous)
   ON CONFLICT (queue, job, name) DO UPDATE SET value = p.value WHERE p.value = excluded.value
   RETURNING queue, job AS id, name,
-    (SELECT signals FROM mpreg.job j WHERE j.queue = p.queue AND j.name = p.job) AS signals`)
+    (SELECT signals FROM mpreg.job j WHERE j.queue = p.queue AND j.name = p.job) AS signals`
+
+const appendSteps = statement<Columns, OneJob & Appended & { name: string }>(APPEND)
+
+/** A part is stored only together with the list that it belongs to. */
+const appendStepsWithParts = statement<Columns, OneJob & Appended & { name: string }>(`
+  WITH appended AS (${APPEND}),
+  added AS (
+    INSERT INTO mpreg.job_part (queue, job, name, value)
+    SELECT more.queue, more.job, more.name, more.value
+    FROM unnest(@partQueues::integer[], @partIds::text[], @partLists::text[], @partNames::text[],
+      @partValues::text[]) AS more (queue, job, list, name, value)
+    JOIN appended a ON a.queue = more.queue AND a.id = more.job AND a.name = more.list
+    ON CONFLICT DO NOTHING)
+  SELECT * FROM appended`)
 
 const restartJob = statement<Restarting, { ms: number | null }>(`
   SELECT mpreg.restart_job(@queue, @id, @consumer, @attempt, @token, @records, @dropped::integer[])
@@ -126,17 +152,22 @@ const suspendJobs = statement<Columns, Suspended>(`
       wait::jsonb)
   ORDER BY place`)
 
-/** It also delivers the signals of committed transactions. */
+/**
+ * It also delivers the signals of committed transactions, and takes the runs that are overdue. Such
+ * a run is taken again later, in case this node ends before it has cancelled the run.
+ */
 const resumeDue = statement<
   { wakeFloor: number | null },
-  { queue: number; endedJob: string | null }
+  { queue: number; endedJob: string | null; overdueJob: string | null }
 >(`
   WITH due AS MATERIALIZED (
     SELECT j FROM mpreg.job j WHERE state = 'suspended' AND wake BETWEEN ${WAKE_FLOOR} AND now()
     ORDER BY wake LIMIT ${WOKEN_AT_ONCE} FOR NO KEY UPDATE SKIP LOCKED)
-  SELECT (j).queue, nullif(mpreg.resume_job(j)::text, '') AS "endedJob" FROM due
+  SELECT (j).queue, nullif(mpreg.resume_job(j)::text, '') AS "endedJob", NULL AS "overdueJob" FROM due
   UNION ALL
-  SELECT to_queue, ended_job FROM mpreg.deliver_signals(${WOKEN_AT_ONCE})`)
+  SELECT to_queue, ended_job, NULL FROM mpreg.deliver_signals(${WOKEN_AT_ONCE})
+  UNION ALL
+  SELECT of_queue, NULL, job_id FROM mpreg.take_overdue(${OVERDUE_AT_ONCE}, ${OVERDUE_AGAIN_MS})`)
 
 const deleteBlocked = statement<OneJob>(`
   DELETE FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
@@ -145,6 +176,7 @@ export class PostgresJobSteps {
   readonly #query: Query
   readonly #cursors: Cursors
   readonly #signals: PostgresJobSignals
+  readonly #onOverdue = new Map<number, (id: string) => void>()
 
   readonly history = gathered<Reading, JobHistoryPage>({
     weightMax: READ_AT_ONCE,
@@ -187,8 +219,10 @@ export class PostgresJobSteps {
     weightOf: () => 1,
     run: async (calls) => {
       const rows = await resumeDue(this.#query, this.#cursors.bounds)
-      for (const { endedJob, queue } of rows)
+      for (const { endedJob, overdueJob, queue } of rows) {
         if (endedJob !== null) this.#signals.cameLate(queue, endedJob)
+        if (overdueJob !== null) this.#onOverdue.get(queue)?.(overdueJob)
+      }
       const queues = rows.map(({ queue }) => queue)
       return calls.map(() => queues)
     },
@@ -198,6 +232,12 @@ export class PostgresJobSteps {
     this.#query = query
     this.#cursors = cursors
     this.#signals = signals
+  }
+
+  /** Calls the listener with each run of a queue whose deadline `wakeDue` finds to have passed. */
+  followOverdue(queue: number, listener: (id: string) => void): Cancel {
+    this.#onOverdue.set(queue, listener)
+    return () => void (this.#onOverdue.get(queue) === listener && this.#onOverdue.delete(queue))
   }
 
   /** Resolves with the duration of the attempt in milliseconds, or with null if it was over. */
@@ -241,7 +281,20 @@ export class PostgresJobSteps {
     const previous = calls.map(({ place }) =>
       place > 0 ? numberedPart(JOB_PARTS.step, place - 1) : '',
     )
-    const rows = await appendSteps(this.#query, { ...columnsOf(calls), names, values, previous })
+    const columns = { ...columnsOf(calls), names, values, previous }
+    const parts = calls.flatMap(({ id, parts, queue }, at) =>
+      (parts ?? []).map((part) => ({ ...part, id, queue, list: names[at] })),
+    )
+    const rows = await (parts.length === 0
+      ? appendSteps(this.#query, columns)
+      : appendStepsWithParts(this.#query, {
+          ...columns,
+          partQueues: parts.map(({ queue }) => queue),
+          partIds: parts.map(({ id }) => id),
+          partLists: parts.map(({ list }) => list),
+          partNames: parts.map(({ name }) => name),
+          partValues: parts.map(({ value }) => value),
+        }))
     const stored = new Map(
       rows.map(({ id, name, queue, signals }) => [`${queue} ${id} ${name}`, { signals }]),
     )

@@ -82,6 +82,8 @@ export interface SharedJobFacts {
   readonly rivals?: string | undefined
   /** The run begins above the limit of its key, because a worker of release 0.5.0 asks for that. */
   readonly isNested?: true | undefined
+  /** The run is cancelled this long after it has entered its queue. */
+  readonly timeoutMs?: number | undefined
 }
 
 export interface SharedAdded {

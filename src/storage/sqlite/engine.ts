@@ -92,7 +92,7 @@ const LIGHT: ReadonlySet<string> = new Set([
   'countHeld',
   'countDelayed',
   'groupSuspended',
-  'openTickets',
+  'openParts',
 ])
 
 function isFull(answer: Answer): boolean {

@@ -9,6 +9,7 @@ import {
   dueAmong,
   firstParts,
   hasEnded,
+  type IndexedPart,
   JOB_PARTS,
   JOBS_PRUNED_AT_ONCE,
   type JobChange,
@@ -21,10 +22,10 @@ import {
   LAST_NAME,
   mayEndHold,
   needsNoInput,
+  type OpenPart,
   type PrunedJobs,
   type PruningLimits,
   type ScannedJob,
-  type StoredTicket,
   type SuspendedGroup,
   scanned,
 } from '../job-table.ts'
@@ -40,6 +41,8 @@ const SET_ASIDE = "has_ended = 0 AND state NOT IN ('blocked', 'queued', 'suspend
  * With a plain `name =`, SQLite would prepare other statements anew for each name that they bind.
  */
 const IS_TICKET = `+name = '${JOB_PARTS.ticket}'`
+const IS_DEADLINE = `+name = '${JOB_PARTS.deadline}'`
+const IS_OPEN_OR_ARRIVING = "+state IN ('blocked', 'queued', 'suspended', 'arriving')"
 
 /**
  * The key and the error are stored as JSON strings, because they may contain U+0000. The large
@@ -65,6 +68,7 @@ export const JOB_TABLES = `
     UNIQUE (queue, id, name)
   ) STRICT;
   CREATE INDEX IF NOT EXISTS job_ticket ON job_part (queue) WHERE ${IS_TICKET};
+  CREATE INDEX IF NOT EXISTS job_deadline ON job_part (queue) WHERE ${IS_DEADLINE};
 
   -- Counting a million rows for each round of pruning would take too long.
   CREATE TABLE IF NOT EXISTS job_count (queue INTEGER PRIMARY KEY, ended INTEGER NOT NULL) STRICT;
@@ -110,7 +114,9 @@ const STATEMENTS = {
   suspended: `SELECT count(*) AS jobs FROM job INDEXED BY job_wake
     WHERE queue = ? AND state = 'suspended'`,
   tickets: `SELECT state, value FROM job_part INDEXED BY job_ticket CROSS JOIN job USING (queue, id)
-    WHERE queue = ? AND ${IS_TICKET} AND +state IN ('blocked', 'queued', 'suspended', 'arriving')`,
+    WHERE queue = ? AND ${IS_TICKET} AND ${IS_OPEN_OR_ARRIVING}`,
+  deadlines: `SELECT state, value FROM job_part INDEXED BY job_deadline CROSS JOIN job USING (queue, id)
+    WHERE queue = ? AND ${IS_DEADLINE} AND ${IS_OPEN_OR_ARRIVING}`,
   // Beside min(), SQLite takes the plain column `id` from the row that has the minimum.
   byWait: `SELECT value ->> 'reason' AS reason, count(*) AS count, job.id,
       min(ifnull(value ->> 'sinceMs', since)) AS sinceMs
@@ -197,8 +203,9 @@ export class SqliteJobTables implements JobTable {
     return Number(this.#sql.suspended.get(this.#numberOf(queue))?.jobs)
   }
 
-  openTickets(queue: string): StoredTicket[] {
-    return this.#sql.tickets.all(this.#numberOf(queue)) as unknown as StoredTicket[]
+  openParts(queue: string, part: IndexedPart): OpenPart[] {
+    const statement = part === JOB_PARTS.ticket ? this.#sql.tickets : this.#sql.deadlines
+    return statement.all(this.#numberOf(queue)) as unknown as OpenPart[]
   }
 
   groupSuspended(queue: string, max: number): SuspendedGroup[] {

@@ -34,6 +34,7 @@ const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
   ['queue_job_retry', 'adds'],
   ['queue_job_signal', 'other'],
   ['queue_job_prepare_signal', 'other'],
+  ['queue_job_request', 'other'],
   ['queue_job_status', 'other'],
   ['queue_job_output', 'other'],
   ['queue_job_cancel', 'other'],

@@ -53,6 +53,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
       'queue_cancel_receive',
       'queue_extend',
       'queue_job_admit',
+      'queue_job_checkpoint',
       'queue_job_close',
       'queue_job_complete',
       'queue_job_complete_many',

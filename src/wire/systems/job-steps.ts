@@ -33,6 +33,22 @@ export interface CancelRequest {
   readonly retry?: string | undefined
 }
 
+/** The `timeoutMs` of a run. A sender passes it as the option `run_timeout_ms`. */
+export const RUN_TIMEOUT_HEADER = 'x-mpreg-run-timeout'
+/** The reason with which a node cancels a run at its deadline. Clients recognise this text. */
+export const RUN_TIMED_OUT = 'it has not ended within its timeoutMs'
+
+/** The most characters that the checkpoint of a step has as JSON. */
+export const CHECKPOINT_CHARACTERS_MAX = 64_000
+
+export interface CheckpointAnswer {
+  readonly is_held: boolean
+  /** The next write must have a higher version than this one. */
+  readonly version: number
+  /** The checkpoint as JSON, if a read has found one. */
+  readonly text?: string | undefined
+}
+
 const WORKFLOW_PREFIX = 'workflow.'
 
 export function workflowQueue(workflow: string): string {
@@ -82,6 +98,8 @@ export type StepState = 'waiting' | 'completed' | 'failed' | 'timed_out'
  * - `interrupted`: a delivery may have ended inside a step, and there is no `trial` that says so.
  * - `thrown`: the function has thrown an error of its own, so it was inside no step.
  * - `unfit`: a worker has handed the run back, because its code does not fit these records.
+ * - `declined`: it has refused a request, or has failed to answer it. See
+ *   {@link StepRecord.answer}.
  */
 export type RunNote =
   | 'start'
@@ -94,6 +112,7 @@ export type RunNote =
   | 'interrupted'
   | 'thrown'
   | 'unfit'
+  | 'declined'
 
 export interface RunStart {
   /** How often the run has continued as a new one. */
@@ -175,6 +194,12 @@ export interface StepRecord {
   readonly refusals?: number | undefined
   /** Set while the step waits for a permit. */
   readonly limit?: LimitWait | undefined
+  /** Set if the record ends a request. `result` is then the answer, or the reason for none. */
+  readonly answer?:
+    | { readonly key: string; readonly outcome: 'answered' | 'refused' | 'failed' }
+    | undefined
+  /** Set in the `start` note if the previous generation has ended a request. */
+  readonly has_answered?: true | undefined
   readonly note?: RunNote | undefined
   /** The release of the worker, in the first record that it adds. Only operators read it. */
   readonly release?: string | undefined

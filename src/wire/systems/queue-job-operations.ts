@@ -2,7 +2,7 @@
 
 import type { RawJson } from '../codec/json.ts'
 import type { OutputBatch, OutputChange, OutputPage, OutputPosition } from './job-output.ts'
-import type { Closing, JobHistoryPage } from './job-steps.ts'
+import type { CheckpointAnswer, Closing, JobHistoryPage } from './job-steps.ts'
 import {
   type DependencyFailurePolicy,
   JOB_FAILURE_LEASE_SECONDS,
@@ -29,6 +29,7 @@ import {
   token,
   topic,
 } from './queue-parameters.ts'
+import type { RequestReport } from './run-answers.ts'
 import type { RunExportPage } from './run-export.ts'
 import type { JobObstacles, Lender } from './run-slots.ts'
 import {
@@ -329,6 +330,23 @@ export const JOB_OPERATIONS = {
     },
     output: output<{ readonly stored: boolean }>(),
   },
+  queue_job_checkpoint: {
+    summary:
+      'Reads, replaces or deletes the checkpoint of a step, if the attempt is still in flight.',
+    input: {
+      ...claim,
+      step: required<string>('str', 'the name of the step'),
+      generation: required<number>('int', 'how often the run has continued as a new one'),
+      version: nullable<number>(
+        'int',
+        'null reads; a write needs a higher one than the last answer had',
+      ),
+      text: nullable<string>('str', 'the checkpoint as JSON; null deletes it'),
+      local_only,
+      token,
+    },
+    output: output<CheckpointAnswer>(),
+  },
   queue_job_suspend: {
     summary: 'Ends an attempt without counting it. The job waits for a time or for a signal.',
     input: {
@@ -410,6 +428,20 @@ export const JOB_OPERATIONS = {
     summary: 'Sends a signal to a run of a workflow, which keeps it until it waits for it.',
     input: signal,
     output: output<{ readonly state: string }>(),
+  },
+  queue_job_request: {
+    summary:
+      'Sends a request to a run of a workflow, and reports its outcome. Ask again while that is pending or unsent.',
+    input: {
+      queue_name,
+      job_id,
+      name: required<string>('str', 'the name of the request'),
+      request_id: required<string>('str', 'a run handles one request under each name and id'),
+      value,
+      is_sent: optional<boolean>('bool', 'only read the outcome', false),
+      local_only,
+    },
+    output: output<RequestReport>(),
   },
   queue_job_prepare_signal: {
     summary:

@@ -48,6 +48,7 @@ BEGIN
     'trace', mpreg.job_trace(head),
     'parent', nullif(regexp_replace(waiter, $re$\\(.)$re$, $re$\1$re$, 'g'), ''),
     'rivals', nullif(replaces, '') || ' ' || coalesce(substring(job_id FROM '^mpreg-user/([^/]+)/'), ''),
+    'timeoutMs', substring(split_part(head, '"x-mpreg-run-timeout":"', 2) FROM '^([0-9]{1,13})"')::bigint,
     'isNested', nullif(strpos(head, '"x-mpreg-run-nested":"') > 0, false)));
 END $$;
 
@@ -66,15 +67,17 @@ BEGIN
            coalesce(job_facts, mpreg.facts_in_headers(name, body)) AS facts
     FROM added WHERE starts_with(body, '[ ') AND died IS NULL),
   queued AS (
-    INSERT INTO mpreg.job AS j (queue, name, state, key, trace, parent, slot_rivals)
+    INSERT INTO mpreg.job AS j (queue, name, state, key, trace, parent, slot_rivals, deadline)
     SELECT queue, name, 'queued', coalesce(key, nullif(fair_key, ''), replace_key),
-           facts->>'trace', facts->>'parent', facts->>'rivals'
+           facts->>'trace', facts->>'parent', facts->>'rivals',
+           clock_timestamp() + (facts->>'timeoutMs')::float8 * interval '1 ms'
     FROM sent
     ON CONFLICT (queue, name) DO UPDATE
     SET state = 'queued', ended = NULL, attempts = 0, error = NULL, reason = NULL, progress = '{}',
         progress_count = 0, message = NULL, children = coalesce(j.after, j.children), after = NULL,
         cause = NULL, failure_due = NULL, is_closed = false, key = coalesce(j.key, excluded.key),
         trace = excluded.trace, parent = excluded.parent, slot_rivals = excluded.slot_rivals,
+        deadline = CASE WHEN j.state = 'suspended' THEN j.deadline ELSE excluded.deadline END,
         slot_stage = CASE WHEN j.state = 'suspended' OR j.slot_stage = 'cancelling' THEN j.slot_stage END
     WHERE j.state NOT IN ('cancelled', 'completed')
     RETURNING queue, name, parent),

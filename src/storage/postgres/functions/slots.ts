@@ -69,12 +69,16 @@ BEGIN
   END IF;
 END $$;
 
--- A redriven run needs a slot again.
+-- A redriven run needs a slot again, and its timeout begins again.
 CREATE OR REPLACE FUNCTION mpreg.job_redriven() RETURNS trigger LANGUAGE plpgsql
   SET enable_seqscan = off AS $$
 BEGIN
   UPDATE mpreg.job SET slot_stage = NULL
   WHERE queue = NEW.queue AND name = NEW.name AND slot_stage IS NOT NULL;
+  UPDATE mpreg.job
+  SET deadline = now() + interval '1 ms'
+    * (coalesce(NEW.job_facts, mpreg.facts_in_headers(NEW.name, NEW.body))->>'timeoutMs')::float8
+  WHERE queue = NEW.queue AND name = NEW.name AND deadline IS NOT NULL;
   PERFORM mpreg.hold_job(NEW.id);
   RETURN NULL;
 END $$;

@@ -126,6 +126,20 @@ BEGIN
   RETURN CASE WHEN FOUND THEN 'closed' ELSE 'signalled' END;
 END $$;
 
+-- Returns open runs whose deadline has passed, and moves it, so that no other node takes them too.
+CREATE OR REPLACE FUNCTION mpreg.take_overdue(most integer, again_ms integer, OUT of_queue integer, OUT job_id text)
+RETURNS SETOF record LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+  -- A blocked job is being retried, and gets a new deadline with its message.
+  FOR of_queue, job_id IN
+    SELECT queue, name FROM mpreg.job WHERE deadline <= now() AND ended IS NULL AND state <> 'blocked'
+    ORDER BY deadline LIMIT most FOR NO KEY UPDATE SKIP LOCKED
+  LOOP
+    UPDATE mpreg.job SET deadline = now() + again_ms * interval '1 ms' WHERE queue = of_queue AND name = job_id;
+    RETURN NEXT;
+  END LOOP;
+END $$;
+
 -- Nodes before release 0.6.0 call these three.
 CREATE OR REPLACE FUNCTION mpreg.suspend_job(
   of_queue integer, job_id text, consumer text, claimed integer, seen integer, wake_at float8,

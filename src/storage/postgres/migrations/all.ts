@@ -24,6 +24,7 @@ import { jobWaits } from './080-job-waits.ts'
 import { runSlots } from './090-run-slots.ts'
 import { signalsInTransactions } from './100-signals-in-transactions.ts'
 import { jobLifeCycle } from './110-job-life-cycle.ts'
+import { runDeadlines } from './111-run-deadlines.ts'
 import type { Migration } from './migration.ts'
 
 /**
@@ -64,5 +65,6 @@ export const MIGRATIONS: readonly Migration[] = [
   runSlots,
   signalsInTransactions,
   jobLifeCycle,
+  runDeadlines,
   functions,
 ]

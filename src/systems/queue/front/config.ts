@@ -11,6 +11,7 @@ import {
   type QueueMessageGuarantee,
   type QueueSendOptions,
   RUN_REPLACES_HEADER,
+  RUN_TIMEOUT_HEADER,
   workflowOfQueue,
 } from '../../../wire/index.ts'
 import { QueueOptionError, UnknownQueueOptionError } from './errors.ts'
@@ -278,6 +279,21 @@ export function defaultOptions(config: QueueConfig): ConcreteQueueOptions {
   }
 }
 
+/** This is about 31 years. */
+const RUN_TIMEOUT_MS_MAX = 1e12
+
+/** The options of runs, which are stored as headers. */
+const RUN_RULES: ReadonlyMap<string, OptionRule> = new Map([
+  ['run_replace_key', key],
+  [
+    'run_timeout_ms',
+    {
+      holds: (value) => typeof value === 'number' && value > 0 && value <= RUN_TIMEOUT_MS_MAX,
+      wanted: `a number of milliseconds above 0, and at most ${RUN_TIMEOUT_MS_MAX}`,
+    },
+  ],
+])
+
 /**
  * Merges the sender's options with the defaults. If the sender sets none, it returns the `defaults`
  * object itself.
@@ -293,16 +309,12 @@ export function sendOptions(
     const value = given[option as keyof QueueSendOptions]
     if (value === undefined || value === null) continue
     const where = `message for queue ${name}`
-    check(
-      where,
-      option,
-      value,
-      option === 'run_replace_key' ? key : ruleOf(where, option, OPTION_RULES),
-    )
+    check(where, option, value, RUN_RULES.get(option) ?? ruleOf(where, option, OPTION_RULES))
     asked ??= { ...defaults }
     asked[option] = value
   }
   if (asked?.run_replace_key !== undefined) asked = withReplacesHeader(asked)
+  if (asked?.run_timeout_ms !== undefined) asked = withTimeoutHeader(asked)
   return (asked as unknown as ConcreteQueueOptions | undefined) ?? defaults
 }
 
@@ -317,6 +329,12 @@ function withReplacesHeader({
 }: Record<string, unknown>) {
   const text = encodeURIComponent((given as string).toWellFormed())
   return { ...others, headers: { ...(headers as object), [RUN_REPLACES_HEADER]: text } }
+}
+
+/** The timeout of a run travels in the same way, so that release 0.5.0 refuses it. */
+function withTimeoutHeader({ headers, run_timeout_ms: ms, ...others }: Record<string, unknown>) {
+  const text = String(Math.ceil(ms as number))
+  return { ...others, headers: { ...(headers as object), [RUN_TIMEOUT_HEADER]: text } }
 }
 
 /** The maximum length of a message id chosen by a sender. */

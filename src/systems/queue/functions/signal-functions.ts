@@ -12,6 +12,7 @@ import {
   LENDERS_SIGNAL,
   type QueueInput,
   RawJson,
+  REQUEST_SIGNAL_PREFIX,
 } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { isMessageId } from '../front/config.ts'
@@ -24,6 +25,7 @@ import { startOrSignal } from '../jobs/start-or-signal.ts'
 import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
 import { APPEARING_MS, checkPlaces, isMissing, notFound } from './job-requests.ts'
 import { operation, operationAtQueue, parsed } from './queue-operation.ts'
+import { requestFunction } from './request-function.ts'
 
 const NAME_CHARACTERS_MAX = 255
 /** How long a signal waits for the delivery of a closed run to end. */
@@ -38,6 +40,7 @@ export function signalFunctions(
   return [
     signalFunction(access, jobs, deps.host.env),
     startOrSignalFunction(access, jobs, deps),
+    requestFunction(access, jobs),
     operationAtQueue(
       access,
       'queue_job_prepare_signal',
@@ -184,7 +187,11 @@ function checkedSignal(input: QueueInput<'queue_job_signal'>, inputCharacters = 
     new JobArgumentError(queueName, argument, wanted)
   if (signalName === '' || signalName.length > NAME_CHARACTERS_MAX)
     throw refuse('the name of a signal', `a string of 1 to ${NAME_CHARACTERS_MAX} characters`)
-  if (signalName === CANCEL_SIGNAL || signalName === LENDERS_SIGNAL)
+  if (
+    signalName === CANCEL_SIGNAL ||
+    signalName === LENDERS_SIGNAL ||
+    signalName.startsWith(REQUEST_SIGNAL_PREFIX)
+  )
     throw refuse('the name of a signal', 'one that is not reserved')
   if (value.length > JOB_RESULT_CHARACTERS_MAX)
     throw refuse('a signal', `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`)

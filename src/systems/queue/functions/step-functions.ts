@@ -1,6 +1,8 @@
 /** The functions with which workers store the steps of jobs. */
+
 import {
   CANCEL_SIGNAL,
+  CHECKPOINT_CHARACTERS_MAX,
   encodeJson,
   type JobHistoryPage,
   RpcError,
@@ -11,8 +13,10 @@ import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { LATEST_SECONDS, storedWaitOf } from '../front/jobs/run-waits.ts'
 import { checkCount } from '../front/request-checks.ts'
+import { readCheckpoint, writeCheckpoint } from '../jobs/checkpoints.ts'
 import { checkedLenders, lendSlots } from '../jobs/lend-slots.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
+import { answersIn, pruneAnswers } from '../jobs/run-answers.ts'
 import { beginExport } from '../jobs/run-export.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { checkPlaces, claimOf } from './job-requests.ts'
@@ -39,17 +43,20 @@ export function stepFunctions(
       const { attempt, job_id: id, place, records: text, subscriber_id: by } = input
       checkPlaces(queue.name, id, { place, attempt })
       const records = recordsIn(queue.name, text)
-      const added = await queue.jobs.steps.append(claimOf(input), place, text)
+      const answers = records.some(({ answer }) => answer) ? answersIn(text) : undefined
+      const added = await queue.jobs.steps.append(claimOf(input), place, text, answers)
       if (added) for (const record of records) meters?.stepEnded(queue.name, id, by, record)
       return { stored: added !== undefined, ...added }
     }),
+    checkpointFunction(access),
     suspendFunction(access),
     operationAtQueue(access, 'queue_job_restart', async (queue, input) => {
       const { attempt, dropped, job_id: id, records } = input
       checkPlaces(queue.name, id, { attempt })
       for (const place of dropped) checkPlaces(queue.name, id, { dropped: place })
-      recordsIn(queue.name, records)
+      const [start] = recordsIn(queue.name, records)
       await jobs.outputs.settleBeforeRestart(queue, claimOf(input))
+      if (start?.has_answered) await pruneAnswers(queue.jobs, id)
       const stored = await queue.jobs.steps.restart(claimOf(input), records, dropped)
       return stored && input.token !== null ? { stored, is_over: true } : { stored }
     }),
@@ -76,6 +83,19 @@ export function stepFunctions(
     }),
     operation('queue_job_obstacles', (input, call) => jobs.obstacles(input, call)),
   ]
+}
+
+function checkpointFunction(access: QueueAccess): SystemFunction {
+  return operationAtQueue(access, 'queue_job_checkpoint', ({ jobs, name }, input) => {
+    const { attempt, generation, job_id: id, text, version } = input
+    checkPlaces(name, id, { attempt, generation })
+    if (version === null) return readCheckpoint(jobs, claimOf(input), input)
+    if (!Number.isSafeInteger(version) || version < 0)
+      throw new JobArgumentError(name, 'version', 'a whole number, 0 or more')
+    if (text !== null && text.length > CHECKPOINT_CHARACTERS_MAX)
+      throw new JobArgumentError(name, 'text', `at most ${CHECKPOINT_CHARACTERS_MAX} characters`)
+    return writeCheckpoint(jobs, claimOf(input), input, { text, version })
+  })
 }
 
 function closeFunction(access: QueueAccess): SystemFunction {

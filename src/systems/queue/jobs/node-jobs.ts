@@ -3,7 +3,7 @@
  * are, and releases those that wait for other jobs.
  */
 
-import type { Env } from '../../../base/index.ts'
+import type { Cancel, Env } from '../../../base/index.ts'
 import { type Call, ownCall, ownCaller } from '../../../rpc/index.ts'
 import { StorageError } from '../../../storage/index.ts'
 import {
@@ -45,6 +45,7 @@ import { parentsOf } from './job-inspection.ts'
 import { JobReports } from './job-reports.ts'
 import { JobSearch } from './job-search.ts'
 import { obstaclesOf } from './obstacles.ts'
+import { cancelOverdueRuns } from './overdue-runs.ts'
 import { SlotKeeper } from './slot-keeper.ts'
 import { retryRefusalOf } from './step-history.ts'
 import { reportUnusedSignals } from './unused-signals.ts'
@@ -101,6 +102,7 @@ export class NodeJobs {
   readonly #holds: JobHolds
   readonly #dependencies: JobDependencies
   readonly #slotKeepers = new Map<Queue, SlotKeeper>()
+  readonly #deadlineWatches = new Map<Queue, Cancel>()
   /**
    * The abort controllers of the calls that wait for dependencies. Each call has its own, because a
    * signal warns about more than ten listeners.
@@ -160,6 +162,8 @@ export class NodeJobs {
         this.outputs.forget(queue)
         this.#slotKeepers.get(queue)?.close()
         this.#slotKeepers.delete(queue)
+        this.#deadlineWatches.get(queue)?.()
+        this.#deadlineWatches.delete(queue)
       },
     })
   }
@@ -171,6 +175,7 @@ export class NodeJobs {
       obstaclesOf: (job) => this.#obstaclesAnywhere(job),
     })
     this.#slotKeepers.set(queue, new SlotKeeper(this.#env, queue, this.#access, deadlocks))
+    this.#deadlineWatches.set(queue, cancelOverdueRuns(this.#env, queue))
     reportUnusedSignals(this.#env, queue)
   }
 
@@ -181,6 +186,7 @@ export class NodeJobs {
     this.#holds.close()
     this.#dependencies.close()
     for (const keeper of this.#slotKeepers.values()) keeper.close()
+    for (const stop of this.#deadlineWatches.values()) stop()
     for (const call of this.#calls) call.abort(new Error('the node is shutting down'))
   }
 

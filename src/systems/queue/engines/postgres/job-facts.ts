@@ -7,7 +7,7 @@ import {
   RUN_NESTED_HEADER,
   RUN_REPLACES_HEADER,
 } from '../../../../wire/index.ts'
-import { traceIdOf } from '../../front/jobs/job-parts.ts'
+import { timeoutMsOf, traceIdOf } from '../../front/jobs/job-parts.ts'
 
 /** An index holds the replace key, so its size is bounded. */
 const REPLACES_CHARACTERS_MAX = 2_300
@@ -19,6 +19,7 @@ export function jobFactsOf({ message_id: id, options }: QueueMessage): SharedJob
     trace: traceIdOf(options) ?? undefined,
     parent: waiter ? storableText(waiter.toWellFormed()) : undefined,
     rivals: rivalsOf(id, replaces),
+    timeoutMs: timeoutMsOf(options),
     isNested: RUN_NESTED_HEADER in options.headers || undefined,
   }
 }

@@ -98,6 +98,10 @@ export class SharedJobs implements JobStore, SignalledJobs {
     return ids.map((id, at) => reportOf(id, jobs[at] as SharedJob | undefined))
   }
 
+  followOverdue(listener: (id: string) => void): Cancel {
+    return this.#store.steps.followOverdue(this.#queue.number, listener)
+  }
+
   recentlyEnded(ids: readonly string[]): JobReport[] | undefined {
     return this.#queue.recent.completedAmong(ids)
   }

@@ -1,5 +1,5 @@
 /** The steps of jobs in a queue that nodes share. The database applies the rules. */
-import type { Claim, SharedQueueStore, StoredWait } from '../../../../storage/index.ts'
+import type { Claim, JobPart, SharedQueueStore, StoredWait } from '../../../../storage/index.ts'
 import type { JobHistoryPage, Suspension } from '../../../../wire/index.ts'
 import type { Appended, StepClaim, StepStore } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
@@ -43,8 +43,13 @@ export class SharedSteps implements StepStore {
     return this.#store.history({ ...claim, queue: this.#queue.number, id, stepPlace, signalPlace })
   }
 
-  append(claim: StepClaim, place: number, records: string): Promise<Appended | undefined> {
-    return this.#store.append({ ...claim, queue: this.#queue.number, place, records })
+  append(
+    claim: StepClaim,
+    place: number,
+    records: string,
+    parts?: readonly JobPart[],
+  ): Promise<Appended | undefined> {
+    return this.#store.append({ ...claim, queue: this.#queue.number, place, records, parts })
   }
 
   async restart(claim: StepClaim, records: string, dropped: readonly number[]): Promise<boolean> {

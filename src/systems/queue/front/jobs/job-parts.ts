@@ -7,6 +7,7 @@ import {
   type JobReference,
   type QueueSendOptions,
   RawJson,
+  RUN_TIMEOUT_HEADER,
   referenceText,
   type StoredError,
 } from '../../../../wire/index.ts'
@@ -96,4 +97,10 @@ export function keyOf(options: QueueSendOptions): string | null {
 /** https://www.w3.org/TR/trace-context/#traceparent-header */
 export function traceIdOf({ headers }: QueueSendOptions): string | null {
   return headers?.traceparent?.match(/^..-([\da-f]{32})/)?.[1] ?? null
+}
+
+/** Returns the timeout of a run. Any sender can set the header, so it may contain anything. */
+export function timeoutMsOf({ headers }: QueueSendOptions): number | undefined {
+  const text = headers?.[RUN_TIMEOUT_HEADER]
+  return text !== undefined && /^\d{1,13}$/.test(text) ? Number(text) : undefined
 }

@@ -100,6 +100,12 @@ export interface JobStore {
    */
   followBlocked(listener: BlockedListener): void
 
+  /**
+   * Calls the listener with each open run whose deadline has passed, and again every few seconds
+   * while it stays open. A store has one listener.
+   */
+  followOverdue(listener: (id: string) => void): Cancel
+
   /** Scans jobs. Unlike the storage, this reports a queued job as `waiting` or `running`. */
   scan(scan: JobScan): Promise<readonly ScannedJob[]>
   runningIds(): Promise<readonly string[]>

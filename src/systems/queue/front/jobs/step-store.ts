@@ -5,7 +5,7 @@
  * A suspended job has no message. It is a stored row that becomes a message again when its time
  * comes or a signal arrives, so until then it is in no backlog and uses no attempt.
  */
-import type { StoredWait } from '../../../../storage/index.ts'
+import type { JobPart, StoredWait } from '../../../../storage/index.ts'
 import { JOB_PLACE_MAX, type JobHistoryPage, type Suspension } from '../../../../wire/index.ts'
 
 /** Names one delivery of a job. Only the delivery that is in flight may change the job. */
@@ -43,8 +43,14 @@ export interface StepStore {
    * Stores a list of records at a place. Returns undefined if the attempt is over, if another list
    * has that place, or if the previous place is empty, as it may be after a failover. Storing the
    * same list again succeeds.
+   * @param parts They are stored in the same transaction.
    */
-  append(claim: StepClaim, place: number, records: string): Promise<Appended | undefined>
+  append(
+    claim: StepClaim,
+    place: number,
+    records: string,
+    parts?: readonly JobPart[],
+  ): Promise<Appended | undefined>
   /**
    * Replaces all steps with one list, deletes the signals at the places `dropped`, and numbers the
    * others from 0. The keys of signals age as `ageSignalKeys` describes. With a token, the same

@@ -25,6 +25,7 @@ import {
   type JobEnd,
   type JobState,
   type QueueMessage,
+  RUN_TIMEOUT_HEADER,
   type StoredError,
   workflowOfQueue,
 } from '../../../../../wire/index.ts'
@@ -114,12 +115,19 @@ export interface JobSlots extends KnownSlots {
   jobChanged(id: string, job: JobRow | undefined, parts: readonly JobPart[]): void
 }
 
+/** What the records ask of local-deadlines.ts. */
+export interface JobDeadlines extends Pick<JobSlots, 'jobChanged'> {
+  /** Returns the part with the deadline of a run that enters its queue, unless it only resumes. */
+  partsFor(message: QueueMessage): JobPart[]
+}
+
 export class JobRecords {
   readonly #init: JobRecordsInit
   readonly archive: JobArchive
   readonly attempts: RunningAttempts
   readonly watchers: JobWatchers
-  /** {@link LocalJobs} sets these two before the first message enters. */
+  /** {@link LocalJobs} sets these three before the first message enters. */
+  deadlines: JobDeadlines | undefined
   slots: JobSlots | undefined
   messages: JobMessages | undefined
   /** The open jobs by id, in the order in which they entered their state. */
@@ -243,6 +251,8 @@ export class JobRecords {
     const { progress = [], progressCount = 0, submittedMs = nowMs } = this.blocked.get(id) ?? {}
     const job = { ...newRow(id, 'queued', nowMs), progress, progressCount, submittedMs }
     const parts = announcedHolds(options)
+    if (RUN_TIMEOUT_HEADER in options.headers)
+      parts.push(...(this.deadlines?.partsFor(message) ?? []))
     // The caller has asked `admits`, which knows more than the row that may be in memory.
     this.apply('enqueue', { ...job, key, traceId, row: row ?? null }, { parts, from: 'waiting' })
   }
@@ -466,6 +476,7 @@ export class JobRecords {
     this.archive.write(['job', id, '', job])
     this.archive.writeParts(id, parts)
     this.slots?.jobChanged(id, job, parts)
+    this.deadlines?.jobChanged(id, job, parts)
     this.watchers.notify(id)
     if (wasBlocked !== isBlocked) this.#blockedListener?.(id, isBlocked)
   }
@@ -476,6 +487,7 @@ export class JobRecords {
     this.#signalled.delete(id)
     this.archive.write(['job', id, '', null])
     this.slots?.jobChanged(id, undefined, [])
+    this.deadlines?.jobChanged(id, undefined, [])
     this.watchers.notify(id)
     if (this.blocked.delete(id)) this.#blockedListener?.(id, false)
   }

@@ -1,4 +1,5 @@
 /** The jobs of a local queue, kept in memory or on the node's disk. */
+
 import { type Cancel, copiedText } from '../../../../../base/index.ts'
 import {
   hasEnded,
@@ -43,6 +44,7 @@ import type { Backlog } from '../storage/backlog.ts'
 import type { JobMessages, JobRecords } from './job-records.ts'
 import { ARRIVING, isHistory, replaces } from './job-transfer.ts'
 import { JobTurns } from './job-turns.ts'
+import { LocalDeadlines } from './local-deadlines.ts'
 import { LocalSignals } from './local-signals.ts'
 import { LocalSlots } from './local-slots.ts'
 import { LocalSteps } from './local-steps.ts'
@@ -54,6 +56,7 @@ export class LocalJobs implements JobStore, JobMessages {
   readonly #state: LocalQueueState
   readonly #records: JobRecords
   readonly #turns: JobTurns
+  readonly #deadlines: LocalDeadlines
   readonly #lifecycle: MessageLifecycle
   readonly #acknowledgements: Acknowledgements
   readonly #contents: LocalContents
@@ -82,8 +85,13 @@ export class LocalJobs implements JobStore, JobMessages {
     this.signals = new LocalSignals(state, this.#turns)
     this.slots = new LocalSlots(state, this.#turns, this.steps, pending)
     this.#records.slots = this.slots
+    this.#deadlines = new LocalDeadlines(state)
+    this.#records.deadlines = this.#deadlines
     this.#records.messages = this
-    this.#records.onClose(() => this.steps.close())
+    this.#records.onClose(() => {
+      this.steps.close()
+      this.#deadlines.close()
+    })
     this.#records.onTidy(() => this.#endLost(this.#records.queued.keys()))
     this.#records.onMerged((entries) => this.#takeOver(entries))
   }
@@ -106,6 +114,10 @@ export class LocalJobs implements JobStore, JobMessages {
     for (const { job_id: id } of reports)
       if (!this.#records.queued.has(id)) this.#state.journal?.checkSaved(id, '')
     return reports
+  }
+
+  followOverdue(listener: (id: string) => void): Cancel {
+    return this.#deadlines.follow(listener)
   }
 
   isNew(id: string): boolean {

@@ -70,7 +70,7 @@ export class LocalSlots implements SlotStore, JobSlots {
     this.#pending = pending
     const { archive, blocked } = this.#records
     const tickets: Ticket[] = []
-    for (const { state: ofJob, value } of archive.now.openTickets(state.name)) {
+    for (const { state: ofJob, value } of archive.now.openParts(state.name, JOB_PARTS.ticket)) {
       const ticket = this.#ticketIn(value)
       if (ticket === undefined || isRetry(blocked.get(ticket.id))) continue
       if (ofJob === ARRIVING) this.#arriving.set(ticket.id, ticket)
@@ -310,6 +310,6 @@ function replaceKeyOf(id: string, replaces: string | undefined): string | undefi
 }
 
 /** A blocked job that is not resuming has yet to enter its queue, so its stored ticket is stale. */
-function isRetry(job: JobRow | undefined): boolean {
+export function isRetry(job: JobRow | undefined): boolean {
   return job?.state === 'blocked' && job.wakeMs !== 0
 }

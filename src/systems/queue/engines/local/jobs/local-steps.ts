@@ -80,7 +80,12 @@ export class LocalSteps implements StepStore {
     return { steps, signals, is_complete: characters < PART_CHARACTERS_MAX, now, ...held }
   }
 
-  async append(claim: StepClaim, place: number, records: string): Promise<Appended | undefined> {
+  async append(
+    claim: StepClaim,
+    place: number,
+    records: string,
+    parts?: readonly JobPart[],
+  ): Promise<Appended | undefined> {
     const stored = this.#turns.delivered(claim)
     if (stored === undefined) return undefined
     const next = this.#places.get(stored)
@@ -92,12 +97,13 @@ export class LocalSteps implements StepStore {
       if (this.#turns.delivered(claim) !== stored) return undefined
       if (known !== undefined) return known.value === records ? this.#appended(claim.id) : undefined
       // Another list was stored during the read, perhaps at this place.
-      if (this.#places.get(stored) !== next) return this.append(claim, place, records)
+      if (this.#places.get(stored) !== next) return this.append(claim, place, records, parts)
       if (previous?.length === 0) return undefined
     }
     this.#places.set(stored, place + 1)
     const name = numberedPart(JOB_PARTS.step, place)
     this.#records.archive.write(['jobPart', claim.id, name, copiedText(records)])
+    if (parts !== undefined) this.#records.archive.writeParts(claim.id, parts)
     await this.#state.journal?.written()
     return this.#appended(claim.id)
   }

@@ -1,0 +1,91 @@
+/**
+ * The caller's side of a request to a run. It polls, so that it works in the same way through every
+ * kind of client, and through the restart or the move of a queue.
+ */
+import { type Env, unlessAborted, withTimeLimit } from '../../base/index.ts'
+import { type RequestReport, thrownClassOf } from '../../wire/browser.ts'
+import { checkName, checkOptions } from '../check-options.ts'
+import { OperationRefusedError, RequestTimeoutError } from '../errors.ts'
+import { mayPass } from '../queue/delivery-requests.ts'
+import type { JobId } from '../queue/job-api.ts'
+import { jobErrorOf } from '../queue/job-errors.ts'
+import { lacksJobs } from '../queue/job-followers.ts'
+import type { RunClient } from './open-step.ts'
+import type { RunRequestOptions } from './start-api.ts'
+import { RunRequestError } from './workflow-errors.ts'
+
+const TIMEOUT_MS = 30_000
+/** Each pause is this much longer than the previous one, so it adds little to the whole wait. */
+const PAUSE_GROWTH = 1.25
+const PAUSE_MS_MIN = 5
+const PAUSE_MS_MAX = 500
+/**
+ * A request is sent again after this many polls, because the node then looks whether it is lost.
+ */
+const POLLS_PER_SENDING = 20
+
+interface Question {
+  readonly workflow: string
+  readonly job: JobId
+  readonly name: string
+  readonly input: unknown
+}
+
+export async function askRun(
+  { random, timers }: Env,
+  client: Pick<RunClient, 'callWith' | 'checks'>,
+  { input, job, name, workflow }: Question,
+  options: RunRequestOptions,
+): Promise<unknown> {
+  checkName('the name of a request', name)
+  checkOptions('run.request', options)
+  const { checks } = client
+  const { id = random.ulid(), signal, timeoutMs = TIMEOUT_MS } = options
+  const address = { queue_name: job.queue, job_id: job.id, name, request_id: id }
+  const request = `request '${name}' to run ${job.id}`
+  let isOver = false
+  let cause: unknown
+
+  function notAsked(error: unknown): RequestReport {
+    if (lacksJobs(error))
+      throw new OperationRefusedError(`${request} needs nodes of release 0.6.0: upgrade them`, {
+        cause: error,
+      })
+    if (!mayPass(error) || thrownClassOf(error) === 'QueueNotFoundError') throw error
+    cause = error
+    return { outcome: 'unsent' }
+  }
+
+  async function poll(): Promise<unknown> {
+    const value = checks ? await checks.requesting(workflow, name, input) : input
+    for (let polls = 0, isSent = false; !isOver; polls++) {
+      const isReading = isSent && polls % POLLS_PER_SENDING > 0
+      const kwargs = { ...address, ...(isReading ? { is_sent: true } : { value: value ?? null }) }
+      const report = (await client
+        .callWith({ kwargs }, 'queue_job_request')
+        .catch(notAsked)) as RequestReport
+      if (report.outcome === 'answered')
+        return checks ? checks.decodeFor(job.queue, report.result) : report.result
+      if ('reason' in report)
+        throw report.outcome === 'unknown'
+          ? jobErrorOf(job.queue, { job_id: job.id, state: 'unknown', error: report.reason })
+          : new RunRequestError(request, report.outcome, report.reason)
+      isSent = report.outcome === 'pending'
+      const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * PAUSE_GROWTH ** polls)
+      await new Promise<void>((resolve) => timers.after(pauseMs, resolve))
+    }
+    return undefined
+  }
+
+  const timedOut = () =>
+    new RequestTimeoutError(
+      `${request} has no answer after ${timeoutMs} ms. The run may still handle it: repeat it with the id ${id}`,
+      { cause },
+    )
+  signal?.throwIfAborted()
+  return withTimeLimit(timers, timeoutMs, () => unlessAborted(poll(), signal), timedOut).finally(
+    () => {
+      isOver = true
+    },
+  )
+}
