@@ -1,5 +1,6 @@
 /** The commands `mpreg workflow …`, which start, inspect and control runs. */
 
+import { positiveInteger } from './options/option-values.ts'
 import type { Command } from 'commander'
 import { type Client, JobError, type JobQuery, type WorkflowHandle } from '../client-node.ts'
 import { duration, shellCommand, shownJob, shownRow } from '../telemetry/index.ts'
@@ -58,27 +59,7 @@ export function declareWorkflowCommands(workflow: Command): void {
       change([name, id], flags, 'signalled', (run) => run.signal(signal, value(given))),
     )
 
-  onRun('request', 'Send a request to a run, and print its answer.')
-    .argument('<request>', 'name of the request')
-    .argument('[input]', 'its input, as JSON or plain text', 'null')
-    .option(
-      '--request-id <id>',
-      'a repetition with this id gets the same answer; default: a new id',
-    )
-    .action(
-      (
-        name: string,
-        id: string,
-        request: string,
-        input: string,
-        flags: Flags<{ requestId?: string }>,
-      ) =>
-        withClient(flags, async (client) => {
-          const run = client.workflows.get(name, id)
-          const answer = await run.request(request, value(input), { id: flags.requestId })
-          print(encodeJson(answer ?? null))
-        }),
-    )
+  declareRequest(onRun('request', 'Send a request to a run, and print its answer.'))
 
   onRun('cancel', 'Cancel a run. No further step begins, apart from those of its cleanup.')
     .option('--reason <text>', 'reason, reported to callers that wait for the run')
@@ -103,6 +84,22 @@ export function declareWorkflowCommands(workflow: Command): void {
       withClient(flags, async (client) => {
         if (flags.resume !== undefined) await resumeLimit(client, flags.resume)
         printLimits((await client.call('queue_limit_list')) as LimitStatus[])
+      }),
+    )
+}
+
+function declareRequest(command: Command): void {
+  type RequestFlags = Flags<{ id?: string; timeout: number }>
+  command
+    .argument('<request>', 'name of the request')
+    .argument('[input]', 'its input, as JSON or plain text', 'null')
+    .option('--id <id>', 'id of the request; a repetition gets the same answer; default: a new id')
+    .option('--timeout <seconds>', 'how long to wait for the answer', positiveInteger, 30)
+    .action((name: string, id: string, request: string, input: string, flags: RequestFlags) =>
+      withClient(flags, async (client) => {
+        const options = { id: flags.id, timeoutMs: 1000 * flags.timeout }
+        const answer = await client.workflows.get(name, id).request(request, value(input), options)
+        print(encodeJson(answer ?? null))
       }),
     )
 }

@@ -52,21 +52,21 @@ export function answerRequest(
   async function answer(taken: unknown): Promise<unknown> {
     if (taken === undefined) return undefined
     const { input } = taken as { readonly input: unknown }
-    try {
-      return { input, result: await respond(input) }
-    } catch (error) {
-      // The error is the application's own, and the caller may have no right to read it.
-      const reason = isCancellation(error) ? 'its handler was cancelled' : 'its handler has thrown'
-      if (wait?.taken !== undefined && !execution.hasHalted)
-        decline(store, wait.taken, 'failed', reason)
-      throw error
-    }
+    return { input, result: await respond(input) }
+  }
+
+  function fail(error: unknown): never {
+    // The error is the application's own, and the caller may have no right to read it.
+    const reason = isCancellation(error) ? 'its handler was cancelled' : 'its handler has thrown'
+    if (wait?.taken !== undefined && !execution.hasHalted)
+      decline(store, wait.taken, 'failed', reason)
+    throw error
   }
 
   const answering = begin(name, 'wait', (init) => {
     wait = new RequestStep(init, { request, refuse, timeoutMs, waits })
     return wait
-  }).then(answer)
+  }).then(answer).catch(fail)
   // Like any step, it may fail before the function awaits it.
   answering.catch(() => {})
   return answering

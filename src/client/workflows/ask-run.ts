@@ -56,6 +56,12 @@ export async function askRun(
     return { outcome: 'unsent' }
   }
 
+  const decoded = (json: unknown) => (checks ? checks.decodeFor(job.queue, json) : json)
+  const errorOf = ({ outcome, reason }: Extract<RequestReport, { reason: string }>) =>
+    outcome === 'unknown'
+      ? jobErrorOf(job.queue, { job_id: job.id, state: outcome, error: reason })
+      : new RunRequestError(request, outcome, reason)
+
   async function poll(): Promise<unknown> {
     const value = checks ? await checks.requesting(workflow, name, input) : input
     for (let polls = 0, isSent = false; !isOver; polls++) {
@@ -64,12 +70,8 @@ export async function askRun(
       const report = (await client
         .callWith({ kwargs }, 'queue_job_request')
         .catch(notAsked)) as RequestReport
-      if (report.outcome === 'answered')
-        return checks ? checks.decodeFor(job.queue, report.result) : report.result
-      if ('reason' in report)
-        throw report.outcome === 'unknown'
-          ? jobErrorOf(job.queue, { job_id: job.id, state: 'unknown', error: report.reason })
-          : new RunRequestError(request, report.outcome, report.reason)
+      if (report.outcome === 'answered') return decoded(report.result)
+      if ('reason' in report) throw errorOf(report)
       isSent = report.outcome === 'pending'
       const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * PAUSE_GROWTH ** polls)
       await new Promise<void>((resolve) => timers.after(pauseMs, resolve))

@@ -16,6 +16,9 @@ export interface Program {
   /** Whether the run is retried once if it fails or is cancelled. */
   readonly isRetried?: boolean
   readonly sender?: Sender
+  /** How long after the start each request is sent, and whether the run must refuse it. */
+  readonly requests?: readonly { readonly atMs: number; readonly isBad: boolean }[]
+  readonly timeoutMs?: number
 }
 
 /** It sends events until the run refuses one. */
@@ -144,7 +147,13 @@ function generateProgram(random: Random, grammar: Grammar, number: number): Prog
   }
   if (has('stragglers') && random.next() < 0.2)
     return { ...common, part: writer.straight(), ...retried(), events: cancels }
-  return { ...common, part: writer.any({ path: `${number}`, key }) }
+  const request = () => ({ ...at(), isBad: random.next() < 0.4 })
+  return {
+    ...common,
+    part: writer.any({ path: `${number}`, key }),
+    ...(has('requests') && { requests: Array.from({ length: random.int(5) }, request) }),
+    ...(has('deadlines') && random.next() < 0.7 && { timeoutMs: 1 + at().atMs }),
+  }
 }
 
 /** Yields the cases that are one change smaller. */
@@ -164,7 +173,8 @@ export function* smallerCases(given: Case): Generator<Case> {
     })
     for (const place of program.events.keys())
       yield changed({ events: program.events.toSpliced(place, 1) })
-    const { sender } = program
+    const { requests = [], sender } = program
+    for (const place of requests.keys()) yield changed({ requests: requests.toSpliced(place, 1) })
     if (sender !== undefined && sender.gapsMs.length > 0)
       yield changed({ sender: { ...sender, gapsMs: sender.gapsMs.slice(0, -1) } })
     for (const part of smallerParts(program.part)) yield changed({ part })

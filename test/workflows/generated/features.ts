@@ -16,6 +16,12 @@ export const FEATURES = [
   'slots',
   /** Runs drain their signals, and senders go on until they are refused. */
   'draining',
+  /** Runs answer and refuse requests, whose callers repeat them. */
+  'requests',
+  /** Runs and children have a `timeoutMs`. */
+  'deadlines',
+  /** Steps save checkpoints. */
+  'checkpoints',
 ] as const
 
 export type Feature = (typeof FEATURES)[number]

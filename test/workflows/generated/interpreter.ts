@@ -2,6 +2,7 @@
  * What a workflow means: its function runs once, in one process, without storage or replays. Where
  * timing makes several results right, the caller says in which order the steps have ended.
  */
+import { REQUEST_SIGNAL_PREFIX } from '../../../src/wire/index.ts'
 import type { Part, Work } from './programs.ts'
 import { compile, type Inside } from './source.ts'
 
@@ -29,6 +30,11 @@ interface Branch {
 }
 
 type Define = (run: unknown) => unknown
+
+interface AnswerOptions {
+  readonly step: string
+  readonly timeoutMs?: number
+}
 
 /** What the interpreter gets in place of the function of a step. */
 interface Task extends Work {
@@ -170,6 +176,16 @@ export class Interpreter {
         begin(name, { kind: 'sleep', ms, outcome: { value: undefined } }),
       waitFor: (signals: string | string[], options: { step: string; timeoutMs?: number }) =>
         begin(options.step, { kind: 'wait', signals, ms: options.timeoutMs }),
+      answer(request: string, handle: () => unknown, { step, timeoutMs: ms }: AnswerOptions) {
+        const signals = REQUEST_SIGNAL_PREFIX + request
+        const answering = begin(step, { kind: 'wait', signals, ms }).then(async (taken) => {
+          if (taken === undefined) return undefined
+          const outcome = { value: await handle() }
+          const result = await begin(`${step} (answer)`, { kind: 'step', outcome })
+          return { input: (taken as { input: string }).input, result }
+        })
+        return started(answering)
+      },
       now: (name: string) => begin(name, { kind: 'value' }),
       uuid: (name: string) => begin(name, { kind: 'value' }),
       patched: (name: string) => this.#isPatched(name.toWellFormed()),

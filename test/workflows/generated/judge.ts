@@ -1,7 +1,7 @@
 /** Compares a run with the interpreter, which follows the order of the outcomes that it stored. */
 import { isDeepStrictEqual } from 'node:util'
 import type { JobStatus } from '../../../src/index.ts'
-import { JOB_RELAY_PREFIX, type SignalRecord, type StepRecord } from '../../../src/wire/index.ts'
+import { type SignalRecord, type StepRecord } from '../../../src/wire/index.ts'
 import { WRITES_MAX } from './faulty-client.ts'
 import { Interpreter, type OpenStep, type Outcome } from './interpreter.ts'
 import type { Attempt, GenerationObservations, RunObservations } from './observations.ts'
@@ -60,6 +60,7 @@ export class Judge {
     await model.idle()
     for (const record of records) {
       if (record.note === 'cancellation') model.cancel()
+      else if (record.answer?.outcome === 'refused') this.#used.add(record.signal as number)
       else if (this.#reachesFunction(record)) this.#apply(record)
       await model.idle()
     }
@@ -72,6 +73,11 @@ export class Judge {
     const isStuck = ({ isCancelled, kind, ms, signals }: OpenStep) =>
       kind === 'wait' && ms === undefined && !isCancelled && this.#unused(signals).length === 0
     return open.every(isStuck) ? [open.at(-1)?.signals ?? []].flat()[0] : undefined
+  }
+
+  /** Whether the function has been told that its run is cancelled. */
+  get isCancelled(): boolean {
+    return this.#model.isCancelled
   }
 
   get openSteps(): string[] {
@@ -120,6 +126,7 @@ export class Judge {
       const { attempt, startedMs, step, worker } = one
       if (!unwinds && startedMs > cancelledMs + TRUSTED_MS && startedMs < retriedMs)
         throw new Violation('step after cancel', step)
+      if (!mayHaveLost(one)) checkCheckpoint(one, attempts)
       if (reset.includes(step)) continue
       if (startedMs > (storedMs.get(`${step} ${attempt}`) ?? Number.NaN) + TRUSTED_MS)
         throw new Violation('stored step ran again', step)
@@ -210,15 +217,26 @@ export class Judge {
   #unused(names: OpenStep['signals'] = []): number[] {
     const wanted = [names].flat().map((name) => name.toWellFormed())
     return this.#evidence.signals.flatMap(({ name }, place) =>
-      wanted.includes(name) && !name.startsWith(JOB_RELAY_PREFIX) && !this.#used.has(place)
+      wanted.includes(name) && !this.#used.has(place)
         ? place
         : [],
     )
   }
 }
 
+/** The values of checkpoints grow, so an attempt must not begin with one below a stored one. */
+function checkCheckpoint(one: Attempt, all: readonly Attempt[]): void {
+  const { checkpoint, startedMs, step } = one
+  if (checkpoint === undefined) return
+  const saves = all.slice(0, all.indexOf(one)).filter((other) => other.step === step).flatMap((other) => other.saves ?? [])
+  if (checkpoint !== 0 && !saves.some(({ value }) => value === checkpoint))
+    throw new Violation('foreign checkpoint', `${step} began with ${checkpoint}`)
+  const lost = saves.find(({ storedMs, value }) => Number(storedMs) <= startedMs && value > checkpoint)
+  if (lost) throw new Violation('lost checkpoint', `${step} has ${checkpoint}, not ${lost.value}`)
+}
+
 /** A result travels as JSON, and the storage replaces half an emoji and, in an error, a NUL. */
-function comparable(value: unknown): unknown {
+export function comparable(value: unknown): unknown {
   return JSON.parse(JSON.stringify(value), (_, one) =>
     typeof one === 'string' ? one.toWellFormed().replaceAll('\0', '\ufffd') : one,
   )

@@ -12,6 +12,9 @@ export interface Attempt {
   endedMs?: number
   /** Whether it awaits the steps inside it, and so does no work of its own. */
   isWaiting?: boolean
+  /** The checkpoint with which it began, and those that it has asked to save. */
+  checkpoint?: number
+  saves?: { readonly value: number; storedMs?: number }[]
 }
 
 /** Each generation of a run has steps of its own. */
@@ -35,6 +38,9 @@ export class RunObservations {
   /** The values of the signals that were refused, and of those that the function has received. */
   readonly refused = new Set<string>()
   readonly received = new Set<string>()
+  /** The inputs of the requests that a handler has got, and the answers that the function saw. */
+  readonly handled = new Set<string>()
+  readonly answers = new Map<string, unknown>()
   /** The workers that the storage has told that they had lost the run. */
   readonly losers = new Set<FaultyClient>()
   /** It is set when the function is first called. */
@@ -62,6 +68,8 @@ export class Observations {
   readonly cleanupChildren = new Set<string | undefined>()
   /** The number of steps that have ended, in all runs together. */
   outcomes = 0
+  /** The number of checkpoints that steps have asked to save. It is the value of the latest. */
+  checkpoints = 0
 
   of(id: string): RunObservations {
     const run = this.runs.get(id) ?? new RunObservations()

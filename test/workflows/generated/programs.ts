@@ -5,6 +5,8 @@ import { DEPLOYS, type Feature } from './features.ts'
 export const SIGNALS = ['go', 'stop', 'cut \ud83d']
 /** The signal that a run drains. */
 export const EVENT = 'event'
+/** The name of the request that runs answer. They refuse an input that starts with `bad`. */
+export const REQUEST = 'ask'
 /** `tight` has room for one job. */
 const QUEUES = ['roomy', 'roomy', 'tight', 'tight', 'tight', 'roomy']
 const NAMES = ['s', 's', 's', 'half \ud83d', 'nul \0', '"quoted"\n', '__proto__', 'ünï/côdé']
@@ -17,6 +19,8 @@ export interface Work {
   readonly isAbortable: boolean
   /** Whether each attempt adds a chunk to the run's output. */
   readonly writes?: boolean
+  /** How many checkpoints each attempt saves. */
+  readonly saves?: number
 }
 
 const GROUPS = ['sequence', 'all', 'allSettled', 'race', 'branches'] as const
@@ -32,6 +36,7 @@ export interface Child {
   /** The application also starts a run with this id, `startMs` after the program's own. */
   readonly id?: string
   readonly startMs?: number
+  readonly timeoutMs?: number
 }
 
 interface Retried {
@@ -49,6 +54,7 @@ export type Part = { readonly name: string } & (
   | { readonly kind: 'call' | 'throw' | 'now' | 'uuid' | 'nothing' }
   | Child
   | { readonly kind: 'loop' | 'shield'; readonly parts: readonly [Part] }
+  | { readonly kind: 'answer'; readonly timeoutMs?: number; readonly parts: readonly [Part] }
   // These two are only ever a whole program.
   | { readonly kind: 'generations'; readonly last: number; readonly parts: readonly [Part] }
   | { readonly kind: 'drain'; readonly timeoutMs: number; readonly parts: readonly [Part] }
@@ -115,6 +121,8 @@ export class PartWriter {
     if (depth > 0 && family.key !== undefined && this.#chance(0.3))
       return this.#children(depth, family)
     const name = this.#name()
+    if (depth > 0 && this.#has('requests') && this.#chance(0.35))
+      return this.#answer(name, depth, family)
     if (depth === 0 || this.#chance(0.2)) return this.#leaf(name, family)
     const others = ['sequence', 'branches', 'loop', 'child', 'shield'] as const
     const kind = this.#kind([...GROUPS, ...PAIRS, ...others])
@@ -141,6 +149,13 @@ export class PartWriter {
     // No signals are sent to children.
     const hasTimeout = path.includes('.') || this.#chance(0.5)
     return { kind, name, signals, ...(hasTimeout && { timeoutMs: this.#duration() }) }
+  }
+
+  /** No requests are sent to children. */
+  #answer(name: string, depth: number, family: Family): Part {
+    const hasTimeout = family.path.includes('.') || this.#chance(0.3)
+    const parts = [this.#part(depth - 1, family)] as const
+    return { kind: 'answer', name, parts, ...(hasTimeout && { timeoutMs: this.#duration() }) }
   }
 
   /** Returns the usual generation of a long-lived run, which works and then waits for a signal. */
@@ -184,11 +199,14 @@ export class PartWriter {
   #child(name: string, depth: number, { key, path: above }: Family): Part {
     const path = `${above}.${this.#names}`
     const parts = [this.#part(depth - 1, { key, path })] as const
-    if (key === undefined) return { kind: 'child', name, parts }
+    const isTimed = this.#has('deadlines') && this.#chance(0.5)
+    const timeout = isTimed && { timeoutMs: 1 + this.#duration() }
+    if (key === undefined) return { kind: 'child', name, parts, ...timeout }
     return {
       kind: 'child',
       name,
       parts,
+      ...timeout,
       path,
       key: this.#chance(0.85) ? key : undefined,
       detached: this.#pick([undefined, undefined, undefined, 'awaited', 'left']),
@@ -209,6 +227,10 @@ export class PartWriter {
   }
 
   #step(name: string = this.#name()): Extract<Part, { kind: 'step' }> {
+    if (this.#has('checkpoints') && this.#chance(0.7)) {
+      const work = { ...this.#work(), failures: this.#pick([0, 1, 1, 2]), saves: this.#pick([1, 3]) }
+      return { kind: 'step', name, work, retryDelayMs: this.#duration() }
+    }
     const work = { ...this.#work(), ...(this.#has('stragglers') && { writes: this.#chance(0.4) }) }
     return { kind: 'step', name, work, retryDelayMs: this.#duration() }
   }

@@ -1,4 +1,6 @@
-/** The promises about signals, output and slots, which the interpreter does not cover. */
+/** The promises about signals, requests, output and slots, which the interpreter lacks. */
+import { comparable } from './judge.ts'
+import { isDeepStrictEqual } from 'node:util'
 import type { JobStatus, WorkflowHandle } from '../../../src/index.ts'
 import { chunkOf, type Observations, type RunObservations } from './observations.ts'
 import type { Part } from './programs.ts'
@@ -14,6 +16,33 @@ export function checkAnswers(part: Part, status: JobStatus, seen: RunObservation
     (value) => value.startsWith('event-') && !events.includes(value),
   )
   if (lost.length > 0) throw new Violation('accepted signal lost', `${lost} after ${events}`)
+}
+
+/** What the caller of a request has got. */
+export type Reply = { readonly result: unknown } | { readonly code: string; readonly reason: string }
+
+/**
+ * Call it when the run has ended.
+ * @throws {Violation} If the reply differs from what the function did, or from its repetition.
+ */
+export function checkReply(input: string, [reply, again]: Reply[], seen: RunObservations): void {
+  const detail = `${input} got ${JSON.stringify(reply)}`
+  if (!isDeepStrictEqual(reply, again))
+    throw new Violation('reply changed', `${detail}, and then ${JSON.stringify(again)}`)
+  const isBad = input.startsWith('bad')
+  if (isBad && seen.handled.has(input)) throw new Violation('refused request handled', detail)
+  const answer = comparable({ result: seen.answers.get(input) })
+  const isRight = (): boolean => {
+    if (reply === undefined) return false
+    // A run that is cancelled at once may end between storing an answer and going on.
+    if ('result' in reply)
+      return seen.answers.has(input)
+        ? isDeepStrictEqual(comparable(reply), answer)
+        : seen.handled.has(input)
+    if (reply.code === 'request_refused') return isBad && reply.reason === input
+    return !seen.answers.has(input) && (reply.code !== 'request_failed' || !isBad)
+  }
+  if (!isRight()) throw new Violation('wrong reply', `${detail}, for ${JSON.stringify(answer)}`)
 }
 
 /** @throws {Violation} If a completed run lacks the chunk of a completed step, or has it twice. */

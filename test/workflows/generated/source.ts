@@ -1,5 +1,5 @@
 /** Prints the parts of a program as TypeScript, and compiles that text. */
-import { type Child, EVENT, type Part, type Work } from './programs.ts'
+import { type Child, EVENT, type Part, type Work, REQUEST } from './programs.ts'
 
 /** The input of a run. It travels as JSON text, because some of its names are not well formed. */
 export interface Input {
@@ -51,14 +51,14 @@ function expression(part: Part, suffix: string, depth: number): string {
   const name = JSON.stringify(part.name) + suffix
   switch (part.kind) {
     case 'step':
-      return `run.step(${name}, work(${JSON.stringify(part.work)}), { retries: 1, retryDelayMs: ${part.retryDelayMs} })`
+      return `run.step(${name}, work(${JSON.stringify(part.work)}), { retries: 1, retryDelayMs: ${part.retryDelayMs}${part.work.saves ? ', checkpoint: 0' : ''} })`
     case 'call':
       return `run.callWith({ retries: Infinity, retryDelayMs: 200 }, ${name}, 'echo', 'called')`
     case 'job':
       return `run.job(${name}, '${part.queue}', { run: run.id, generation, name: ${name}, work: ${JSON.stringify(part.work)} })`
     case 'child': {
-      const { detached, id, key } = part
-      const options = JSON.stringify({ fairKey: key, id, detached: detached && true })
+      const { detached, id, key, timeoutMs } = part
+      const options = JSON.stringify({ fairKey: key, id, detached: detached && true, timeoutMs })
       const child = `run.child(${name}, self, ${JSON.stringify(inputOfChild(part))}, ${options})`
       return detached === 'left' ? `Promise.resolve(void ${child}.catch(() => {}))` : child
     }
@@ -106,6 +106,8 @@ function composite(part: Extract<Part, { parts: unknown }>, suffix: string, dept
       return `Promise.allSettled(${list}).then(settled)`
     case 'branches':
       return `run.race({${lines(...all.map((one, at) => `b${at}: (run) => ${one},`))}})`
+    case 'answer':
+      return `run.answer('${REQUEST}', () => ${first}, { step: ${name}, timeoutMs: ${part.timeoutMs}, refuse: (input) => input.startsWith('bad') && input })`
     case 'shield':
       return `run.shield((run) => ${first})`
     case 'catch':

@@ -1,14 +1,14 @@
 /** Runs the programs of a case through its faults, and has each run judged. */
-import type { JobStatus, WorkflowHandle } from '../../../src/index.ts'
-import { isOpenJob, type JobHistoryPage, type StepRecord } from '../../../src/wire/index.ts'
+import { type JobStatus, RunRequestError, type RunHandle } from '../../../src/index.ts'
+import { isOpenJob, type JobHistoryPage, type StepRecord, REQUEST_SIGNAL_PREFIX, RUN_TIMED_OUT } from '../../../src/wire/index.ts'
 import type { Case, Program, Sender } from './cases.ts'
 import { FaultyClient } from './faulty-client.ts'
 import { Fleet } from './fleet.ts'
 import { Judge } from './judge.ts'
 import { type Attempt, noteFirst, Observations } from './observations.ts'
 import { descendantsIn, placeOf } from './places.ts'
-import { type Child, EVENT, type Work } from './programs.ts'
-import { checkAnswers, checkOutput, slotViolations } from './promises.ts'
+import { type Child, EVENT, type Work, REQUEST } from './programs.ts'
+import { checkAnswers, checkOutput, slotViolations, checkReply, type Reply } from './promises.ts'
 import { type Input, inputOfChild } from './source.ts'
 import { Violation } from './violation.ts'
 import { perform, VISIBILITY_SECONDS, workflowOf } from './workers.ts'
@@ -18,7 +18,7 @@ import { type OpenWorld, pause, type World } from './worlds.ts'
 const PATIENCE_MS = 180_000
 const POLL_MS = { first: 250, last: 4_000 }
 
-type Judged = Pick<Program, 'part' | 'unwinds'>
+type Judged = Pick<Program, 'part' | 'timeoutMs' | 'unwinds'>
 
 /** Resolves with the violations, each with the id of its run. */
 export async function runCase(open: OpenWorld, given: Case): Promise<Violation[]> {
@@ -51,6 +51,8 @@ class Trial {
   readonly #clients: readonly [FaultyClient, FaultyClient]
   readonly #fleet: Fleet
   #signals = 0
+  /** The replies to the requests of each run, by their input. */
+  readonly #replies = new Map<string, Map<string, Promise<Reply>>>()
 
   constructor(world: World, given: Case) {
     this.#world = world
@@ -109,16 +111,19 @@ class Trial {
 
   async #play(program: Program): Promise<void> {
     const { env } = this.#world
-    const { key, number, part, startMs, unwinds } = program
+    const { key, number, part, requests = [], startMs, timeoutMs, unwinds } = program
     if (startMs > 0) await pause(env, startMs)
     const input = JSON.stringify({ part, key, path: `${number}` } satisfies Input)
-    const run = await this.#start(unwinds, input, `run-${number}`)
+    const run = await this.#start(unwinds, input, `run-${number}`, timeoutMs)
     const seen = this.#observations.of(run.id)
     seen.startedMs = env.clock.monotonic()
     const events = program.events.map(async ({ atMs, signal }) => {
       await pause(env, atMs)
       await (signal === undefined ? this.#cancel(run) : this.#signal(run, signal))
     })
+    seen.isCancelAsked ||= timeoutMs !== undefined
+    for (const { atMs, isBad } of requests)
+      events.push(pause(env, atMs).then(() => this.#request(run, isBad)))
     const adopted = descendantsIn(part).map((child) => this.#startAdopted(child, unwinds))
     let [status] = await Promise.all([this.#followWithSender(run, program), ...events, ...adopted])
     if (program.isRetried && status.state !== 'completed') {
@@ -128,14 +133,16 @@ class Trial {
       status = await this.#followWithSender(run, program)
     }
     if (this.#case.features.includes('draining')) checkAnswers(part, status, seen)
+    for (const [asked, reply] of this.#replies.get(run.id) ?? [])
+      checkReply(asked, [await reply, await this.#replyTo(run, asked)], seen)
     if (status.state === 'completed') await checkOutput(run, seen)
   }
 
-  #start(unwinds: boolean, input: string, id: string): Promise<WorkflowHandle> {
+  #start(unwinds: boolean, input: string, id: string, timeoutMs?: number): Promise<RunHandle> {
     const { key: fairKey, path } = JSON.parse(input) as Input
     noteFirst(this.#observations.askedMs, path, this.#world.env.clock.monotonic())
     const { workflows } = this.#clients[1]
-    return this.#persist(() => workflows.start(workflowOf(unwinds), input, { id, fairKey }))
+    return this.#persist(() => workflows.start(workflowOf(unwinds), input, { id, fairKey, timeoutMs }))
   }
 
   /** Starts the run that a parent asks for by its id, unless the parent has been faster. */
@@ -146,7 +153,7 @@ class Trial {
     await this.#followChild(run, { part: child.parts[0], unwinds })
   }
 
-  async #followWithSender(run: WorkflowHandle, program: Program): Promise<JobStatus> {
+  async #followWithSender(run: RunHandle, program: Program): Promise<JobStatus> {
     const { sender } = program
     if (sender === undefined) return this.#follow(run, program)
     const sending = [this.#sendUntilRefused(run, sender)]
@@ -158,7 +165,7 @@ class Trial {
     return status
   }
 
-  async #sendUntilRefused(run: WorkflowHandle, { gapsMs }: Sender): Promise<unknown> {
+  async #sendUntilRefused(run: RunHandle, { gapsMs }: Sender): Promise<unknown> {
     for (const gapMs of gapsMs) {
       await pause(this.#world.env, gapMs)
       if (!(await this.#signal(run, EVENT))) break
@@ -166,7 +173,7 @@ class Trial {
     return undefined
   }
 
-  async #signal(run: WorkflowHandle, name: string): Promise<boolean> {
+  async #signal(run: RunHandle, name: string): Promise<boolean> {
     const id = `${name === EVENT ? EVENT : 'signal'}-${++this.#signals}`
     const isTaken = await this.#persist(() => run.signal(name, id, { id }))
     const { refused, signalledMs } = this.#observations.of(run.id)
@@ -175,7 +182,42 @@ class Trial {
     return isTaken
   }
 
-  async #cancel(run: WorkflowHandle): Promise<void> {
+  #request(run: RunHandle, isBad: boolean): void {
+    const input = `${isBad ? 'bad' : 'good'}-${++this.#signals}`
+    const replies = this.#replies.get(run.id) ?? new Map()
+    const reply = this.#replyTo(run, input)
+    reply.catch(() => {})
+    this.#replies.set(run.id, replies.set(input, reply))
+  }
+
+  #replyTo(run: RunHandle, input: string): Promise<Reply> {
+    return this.#persist(() =>
+      run.request(REQUEST, input, { id: input, timeoutMs: 10 * PATIENCE_MS }).then(
+        (result) => ({ result }),
+        (error: unknown) => {
+          if (error instanceof RunRequestError) return { code: error.code, reason: error.reason }
+          throw error
+        },
+      ),
+    )
+  }
+
+  /** A run with a deadline gets no help before that, so it hangs if the deadline is not kept. */
+  async #help(run: RunHandle, judge: Judge, { timeoutMs }: Judged): Promise<void> {
+    const needed = timeoutMs === undefined || judge.isCancelled ? judge.neededSignal() : undefined
+    if (needed?.startsWith(REQUEST_SIGNAL_PREFIX)) this.#request(run, false)
+    else if (needed !== undefined) await this.#signal(run, needed)
+  }
+
+  /** @throws {Violation} If a run has timed out too early. */
+  #checkDeadline({ id }: RunHandle, { error }: JobStatus, { timeoutMs = 0 }: Judged): void {
+    const askedMs = this.#observations.askedMs.get(id.replace('run-', ''))
+    const tookMs = this.#world.env.clock.monotonic() - Number(askedMs)
+    if (error === RUN_TIMED_OUT && tookMs < timeoutMs)
+      throw new Violation('timed out early', `after ${tookMs} of ${timeoutMs} ms`)
+  }
+
+  async #cancel(run: RunHandle): Promise<void> {
     const seen = this.#observations.of(run.id)
     seen.isCancelAsked = true
     if (await this.#persist(() => run.cancel()))
@@ -183,7 +225,7 @@ class Trial {
   }
 
   /** Its parent may cancel a child at any time. */
-  #followChild(child: WorkflowHandle, program: Judged): Promise<JobStatus> {
+  #followChild(child: RunHandle, program: Judged): Promise<JobStatus> {
     this.#observations.of(child.id).isCancelAsked = true
     return this.#follow(child, program).catch((error: unknown) => {
       throw error instanceof Violation ? error.of(`child ${child.id}`) : error
@@ -193,7 +235,7 @@ class Trial {
   /**
    * Sends a signal only when the interpreter needs one, so that it cannot hide a run that hangs.
    */
-  async #follow(run: WorkflowHandle, program: Judged): Promise<JobStatus> {
+  async #follow(run: RunHandle, program: Judged): Promise<JobStatus> {
     const seen = this.#observations.of(run.id)
     const mayHaveLost = (attempt: Attempt) => this.#fleet.mayHaveLost(seen, attempt)
     for (let [known, latest, quietMs] = ['', 0, 0]; ; ) {
@@ -209,11 +251,11 @@ class Trial {
       await judge.follow()
       if (!isOpenJob(status.state)) {
         judge.checkEnding()
+        this.#checkDeadline(run, status, program)
         await this.#checkJobs(records, program, status)
         return status
       }
-      const needed = status.state === 'suspended' ? judge.neededSignal() : undefined
-      if (needed !== undefined) await this.#signal(run, needed)
+      if (status.state === 'suspended') await this.#help(run, judge, program)
       const ended = records.filter(({ state }) => state !== 'waiting').length
       // A run that needs a slot, or room in a queue, may wait for as long as any other one moves.
       const isInLine = this.#case.limit !== undefined || records.some(({ refusals }) => refusals)
@@ -270,14 +312,14 @@ class Trial {
   }
 
   /** A node that has just started and has no link yet may not know the run's queue. */
-  async #statusOf(run: WorkflowHandle): Promise<JobStatus> {
+  async #statusOf(run: RunHandle): Promise<JobStatus> {
     const status = await run.status()
     if (status.error?.startsWith(`Queue ${run.queue} does not exist`)) throw new Error(status.error)
     return status
   }
 
   /** During a merge, an older release may answer from a queue that does not have the run. */
-  async #historyOf({ id, queue }: WorkflowHandle, { state }: JobStatus) {
+  async #historyOf({ id, queue }: RunHandle, { state }: JobStatus) {
     const kwargs = { queue_name: queue, job_id: id }
     const [, client] = this.#clients
     const page = (await client.callWith({ kwargs }, 'queue_job_history')) as JobHistoryPage

@@ -1,5 +1,5 @@
 /** Starts the workers of generated programs, and notes what the programs do. */
-import type { Step, WorkflowRun, WorkflowWorker } from '../../../src/index.ts'
+import type { Step, RunContext, WorkflowWorker } from '../../../src/index.ts'
 import type { StepRecord } from '../../../src/wire/index.ts'
 import { FaultyClient } from './faulty-client.ts'
 import { type Attempt, chunkOf, noteFirst, type Observations } from './observations.ts'
@@ -48,7 +48,7 @@ export function startWorker(
 
   const workers = modes.map((unwinds): WorkflowWorker => {
     const self = workflowOf(unwinds)
-    const define = (run: WorkflowRun, text: string) => {
+    const define = (run: RunContext, text: string) => {
       const input = JSON.parse(text) as Input
       const { generation = 0, part } = input
       const seen = observations.of(run.id)
@@ -66,6 +66,7 @@ export function startWorker(
           seen.generation(generation).attempts.push(attempt)
           try {
             if (given.writes) await step.output.write(chunkOf(generation, attempt))
+            if (given.saves) await save(step as never, attempt, observations)
             if (inside === undefined) return await perform(client, given, step)
             attempt.isWaiting = true
             const value = await inside(branch)
@@ -99,6 +100,21 @@ export function startWorker(
   }
 }
 
+async function save(
+  step: { readonly checkpoint: number; saveCheckpoint(value: number): Promise<void> },
+  attempt: Attempt,
+  observations: Observations,
+): Promise<void> {
+  attempt.checkpoint = step.checkpoint
+  attempt.saves = []
+  while (attempt.saves.length < Number(attempt.work.saves)) {
+    const saved = { value: ++observations.checkpoints }
+    attempt.saves.push(saved)
+    await step.saveCheckpoint(saved.value)
+    Object.assign(saved, { storedMs: attempt.worker.env.clock.monotonic() })
+  }
+}
+
 export async function perform(
   { env }: FaultyClient,
   { failures, isAbortable, ms }: Work,
@@ -118,7 +134,7 @@ interface Observer {
 }
 
 /** Notes what the function asks for and what it gets, and tells each step its name. */
-function observed(run: WorkflowRun, observer: Observer): unknown {
+function observed(run: RunContext, observer: Observer): unknown {
   const { generation, now, observations } = observer
   const seen = observations.of(run.id)
   const { begunMs, denied, endedMs } = seen.generation(generation)
@@ -133,7 +149,7 @@ function observed(run: WorkflowRun, observer: Observer): unknown {
     if (got === undefined) seen.onTimeout?.()
     else seen.received.add(typeof got === 'string' ? got : (got as { value: string }).value)
   }
-  const within = (define: (run: unknown) => unknown) => (branch: WorkflowRun) =>
+  const within = (define: (run: unknown) => unknown) => (branch: RunContext) =>
     define(observed(branch, observer))
   return {
     ...run,
@@ -144,6 +160,15 @@ function observed(run: WorkflowRun, observer: Observer): unknown {
       const wait = timed(options.step, run.waitFor(signal, options))
       wait.then(received, () => {})
       return wait
+    },
+    answer(request: string, handle: () => unknown, options: { step: string }) {
+      const noting = (input: unknown) => seen.handled.add(`${input}`) && handle()
+      const answering = run.answer(request, noting, options)
+      answering.then(
+        (got) => got && seen.answers.set(`${got.input}`, got.result),
+        () => {},
+      )
+      return answering
     },
     child(name: string, workflow: string, text: string, options: object) {
       const { path } = JSON.parse(text) as Input
