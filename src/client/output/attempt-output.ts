@@ -1,4 +1,5 @@
 /** What one attempt of a job or of a step writes to. */
+import { problemText } from '../problem-texts.ts'
 import { describeThrown } from '../../base/index.ts'
 import { encodeJson, encodeValidated, OUTPUT_CHUNK_CHARACTERS_MAX } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
@@ -117,7 +118,7 @@ export class AttemptOutput implements WritingAttempt {
   #refuseLate(): Promise<never> {
     if (this.#warnsOfLateChunk)
       this.#source.warn(
-        'wrote output after its step or handler had returned, so those chunks are lost: await the end of their source',
+        problemText('wrote output too late'),
       )
     this.#warnsOfLateChunk = false
     this.#lateRejection ??= rejected(
@@ -161,12 +162,12 @@ function encoded(chunk: unknown): string {
     // Half of a surrogate pair stays as it is, because the next chunk may have the other half.
     json = typeof chunk === 'string' ? JSON.stringify(chunk) : encodeValidated(encodeJson, chunk)
   } catch (cause) {
-    const problem = `a chunk of output cannot be stored (${describeThrown(cause).message}): write plain data`
+    const problem = problemText('chunk is not JSON', describeThrown(cause).message)
     throw new JobOutputError(problem, { cause })
   }
   // Only raw JSON has line breaks, and they are white space there.
   if (json.length <= OUTPUT_CHUNK_CHARACTERS_MAX) return json.replace(/[\n\r]/g, ' ')
   throw new JobOutputError(
-    `a chunk of output has ${json.length} characters as JSON, and the limit is ${OUTPUT_CHUNK_CHARACTERS_MAX}: split it, or write a reference to the data`,
+    problemText('chunk is too large', json.length, OUTPUT_CHUNK_CHARACTERS_MAX),
   )
 }

@@ -2,6 +2,7 @@
  * Writes the output of one delivery of a job. It gives each chunk its offset, publishes it at once,
  * and stores it a moment later in a batch. The steps of a run share it.
  */
+import { problemText } from '../problem-texts.ts'
 import { type Cancel, defined, describeThrown, type Env } from '../../base/index.ts'
 import {
   OUTPUT_BATCH_CHARACTERS,
@@ -90,7 +91,7 @@ export class DeliveryOutput {
   #checkRoom(bytes: number): void {
     if (this.#bytes + this.#heldBytes + bytes <= OUTPUT_BYTES_MAX) return
     throw new JobOutputError(
-      `the output of job ${this.#delivery.messageId} has reached its limit of ${OUTPUT_BYTES_MAX} bytes, which includes failed attempts: write a reference to the data instead, or continue in another job`,
+      problemText('output is too large', this.#delivery.messageId, OUTPUT_BYTES_MAX),
     )
   }
 
@@ -198,7 +199,7 @@ export class DeliveryOutput {
     // All functions of queues are missing while their only node restarts.
     await this.#delivery.ask('queue_job_status', { job_ids: [this.#delivery.messageId] })
     return ask().catch((cause: unknown) => {
-      const problem = 'output needs nodes of release 0.5.0 or later: upgrade the node of its queue'
+      const problem = problemText('node is too old for output')
       throw isUnknownToNode(cause) ? new JobOutputError(problem, { cause }) : cause
     })
   }

@@ -2,6 +2,7 @@
  * Decides what a consumer asks its queue to do after a failure: retry the message, and when, or
  * give up on it.
  */
+import { problemText } from '../problem-texts.ts'
 import { InvalidOptionError } from '../../wire/browser.ts'
 import type { QueuedMessage } from './queued-message.ts'
 
@@ -42,7 +43,7 @@ export function retryOf(
     if (Number.isFinite(answer) && answer >= 0) return { delay_seconds: answer }
     onMistake(
       new InvalidOptionError(
-        `backoff must return a non-negative number of seconds, false or undefined, got ${String(answer)}`,
+        problemText('backoff is invalid', String(answer)),
       ),
     )
   } catch (mistake) {

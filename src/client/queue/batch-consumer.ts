@@ -3,6 +3,7 @@
  * consumer, which receives, extends and acknowledges the messages. That consumer treats a message
  * as being handled until its batch has finished.
  */
+import { problemText } from '../problem-texts.ts'
 import type { Env, LogScope } from '../../base/index.ts'
 import { InvalidOptionError } from '../../wire/browser.ts'
 import type { ConsumeOptions, Consumer } from './consumer-api.ts'
@@ -200,7 +201,7 @@ export class BatchConsumer<T> implements Consumer {
       fail(message, error) {
         if (!members.has(message))
           throw new InvalidOptionError(
-            'fail takes a message from its batch as the first argument, and the error as the second',
+            problemText('fail needs a message of its batch'),
           )
         failures.set(message, error)
       },

@@ -1,4 +1,5 @@
 /** Submits jobs and creates their handles. */
+import { problemText } from '../problem-texts.ts'
 import {
   backOff,
   backoffMs,
@@ -147,7 +148,7 @@ export class Jobs {
       ).catch((cause: unknown) => {
         if (!lacksJobs(cause)) throw cause
         throw new OperationRefusedError(
-          `startOrSignal needs nodes of release 0.6.0 or later that have ${queue_name}: upgrade them, or use start and signal`,
+          problemText('node is too old for startOrSignal', `${queue_name}`),
           { cause },
         )
       })
@@ -156,7 +157,7 @@ export class Jobs {
       await new Promise<void>((resolve) => timers.after(delayMs, resolve))
     }
     throw new RequestTimeoutError(
-      `the signal was not sent, because run ${job_id} has been ending for ${ENDING_MS_MAX} ms: check its cleanup and its hooks`,
+      problemText('signal is not sent to a run that is ending', `${job_id}`, ENDING_MS_MAX),
     )
   }
 
@@ -176,7 +177,7 @@ export class Jobs {
   #submitInTransaction(queue: string, payload: unknown, options: SubmitOptions): Promise<string> {
     if ((options.after?.length ?? 0) > 0)
       throw new InvalidOptionError(
-        'submit takes either after or transaction: submit a job that waits for others after the commit',
+        problemText('submit takes either after or transaction'),
       )
     const headers = { ...options.headers, [JOB_HEADER]: '[]' }
     return this.#send(queue, payload, { ...options, headers })

@@ -2,6 +2,7 @@
  * A job as its consumer receives it. It carries the results of the jobs that it depended on, and a
  * signal that aborts when the job is cancelled.
  */
+import { problemText } from '../problem-texts.ts'
 import { type Cancel, describeThrown, type Env, type User } from '../../base/index.ts'
 import {
   type DependencyOutcome,
@@ -302,17 +303,17 @@ function encodedResult(result: unknown): RawJson {
     text = encodeJson(result)
   } catch (cause) {
     const why = describeThrown(cause).message
-    throw new JobResultError(`the result of the job is not valid JSON: ${why}`, { cause })
+    throw new JobResultError(problemText('result is not valid JSON', why), { cause })
   }
   if (text.length <= JOB_RESULT_CHARACTERS_MAX) return new RawJson(text)
   throw new JobResultError(
-    `the result of the job has ${text.length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}: return a reference to the data instead`,
+    problemText('result of the job is too large', text.length),
   )
 }
 
 function refuseResults(characters: number): never {
   throw new JobResultError(
-    `the results of the job's dependencies have ${characters} characters, too many for message.results: read them with message.dependencies({ offset, limit })`,
+    problemText('message.results is too large', characters),
   )
 }
 

@@ -1,3 +1,4 @@
+import { problemText } from '../problem-texts.ts'
 import type { User } from '../../base/index.ts'
 import { JobOutputError, type OutputWriter } from '../output/output-api.ts'
 import type { JobDependency } from './job-api.ts'
@@ -87,7 +88,7 @@ export class HandledMessage<T> implements QueuedMessage<T> {
   }
 
   get output(): OutputWriter {
-    const problem = `message ${this.messageId} is not a job, so it has no output: use submit instead of send`
+    const problem = problemText('only a job has output', this.messageId)
     return {
       write() {
         throw new JobOutputError(problem)

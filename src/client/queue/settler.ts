@@ -2,6 +2,7 @@
  * Tells the queue how each message of a consumer has ended. It acknowledges messages and completes
  * jobs in batches, gives failed ones back, and falls back to what older releases understand.
  */
+import { problemText } from '../problem-texts.ts'
 import { backOff, describeThrown, IS_BROWSER_BUILD } from '../../base/index.ts'
 import { SendBufferFullError } from '../../transport/browser.ts'
 import {
@@ -308,20 +309,20 @@ export class Settler<T> {
 
   #warnLate(messageId: unknown): void {
     this.#calls.log.warn(
-      `message ${messageId} of queue ${this.#calls.queue} was handled after its visibility timeout, and may be delivered again`,
+      problemText('message may be delivered again', this.#calls.queue, messageId),
     )
   }
 
   /** This is logged as information, not as a warning, because jobs are cancelled on purpose. */
   #logDroppedResult(jobId: unknown): void {
     this.#calls.log.info(
-      `the result of job ${jobId} of queue ${this.#calls.queue} is dropped: the job was cancelled, or its visibility timeout had passed`,
+      problemText('result is dropped', this.#calls.queue, jobId),
     )
   }
 
   #warnUnknown(messageId: unknown): void {
     this.#calls.log.warn(
-      `it is unknown whether queue ${this.#calls.queue} received the acknowledgement of message ${messageId}, which may be delivered again`,
+      problemText('acknowledgement may be lost', this.#calls.queue, messageId),
     )
   }
 }

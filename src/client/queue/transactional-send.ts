@@ -4,6 +4,7 @@
  * connection then inserts that row. The SQL statements are fixed in this file, and the node
  * supplies only values.
  */
+import { problemText } from '../problem-texts.ts'
 import { DUPLICATE_TEXT, InvalidOptionError, idTakenText } from '../../wire/browser.ts'
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
@@ -48,7 +49,7 @@ class PinnedTransaction implements SqlTemplateTransaction {
     const rows = Array.isArray(result) ? result : Object(result).rows
     if (!Array.isArray(rows))
       throw new InvalidOptionError(
-        'the option transaction must run a statement and resolve with its rows, or with { rows }',
+        problemText('transaction returns no rows'),
       )
     return (rows as readonly { readonly answer: string | null }[])[0]?.answer ?? undefined
   }
@@ -126,14 +127,14 @@ export async function insertPrepared(
 ): Promise<unknown> {
   const { queue_id: queueId, row } = prepared as Prepared
   if (queueId === null || row === null)
-    throw new QueueNotInDatabaseError(queue, 'its node does not keep it in PostgreSQL')
+    throw new QueueNotInDatabaseError(queue, problemText('queue is not in PostgreSQL'))
   const transaction = pinned(given)
   const found = await transaction.inspected
   if (found?.isAllowed[fun] === undefined)
-    throw new QueueNotInDatabaseError(queue, 'no node of this release uses that database')
+    throw new QueueNotInDatabaseError(queue, problemText('database has no node'))
   if (!found.isAllowed[fun])
     throw new OperationRefusedError(
-      `the database user of the transaction may not send to queue ${queue}: grant it USAGE on schema mpreg, and EXECUTE on function mpreg.${fun}`,
+      problemText('database user may not send', queue, fun),
     )
   // A pool runs each statement in a new transaction, whatever library it belongs to. A single
   // connection of `pg` is no pool, so it may also send once the first statement has committed, as
@@ -150,12 +151,12 @@ export async function insertPrepared(
   const answer = await transaction.ask(statement.split('?'), values)
   if (answer === 'outside')
     throw new InvalidOptionError(
-      `the option transaction runs its statements outside a transaction, so nothing was sent to queue ${queue}: await the send before the transaction ends, and pass the object that your library gives to the transaction's callback, not the pool`,
+      problemText('not in a transaction', queue),
     )
   if (answer === undefined)
     throw new QueueNotInDatabaseError(
       queue,
-      'the queue is in another database, or the queue is newer than the snapshot of the transaction',
+      problemText('queue is not found'),
     )
   return JSON.parse(answer)
 }

@@ -1,4 +1,5 @@
 /** Tells the queue that a handler is still working on a message, and how far it has come. */
+import { problemText } from '../problem-texts.ts'
 import { describeThrown } from '../../base/index.ts'
 import type { ContractChecks } from '../contract/checks.ts'
 import { ClientClosedError, CommandNotFoundError, DeliveryEndedError } from '../errors.ts'
@@ -38,22 +39,22 @@ export class WorkReports {
         token,
       })
       const { extended } = answer as { readonly extended: boolean }
-      return extended || lose('was taken back, and another consumer may have it')
+      return extended || lose(problemText('was taken back'))
     } catch (error) {
       if (isConnectionError(error)) return true
       if (error instanceof ClientClosedError)
-        return lose('returns to the queue, because the client was closed')
+        return lose(problemText('returns to the queue'))
       const why = describeThrown(error).message
       if (!(error instanceof CommandNotFoundError)) {
         if (!work.isRetrying)
           this.#calls.log.warn(
-            `queue ${this.#calls.queue} did not extend message ${messageId}, and the consumer will retry: ${why}`,
+            problemText('message is not extended', this.#calls.queue, messageId, why),
           )
         return isStorageFailure(error) ? 'retry' : true
       }
       this.#canExtend = false
       this.#calls.log.warn(
-        `queue ${this.#calls.queue} does not extend messages, and delivers them again after their visibility timeout: ${why}`,
+        problemText('queue cannot extend messages', this.#calls.queue, why),
       )
       return false
     }
@@ -68,7 +69,7 @@ export class WorkReports {
     } catch (error) {
       if (isConnectionError(error) || error instanceof ClientClosedError) return
       this.#calls.log.warn(
-        `progress of message ${messageId} of queue ${this.#calls.queue} was not stored: ${describeThrown(error).message}`,
+        problemText('progress is not stored', this.#calls.queue, messageId, describeThrown(error).message),
       )
     }
   }

@@ -2,6 +2,7 @@
  * Handles the runs that have failed or were cancelled. Their queue hands each one out until a
  * worker has finished with it, so this also happens if the run's own worker has crashed.
  */
+import { problemText } from '../problem-texts.ts'
 import { runOwningRejections } from '../../base/index.ts'
 import {
   JOB_PLACE_MAX,
@@ -49,7 +50,7 @@ export async function handleEndedRun(
     )
   } catch (cause) {
     const why = storedErrorText(storedError(cause))
-    throw new Error(`the hook for run ${id} has failed, and is called again: ${why}`, { cause })
+    throw new Error(problemText('hook has failed', id, why), { cause })
   } finally {
     // A timer of the hook may outlive it.
     context.hookOf = ''

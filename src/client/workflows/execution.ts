@@ -8,6 +8,7 @@
  * never learns of that: its promises just stay pending.
  */
 
+import { problemText } from '../problem-texts.ts'
 import { IS_BROWSER_BUILD, runOwningRejections } from '../../base/index.ts'
 import type { StepRecord } from '../../wire/browser.ts'
 import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
@@ -362,7 +363,7 @@ export class Execution implements StepHost {
           agenda.pause(step, move)
           break
         case 'leave':
-          step.outer?.running.abort(ENDED.error)
+          if (!IS_BROWSER_BUILD) step.outer?.running.abort(ENDED.error)
           this.#close(step)
           break
         default:
@@ -449,7 +450,7 @@ export class Execution implements StepHost {
     const placed =
       change && this.store.append({ ...change, name, kind, after, is_inserted, unasked, inside })
     if (placed !== undefined && step.latest !== placed)
-      this.halt(`the record of step '${name}' was not found again: rename the step`)
+      this.halt(problemText('record is lost', name))
     this.#agenda.review(step, isOfAct || this.#agenda.size <= FEW_STEPS)
   }
 
@@ -523,7 +524,7 @@ export class Execution implements StepHost {
     await windDown(this, halt, this.#agenda.acting, this.#idling)
     this.#state = { is: 'over' }
     this.#idling.finish()
-    this.#rejections?.end()
+    if (!IS_BROWSER_BUILD) this.#rejections?.end()
     await this.store.flush()
     // What is a mistake in this code may be none in the code for which the run is meant.
     const misfit = 'error' in halt && this.fit.needsCheck ? this.fit.misfit([]) : undefined
@@ -568,7 +569,7 @@ export class Execution implements StepHost {
     this.root.isClosed = true
     this.#state = { is: 'over' }
     this.fit.warnOfReplacedStep(cancelled === undefined && 'result' in ending)
-    const unhandled = this.#rejections?.conclude() ?? []
+    const unhandled = IS_BROWSER_BUILD ? [] : (this.#rejections?.conclude() ?? [])
     if ('error' in ending && !(cancelled !== undefined && isCancellation(ending.error)))
       return ending
     for (const error of unhandled) return { error }

@@ -9,6 +9,7 @@
  *
  * Compare `patched` and `deprecatePatch` of Temporal, which needs one more deploy instead.
  */
+import { problemText } from '../problem-texts.ts'
 import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import type { History, PlacedRecord } from './history.ts'
 import { type Changes, InnerFit } from './inner-fit.ts'
@@ -79,7 +80,7 @@ export class HistoryFit implements Changes {
       // Once a reopened wait has its signal, the function may pass by the waits that had followed
       // it.
       if (reopened_for !== undefined) this.unreached.drop(name)
-      else if (inside !== undefined && note === undefined && !begun.has(name))
+      else if (!IS_BROWSER_BUILD && inside !== undefined && note === undefined && !begun.has(name))
         this.#inner?.add(placed)
       // A replay does not ask for the steps inside a step that has ended.
       if ((note ?? followed_by ?? inside ?? reopened_for) === undefined && !begun.has(name))
@@ -92,7 +93,7 @@ export class HistoryFit implements Changes {
   reach(step: OpenStep): void {
     const stored = this.#history.lastRecord(step.name)
     if (stored !== undefined) this.unreached.reach(stored)
-    this.#inner?.reach(step.name)
+    if (!IS_BROWSER_BUILD) this.#inner?.reach(step.name)
     if (!IS_BROWSER_BUILD) this.work.reach(step)
     step.isInserted = stored === undefined ? this.nextStored !== undefined : !!stored.is_inserted
     step.unasked = stored?.unasked
@@ -127,7 +128,7 @@ export class HistoryFit implements Changes {
 
   /** Call it when {@link misfit} has found nothing, and the run goes on with these answers. */
   confirm(): void {
-    if (this.#isOnTrial && this.#inner?.awaitsAttempt) return
+    if (!IS_BROWSER_BUILD && this.#isOnTrial && this.#inner?.awaitsAttempt) return
     this.#isOnTrial = false
     this.answers.confirm()
   }
@@ -172,7 +173,7 @@ export class HistoryFit implements Changes {
     // A trial that has changed no answer is the first reading again.
     const isWrong = unconfirmed.size === 0 ? this.#isOnTrial : isMissing && reading.is !== 'final'
     return isWrong
-      ? { change, reason: 'its steps may be those of the other side', kind: 'reading' }
+      ? { change, reason: problemText('other side'), kind: 'reading' }
       : undefined
   }
 
@@ -208,7 +209,7 @@ export class HistoryFit implements Changes {
   #mayHideLostStep({ after, inside, latest, name }: OpenStep): boolean {
     const { interruptedAt } = this.#history
     if (inside !== undefined || (latest?.place ?? after) > interruptedAt) return false
-    return !latest || this.#inner?.hasUnreachedIn(name) === true
+    return !latest || (!IS_BROWSER_BUILD && this.#inner?.hasUnreachedIn(name) === true)
   }
 
   /** Warns if a step stands where the run has another one, which is how a renamed step looks. */
@@ -245,11 +246,11 @@ export class HistoryFit implements Changes {
       // step that has been passed is more likely one that a deploy has added or removed.
       const isOnNewSide = isForeign && this.#history.answers.get(change) === true
       const isLacking = isOnNewSide || missed.some((one) => this.unreached.isAhead(one))
-      const reason = `this code has not come to its stored step '${first.record.name}'`
+      const reason = problemText('step is missing', first.record.name)
       return { change, reason, kind: isLacking && !this.#isBefore(note) ? 'certain' : 'doubt' }
     }
     if (!isForeign || repeated === undefined) return undefined
-    const reason = `its last worker was interrupted, perhaps in another step than '${repeated.name}'`
+    const reason = problemText('worker was interrupted', repeated.name)
     return { change, reason, kind: 'doubt' }
   }
 

@@ -2,6 +2,7 @@
  * What an execution does when nothing is left to do at once: it waits for its steps, its storage or
  * a timer, or it suspends the run.
  */
+import { problemText } from '../problem-texts.ts'
 import { describeThrown, macroTurn } from '../../base/index.ts'
 import type { Agenda } from './agenda.ts'
 import { BUSY_SIGNAL } from './history.ts'
@@ -168,7 +169,7 @@ export class Idling {
         const why = describeThrown(error).message
         env.log
           .scope('client.api')
-          .error(`run ${id} stays suspended, although its function has continued: ${why}`)
+          .error(problemText('run stays suspended', id, why))
       })
   }
 }

@@ -5,6 +5,7 @@
  * step then submits a *relay* to the run's own queue. That is a blocked job which waits for the
  * other one, and which the node turns into a signal with its outcome.
  */
+import { problemText } from '../problem-texts.ts'
 import { backoffMs, defined, describeThrown, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   JOB_RELAY_HEADER,
@@ -301,7 +302,7 @@ export class JobStep extends OpenStep {
       if (cause instanceof SchemaError) throw this.#mistake('submit', cause, 'correct the payload')
       if (this.#hasAskedToCancel && isMissingQueue(cause)) return this.cancelled(planned)
       if (this.#hasAskedToCancel)
-        throw this.#mistake('cancel', cause, "give the worker's token the right queue_job_cancel")
+        throw this.#mistake('cancel', cause, problemText('right to cancel is missing'))
       return { state: 'failed', started_at, job, error: storedError(cause) }
     }
   }

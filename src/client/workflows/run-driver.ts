@@ -1,4 +1,5 @@
 /** Gives each delivery of one worker to an {@link Execution}, and stores how it has ended. */
+import { problemText } from '../problem-texts.ts'
 import { currentScope, IS_BROWSER_BUILD } from '../../base/index.ts'
 import { InvalidOptionError, SchemaError } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
@@ -78,7 +79,7 @@ export class RunDriver {
 
   async handle(message: QueuedMessage): Promise<unknown> {
     if (!(message instanceof JobMessage))
-      throw new InvalidOptionError('this message is not a run; use workflows.start instead of send')
+      throw new InvalidOptionError(problemText('message is not a run'))
     if (!IS_BROWSER_BUILD) this.#deps.scopes.set(message, currentScope())
     let verdict: Verdict
     try {

@@ -1,4 +1,5 @@
 /** The input of a run, which its contract may refuse only when the run starts. */
+import { problemText } from '../problem-texts.ts'
 import { encodeJson, JOB_RESULT_CHARACTERS_MAX, type RunStart } from '../../wire/browser.ts'
 import type { History } from './history.ts'
 import type { RunDeps } from './open-step.ts'
@@ -61,7 +62,7 @@ export async function nextStart(
   if (length <= JOB_RESULT_CHARACTERS_MAX)
     return fitting({ generation, input: input ?? null, validated })
   throw new WorkflowDefinitionError(
-    `the input of continueAsNew has ${length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}: pass a reference to the data instead`,
+    problemText('next input is too large', length),
   )
 }
 

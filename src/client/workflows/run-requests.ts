@@ -1,4 +1,5 @@
 /** The requests with which one delivery of a run reads and stores its steps. */
+import { problemText } from '../problem-texts.ts'
 import { describeThrown } from '../../base/index.ts'
 import {
   type Closing,
@@ -63,7 +64,7 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
         return answer.stored && answer
       } catch (cause) {
         if (!isUnknownToNode(cause)) throw cause
-        const problem = `continueAsNew needs nodes of release 0.5.0 or later (${describeThrown(cause).message}): upgrade them`
+        const problem = problemText('node is too old for continueAsNew', describeThrown(cause).message)
         throw new WorkflowDefinitionError(problem, { cause })
       }
     })

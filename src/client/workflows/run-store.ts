@@ -2,6 +2,7 @@
  * Keeps a worker's {@link History} of a run equal to the stored one. Reads and writes go on in the
  * background, and the execution looks at their results whenever `onChange` is called.
  */
+import { problemText } from '../problem-texts.ts'
 import { defined, describeThrown, type Env, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   type Closing,
@@ -303,7 +304,7 @@ export class RunStore {
 
   #checkSize(): void {
     if (this.history.characters <= CHARACTERS_MAX) return
-    const problem = `the run exceeds the limit of ${HISTORY_CHARACTERS_MAX} stored characters in its results and signals: return references to the data in a new run`
+    const problem = problemText('run is too large', HISTORY_CHARACTERS_MAX)
     this.fail(new WorkflowDefinitionError(problem))
   }
 
@@ -330,6 +331,6 @@ function originOf(
 
 /** Another delivery would repeat the step, and be refused in the same way. */
 function refusedWrite(cause: unknown): WorkflowDefinitionError {
-  const problem = `the queue has refused to store a step (${describeThrown(cause).message}): remove the cause`
+  const problem = problemText('step is refused', describeThrown(cause).message)
   return new WorkflowDefinitionError(problem, { cause })
 }

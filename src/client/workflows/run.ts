@@ -1,5 +1,6 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
 
+import { problemText } from '../problem-texts.ts'
 import { defined, IS_BROWSER_BUILD, type User } from '../../base/index.ts'
 import { InvalidOptionError, ownerOfJob, type StepKind, workflowQueue } from '../../wire/browser.ts'
 import type { CallTarget } from '../call-frame.ts'
@@ -121,7 +122,7 @@ export class Run {
   readonly sleep = (name: string, until: number | Date) => {
     if (!Number.isFinite(until instanceof Date ? until.getTime() : until))
       throw new InvalidOptionError(
-        `sleep takes a name and then milliseconds or a Date, as in sleep('pause', 5000), got ${String(until)}`,
+        problemText('sleep needs a time', String(until)),
       )
     return this.#begin(name, 'sleep', (init) => new SleepStep(init, until))
   }
@@ -171,7 +172,7 @@ export class Run {
     const defines = Array.isArray(branches) ? [] : Object.entries(branches ?? {})
     if (defines.length === 0)
       throw new InvalidOptionError(
-        "race takes an object with a function for each branch, as in race({ paid: (branch) => branch.waitFor('paid') })",
+        problemText('race needs an object of functions'),
       )
     for (const [name, define] of defines) checkCallback(`branch '${name}' of race`, define)
     return this.#beginGroup(defines, false)
@@ -210,7 +211,7 @@ export class Run {
       if (typeof name === 'string' && name !== '' && name.length <= NAME_CHARACTERS_MAX)
         return host.begin(create({ host, branch: this.#branch, name, kind, outer }))
       host.halt(
-        `a step needs a name of 1 to ${NAME_CHARACTERS_MAX} characters before its other arguments: correct the call`,
+        problemText('step needs a name', NAME_CHARACTERS_MAX),
       )
       return new Promise(() => {})
     }
@@ -240,8 +241,7 @@ function needsNode(what: string): never {
   throw new InvalidOptionError(`${what} needs a worker on Node.js`)
 }
 
-export const UNRETURNED =
-  'the function continued after it called continueAsNew: write return run.continueAsNew(input)'
+export const UNRETURNED = problemText('continueAsNew is not returned')
 
 /**
  * With the new defaults, nobody can send a signal that the contract lacks, so a wait for only such
@@ -266,6 +266,6 @@ function checkSignalName(name: string): void {
   checkName('the name of a signal', name)
   if (name.length > NAME_CHARACTERS_MAX)
     throw new InvalidOptionError(
-      `the name of a signal may have ${NAME_CHARACTERS_MAX} characters, and this one has ${name.length}`,
+      problemText('name of a signal is too long', name.length, NAME_CHARACTERS_MAX),
     )
 }

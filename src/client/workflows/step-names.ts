@@ -1,4 +1,5 @@
 /** The names of the steps that one execution has begun, and the rules for another one. */
+import { problemText } from '../problem-texts.ts'
 import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import { JOB_STEPS_MAX, type StepKind } from '../../wire/browser.ts'
 import { HISTORY_CHARACTERS_MAX, type History } from './history.ts'
@@ -33,14 +34,14 @@ export class StepNames {
   take(step: OpenStep, earlier: OpenStep | undefined): string | undefined {
     const { kind, latest, name } = step
     if (earlier === undefined && this.#names.has(name))
-      return `the run has two steps named '${name}': give each its own name, such as '${name}-2'${kind === 'wait' ? " in the option 'step'" : ''}`
+      return problemText('two steps have one name', name, kind)
     const stored = latest?.record.kind
     if (stored !== undefined && !isSameKind(stored, kind))
-      return `step '${name}' was stored as a ${stored} and is now a ${kind}: rename the new step`
+      return problemText('step has another kind', name, stored, kind)
     const isFull =
       this.#names.size >= JOB_STEPS_MAX || this.#history.characters > HISTORY_CHARACTERS_MAX
     if (stored === undefined && isFull)
-      return `step '${name}' exceeds the limit of ${JOB_STEPS_MAX} steps or ${HISTORY_CHARACTERS_MAX} stored characters for one run: continue with run.continueAsNew before that`
+      return problemText('run has too many steps', name, HISTORY_CHARACTERS_MAX)
     this.#names.add(name)
     if (!IS_BROWSER_BUILD && step.outer !== undefined) this.#inner.set(name, step)
     return undefined

@@ -1,4 +1,5 @@
 /** Decides whether and when a step is tried again after an attempt has thrown. */
+import { problemText } from '../problem-texts.ts'
 import { backoffMs, describeThrown, type Env } from '../../base/index.ts'
 import { retryAfterMs, type StepRecord, type StoredError, storedError } from '../../wire/browser.ts'
 import { isNonRetryable } from '../non-retryable.ts'
@@ -59,16 +60,15 @@ function isFinal({ cause, code, name }: StoredError): boolean {
 }
 
 function checkedDelayMs(step: string, ask: () => number | false): number | false {
-  const option = `retryDelayMs of step '${step}'`
   let ms: number | false
   try {
     ms = ask()
   } catch (cause) {
-    const problem = `${option} has thrown (${describeThrown(cause).message}): correct it`
+    const problem = problemText('retryDelayMs has thrown', step, describeThrown(cause).message)
     throw new WorkflowDefinitionError(problem, { cause })
   }
   if (ms === false || Number.isFinite(ms)) return ms
   throw new WorkflowDefinitionError(
-    `${option} returned ${String(ms)}: return milliseconds or false`,
+    problemText('retryDelayMs is invalid', step, String(ms)),
   )
 }

@@ -1,4 +1,5 @@
 /** Encodes the result of a step for its record. */
+import { problemText } from '../problem-texts.ts'
 import { describeThrown } from '../../base/index.ts'
 import {
   encodeJson,
@@ -17,11 +18,11 @@ export function storedResult(step: string, prepare: () => unknown): RawJson {
   try {
     text = encodeValidated(encodeJson, prepare())
   } catch (cause) {
-    const problem = `the result of step '${step}' cannot be stored (${describeThrown(cause).message}): return plain data`
+    const problem = problemText('result is not JSON', step, describeThrown(cause).message)
     throw new WorkflowDefinitionError(problem, { cause })
   }
   if (text.length <= JOB_RESULT_CHARACTERS_MAX) return new RawJson(text)
   throw new WorkflowDefinitionError(
-    `the result of step '${step}' has ${text.length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}: return a reference to the data instead`,
+    problemText('result is too large', step, text.length),
   )
 }

@@ -1,4 +1,5 @@
 /** The errors of workflows. */
+import { problemText } from '../problem-texts.ts'
 import { MpregError, restoredError, type StepRecord } from '../../wire/browser.ts'
 
 /**
@@ -58,7 +59,7 @@ export class WorkflowCrashError extends MpregError {
 
   constructor(id: string, crashes: number) {
     super(
-      `run ${id} has lost its worker ${crashes} times in a row without storing a step, also when it ran alone. Its next step probably crashes or blocks the process: correct that, and then retry the run`,
+      problemText('run crashes its workers', id, crashes),
     )
   }
 }
@@ -72,7 +73,7 @@ export class WorkflowDefinitionError extends MpregError {
   readonly code = 'invalid_workflow'
 
   constructor(problem: string, options?: ErrorOptions) {
-    super(`${problem}, and then retry the run; its stored steps are kept`, options)
+    super(problemText('workflow is invalid', problem), options)
   }
 }
 

@@ -1,5 +1,6 @@
 /** Starts the runs of workflows, and creates their handles. */
 
+import { problemText } from '../problem-texts.ts'
 import type { Env } from '../../base/index.ts'
 import {
   GENERATED_SIGNAL_ID,
@@ -156,7 +157,7 @@ export class ClientWorkflows implements WorkflowClient {
       const { state } = answer as { state: JobState | 'full' }
       if (state === 'full')
         throw new OperationRefusedError(
-          `run ${job.id} already has ${JOB_STEPS_MAX} signals: let it continue as a new run`,
+          problemText('run has too many signals', job.id),
         )
       const error = `signal '${name}' was not delivered; start the run first, or pass the user`
       if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
