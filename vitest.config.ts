@@ -28,7 +28,7 @@ const simulated = [
   'raft/{histories,mixed-groups}',
   'simulator/**',
   'workflows/{engine,generated,halts,paused-limits,simulated,step-retries,versions}',
-  'workflows/{changed-work,slots/deadlocks}',
+  'workflows/{changed-work,control/control,slots/deadlocks}',
 ].map(testFiles)
 
 /** These files mostly wait. They start early, while other tests can keep the cores busy. */

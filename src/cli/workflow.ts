@@ -16,6 +16,7 @@ import { jobListText, jobText } from './job-text.ts'
 import { CommandFailure } from './output/outcome.ts'
 import { printTable } from './output/table.ts'
 import { declareReplayCommands } from './replay-commands.ts'
+import { declareControlCommands } from './workflow-control.ts'
 
 type Flags<More> = ConnectionFlags & Readonly<More>
 
@@ -72,6 +73,7 @@ export function declareWorkflowCommands(workflow: Command): void {
       change([name, id], flags, 'retried', (run) => run.retry()),
   )
 
+  declareControlCommands(workflow)
   declareReplayCommands(workflow)
 
   connecting(workflow.command('limits'))

@@ -43,6 +43,7 @@ export {
   TransportTimeoutError,
 } from '../transport/browser.ts'
 export type {
+  ForkPlan,
   Gap,
   JobAttempt,
   JobDetails,
@@ -173,6 +174,7 @@ export {
 } from './topics/topic-helpers.ts'
 export type { TracedCall } from './traced-call.ts'
 export type {
+  ForkOptions,
   StartOptions,
   StartOrSignalOptions,
   WorkflowClient,

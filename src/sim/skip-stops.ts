@@ -16,8 +16,8 @@ export class SkipStops {
     for (const queues of ofNodes) {
       for (const { jobs, name } of queues.list()) {
         firstAt = Math.min(firstAt, jobs.summary().next_wake_at ?? firstAt)
-        for (const { due_at: dueAt, name: schedule } of queues.info(name)?.schedules ?? [])
-          if (this.#counts(JSON.stringify([name, schedule]), dueAt))
+        for (const { due_at: dueAt, name: schedule, paused } of queues.info(name)?.schedules ?? [])
+          if (!paused && this.#counts(JSON.stringify([name, schedule]), dueAt))
             firstAt = Math.min(firstAt, dueAt - SCHEDULE_LEAD_SECONDS)
       }
     }

@@ -177,6 +177,7 @@ export {
   readQueueRefusal,
 } from './systems/queue-refusals.ts'
 export { carriedPause, retryAfterMs } from './systems/retry-after.ts'
+export type { ForkAnswer, ForkPlan } from './systems/run-forks.ts'
 export {
   LENDERS_MAX,
   LENDERS_SIGNAL,
@@ -185,6 +186,7 @@ export {
   RUN_ANCESTORS_HEADER,
   RUN_LENT_HEADER,
 } from './systems/run-slots.ts'
+export type { ScheduledJob } from './systems/schedule-operations.ts'
 export {
   CLEANUP_LANE,
   LANE_CHARACTERS,

@@ -198,6 +198,30 @@ suite(`the dashboard on replicas, seed ${seed}`, { shuffle: false, timeout: 180_
     await page.getByText('This run sleeps or waits').waitFor()
   })
 
+  it('forks a run at a step, after showing what happens again', async () => {
+    const [replica] = replicas as [Node]
+    const ran: string[] = []
+    await using _ = replica.workflow('invoice', async (run) => {
+      for (const name of ['price', 'charge', 'mail']) await run.step(name, () => ran.push(name))
+    })
+    await (await replica.workflows.start('invoice', null, { id: 'first' })).result()
+    await open('queues/shop/workflow.invoice/jobs/first')
+    const lane = page.getByRole('listitem').filter({ hasText: 'charge' })
+    await lane.getByRole('button', { name: 'Fork…' }).click()
+    const dialog = page.getByRole('dialog')
+    await dialog.getByText("with new idempotency keys: step 'charge', step 'mail'.").waitFor()
+    await page.screenshot({ path: '/tmp/ops.AOrx/shot.png' })
+    expect(ran).toHaveLength(3)
+    await dialog.getByRole('textbox', { name: 'Fork id' }).fill('second')
+    await page.locator('.do-it:enabled').click()
+    await dialog.waitFor({ state: 'detached' })
+    await replica.workflows.get('invoice', 'second').result()
+    expect(ran.slice(3)).toEqual(['charge', 'mail'])
+    await eventually(async () =>
+      (await page.request.get(`${balancer.url}/mgmt/v1/audit`)).text(),
+    ).toContain("forked at step 'charge' as run second")
+  })
+
   it('no longer lists the consumer of a replica that has left', async () => {
     held.resolve()
     await replicas.shift()?.stop()

@@ -185,6 +185,13 @@ async function queueWithJob(state: 'cancelled' | 'waiting'): Promise<string> {
   return id
 }
 
+async function workflowWithRun(): Promise<string> {
+  const name = `report-${crypto.randomUUID()}`
+  await using _ = ash.node.workflow(name, (run) => run.step('write', () => null))
+  await (await ash.node.workflows.start(name, null, { id: 'report' })).result()
+  return `${cluster}/workflow.${name}`
+}
+
 async function client(): Promise<string> {
   const program = `mailer-${crypto.randomUUID()}`
   clients.push(
@@ -235,6 +242,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   'queue.delete-dead-letters': { subject: queue },
   'queue.delete-messages': { subject: queue, input: { message_ids: ['none'] } },
   'queue.job-cancel': { subject: () => queueWithJob('waiting'), input: { job_ids: ['report'] } },
+  'queue.job-fork': { subject: workflowWithRun, input: { job_id: 'report', step: 'write' } },
   'queue.job-retry': { subject: () => queueWithJob('cancelled'), input: { state: 'cancelled' } },
   'queue.job-signal': {
     subject: () => queueWithJob('waiting'),
@@ -338,6 +346,7 @@ const NOT_ON_PAGE = [
   'node.attach',
   'queue.delete-messages',
   'queue.job-cancel',
+  'queue.job-fork',
   'queue.job-retry',
   'queue.job-signal',
   'queue.update',

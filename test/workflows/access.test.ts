@@ -23,6 +23,9 @@ describe('a token', () => {
       options,
     )
     expect(await (await sender.workflows.start('a', null)).result()).toEqual([1, 2])
+    await expect(sender.workflows.fork('a', 'b', { from: 'a' })).rejects.toMatchObject({
+      code: 'forbidden',
+    })
     await expect(sender.call('queue_limit', limit, {})).rejects.toMatchObject({ code: 'forbidden' })
     await expect(worker.call('queue_limit', limit, {})).rejects.toThrow('request must be')
     await expect(worker.call('queue_limit_resume', 'a')).rejects.toMatchObject({
@@ -50,6 +53,11 @@ describe("one of the application's users", () => {
     await expect(ada.workflows.startOrSignal('document', null, signal)).rejects.toMatchObject(
       forbidden,
     )
+    await expect(ada.workflows.fork('document', id, { from: 'approval' })).rejects.toMatchObject(
+      forbidden,
+    )
+    for (const method of ['pauseSchedule', 'resumeSchedule', 'triggerSchedule'] as const)
+      await expect(ada.workflows[method]('document', 'a')).rejects.toMatchObject(forbidden)
     await expect(own.retry()).rejects.toMatchObject(forbidden)
     await expect(ada.call('queue_job_history', own.queue, id)).rejects.toMatchObject(forbidden)
     const pause = { to: 'release', permit: 'a', pauseMs: 1_000 }

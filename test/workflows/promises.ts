@@ -21,6 +21,7 @@ import {
   uniqueName,
   worker,
 } from './flows.ts'
+import { forkPromises } from './fork-promises.ts'
 import { limitPromises } from './limit-promises.ts'
 import { plainConsumerPromises } from './plain-consumer-promises.ts'
 import { slotPromises } from './slots/promises.ts'
@@ -46,6 +47,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('deploys', deployPromises)
   describe('operations', operationPromises)
   errorPromises(nodes)
+  describe('forks', forkPromises)
   limitPromises()
   treePromises()
   slotPromises(nodes)

@@ -1,4 +1,7 @@
-/** The types with which an application starts, signals and schedules the runs of workflows. */
+/**
+ * The types with which an application starts, signals, forks and schedules the runs of workflows.
+ */
+import type { ForkPlan } from '../../wire/browser.ts'
 import type {
   SignalName,
   SignalValue,
@@ -67,7 +70,7 @@ export interface StartOrSignalOptions<Name = string, Value = unknown>
 }
 
 /** What nodes and clients have as `workflows`. */
-export interface WorkflowClient<A = unknown> extends Workflows<A> {
+export interface WorkflowClient<A = unknown> extends Workflows<A>, WorkflowControl<A> {
   /**
    * Signals the open run with this id. If there is none, it starts one with that signal, in place
    * of any that has ended. A run that has waited for signals of this name, and would complete
@@ -101,4 +104,63 @@ export interface Workflows<A = unknown> {
   ): Promise<{ readonly dueAt: number }>
   /** Resolves with false if there was no such schedule. */
   unschedule(name: WorkflowName<A>, schedule: string): Promise<boolean>
+}
+
+/** The option `user` finds the original, as in `get`. A fork belongs to the original's user. */
+export interface ForkOptions extends JobOwner {
+  /** The name of the first step that runs again. */
+  readonly from: string
+  /** The id of the fork. If that fork exists, it is returned, and its `isNew` is false. */
+  readonly id?: string | undefined
+  /** Whether the fork also gets the signals that no copied step has taken. Default false. */
+  readonly copySignals?: boolean | undefined
+}
+
+/** These methods need Node.js. In a browser, they reject with an `InvalidOptionError`. */
+export interface WorkflowControl<A = unknown> {
+  /**
+   * Starts a new run with the input of another, and with a copy of the steps that had ended before
+   * a chosen one. The original is not changed.
+   * @returns The handle of the fork. Its `plan` is undefined if the fork existed before.
+   */
+  fork<W extends WorkflowName<A>>(
+    name: W,
+    id: string,
+    options: ForkOptions,
+  ): Promise<WorkflowHandle<A, W> & { readonly plan: ForkPlan | undefined }>
+  /** Says what `fork` would copy and repeat, and stores nothing. It rejects where `fork` would. */
+  previewFork(
+    name: WorkflowName<A>,
+    id: string,
+    options: Omit<ForkOptions, 'id'>,
+  ): Promise<ForkPlan>
+  /**
+   * Makes a schedule skip its times, also after it has been declared again.
+   * @returns False if it was already paused.
+   */
+  pauseSchedule(name: WorkflowName<A>, schedule: string): Promise<boolean>
+  /**
+   * Lets a schedule fire again, from its next time on.
+   * @returns False if it was not paused.
+   */
+  resumeSchedule(name: WorkflowName<A>, schedule: string): Promise<boolean>
+  /**
+   * Starts one run of a schedule now, even if the schedule is paused.
+   * @param options.id The id of the run, as in `start`.
+   */
+  triggerSchedule<W extends WorkflowName<A>>(
+    name: W,
+    schedule: string,
+    options?: { readonly id?: string | undefined },
+  ): Promise<WorkflowHandle<A, W>>
+  /**
+   * Starts a run for each past time of a schedule that has none, at most 1,000. The range includes
+   * both ends, and `to` is the present by default.
+   * @returns A handle for each time, oldest first. Its `isNew` is false if the run existed before.
+   */
+  backfillSchedule<W extends WorkflowName<A>>(
+    name: W,
+    schedule: string,
+    range: { readonly from: Date; readonly to?: Date | undefined },
+  ): Promise<(WorkflowHandle<A, W> & { readonly scheduledFor: Date })[]>
 }

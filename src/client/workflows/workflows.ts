@@ -1,8 +1,9 @@
 /** Starts the runs of workflows, and creates their handles. */
 
-import type { Env } from '../../base/index.ts'
+import { type Env, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   GENERATED_SIGNAL_ID,
+  InvalidOptionError,
   JOB_HEADER,
   JOB_STEPS_MAX,
   type JobState,
@@ -17,10 +18,12 @@ import { FIRST_SIGNAL, MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
 import type { QueueManagement, ScheduleOptions } from '../queue/management-api.ts'
 import { IS_RUN, messageOptionsOf } from '../queue/queue-sender.ts'
 import { insertPrepared, PREPARED_FOR, withPinnedTransaction } from '../queue/transactional-send.ts'
+import { controlOf } from './control.ts'
 import type {
   StartOptions,
   StartOrSignalOptions,
   WorkflowClient,
+  WorkflowControl,
   WorkflowHandle,
   WorkflowScheduleOptions,
 } from './start-api.ts'
@@ -38,10 +41,22 @@ export class ClientWorkflows implements WorkflowClient {
   readonly #client: WorkflowsClient
   /** The declarations that are under way, so that `start` can follow `workflow` at once. */
   readonly #declaring = new Map<string, Promise<unknown>>()
+  readonly fork: WorkflowControl['fork'] = needsNodeJs
+  readonly previewFork: WorkflowControl['previewFork'] = needsNodeJs
+  readonly pauseSchedule: WorkflowControl['pauseSchedule'] = needsNodeJs
+  readonly resumeSchedule: WorkflowControl['resumeSchedule'] = needsNodeJs
+  readonly triggerSchedule: WorkflowControl['triggerSchedule'] = needsNodeJs
+  readonly backfillSchedule: WorkflowControl['backfillSchedule'] = needsNodeJs
 
   constructor(env: Env, client: WorkflowsClient) {
     this.#env = env
     this.#client = client
+    if (IS_BROWSER_BUILD) return
+    const ask = async (name: string, fun: string, more: object) => {
+      const kwargs = { queue_name: await this.#queue(name), ...more }
+      return ofWorkflow(name, client.callWith({ kwargs }, fun))
+    }
+    Object.assign(this, controlOf({ ask, get: (...given) => this.get(...given) }))
   }
 
   /** Lets requests for a workflow wait until its worker has declared the queue. */
@@ -165,6 +180,11 @@ export class ClientWorkflows implements WorkflowClient {
       retry: () => ofWorkflow(workflow, retry()),
     } satisfies Partial<WorkflowHandle>)
   }
+}
+
+/** Outside of browsers, control.ts replaces the methods that are this function. */
+async function needsNodeJs(): Promise<never> {
+  throw new InvalidOptionError('this method of workflows needs Node.js: call it on your server')
 }
 
 /**

@@ -296,6 +296,25 @@ export const insertBlocked = statement<
   ON CONFLICT DO NOTHING
   RETURNING name`)
 
+/** Like `begin_job`, it draws the run's place in the line for a slot. */
+export const insertFork = statement<
+  OneJob &
+    SharedBlockedJob &
+    Pick<ScannedJob, 'key' | 'traceId'> & { signalCount: number; names: string[]; values: string[] }
+>(`
+  WITH job AS (
+    INSERT INTO mpreg.job (queue, name, state, message, after, key, trace, signals, slot_order)
+    VALUES (@queue, @id, 'blocked', @message, @after, @key, @traceId, @signalCount,
+      nextval('mpreg.message_id_seq'))
+    ON CONFLICT DO NOTHING
+    RETURNING queue, name
+  ), parts AS (
+    INSERT INTO mpreg.job_part (queue, job, name, value)
+    SELECT job.queue, job.name, part.name, part.value
+    FROM job, unnest(@names::text[], @values::text[]) AS part (name, value)
+  )
+  SELECT name FROM job`)
+
 export const readBlocked = statement<OneJob, SharedBlockedJob>(`
   SELECT message, after FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
 

@@ -167,9 +167,13 @@ export class PostgresJobTables {
     queue: number,
     id: string,
     job: sql.SharedBlockedJob & Pick<ScannedJob, 'key' | 'traceId'>,
+    history?: { readonly parts: readonly JobPart[]; readonly signalCount: number },
   ): Promise<boolean> {
-    const key = storableText(job.key)
-    return isOne(await sql.insertBlocked(this.#query, { ...job, queue, id, key }))
+    const row = { ...job, queue, id, key: storableText(job.key) }
+    if (history === undefined) return isOne(await sql.insertBlocked(this.#query, row))
+    const { parts, signalCount } = history
+    const [names, values] = [parts.map(({ name }) => name), parts.map(({ value }) => value)]
+    return isOne(await sql.insertFork(this.#query, { ...row, signalCount, names, values }))
   }
 
   async blocked(queue: number, id: string): Promise<sql.SharedBlockedJob | undefined> {

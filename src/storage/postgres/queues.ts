@@ -159,6 +159,18 @@ export class PostgresQueueTables {
     return isOne(queues.deleteSchedule(this.#query, { queue, name }))
   }
 
+  /**
+   * Resolves with whether that has changed the schedule.
+   * @param change.dueMs The next tick of a schedule that is resumed.
+   */
+  pauseSchedule(
+    queue: number,
+    name: string,
+    change: { readonly isPaused: boolean; readonly dueMs: number },
+  ): Promise<boolean> {
+    return isOne(queues.pauseSchedule(this.#query, { queue, name, ...change }))
+  }
+
   isDue(queue: number, name: string, dueMs: number): Promise<boolean> {
     return isOne(queues.findTick(this.#query, { queue, name, dueMs }))
   }

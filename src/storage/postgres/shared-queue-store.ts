@@ -39,6 +39,8 @@ export interface SharedSchedule {
   /** When the next tick is due, in Unix milliseconds. */
   readonly dueMs: number
   readonly body: string
+  /** It is only read. Declaring a schedule again does not change it. */
+  readonly isPaused?: boolean
   /** Set by a writer that changes only the message. A stored due time then stays as it is. */
   readonly keepsDue?: boolean
 }

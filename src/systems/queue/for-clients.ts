@@ -42,6 +42,11 @@ const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
   ['queue_job_export', 'other'],
   ['queue_schedule', 'other'],
   ['queue_unschedule', 'other'],
+  ['queue_schedule_pause', 'other'],
+  ['queue_schedule_resume', 'other'],
+  ['queue_schedule_trigger', 'adds'],
+  ['queue_schedule_backfill', 'adds'],
+  ['queue_job_fork', 'adds'],
 ])
 
 export class ClientQueues {
@@ -76,7 +81,7 @@ export class ClientQueues {
       ...sendFunctions(deps),
       transactionFunction(access, undefined, jobs.priorities),
       ...jobFunctions(access, jobs, deps),
-      ...scheduleFunctions(access, queues, jobs.priorities),
+      ...scheduleFunctions(access, queues, jobs),
     ]
     queues.observe({
       created: (queue) =>

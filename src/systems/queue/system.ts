@@ -1,6 +1,7 @@
 /** The definition of the queue system, which declares what it adds to a node. */
 import { QUEUE_OPERATIONS, type QueueOperation } from '../../wire/index.ts'
 import type { SystemDefinition } from '../contract/index.ts'
+import { forkAction } from './actions/fork-action.ts'
 import { jobActions } from './actions/job-actions.ts'
 import { queueActions, queueSubject } from './actions/queue-actions.ts'
 import { queueDoctor } from './diagnosis/doctor.ts'
@@ -38,7 +39,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
     ]),
   ),
   changes: queueChanges,
-  actions: [...queueActions, ...jobActions],
+  actions: [...queueActions, ...jobActions, forkAction],
   subjects: { queue: queueSubject },
   includedRights: {
     queue_declare: ['queue_update'],

@@ -193,6 +193,8 @@ export interface StoredOrigin {
   /** The values of the headers `schedule` and `due_at`. */
   readonly schedule?: string | undefined
   readonly due_at?: string | undefined
+  /** Set for a fork. It names the original run, and the first step that was not copied. */
+  readonly fork_of?: { readonly job_id: string; readonly step: string } | undefined
 }
 
 interface LimitWait {

@@ -21,6 +21,8 @@ import {
   required,
 } from './queue-parameters.ts'
 import type { CreationRefusal } from './queue-refusals.ts'
+import { FORK_OPERATIONS } from './run-forks.ts'
+import { SCHEDULE_OPERATIONS } from './schedule-operations.ts'
 
 /** The node that has the queue. */
 interface AtNode {
@@ -94,6 +96,8 @@ const wholeQueue = { queue_name, target_cluster, local_only }
 export const QUEUE_OPERATIONS = {
   ...MESSAGE_OPERATIONS,
   ...JOB_OPERATIONS,
+  ...FORK_OPERATIONS,
+  ...SCHEDULE_OPERATIONS,
   queue_declare: {
     summary: 'Create a queue for the whole cluster, or update the given options if it exists.',
     input: {

@@ -227,8 +227,9 @@ export interface QueueSchedule {
   readonly name: string
   readonly cron: string
   readonly time_zone: string
-  /** When the next message is due, in Unix seconds. */
+  /** When the next message is due, or would be without a pause, in Unix seconds. */
   readonly due_at: number
+  readonly paused?: true
 }
 
 /** The messages that are ready but held back by a limit on their `fair_key`. */

@@ -60,7 +60,7 @@ export function OneJob({ id, ...queue }: QueueProps & { readonly id: string }) {
           />
           <JobFacts job={job} queue={queue} />
           <Failure job={job} />
-          <RunTimeline cluster={cluster} job={job} />
+          <RunTimeline cluster={cluster} job={job} run={{ queue: name, id }} />
           {job.has_output === true && job.withheld === null && (
             <Output key={`${cluster} ${name} ${id}`} {...queue} id={id} endedAt={job.ended_at} />
           )}

@@ -36,7 +36,7 @@ const CHOICE = {
 export function onWholeQueue(action: OfferedAction): Preset | undefined {
   const { properties, required } = schemaOf(action)
   const isOnDeadLetters = 'error' in properties && !('dead_letters' in properties)
-  if ('job_ids' in properties) return undefined
+  if ('job_ids' in properties || 'job_id' in properties) return undefined
   return isOnDeadLetters || required.includes('message_ids') ? undefined : CHOICE
 }
 

@@ -2,6 +2,7 @@
 import type { JobDetail, RunStep } from '../../../src/wire/monitoring/management-jobs.ts'
 import { now } from '../data/fabric.ts'
 import { clock, counted, duration, elapsed, named, visible, whole } from '../words.ts'
+import { Actions } from './actions.tsx'
 import { JobName, Lines } from './job-parts.tsx'
 import { type RepeatedSteps, repeatedSteps } from './repeated-steps.ts'
 
@@ -20,12 +21,19 @@ const KINDS: Readonly<Record<string, string>> = {
   wait: 'wait for a signal',
 }
 
+interface Run {
+  readonly queue: string
+  readonly id: string
+}
+
 export function RunTimeline({
   cluster,
   job,
+  run,
 }: {
   readonly cluster: string
   readonly job: JobDetail
+  readonly run: Run
 }) {
   const { signals, step_count: count, steps } = job
   if (steps.length + signals.length === 0) return null
@@ -42,14 +50,14 @@ export function RunTimeline({
   const lanes = [
     ...repeats.map((one) => ({
       at: one.steps[0]?.started_at ?? start,
-      lane: <Repeats key={`repeats ${one.pattern}`} {...{ axis, cluster, isOpen }} {...one} />,
+      lane: <Repeats key={`repeats ${one.pattern}`} {...{ axis, cluster, isOpen, run }} {...one} />,
     })),
     ...steps
       .filter((step) => !folded.has(step))
       .map((step) => ({
         // What the run is waiting for comes first.
         at: isOpen && step.state === 'waiting' ? 0 : step.started_at,
-        lane: <Step key={`step ${step.name}`} {...{ axis, cluster, isOpen, step }} />,
+        lane: <Step key={`step ${step.name}`} {...{ axis, cluster, isOpen, run, step }} />,
       })),
     ...signals.map(({ at, is_unused: isUnused, name }, place) => ({
       at,
@@ -88,6 +96,7 @@ interface StepProps {
   readonly cluster: string
   /** Whether the run has not ended yet. */
   readonly isOpen: boolean
+  readonly run: Run
   readonly step: RunStep
 }
 
@@ -124,7 +133,7 @@ function Repeats({ pattern, steps, ...shared }: Omit<StepProps, 'step'> & Repeat
   )
 }
 
-function Step({ axis, cluster, isOpen, step }: StepProps) {
+function Step({ axis, cluster, isOpen, run, step }: StepProps) {
   const { attempts, error, job, kind, name, result, started_at: from, state } = step
   const to = step.ended_at ?? axis.end
   const notes = [KINDS[kind], attempts.length > 1 && counted(attempts.length, 'attempt')]
@@ -135,6 +144,16 @@ function Step({ axis, cluster, isOpen, step }: StepProps) {
         <bdi>{named(name)}</bdi>
         <span class="faint">{` ${notes.filter(Boolean).join(', ')} `}</span>
         {job !== null && <JobName cluster={cluster} job={job} />}
+        <Actions
+          isQuiet
+          subject="queue"
+          id={`${cluster}/${run.queue}`}
+          name={`${run.id} at step ${name}`}
+          thing={{}}
+          preset={(action) =>
+            action.name === 'job-fork' ? { job_id: run.id, step: name } : undefined
+          }
+        />
         {state === 'waiting' && <div class="strong">{isOpen ? waitText(step) : 'Did not end'}</div>}
         {state === 'timed_out' && <div class="warn">Timed out</div>}
         {lastError !== null && (

@@ -11,6 +11,7 @@ import { COORDINATION_FUNCTIONS } from './coordination.ts'
 import { EPOCH_FUNCTIONS } from './epochs.ts'
 import { JOB_FUNCTIONS } from './jobs.ts'
 import { MESSAGE_FUNCTIONS } from './messages.ts'
+import { SCHEDULE_FUNCTIONS } from './schedules.ts'
 import { SIGNAL_FUNCTIONS } from './signals.ts'
 import { SLOT_FUNCTIONS } from './slots.ts'
 import { STEP_FUNCTIONS } from './steps.ts'
@@ -21,6 +22,7 @@ export const FUNCTIONS: string = [
   STEP_FUNCTIONS,
   SIGNAL_FUNCTIONS,
   SLOT_FUNCTIONS,
+  SCHEDULE_FUNCTIONS,
   COORDINATION_FUNCTIONS,
   EPOCH_FUNCTIONS,
 ].join('')

@@ -24,6 +24,7 @@ import { jobWaits } from './080-job-waits.ts'
 import { runSlots } from './090-run-slots.ts'
 import { signalsInTransactions } from './100-signals-in-transactions.ts'
 import { jobLifeCycle } from './110-job-life-cycle.ts'
+import { pausedSchedules } from './112-paused-schedules.ts'
 import type { Migration } from './migration.ts'
 
 /**
@@ -34,7 +35,12 @@ import type { Migration } from './migration.ts'
 const functions: Migration = {
   number: LAST_MIGRATION,
   name: 'functions',
-  locks: { message: 'ACCESS EXCLUSIVE', job: 'ACCESS EXCLUSIVE', queue: 'ACCESS EXCLUSIVE' },
+  locks: {
+    message: 'ACCESS EXCLUSIVE',
+    job: 'ACCESS EXCLUSIVE',
+    queue: 'ACCESS EXCLUSIVE',
+    schedule: 'ACCESS EXCLUSIVE',
+  },
   sql: FUNCTIONS,
 }
 
@@ -64,5 +70,6 @@ export const MIGRATIONS: readonly Migration[] = [
   runSlots,
   signalsInTransactions,
   jobLifeCycle,
+  pausedSchedules,
   functions,
 ]

@@ -41,7 +41,9 @@ const STATES = `
     EXISTS (SELECT FROM ${inSlotStages('q.number', "'cancelling'")}) AS "hasCancelling",
     (
       SELECT coalesce(
-        json_agg(json_build_object('name', s.name, 'dueMs', due, 'body', body) ORDER BY s.name),
+        json_agg(
+          json_build_object('name', s.name, 'dueMs', due, 'body', body, 'isPaused', s.paused)
+          ORDER BY s.name),
         '[]')::text
       FROM mpreg.schedule s
       WHERE queue = q.number
@@ -135,6 +137,12 @@ export const upsertSchedule = statement<SharedSchedule & { queue: number }>(`
 export const deleteSchedule = statement<{ queue: number; name: string }>(`
   DELETE FROM mpreg.schedule
   WHERE queue = @queue AND name = @name
+  RETURNING name`)
+
+/** While a schedule is paused, the trigger `schedule_held` overrides its due time. */
+export const pauseSchedule = statement<Tick & { isPaused: boolean }>(`
+  UPDATE mpreg.schedule SET paused = @isPaused::boolean, due = @dueMs
+  WHERE queue = @queue AND name = @name AND paused <> @isPaused::boolean
   RETURNING name`)
 
 export const findTick = statement<Tick>(`

@@ -1,17 +1,22 @@
 /** Describes the calls that change a queue, for the audit log. Sends are not recorded. */
 import { shellCommand, subjects } from '../../../telemetry/index.ts'
 import {
+  type ForkAnswer,
   QUEUE_OPERATIONS,
   type QueueDeclared,
   type QueueOperation,
   type QueueOperationName,
   RawJson,
+  workflowOfQueue,
 } from '../../../wire/index.ts'
 import type { ChangesOf, PeoplesChange } from '../../contract/index.ts'
 import { changesText } from '../registry/option-changes.ts'
 
 /** The fields of a call's result that the audit log needs. */
-type Answer = Partial<QueueDeclared> & { readonly unchanged?: true }
+type Answer = Partial<QueueDeclared & ForkAnswer> & {
+  readonly unchanged?: true
+  readonly changed?: boolean
+}
 
 /** Replicas declare their queues at every start, so only a real change of options is recorded. */
 const ofOptions: Pick<PeoplesChange, 'doneIn' | 'isPending'> = {
@@ -54,12 +59,48 @@ function read(answer: unknown): Answer {
   return ((answer instanceof RawJson ? answer.parse() : answer) ?? {}) as Answer
 }
 
+/** @param undoneBy The command of `mpreg workflow` that undoes the change. */
+function scheduleChange(done: string, undoneBy?: string): ChangesOf {
+  return (args) => {
+    const [queue, schedule] = args as [string, string]
+    const workflow = workflowOfQueue(queue)
+    // The last argument is `local_only`.
+    if (args.at(-1) === true) return undefined
+    return {
+      what: `schedule ${schedule} of queue ${queue}`,
+      done,
+      ...(undoneBy &&
+        workflow &&
+        !/^-/.test(workflow) &&
+        !/^-/.test(schedule) && {
+          undo: shellCommand(`mpreg workflow ${undoneBy}`, workflow, [schedule]),
+        }),
+      isUnchanged: (answer) => read(answer).changed === false || read(answer).is_new === false,
+    }
+  }
+}
+
+const forkChange: ChangesOf = ([queue, id, step, , , isDryRun, isLocal]) =>
+  isDryRun || isLocal
+    ? undefined
+    : {
+        what: `run ${id} of queue ${queue}`,
+        done: `forked at step '${step}'`,
+        doneIn: (answer) => `forked at step '${step}' as run ${read(answer).job_id}`,
+        isUnchanged: (answer) => read(answer).is_new === false,
+      }
+
 export const queueChanges: Readonly<Record<string, ChangesOf>> = {
   ...Object.fromEntries(
     Object.entries<QueueOperation>(QUEUE_OPERATIONS).flatMap(([fun, { done }]) =>
       done === undefined ? [] : [[fun, changeOf(fun as QueueOperationName, done)]],
     ),
   ),
+  queue_job_fork: forkChange,
+  queue_schedule_pause: scheduleChange('paused', 'resume'),
+  queue_schedule_resume: scheduleChange('resumed', 'pause'),
+  queue_schedule_trigger: scheduleChange('triggered'),
+  queue_schedule_backfill: scheduleChange('backfilled'),
   queue_limit_resume: ([name, , isLocal]) =>
     isLocal
       ? undefined

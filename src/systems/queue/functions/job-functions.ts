@@ -22,6 +22,7 @@ import { checkCount, checkSeconds } from '../front/request-checks.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { checkParentDelivery } from '../jobs/parent-delivery.ts'
 import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
+import { forkFunction } from './fork-function.ts'
 import { jobRepairFunctions } from './job-repair-functions.ts'
 import { APPEARING_MS, isMissing, notFound, waitMsOf, whyMissing } from './job-requests.ts'
 import { outputFunctions } from './output-functions.ts'
@@ -65,6 +66,7 @@ export function jobFunctions(
       return { not_acknowledged: messages.filter((_, at) => !areCompleted[at]).map(([id]) => id) }
     }),
     statusFunction(access, jobs, deps),
+    forkFunction(access, jobs, deps),
     ...outputFunctions(access, jobs, deps),
     ...jobRepairFunctions(access, jobs, deps.host.env),
     ...stepFunctions(access, jobs, deps.meters),

@@ -51,7 +51,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     countFunction(access, deps),
     ...controlFunctions(access, queues),
     ...topicFunctions(access, deps),
-    ...scheduleFunctions(access, queues, jobs.priorities),
+    ...scheduleFunctions(access, queues, jobs),
     ...clusterFunctions(access, deps.anywhere),
     mergeFunction(access, deps.claims),
   ]

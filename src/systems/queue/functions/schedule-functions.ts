@@ -3,24 +3,26 @@
 import { encodeJson } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../front/and-then.ts'
-import type { IgnoredPriorities } from '../jobs/ignored-priority.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { splitUser } from '../registry/scheduled-owner.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { operationAtQueue, parsed } from './queue-operation.ts'
+import { scheduleControlFunctions } from './schedule-control.ts'
 
 export function scheduleFunctions(
   access: QueueAccess,
   queues: QueueRegistry,
-  priorities: IgnoredPriorities,
+  jobs: NodeJobs,
 ): SystemFunction[] {
   return [
+    ...scheduleControlFunctions(access, queues, jobs),
     operationAtQueue(
       access,
       'queue_schedule',
       (queue, input) => {
         const ofMessage = splitUser(parsed(input.options) ?? {})
-        priorities.check(queue, ofMessage.options)
+        jobs.priorities.check(queue, ofMessage.options)
         const scheduled = queues.schedule(queue.name, {
           name: input.schedule_name,
           topic: input.topic ?? queue.name,

@@ -9,7 +9,7 @@ import { SharedQueue } from '../engines/postgres/postgres-queue.ts'
 import { QUEUES_PRESETS, storedConfig } from '../front/config.ts'
 import type { Queue } from '../front/queue.ts'
 import { OpenQueues } from './open-queues.ts'
-import type { QueueCatalog } from './queue-catalog.ts'
+import type { FoundSchedule, QueueCatalog } from './queue-catalog.ts'
 import type { ScheduleInit } from './schedules.ts'
 
 export interface ClientCatalogDeps {
@@ -75,23 +75,20 @@ export class ClientCatalog implements QueueCatalog {
   }
 
   async schedule(name: string, init: ScheduleInit): Promise<QueueSchedule | undefined> {
-    // Few clients need the parser of cron expressions.
-    const { SharedSchedules } = await import('./postgres-schedules.ts')
-    const { env, store } = this.#deps
-    const queue = this.get(name)
-    if (queue === undefined) return undefined
-    const schedules = new SharedSchedules({
-      env: { ...env, timers: NO_TIMERS },
-      queues: new Map([[name, queue]]),
-      store: () => store.tables,
-    })
-    const read = async (): Promise<void> => {
-      for (const state of await store.tables.list(queue.number)) schedules.polled(state)
-    }
-    await read()
-    await schedules.add(name, init)
-    await read()
-    return schedules.of(name).find((one) => one.name === init.name)
+    if (!(await (await this.#schedulesOf(name)).add(name, init))) return undefined
+    return (await this.#schedulesOf(name)).of(name).find((one) => one.name === init.name)
+  }
+
+  async setSchedulePaused(
+    name: string,
+    schedule: string,
+    isPaused: boolean,
+  ): Promise<boolean | undefined> {
+    return (await this.#schedulesOf(name)).setPaused(name, schedule, isPaused)
+  }
+
+  async findSchedule(name: string, schedule: string): Promise<FoundSchedule | undefined> {
+    return (await this.#schedulesOf(name)).find(name, schedule)
   }
 
   async unschedule(name: string, schedule: string): Promise<boolean> {
@@ -103,6 +100,22 @@ export class ClientCatalog implements QueueCatalog {
 
   close(): void {
     this.open.close()
+  }
+
+  /** Reads the schedules of one queue. They set no timers. */
+  async #schedulesOf(name: string) {
+    // Few clients need the parser of cron expressions.
+    const { SharedSchedules } = await import('./postgres-schedules.ts')
+    const { env, store } = this.#deps
+    const queue = this.get(name)
+    const schedules = new SharedSchedules({
+      env: { ...env, timers: NO_TIMERS },
+      queues: new Map(queue && [[name, queue]]),
+      store: () => store.tables,
+    })
+    if (queue !== undefined)
+      for (const state of await store.tables.list(queue.number)) schedules.polled(state)
+    return schedules
   }
 
   #lookupOf(name: string, withCounts: boolean): Lookup {

@@ -1,18 +1,12 @@
 /** Reads the cron expression and the time zone of a schedule. */
 import { Cron, CronPattern } from 'croner'
-import { MpregError } from '../../../wire/index.ts'
+import { QueueScheduleError } from './schedule-errors.ts'
 
 export interface CronTimes {
   /** The schedule's name, for error messages. */
   readonly name: string
   readonly cron: string
   readonly time_zone: string
-}
-
-/** A message cannot be scheduled. */
-export class QueueScheduleError extends MpregError {
-  override readonly name = 'QueueScheduleError'
-  readonly code = 'invalid_queue_schedule'
 }
 
 /** The last values of the fields: second, minute, hour, day, month, weekday and year. */

@@ -25,10 +25,20 @@ import type { Queue } from '../front/queue.ts'
 import { sendResult } from '../front/send-result.ts'
 import { OpenQueues, type QueuesDeps } from './open-queues.ts'
 import { changesBetween, isUnchanged, updatedConfig } from './option-changes.ts'
-import type { OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
+import type { FoundSchedule, OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
 import { QueueDefinitions, type QueueSources } from './queue-definitions.ts'
 import { sendOnce } from './scheduled-once.ts'
-import { movesOnFirst, type ScheduleInit, Schedules, type SchedulesDeps } from './schedules.ts'
+import {
+  idOfTick,
+  movesOnFirst,
+  type ScheduleInit,
+  Schedules,
+  type SchedulesDeps,
+} from './schedules.ts'
+
+/** Ticks get other ids whenever the clock is set back. A backfill knows this many earlier ones. */
+const SET_BACKS_SEARCHED = 20
+
 import { createStoreClock, type StoreClock } from './store-clock.ts'
 
 export interface LocalCatalogDeps extends QueuesDeps {
@@ -176,6 +186,21 @@ export class LocalCatalog implements QueueCatalog {
 
   unschedule(name: string, schedule: string): boolean {
     return this.#schedules.remove(name, schedule)
+  }
+
+  setSchedulePaused(name: string, schedule: string, isPaused: boolean): boolean | undefined {
+    return this.#schedules.setPaused(name, schedule, isPaused)
+  }
+
+  findSchedule(name: string, scheduleName: string): FoundSchedule | undefined {
+    const schedule = this.#schedules.find(name, scheduleName)
+    if (schedule === undefined) return undefined
+    const { setBacks = 0 } = schedule
+    const idsAt = (dueMs: number) =>
+      Array.from({ length: Math.min(setBacks, SET_BACKS_SEARCHED) + 1 }, (_, earlier) =>
+        idOfTick(name, { ...schedule, dueMs, setBacks: setBacks - earlier }),
+      )
+    return { schedule, nowMs: this.#schedules.nowMs(), idsAt }
   }
 
   schedulesOf(name: string): QueueSchedule[] {

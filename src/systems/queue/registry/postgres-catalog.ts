@@ -23,7 +23,7 @@ import { OpenQueues, type QueuesDeps } from './open-queues.ts'
 import { changesBetween, isUnchanged, updatedConfig } from './option-changes.ts'
 import { SharedSchedules } from './postgres-schedules.ts'
 import { publicationId } from './publication-key.ts'
-import type { OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
+import type { FoundSchedule, OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
 import type { ScheduleInit } from './schedules.ts'
 import { SoughtQueues } from './sought-queues.ts'
 
@@ -175,6 +175,22 @@ export class PostgresCatalog implements QueueCatalog {
     const wasThere = queue !== undefined && (await this.#store.unschedule(queue.number, schedule))
     await this.#reload()
     return wasThere
+  }
+
+  async setSchedulePaused(
+    name: string,
+    schedule: string,
+    isPaused: boolean,
+  ): Promise<boolean | undefined> {
+    await this.#reload()
+    const isChanged = await this.#schedules.setPaused(name, schedule, isPaused)
+    await this.#reload()
+    return isChanged
+  }
+
+  async findSchedule(name: string, schedule: string): Promise<FoundSchedule | undefined> {
+    await this.#reload()
+    return this.#schedules.find(name, schedule)
   }
 
   schedulesOf(name: string): QueueSchedule[] {

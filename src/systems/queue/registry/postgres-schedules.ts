@@ -15,6 +15,7 @@ import type { SharedQueue } from '../engines/postgres/postgres-queue.ts'
 import { checkGuarantee, defaultOptions, sendOptions } from '../front/config.ts'
 import { checkFairKey } from '../front/key-options.ts'
 import { sendResult } from '../front/send-result.ts'
+import type { FoundSchedule } from './queue-catalog.ts'
 import { joinUser, splitUser, tickId } from './scheduled-owner.ts'
 import {
   endsTick,
@@ -67,10 +68,10 @@ export class SharedSchedules {
     if (queue === undefined) return false
     sendOptions(name, init.options, defaultOptions(queue.config))
     checkFairKey(name, queue.config, init.options)
-    const stored = () => this.#schedules.stored(name).find((one) => one.name === init.name)
+    const stored = () => this.#schedules.find(name, init.name)
     const before = stored()
     this.#schedules.add(name, init)
-    const { dueMs, ...added } = stored() as StoredSchedule
+    const { dueMs, isPaused: _, ...added } = stored() as StoredSchedule
     this.#applied.delete(name)
     await this.#deps.store().schedule(queue.number, {
       name: init.name,
@@ -79,6 +80,26 @@ export class SharedSchedules {
       keepsDue: hasSameTimes(added, before),
     })
     return true
+  }
+
+  /** Resolves with whether that has changed the schedule, or with undefined if there is none. */
+  async setPaused(
+    name: string,
+    scheduleName: string,
+    isPaused: boolean,
+  ): Promise<boolean | undefined> {
+    const queue = this.#deps.queues.get(name)
+    const schedule = this.#schedules.find(name, scheduleName)
+    if (queue === undefined || schedule === undefined) return undefined
+    const dueMs = isPaused ? schedule.dueMs : this.#schedules.dueOnResuming(schedule)
+    return this.#deps.store().pauseSchedule(queue.number, scheduleName, { isPaused, dueMs })
+  }
+
+  find(name: string, scheduleName: string): FoundSchedule | undefined {
+    const schedule = this.#schedules.find(name, scheduleName)
+    if (schedule === undefined) return undefined
+    const idsAt = (dueMs: number) => [sharedTickId(name, { ...schedule, dueMs })]
+    return { schedule, nowMs: this.#schedules.nowMs(), idsAt }
   }
 
   of(name: string): QueueSchedule[] {
@@ -95,9 +116,9 @@ export class SharedSchedules {
     this.#schedules.removeAll(name)
     this.#schedules.restore(
       name,
-      known.map(({ body, dueMs }) => {
+      known.map(({ body, dueMs, isPaused }) => {
         const init = JSON.parse(body) as ScheduleInit
-        return { ...init, ...splitUser(init.options), dueMs }
+        return { ...init, ...splitUser(init.options), dueMs, isPaused: isPaused || undefined }
       }),
     )
   }
@@ -121,8 +142,7 @@ export class SharedSchedules {
   ): Promise<QueueSendResult> {
     const { clock } = this.#deps.env
     const { delivery_guarantee: guarantee, dueMs, payload, topic } = schedule
-    // Replicas of release 0.5.0 compute this id too.
-    const id = tickId(schedule, [name, schedule.name, dueMs])
+    const id = sharedTickId(name, schedule)
     const store = this.#deps.store()
     const queue = this.#deps.queues.get(name)
     if (queue === undefined) return sendResult(clock, id, queueRefusal('queue_not_found', name))
@@ -148,4 +168,9 @@ export class SharedSchedules {
     // If the write fails, the next poll restores the due time from the database.
     void stored.catch(() => this.#applied.delete(name))
   }
+}
+
+/** Replicas of release 0.5.0 compute this id too. */
+function sharedTickId(queue: string, schedule: StoredSchedule): string {
+  return tickId(schedule, [queue, schedule.name, schedule.dueMs])
 }

@@ -15,7 +15,7 @@ import type {
 import type { MaybePromise } from '../front/intake.ts'
 import type { Queue } from '../front/queue.ts'
 import type { OpenQueues } from './open-queues.ts'
-import type { ScheduleInit } from './schedules.ts'
+import type { ScheduleInit, StoredSchedule } from './schedules.ts'
 
 /** The methods that `QueueRegistry` has too are documented there. */
 export interface QueueCatalog {
@@ -31,8 +31,24 @@ export interface QueueCatalog {
   unroute(name: string, pattern: string): MaybePromise<boolean>
   schedule(name: string, init: ScheduleInit): MaybePromise<QueueSchedule | undefined>
   unschedule(name: string, schedule: string): MaybePromise<boolean>
+  setSchedulePaused(
+    name: string,
+    schedule: string,
+    isPaused: boolean,
+  ): MaybePromise<boolean | undefined>
+  findSchedule(name: string, schedule: string): MaybePromise<FoundSchedule | undefined>
   schedulesOf(name: string): QueueSchedule[]
   close(): void
+}
+
+export interface FoundSchedule {
+  readonly schedule: StoredSchedule
+  /** The time by which the schedule is due, in Unix milliseconds. */
+  readonly nowMs: number
+  /**
+   * Returns the ids that the tick of a time may have had. The first is the one it would get now.
+   */
+  idsAt(dueMs: number): string[]
 }
 
 export type OptionsToSet = (current: QueueConfig) => Partial<QueueConfig>

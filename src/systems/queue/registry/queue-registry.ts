@@ -17,7 +17,7 @@ import { checkGuarantee } from '../front/config.ts'
 import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
 import type { Queue } from '../front/queue.ts'
 import type { Enqueue, OpenQueues, QueuesObserver } from './open-queues.ts'
-import type { OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
+import type { FoundSchedule, OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
 import type { ScheduleInit } from './schedules.ts'
 
 /** Each change resolves once it is stored, and rejects with `StorageError` if that fails. */
@@ -152,6 +152,19 @@ export class QueueRegistry {
   /** Removes a schedule. Resolves with whether it existed. */
   async unschedule(name: string, schedule: string): Promise<boolean> {
     return this.#catalog.unschedule(name, schedule)
+  }
+
+  /** Resolves with whether that has changed the schedule, or with undefined if there is none. */
+  async setSchedulePaused(
+    name: string,
+    schedule: string,
+    isPaused: boolean,
+  ): Promise<boolean | undefined> {
+    return this.#catalog.setSchedulePaused(name, schedule, isPaused)
+  }
+
+  async findSchedule(name: string, schedule: string): Promise<FoundSchedule | undefined> {
+    return this.#catalog.findSchedule(name, schedule)
   }
 
   // --- observe ---

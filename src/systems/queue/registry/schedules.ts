@@ -18,13 +18,8 @@ import {
   type QueueSendResult,
 } from '../../../wire/index.ts'
 import { sendResult } from '../front/send-result.ts'
-import {
-  type CronTimes,
-  nextDue,
-  placeOfAbbreviation,
-  QueueScheduleError,
-  withRangedSteps,
-} from './cron-times.ts'
+import { type CronTimes, nextDue, placeOfAbbreviation, withRangedSteps } from './cron-times.ts'
+import { QueueScheduleError } from './schedule-errors.ts'
 import { type OwnedOptions, tickId } from './scheduled-owner.ts'
 
 /** A recurring message. */
@@ -54,6 +49,8 @@ export interface StoredSchedule extends ScheduleInit {
   readonly dueMs: number
   /** How often the clock was set back. A due time that recurs is another tick, with another id. */
   readonly setBacks?: number | undefined
+  /** A paused schedule sends nothing, and its `dueMs` has no meaning. */
+  readonly isPaused?: true | undefined
 }
 
 export interface SchedulesDeps {
@@ -151,7 +148,7 @@ export class Schedules {
       )
     }
     const known = this.#queues.get(queue)?.get(name)
-    const dueMs = hasSameTimes(init, known) ? known?.dueMs : nextDue(init, this.#nowMs())
+    const dueMs = hasSameTimes(init, known) ? known?.dueMs : nextDue(init, this.nowMs())
     if (dueMs === undefined) {
       throw new QueueScheduleError(
         `schedule ${name}: ${JSON.stringify(init.cron)} matches no future time; correct the day or the month`,
@@ -163,12 +160,38 @@ export class Schedules {
         `queue ${queue} has reached its limit of ${SCHEDULES_MAX} schedules; remove some with queue_unschedule`,
       )
     }
-    this.#replace(
-      queue,
-      next.set(name, { ...init, dueMs, setBacks: known?.setBacks, salt: known?.salt ?? init.salt }),
-    )
+    const { isPaused, salt = init.salt, setBacks } = known ?? {}
+    const added = { ...init, dueMs, setBacks, salt, isPaused }
+    this.#replace(queue, next.set(name, added))
     this.#logAbbreviation(init)
-    return shown({ ...init, dueMs })
+    return this.#shown(added)
+  }
+
+  find(queue: string, name: string): StoredSchedule | undefined {
+    return this.#queues.get(queue)?.get(name)
+  }
+
+  /**
+   * A schedule that is resumed skips the times that have passed.
+   * @returns Whether that has changed the schedule, or undefined if there is none with this name.
+   */
+  setPaused(queue: string, name: string, isPaused: boolean): boolean | undefined {
+    const known = this.find(queue, name)
+    if (known === undefined) return undefined
+    if ((known.isPaused ?? false) === isPaused) return false
+    const dueMs = isPaused ? known.dueMs : this.dueOnResuming(known)
+    const changed = { ...known, dueMs, isPaused: isPaused || undefined }
+    this.#replace(queue, new Map(this.#queues.get(queue)).set(name, changed))
+    return true
+  }
+
+  /** @throws {QueueScheduleError} If the last time of the schedule has passed. */
+  dueOnResuming(schedule: StoredSchedule): number {
+    const dueMs = nextDue(schedule, this.nowMs())
+    if (dueMs !== undefined) return dueMs
+    throw new QueueScheduleError(
+      `schedule ${schedule.name} matches no future time; remove it, or give it other times`,
+    )
   }
 
   /** @returns False if there is no schedule with this name. */
@@ -209,7 +232,7 @@ export class Schedules {
   }
 
   of(queue: string): QueueSchedule[] {
-    return this.stored(queue).map(shown)
+    return this.stored(queue).map((schedule) => this.#shown(schedule))
   }
 
   /**
@@ -245,12 +268,20 @@ export class Schedules {
     this.#setTimer()
   }
 
-  #nowMs(): number {
+  /** The time by which schedules are due, in Unix milliseconds. */
+  nowMs(): number {
     return this.#deps.env.clock.wall() * 1000
   }
 
+  #shown(schedule: StoredSchedule): QueueSchedule {
+    const { cron, dueMs, isPaused, name, time_zone } = schedule
+    if (!isPaused) return { name, cron, time_zone, due_at: dueMs / 1000 }
+    const nextMs = nextDue(schedule, this.nowMs()) ?? dueMs
+    return { name, cron, time_zone, due_at: nextMs / 1000, paused: true }
+  }
+
   #clockOffsetMs(): number {
-    return this.#nowMs() - this.#deps.env.clock.monotonic()
+    return this.nowMs() - this.#deps.env.clock.monotonic()
   }
 
   #setTimer(): void {
@@ -258,10 +289,10 @@ export class Schedules {
     this.#cancel = undefined
     let firstMs = Number.POSITIVE_INFINITY
     for (const [queue, schedules] of this.#queues)
-      for (const { dueMs, name } of schedules.values())
-        if (dueMs < firstMs && !this.#busy.has(keyOf(queue, name))) firstMs = dueMs
+      for (const { dueMs, isPaused, name } of schedules.values())
+        if (!isPaused && dueMs < firstMs && !this.#busy.has(keyOf(queue, name))) firstMs = dueMs
     if (firstMs === Number.POSITIVE_INFINITY) return
-    const leftMs = Math.max(0, firstMs - this.#nowMs())
+    const leftMs = Math.max(0, firstMs - this.nowMs())
     this.#cancel = this.#deps.env.timers.after(Math.min(leftMs, SLEEP_MS_MAX), () =>
       this.#sendDue(),
     )
@@ -273,8 +304,8 @@ export class Schedules {
     this.#offsetMs = offsetMs
     for (const [queue, schedules] of this.#queues) {
       if (isSetBack) this.#correctDueTimes(queue, schedules)
-      for (const schedule of [...schedules.values()])
-        if (schedule.dueMs <= this.#nowMs() && !this.#busy.has(keyOf(queue, schedule.name)))
+      for (const schedule of active(schedules))
+        if (schedule.dueMs <= this.nowMs() && !this.#busy.has(keyOf(queue, schedule.name)))
           this.#send(queue, schedule)
     }
     this.#setTimer()
@@ -284,9 +315,9 @@ export class Schedules {
   #correctDueTimes(queue: string, schedules: Map<string, StoredSchedule>): void {
     const { env, onSetBack } = this.#deps
     let isChanged = false
-    for (const schedule of [...schedules.values()]) {
+    for (const schedule of active(schedules)) {
       const lastMs = this.#sentMs.get(schedule) ?? Number.NEGATIVE_INFINITY
-      const dueMs = dueAfterSetBack(schedule, this.#nowMs(), env.clock.monotonic() - lastMs)
+      const dueMs = dueAfterSetBack(schedule, this.nowMs(), env.clock.monotonic() - lastMs)
       if (dueMs === schedule.dueMs) continue
       const corrected = { ...schedule, dueMs, setBacks: (schedule.setBacks ?? 0) + 1 }
       schedules.set(schedule.name, corrected)
@@ -303,7 +334,7 @@ export class Schedules {
   #send(queue: string, schedule: StoredSchedule): void {
     const { clock } = this.#deps.env
     const { dueMs, name, options } = schedule
-    const nowMs = this.#nowMs()
+    const nowMs = this.nowMs()
     const nextMs = nextDue(schedule, nowMs - dueMs <= CATCH_UP_MS ? dueMs : nowMs)
     // These headers keep deduplication from treating one tick's message as a duplicate of another.
     const headers = { ...options.headers, schedule: name, due_at: new Date(dueMs).toISOString() }
@@ -372,7 +403,7 @@ export class Schedules {
     const isGone = !isAtTick(this.#queues.get(queue)?.get(tick.name), tick) && movesOnFirst(tick)
     const next =
       endsTick(result) || isGone
-        ? afterSkip(nextMs, this.#nowMs())
+        ? afterSkip(nextMs, this.nowMs())
         : 'it stays due, and is sent as soon as that is possible'
     // A limit for each key is how an application keeps the runs of a schedule from piling up.
     const isExpected = result.error_code === 'key_full' || !this.#queues.has(queue)
@@ -448,8 +479,8 @@ function keyOf(queue: string, name: string): string {
   return JSON.stringify([queue, name])
 }
 
-function shown({ cron, dueMs, name, time_zone }: StoredSchedule): QueueSchedule {
-  return { name, cron, time_zone, due_at: dueMs / 1000 }
+function active(schedules: ReadonlyMap<string, StoredSchedule>): StoredSchedule[] {
+  return [...schedules.values()].filter(({ isPaused }) => !isPaused)
 }
 
 /**

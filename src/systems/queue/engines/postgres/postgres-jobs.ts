@@ -32,6 +32,7 @@ import {
   type BlockAnswer,
   type BlockedJob,
   type BlockedListener,
+  type CopiedHistory,
   type FailedParent,
   type JobStore,
   type JobWatcher,
@@ -146,11 +147,11 @@ export class SharedJobs implements JobStore, SignalledJobs {
     return this.#state.blockProblem(this.#blocked.size + this.untracked, job)
   }
 
-  async block(id: string, job: BlockedJob): Promise<BlockAnswer> {
+  async block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer> {
     const problem = this.blockProblem(job)
     if (problem !== undefined) return { isNew: false, problem }
     const row = { ...textsOf(job), key: keyOf(job.options), traceId: traceIdOf(job.options) }
-    const isNew = await this.#store.block(this.#queue.number, id, row)
+    const isNew = await this.#store.block(this.#queue.number, id, row, history)
     if (isNew) this.#setBlocked(id, true)
     return { isNew }
   }

@@ -65,3 +65,12 @@ export class TooManyJobWaitersError extends MpregError {
     )
   }
 }
+
+export class RunNotForkableError extends MpregError {
+  override readonly name = 'RunNotForkableError'
+  readonly code = 'run_not_forkable'
+
+  constructor(queue: string, id: string, why: string) {
+    super(`run ${id} of queue ${queue} cannot be forked: ${why}`)
+  }
+}

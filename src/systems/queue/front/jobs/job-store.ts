@@ -26,9 +26,9 @@ import {
 import type { SignalStore } from './signal-store.ts'
 import type { SlotStore } from './slot-store.ts'
 import type { StepClaim, StepStore } from './step-store.ts'
-import type { BlockAnswer, BlockedJob, StoredJob } from './stored-job.ts'
+import type { BlockAnswer, BlockedJob, CopiedHistory, StoredJob } from './stored-job.ts'
 
-export type { BlockAnswer, BlockedJob, JobMessage, StoredJob } from './stored-job.ts'
+export type { BlockAnswer, BlockedJob, CopiedHistory, JobMessage, StoredJob } from './stored-job.ts'
 
 /** The asynchronous methods reject with `StorageError` if the storage fails. */
 export interface JobStore {
@@ -69,8 +69,11 @@ export interface JobStore {
    */
   cancel(id: string, reason: string, claim?: StepClaim): Promise<boolean>
 
-  /** Adds a job that waits for others, unless one has its id. */
-  block(id: string, job: BlockedJob): Promise<BlockAnswer>
+  /**
+   * Adds a job that waits for others, unless one has its id.
+   * @param history It is stored in the same transaction.
+   */
+  block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer>
   /** Returns a blocked job, or undefined if the job is not blocked. */
   blockedJob(id: string): Promise<BlockedJob | undefined>
   /**

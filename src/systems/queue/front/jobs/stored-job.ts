@@ -1,5 +1,5 @@
 /** A job as its stores take and return it. */
-import type { ScannedJob } from '../../../../storage/index.ts'
+import type { JobPart, ScannedJob } from '../../../../storage/index.ts'
 import type {
   DependencyFailurePolicy,
   JobAttempt,
@@ -26,6 +26,12 @@ export interface BlockedJob extends JobMessage {
   /** The queue accepts the message once under this key, however many nodes or runs send it. */
   readonly repeatKey: string
   readonly after: readonly JobReference[]
+}
+
+/** The steps and signals with which a fork begins. */
+export interface CopiedHistory {
+  readonly parts: readonly JobPart[]
+  readonly signalCount: number
 }
 
 export interface StoredJob extends ScannedJob {

@@ -25,6 +25,7 @@ import {
   type BlockAnswer,
   type BlockedJob,
   type BlockedListener,
+  type CopiedHistory,
   type FailedParent,
   type JobStore,
   type JobWatcher,
@@ -168,7 +169,7 @@ export class LocalJobs implements JobStore, JobMessages {
     if (letter !== undefined) this.#state.journal?.record(['forget', letter])
   }
 
-  async block(id: string, job: BlockedJob): Promise<BlockAnswer> {
+  async block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer> {
     const records = this.#records
     const [known] = await this.#rows([id])
     if (known !== undefined || records.peek(id)) {
@@ -180,7 +181,7 @@ export class LocalJobs implements JobStore, JobMessages {
     const row = { key: keyOf(job.options), traceId: traceIdOf(job.options) }
     records.apply('block', newRow(id, 'unknown', records.nowMs()), {
       row,
-      parts: blockedParts(job),
+      parts: [...blockedParts(job), ...(history ? partsOf(history) : [])],
     })
     try {
       await this.#state.journal?.written()
@@ -469,4 +470,8 @@ export class LocalJobs implements JobStore, JobMessages {
       else if (!isAnyStored) this.#records.apply('remove', record)
     }
   }
+}
+
+function partsOf({ parts, signalCount }: CopiedHistory): JobPart[] {
+  return [...parts, { name: JOB_PARTS.signalCount, value: String(signalCount) }]
 }
