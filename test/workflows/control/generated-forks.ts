@@ -155,7 +155,7 @@ class ForkTrial {
 
   async #history({ id, queue }: WorkflowHandle) {
     const kwargs = { queue_name: queue, job_id: id }
-    const page = (await this.client.callWith({ kwargs }, 'queue_job_history')) as JobHistoryPage
+    const page = (await this.client.callWith({ kwargs }, 'queue_job_export')) as JobHistoryPage
     const records = page.steps.flatMap((text) => JSON.parse(text) as StepRecord[])
     const signals = page.signals.map((text) => JSON.parse(text) as SignalRecord)
     return { records, signals, generation: records[0]?.generation ?? 0 }
