@@ -175,6 +175,7 @@ export {
 export type { TracedCall } from './traced-call.ts'
 export type {
   ForkOptions,
+  RunHandle,
   StartOptions,
   StartOrSignalOptions,
   WorkflowClient,
@@ -185,6 +186,7 @@ export type {
   ChildOptions,
   Continuation,
   EndedRun,
+  RunContext,
   Step,
   StepJobOptions,
   StepOptions,
@@ -196,6 +198,7 @@ export type {
 } from './workflows/workflow-api.ts'
 export {
   CancelledError,
+  RunRequestError,
   StepFailedError,
   WorkflowCrashError,
   WorkflowDefinitionError,

@@ -7,9 +7,9 @@ import {
   type ScheduledJob,
 } from '../../wire/browser.ts'
 import { checkName } from '../check-options.ts'
-import type { ForkOptions, WorkflowControl, Workflows } from './start-api.ts'
+import type { ForkOptions, WorkflowControl, WorkflowClient } from './start-api.ts'
 
-export interface ControlledWorkflows extends Pick<Workflows, 'get'> {
+export interface ControlledWorkflows extends Pick<WorkflowClient, 'get'> {
   /** Calls a function of the workflow's queue. */
   ask(name: string, fun: string, kwargs: object): Promise<unknown>
 }
