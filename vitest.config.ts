@@ -29,7 +29,7 @@ const simulated = [
   'replay/generated',
   'simulator/**',
   'workflows/{engine,generated,halts,paused-limits,simulated,step-retries,versions}',
-  'workflows/{changed-work,slots/deadlocks}',
+  'workflows/{changed-work,control/control,slots/deadlocks}',
 ].map(testFiles)
 
 /** These files mostly wait. They start early, while other tests can keep the cores busy. */

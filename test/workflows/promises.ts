@@ -24,6 +24,7 @@ import {
   uniqueName,
   worker,
 } from './flows.ts'
+import { forkPromises } from './fork-promises.ts'
 import { limitPromises } from './limit-promises.ts'
 import { plainConsumerPromises } from './plain-consumer-promises.ts'
 import { requestPromises } from './request-promises.ts'
@@ -53,6 +54,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('requests', requestPromises)
   describe('deadlines', deadlinePromises)
   describe('checkpoints', () => checkpointPromises(nodes))
+  describe('forks', forkPromises)
   limitPromises()
   treePromises()
   slotPromises(nodes)

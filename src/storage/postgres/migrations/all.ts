@@ -25,6 +25,7 @@ import { runSlots } from './090-run-slots.ts'
 import { signalsInTransactions } from './100-signals-in-transactions.ts'
 import { jobLifeCycle } from './110-job-life-cycle.ts'
 import { runDeadlines } from './111-run-deadlines.ts'
+import { pausedSchedules } from './112-paused-schedules.ts'
 import type { Migration } from './migration.ts'
 
 /**
@@ -35,7 +36,12 @@ import type { Migration } from './migration.ts'
 const functions: Migration = {
   number: LAST_MIGRATION,
   name: 'functions',
-  locks: { message: 'ACCESS EXCLUSIVE', job: 'ACCESS EXCLUSIVE', queue: 'ACCESS EXCLUSIVE' },
+  locks: {
+    message: 'ACCESS EXCLUSIVE',
+    job: 'ACCESS EXCLUSIVE',
+    queue: 'ACCESS EXCLUSIVE',
+    schedule: 'ACCESS EXCLUSIVE',
+  },
   sql: FUNCTIONS,
 }
 
@@ -66,5 +72,6 @@ export const MIGRATIONS: readonly Migration[] = [
   signalsInTransactions,
   jobLifeCycle,
   runDeadlines,
+  pausedSchedules,
   functions,
 ]
