@@ -14,6 +14,7 @@ export const GUIDES = [
   'docs/build/workflow-cancellation.md',
   'docs/build/workflow-limits.md',
   'docs/build/workflow-signals.md',
+  'docs/build/workflow-requests.md',
   'docs/build/step-limits.md',
   'docs/build/workflow-deploys.md',
   'docs/build/cache.md',

@@ -126,7 +126,8 @@ BEGIN
   RETURN CASE WHEN FOUND THEN 'closed' ELSE 'signalled' END;
 END $$;
 
--- Returns open runs whose deadline has passed, and moves it, so that no other node takes them too.
+-- Returns open runs whose deadline has passed, and moves it, so that no other node takes them too. A
+-- run that is cleaning up loses its deadline.
 CREATE OR REPLACE FUNCTION mpreg.take_overdue(most integer, again_ms integer, OUT of_queue integer, OUT job_id text)
 RETURNS SETOF record LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
 BEGIN
@@ -135,7 +136,9 @@ BEGIN
     SELECT queue, name FROM mpreg.job WHERE deadline <= now() AND ended IS NULL AND state <> 'blocked'
     ORDER BY deadline LIMIT most FOR NO KEY UPDATE SKIP LOCKED
   LOOP
-    UPDATE mpreg.job SET deadline = now() + again_ms * interval '1 ms' WHERE queue = of_queue AND name = job_id;
+    UPDATE mpreg.job
+    SET deadline = CASE WHEN slot_stage IS DISTINCT FROM 'cancelling' THEN now() + again_ms * interval '1 ms' END
+    WHERE queue = of_queue AND name = job_id;
     RETURN NEXT;
   END LOOP;
 END $$;

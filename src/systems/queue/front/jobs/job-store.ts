@@ -105,7 +105,7 @@ export interface JobStore {
 
   /**
    * Calls the listener with each open run whose deadline has passed, and again every few seconds
-   * while it stays open. A store has one listener.
+   * until it has ended or is cleaning up. A store has one listener.
    */
   followOverdue(listener: (id: string) => void): Cancel
 

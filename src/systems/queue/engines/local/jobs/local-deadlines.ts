@@ -49,6 +49,11 @@ export class LocalDeadlines implements JobDeadlines {
     }
   }
 
+  /** No run is due before this time, in Unix seconds. It is null if no run has a deadline. */
+  get nextAt(): number | null {
+    return this.#dueMs.size > 0 ? this.#nextMs / 1000 : null
+  }
+
   follow(listener: (id: string) => void): Cancel {
     this.#listener = listener
     this.#setTimer(0)
@@ -103,7 +108,9 @@ export class LocalDeadlines implements JobDeadlines {
       if (isTaken) due.push(id)
       this.#nextMs = Math.min(this.#nextMs, isTaken ? nowMs + OVERDUE_AGAIN_MS : dueMs)
     }
-    for (const id of due) this.#dueMs.set(id, nowMs + OVERDUE_AGAIN_MS)
+    for (const id of due)
+      if (this.#state.jobs.slots?.isCancelling(id)) this.#dueMs.delete(id)
+      else this.#dueMs.set(id, nowMs + OVERDUE_AGAIN_MS)
     this.#setTimer(PAUSE_MS)
     for (const id of due) this.#listener?.(id)
   }

@@ -369,7 +369,7 @@ export class LocalJobs implements JobStore, JobMessages {
     return {
       blocked: blocked.size,
       suspended: this.#records.suspended,
-      next_wake_at: this.steps.nextWakeAt,
+      next_wake_at: earlierOf(this.steps.nextWakeAt, this.#deadlines.nextAt),
       outcomes_kept: archive.endedJobs,
       outcomes_dropped: archive.dropped,
       waits: oldest.map((id) => ({ job_id: id, waits_for: this.#waitsOf(id) })),
@@ -486,4 +486,8 @@ export class LocalJobs implements JobStore, JobMessages {
 
 function partsOf({ parts, signalCount }: CopiedHistory): JobPart[] {
   return [...parts, { name: JOB_PARTS.signalCount, value: String(signalCount) }]
+}
+
+function earlierOf(a: number | null, b: number | null): number | null {
+  return a === null || b === null ? (a ?? b) : Math.min(a, b)
 }

@@ -1,0 +1,65 @@
+/** Requests, timeouts and checkpoints with other processes, clients and releases. */
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { connect } from '../../src/index.ts'
+import { RunRequestError } from '../../src/postgres.ts'
+import { clientOf, inTransaction, newName, poolOf, useDatabase } from '../database-client/database.ts'
+import { startActor } from '../releases/actor.ts'
+import { buildRelease } from '../releases/releases.ts'
+import { isPostgresNeeded } from '../storage/postgres-server.ts'
+
+const TIMED_OUT = { details: { timedOut: true } }
+
+describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {
+  const database = useDatabase()
+
+  it('the database client sends requests, and sets timeouts also in a transaction', async () => {
+    const [{ workflows }, name] = [await clientOf(database.url), newName()]
+    await using worker = database.node.workflow(name, async (run) => {
+      await run.answer('ask', (n) => 2 * Number(n), { refuse: (n) => n === 0 && 'zero' })
+    })
+    await worker.ready
+    const run = await workflows.start(name, null)
+    await expect(run.request('ask', 0)).rejects.toBeInstanceOf(RunRequestError)
+    expect(await run.request('ask', 21)).toBe(42)
+    const timed = [
+      await workflows.start(name, null, { timeoutMs: 100 }),
+      await workflows.startOrSignal(name, null, { timeoutMs: 100, id: 'a', signal: 'x', value: 1 }),
+      await inTransaction(poolOf(database.url), (transaction) =>
+        workflows.start(name, null, { timeoutMs: 100, transaction }),
+      ),
+    ]
+    for (const one of timed) await expect(one.result()).rejects.toMatchObject(TIMED_OUT)
+  })
+
+  it('a step goes on from its checkpoint after a kill -9', async () => {
+    const { node } = database
+    await node.declareQueue('workflow.count', { defaultVisibilityTimeoutSeconds: 2 })
+    const run = await node.workflows.start('count', null)
+    const start = (mode: string) => {
+      const program = new URL('./checkpoint-process.ts', import.meta.url)
+      const child = fork(program, [node.url, mode], { execArgv: [] })
+      onTestFinished(() => void child.kill('SIGKILL'))
+      return child
+    }
+    expect(await once(start('die'), 'exit')).toEqual([null, 'SIGKILL'])
+    start('live')
+    expect(await run.result()).toBe(6)
+  })
+})
+
+it('a node of release 0.5.0 refuses each of them with an error', async () => {
+  const old = await startActor(buildRelease('0.5.0').module('index.js'))
+  onTestFinished(() => old.end('SIGKILL'))
+  await old.start({ host: '127.0.0.1', port: 0, monitoringEnabled: false, logLevel: 'ERROR' })
+  await using client = await connect(old.url)
+  const options = { onError() {} }
+  await client.workflow('long', (run) => run.step('a', () => 1, { checkpoint: 0 }), options).ready
+  await expect(client.workflows.start('long', 1, { timeoutMs: 1 })).rejects.toThrow('run_timeout_ms')
+  const scheduling = client.workflows.schedule('long', 'a', { cron: '* * * * *', timeoutMs: 1 })
+  await expect(scheduling).rejects.toThrow('run_timeout_ms')
+  const run = await client.workflows.start('long', null)
+  await expect(run.request('ask', 1)).rejects.toThrow('needs nodes of release 0.6.0')
+  await expect(run.result()).rejects.toThrow('needs nodes of release 0.6.0')
+})
