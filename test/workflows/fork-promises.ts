@@ -1,6 +1,6 @@
 /** What forks guarantee, for every kind of queue storage. */
 import { expect, it } from 'vitest'
-import type { WorkflowRun } from '../../src/index.ts'
+import type { RunContext, WorkflowRun } from '../../src/index.ts'
 import { define, fail, sender, suspended } from './flows.ts'
 
 const ONCE = { steps: { retries: 0 } }
@@ -79,6 +79,20 @@ export function forkPromises(): void {
     expect(await fork.result()).toEqual([1, 'counted', 3])
     const copy = await sender.workflows.fork(name, run.id, { from: 'count', copySignals: true })
     expect([await copy.result(), copy.plan?.warnings]).toEqual([[1, 'counted', 2], []])
+  })
+
+  it('replay the requests that the original has answered, and take new ones', async () => {
+    const { name } = await define(async (run) => {
+      const { answer } = run as RunContext
+      const double = (value: unknown) => 2 * Number(value)
+      return [await answer('double', double), await answer('double', double, { step: 'again' })]
+    })
+    const run = await sender.workflows.start(name, null)
+    for (const value of [1, 2]) await run.request('double', value, { id: `${value}` })
+    await run.result()
+    const fork = await sender.workflows.fork(name, run.id, { from: 'again', copySignals: true })
+    expect([fork.plan?.repeats, await fork.request('double', 3, { id: '1' })]).toEqual([[], 6])
+    expect(await fork.result()).toEqual([{ input: 1, result: 2 }, { input: 3, result: 6 }])
   })
 
   it('repeat the steps inside the chosen one, and a parallel failure', async () => {

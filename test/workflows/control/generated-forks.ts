@@ -27,7 +27,7 @@ const POLLS_MAX = 600
 /** Resolves with the number of forks that have copied a step. */
 export async function checkForks(open: OpenWorld, seed: number): Promise<number> {
   const world = await open(seed, false)
-  const features = (['inner-steps', 'versions', 'stragglers'] as const).filter(
+  const features = (['inner-steps', 'versions', 'stragglers', 'checkpoints'] as const).filter(
     (_, at) => (seed >> at) % 2 === 1,
   )
   const { programs } = generateCase(seed, 20, { isReleased: false, features })

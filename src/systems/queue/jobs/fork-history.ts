@@ -216,7 +216,7 @@ function withoutTies(record: StepRecord): StepRecord {
   return {
     ...record,
     ...{ input: undefined, origin: undefined, output: undefined },
-    ...{ relay: undefined, retry: undefined },
+    ...{ relay: undefined, retry: undefined, answer: undefined, has_answered: undefined },
     job: record.state === 'completed' ? record.job : undefined,
   }
 }
@@ -252,8 +252,9 @@ function effectOf({ job, kind, name }: StepRecord): ForkPlan['repeats'][number] 
   return { step: name, kind: isChild ? 'child' : (kind as 'step' | 'call' | 'job') }
 }
 
-function hasEffect({ kind }: StepRecord): boolean {
-  return kind === 'step' || kind === 'call' || kind === 'job'
+/** The answer to a request is stored as a step, but has no work. */
+function hasEffect({ answer, kind }: StepRecord): boolean {
+  return (kind === 'step' && answer === undefined) || kind === 'call' || kind === 'job'
 }
 
 /** The function does not see the failure of an inner step, or of one that has lost a race. */
