@@ -40,7 +40,7 @@ const functions: Migration = {
     message: 'ACCESS EXCLUSIVE',
     job: 'ACCESS EXCLUSIVE',
     queue: 'ACCESS EXCLUSIVE',
-    schedule: 'ACCESS EXCLUSIVE',
+    schedule: 'SHARE ROW EXCLUSIVE',
   },
   sql: FUNCTIONS,
 }
