@@ -133,7 +133,7 @@ export interface JobsSummary {
   readonly blocked: number
   /** The number of runs of a workflow that sleep or wait. Older nodes leave it out. */
   readonly suspended?: number
-  /** When the next of them is due, in Unix seconds. A queue in PostgreSQL leaves it out. */
+  /** When the next run is due or times out, in Unix seconds. A PostgreSQL queue leaves it out. */
   readonly next_wake_at?: number | null
   readonly outcomes_kept: number
   /** The number of outcomes that were dropped early to make room for newer ones. */
