@@ -1,6 +1,5 @@
 /** The commands `mpreg workflow …`, which start, inspect and control runs. */
 
-import { positiveInteger } from './options/option-values.ts'
 import type { Command } from 'commander'
 import { type Client, JobError, type JobQuery, type WorkflowHandle } from '../client-node.ts'
 import { duration, shellCommand, shownJob, shownRow } from '../telemetry/index.ts'
@@ -14,6 +13,7 @@ import {
 } from '../wire/index.ts'
 import { type ConnectionFlags, connecting, LASTING, print, value, withClient } from './client.ts'
 import { jobListText, jobText } from './job-text.ts'
+import { positiveInteger } from './options/option-values.ts'
 import { CommandFailure } from './output/outcome.ts'
 import { printTable } from './output/table.ts'
 import { declareReplayCommands } from './replay-commands.ts'

@@ -180,13 +180,13 @@ export {
   readQueueRefusal,
 } from './systems/queue-refusals.ts'
 export { carriedPause, retryAfterMs } from './systems/retry-after.ts'
-export type { ForkAnswer, ForkPlan } from './systems/run-forks.ts'
 export {
   REQUEST_NAME_CHARACTERS_MAX,
   REQUEST_SIGNAL_PREFIX,
   type RequestReport,
   type RequestSignal,
 } from './systems/run-answers.ts'
+export type { ForkAnswer, ForkPlan } from './systems/run-forks.ts'
 export {
   LENDERS_MAX,
   LENDERS_SIGNAL,

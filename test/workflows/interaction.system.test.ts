@@ -4,7 +4,13 @@ import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { RunRequestError } from '../../src/postgres.ts'
-import { clientOf, inTransaction, newName, poolOf, useDatabase } from '../database-client/database.ts'
+import {
+  clientOf,
+  inTransaction,
+  newName,
+  poolOf,
+  useDatabase,
+} from '../database-client/database.ts'
 import { startActor } from '../releases/actor.ts'
 import { buildRelease } from '../releases/releases.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
@@ -56,7 +62,9 @@ it('a node of release 0.5.0 refuses each of them with an error', async () => {
   await using client = await connect(old.url)
   const options = { onError() {} }
   await client.workflow('long', (run) => run.step('a', () => 1, { checkpoint: 0 }), options).ready
-  await expect(client.workflows.start('long', 1, { timeoutMs: 1 })).rejects.toThrow('run_timeout_ms')
+  await expect(client.workflows.start('long', 1, { timeoutMs: 1 })).rejects.toThrow(
+    'run_timeout_ms',
+  )
   const scheduling = client.workflows.schedule('long', 'a', { cron: '* * * * *', timeoutMs: 1 })
   await expect(scheduling).rejects.toThrow('run_timeout_ms')
   const run = await client.workflows.start('long', null)

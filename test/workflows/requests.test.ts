@@ -65,7 +65,10 @@ it('need a right of their own, which no user has', async () => {
   const { id } = await node.workflows.start('double', null)
   const ask = (token: string) =>
     mpreg(['workflow', 'request', 'double', id, 'ask', '21', '--url', node.url, '--token', token])
-  expect(await ask('s')).toMatchObject({ code: 1, stderr: expect.stringContaining('queue_job_request') })
+  expect(await ask('s')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('queue_job_request'),
+  })
   expect(await ask('a')).toMatchObject({ code: 0, stdout: '42\n' })
   expect(await ask('a')).toMatchObject({ code: 1, stdout: expect.stringContaining('unanswered') })
 
@@ -107,8 +110,14 @@ it('are replayed without their refusals, and a mistake in a handler is found', a
   await fabric.settle(run.request('add', '').catch(() => {}))
   await fabric.settle(run.request('add', 'pear'))
   const exported = await fabric.settle(exportRun(node, 'cart', run.id))
-  const same = await replay(exported, define((item) => `${item}`.length))
+  const same = await replay(
+    exported,
+    define((item) => `${item}`.length),
+  )
   expect(same).toMatchObject({ differences: [], warnings: [] })
-  const broken = await replay(exported, define((item) => (item as { a: { b: 1 } }).a.b))
+  const broken = await replay(
+    exported,
+    define((item) => (item as { a: { b: 1 } }).a.b),
+  )
   expect(broken.differences).toHaveLength(1)
 })

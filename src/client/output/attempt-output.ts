@@ -1,8 +1,9 @@
 /** What one attempt of a job or of a step writes to. */
-import { problemText } from '../problem-texts.ts'
+
 import { describeThrown } from '../../base/index.ts'
 import { encodeJson, encodeValidated, OUTPUT_CHUNK_CHARACTERS_MAX } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import type { DeliveryOutput, WritingAttempt } from './delivery-output.ts'
 import { JobOutputError, type OutputWriter } from './output-api.ts'
 
@@ -116,10 +117,7 @@ export class AttemptOutput implements WritingAttempt {
   }
 
   #refuseLate(): Promise<never> {
-    if (this.#warnsOfLateChunk)
-      this.#source.warn(
-        problemText('wrote output too late'),
-      )
+    if (this.#warnsOfLateChunk) this.#source.warn(problemText('wrote output too late'))
     this.#warnsOfLateChunk = false
     this.#lateRejection ??= rejected(
       new DeliveryEndedError('a chunk was written after its attempt had ended'),

@@ -2,7 +2,7 @@
  * Writes the output of one delivery of a job. It gives each chunk its offset, publishes it at once,
  * and stores it a moment later in a batch. The steps of a run share it.
  */
-import { problemText } from '../problem-texts.ts'
+
 import { type Cancel, defined, describeThrown, type Env } from '../../base/index.ts'
 import {
   OUTPUT_BATCH_CHARACTERS,
@@ -11,6 +11,7 @@ import {
   type OutputPosition,
 } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import {
   type Delivery,
   DeliveryRequests,

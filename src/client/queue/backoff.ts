@@ -2,8 +2,9 @@
  * Decides what a consumer asks its queue to do after a failure: retry the message, and when, or
  * give up on it.
  */
-import { problemText } from '../problem-texts.ts'
+
 import { InvalidOptionError } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import type { QueuedMessage } from './queued-message.ts'
 
 /**
@@ -41,11 +42,7 @@ export function retryOf(
     if (answer === undefined) return {}
     if (answer === false) return { requeue: false }
     if (Number.isFinite(answer) && answer >= 0) return { delay_seconds: answer }
-    onMistake(
-      new InvalidOptionError(
-        problemText('backoff is invalid', String(answer)),
-      ),
-    )
+    onMistake(new InvalidOptionError(problemText('backoff is invalid', String(answer))))
   } catch (mistake) {
     onMistake(mistake)
   }

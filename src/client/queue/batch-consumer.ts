@@ -3,9 +3,10 @@
  * consumer, which receives, extends and acknowledges the messages. That consumer treats a message
  * as being handled until its batch has finished.
  */
-import { problemText } from '../problem-texts.ts'
+
 import type { Env, LogScope } from '../../base/index.ts'
 import { InvalidOptionError } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { JobMessage } from './job-message.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
@@ -200,9 +201,7 @@ export class BatchConsumer<T> implements Consumer {
       signal: controller.signal,
       fail(message, error) {
         if (!members.has(message))
-          throw new InvalidOptionError(
-            problemText('fail needs a message of its batch'),
-          )
+          throw new InvalidOptionError(problemText('fail needs a message of its batch'))
         failures.set(message, error)
       },
     }

@@ -1,5 +1,5 @@
 /** Submits jobs and creates their handles. */
-import { problemText } from '../problem-texts.ts'
+
 import {
   backOff,
   backoffMs,
@@ -22,6 +22,7 @@ import type { ContractChecks } from '../contract/checks.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../errors.ts'
 import type { OutputEvent, OutputOptions } from '../output/output-api.ts'
 import { readOutput } from '../output/read-output.ts'
+import { problemText } from '../problem-texts.ts'
 import type {
   Job,
   JobCancelOptions,
@@ -176,9 +177,7 @@ export class Jobs {
    */
   #submitInTransaction(queue: string, payload: unknown, options: SubmitOptions): Promise<string> {
     if ((options.after?.length ?? 0) > 0)
-      throw new InvalidOptionError(
-        problemText('submit takes either after or transaction'),
-      )
+      throw new InvalidOptionError(problemText('submit takes either after or transaction'))
     const headers = { ...options.headers, [JOB_HEADER]: '[]' }
     return this.#send(queue, payload, { ...options, headers })
   }

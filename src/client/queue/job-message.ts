@@ -2,7 +2,7 @@
  * A job as its consumer receives it. It carries the results of the jobs that it depended on, and a
  * signal that aborts when the job is cancelled.
  */
-import { problemText } from '../problem-texts.ts'
+
 import { type Cancel, describeThrown, type Env, type User } from '../../base/index.ts'
 import {
   type DependencyOutcome,
@@ -23,6 +23,7 @@ import { AttemptOutput, type OutputChecks } from '../output/attempt-output.ts'
 import { DeliveryOutput } from '../output/delivery-output.ts'
 import type { OutputWriter } from '../output/output-api.ts'
 import type { OutputPublisher } from '../output/output-publisher.ts'
+import { problemText } from '../problem-texts.ts'
 import type { JobDependency } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
 import type { JobFollowers } from './job-followers.ts'
@@ -306,15 +307,11 @@ function encodedResult(result: unknown): RawJson {
     throw new JobResultError(problemText('result is not valid JSON', why), { cause })
   }
   if (text.length <= JOB_RESULT_CHARACTERS_MAX) return new RawJson(text)
-  throw new JobResultError(
-    problemText('result of the job is too large', text.length),
-  )
+  throw new JobResultError(problemText('result of the job is too large', text.length))
 }
 
 function refuseResults(characters: number): never {
-  throw new JobResultError(
-    problemText('message.results is too large', characters),
-  )
+  throw new JobResultError(problemText('message.results is too large', characters))
 }
 
 /**

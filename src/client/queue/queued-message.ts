@@ -1,6 +1,6 @@
-import { problemText } from '../problem-texts.ts'
 import type { User } from '../../base/index.ts'
 import { JobOutputError, type OutputWriter } from '../output/output-api.ts'
+import { problemText } from '../problem-texts.ts'
 import type { JobDependency } from './job-api.ts'
 
 /** A queue message as its consumer receives it. */

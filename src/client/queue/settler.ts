@@ -2,7 +2,7 @@
  * Tells the queue how each message of a consumer has ended. It acknowledges messages and completes
  * jobs in batches, gives failed ones back, and falls back to what older releases understand.
  */
-import { problemText } from '../problem-texts.ts'
+
 import { backOff, describeThrown, IS_BROWSER_BUILD } from '../../base/index.ts'
 import { SendBufferFullError } from '../../transport/browser.ts'
 import {
@@ -15,6 +15,7 @@ import {
   storedError,
 } from '../../wire/browser.ts'
 import { ClientClosedError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import { POSTPONED_MAX, spreadOut } from '../retry-after.ts'
 import { retryOf } from './backoff.ts'
 import type { ConsumeOptions } from './consumer-api.ts'
@@ -315,15 +316,11 @@ export class Settler<T> {
 
   /** This is logged as information, not as a warning, because jobs are cancelled on purpose. */
   #logDroppedResult(jobId: unknown): void {
-    this.#calls.log.info(
-      problemText('result is dropped', this.#calls.queue, jobId),
-    )
+    this.#calls.log.info(problemText('result is dropped', this.#calls.queue, jobId))
   }
 
   #warnUnknown(messageId: unknown): void {
-    this.#calls.log.warn(
-      problemText('acknowledgement may be lost', this.#calls.queue, messageId),
-    )
+    this.#calls.log.warn(problemText('acknowledgement may be lost', this.#calls.queue, messageId))
   }
 }
 

@@ -4,9 +4,10 @@
  * connection then inserts that row. The SQL statements are fixed in this file, and the node
  * supplies only values.
  */
-import { problemText } from '../problem-texts.ts'
+
 import { DUPLICATE_TEXT, InvalidOptionError, idTakenText } from '../../wire/browser.ts'
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import { refusedSend } from './refused-send.ts'
 import {
   type RunStatement,
@@ -48,9 +49,7 @@ class PinnedTransaction implements SqlTemplateTransaction {
     const result = await this.sql(parts, ...values)
     const rows = Array.isArray(result) ? result : Object(result).rows
     if (!Array.isArray(rows))
-      throw new InvalidOptionError(
-        problemText('transaction returns no rows'),
-      )
+      throw new InvalidOptionError(problemText('transaction returns no rows'))
     return (rows as readonly { readonly answer: string | null }[])[0]?.answer ?? undefined
   }
 }
@@ -133,9 +132,7 @@ export async function insertPrepared(
   if (found?.isAllowed[fun] === undefined)
     throw new QueueNotInDatabaseError(queue, problemText('database has no node'))
   if (!found.isAllowed[fun])
-    throw new OperationRefusedError(
-      problemText('database user may not send', queue, fun),
-    )
+    throw new OperationRefusedError(problemText('database user may not send', queue, fun))
   // A pool runs each statement in a new transaction, whatever library it belongs to. A single
   // connection of `pg` is no pool, so it may also send once the first statement has committed, as
   // it does without `BEGIN`.
@@ -149,15 +146,9 @@ export async function insertPrepared(
     END AS answer`
   const values = [transactionId, transactionId, allowedState, queueId, row]
   const answer = await transaction.ask(statement.split('?'), values)
-  if (answer === 'outside')
-    throw new InvalidOptionError(
-      problemText('not in a transaction', queue),
-    )
+  if (answer === 'outside') throw new InvalidOptionError(problemText('not in a transaction', queue))
   if (answer === undefined)
-    throw new QueueNotInDatabaseError(
-      queue,
-      problemText('queue is not found'),
-    )
+    throw new QueueNotInDatabaseError(queue, problemText('queue is not found'))
   return JSON.parse(answer)
 }
 

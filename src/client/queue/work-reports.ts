@@ -1,8 +1,9 @@
 /** Tells the queue that a handler is still working on a message, and how far it has come. */
-import { problemText } from '../problem-texts.ts'
+
 import { describeThrown } from '../../base/index.ts'
 import type { ContractChecks } from '../contract/checks.ts'
 import { ClientClosedError, CommandNotFoundError, DeliveryEndedError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'
 import { progressText } from './progress-text.ts'
 import { isStorageFailure } from './storage-failures.ts'
@@ -42,8 +43,7 @@ export class WorkReports {
       return extended || lose(problemText('was taken back'))
     } catch (error) {
       if (isConnectionError(error)) return true
-      if (error instanceof ClientClosedError)
-        return lose(problemText('returns to the queue'))
+      if (error instanceof ClientClosedError) return lose(problemText('returns to the queue'))
       const why = describeThrown(error).message
       if (!(error instanceof CommandNotFoundError)) {
         if (!work.isRetrying)
@@ -53,9 +53,7 @@ export class WorkReports {
         return isStorageFailure(error) ? 'retry' : true
       }
       this.#canExtend = false
-      this.#calls.log.warn(
-        problemText('queue cannot extend messages', this.#calls.queue, why),
-      )
+      this.#calls.log.warn(problemText('queue cannot extend messages', this.#calls.queue, why))
       return false
     }
   }
@@ -69,7 +67,12 @@ export class WorkReports {
     } catch (error) {
       if (isConnectionError(error) || error instanceof ClientClosedError) return
       this.#calls.log.warn(
-        problemText('progress is not stored', this.#calls.queue, messageId, describeThrown(error).message),
+        problemText(
+          'progress is not stored',
+          this.#calls.queue,
+          messageId,
+          describeThrown(error).message,
+        ),
       )
     }
   }

@@ -66,7 +66,9 @@ export function answerRequest(
   const answering = begin(name, 'wait', (init) => {
     wait = new RequestStep(init, { request, refuse, timeoutMs, waits })
     return wait
-  }).then(answer).catch(fail)
+  })
+    .then(answer)
+    .catch(fail)
   // Like any step, it may fail before the function awaits it.
   answering.catch(() => {})
   return answering

@@ -56,7 +56,10 @@ export class Branch {
 
   /** Whether its cleanup must wait, because work that was cancelled around it may still go on. */
   get isAborting(): boolean {
-    return this.#cancellations.some(hasOpenSteps) || (!IS_BROWSER_BUILD && this.#lingering.some(hasOpenSteps))
+    return (
+      this.#cancellations.some(hasOpenSteps) ||
+      (!IS_BROWSER_BUILD && this.#lingering.some(hasOpenSteps))
+    )
   }
 
   /** Its further steps wait until those have ended that are left in a branch of a settled group. */

@@ -2,7 +2,7 @@
  * Handles the runs that have failed or were cancelled. Their queue hands each one out until a
  * worker has finished with it, so this also happens if the run's own worker has crashed.
  */
-import { problemText } from '../problem-texts.ts'
+
 import { runOwningRejections } from '../../base/index.ts'
 import {
   JOB_PLACE_MAX,
@@ -11,6 +11,7 @@ import {
   storedError,
   storedErrorText,
 } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import { mayPass } from '../queue/delivery-requests.ts'
 import type { FailedJob } from '../queue/job-api.ts'
 import { JobCancelledError } from '../queue/job-errors.ts'

@@ -8,9 +8,9 @@
  * never learns of that: its promises just stay pending.
  */
 
-import { problemText } from '../problem-texts.ts'
 import { IS_BROWSER_BUILD, runOwningRejections } from '../../base/index.ts'
 import type { StepRecord } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
 import { Agenda } from './agenda.ts'
 import {

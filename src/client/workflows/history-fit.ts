@@ -9,8 +9,9 @@
  *
  * Compare `patched` and `deprecatePatch` of Temporal, which needs one more deploy instead.
  */
-import { problemText } from '../problem-texts.ts'
+
 import { IS_BROWSER_BUILD } from '../../base/index.ts'
+import { problemText } from '../problem-texts.ts'
 import type { History, PlacedRecord } from './history.ts'
 import { type Changes, InnerFit } from './inner-fit.ts'
 import type { Misfit } from './misfit.ts'
@@ -172,9 +173,7 @@ export class HistoryFit implements Changes {
     const isMissing = this.unreached.all().some(({ place }) => place >= firstPlace)
     // A trial that has changed no answer is the first reading again.
     const isWrong = unconfirmed.size === 0 ? this.#isOnTrial : isMissing && reading.is !== 'final'
-    return isWrong
-      ? { change, reason: problemText('other side'), kind: 'reading' }
-      : undefined
+    return isWrong ? { change, reason: problemText('other side'), kind: 'reading' } : undefined
   }
 
   #misfitOfCode(open: readonly OpenStep[]): Misfit | undefined {

@@ -2,8 +2,9 @@
  * What an execution does when nothing is left to do at once: it waits for its steps, its storage or
  * a timer, or it suspends the run.
  */
-import { problemText } from '../problem-texts.ts'
+
 import { describeThrown, macroTurn } from '../../base/index.ts'
+import { problemText } from '../problem-texts.ts'
 import type { Agenda } from './agenda.ts'
 import { BUSY_SIGNAL } from './history.ts'
 import { NEVER, type RunDeps } from './open-step.ts'
@@ -167,9 +168,7 @@ export class Idling {
       .ask('queue_job_signal', { job_id: id, name: BUSY_SIGNAL, value })
       .catch((error: unknown) => {
         const why = describeThrown(error).message
-        env.log
-          .scope('client.api')
-          .error(problemText('run stays suspended', id, why))
+        env.log.scope('client.api').error(problemText('run stays suspended', id, why))
       })
   }
 }

@@ -5,7 +5,7 @@
  * step then submits a *relay* to the run's own queue. That is a blocked job which waits for the
  * other one, and which the node turns into a signal with its outcome.
  */
-import { problemText } from '../problem-texts.ts'
+
 import { backoffMs, defined, describeThrown, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   JOB_RELAY_HEADER,
@@ -23,6 +23,7 @@ import {
   workflowQueue,
 } from '../../wire/browser.ts'
 import { ClientClosedError, OperationRefusedError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import { mayPass } from '../queue/delivery-requests.ts'
 import type { SubmitOptions } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'

@@ -1,8 +1,9 @@
 /** Gives each delivery of one worker to an {@link Execution}, and stores how it has ended. */
-import { problemText } from '../problem-texts.ts'
+
 import { currentScope, IS_BROWSER_BUILD } from '../../base/index.ts'
 import { InvalidOptionError, SchemaError } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import type { HandlerScope } from '../queue/handler-reports.ts'
 import type { FailedJob } from '../queue/job-api.ts'
 import { JobCancelledError } from '../queue/job-errors.ts'

@@ -1,6 +1,7 @@
 /** The input of a run, which its contract may refuse only when the run starts. */
-import { problemText } from '../problem-texts.ts'
+
 import { encodeJson, JOB_RESULT_CHARACTERS_MAX, type RunStart } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import type { History } from './history.ts'
 import type { RunDeps } from './open-step.ts'
 import type { RunStore } from './run-store.ts'
@@ -61,9 +62,7 @@ export async function nextStart(
   const { length } = encodeJson(input)
   if (length <= JOB_RESULT_CHARACTERS_MAX)
     return fitting({ generation, input: input ?? null, validated })
-  throw new WorkflowDefinitionError(
-    problemText('next input is too large', length),
-  )
+  throw new WorkflowDefinitionError(problemText('next input is too large', length))
 }
 
 function copyOf(json: unknown): unknown {

@@ -1,5 +1,5 @@
 /** The requests with which one delivery of a run reads and stores its steps. */
-import { problemText } from '../problem-texts.ts'
+
 import { describeThrown } from '../../base/index.ts'
 import {
   type Closing,
@@ -12,6 +12,7 @@ import {
   type Suspension,
   thrownClassOf,
 } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import { DeliveryRequests, isUnknownToNode, mayPass } from '../queue/delivery-requests.ts'
 import type { JobMessage } from '../queue/job-message.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
@@ -64,7 +65,10 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
         return answer.stored && answer
       } catch (cause) {
         if (!isUnknownToNode(cause)) throw cause
-        const problem = problemText('node is too old for continueAsNew', describeThrown(cause).message)
+        const problem = problemText(
+          'node is too old for continueAsNew',
+          describeThrown(cause).message,
+        )
         throw new WorkflowDefinitionError(problem, { cause })
       }
     })

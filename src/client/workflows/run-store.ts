@@ -2,7 +2,7 @@
  * Keeps a worker's {@link History} of a run equal to the stored one. Reads and writes go on in the
  * background, and the execution looks at their results whenever `onChange` is called.
  */
-import { problemText } from '../problem-texts.ts'
+
 import { defined, describeThrown, type Env, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   type Closing,
@@ -18,6 +18,7 @@ import {
   type RunWait,
   type StepRecord,
 } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import { isPassingOrLost } from '../queue/delivery-requests.ts'
 import type { JobMessage } from '../queue/job-message.ts'
 import { HISTORY_CHARACTERS_MAX, History, noteName, type PlacedRecord } from './history.ts'

@@ -1,10 +1,10 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
 
-import { problemText } from '../problem-texts.ts'
 import { defined, IS_BROWSER_BUILD, type User } from '../../base/index.ts'
 import { InvalidOptionError, ownerOfJob, type StepKind, workflowQueue } from '../../wire/browser.ts'
 import type { CallTarget } from '../call-frame.ts'
 import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
+import { problemText } from '../problem-texts.ts'
 import { MUST_EXIST } from '../queue/job-handle.ts'
 import { withRunTimeout } from '../queue/queue-sender.ts'
 import { answerRequest } from './answer-request.ts'
@@ -121,9 +121,7 @@ export class Run {
 
   readonly sleep = (name: string, until: number | Date) => {
     if (!Number.isFinite(until instanceof Date ? until.getTime() : until))
-      throw new InvalidOptionError(
-        problemText('sleep needs a time', String(until)),
-      )
+      throw new InvalidOptionError(problemText('sleep needs a time', String(until)))
     return this.#begin(name, 'sleep', (init) => new SleepStep(init, until))
   }
 
@@ -171,9 +169,7 @@ export class Run {
   readonly race = (branches: Readonly<Record<string, Define>>) => {
     const defines = Array.isArray(branches) ? [] : Object.entries(branches ?? {})
     if (defines.length === 0)
-      throw new InvalidOptionError(
-        problemText('race needs an object of functions'),
-      )
+      throw new InvalidOptionError(problemText('race needs an object of functions'))
     for (const [name, define] of defines) checkCallback(`branch '${name}' of race`, define)
     return this.#beginGroup(defines, false)
   }
@@ -210,9 +206,7 @@ export class Run {
     const begin = () => {
       if (typeof name === 'string' && name !== '' && name.length <= NAME_CHARACTERS_MAX)
         return host.begin(create({ host, branch: this.#branch, name, kind, outer }))
-      host.halt(
-        problemText('step needs a name', NAME_CHARACTERS_MAX),
-      )
+      host.halt(problemText('step needs a name', NAME_CHARACTERS_MAX))
       return new Promise(() => {})
     }
     return outer?.guard(begin) ?? begin()

@@ -1,7 +1,8 @@
 /** The names of the steps that one execution has begun, and the rules for another one. */
-import { problemText } from '../problem-texts.ts'
+
 import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import { JOB_STEPS_MAX, type StepKind } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import { HISTORY_CHARACTERS_MAX, type History } from './history.ts'
 import type { OpenStep } from './open-step.ts'
 

@@ -1,8 +1,9 @@
 /** Decides whether and when a step is tried again after an attempt has thrown. */
-import { problemText } from '../problem-texts.ts'
+
 import { backoffMs, describeThrown, type Env } from '../../base/index.ts'
 import { retryAfterMs, type StepRecord, type StoredError, storedError } from '../../wire/browser.ts'
 import { isNonRetryable } from '../non-retryable.ts'
+import { problemText } from '../problem-texts.ts'
 import { POSTPONED_MAX, spreadOut } from '../retry-after.ts'
 import type { StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
@@ -68,7 +69,5 @@ function checkedDelayMs(step: string, ask: () => number | false): number | false
     throw new WorkflowDefinitionError(problem, { cause })
   }
   if (ms === false || Number.isFinite(ms)) return ms
-  throw new WorkflowDefinitionError(
-    problemText('retryDelayMs is invalid', step, String(ms)),
-  )
+  throw new WorkflowDefinitionError(problemText('retryDelayMs is invalid', step, String(ms)))
 }

@@ -1,5 +1,5 @@
 /** Encodes the result of a step for its record. */
-import { problemText } from '../problem-texts.ts'
+
 import { describeThrown } from '../../base/index.ts'
 import {
   encodeJson,
@@ -7,6 +7,7 @@ import {
   JOB_RESULT_CHARACTERS_MAX,
   RawJson,
 } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 /**
@@ -22,7 +23,5 @@ export function storedResult(step: string, prepare: () => unknown): RawJson {
     throw new WorkflowDefinitionError(problem, { cause })
   }
   if (text.length <= JOB_RESULT_CHARACTERS_MAX) return new RawJson(text)
-  throw new WorkflowDefinitionError(
-    problemText('result is too large', step, text.length),
-  )
+  throw new WorkflowDefinitionError(problemText('result is too large', step, text.length))
 }

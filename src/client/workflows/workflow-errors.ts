@@ -1,6 +1,7 @@
 /** The errors of workflows. */
-import { problemText } from '../problem-texts.ts'
+
 import { MpregError, restoredError, type StepRecord } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 
 /**
  * A step has failed for good. Its `cause` has the name, message, code, status, details, stack
@@ -58,9 +59,7 @@ export class WorkflowCrashError extends MpregError {
   readonly code = 'workflow_crashes'
 
   constructor(id: string, crashes: number) {
-    super(
-      problemText('run crashes its workers', id, crashes),
-    )
+    super(problemText('run crashes its workers', id, crashes))
   }
 }
 

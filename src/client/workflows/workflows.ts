@@ -1,6 +1,5 @@
 /** Starts the runs of workflows, and creates their handles. */
 
-import { problemText } from '../problem-texts.ts'
 import { type Env, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   GENERATED_SIGNAL_ID,
@@ -13,6 +12,7 @@ import {
 } from '../../wire/browser.ts'
 import { checkName, checkOptions } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import type { Job, JobOwner, SubmitOptions } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
 import { FIRST_SIGNAL, MUST_EXIST, onceMoved } from '../queue/job-handle.ts'
@@ -171,9 +171,7 @@ export class ClientWorkflows implements WorkflowClient {
         send(given))
       const { state } = answer as { state: JobState | 'full' }
       if (state === 'full')
-        throw new OperationRefusedError(
-          problemText('run has too many signals', job.id),
-        )
+        throw new OperationRefusedError(problemText('run has too many signals', job.id))
       const error = `signal '${name}' was not delivered; start the run first, or pass the user`
       if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
       return state !== 'completed' && state !== 'cancelled' && state !== 'removed'

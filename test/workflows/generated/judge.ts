@@ -1,7 +1,7 @@
 /** Compares a run with the interpreter, which follows the order of the outcomes that it stored. */
 import { isDeepStrictEqual } from 'node:util'
 import type { JobStatus } from '../../../src/index.ts'
-import { type SignalRecord, type StepRecord } from '../../../src/wire/index.ts'
+import type { SignalRecord, StepRecord } from '../../../src/wire/index.ts'
 import { WRITES_MAX } from './faulty-client.ts'
 import { Interpreter, type OpenStep, type Outcome } from './interpreter.ts'
 import type { Attempt, GenerationObservations, RunObservations } from './observations.ts'
@@ -217,9 +217,7 @@ export class Judge {
   #unused(names: OpenStep['signals'] = []): number[] {
     const wanted = [names].flat().map((name) => name.toWellFormed())
     return this.#evidence.signals.flatMap(({ name }, place) =>
-      wanted.includes(name) && !this.#used.has(place)
-        ? place
-        : [],
+      wanted.includes(name) && !this.#used.has(place) ? place : [],
     )
   }
 }
@@ -228,10 +226,15 @@ export class Judge {
 function checkCheckpoint(one: Attempt, all: readonly Attempt[]): void {
   const { checkpoint, startedMs, step } = one
   if (checkpoint === undefined) return
-  const saves = all.slice(0, all.indexOf(one)).filter((other) => other.step === step).flatMap((other) => other.saves ?? [])
+  const saves = all
+    .slice(0, all.indexOf(one))
+    .filter((other) => other.step === step)
+    .flatMap((other) => other.saves ?? [])
   if (checkpoint !== 0 && !saves.some(({ value }) => value === checkpoint))
     throw new Violation('foreign checkpoint', `${step} began with ${checkpoint}`)
-  const lost = saves.find(({ storedMs, value }) => Number(storedMs) <= startedMs && value > checkpoint)
+  const lost = saves.find(
+    ({ storedMs, value }) => Number(storedMs) <= startedMs && value > checkpoint,
+  )
   if (lost) throw new Violation('lost checkpoint', `${step} has ${checkpoint}, not ${lost.value}`)
 }
 

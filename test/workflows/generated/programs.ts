@@ -228,7 +228,11 @@ export class PartWriter {
 
   #step(name: string = this.#name()): Extract<Part, { kind: 'step' }> {
     if (this.#has('checkpoints') && this.#chance(0.7)) {
-      const work = { ...this.#work(), failures: this.#pick([0, 1, 1, 2]), saves: this.#pick([1, 3]) }
+      const work = {
+        ...this.#work(),
+        failures: this.#pick([0, 1, 1, 2]),
+        saves: this.#pick([1, 3]),
+      }
       return { kind: 'step', name, work, retryDelayMs: this.#duration() }
     }
     const work = { ...this.#work(), ...(this.#has('stragglers') && { writes: this.#chance(0.4) }) }

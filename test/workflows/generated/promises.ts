@@ -1,7 +1,8 @@
 /** The promises about signals, requests, output and slots, which the interpreter lacks. */
-import { comparable } from './judge.ts'
+
 import { isDeepStrictEqual } from 'node:util'
 import type { JobStatus, WorkflowHandle } from '../../../src/index.ts'
+import { comparable } from './judge.ts'
 import { chunkOf, type Observations, type RunObservations } from './observations.ts'
 import type { Part } from './programs.ts'
 import { Violation } from './violation.ts'
@@ -19,7 +20,9 @@ export function checkAnswers(part: Part, status: JobStatus, seen: RunObservation
 }
 
 /** What the caller of a request has got. */
-export type Reply = { readonly result: unknown } | { readonly code: string; readonly reason: string }
+export type Reply =
+  | { readonly result: unknown }
+  | { readonly code: string; readonly reason: string }
 
 /**
  * Call it when the run has ended.

@@ -1,5 +1,5 @@
 /** Prints the parts of a program as TypeScript, and compiles that text. */
-import { type Child, EVENT, type Part, type Work, REQUEST } from './programs.ts'
+import { type Child, EVENT, type Part, REQUEST, type Work } from './programs.ts'
 
 /** The input of a run. It travels as JSON text, because some of its names are not well formed. */
 export interface Input {

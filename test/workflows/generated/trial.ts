@@ -1,14 +1,20 @@
 /** Runs the programs of a case through its faults, and has each run judged. */
-import { type JobStatus, RunRequestError, type RunHandle } from '../../../src/index.ts'
-import { isOpenJob, type JobHistoryPage, type StepRecord, REQUEST_SIGNAL_PREFIX, RUN_TIMED_OUT } from '../../../src/wire/index.ts'
+import { type JobStatus, type RunHandle, RunRequestError } from '../../../src/index.ts'
+import {
+  isOpenJob,
+  type JobHistoryPage,
+  REQUEST_SIGNAL_PREFIX,
+  RUN_TIMED_OUT,
+  type StepRecord,
+} from '../../../src/wire/index.ts'
 import type { Case, Program, Sender } from './cases.ts'
 import { FaultyClient } from './faulty-client.ts'
 import { Fleet } from './fleet.ts'
 import { Judge } from './judge.ts'
 import { type Attempt, noteFirst, Observations } from './observations.ts'
 import { descendantsIn, placeOf } from './places.ts'
-import { type Child, EVENT, type Work, REQUEST } from './programs.ts'
-import { checkAnswers, checkOutput, slotViolations, checkReply, type Reply } from './promises.ts'
+import { type Child, EVENT, REQUEST, type Work } from './programs.ts'
+import { checkAnswers, checkOutput, checkReply, type Reply, slotViolations } from './promises.ts'
 import { type Input, inputOfChild } from './source.ts'
 import { Violation } from './violation.ts'
 import { perform, VISIBILITY_SECONDS, workflowOf } from './workers.ts'
@@ -142,7 +148,9 @@ class Trial {
     const { key: fairKey, path } = JSON.parse(input) as Input
     noteFirst(this.#observations.askedMs, path, this.#world.env.clock.monotonic())
     const { workflows } = this.#clients[1]
-    return this.#persist(() => workflows.start(workflowOf(unwinds), input, { id, fairKey, timeoutMs }))
+    return this.#persist(() =>
+      workflows.start(workflowOf(unwinds), input, { id, fairKey, timeoutMs }),
+    )
   }
 
   /** Starts the run that a parent asks for by its id, unless the parent has been faster. */

@@ -1,5 +1,5 @@
 /** Starts the workers of generated programs, and notes what the programs do. */
-import type { Step, RunContext, WorkflowWorker } from '../../../src/index.ts'
+import type { RunContext, Step, WorkflowWorker } from '../../../src/index.ts'
 import type { StepRecord } from '../../../src/wire/index.ts'
 import { FaultyClient } from './faulty-client.ts'
 import { type Attempt, chunkOf, noteFirst, type Observations } from './observations.ts'
