@@ -5,7 +5,6 @@ import {
   GENERATED_SIGNAL_ID,
   InvalidOptionError,
   JOB_HEADER,
-  JOB_STEPS_MAX,
   type JobState,
   thrownClassOf,
   workflowQueue,
