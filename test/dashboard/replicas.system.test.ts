@@ -210,7 +210,6 @@ suite(`the dashboard on replicas, seed ${seed}`, { shuffle: false, timeout: 180_
     await lane.getByRole('button', { name: 'Fork…' }).click()
     const dialog = page.getByRole('dialog')
     await dialog.getByText("with new idempotency keys: step 'charge', step 'mail'.").waitFor()
-    await page.screenshot({ path: '/tmp/ops.AOrx/shot.png' })
     expect(ran).toHaveLength(3)
     await dialog.getByRole('textbox', { name: 'Fork id' }).fill('second')
     await page.locator('.do-it:enabled').click()

@@ -5,8 +5,9 @@ import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { inPostgres, startNode } from './nodes.ts'
 import { buildRelease } from './releases.ts'
 
+const release: typeof current = await import(buildRelease('0.5.0').module('index.js'))
+
 it.runIf(isPostgresNeeded)('release 0.5.0 sends no tick of a paused schedule, and runs forks', async () => {
-  const release: typeof current = await import(buildRelease('0.5.0').module('index.js'))
   const storage = await inPostgres()
   const [old, node] = [await startNode(release, storage), await startNode(current, storage)]
   const ticks = { paused: [] as number[], active: [] as number[] }

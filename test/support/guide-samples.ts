@@ -14,6 +14,8 @@ export const GUIDES = [
   'docs/build/workflow-cancellation.md',
   'docs/build/workflow-limits.md',
   'docs/build/workflow-signals.md',
+  'docs/build/workflow-schedules.md',
+  'docs/operate/forks.md',
   'docs/build/step-limits.md',
   'docs/build/workflow-deploys.md',
   'docs/build/cache.md',
