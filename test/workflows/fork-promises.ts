@@ -92,7 +92,10 @@ export function forkPromises(): void {
     await run.result()
     const fork = await sender.workflows.fork(name, run.id, { from: 'again', copySignals: true })
     expect([fork.plan?.repeats, await fork.request('double', 3, { id: '1' })]).toEqual([[], 6])
-    expect(await fork.result()).toEqual([{ input: 1, result: 2 }, { input: 3, result: 6 }])
+    expect(await fork.result()).toEqual([
+      { input: 1, result: 2 },
+      { input: 3, result: 6 },
+    ])
   })
 
   it('repeat the steps inside the chosen one, and a parallel failure', async () => {
@@ -117,11 +120,12 @@ export function forkPromises(): void {
 
   it("never cancel the original's open child", async () => {
     const child = await define((run) => run.waitFor('go'))
-    const { name, queue, start } = await define((run, id: string | null) =>
-      Promise.all([
-        run.child('child', child.name, null, { id: id ?? undefined }),
-        run.sleep('pause', 150).then(() => run.waitFor('approval')),
-      ]),
+    const { name, queue, start } = await define(
+      (run, id: string | null) =>
+        Promise.all([
+          run.child('child', child.name, null, { id: id ?? undefined }),
+          run.sleep('pause', 150).then(() => run.waitFor('approval')),
+        ]),
       { cancellation: 'unwind' },
     )
     const childOf = async (id: string) => {

@@ -7,7 +7,7 @@ import {
   type ScheduledJob,
 } from '../../wire/browser.ts'
 import { checkName } from '../check-options.ts'
-import type { ForkOptions, WorkflowControl, WorkflowClient } from './start-api.ts'
+import type { ForkOptions, WorkflowClient, WorkflowControl } from './start-api.ts'
 
 export interface ControlledWorkflows extends Pick<WorkflowClient, 'get'> {
   /** Calls a function of the workflow's queue. */

@@ -98,14 +98,13 @@ class ScheduledRuns {
     // With a `replaceKey`, these runs would cancel each other, and also the latest real one.
     const options = { ...schedule.options, run_replace_key: undefined }
     const times = await this.#timesBetween(fromMs, toMs)
-    const known = await this.#queue.jobs.reports(times.flatMap(idsAt))
-    const kept = new Set(known.flatMap(({ job_id, state }) => (state === 'unknown' ? [] : job_id)))
     const runs: ScheduledJob[] = []
     for (const dueMs of times) {
       this.#call.signal.throwIfAborted()
       const ids = idsAt(dueMs)
-      const id = ids.find((one) => kept.has(one)) ?? (ids[0] as string)
-      const answer = kept.has(id) ? undefined : await this.#submit(id, dueMs, options)
+      const kept = (await this.#queue.jobs.reports(ids)).find(({ state }) => state !== 'unknown')
+      const id = kept?.job_id ?? (ids[0] as string)
+      const answer = kept === undefined ? await this.#submit(id, dueMs, options) : undefined
       // An id is taken if its run has just been pruned.
       if (answer?.error_message != null && answer.error_code !== 'id_taken')
         throw this.#error(

@@ -108,12 +108,17 @@ export async function forkRun(
   return isNew ? { job_id: id, is_new: true, plan: history.plan } : earlierFork()
 }
 
-/** A fork that has continued as a new run no longer knows where it came from. */
+/**
+ * A fork that has continued as a new run no longer knows its original. Once it has completed, it
+ * cannot be told from any other such run.
+ */
 async function mayBeFork(jobs: JobStore, id: string, forkOf: ForkOrigin): Promise<boolean> {
   const [first] = JSON.parse((await firstList(jobs, id)) ?? '[]') as StepRecord[]
   const stored = first?.origin?.fork_of
-  if (stored === undefined) return first?.generation !== undefined
-  return stored.job_id === forkOf.job_id && stored.step === forkOf.step
+  if (stored !== undefined) return stored.job_id === forkOf.job_id && stored.step === forkOf.step
+  const message = (await jobs.stored(id))?.message
+  const isMarked = message === undefined || message.options.headers?.[FORK_HEADER] === id
+  return first?.generation !== undefined && isMarked
 }
 
 type ForkOrigin = NonNullable<NonNullable<StepRecord['origin']>['fork_of']>
