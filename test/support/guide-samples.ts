@@ -16,6 +16,7 @@ export const GUIDES = [
   'docs/build/workflow-signals.md',
   'docs/build/workflow-schedules.md',
   'docs/operate/forks.md',
+  'docs/build/workflow-requests.md',
   'docs/build/step-limits.md',
   'docs/build/workflow-deploys.md',
   'docs/build/cache.md',

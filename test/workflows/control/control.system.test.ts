@@ -20,7 +20,16 @@ it('the commands fork a run and control a schedule, and the audit log has their 
 
   expect(await command('pause', 'yearly')).toEqual({ paused: true, changed: true })
   expect(await command('trigger', 'yearly', '--id', 'a')).toEqual({ id: 'a', is_new: true })
-  expect(await command('backfill', 'yearly', '--since', '2023-06-01 00:00', '--until', '2024-06-01 00:00')).toMatchObject({ scheduled_for: '2024-01-01T00:00:00.000Z', is_new: true })
+  expect(
+    await command(
+      'backfill',
+      'yearly',
+      '--since',
+      '2023-06-01 00:00',
+      '--until',
+      '2024-06-01 00:00',
+    ),
+  ).toMatchObject({ scheduled_for: '2024-01-01T00:00:00.000Z', is_new: true })
   expect(await command('resume', 'yearly')).toEqual({ paused: false, changed: true })
   await node.workflows.get('report', 'a').result()
   const { plan } = await command('fork', 'a', 'write', '--dry-run')
