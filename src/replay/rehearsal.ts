@@ -9,6 +9,7 @@
  *
  * The results of assumed steps are unknown, so the function gets a placeholder.
  */
+
 import { createRealEnv, type Env, realClock, silentLog } from '../base/index.ts'
 import {
   type AdviceFacts,
@@ -19,6 +20,7 @@ import {
   Trials,
   WaitStep,
 } from '../client/for-replay.ts'
+import { REQUEST_SIGNAL_PREFIX } from '../wire/index.ts'
 import { ExportedQueue, type LastRequest } from './exported-queue.ts'
 import { createPlaceholder } from './placeholder.ts'
 import { type AskedStep, ReplayExecution } from './replay-execution.ts'
@@ -245,7 +247,9 @@ export class Rehearsal {
         },
       ]
     return step.signalNames.map((name) => ({
-      words: `it has got the signal '${name}'`,
+      words: name.startsWith(REQUEST_SIGNAL_PREFIX)
+        ? `it has got the request '${name.slice(REQUEST_SIGNAL_PREFIX.length)}'`
+        : `it has got the signal '${name}'`,
       happen: () => this.#assume(asked, 'placeholder', name),
     }))
   }

@@ -3,6 +3,7 @@
  * can then assume its outcome, to see what the function does next.
  */
 import {
+  AnswerStep,
   Execution,
   type Move,
   NEVER,
@@ -126,6 +127,10 @@ export class ReplayExecution extends Execution {
   protected override moveOf(step: OpenStep): Move {
     if (this.#assumed.has(step))
       return { to: 'record', change: { state: 'completed', started_at: this.store.now() } }
+    // The answer to a request may contain a placeholder, which cannot be stored.
+    const isGuess = step instanceof AnswerStep && this.#assumed.size > 0
+    if (isGuess && step.cancellation === undefined && !step.isLeft)
+      return { to: 'pause', until: NEVER }
     const move = super.moveOf(step)
     if (move.to !== 'act') return move
     const asked = this.asked.get(step)

@@ -105,14 +105,14 @@ it('are replayed without their refusals, and a mistake in a handler is found', a
       for (let n = 0; ; n++)
         await run.answer('add', price, { step: `add-${n}`, refuse: (item) => !item && 'empty' })
     })
-  define((item) => `${item}`.length)(node)
+  define((item) => [item])(node)
   const run = await start('cart')
   await fabric.settle(run.request('add', '').catch(() => {}))
   await fabric.settle(run.request('add', 'pear'))
   const exported = await fabric.settle(exportRun(node, 'cart', run.id))
   const same = await replay(
     exported,
-    define((item) => `${item}`.length),
+    define((item) => [item]),
   )
   expect(same).toMatchObject({ differences: [], warnings: [] })
   const broken = await replay(
