@@ -64,6 +64,7 @@ beforeAll(async () => {
   })
   node.workflow('document', (run) => run.waitFor('publication'))
   await node.start()
+  await node.workflows.schedule('document', 'nightly', { cron: '0 2 * * *' })
   await node.declareQueue('exports')
   await node.submit('exports', {}, { messageId: 'report-7' })
 })
