@@ -107,6 +107,12 @@ const TEXTS = {
     'output needs nodes of release 0.5.0 or later: upgrade the node of its queue',
   'workflow is invalid': (problem: string) =>
     `${problem}, and then retry the run; its stored steps are kept`,
+  'step cannot use its job': (step: string, verb: string, why: string, remedy: string) =>
+    `step '${step}' cannot ${verb} its job (${why}): ${remedy}`,
+  workflow: (workflow: string, advice: string) =>
+    `workflow ${workflow}: ${advice}. Further such cases are not reported`,
+  'node is too old': (request: string) => `${request} needs nodes of release 0.6.0: upgrade them`,
+  'output is refused': (id: string, why: string) => `the output of job ${id} was refused: ${why}`,
 }
 
 export function problemText<Topic extends keyof typeof TEXTS>(

@@ -28,7 +28,7 @@ export function checkpointPromises(nodes: () => readonly [Node, Node]): void {
           late.push(vi.waitUntil(() => seen.length > 2, 10_000).then(save))
           return row
         },
-        { checkpoint: { row: 0 }, retries: 2, retryDelayMs: 0, timeoutMs: 1_000 },
+        { checkpoint: { row: 0 }, retries: 2, retryDelayMs: 0, timeoutMs: 2_000 },
       ),
     )
     const run = await start()

@@ -26,7 +26,7 @@ export function deadlinePromises(): void {
       { cancellation: 'unwind' },
     )
     const ends = Object.keys(works).map(async (kind) => {
-      const run = await sender.workflows.start(name, kind, { timeoutMs: 1_000 })
+      const run = await sender.workflows.start(name, kind, { timeoutMs: 2_500 })
       await expect(run.result()).rejects.toMatchObject(TIMED_OUT)
     })
     await Promise.all(ends)

@@ -111,7 +111,8 @@ export function requestPromises(): void {
     const { name, start } = await define((run) => run.waitFor('never'))
     const run = await start(null, 'one')
     await suspended(run)
-    await run.request('ask', 1, { id: 'a', timeoutMs: 200 }).catch(() => {})
+    const kwargs = { queue_name: run.queue, job_id: run.id, name: 'ask', request_id: 'a' }
+    expect(await sender.callWith({ kwargs }, 'queue_job_request')).toEqual({ outcome: 'pending' })
     await run.cancel()
     await sender.workflows.startOrSignal(name, null, { id: 'one', signal: 'other', value: 1 })
     await expect(run.request('ask', 1, { id: 'a' })).rejects.toThrow('has been replaced')

@@ -211,7 +211,11 @@ export class DeliveryOutput {
       .catch((cause: unknown) => {
         if (this.failure !== undefined) return
         const isLost = isPassingOrLost(cause)
-        const problem = `the output of job ${this.#delivery.messageId} was refused: ${describeThrown(cause).message}`
+        const problem = problemText(
+          'output is refused',
+          this.#delivery.messageId,
+          describeThrown(cause).message,
+        )
         this.failure =
           isLost || cause instanceof JobOutputError
             ? (cause as Error)

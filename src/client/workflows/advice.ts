@@ -55,5 +55,5 @@ export type AdviceTopic = keyof typeof TEXTS
 /** Few web pages run workflows, so the others are spared the download of these texts. */
 export function adviceText(topic: AdviceTopic, facts: AdviceFacts): string {
   if (!IS_BROWSER_BUILD) return TEXTS[topic](facts)
-  return `${topic} ${JSON.stringify(facts)} (Node.js explains it)`
+  return `${topic} ${JSON.stringify(facts)}`
 }

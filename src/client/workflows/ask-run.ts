@@ -2,10 +2,12 @@
  * The caller's side of a request to a run. It polls, so that it works in the same way through every
  * kind of client, and through the restart or the move of a queue.
  */
+
 import { type Env, unlessAborted, withTimeLimit } from '../../base/index.ts'
 import { type RequestReport, thrownClassOf } from '../../wire/browser.ts'
 import { checkName, checkOptions } from '../check-options.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import { mayPass } from '../queue/delivery-requests.ts'
 import type { JobId } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
@@ -48,7 +50,7 @@ export async function askRun(
 
   function notAsked(error: unknown): RequestReport {
     if (lacksJobs(error))
-      throw new OperationRefusedError(`${request} needs nodes of release 0.6.0: upgrade them`, {
+      throw new OperationRefusedError(problemText('node is too old', request), {
         cause: error,
       })
     if (!mayPass(error) || thrownClassOf(error) === 'QueueNotFoundError') throw error

@@ -321,7 +321,13 @@ export class JobStep extends OpenStep {
   }
 
   #mistake(verb: string, cause: unknown, remedy: string): WorkflowDefinitionError {
-    const problem = `step '${this.name}' cannot ${verb} its job (${describeThrown(cause).message}): ${remedy}`
+    const problem = problemText(
+      'step cannot use its job',
+      this.name,
+      verb,
+      describeThrown(cause).message,
+      remedy,
+    )
     return new WorkflowDefinitionError(problem, { cause })
   }
 

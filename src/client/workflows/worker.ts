@@ -1,8 +1,10 @@
 /** Declares and consumes the queue of one workflow. A {@link RunDriver} handles the deliveries. */
+
 import { backOff, describeThrown, IS_BROWSER_BUILD, isTransientError } from '../../base/index.ts'
 import { thrownClassOf, workflowQueue } from '../../wire/browser.ts'
 import { CHECKS_OWN_PAYLOAD } from '../contract/own-payload.ts'
 import { ClientClosedError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import type { ConsumeOptions, Consumer } from '../queue/consumer-api.ts'
 import type { QueueOptions } from '../queue/management-api.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
@@ -130,11 +132,7 @@ export class Worker implements WorkflowWorker {
     const subject = topic + (facts.change ?? '')
     if (this.#advised.has(subject)) return
     this.#advised.add(subject)
-    env.log
-      .scope('client.api')
-      .warn(
-        `workflow ${workflow}: ${adviceText(topic, facts)}. Further such cases are not reported`,
-      )
+    env.log.scope('client.api').warn(problemText('workflow', workflow, adviceText(topic, facts)))
   }
 
   /** Never throws, because it is also called for a rejection that no code has handled. */
