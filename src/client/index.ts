@@ -43,6 +43,7 @@ export {
   TransportTimeoutError,
 } from '../transport/browser.ts'
 export type {
+  ForkPlan,
   Gap,
   JobAttempt,
   JobDetails,
@@ -173,6 +174,8 @@ export {
 } from './topics/topic-helpers.ts'
 export type { TracedCall } from './traced-call.ts'
 export type {
+  ForkOptions,
+  RunHandle,
   StartOptions,
   StartOrSignalOptions,
   WorkflowClient,
@@ -183,6 +186,7 @@ export type {
   ChildOptions,
   Continuation,
   EndedRun,
+  RunContext,
   Step,
   StepJobOptions,
   StepOptions,
@@ -194,6 +198,7 @@ export type {
 } from './workflows/workflow-api.ts'
 export {
   CancelledError,
+  RunRequestError,
   StepFailedError,
   WorkflowCrashError,
   WorkflowDefinitionError,

@@ -117,6 +117,8 @@ export {
 export {
   CANCEL_SIGNAL,
   type CancelRequest,
+  CHECKPOINT_CHARACTERS_MAX,
+  type CheckpointAnswer,
   type Closing,
   GENERATED_SIGNAL_ID,
   JOB_PLACE_MAX,
@@ -129,6 +131,7 @@ export {
   RETRY_LATER,
   RUN_INPUT_KEPT,
   RUN_INSTANCE_HEADER,
+  RUN_TIMED_OUT,
   RUN_WAIT_NAMES_MAX,
   type RunNote,
   type RunStart,
@@ -178,6 +181,13 @@ export {
 } from './systems/queue-refusals.ts'
 export { carriedPause, retryAfterMs } from './systems/retry-after.ts'
 export {
+  REQUEST_NAME_CHARACTERS_MAX,
+  REQUEST_SIGNAL_PREFIX,
+  type RequestReport,
+  type RequestSignal,
+} from './systems/run-answers.ts'
+export type { ForkAnswer, ForkPlan } from './systems/run-forks.ts'
+export {
   LENDERS_MAX,
   LENDERS_SIGNAL,
   type Lender,
@@ -185,6 +195,7 @@ export {
   RUN_ANCESTORS_HEADER,
   RUN_LENT_HEADER,
 } from './systems/run-slots.ts'
+export type { ScheduledJob } from './systems/schedule-operations.ts'
 export {
   CLEANUP_LANE,
   LANE_CHARACTERS,

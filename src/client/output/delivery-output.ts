@@ -2,6 +2,7 @@
  * Writes the output of one delivery of a job. It gives each chunk its offset, publishes it at once,
  * and stores it a moment later in a batch. The steps of a run share it.
  */
+
 import { type Cancel, defined, describeThrown, type Env } from '../../base/index.ts'
 import {
   OUTPUT_BATCH_CHARACTERS,
@@ -10,6 +11,7 @@ import {
   type OutputPosition,
 } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import {
   type Delivery,
   DeliveryRequests,
@@ -90,7 +92,7 @@ export class DeliveryOutput {
   #checkRoom(bytes: number): void {
     if (this.#bytes + this.#heldBytes + bytes <= OUTPUT_BYTES_MAX) return
     throw new JobOutputError(
-      `the output of job ${this.#delivery.messageId} has reached its limit of ${OUTPUT_BYTES_MAX} bytes, which includes failed attempts: write a reference to the data instead, or continue in another job`,
+      problemText('output is too large', this.#delivery.messageId, OUTPUT_BYTES_MAX),
     )
   }
 
@@ -198,7 +200,7 @@ export class DeliveryOutput {
     // All functions of queues are missing while their only node restarts.
     await this.#delivery.ask('queue_job_status', { job_ids: [this.#delivery.messageId] })
     return ask().catch((cause: unknown) => {
-      const problem = 'output needs nodes of release 0.5.0 or later: upgrade the node of its queue'
+      const problem = problemText('node is too old for output')
       throw isUnknownToNode(cause) ? new JobOutputError(problem, { cause }) : cause
     })
   }
@@ -209,7 +211,11 @@ export class DeliveryOutput {
       .catch((cause: unknown) => {
         if (this.failure !== undefined) return
         const isLost = isPassingOrLost(cause)
-        const problem = `the output of job ${this.#delivery.messageId} was refused: ${describeThrown(cause).message}`
+        const problem = problemText(
+          'output is refused',
+          this.#delivery.messageId,
+          describeThrown(cause).message,
+        )
         this.failure =
           isLost || cause instanceof JobOutputError
             ? (cause as Error)

@@ -2,7 +2,9 @@
  * Decides what a consumer asks its queue to do after a failure: retry the message, and when, or
  * give up on it.
  */
+
 import { InvalidOptionError } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import type { QueuedMessage } from './queued-message.ts'
 
 /**
@@ -40,11 +42,7 @@ export function retryOf(
     if (answer === undefined) return {}
     if (answer === false) return { requeue: false }
     if (Number.isFinite(answer) && answer >= 0) return { delay_seconds: answer }
-    onMistake(
-      new InvalidOptionError(
-        `backoff must return a non-negative number of seconds, false or undefined, got ${String(answer)}`,
-      ),
-    )
+    onMistake(new InvalidOptionError(problemText('backoff is invalid', String(answer))))
   } catch (mistake) {
     onMistake(mistake)
   }

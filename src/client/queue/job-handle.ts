@@ -1,4 +1,5 @@
 /** Submits jobs and creates their handles. */
+
 import {
   backOff,
   backoffMs,
@@ -21,6 +22,7 @@ import type { ContractChecks } from '../contract/checks.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../errors.ts'
 import type { OutputEvent, OutputOptions } from '../output/output-api.ts'
 import { readOutput } from '../output/read-output.ts'
+import { problemText } from '../problem-texts.ts'
 import type {
   Job,
   JobCancelOptions,
@@ -147,7 +149,7 @@ export class Jobs {
       ).catch((cause: unknown) => {
         if (!lacksJobs(cause)) throw cause
         throw new OperationRefusedError(
-          `startOrSignal needs nodes of release 0.6.0 or later that have ${queue_name}: upgrade them, or use start and signal`,
+          problemText('node is too old for startOrSignal', `${queue_name}`),
           { cause },
         )
       })
@@ -156,7 +158,7 @@ export class Jobs {
       await new Promise<void>((resolve) => timers.after(delayMs, resolve))
     }
     throw new RequestTimeoutError(
-      `the signal was not sent, because run ${job_id} has been ending for ${ENDING_MS_MAX} ms: check its cleanup and its hooks`,
+      problemText('signal is not sent to a run that is ending', `${job_id}`, ENDING_MS_MAX),
     )
   }
 
@@ -175,9 +177,7 @@ export class Jobs {
    */
   #submitInTransaction(queue: string, payload: unknown, options: SubmitOptions): Promise<string> {
     if ((options.after?.length ?? 0) > 0)
-      throw new InvalidOptionError(
-        'submit takes either after or transaction: submit a job that waits for others after the commit',
-      )
+      throw new InvalidOptionError(problemText('submit takes either after or transaction'))
     const headers = { ...options.headers, [JOB_HEADER]: '[]' }
     return this.#send(queue, payload, { ...options, headers })
   }

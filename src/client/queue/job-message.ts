@@ -2,6 +2,7 @@
  * A job as its consumer receives it. It carries the results of the jobs that it depended on, and a
  * signal that aborts when the job is cancelled.
  */
+
 import { type Cancel, describeThrown, type Env, type User } from '../../base/index.ts'
 import {
   type DependencyOutcome,
@@ -22,6 +23,7 @@ import { AttemptOutput, type OutputChecks } from '../output/attempt-output.ts'
 import { DeliveryOutput } from '../output/delivery-output.ts'
 import type { OutputWriter } from '../output/output-api.ts'
 import type { OutputPublisher } from '../output/output-publisher.ts'
+import { problemText } from '../problem-texts.ts'
 import type { JobDependency } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
 import type { JobFollowers } from './job-followers.ts'
@@ -302,18 +304,14 @@ function encodedResult(result: unknown): RawJson {
     text = encodeJson(result)
   } catch (cause) {
     const why = describeThrown(cause).message
-    throw new JobResultError(`the result of the job is not valid JSON: ${why}`, { cause })
+    throw new JobResultError(problemText('result is not valid JSON', why), { cause })
   }
   if (text.length <= JOB_RESULT_CHARACTERS_MAX) return new RawJson(text)
-  throw new JobResultError(
-    `the result of the job has ${text.length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}: return a reference to the data instead`,
-  )
+  throw new JobResultError(problemText('result of the job is too large', text.length))
 }
 
 function refuseResults(characters: number): never {
-  throw new JobResultError(
-    `the results of the job's dependencies have ${characters} characters, too many for message.results: read them with message.dependencies({ offset, limit })`,
-  )
+  throw new JobResultError(problemText('message.results is too large', characters))
 }
 
 /**

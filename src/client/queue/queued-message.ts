@@ -1,5 +1,6 @@
 import type { User } from '../../base/index.ts'
 import { JobOutputError, type OutputWriter } from '../output/output-api.ts'
+import { problemText } from '../problem-texts.ts'
 import type { JobDependency } from './job-api.ts'
 
 /** A queue message as its consumer receives it. */
@@ -87,7 +88,7 @@ export class HandledMessage<T> implements QueuedMessage<T> {
   }
 
   get output(): OutputWriter {
-    const problem = `message ${this.messageId} is not a job, so it has no output: use submit instead of send`
+    const problem = problemText('only a job has output', this.messageId)
     return {
       write() {
         throw new JobOutputError(problem)

@@ -5,6 +5,7 @@
  * step then submits a *relay* to the run's own queue. That is a blocked job which waits for the
  * other one, and which the node turns into a signal with its outcome.
  */
+
 import { backoffMs, defined, describeThrown, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   JOB_RELAY_HEADER,
@@ -22,6 +23,7 @@ import {
   workflowQueue,
 } from '../../wire/browser.ts'
 import { ClientClosedError, OperationRefusedError } from '../errors.ts'
+import { problemText } from '../problem-texts.ts'
 import { mayPass } from '../queue/delivery-requests.ts'
 import type { SubmitOptions } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
@@ -301,7 +303,7 @@ export class JobStep extends OpenStep {
       if (cause instanceof SchemaError) throw this.#mistake('submit', cause, 'correct the payload')
       if (this.#hasAskedToCancel && isMissingQueue(cause)) return this.cancelled(planned)
       if (this.#hasAskedToCancel)
-        throw this.#mistake('cancel', cause, "give the worker's token the right queue_job_cancel")
+        throw this.#mistake('cancel', cause, problemText('right to cancel is missing'))
       return { state: 'failed', started_at, job, error: storedError(cause) }
     }
   }
@@ -319,7 +321,13 @@ export class JobStep extends OpenStep {
   }
 
   #mistake(verb: string, cause: unknown, remedy: string): WorkflowDefinitionError {
-    const problem = `step '${this.name}' cannot ${verb} its job (${describeThrown(cause).message}): ${remedy}`
+    const problem = problemText(
+      'step cannot use its job',
+      this.name,
+      verb,
+      describeThrown(cause).message,
+      remedy,
+    )
     return new WorkflowDefinitionError(problem, { cause })
   }
 

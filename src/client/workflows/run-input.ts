@@ -1,5 +1,7 @@
 /** The input of a run, which its contract may refuse only when the run starts. */
+
 import { encodeJson, JOB_RESULT_CHARACTERS_MAX, type RunStart } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import type { History } from './history.ts'
 import type { RunDeps } from './open-step.ts'
 import type { RunStore } from './run-store.ts'
@@ -60,9 +62,7 @@ export async function nextStart(
   const { length } = encodeJson(input)
   if (length <= JOB_RESULT_CHARACTERS_MAX)
     return fitting({ generation, input: input ?? null, validated })
-  throw new WorkflowDefinitionError(
-    `the input of continueAsNew has ${length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}: pass a reference to the data instead`,
-  )
+  throw new WorkflowDefinitionError(problemText('next input is too large', length))
 }
 
 function copyOf(json: unknown): unknown {

@@ -1,4 +1,5 @@
 /** The requests with which one delivery of a run reads and stores its steps. */
+
 import { describeThrown } from '../../base/index.ts'
 import {
   type Closing,
@@ -11,6 +12,7 @@ import {
   type Suspension,
   thrownClassOf,
 } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import { DeliveryRequests, isUnknownToNode, mayPass } from '../queue/delivery-requests.ts'
 import type { JobMessage } from '../queue/job-message.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
@@ -63,7 +65,10 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
         return answer.stored && answer
       } catch (cause) {
         if (!isUnknownToNode(cause)) throw cause
-        const problem = `continueAsNew needs nodes of release 0.5.0 or later (${describeThrown(cause).message}): upgrade them`
+        const problem = problemText(
+          'node is too old for continueAsNew',
+          describeThrown(cause).message,
+        )
         throw new WorkflowDefinitionError(problem, { cause })
       }
     })

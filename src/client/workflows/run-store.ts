@@ -2,6 +2,7 @@
  * Keeps a worker's {@link History} of a run equal to the stored one. Reads and writes go on in the
  * background, and the execution looks at their results whenever `onChange` is called.
  */
+
 import { defined, describeThrown, type Env, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   type Closing,
@@ -17,6 +18,7 @@ import {
   type RunWait,
   type StepRecord,
 } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 import { isPassingOrLost } from '../queue/delivery-requests.ts'
 import type { JobMessage } from '../queue/job-message.ts'
 import { HISTORY_CHARACTERS_MAX, History, noteName, type PlacedRecord } from './history.ts'
@@ -202,6 +204,7 @@ export class RunStore {
     // A later record would get a place of the old history.
     this.#canWrite = false
     const first = { ...this.#noteOf('start'), result: start, generation: start.generation }
+    if (!IS_BROWSER_BUILD && this.history.answeredKeys) Object.assign(first, { has_answered: true })
     const records = `[${this.#textOf(first)}]`
     const isOver = await this.#requests.restart(records, this.history.spentSignals())
     if (!isOver) await this.#requests.suspend(JOB_PLACE_MAX, 0)
@@ -302,7 +305,7 @@ export class RunStore {
 
   #checkSize(): void {
     if (this.history.characters <= CHARACTERS_MAX) return
-    const problem = `the run exceeds the limit of ${HISTORY_CHARACTERS_MAX} stored characters in its results and signals: return references to the data in a new run`
+    const problem = problemText('run is too large', HISTORY_CHARACTERS_MAX)
     this.fail(new WorkflowDefinitionError(problem))
   }
 
@@ -329,6 +332,6 @@ function originOf(
 
 /** Another delivery would repeat the step, and be refused in the same way. */
 function refusedWrite(cause: unknown): WorkflowDefinitionError {
-  const problem = `the queue has refused to store a step (${describeThrown(cause).message}): remove the cause`
+  const problem = problemText('step is refused', describeThrown(cause).message)
   return new WorkflowDefinitionError(problem, { cause })
 }

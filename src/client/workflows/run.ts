@@ -1,9 +1,13 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
+
 import { defined, IS_BROWSER_BUILD, type User } from '../../base/index.ts'
 import { InvalidOptionError, ownerOfJob, type StepKind, workflowQueue } from '../../wire/browser.ts'
 import type { CallTarget } from '../call-frame.ts'
 import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
+import { problemText } from '../problem-texts.ts'
 import { MUST_EXIST } from '../queue/job-handle.ts'
+import { withRunTimeout } from '../queue/queue-sender.ts'
+import { answerRequest } from './answer-request.ts'
 import type { Branch } from './branches.ts'
 import { CodeStep } from './code-step.ts'
 import type { Execution } from './execution.ts'
@@ -12,6 +16,7 @@ import { laneHeaders } from './lanes.ts'
 import type { GateOptions } from './limit-gate.ts'
 import { NEVER, type OpenStep, type StepInit } from './open-step.ts'
 import { outerAttemptOf } from './outer-attempt.ts'
+import { ResumableStep } from './resumable-step.ts'
 import { NowStep, SleepStep, UuidStep } from './time-steps.ts'
 import { WaitStep } from './wait-step.ts'
 import type {
@@ -41,7 +46,7 @@ export class NextGeneration implements Continuation {
   }
 }
 
-/** Implements `WorkflowRun`. Its methods are properties, so that a workflow can take them out. */
+/** Implements `RunContext`. Its methods are properties, so that a workflow can take them out. */
 export class Run {
   readonly id: string
   readonly user: User | undefined
@@ -68,6 +73,19 @@ export class Run {
 
   readonly step = (name: string, work: (step: Step) => unknown, options: StepOptions = {}) => {
     checkCallback('the second argument of step', work)
+    if (
+      !IS_BROWSER_BUILD &&
+      typeof options === 'object' &&
+      options !== null &&
+      'checkpoint' in options
+    ) {
+      const { checkpoint, ...others } = options
+      checkStepOptions(others)
+      const all = this.#withDefaults(others)
+      return this.#begin(name, 'step', (init) => new ResumableStep(init, work, all, checkpoint))
+    }
+    if (IS_BROWSER_BUILD && (options as { checkpoint?: unknown })?.checkpoint !== undefined)
+      needsNode('a checkpoint')
     checkStepOptions(options)
     return this.#begin(
       name,
@@ -103,9 +121,7 @@ export class Run {
 
   readonly sleep = (name: string, until: number | Date) => {
     if (!Number.isFinite(until instanceof Date ? until.getTime() : until))
-      throw new InvalidOptionError(
-        `sleep takes a name and then milliseconds or a Date, as in sleep('pause', 5000), got ${String(until)}`,
-      )
+      throw new InvalidOptionError(problemText('sleep needs a time', String(until)))
     return this.#begin(name, 'sleep', (init) => new SleepStep(init, until))
   }
 
@@ -124,6 +140,11 @@ export class Run {
     return this.#begin(step, 'wait', (init) => new WaitStep(init, { signals, timeoutMs, waits }))
   }
 
+  readonly answer = (...given: Parameters<typeof answerRequest>[2]) =>
+    IS_BROWSER_BUILD
+      ? needsNode('answer')
+      : answerRequest(this.#execution, (...step) => this.#begin(...step), given)
+
   readonly job = (name: string, queue: string, payload: unknown, given: StepJobOptions = {}) => {
     checkName('the queue of a step, which follows the name of the step,', queue)
     checkOptions('job', given)
@@ -140,7 +161,7 @@ export class Run {
     const { adviseOnce, unwinds } = this.#execution.deps
     if (!unwinds && !isDetached) adviseOnce('child is not cancelled', { step: name })
     const headers = { ...others.headers, ...laneHeaders(this.#execution.store) }
-    const options = { ...others, headers, messageId, [MUST_EXIST]: true }
+    const options = { ...withRunTimeout(others), headers, messageId, [MUST_EXIST]: true }
     const job = { queue: workflowQueue(workflow), payload, options, isDetached, isChild: true }
     return this.#begin(name, 'job', (init) => new JobStep(init, job))
   }
@@ -148,9 +169,7 @@ export class Run {
   readonly race = (branches: Readonly<Record<string, Define>>) => {
     const defines = Array.isArray(branches) ? [] : Object.entries(branches ?? {})
     if (defines.length === 0)
-      throw new InvalidOptionError(
-        "race takes an object with a function for each branch, as in race({ paid: (branch) => branch.waitFor('paid') })",
-      )
+      throw new InvalidOptionError(problemText('race needs an object of functions'))
     for (const [name, define] of defines) checkCallback(`branch '${name}' of race`, define)
     return this.#beginGroup(defines, false)
   }
@@ -187,9 +206,7 @@ export class Run {
     const begin = () => {
       if (typeof name === 'string' && name !== '' && name.length <= NAME_CHARACTERS_MAX)
         return host.begin(create({ host, branch: this.#branch, name, kind, outer }))
-      host.halt(
-        `a step needs a name of 1 to ${NAME_CHARACTERS_MAX} characters before its other arguments: correct the call`,
-      )
+      host.halt(problemText('step needs a name', NAME_CHARACTERS_MAX))
       return new Promise(() => {})
     }
     return outer?.guard(begin) ?? begin()
@@ -214,8 +231,11 @@ export class Run {
   }
 }
 
-export const UNRETURNED =
-  'the function continued after it called continueAsNew: write return run.continueAsNew(input)'
+function needsNode(what: string): never {
+  throw new InvalidOptionError(`${what} needs a worker on Node.js`)
+}
+
+export const UNRETURNED = problemText('continueAsNew is not returned')
 
 /**
  * With the new defaults, nobody can send a signal that the contract lacks, so a wait for only such
@@ -240,6 +260,6 @@ function checkSignalName(name: string): void {
   checkName('the name of a signal', name)
   if (name.length > NAME_CHARACTERS_MAX)
     throw new InvalidOptionError(
-      `the name of a signal may have ${NAME_CHARACTERS_MAX} characters, and this one has ${name.length}`,
+      problemText('name of a signal is too long', name.length, NAME_CHARACTERS_MAX),
     )
 }

@@ -1,5 +1,7 @@
 /** The errors of workflows. */
+
 import { MpregError, restoredError, type StepRecord } from '../../wire/browser.ts'
+import { problemText } from '../problem-texts.ts'
 
 /**
  * A step has failed for good. Its `cause` has the name, message, code, status, details, stack
@@ -57,9 +59,7 @@ export class WorkflowCrashError extends MpregError {
   readonly code = 'workflow_crashes'
 
   constructor(id: string, crashes: number) {
-    super(
-      `run ${id} has lost its worker ${crashes} times in a row without storing a step, also when it ran alone. Its next step probably crashes or blocks the process: correct that, and then retry the run`,
-    )
+    super(problemText('run crashes its workers', id, crashes))
   }
 }
 
@@ -72,7 +72,7 @@ export class WorkflowDefinitionError extends MpregError {
   readonly code = 'invalid_workflow'
 
   constructor(problem: string, options?: ErrorOptions) {
-    super(`${problem}, and then retry the run; its stored steps are kept`, options)
+    super(problemText('workflow is invalid', problem), options)
   }
 }
 
@@ -88,3 +88,24 @@ export class WorkflowNotFoundError extends MpregError {
     )
   }
 }
+
+/** A run has not answered a request. */
+export class RunRequestError extends MpregError {
+  override readonly name = 'RunRequestError'
+  /**
+   * - `request_refused`: the run has refused it, and is unchanged.
+   * - `request_failed`: its handler has thrown or was cancelled. It may have run some steps.
+   * - `request_unanswered`: the run has ended first. A retry of the run may still answer.
+   */
+  readonly code: `request_${Unanswered}`
+  /** For a refusal, it is the text that `refuse` has returned. */
+  readonly reason: string
+
+  constructor(request: string, outcome: Unanswered, reason: string) {
+    super(`${request} ${outcome === 'failed' ? 'has' : 'is'} ${outcome}: ${reason}`)
+    this.code = `request_${outcome}`
+    this.reason = reason
+  }
+}
+
+type Unanswered = 'refused' | 'failed' | 'unanswered'

@@ -39,6 +39,8 @@ export interface SharedSchedule {
   /** When the next tick is due, in Unix milliseconds. */
   readonly dueMs: number
   readonly body: string
+  /** It is only read. Declaring a schedule again does not change it. */
+  readonly isPaused?: boolean
   /** Set by a writer that changes only the message. A stored due time then stays as it is. */
   readonly keepsDue?: boolean
 }
@@ -82,6 +84,8 @@ export interface SharedJobFacts {
   readonly rivals?: string | undefined
   /** The run begins above the limit of its key, because a worker of release 0.5.0 asks for that. */
   readonly isNested?: true | undefined
+  /** The run is cancelled this long after it has entered its queue. */
+  readonly timeoutMs?: number | undefined
 }
 
 export interface SharedAdded {

@@ -1,4 +1,5 @@
 /** The jobs of a local queue, kept in memory or on the node's disk. */
+
 import { type Cancel, copiedText } from '../../../../../base/index.ts'
 import {
   hasEnded,
@@ -25,6 +26,7 @@ import {
   type BlockAnswer,
   type BlockedJob,
   type BlockedListener,
+  type CopiedHistory,
   type FailedParent,
   type JobStore,
   type JobWatcher,
@@ -43,6 +45,7 @@ import type { Backlog } from '../storage/backlog.ts'
 import type { JobMessages, JobRecords } from './job-records.ts'
 import { ARRIVING, isHistory, replaces } from './job-transfer.ts'
 import { JobTurns } from './job-turns.ts'
+import { LocalDeadlines } from './local-deadlines.ts'
 import { LocalSignals } from './local-signals.ts'
 import { LocalSlots } from './local-slots.ts'
 import { LocalSteps } from './local-steps.ts'
@@ -54,6 +57,7 @@ export class LocalJobs implements JobStore, JobMessages {
   readonly #state: LocalQueueState
   readonly #records: JobRecords
   readonly #turns: JobTurns
+  readonly #deadlines: LocalDeadlines
   readonly #lifecycle: MessageLifecycle
   readonly #acknowledgements: Acknowledgements
   readonly #contents: LocalContents
@@ -82,8 +86,13 @@ export class LocalJobs implements JobStore, JobMessages {
     this.signals = new LocalSignals(state, this.#turns)
     this.slots = new LocalSlots(state, this.#turns, this.steps, pending)
     this.#records.slots = this.slots
+    this.#deadlines = new LocalDeadlines(state)
+    this.#records.deadlines = this.#deadlines
     this.#records.messages = this
-    this.#records.onClose(() => this.steps.close())
+    this.#records.onClose(() => {
+      this.steps.close()
+      this.#deadlines.close()
+    })
     this.#records.onTidy(() => this.#endLost(this.#records.queued.keys()))
     this.#records.onMerged((entries) => this.#takeOver(entries))
   }
@@ -106,6 +115,10 @@ export class LocalJobs implements JobStore, JobMessages {
     for (const { job_id: id } of reports)
       if (!this.#records.queued.has(id)) this.#state.journal?.checkSaved(id, '')
     return reports
+  }
+
+  followOverdue(listener: (id: string) => void): Cancel {
+    return this.#deadlines.follow(listener)
   }
 
   isNew(id: string): boolean {
@@ -168,7 +181,7 @@ export class LocalJobs implements JobStore, JobMessages {
     if (letter !== undefined) this.#state.journal?.record(['forget', letter])
   }
 
-  async block(id: string, job: BlockedJob): Promise<BlockAnswer> {
+  async block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer> {
     const records = this.#records
     const [known] = await this.#rows([id])
     if (known !== undefined || records.peek(id)) {
@@ -180,7 +193,7 @@ export class LocalJobs implements JobStore, JobMessages {
     const row = { key: keyOf(job.options), traceId: traceIdOf(job.options) }
     records.apply('block', newRow(id, 'unknown', records.nowMs()), {
       row,
-      parts: blockedParts(job),
+      parts: [...blockedParts(job), ...(history ? partsOf(history) : [])],
     })
     try {
       await this.#state.journal?.written()
@@ -356,7 +369,7 @@ export class LocalJobs implements JobStore, JobMessages {
     return {
       blocked: blocked.size,
       suspended: this.#records.suspended,
-      next_wake_at: this.steps.nextWakeAt,
+      next_wake_at: earlierOf(this.steps.nextWakeAt, this.#deadlines.nextAt),
       outcomes_kept: archive.endedJobs,
       outcomes_dropped: archive.dropped,
       waits: oldest.map((id) => ({ job_id: id, waits_for: this.#waitsOf(id) })),
@@ -469,4 +482,12 @@ export class LocalJobs implements JobStore, JobMessages {
       else if (!isAnyStored) this.#records.apply('remove', record)
     }
   }
+}
+
+function partsOf({ parts, signalCount }: CopiedHistory): JobPart[] {
+  return [...parts, { name: JOB_PARTS.signalCount, value: String(signalCount) }]
+}
+
+function earlierOf(a: number | null, b: number | null): number | null {
+  return a === null || b === null ? (a ?? b) : Math.min(a, b)
 }
