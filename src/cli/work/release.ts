@@ -90,7 +90,7 @@ async function awaitOutcome(release: string, flags: CheckFlags): Promise<Outcome
   const deadlineMs = performance.now() + flags.wait * 1000
   const starts = new SeenStarts()
   let client: MonitorClient | undefined
-  let last: ReleaseCheck | null = null
+  let lastState = ''
   let shown = ''
   for (;;) {
     let outcome: Outcome
@@ -110,10 +110,10 @@ async function awaitOutcome(release: string, flags: CheckFlags): Promise<Outcome
     // The history of a replica that has just stopped is missing until another one has taken it
     // over.
     const isCrashing = check?.faults[0]?.code === 'node_restarting'
-    const isConfirmed = isCrashing || (isVerdict && check?.state === last?.state)
+    const isConfirmed = isCrashing || (isVerdict && check?.state === lastState)
     const leftMs = deadlineMs - performance.now()
     if (isConfirmed || leftMs <= 0) return outcome
-    last = check
+    lastState = check?.state ?? ''
     if (summary !== shown && !isVerdict) notice(progressText(outcome))
     shown = summary
     await sleep(Math.min(isVerdict ? CONFIRM_MS : POLL_MS, leftMs))
