@@ -23,6 +23,8 @@ export interface Finding extends ReplayDifference {
   readonly isCertain: boolean
   /** A sentence that says why it is not certain. */
   readonly doubt?: string | undefined
+  /** Whether the error is one that correct code could throw on purpose. */
+  readonly mayBeIntended?: boolean
   /** Whether a new step has the fingerprint of the stored one that it replaces. */
   readonly isSameWork?: boolean
   /** It tells findings of one kind apart, without the names and values of one run. */

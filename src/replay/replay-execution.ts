@@ -139,7 +139,6 @@ export class ReplayExecution extends Execution {
   }
 
   override resultOf(step: OpenStep, record: StepRecord): unknown {
-    this.#reads?.forget()
     const assumed = this.#assumed.get(step)
     if (assumed !== undefined) return assumed()
     const value = super.resultOf(step, record)
@@ -155,6 +154,7 @@ export class ReplayExecution extends Execution {
     const asked = this.asked.get(step)
     if (asked === undefined) return
     this.#unsettled.delete(asked)
+    this.#reads?.endReaction(this.#seenExported)
     const place = step.latest?.place ?? this.#exportedLength
     const seen = place < this.#exportedLength ? place + 1 : asked.after
     this.#seenExported = Math.max(this.#seenExported, seen)

@@ -48,7 +48,8 @@ export async function replayRun(
     if (thrown === undefined || other?.isCertain) thrown = other
   }
   // The steps after an error are missed only because of it.
-  if (thrown?.isCertain && first.frontier === undefined) return { first, findings: [thrown] }
+  const isSettled = thrown?.isCertain && !(thrown.mayBeIntended && hasInserted(first))
+  if (thrown && isSettled && first.frontier === undefined) return { first, findings: [thrown] }
   const { finding, missed } = await stepFinding(run, all, rehearse)
   const judged = reconciled(thrown, finding, missed)
   const cleanup = finding?.isCertain
@@ -63,12 +64,13 @@ function reconciled(
   ofStep: Finding | undefined,
   missed: readonly PlacedRecord[],
 ): (Finding | undefined)[] {
-  if (thrown === undefined || thrown.isCertain) return [thrown, ofStep]
+  if (thrown === undefined || (thrown.isCertain && !thrown.mayBeIntended)) return [thrown, ofStep]
   // With another result, the function has come to the stored step before which it threw.
   const isAvoided =
     thrown.step !== undefined && !missed.some(({ record }) => record.name === thrown.step)
   if (isAvoided) return [ofStep]
-  if (!ofStep?.isCertain) return [thrown, ofStep]
+  if (thrown.isCertain && thrown.step !== undefined) return [thrown]
+  if (thrown.isCertain || !ofStep?.isCertain) return [thrown, ofStep]
   // The new step is probably that of a `catch` block, through which the error has passed.
   const { unlessTogether } = ofStep
   const certain = {
@@ -92,8 +94,7 @@ async function stepFinding(
   const [first] = earlier as [Rehearsal]
   const all = [...earlier]
   let missed = earlier.reduce(missedBy, first.execution?.unreached ?? [])
-  const hasInserted = first.asked.some(({ isInserted }) => isInserted)
-  for (const newSteps of hasInserted ? OTHER_OUTCOMES : []) {
+  for (const newSteps of hasInserted(first) ? OTHER_OUTCOMES : []) {
     if (missed.length === 0 || isPlainRename(first, missed)) break
     // A cancelled run begins no new step, so one that ends at once would hide what it skips.
     if (newSteps === 'at once' && isCancelled(run)) break
@@ -110,6 +111,10 @@ async function stepFinding(
   return { finding, missed }
 }
 
+function hasInserted({ asked }: Rehearsal): boolean {
+  return asked.some(({ isInserted }) => isInserted)
+}
+
 function missedBy(missed: PlacedRecord[], rehearsal: Rehearsal): PlacedRecord[] {
   if (missed.length === 0) return missed
   const reached = new Set(rehearsal.asked.map(({ step }) => step.name))
@@ -123,8 +128,7 @@ async function cleanupAtRisk(
   first: Rehearsal,
   rehearse: Rehearse,
 ): Promise<Finding | undefined> {
-  const hasInserted = first.asked.some(({ isInserted }) => isInserted)
-  if (!hasInserted || options.cancellation !== 'unwind' || !isOpen(run) || isCancelled(run))
+  if (!hasInserted(first) || options.cancellation !== 'unwind' || !isOpen(run) || isCancelled(run))
     return undefined
   const later = await rehearse({ cancels: 'later' })
   if (later.inserted === undefined) return undefined

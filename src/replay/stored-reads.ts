@@ -4,6 +4,7 @@
  * and it counts only if it throws the same error.
  */
 import { describeThrown } from '../base/index.ts'
+import type { StepRecord } from '../wire/index.ts'
 import { captureStack, lineIn } from './code-lines.ts'
 
 interface Read {
@@ -22,9 +23,17 @@ export class StoredReads {
   #latest: Read | undefined
   /** The latest read of a missing member in each line. An error may pass a cleanup on its way. */
   readonly #missing = new Map<string | undefined, Read>()
+  /** The last read of each reaction, by the number of records that the function had seen. */
+  readonly #lastAfter = new Map<number, Read>()
   readonly #proxies = new WeakMap<object, object>()
 
-  /** The function has got or used something else, which may be the cause from now on. */
+  /** The function is about to get another outcome. */
+  endReaction(seen: number): void {
+    if (this.#latest !== undefined) this.#lastAfter.set(seen, this.#latest)
+    this.forget()
+  }
+
+  /** The function has used something else, which may be the cause from now on. */
   forget(): void {
     this.#latest = undefined
   }
@@ -48,12 +57,18 @@ export class StoredReads {
     return proxy
   }
 
-  /** Returns a sentence if a read explains the error. It is the last one, or in the same line. */
-  explain(error: unknown): string | undefined {
+  /**
+   * Returns a sentence if a read explains the error. That is the last one, one in the same line, or
+   * the last one before the function has left out a stored step.
+   */
+  explain(error: unknown, leftOut: StepRecord | undefined): string | undefined {
     const { message } = describeThrown(error)
     const line = lineIn(Object(error).stack)
     const ofLine = line === undefined ? undefined : this.#missing.get(line)
-    return [this.#latest, ofLine].map((read) => read && sentenceOf(read, message)).find(Boolean)
+    const beforeGap = leftOut && this.#lastAfter.get(leftOut.after)
+    return [this.#latest, ofLine, beforeGap]
+      .map((read) => read && sentenceOf(read, message))
+      .find(Boolean)
   }
 }
 

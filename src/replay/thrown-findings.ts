@@ -11,7 +11,7 @@ import {
   StepFailedError,
   WorkflowDefinitionError,
 } from '../client/for-replay.ts'
-import { InvalidOptionError } from '../wire/index.ts'
+import { InvalidOptionError, type StepRecord } from '../wire/index.ts'
 import { lineIn } from './code-lines.ts'
 import type { Finding } from './finding.ts'
 import type { Plan, Rehearsal } from './rehearsal.ts'
@@ -47,7 +47,10 @@ export async function thrownFinding(
   const { error } = ending
   const ground = groundFor(run, rehearsal, error)
   if (ground === undefined) return undefined
-  const cause = (await throwingAgain(error, repeat({ watchesReads: true })))?.reads?.explain(error)
+  const cause = (await throwingAgain(error, repeat({ watchesReads: true })))?.reads?.explain(
+    error,
+    leftOutIn(rehearsal),
+  )
   let verdict = verdictOn(rehearsal, error, ground, cause)
   if (verdict === undefined) return undefined
   // A placeholder is true, and may lead into a branch that this run would never take.
@@ -72,6 +75,7 @@ export async function thrownFinding(
       .join(' '),
     remedy: remedyFor(error, cause),
     line,
+    mayBeIntended: cause === undefined && !isMistake(error),
     doubt: DOUBTS[verdict],
     isCertain: verdict === 'certain',
     ...(ground === 'only a stored value' && { unlessFailedWith: comparedPartOf(error) }),
@@ -90,8 +94,10 @@ function groundFor(
   const hasStepsAhead = execution?.ahead.some(({ record }) => record.error === undefined)
   const hasEndedCleanly = run.state === 'completed' || run.records.at(-1)?.note === 'unwound'
   if (frontier === undefined && (hasStepsAhead || hasEndedCleanly)) return 'went on'
+  if (isOfStep(error)) return undefined
+  const hasLeftOut = execution !== undefined && execution.unreached.length > 0
   // A run that was stopped or has failed says nothing about the code after its last step.
-  if (!isOpen(run) || isOfStep(error)) return undefined
+  if (!isOpen(run)) return hasLeftOut && unknown === 'none' ? 'only a stored value' : undefined
   if (isMistake(error)) return 'mistake'
   return unknown === 'none' ? 'only a stored value' : undefined
 }
@@ -110,6 +116,10 @@ function verdictOn(
   if (unknown === 'none' || cause !== undefined || error instanceof ReferenceError) return 'certain'
   if (unknown === 'used') return undefined
   return execution?.refused === undefined ? 'assumed' : 'certain'
+}
+
+function leftOutIn({ execution }: Rehearsal): StepRecord | undefined {
+  return execution?.unreached[0]?.record
 }
 
 function comparedPartOf(error: unknown): string {

@@ -11,4 +11,6 @@ it('the check finds the edits that harm an open run, and none of the safe ones',
   const { harmful, safe } = await checkEdits(1, 60)
   expect(harmful).toBeGreaterThan(2)
   expect(safe).toBeGreaterThan(10)
+  // These have an inserted step that loses a race, and an error that passes a stored cleanup.
+  for (const seed of [187, 773, 2691]) await checkEdits(seed, 1)
 })
