@@ -199,7 +199,7 @@ export const topCommands: readonly TopCommand[] = [
       pause: 'mpreg workflow pause document nightly',
       resume: 'mpreg workflow resume document nightly',
       trigger: 'mpreg workflow trigger document nightly',
-      backfill: 'mpreg workflow backfill document nightly --since 3d',
+      backfill: 'mpreg workflow backfill document nightly --since 12h',
       export: 'mpreg workflow export document report-7',
       replay: 'mpreg workflow replay run.json workflows/worker.ts',
       check: 'mpreg workflow check workflows/worker.ts',

@@ -19,6 +19,7 @@ export function declareControlCommands(workflow: Command): void {
     .argument('<step>', 'name of the first step that runs again')
     .option('--id <id>', 'id of the fork; a known one is not started again; default: a new id')
     .option('--copy-signals', 'also copy the signals that no copied step has taken')
+    .option('--run-timeout <seconds>', 'cancel the fork if it has not ended by then', Number)
     .option('--dry-run', 'start nothing, and only say what would happen again')
     .action(fork)
 
@@ -50,14 +51,20 @@ export function declareControlCommands(workflow: Command): void {
   onSchedule('backfill', 'Start a run for each past time of a schedule that has none.')
     .requiredOption('--since <time>', 'the earliest time, such as 2h or 03:12', date)
     .option('--until <time>', 'the latest time; default: now', date)
-    .action((name: string, schedule: string, flags: Flags<{ since: Date; until?: Date }>) =>
-      withClient(flags, async ({ workflows }) => {
-        const range = { from: flags.since, to: flags.until }
-        for (const run of await workflows.backfillSchedule(name, schedule, range)) {
-          const { id, isNew, scheduledFor } = run
-          print(encodeJson({ id, scheduled_for: scheduledFor.toISOString(), is_new: isNew }))
-        }
-      }),
+    .option('--allow-repeats', 'also start the times whose runs may have been pruned')
+    .action(
+      (
+        name: string,
+        schedule: string,
+        flags: Flags<{ since: Date; until?: Date; allowRepeats?: true }>,
+      ) =>
+        withClient(flags, async ({ workflows }) => {
+          const range = { from: flags.since, to: flags.until, allowRepeats: flags.allowRepeats }
+          for (const run of await workflows.backfillSchedule(name, schedule, range)) {
+            const { id, isNew, scheduledFor } = run
+            print(encodeJson({ id, scheduled_for: scheduledFor.toISOString(), is_new: isNew }))
+          }
+        }),
     )
 }
 
@@ -65,13 +72,14 @@ function fork(
   name: string,
   id: string,
   from: string,
-  flags: Flags<{ id?: string; copySignals?: true; dryRun?: true }>,
+  flags: Flags<{ id?: string; copySignals?: true; dryRun?: true; runTimeout?: number }>,
 ): Promise<void> {
   const options = { from, copySignals: flags.copySignals }
   return withClient(flags, async ({ workflows }) => {
     if (flags.dryRun)
       return print(encodeJson({ plan: await workflows.previewFork(name, id, options) }))
-    const run = await workflows.fork(name, id, { ...options, id: flags.id })
+    const timeoutMs = flags.runTimeout === undefined ? undefined : 1000 * flags.runTimeout
+    const run = await workflows.fork(name, id, { ...options, id: flags.id, timeoutMs })
     print(encodeJson({ id: run.id, is_new: run.isNew, plan: run.plan ?? null }))
   })
 }

@@ -214,6 +214,7 @@ export {
   storedError,
   storedErrorText,
 } from './systems/stored-error.ts'
+export { storedOriginOf } from './systems/stored-origin.ts'
 export { ownerOfJob, userJobId } from './systems/user-jobs.ts'
 export type { TraceHop } from './trace-context.ts'
 export { traceContextOf } from './trace-context.ts'

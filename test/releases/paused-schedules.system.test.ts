@@ -2,10 +2,25 @@
 import { expect, it } from 'vitest'
 import * as current from '../../src/index.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
-import { inPostgres, startNode } from './nodes.ts'
+import { inPostgres, STORAGES, startNode } from './nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const release: typeof current = await import(buildRelease('0.5.0').module('index.js'))
+
+it.each(STORAGES)('a backfill in %s repeats no tick of release 0.5.0', async (kind, open) => {
+  const storage = await open()
+  const old = await startNode(release, storage)
+  const ticks: Date[] = []
+  await old.workflow('tick', (run) => void ticks.push(run.scheduledFor as Date)).ready
+  await old.workflows.schedule('tick', 'often', { cron: '* * * * * *' })
+  await expect.poll(() => ticks.length).toBeGreaterThan(0)
+  await old.stop()
+  const { workflows } = await startNode(current, storage)
+  const from = ticks[0] as Date
+  const backfill = workflows.backfillSchedule('tick', 'often', { from, to: from })
+  if (kind === 'SQLite') await expect(backfill).rejects.toThrow('under another id')
+  else expect(await backfill).toMatchObject([{ isNew: false }])
+})
 
 it.runIf(isPostgresNeeded)(
   'release 0.5.0 sends no tick of a paused schedule, and runs forks',

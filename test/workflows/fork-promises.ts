@@ -54,6 +54,8 @@ export function forkPromises(): void {
     await fork('a', { id: 'large' }).toThrow('another run has the id large')
     await fork('a', { id: 'mpreg-user/ada/1' }).toThrow('names a user')
     await fork('large', {}).toThrow('its input was too large')
+    await fork('a', { headers: { 'x-mpreg-job': '' } }).toThrow('is reserved')
+    await fork('a', { headers: { count: 1 } }).toThrow('headers')
     await fork('a', { form: 'only' }).toThrow("fork has no option 'form'")
     await fork('a', { from: undefined }).toThrow("the option 'from'")
   })
@@ -197,6 +199,58 @@ export function forkPromises(): void {
     const chunks: unknown[] = []
     for await (const event of fork.output()) if (event.type === 'chunk') chunks.push(event.value)
     expect(chunks).toEqual(['b'])
+  })
+
+  it('have the priority and the time of a completed run, and the headers that they are given', async () => {
+    const { name, queue, stop } = await define(async (run, round: number | null) =>
+      round === 0 ? run.continueAsNew(1) : run.step('a', () => 1),
+    )
+    const headers = { schedule: 'nightly', due_at: '2025-03-01T00:00:00.000Z' }
+    for (const input of [0, null]) {
+      const options = { id: `run-${input}`, priority: 7, headers: { ...headers, secret: 's' } }
+      await (await sender.workflows.start(name, input, options)).result()
+    }
+    await (await sender.workflows.fork(name, 'run-0', { from: 'a', id: 'fork' })).result()
+    await stop()
+    for (const id of ['run-0', 'run-null', 'fork']) {
+      const fork = await sender.workflows.fork(name, id, { from: 'a', headers: { ticket: id } })
+      await expect.poll(() => fork.status()).toMatchObject({ state: 'waiting' })
+    }
+    const kwargs = { queue_name: queue, subscriber_id: 'test', max_messages: 3 }
+    const messages = (await sender.callWith({ kwargs }, 'queue_receive')) as { options: object }[]
+    expect(messages.map(({ options }) => options)).toMatchObject(
+      ['run-0', 'run-null', 'fork'].map((ticket) => ({
+        priority: 7,
+        headers: { ...headers, ticket },
+      })),
+    )
+  })
+
+  it('are told from other runs after both have started over', async () => {
+    let isFixed = false
+    const { name } = await define(async (run, round: number) =>
+      (await run.step('a', () => isFixed)) && round === 0 ? run.continueAsNew(1) : round,
+    )
+    const complete = async (id: string) => (await sender.workflows.start(name, 0, { id })).result()
+    await complete('original')
+    isFixed = true
+    await complete('other')
+    const fork = (id: string) => sender.workflows.fork(name, 'original', { from: 'a', id })
+    expect(await (await fork('fork')).result()).toBe(1)
+    expect((await fork('fork')).isNew).toBe(false)
+    await expect(fork('other')).rejects.toThrow('another run has the id other')
+  })
+
+  it('end at a deadline of their own', async () => {
+    const { name, start } = await define((run) => run.waitFor('never'))
+    const run = await start()
+    await suspended(run)
+    const fork = (timeoutMs: number) =>
+      sender.workflows.fork(name, run.id, { from: 'never', timeoutMs })
+    await expect((await fork(100)).result()).rejects.toMatchObject({ details: { timedOut: true } })
+    await expect(fork(0)).rejects.toThrow('timeoutMs')
+    await expect(fork(1e13)).rejects.toThrow('at most')
+    expect(await run.status()).toMatchObject({ state: 'suspended' })
   })
 
   it('wait for a slot of their key, and replace no run', async () => {

@@ -7,8 +7,8 @@
  * message's visibility timeout. The client keeps extending that timeout while the handler runs.
  */
 
-import { backoffMs, withTimeLimit } from '../../base/index.ts'
-import { type DependencyOutcome, JOB_HEADER } from '../../wire/browser.ts'
+import { backoffMs, IS_BROWSER_BUILD, withTimeLimit } from '../../base/index.ts'
+import { type DependencyOutcome, JOB_HEADER, workflowOfQueue } from '../../wire/browser.ts'
 import { checksOwnPayload } from '../contract/own-payload.ts'
 import { ClientClosedError } from '../errors.ts'
 import { isNonRetryable } from '../non-retryable.ts'
@@ -33,6 +33,7 @@ interface TakenMessage {
   readonly options?: {
     readonly headers?: Readonly<Record<string, string>>
     readonly visibility_timeout_seconds?: number
+    readonly priority?: number
     readonly order_key?: string
     readonly fair_key?: string
   }
@@ -248,6 +249,8 @@ export class QueueConsumer<T> implements Consumer {
     }
     const hasKey = options.order_key !== undefined || options.fair_key !== undefined
     const job = headers[JOB_HEADER] === undefined ? undefined : this.#jobOf(given, work)
+    if (!IS_BROWSER_BUILD && job && options.priority && workflowOfQueue(this.queue))
+      job.priority = options.priority
     const message = job ?? new HandledMessage(given)
     work.handled = message
     try {

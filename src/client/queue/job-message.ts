@@ -104,6 +104,8 @@ export class JobMessage<T> extends HandledMessage<T> {
   /** It differs after each retry of the job, and is undefined before the first one. */
   readonly retryKey: string | undefined
   observer: JobObserver | undefined
+  /** It is set only for a run whose priority is not 0, and not in a browser. */
+  declare priority?: number
 
   constructor(message: MessageFields<T>, link: JobLink) {
     // Remove the job header, so that a handler that forwards the headers does not turn its own

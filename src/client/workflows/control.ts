@@ -15,6 +15,7 @@ export interface ControlledWorkflows extends Pick<WorkflowClient, 'get'> {
 }
 
 const PREVIEW = { from: is.text, user: is.text, copySignals: is.flag }
+const FORK = { ...PREVIEW, id: is.text, timeoutMs: is.positiveMilliseconds, headers: is.object }
 const date: OptionRule = {
   holds: (value) => value instanceof Date && !Number.isNaN(value.getTime()),
   wanted: 'a valid Date',
@@ -32,6 +33,8 @@ export function controlOf({ ask, get }: ControlledWorkflows): WorkflowControl {
       step: from,
       fork_id: forkId,
       copy_signals: copySignals,
+      timeout_ms: Number.isFinite(options.timeoutMs) ? options.timeoutMs : null,
+      headers: options.headers ?? null,
       dry_run: isDryRun,
     })) as ForkAnswer
   }
@@ -43,7 +46,7 @@ export function controlOf({ ask, get }: ControlledWorkflows): WorkflowControl {
 
   return {
     async fork(name, id, options) {
-      check('fork', options, { ...PREVIEW, id: is.text })
+      check('fork', options, FORK)
       const answer = await fork(name, id, options, false)
       return Object.assign(handleOf(name, answer), { plan: answer.plan ?? undefined })
     },
@@ -61,10 +64,14 @@ export function controlOf({ ask, get }: ControlledWorkflows): WorkflowControl {
       return handleOf(name, await onSchedule<ScheduledJob>(name, schedule, 'trigger', more))
     },
     async backfillSchedule(name, schedule, range) {
-      check('backfillSchedule', range, { from: date, to: date })
+      check('backfillSchedule', range, { from: date, to: date, allowRepeats: is.flag })
       if (range?.from === undefined)
         throw new InvalidOptionError("backfillSchedule needs the option 'from', a Date")
-      const more = { from_ms: range.from.getTime(), to_ms: range.to?.getTime() ?? null }
+      const more = {
+        from_ms: range.from.getTime(),
+        to_ms: range.to?.getTime() ?? null,
+        allow_repeats: range.allowRepeats ?? false,
+      }
       const { jobs } = await onSchedule<{ jobs: ScheduledJob[] }>(name, schedule, 'backfill', more)
       return jobs.map((job) =>
         Object.assign(handleOf(name, job), { scheduledFor: new Date(job.due_ms) }),

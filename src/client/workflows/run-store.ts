@@ -17,6 +17,7 @@ import {
   type RunStart,
   type RunWait,
   type StepRecord,
+  storedOriginOf,
 } from '../../wire/browser.ts'
 import { problemText } from '../problem-texts.ts'
 import { isPassingOrLost } from '../queue/delivery-requests.ts'
@@ -170,7 +171,9 @@ export class RunStore {
     const json = encodeJson(this.message.payload)
     const input = json.slice(0, RUN_INPUT_KEPT).toWellFormed()
     this.#forOperators = { ...this.#forOperators, input }
-    const origin = IS_BROWSER_BUILD ? undefined : originOf(json, this.message.headers)
+    const origin = IS_BROWSER_BUILD
+      ? undefined
+      : storedOriginOf(json, this.message.headers, this.message.priority)
     if (origin !== undefined) this.#forOperators = { ...this.#forOperators, origin }
   }
 
@@ -205,6 +208,12 @@ export class RunStore {
     this.#canWrite = false
     const first = { ...this.#noteOf('start'), result: start, generation: start.generation }
     if (!IS_BROWSER_BUILD && this.history.answeredKeys) Object.assign(first, { has_answered: true })
+    if (!IS_BROWSER_BUILD) {
+      const { headers, priority } = this.message
+      const { fork_of } = this.history.records[0]?.record.origin ?? {}
+      const origin = storedOriginOf('', headers, priority)
+      Object.assign(first, { origin: fork_of === undefined ? origin : { ...origin, fork_of } })
+    }
     const records = `[${this.#textOf(first)}]`
     const isOver = await this.#requests.restart(records, this.history.spentSignals())
     if (!isOver) await this.#requests.suspend(JOB_PLACE_MAX, 0)
@@ -319,15 +328,6 @@ export class RunStore {
     const generation = start?.generation
     return encodeJson(defined({ generation, ...record, at: this.now(), retry: retryKey }))
   }
-}
-
-function originOf(
-  json: string,
-  { due_at, schedule }: Readonly<Record<string, string>>,
-): StepRecord['origin'] {
-  const isKept = json.length >= RUN_INPUT_KEPT && json.length <= JOB_RESULT_CHARACTERS_MAX
-  if (!isKept && schedule === undefined) return undefined
-  return defined({ input: isKept ? json : undefined, schedule, due_at })
 }
 
 /** Another delivery would repeat the step, and be refused in the same way. */

@@ -157,6 +157,10 @@ export interface ForkOptions extends JobOwner {
   readonly id?: string | undefined
   /** Whether the fork also gets the signals that no copied step has taken. Default false. */
   readonly copySignals?: boolean | undefined
+  /** The fork is cancelled after this time, as in `start`. The original's timeout is not copied. */
+  readonly timeoutMs?: number | undefined
+  /** The headers of the fork. Those of the original are not copied. */
+  readonly headers?: Readonly<Record<string, string>> | undefined
 }
 
 /** These methods need Node.js. In a browser, they reject with an `InvalidOptionError`. */
@@ -175,7 +179,7 @@ export interface WorkflowControl<A = unknown> {
   previewFork(
     name: WorkflowName<A>,
     id: string,
-    options: Omit<ForkOptions, 'id'>,
+    options: Omit<ForkOptions, 'headers' | 'id' | 'timeoutMs'>,
   ): Promise<ForkPlan>
   /**
    * Makes a schedule skip its times, also after it has been declared again.
@@ -199,11 +203,17 @@ export interface WorkflowControl<A = unknown> {
   /**
    * Starts a run for each past time of a schedule that has none, at most 1,000. The range includes
    * both ends, and `to` is the present by default.
+   * @param range.allowRepeats Without it, the call rejects if a time may have had a run that can no
+   *   longer be found.
    * @returns A handle for each time, oldest first. Its `isNew` is false if the run existed before.
    */
   backfillSchedule<W extends WorkflowName<A>>(
     name: W,
     schedule: string,
-    range: { readonly from: Date; readonly to?: Date | undefined },
+    range: {
+      readonly from: Date
+      readonly to?: Date | undefined
+      readonly allowRepeats?: boolean | undefined
+    },
   ): Promise<(RunHandle<A, W> & { readonly scheduledFor: Date })[]>
 }

@@ -208,7 +208,10 @@ export interface StepRecord {
    * because a completed job has no payload.
    */
   readonly input?: string | undefined
-  /** What else a replay of the completed run needs, if anything. It stands beside `input`. */
+  /**
+   * What else a replay or a fork of the completed run needs, if anything. It stands beside `input`,
+   * or in the `start` note of a later generation.
+   */
   readonly origin?: StoredOrigin | undefined
 }
 
@@ -218,6 +221,8 @@ export interface StoredOrigin {
   /** The values of the headers `schedule` and `due_at`. */
   readonly schedule?: string | undefined
   readonly due_at?: string | undefined
+  /** The priority of the run, unless it is 0. */
+  readonly priority?: number | undefined
   /** Set for a fork. It names the original run, and the first step that was not copied. */
   readonly fork_of?: { readonly job_id: string; readonly step: string } | undefined
 }

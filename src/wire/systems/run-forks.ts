@@ -47,6 +47,8 @@ export const FORK_OPERATIONS = {
       step: required<string>('str', 'name of the first step that runs again'),
       fork_id: nullable<string>('str', 'id of the new run; default: a new id'),
       copy_signals: optional<boolean>('bool', 'also the signals that no copied step took', false),
+      timeout_ms: nullable<number>('float', 'the new run is cancelled after this time'),
+      headers: nullable<object>('dict', 'the headers of the new run'),
       dry_run: optional<boolean>('bool', 'store nothing, and only return the plan', false),
       local_only,
     },

@@ -2,6 +2,7 @@
 import {
   local_only,
   nullable,
+  optional,
   output,
   type QueueOperation,
   queue_name,
@@ -46,6 +47,7 @@ export const SCHEDULE_OPERATIONS = {
       ...schedule,
       from_ms: required<number>('float', 'the earliest time, in Unix milliseconds'),
       to_ms: nullable<number>('float', 'the latest time, in Unix milliseconds; default: now'),
+      allow_repeats: optional<boolean>('bool', 'also times whose runs may be pruned', false),
       local_only,
     },
     output: output<{ readonly jobs: readonly ScheduledJob[] }>(),

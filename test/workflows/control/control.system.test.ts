@@ -24,6 +24,7 @@ it('the commands fork a run and control a schedule, and the audit log has their 
     await command(
       'backfill',
       'yearly',
+      '--allow-repeats',
       '--since',
       '2023-06-01 00:00',
       '--until',
@@ -34,7 +35,11 @@ it('the commands fork a run and control a schedule, and the audit log has their 
   await node.workflows.get('report', 'a').result()
   const { plan } = await command('fork', 'a', 'write', '--dry-run')
   expect(plan.repeats).toEqual([{ step: 'write', kind: 'step' }])
-  expect(await command('fork', 'a', 'write', '--id', 'b')).toEqual({ id: 'b', is_new: true, plan })
+  expect(await command('fork', 'a', 'write', '--id', 'b', '--run-timeout', '600')).toEqual({
+    id: 'b',
+    is_new: true,
+    plan,
+  })
 
   const audit = async () => JSON.stringify((await json('/mgmt/v1/audit')).body)
   await expect.poll(audit, { timeout: 10_000 }).toContain("forked at step 'write' as run b")

@@ -30,8 +30,10 @@ describe('a schedule', () => {
     )
     const hoursAgo = (hours: number) =>
       new Date(1000 * (fabric.env(0).clock.wall() - hours * 3_600) + 1)
-    const backfill = (hours: number) =>
-      fabric.settle(workflows.backfillSchedule('report', 'hourly', { from: hoursAgo(hours) }))
+    const backfill = (hours: number, more = {}) =>
+      fabric.settle(
+        workflows.backfillSchedule('report', 'hourly', { from: hoursAgo(hours), ...more }),
+      )
     return { backfill, fabric, node, workflows }
   }
 
@@ -63,6 +65,36 @@ describe('a schedule', () => {
       expect.any(Boolean),
       true,
     ])
+  })
+
+  it.each([{ keepJobsSeconds: 7_200 }, { keepJobsMax: 2 }])(
+    'repeats a time whose run may have been pruned only on request, with %o',
+    async (queue) => {
+      const { backfill, fabric, workflows } = await hourly(queue)
+      for (let hour = 0; hour < 4; hour++) await fabric.skip(3_600_000)
+      await fabric.advance(2_000)
+      await fabric.settle(workflows.pauseSchedule('report', 'hourly'))
+      await fabric.skip(3_600_000)
+      await expect(backfill(5)).rejects.toThrow(/may have been pruned.*allowRepeats/)
+      expect((await backfill(1)).map(({ isNew }) => isNew)).toEqual([true])
+      expect((await backfill(6, { allowRepeats: true }))[0]?.isNew).toBe(true)
+    },
+  )
+
+  it('is not backfilled over the runs of an earlier schedule of its name', async () => {
+    const { backfill, fabric, workflows } = await hourly()
+    await fabric.skip(3_600_000)
+    await fabric.advance(2_000)
+    await fabric.settle(workflows.unschedule('report', 'hourly'))
+    const declare = () =>
+      fabric.settle(workflows.schedule('report', 'hourly', { cron: '0 * * * *' }))
+    await declare()
+    await fabric.settle(workflows.pauseSchedule('report', 'hourly'))
+    await fabric.skip(3_600_000)
+    await fabric.settle(workflows.start('report', null))
+    await declare()
+    await expect(backfill(3)).rejects.toThrow(/under another id.*allowRepeats/)
+    expect((await backfill(1)).map(({ isNew }) => isNew)).toEqual([true])
   })
 
   it('refuses what it cannot do, and starts nothing', async () => {

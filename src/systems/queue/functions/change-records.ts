@@ -80,7 +80,7 @@ function scheduleChange(done: string, undoneBy?: string): ChangesOf {
   }
 }
 
-const forkChange: ChangesOf = ([queue, id, step, , , isDryRun, isLocal]) =>
+const forkChange: ChangesOf = ([queue, id, step, , , , , isDryRun, isLocal]) =>
   isDryRun || isLocal
     ? undefined
     : {

@@ -2,7 +2,7 @@
 import { originOf } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { JobMovingError } from '../front/jobs/job-errors.ts'
-import { forkRun } from '../jobs/fork-run.ts'
+import { type ForkOrder, forkRun } from '../jobs/fork-run.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
 import { operation } from './queue-operation.ts'
@@ -23,6 +23,8 @@ export function forkFunction(
         id: input.fork_id ?? jobs.newId(),
         repeatKey: jobs.newId(),
         copiesSignals: input.copy_signals,
+        timeoutMs: input.timeout_ms ?? undefined,
+        headers: (input.headers ?? undefined) as ForkOrder['headers'],
         isDryRun: input.dry_run,
       })
       if (answer.is_new) meters?.runs.started(name, answer.job_id, originOf(call))

@@ -11,7 +11,9 @@ import {
 } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { checkMessageId } from '../front/config.ts'
+import type { OutcomeLimits } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
+import { doubtAbout } from '../jobs/missing-runs.ts'
 import type { NodeJobs, SubmitAnswer } from '../jobs/node-jobs.ts'
 import type { FoundSchedule } from '../registry/queue-catalog.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
@@ -24,6 +26,12 @@ interface ScheduleAddress {
   readonly queue_name: string
   readonly schedule_name: string
   readonly local_only: boolean
+}
+
+interface Backfill {
+  readonly from_ms: number
+  readonly to_ms: number | null
+  readonly allow_repeats: boolean
 }
 
 export function scheduleControlFunctions(
@@ -61,7 +69,7 @@ export function scheduleControlFunctions(
     ),
     operation('queue_schedule_backfill', (input, call) =>
       atQueue(input, call, async (queue) => ({
-        jobs: await (await runsOf(queue, call, input)).backfill(input.from_ms, input.to_ms),
+        jobs: await (await runsOf(queue, call, input)).backfill(input, queues.outcomeLimits),
       })),
     ),
   ]
@@ -93,18 +101,32 @@ class ScheduledRuns {
   }
 
   /** Each run gets the id of its tick, so neither a tick nor another backfill repeats it. */
-  async backfill(fromMs: number, toMs: number | null): Promise<ScheduledJob[]> {
+  async backfill(order: Backfill, limits: OutcomeLimits | undefined): Promise<ScheduledJob[]> {
     const { idsAt, schedule } = this.#found
     // With a `replaceKey`, these runs would cancel each other, and also the latest real one.
     const options = { ...schedule.options, run_replace_key: undefined }
-    const times = await this.#timesBetween(fromMs, toMs)
+    const times = await this.#timesBetween(order.from_ms, order.to_ms)
+    // All runs are looked up first, because the new ones can make the queue prune the others.
+    const keptIds = new Map<number, string>()
+    for (const dueMs of times) {
+      this.#call.signal.throwIfAborted()
+      const reports = await this.#queue.jobs.reports(idsAt(dueMs))
+      const kept = reports.find(({ state }) => state !== 'unknown')
+      if (kept !== undefined) keptIds.set(dueMs, kept.job_id)
+    }
+    const firstMs = times.find((dueMs) => !keptIds.has(dueMs))
+    if (firstMs !== undefined && !order.allow_repeats) {
+      const doubt = await doubtAbout(this.#queue, this.#found, firstMs, limits)
+      if (doubt !== undefined)
+        throw this.#error(
+          `nothing was started, because the run for ${new Date(firstMs).toISOString()} ${doubt}. Begin later, or pass allowRepeats (--allow-repeats) if these times have not run, or may run again`,
+        )
+    }
     const runs: ScheduledJob[] = []
     for (const dueMs of times) {
       this.#call.signal.throwIfAborted()
-      const ids = idsAt(dueMs)
-      const kept = (await this.#queue.jobs.reports(ids)).find(({ state }) => state !== 'unknown')
-      const id = kept?.job_id ?? (ids[0] as string)
-      const answer = kept === undefined ? await this.#submit(id, dueMs, options) : undefined
+      const id = keptIds.get(dueMs) ?? (idsAt(dueMs)[0] as string)
+      const answer = keptIds.has(dueMs) ? undefined : await this.#submit(id, dueMs, options)
       // An id is taken if its run has just been pruned.
       if (answer?.error_message != null && answer.error_code !== 'id_taken')
         throw this.#error(

@@ -5,7 +5,6 @@ import {
   encodeJson,
   type ForkAnswer,
   isOpenJob,
-  JOB_RESULT_CHARACTERS_MAX,
   type JobState,
   ownerOfJob,
   parseJson,
@@ -15,10 +14,11 @@ import {
   type RunStart,
   type SignalRecord,
   type StepRecord,
+  storedOriginOf,
   userJobId,
   workflowOfQueue,
 } from '../../../wire/index.ts'
-import { checkMessageId } from '../front/config.ts'
+import { checkMessageId, defaultOptions, sendOptions } from '../front/config.ts'
 import { JobMovingError, RunNotForkableError } from '../front/jobs/job-errors.ts'
 import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-store.ts'
 import { numberedParts } from '../front/jobs/numbered-parts.ts'
@@ -33,14 +33,16 @@ export interface ForkOrder extends ForkChoice {
   /** A new random key. See `BlockedJob.repeatKey`. */
   readonly repeatKey: string
   readonly isDryRun: boolean
+  readonly timeoutMs?: number | undefined
+  readonly headers?: Readonly<Record<string, string>> | undefined
 }
 
 /**
  * Names the fork, so that a queue with deduplication does not take it for the original's message.
  */
 const FORK_HEADER = 'x-mpreg-run-fork'
-/** These headers tie a run to its parent, its rivals, its retries and the trace of its start. */
-const TYING_HEADERS = /^(x-mpreg-|traceparent$|tracestate$)/
+/** Such headers could tie the fork to the parent or the rivals of another run. */
+const RESERVED_PREFIX = 'x-mpreg-'
 
 /** Rejects with `RunNotForkableError`, `JobMovingError`, `QueueOptionError` or `StorageError`. */
 export async function forkRun(
@@ -51,13 +53,15 @@ export async function forkRun(
   const { jobs, name } = queue
   const refuse = (why: string) => new RunNotForkableError(name, originalId, why)
   if (workflowOfQueue(name) === undefined) throw refuse('only the runs of a workflow have steps')
+  const reserved = Object.keys(order.headers ?? {}).find((one) => one.startsWith(RESERVED_PREFIX))
+  if (reserved !== undefined) throw refuse(`the header ${reserved} is reserved; rename it`)
   const owner = ownerOfJob(originalId)
   if (owner === undefined && ownerOfJob(order.id) !== undefined)
     throw refuse('the id of the fork names a user, and the original has none; choose another id')
   const id = checkMessageId(name, owner === undefined ? order.id : userJobId(owner.id, order.id))
   const forkOf = { job_id: originalId, step: order.step.toWellFormed() }
   const earlierFork = async (): Promise<ForkAnswer> => {
-    if (id !== originalId && (await mayBeFork(jobs, id, forkOf)))
+    if (id !== originalId && (await isFork(jobs, id, forkOf)))
       return { job_id: id, is_new: false, plan: null }
     throw refuse(`another run has the id ${id}; choose another id for the fork`)
   }
@@ -84,7 +88,7 @@ export async function forkRun(
   if (payload === undefined)
     throw refuse('it has completed, and its input was too large to be kept; start a new run')
   const { repeatKey } = order
-  const options = optionsOfFork(queue, job, started, id)
+  const options = optionsOfFork(queue, job, started, { ...order, id })
   const message = { topic: name, options, repeatKey }
   const refusal = await queue.refusalOf({ ...message, payload: new RawJson(payload), id })
   if (refusal !== undefined) throw refuse(refusal.text)
@@ -109,16 +113,13 @@ export async function forkRun(
 }
 
 /**
- * A fork that has continued as a new run no longer knows its original. Once it has completed, it
- * cannot be told from any other such run.
+ * A worker of release 0.5.0 drops `fork_of` when a run starts over. Only the header is left then.
  */
-async function mayBeFork(jobs: JobStore, id: string, forkOf: ForkOrigin): Promise<boolean> {
+async function isFork(jobs: JobStore, id: string, forkOf: ForkOrigin): Promise<boolean> {
   const [first] = JSON.parse((await firstList(jobs, id)) ?? '[]') as StepRecord[]
   const stored = first?.origin?.fork_of
   if (stored !== undefined) return stored.job_id === forkOf.job_id && stored.step === forkOf.step
-  const message = (await jobs.stored(id))?.message
-  const isMarked = message === undefined || message.options.headers?.[FORK_HEADER] === id
-  return first?.generation !== undefined && isMarked
+  return (await jobs.stored(id))?.message?.options.headers?.[FORK_HEADER] === id
 }
 
 type ForkOrigin = NonNullable<NonNullable<StepRecord['origin']>['fork_of']>
@@ -133,32 +134,36 @@ async function firstList(jobs: JobStore, id: string): Promise<string | undefined
   return (await jobs.parts(id, numberedPart(JOB_PARTS.step, 0), ''))[0]?.value
 }
 
-/** Of the options of a completed run, only its fair key and its schedule are still known. */
+/**
+ * The fork inherits only what is also known of a completed run.
+ * @throws {QueueOptionError} If the timeout or a header is invalid.
+ */
 function optionsOfFork(
-  { config }: Queue,
+  { config, name }: Queue,
   { key, message }: StoredJob,
-  started: RunMessage,
-  id: string,
+  { headers: { due_at, schedule }, priority }: RunMessage,
+  { headers: given, id, timeoutMs }: ForkOrder,
 ): QueueSendOptions {
   const fairKey = message === undefined ? key : message.options.fair_key
-  const headers = Object.entries(started.headers).filter(([name]) => !TYING_HEADERS.test(name))
+  // The timeout becomes a header here, because a replica of release 0.5.0 may release the fork.
+  const asked = defined({ headers: given, run_timeout_ms: timeoutMs }) as QueueSendOptions
+  const { headers } = sendOptions(name, asked, defaultOptions(config))
   return jobOptions({
-    ...defined({ priority: message?.options.priority }),
+    ...defined({ priority }),
     ...(isFair(config) && typeof fairKey === 'string' && { fair_key: fairKey }),
-    headers: { ...Object.fromEntries(headers), [FORK_HEADER]: id },
+    headers: { ...headers, ...defined({ due_at, schedule }), [FORK_HEADER]: id },
   })
 }
 
 /** A worker adds this only to a run without records. See `messageOfRun`. */
 function originOf(
   payload: string,
-  { headers: { due_at, schedule } }: RunMessage,
+  { headers, priority }: RunMessage,
   forkOf: ForkOrigin,
 ): Pick<StepRecord, 'input' | 'origin'> {
-  const isKept = payload.length >= RUN_INPUT_KEPT && payload.length <= JOB_RESULT_CHARACTERS_MAX
   return {
     input: payload.slice(0, RUN_INPUT_KEPT).toWellFormed(),
-    origin: defined({ input: isKept ? payload : undefined, schedule, due_at, fork_of: forkOf }),
+    origin: { ...storedOriginOf(payload, headers, priority), fork_of: forkOf },
   }
 }
 

@@ -35,9 +35,10 @@ const PARENTS_LISTED = 1_000
 const REASON_COMPARED = 500
 const FAILED_STATES = ['failed', 'cancelled', 'expired', 'removed']
 const OPEN_STATES = ['blocked', 'queued', 'suspended']
-const STORED_STATES = [...OPEN_STATES, 'completed', ...FAILED_STATES]
+export const ENDED_STATES: readonly string[] = ['completed', ...FAILED_STATES]
+export const STORED_STATES: readonly string[] = [...OPEN_STATES, ...ENDED_STATES]
 /** The start of the year 10000, and a text that sorts after every id. */
-const LATEST = { submittedMs: 253_402_300_800_000, id: '\x7f' }
+export const LATEST: JobScan['before'] = { submittedMs: 253_402_300_800_000, id: '\x7f' }
 
 /** Lists a page of jobs. The caller must have validated the query. */
 export async function listJobs(store: JobStore, query: JobQuery): Promise<JobPage> {
@@ -219,7 +220,7 @@ export async function dependenciesOf(
   return outcomes
 }
 
-function statesOf({ error, open, state }: JobQuery): string[] {
+function statesOf({ error, open, state }: JobQuery): readonly string[] {
   if (state === undefined && open === true) return OPEN_STATES
   if (state === undefined) return error === undefined ? STORED_STATES : FAILED_STATES
   return [state === 'waiting' || state === 'running' ? 'queued' : state]

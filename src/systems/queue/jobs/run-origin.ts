@@ -44,22 +44,25 @@ export interface RunMessage {
   /** It is undefined if the run has completed, and its records do not have the whole input. */
   readonly payload: string | undefined
   readonly headers: Readonly<Record<string, string>>
+  readonly priority?: number | undefined
 }
 
 /**
- * Returns the payload and the headers with which a run was started. A completed job no longer has
- * its message, so they then come from the records.
+ * Returns the payload, the headers and the priority with which a run was started. A completed job
+ * no longer has its message, so they then come from the records.
  * @param lists The first stored lists of records.
  */
 export function messageOfRun({ message }: StoredJob, lists: readonly string[]): RunMessage {
-  if (message !== undefined)
-    return { payload: message.payload, headers: message.options.headers ?? {} }
+  if (message !== undefined) {
+    const { headers, priority } = message.options
+    return { payload: message.payload, headers: headers ?? {}, priority: priority ?? undefined }
+  }
   for (const text of lists)
     for (const { input, origin } of JSON.parse(text) as StepRecord[]) {
-      if (typeof input !== 'string') continue
-      const { due_at, input: whole, schedule } = origin ?? {}
-      const payload = input.length < RUN_INPUT_KEPT ? input : whole
-      return { payload, headers: defined({ due_at, schedule }) }
+      if (typeof input !== 'string' && origin === undefined) continue
+      const { due_at, input: whole, priority, schedule } = origin ?? {}
+      const payload = typeof input === 'string' && input.length < RUN_INPUT_KEPT ? input : whole
+      return { payload, headers: defined({ due_at, schedule }), priority }
     }
   return { payload: undefined, headers: {} }
 }

@@ -35,11 +35,10 @@ import {
   Schedules,
   type SchedulesDeps,
 } from './schedules.ts'
+import { createStoreClock, type StoreClock } from './store-clock.ts'
 
 /** Ticks get other ids whenever the clock is set back. A backfill knows this many earlier ones. */
 const SET_BACKS_SEARCHED = 20
-
-import { createStoreClock, type StoreClock } from './store-clock.ts'
 
 export interface LocalCatalogDeps extends QueuesDeps {
   /**
@@ -209,7 +208,8 @@ export class LocalCatalog implements QueueCatalog {
 
   /** The schedules of release 0.5.0 have no salt yet. */
   #salted<S extends ScheduleInit>(schedule: S): S {
-    return { ...schedule, salt: schedule.salt ?? this.#deps.env.random.ulid() }
+    if (schedule.salt !== undefined) return schedule
+    return { ...schedule, salt: this.#deps.env.random.ulid(), idsSinceMs: this.#schedules.nowMs() }
   }
 
   /**

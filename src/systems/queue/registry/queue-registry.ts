@@ -15,6 +15,7 @@ import {
 } from '../../../wire/index.ts'
 import { checkGuarantee } from '../front/config.ts'
 import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
+import type { OutcomeLimits } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { Enqueue, OpenQueues, QueuesObserver } from './open-queues.ts'
 import type { FoundSchedule, OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
@@ -66,6 +67,11 @@ export class QueueRegistry {
    */
   lookFor(name: string, isElsewhere?: () => boolean): Promise<void> | undefined {
     return this.#catalog.lookFor?.(name, isElsewhere)
+  }
+
+  /** How long this node keeps ended jobs, unless a queue has its own limits. */
+  get outcomeLimits(): OutcomeLimits | undefined {
+    return this.#open.config.outcomes
   }
 
   /** Whether sending to an unknown queue creates it here. */

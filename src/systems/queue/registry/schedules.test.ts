@@ -49,6 +49,14 @@ function house() {
 
 const DAY_MS = 86_400_000
 
+it('a paused schedule stays paused when its queue is merged into one that has it too', () => {
+  const [source, target] = [house().start(), house().start()]
+  for (const schedules of [source, target]) schedules.add('jobs', nightly)
+  source.setPaused('jobs', 'nightly', true)
+  target.adopt('jobs', source.stored('jobs'))
+  expect(target.of('jobs')).toMatchObject([{ paused: true }])
+})
+
 describe('a recurring message', () => {
   it('is sent once at each due time of its time zone, until its schedule ends', async () => {
     const { env, sent, start } = house()

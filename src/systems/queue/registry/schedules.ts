@@ -41,6 +41,8 @@ export interface ScheduleInit extends OwnedOptions {
    * schedules of two installations must not give equal ids.
    */
   readonly salt?: string | undefined
+  /** Ticks that were sent before this time, in Unix milliseconds, may have other ids. */
+  readonly idsSinceMs?: number | undefined
 }
 
 /** A schedule in its stored form. */
@@ -160,8 +162,8 @@ export class Schedules {
         `queue ${queue} has reached its limit of ${SCHEDULES_MAX} schedules; remove some with queue_unschedule`,
       )
     }
-    const { isPaused, salt = init.salt, setBacks } = known ?? {}
-    const added = { ...init, dueMs, setBacks, salt, isPaused }
+    const { idsSinceMs = init.idsSinceMs, isPaused, salt = init.salt, setBacks } = known ?? {}
+    const added = { ...init, dueMs, setBacks, salt, idsSinceMs, isPaused }
     this.#replace(queue, next.set(name, added))
     this.#logAbbreviation(init)
     return this.#shown(added)
@@ -216,14 +218,17 @@ export class Schedules {
 
   /**
    * Adds the schedules of another node's queue, except those whose names are already in use here.
+   * Of those, only a pause is taken over.
    */
   adopt(queue: string, schedules: readonly StoredSchedule[]): void {
     const next = new Map(this.#queues.get(queue))
-    const before = next.size
-    for (const schedule of schedules)
-      if (!next.has(schedule.name) && this.#isStillKnown(schedule))
-        next.set(schedule.name, schedule)
-    if (next.size > before) this.#replace(queue, next)
+    const valid = schedules.filter((schedule) => this.#isStillKnown(schedule))
+    for (const other of valid) {
+      const own = next.get(other.name) ?? other
+      const idsSinceMs = own.salt === other.salt ? own.idsSinceMs : this.nowMs()
+      next.set(own.name, { ...own, idsSinceMs, isPaused: own.isPaused ?? other.isPaused })
+    }
+    if (valid.length > 0) this.#replace(queue, next)
   }
 
   /** Returns the schedules of a queue in their stored form. */

@@ -27,5 +27,6 @@ export class SentSources {
 
 /** A schedule that has only ticked, or was declared again, has not changed. */
 function definitionOf(source: object): string {
-  return JSON.stringify({ ...source, dueMs: undefined, salt: undefined, setBacks: undefined })
+  const ofIds = { salt: undefined, idsSinceMs: undefined, setBacks: undefined }
+  return JSON.stringify({ ...source, ...ofIds, dueMs: undefined })
 }
