@@ -48,7 +48,7 @@ export function timelineLines(job: JobDetail, now: number): string[] {
 }
 
 function notesOf(
-  { attempts, error, is_retry_after, job, limit, result, wake_at }: RunStep,
+  { attempts, error, is_retry_after, job, limit, request, result, wake_at }: RunStep,
   isOpen: boolean,
 ): string[] {
   const failures = attempts.flatMap((one) =>
@@ -60,6 +60,7 @@ function notesOf(
   return [
     ...(job === null ? [] : [`${job.queue_name} ${job.job_id}`]),
     ...(failures.length === 0 && error !== null ? [error] : failures),
+    ...(request === undefined ? [] : [`for request '${request}'`]),
     ...(limit !== undefined && isOpen ? [`for limit '${limit}'`] : []),
     ...(wake_at !== null && isOpen
       ? [`${next} ${localTime(wake_at)}${is_retry_after ? ', as Retry-After asks' : ''}`]

@@ -76,6 +76,7 @@ export class ExportedQueue {
     switch (fun) {
       case 'queue_job_read':
         return this.#page(kwargs as { steps: number; signals: number })
+      case 'queue_job_answer':
       case 'queue_job_step':
         return { stored: true }
       case 'queue_job_close':

@@ -102,4 +102,32 @@ export function checkpointPromises(nodes: () => readonly [Node, Node]): void {
     await expect((await start(true)).result()).rejects.toThrow('save a position')
     await expect((await start(false)).result()).rejects.toThrow('cannot write output')
   })
+
+  it('are gone when their run completes right after the step', async () => {
+    const { queue, start } = await define((run) =>
+      run.step('long', ({ saveCheckpoint }) => saveCheckpoint(1), { checkpoint: 0 }),
+    )
+    for (let round = 0; round < 10; round++) {
+      const run = await start()
+      await run.result()
+      expect(await checkpointsOf(queue, run.id)).toBe(0)
+    }
+  })
+
+  it('can be undefined, as a cursor is before the first page', async () => {
+    const seen: unknown[] = []
+    const { start } = await define((run) =>
+      run.step(
+        'long',
+        async ({ attempt, checkpoint, saveCheckpoint }) => {
+          if (seen.push(checkpoint) === 3) return
+          await saveCheckpoint(attempt === 1 ? 'next' : undefined)
+          fail('broken')
+        },
+        { checkpoint: undefined as string | undefined, retryDelayMs: 0 },
+      ),
+    )
+    await (await start()).result()
+    expect(seen).toEqual([undefined, 'next', undefined])
+  })
 }

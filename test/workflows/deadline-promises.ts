@@ -1,7 +1,7 @@
 /** The promises about the `timeoutMs` of runs, for every kind of storage. */
 import { expect, it } from 'vitest'
 import type { RunContext, StepFailedError } from '../../src/index.ts'
-import { define, sender, suspended } from './flows.ts'
+import { define, fail, sender, suspended } from './flows.ts'
 
 const TIMED_OUT = { name: 'JobCancelledError', details: { timedOut: true } }
 
@@ -72,5 +72,30 @@ export function deadlinePromises(): void {
     await expect(run.result()).rejects.toMatchObject(TIMED_OUT)
     expect(Date.now() - retriedMs).toBeGreaterThan(390)
     await expect(sender.workflows.start(name, 1, { timeoutMs: 1e15 })).rejects.toThrow('at most')
+  })
+
+  it('begin again at a redrive', async () => {
+    let isBroken = true
+    const { name, queue } = await define((run) => (isBroken ? fail('broken') : run.waitFor('go')))
+    const run = await sender.workflows.start(name, null, { timeoutMs: 1_500 })
+    await expect(run.result()).rejects.toThrow('broken')
+    isBroken = false
+    const redrivenMs = Date.now()
+    await sender.queues.redrive(queue)
+    await expect(run.result()).rejects.toMatchObject(TIMED_OUT)
+    expect(Date.now() - redrivenMs).toBeGreaterThan(1_490)
+  })
+
+  it('do not pass to the next run with the same id', async () => {
+    const { name } = await define((run, isFirst) => (isFirst ? null : run.waitFor('go')))
+    const { workflows } = sender
+    await (await workflows.start(name, true, { id: 'a', timeoutMs: 1_000 }))
+      .result()
+      .catch(() => {})
+    const next = await workflows.startOrSignal(name, false, { id: 'a', signal: 'x', value: 1 })
+    const later = await workflows.start(name, false, { timeoutMs: 1_100 })
+    await expect(later.result()).rejects.toMatchObject(TIMED_OUT)
+    await next.signal('go', 'open')
+    expect(await next.result()).toBe('open')
   })
 }

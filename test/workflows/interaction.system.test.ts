@@ -2,6 +2,7 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import * as present from '../../src/index.ts'
 import { connect } from '../../src/index.ts'
 import { RunRequestError } from '../../src/postgres.ts'
 import {
@@ -12,6 +13,7 @@ import {
   useDatabase,
 } from '../database-client/database.ts'
 import { startActor } from '../releases/actor.ts'
+import { inPostgres, startNode } from '../releases/nodes.ts'
 import { buildRelease } from '../releases/releases.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 
@@ -37,6 +39,22 @@ describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {
       ),
     ]
     for (const one of timed) await expect(one.result()).rejects.toMatchObject(TIMED_OUT)
+  })
+
+  it('a redriven run has its timeout, even if its job has been pruned', async () => {
+    const [{ node }, name] = [database, newName()]
+    let tries = 0
+    await using _ = node.workflow(
+      name,
+      (run) => (++tries === 1 ? Promise.reject(new Error('broken')) : run.waitFor('never')),
+      { onError() {} },
+    )
+    const run = await node.workflows.start(name, null, { timeoutMs: 2_000 })
+    await expect(run.result()).rejects.toThrow('broken')
+    await poolOf(database.url).query('DELETE FROM mpreg.job WHERE name = $1', [run.id])
+    expect(await node.anywhere.queues.redrive(run.queue)).toBe(1)
+    const again = node.workflows.get(name, run.id)
+    await expect(again.result({ timeoutMs: 10_000 })).rejects.toMatchObject(TIMED_OUT)
   })
 
   it('a step goes on from its checkpoint after a kill -9', async () => {
@@ -71,3 +89,21 @@ it('a node of release 0.5.0 refuses each of them with an error', async () => {
   await expect(run.request('ask', 1)).rejects.toThrow('needs nodes of release 0.6.0')
   await expect(run.result()).rejects.toThrow('needs nodes of release 0.6.0')
 })
+
+it.runIf(isPostgresNeeded)(
+  'a replica of release 0.5.0 loses no answer, and no deadline',
+  async () => {
+    const settings = await inPostgres()
+    const node = await startNode(present, settings)
+    const last: typeof present = await import(buildRelease('0.5.0').module('index.js'))
+    const old = await startNode(last, { ...settings, peers: [node.url] })
+    await using client = await connect(old.url)
+    await client.workflow('echo', async (run) => {
+      await run.answer('ask', (n) => n)
+      return run.continueAsNew(null)
+    }).ready
+    const run = await node.workflows.start('echo', null, { timeoutMs: 6_000 })
+    for (const n of [1, 2]) expect(await run.request('ask', n, { timeoutMs: 5_000 })).toBe(n)
+    await expect(run.result()).rejects.toMatchObject(TIMED_OUT)
+  },
+)

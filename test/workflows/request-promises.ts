@@ -122,4 +122,24 @@ export function requestPromises(): void {
     await expect(missing.request('ask', 1)).rejects.toBeInstanceOf(JobNotFoundError)
     await run.cancel()
   })
+
+  it('keep their answer when startOrSignal replaces the run that gave it', async () => {
+    const { name, start } = await define((run) => run.answer('ask', (n) => n))
+    const run = await start(null, 'one')
+    expect(await run.request('ask', 1, { id: 'a' })).toBe(1)
+    await run.result()
+    await sender.workflows.startOrSignal(name, null, { id: 'one', signal: 'other', value: 1 })
+    expect(await run.request('ask', 2, { id: 'a' })).toBe(1)
+    expect(await run.request('ask', 3, { id: 'b' })).toBe(3)
+  })
+
+  it('are not shown to operators as signals', async () => {
+    const { queue, start } = await define((run) => run.answer('ask', () => 1))
+    const run = await start()
+    await suspended(run)
+    const details = await sender.jobs.details(queue, run.id)
+    expect(JSON.stringify(details)).toContain("request 'ask'")
+    expect(details?.steps).toMatchObject([{ kind: 'wait', request: 'ask' }])
+    await run.cancel()
+  })
 }

@@ -6,7 +6,7 @@ import { exportRun, replay } from '../../src/testing.ts'
 import { startQueueNode } from '../queue/start-queue-node.ts'
 import { mpreg } from '../support/run-mpreg.ts'
 import { startSite } from '../users/users-world.ts'
-import { setUp } from './sim-world.ts'
+import { STORED, setUp } from './sim-world.ts'
 
 const contract = defineContract({
   richValues: true,
@@ -120,4 +120,73 @@ it('are replayed without their refusals, and a mistake in a handler is found', a
     define((item) => (item as { a: { b: 1 } }).a.b),
   )
   expect(broken.differences).toHaveLength(1)
+})
+
+it('are handled once, however many signals arrive while they wait', async () => {
+  const { fabric, node, start } = await setUp()
+  const handled: unknown[] = []
+  node.workflow('busy', async (run, round: number) => {
+    if (round === 0) await run.waitFor('go')
+    else if (round < 3) await run.sleep('pause', 30_000)
+    else await run.answer('ask', (input) => run.step('work', () => handled.push(input)))
+    return run.continueAsNew(round + 1)
+  })
+  const run = await start('busy', 0)
+  const ask = () => run.request('ask', 'a', { id: 'a', timeoutMs: 600_000 })
+  const first = ask()
+  await fabric.advance(1_000)
+  await fabric.settle(run.signal('go', null))
+  await fabric.advance(1_000)
+  await fabric.settle(Promise.all(Array.from({ length: 1_000 }, () => run.signal('noise', null))))
+  await fabric.advance(40_000)
+  const second = ask()
+  await fabric.advance(40_000)
+  expect(await fabric.settle(Promise.all([first, second, ask()]))).toEqual([1, 1, 1])
+  expect(handled).toEqual(['a'])
+})
+
+it('cannot make their run fail by their size, even if it refuses all of them', async () => {
+  const { fabric, node, start } = await setUp()
+  await fabric.settle(node.declareQueue('workflow.strict'))
+  const run = await start('strict')
+  const send = () => run.request('ask', 'x'.repeat(249_000), { timeoutMs: 20 })
+  let error: unknown
+  for (let n = 0; n < 130; n++) error = await fabric.settle(send().catch((one) => one))
+  expect(String(error)).toContain('continue as a new run')
+  node.workflow('strict', async (run) => {
+    await run.answer('ask', () => 1, { refuse: (input) => input !== 'short' && 'too long' })
+    return run.step('last', () => 'done')
+  })
+  expect(await fabric.settle(run.request('ask', 'short'))).toBe(1)
+  expect(await fabric.settle(run.result())).toBe('done')
+})
+
+it('outlast a restart of the only node with queues, and so do checkpoints', async () => {
+  const { fabric, node, pause, start } = await setUp(
+    (index) => ({ ...STORED, enableDefaultQueue: index === 1 }),
+    2,
+    true,
+  )
+  node.workflow('long', async (run) => {
+    await run.step(
+      'copy',
+      async ({ checkpoint, saveCheckpoint }) => {
+        for (let page = checkpoint; page < 10; page++)
+          await pause(1_000).then(() => saveCheckpoint(page + 1))
+      },
+      { checkpoint: 0 },
+    )
+    await run.answer('ask', () => 'copied')
+  })
+  const run = await start('long')
+  const asking = run.request('ask', null, { timeoutMs: 600_000 }).catch(String)
+  await fabric.advance(2_500)
+  fabric.crash(1)
+  await fabric.advance(60_000)
+  await fabric.restart(1)
+  await fabric.advance(120_000)
+  expect([await fabric.settle(asking), (await fabric.settle(run.status())).state]).toEqual([
+    'copied',
+    'completed',
+  ])
 })

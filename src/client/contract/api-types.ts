@@ -24,9 +24,9 @@ type Table = object & { readonly [Symbol.hasInstance]?: never }
  *   matches any number of words.
  * - `queues` maps each name to a payload type, or to a signature whose parameter is the payload and
  *   whose return type is the job's result.
- * - `workflows` maps each name to `{ input, result, output, progress, signals, requests }`, where
- *   `output` is the type of one chunk, `signals` maps the name of each signal to the type of its
- *   value, and `requests` maps the name of each request to `{ input, result }`.
+ * - `workflows` maps each name to `{ input, result, output, progress, signals, requests,
+ *   checkpoints }`. `output` is the type of one chunk. The last three map the name of a signal to
+ *   its value, that of a request to `{ input, result }`, and that of a step to its checkpoint.
  *
  * The type of a contract is also an `Api`: `typeof defineContract({ … })`.
  */
@@ -176,6 +176,15 @@ export type RequestInput<A, W, Name, S extends Side> = ValueOf<
   S
 >
 export type RequestResult<A, W, Name> = DeclaredResult<RequestOf<A, W, Name>, 'result'>
+
+type Checkpoints<A, W> = Section<WorkflowOf<A, W>, 'checkpoints', unknown>
+
+/** The steps whose checkpoints the API declares. */
+export type CheckpointStep<A, W> = keyof Checkpoints<A, W> & string
+export type CheckpointValue<A, W, Name, S extends Side> = ValueOf<
+  Checkpoints<A, W>[Name & keyof Checkpoints<A, W>],
+  S
+>
 
 type Topics<A> = Section<A, 'topics', { '#': unknown }>
 type TopicKey<A> = keyof Topics<A> & string

@@ -181,15 +181,28 @@ export class ContractChecks {
    * @throws SchemaError
    */
   readSignal(workflow: string, name: string, json: unknown): unknown {
-    const schema = this.#signalSchema(workflow, name)
+    return this.#read(workflow, `signal ${name}`, this.#signalSchema(workflow, name), json)
+  }
+
+  /**
+   * Returns what the schema of a step's checkpoint makes of it, or a promise of that.
+   * @throws SchemaError
+   */
+  readCheckpoint(workflow: string, step: string, json: unknown): unknown {
+    const declared = this.#tables.workflows[workflow]?.checkpoints ?? {}
+    const schema = Object.hasOwn(declared, step) ? declared[step] : undefined
+    return this.#read(workflow, `checkpoint ${step}`, schema, json)
+  }
+
+  #read(
+    workflow: string,
+    what: string,
+    schema: StandardSchema | undefined,
+    json: unknown,
+  ): unknown {
     const value = this.decodeFor(workflowQueue(workflow), json)
     if (schema === undefined) return value
-    const checked = conformReceived(
-      schema,
-      value,
-      'payload',
-      `signal ${name} of workflow ${workflow}`,
-    )
+    const checked = conformReceived(schema, value, 'payload', `${what} of workflow ${workflow}`)
     return isThenable(checked) ? checked.then((done) => done.value) : checked.value
   }
 

@@ -31,11 +31,11 @@ const schemas = {
   wanted: 'a list with a Standard Schema for each parameter',
 }
 const outcomes = { result: schema, output: schema, progress: schema }
-const signals = {
+const schemaForEach = (what: string) => ({
   holds: (value: unknown) =>
     is.object.holds(value) && Object.values(value as object).every(isStandardSchema),
-  wanted: 'an object with a Standard Schema for each signal',
-}
+  wanted: `an object with a Standard Schema for each ${what}`,
+})
 
 /**
  * Gives nodes and clients their types, and has them check at run time what the compiler cannot:
@@ -77,7 +77,13 @@ export function defineContract<const S extends ContractSchemas>(
     if (!isStandardSchema(entry))
       checkMembers(`queue '${name}'`, entry, { payload: schema, ...outcomes }, 'payload')
   for (const [name, entry] of Object.entries(workflows)) {
-    const rules = { input: schema, ...outcomes, signals, requests: is.object }
+    const rules = {
+      input: schema,
+      ...outcomes,
+      signals: schemaForEach('signal'),
+      requests: is.object,
+      checkpoints: schemaForEach('step'),
+    }
     checkMembers(`workflow '${name}'`, entry, rules, 'input')
     for (const [key, request] of Object.entries(entry.requests ?? {}))
       checkMembers(`request '${key}'`, request, { input: schema, result: schema }, 'input')

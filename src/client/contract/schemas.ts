@@ -46,6 +46,8 @@ export interface ContractSchemas {
     readonly signals?: ByName<StandardSchema>
     /** The requests that its runs answer. `result` provides the type of the answer. */
     readonly requests?: ByName<RequestSchemas>
+    /** The schemas of checkpoints, by the names of their steps. */
+    readonly checkpoints?: ByName<StandardSchema>
   }>
 }
 

@@ -12,12 +12,7 @@ import {
 } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
 import { problemText } from '../problem-texts.ts'
-import {
-  type Delivery,
-  DeliveryRequests,
-  isPassingOrLost,
-  isUnknownToNode,
-} from '../queue/delivery-requests.ts'
+import { type Delivery, DeliveryRequests, isPassingOrLost } from '../queue/delivery-requests.ts'
 import { JobOutputError } from './output-api.ts'
 import type { OutputPublisher } from './output-publisher.ts'
 import { PackedLines } from './packed-lines.ts'
@@ -190,19 +185,10 @@ export class DeliveryOutput {
     this.#heldAttempts.length = 0
   }
 
-  async #askForMark(change: OutputChange): Promise<OutputPosition> {
-    const ask = () => this.#requests.ask<OutputPosition>('queue_job_output_mark', { change })
-    try {
-      return await ask()
-    } catch (error) {
-      if (!isUnknownToNode(error)) throw error
-    }
-    // All functions of queues are missing while their only node restarts.
-    await this.#delivery.ask('queue_job_status', { job_ids: [this.#delivery.messageId] })
-    return ask().catch((cause: unknown) => {
-      const problem = problemText('node is too old for output')
-      throw isUnknownToNode(cause) ? new JobOutputError(problem, { cause }) : cause
-    })
+  #askForMark(change: OutputChange): Promise<OutputPosition> {
+    const tooOld = (cause: unknown) =>
+      new JobOutputError(problemText('node is too old for output'), { cause })
+    return this.#requests.askNewer('queue_job_output_mark', { change }, tooOld)
   }
 
   #inTurn(request: () => Promise<void>): Promise<void> {

@@ -59,6 +59,24 @@ export class DeliveryRequests<Message extends Delivery = Delivery> {
     return this.message.ask(fun, { ...claim, ...kwargs }) as Promise<Answer>
   }
 
+  /** Calls a function that older nodes lack. On such a node, it rejects with `tooOld(cause)`. */
+  async askNewer<Answer>(
+    fun: string,
+    kwargs: object,
+    tooOld: (cause: unknown) => Error,
+  ): Promise<Answer> {
+    try {
+      return await this.ask(fun, kwargs)
+    } catch (error) {
+      if (!isUnknownToNode(error)) throw error
+    }
+    // All functions of queues are missing while their only node restarts.
+    await this.message.ask('queue_job_status', { job_ids: [this.message.messageId] })
+    return this.ask<Answer>(fun, kwargs).catch((cause: unknown) => {
+      throw isUnknownToNode(cause) ? tooOld(cause) : cause
+    })
+  }
+
   /** @param request Resolves with false if the storage says that the delivery is over. */
   confirming<T>(request: () => Promise<T | false>): Promise<T> {
     return this.repeating(request, (sentMs) => {

@@ -21,10 +21,8 @@ const TIMEOUT_MS = 30_000
 const PAUSE_GROWTH = 1.25
 const PAUSE_MS_MIN = 5
 const PAUSE_MS_MAX = 500
-/**
- * A request is sent again after this many polls, because the node then looks whether it is lost.
- */
-const POLLS_PER_SENDING = 20
+/** At every such poll, the node also checks that the run still has the request. */
+const POLLS_PER_CHECK = 20
 
 interface Question {
   readonly workflow: string
@@ -46,10 +44,12 @@ export async function askRun(
   const address = { queue_name: job.queue, job_id: job.id, name, request_id: id }
   const request = `request '${name}' to run ${job.id}`
   let isOver = false
+  let isSent = false
   let cause: unknown
 
   function notAsked(error: unknown): RequestReport {
-    if (lacksJobs(error))
+    // All functions of queues are missing while their only node restarts.
+    if (lacksJobs(error) && !isSent)
       throw new OperationRefusedError(problemText('node is too old', request), {
         cause: error,
       })
@@ -66,15 +66,15 @@ export async function askRun(
 
   async function poll(): Promise<unknown> {
     const value = checks ? await checks.requesting(workflow, name, input) : input
-    for (let polls = 0, isSent = false; !isOver; polls++) {
-      const isReading = isSent && polls % POLLS_PER_SENDING > 0
-      const kwargs = { ...address, ...(isReading ? { is_sent: true } : { value: value ?? null }) }
+    for (let polls = 0; !isOver; polls++) {
+      const reading = { is_sent: true, checks_loss: polls % POLLS_PER_CHECK === 0 }
+      const kwargs = { ...address, ...(isSent ? reading : { value: value ?? null }) }
       const report = (await client
         .callWith({ kwargs }, 'queue_job_request')
         .catch(notAsked)) as RequestReport
       if (report.outcome === 'answered') return decoded(report.result)
       if ('reason' in report) throw errorOf(report)
-      isSent = report.outcome === 'pending'
+      isSent ||= report.outcome === 'pending'
       const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * PAUSE_GROWTH ** polls)
       await new Promise<void>((resolve) => timers.after(pauseMs, resolve))
     }

@@ -446,7 +446,7 @@ export class Execution implements StepHost {
     if (this.#state.is === 'over') return
     const { after, inside, kind, name, unasked } = step
     const is_inserted = step.isInserted || undefined
-    if (!IS_BROWSER_BUILD && change) change = { ...change, ...storedWorkOf(step) }
+    if (!IS_BROWSER_BUILD && change) change = { ...change, ...storedWorkOf(step), ...step.marks }
     const placed =
       change && this.store.append({ ...change, name, kind, after, is_inserted, unasked, inside })
     if (placed !== undefined && step.latest !== placed)

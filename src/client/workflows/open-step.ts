@@ -120,6 +120,8 @@ export abstract class OpenStep implements Member {
   unasked: readonly string[] | undefined
   /** Its function, or the name of the function or queue that does its work. See work-fit.ts. */
   declare work: string | ((step: never) => unknown) | undefined
+  /** What each of its records tells the node about the kind of step. */
+  declare marks: Pick<StepRecord, 'has_checkpoint' | 'request'> | undefined
   /** Whether other versions of the code must be able to see that its first attempt has begun. */
   storesBeginning = false
   /** Once it is set, the step ends as soon as it can, and rejects whatever its outcome is. */

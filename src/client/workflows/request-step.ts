@@ -30,6 +30,7 @@ export class RequestStep extends WaitStep {
   constructor(init: StepInit, request: RequestInit) {
     super(init, { ...request, signals: REQUEST_SIGNAL_PREFIX + request.request })
     this.#init = request
+    this.marks = { request: request.request }
   }
 
   /** The request that the step has taken. */
@@ -38,7 +39,7 @@ export class RequestStep extends WaitStep {
   }
 
   override get awaited(): StepWait {
-    return { kind: 'signal', names: [this.#init.request] }
+    return { kind: 'request', names: [this.#init.request] }
   }
 
   override resultWith(_: string, input: unknown): unknown {

@@ -10,31 +10,26 @@ import {
   encodeJson,
   encodeValidated,
   parseJson,
+  SchemaError,
   workflowQueue,
 } from '../../wire/browser.ts'
 import { DeliveryEndedError } from '../errors.ts'
-import { DeliveryRequests, isPassingOrLost, isUnknownToNode } from '../queue/delivery-requests.ts'
+import { DeliveryRequests, isPassingOrLost } from '../queue/delivery-requests.ts'
 import { CodeStep } from './code-step.ts'
 import type { GateOptions } from './limit-gate.ts'
 import type { StepHost, StepInit } from './open-step.ts'
+import { tooOldFor } from './run-requests.ts'
 import type { Step, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 type Work = (step: Step) => unknown
 
 export class ResumableStep extends CodeStep {
-  readonly #checkpoint: Checkpoint
-
   constructor(init: StepInit, work: Work, options: StepOptions & GateOptions, initial: unknown) {
     const checkpoint = new Checkpoint(init.host, init.name.toWellFormed(), initial)
     super(init, (step) => checkpoint.attempt(step, work), options)
     this.work = work
-    this.#checkpoint = checkpoint
-  }
-
-  /** A step that has failed keeps its checkpoint for a retry of the run. */
-  override close(): void {
-    if (this.latest?.record.state === 'completed') this.#checkpoint.delete()
+    this.marks = { has_checkpoint: true }
   }
 }
 
@@ -45,8 +40,7 @@ class Checkpoint {
   readonly #initial: string
   /** The requests of the attempt that may save, or undefined between attempts. */
   #current: DeliveryRequests | undefined
-  /** It is undefined until an attempt has read the checkpoint. */
-  #version: number | undefined
+  #version = 0
   /** The latest request. Each is sent when the previous one has ended. Never rejects. */
   #turn: Promise<unknown> = Promise.resolve()
   /** The write that waits for its turn. A later save replaces its text. */
@@ -64,11 +58,13 @@ class Checkpoint {
     const requests = new DeliveryRequests(deps.env, store.message)
     this.#current = requests
     try {
-      const { text = this.#initial, version } = await this.#inTurn(() => this.#ask(requests, {}))
-      this.#version = Math.max(version, this.#version ?? 0)
+      const { text: stored, version } = await this.#inTurn(() => this.#ask(requests, {}))
+      this.#version = Math.max(version, this.#version)
+      const subject = stored === undefined ? 'the option checkpoint' : 'the stored checkpoint'
+      const checkpoint = await this.#decoded(stored ?? this.#initial, subject)
       signal.throwIfAborted()
       const step = {
-        ...{ attempt, idempotencyKey, signal, checkpoint: this.#decoded(text) },
+        ...{ attempt, idempotencyKey, signal, checkpoint },
         saveCheckpoint: (value: unknown) => this.#save(requests, value),
       }
       const output = { get: () => this.#refuseOutput() }
@@ -78,18 +74,6 @@ class Checkpoint {
       // The run may be suspended next, and a save that the work has not awaited would be lost.
       await this.#turn
     }
-  }
-
-  /** If this fails, the checkpoint stays until the run completes or its next generation has one. */
-  delete(): void {
-    if (this.#version === undefined) return
-    const { deps, store } = this.#host
-    const requests = new DeliveryRequests(deps.env, store.message)
-    const kwargs = { ...this.#address, version: this.#version + 1 }
-    store
-      .flush()
-      .then(() => requests.ask('queue_job_checkpoint', kwargs))
-      .catch(() => {})
   }
 
   get #address(): object {
@@ -107,10 +91,10 @@ class Checkpoint {
     this.#next ??= {
       text,
       stored: this.#inTurn(async () => {
-        this.#version = (this.#version ?? 0) + 1
-        const change = { version: this.#version, text: this.#next?.text }
+        const latest = this.#next?.text ?? text
         this.#next = undefined
-        await this.#ask(requests, change)
+        await this.#decoded(latest, 'a checkpoint')
+        await this.#ask(requests, { version: ++this.#version, text: latest })
       }),
     }
     this.#next.text = text
@@ -132,13 +116,12 @@ class Checkpoint {
     const kwargs = { ...this.#address, ...change }
     try {
       return await requests.confirming(async () => {
-        const answer = await requests
-          .ask<CheckpointAnswer>('queue_job_checkpoint', kwargs)
-          .catch((cause: unknown) => {
-            if (!isUnknownToNode(cause)) throw cause
-            const problem = `the checkpoint of step '${this.#step}' needs nodes of release 0.6.0 or later (${describeThrown(cause).message}): upgrade them`
-            throw new WorkflowDefinitionError(problem, { cause })
-          })
+        const tooOld = tooOldFor(`the checkpoint of step '${this.#step}'`)
+        const answer = await requests.askNewer<CheckpointAnswer>(
+          'queue_job_checkpoint',
+          kwargs,
+          tooOld,
+        )
         return answer.is_held && answer
       })
     } catch (error) {
@@ -155,19 +138,27 @@ class Checkpoint {
     )
   }
 
-  #decoded(text: string): unknown {
+  /** Rejects with a `WorkflowDefinitionError` if the contract refuses the value. */
+  async #decoded(text: string, subject: string): Promise<unknown> {
     const { client, workflow } = this.#host.deps
-    const json = parseJson(text)
-    return client.checks ? client.checks.decodeFor(workflowQueue(workflow), json) : json
+    const json = text === '' ? undefined : parseJson(text)
+    try {
+      return client.checks ? await client.checks.readCheckpoint(workflow, this.#step, json) : json
+    } catch (cause) {
+      if (!(cause instanceof SchemaError)) throw cause
+      const problem = `${subject} of step '${this.#step}' does not fit the contract (${cause.message}): correct the value or the schema`
+      throw new WorkflowDefinitionError(problem, { cause })
+    }
   }
 
   #encoded(value: unknown): string {
+    if (value === undefined) return ''
     const { client, workflow } = this.#host.deps
     const subject = `a checkpoint of step '${this.#step}'`
     let text: string
     try {
       const json = client.checks?.encodeFor(workflowQueue(workflow), value) ?? value
-      text = encodeValidated(encodeJson, json ?? null)
+      text = encodeValidated(encodeJson, json)
     } catch (cause) {
       const problem = `${subject} cannot be stored (${describeThrown(cause).message}): save plain data`
       throw new WorkflowDefinitionError(problem, { cause })

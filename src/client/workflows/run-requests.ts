@@ -1,6 +1,6 @@
 /** The requests with which one delivery of a run reads and stores its steps. */
 
-import { describeThrown } from '../../base/index.ts'
+import { describeThrown, IS_BROWSER_BUILD } from '../../base/index.ts'
 import {
   type Closing,
   type JobHistoryPage,
@@ -22,6 +22,19 @@ type Restarted = { readonly stored: boolean; readonly is_over?: boolean }
 /** Released nodes send no code for this refusal. */
 const UNKNOWN_WAIT = "unexpected keyword argument 'wait'"
 
+interface Written {
+  readonly stored: boolean
+  readonly signals?: number
+}
+
+/** Returns the argument `tooOld` of `askNewer`. */
+export function tooOldFor(subject: string): (cause: unknown) => Error {
+  return (cause) => {
+    const problem = `${subject} needs nodes of release 0.6.0 or later (${describeThrown(cause).message}): upgrade them`
+    return new WorkflowDefinitionError(problem, { cause })
+  }
+}
+
 /** Each method rejects with a `DeliveryEndedError` if this worker has lost the run. */
 export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
   /** Set once the queue has turned out to be on a node of release 0.4.0. */
@@ -36,10 +49,16 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
   }
 
   /** Resolves with the number of the run's signals, or with 0 if none has come meanwhile. */
-  async write(place: number, records: string): Promise<number> {
+  async write(
+    place: number,
+    records: string,
+    { hasAnswer }: { readonly hasAnswer: boolean },
+  ): Promise<number> {
     const { signals = 0 } = await this.confirming(async () => {
       const kwargs = { place, records }
-      const answer = await this.ask<{ stored: boolean; signals?: number }>('queue_job_step', kwargs)
+      const answer = await (!IS_BROWSER_BUILD && hasAnswer
+        ? this.askNewer<Written>('queue_job_answer', kwargs, tooOldFor('the answer to a request'))
+        : this.ask<Written>('queue_job_step', kwargs))
       return answer.stored && answer
     })
     return signals
@@ -60,17 +79,14 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
    */
   async restart(records: string, dropped: readonly number[]): Promise<boolean> {
     const { is_over: isOver = false } = await this.confirming(async () => {
-      try {
-        const answer = await this.ask<Restarted>('queue_job_restart', { records, dropped })
-        return answer.stored && answer
-      } catch (cause) {
-        if (!isUnknownToNode(cause)) throw cause
-        const problem = problemText(
-          'node is too old for continueAsNew',
-          describeThrown(cause).message,
+      const tooOld = (cause: unknown) =>
+        new WorkflowDefinitionError(
+          problemText('node is too old for continueAsNew', describeThrown(cause).message),
+          { cause },
         )
-        throw new WorkflowDefinitionError(problem, { cause })
-      }
+      const kwargs = { records, dropped }
+      const answer = await this.askNewer<Restarted>('queue_job_restart', kwargs, tooOld)
+      return answer.stored && answer
     })
     return isOver
   }

@@ -204,7 +204,8 @@ export class RunStore {
     // A later record would get a place of the old history.
     this.#canWrite = false
     const first = { ...this.#noteOf('start'), result: start, generation: start.generation }
-    if (!IS_BROWSER_BUILD && this.history.answeredKeys) Object.assign(first, { has_answered: true })
+    if (!IS_BROWSER_BUILD && this.history.answeredKeys)
+      Object.assign(first, { answered: this.history.answeredKeys.size })
     const records = `[${this.#textOf(first)}]`
     const isOver = await this.#requests.restart(records, this.history.spentSignals())
     if (!isOver) await this.#requests.suspend(JOB_PLACE_MAX, 0)
@@ -295,7 +296,11 @@ export class RunStore {
     })
     const texts = this.#unstored.splice(0, end === -1 ? this.#unstored.length : end)
     const list = `[${texts.join(',')}]`
-    const signalCount = await this.#requests.write(this.#lists, list)
+    const hasAnswer =
+      !IS_BROWSER_BUILD &&
+      this.history.answeredKeys !== undefined &&
+      texts.some((_, at) => this.history.records[this.storedLength + at]?.record.answer)
+    const signalCount = await this.#requests.write(this.#lists, list, { hasAnswer })
     this.#lists++
     this.#lastList = list
     this.storedLength += texts.length

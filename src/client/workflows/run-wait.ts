@@ -3,7 +3,7 @@ import { RUN_WAIT_NAMES_MAX, type RunWait } from '../../wire/browser.ts'
 import type { OpenStep } from './open-step.ts'
 
 /** Of waits that began together, the first of these kinds says most. A timer is often a timeout. */
-const KINDS: readonly RunWait['kind'][] = ['limit', 'signal', 'job', 'retry', 'timer']
+const KINDS: readonly RunWait['kind'][] = ['limit', 'request', 'signal', 'job', 'retry', 'timer']
 
 /**
  * Describes the wait that the function began last, because older ones may have lost a race. A

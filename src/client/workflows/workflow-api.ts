@@ -12,6 +12,8 @@ import type { StepLimit } from '../../wire/browser.ts'
 import type { CallTarget } from '../call-frame.ts'
 import type { Callable } from '../callable.ts'
 import type {
+  CheckpointStep,
+  CheckpointValue,
   Defaults,
   FunctionName,
   FunctionsOf,
@@ -84,11 +86,11 @@ export interface Step<Chunk = unknown> {
 }
 
 /** What the function of a step with the option `checkpoint` receives. */
-interface ResumableStep<Value> extends Omit<Step, 'output'> {
+interface ResumableStep<Value, Saved = Value> extends Omit<Step, 'output'> {
   /** The value that an earlier attempt has saved last, or else the value of the option. */
   readonly checkpoint: Value
   /** Replaces the checkpoint with up to 64,000 characters of JSON. Resolves once that is stored. */
-  saveCheckpoint(value: Value): Promise<void>
+  saveCheckpoint(value: Saved): Promise<void>
 }
 
 export interface AnswerOptions<Input = unknown> extends WaitOptions {
@@ -259,8 +261,19 @@ export interface RunContext<A = unknown, W = string, Exact extends boolean = fal
    * Runs a long function that saves checkpoints, from which its next attempt goes on. The option
    * `checkpoint` is the value for the first attempt. It needs a worker on Node.js.
    */
-  step<T, Value>(
-    name: string,
+  step<T, Name extends CheckpointStep<A, W>>(
+    name: Name,
+    work: (
+      step: ResumableStep<
+        CheckpointValue<A, W, Name, 'output'>,
+        CheckpointValue<A, W, Name, 'input'>
+      >,
+    ) => T,
+    options: StepOptions & { readonly checkpoint: CheckpointValue<A, W, Name, 'input'> },
+  ): Promise<StepResult<Awaited<T>, A, Exact>>
+  /** If the API does not declare the checkpoint of a step, the option gives it its type. */
+  step<T, Value, Name extends string = string>(
+    name: Name extends CheckpointStep<A, W> ? never : Name,
     work: (step: ResumableStep<StepResult<Value, A, Exact>>) => T,
     options: StepOptions & { readonly checkpoint: Value },
   ): Promise<StepResult<Awaited<T>, A, Exact>>

@@ -93,7 +93,7 @@ export class WorkflowNotFoundError extends MpregError {
 export class RunRequestError extends MpregError {
   override readonly name = 'RunRequestError'
   /**
-   * - `request_refused`: the run has refused it, and is unchanged.
+   * - `request_refused`: the run has refused it, and has run no step for it.
    * - `request_failed`: its handler has thrown or was cancelled. It may have run some steps.
    * - `request_unanswered`: the run has ended first. A retry of the run may still answer.
    */

@@ -54,6 +54,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
       'queue_cancel_receive',
       'queue_extend',
       'queue_job_admit',
+      'queue_job_answer',
       'queue_job_checkpoint',
       'queue_job_close',
       'queue_job_complete',

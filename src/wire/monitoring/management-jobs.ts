@@ -81,6 +81,8 @@ const runStep = record({
   job: nullable(jobLink),
   /** It is null if it is withheld, and if it is large. */
   result: nullable(jobValue),
+  /** The name of the request, if the step is a wait for one. */
+  request: optional(text),
   /** The name of the limit for which the step is waiting. */
   limit: optional(text),
   /** Set while the step waits because its latest attempt was answered with `Retry-After`. */

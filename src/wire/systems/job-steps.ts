@@ -198,8 +198,12 @@ export interface StepRecord {
   readonly answer?:
     | { readonly key: string; readonly outcome: 'answered' | 'refused' | 'failed' }
     | undefined
-  /** Set in the `start` note if the previous generation has ended a request. */
-  readonly has_answered?: true | undefined
+  /** In the `start` note, the number of requests that the previous generation has ended, if any. */
+  readonly answered?: number | undefined
+  /** The name of the request, if the step waits for one instead of a signal. */
+  readonly request?: string | undefined
+  /** Set if the step may have a checkpoint, which the node deletes when the step completes. */
+  readonly has_checkpoint?: true | undefined
   readonly note?: RunNote | undefined
   /** The release of the worker, in the first record that it adds. Only operators read it. */
   readonly release?: string | undefined
@@ -268,10 +272,10 @@ export interface JobHistoryPage {
 /** What a run waits for when it is suspended. It is shown to operators, and decides nothing. */
 export interface RunWait {
   /** `queue` is a queue that does not exist, and `code` is a worker whose code fits the run. */
-  readonly kind: 'signal' | 'job' | 'retry' | 'timer' | 'limit' | 'queue' | 'code'
+  readonly kind: 'signal' | 'request' | 'job' | 'retry' | 'timer' | 'limit' | 'queue' | 'code'
   /**
-   * The names of the signals, of the job's queue, of the step that is retried, or of the change
-   * that the code must have. For a limit, they are its name and its trouble.
+   * The names of the signals, of the request, of the job's queue, of the step that is retried, or
+   * of the change that the code must have. For a limit, they are its name and its trouble.
    */
   readonly names: readonly string[]
   /** When the wait began, in Unix seconds. */
@@ -302,6 +306,8 @@ export interface JobStep<Value = unknown> {
   readonly wake_at: number | null
   /** Set while the step waits because its latest attempt was answered with `Retry-After`. */
   readonly is_retry_after?: boolean
+  /** The name of the request, if the step is a wait for one. */
+  readonly request?: string
   /** The name of the limit for which the step is waiting, if it is. */
   readonly limit?: string
   /** The error of the latest attempt, unless the step has completed. */

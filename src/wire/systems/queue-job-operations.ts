@@ -71,6 +71,14 @@ const skipped = {
   max_bytes,
 }
 
+const steps = {
+  ...claim,
+  place: required<number>('int', 'the number of lists that the job already has'),
+  records,
+  local_only,
+  token,
+}
+
 export const JOB_OPERATIONS = {
   queue_job_submit: {
     summary: 'Sends a message to a queue as a job, whose outcome the queue keeps.',
@@ -321,18 +329,17 @@ export const JOB_OPERATIONS = {
   },
   queue_job_step: {
     summary: 'Stores steps of a job. It stores nothing unless the attempt is still in flight.',
-    input: {
-      ...claim,
-      place: required<number>('int', 'the number of lists that the job already has'),
-      records,
-      local_only,
-      token,
-    },
+    input: steps,
+    output: output<{ readonly stored: boolean }>(),
+  },
+  // It has a name of its own, because a node of release 0.5.0 would store only the steps.
+  queue_job_answer: {
+    summary: 'Stores steps like queue_job_step, and the outcomes of requests that they contain.',
+    input: steps,
     output: output<{ readonly stored: boolean }>(),
   },
   queue_job_checkpoint: {
-    summary:
-      'Reads, replaces or deletes the checkpoint of a step, if the attempt is still in flight.',
+    summary: 'Reads or replaces the checkpoint of a step, if the attempt is still in flight.',
     input: {
       ...claim,
       step: required<string>('str', 'the name of the step'),
@@ -341,7 +348,7 @@ export const JOB_OPERATIONS = {
         'int',
         'null reads; a write needs a higher one than the last answer had',
       ),
-      text: nullable<string>('str', 'the checkpoint as JSON; null deletes it'),
+      text: optional<string>('str', 'the checkpoint as JSON, or empty if it is undefined', ''),
       local_only,
       token,
     },
@@ -439,6 +446,11 @@ export const JOB_OPERATIONS = {
       request_id: required<string>('str', 'a run handles one request under each name and id'),
       value,
       is_sent: optional<boolean>('bool', 'only read the outcome', false),
+      checks_loss: optional<boolean>(
+        'bool',
+        'also check that the run still has the request',
+        false,
+      ),
       local_only,
     },
     output: output<RequestReport>(),

@@ -36,7 +36,7 @@ export function startWorker(
     const seen = observations.of(`${kwargs.job_id ?? kwargs.message_id}`)
     const { extended, is_held: isHeld, stored } = (answer ?? {}) as Record<string, unknown>
     if ([extended, isHeld, stored].includes(false)) seen.losers.add(client)
-    if (fun !== 'queue_job_step' || stored !== true) return
+    if (!['queue_job_step', 'queue_job_answer'].includes(`${fun}`) || stored !== true) return
     for (const record of JSON.parse(`${kwargs.records}`) as StepRecord[]) {
       const { attempt, error, generation = 0, name, state } = record
       if (state !== 'waiting') observations.outcomes++

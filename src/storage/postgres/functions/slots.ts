@@ -75,10 +75,9 @@ CREATE OR REPLACE FUNCTION mpreg.job_redriven() RETURNS trigger LANGUAGE plpgsql
 BEGIN
   UPDATE mpreg.job SET slot_stage = NULL
   WHERE queue = NEW.queue AND name = NEW.name AND slot_stage IS NOT NULL;
-  UPDATE mpreg.job
-  SET deadline = now() + interval '1 ms'
-    * (coalesce(NEW.job_facts, mpreg.facts_in_headers(NEW.name, NEW.body))->>'timeoutMs')::float8
-  WHERE queue = NEW.queue AND name = NEW.name AND deadline IS NOT NULL;
+  UPDATE mpreg.job SET deadline = now() + (facts->>'timeoutMs')::float8 * interval '1 ms'
+  FROM coalesce(NEW.job_facts, mpreg.facts_in_headers(NEW.name, NEW.body)) facts
+  WHERE queue = NEW.queue AND name = NEW.name AND facts ? 'timeoutMs';
   PERFORM mpreg.hold_job(NEW.id);
   RETURN NULL;
 END $$;

@@ -9,7 +9,7 @@ import type { SystemFunction } from '../../contract/index.ts'
 import { isMessageId } from '../front/config.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
-import { outcomeOf, sendRequest } from '../jobs/run-answers.ts'
+import { outcomeOf, outcomeOrLoss, sendRequest } from '../jobs/run-answers.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { operation } from './queue-operation.ts'
 
@@ -17,7 +17,14 @@ export function requestFunction(access: QueueAccess, jobs: NodeJobs): SystemFunc
   return operation(
     'queue_job_request',
     (given, call) => {
-      const { is_sent, job_id: run, name, queue_name: queueName, request_id: id } = given
+      const {
+        checks_loss,
+        is_sent,
+        job_id: run,
+        name,
+        queue_name: queueName,
+        request_id: id,
+      } = given
       const input = encodeJson(given.value)
       const refuse = (argument: string, wanted: string) =>
         new JobArgumentError(queueName, argument, wanted)
@@ -26,13 +33,12 @@ export function requestFunction(access: QueueAccess, jobs: NodeJobs): SystemFunc
       if (!isMessageId(id)) throw refuse('the id of a request', '1 to 128 visible ASCII characters')
       if (input.length > JOB_RESULT_CHARACTERS_MAX)
         throw refuse('a request', `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`)
-      const kwargs = { name, request_id: id, value: new RawJson(input), is_sent }
+      const kwargs = { name, request_id: id, value: new RawJson(input), is_sent, checks_loss }
       return jobs.at(given, call, kwargs, async (queue) => {
         const request = { run, name: name.toWellFormed(), id, input }
         const wasMerging = access.isMerging(queue)
-        const report = await (is_sent
-          ? outcomeOf(queue.jobs, request)
-          : sendRequest(queue, request))
+        const read = checks_loss ? outcomeOrLoss : outcomeOf
+        const report = await (is_sent ? read(queue.jobs, request) : sendRequest(queue, request))
         // A run that is on its way may lack some of its parts.
         const isMissing = report.outcome === 'unknown' || report.outcome === 'unanswered'
         if (isMissing && (wasMerging || access.isMerging(queue)))

@@ -13,7 +13,7 @@ import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { LATEST_SECONDS, storedWaitOf } from '../front/jobs/run-waits.ts'
 import { checkCount } from '../front/request-checks.ts'
-import { readCheckpoint, writeCheckpoint } from '../jobs/checkpoints.ts'
+import { deleteCheckpoint, readCheckpoint, writeCheckpoint } from '../jobs/checkpoints.ts'
 import { checkedLenders, lendSlots } from '../jobs/lend-slots.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { answersIn, pruneAnswers } from '../jobs/run-answers.ts'
@@ -39,15 +39,8 @@ export function stepFunctions(
       const page = await queue.jobs.steps.history(id, steps, signals, claimOf(input))
       return fitting(page, input.max_bytes as number)
     }),
-    operationAtQueue(access, 'queue_job_step', async (queue, input) => {
-      const { attempt, job_id: id, place, records: text, subscriber_id: by } = input
-      checkPlaces(queue.name, id, { place, attempt })
-      const records = recordsIn(queue.name, text)
-      const answers = records.some(({ answer }) => answer) ? answersIn(text) : undefined
-      const added = await queue.jobs.steps.append(claimOf(input), place, text, answers)
-      if (added) for (const record of records) meters?.stepEnded(queue.name, id, by, record)
-      return { stored: added !== undefined, ...added }
-    }),
+    appendFunction(access, 'queue_job_step', meters),
+    appendFunction(access, 'queue_job_answer', meters),
     checkpointFunction(access),
     suspendFunction(access),
     operationAtQueue(access, 'queue_job_restart', async (queue, input) => {
@@ -56,7 +49,7 @@ export function stepFunctions(
       for (const place of dropped) checkPlaces(queue.name, id, { dropped: place })
       const [start] = recordsIn(queue.name, records)
       await jobs.outputs.settleBeforeRestart(queue, claimOf(input))
-      if (start?.has_answered) await pruneAnswers(queue.jobs, id)
+      if (start?.answered) await pruneAnswers(queue.jobs, id, Number(start.answered))
       const stored = await queue.jobs.steps.restart(claimOf(input), records, dropped)
       return stored && input.token !== null ? { stored, is_over: true } : { stored }
     }),
@@ -85,6 +78,26 @@ export function stepFunctions(
   ]
 }
 
+function appendFunction(
+  access: QueueAccess,
+  fun: 'queue_job_answer' | 'queue_job_step',
+  meters: MessageMeters | undefined,
+): SystemFunction {
+  return operationAtQueue(access, fun, async ({ jobs, name }, input) => {
+    const { attempt, job_id: id, place, records: text, subscriber_id: by } = input
+    checkPlaces(name, id, { place, attempt })
+    const records = recordsIn(name, text)
+    const answers = fun === 'queue_job_answer' ? answersIn(text) : undefined
+    const added = await jobs.steps.append(claimOf(input), place, text, answers)
+    if (added === undefined) return { stored: false }
+    for (const { generation = 0, has_checkpoint, name: step, state } of records)
+      if (has_checkpoint && state === 'completed')
+        await deleteCheckpoint(jobs, id, { generation, step })
+    for (const record of records) meters?.stepEnded(name, id, by, record)
+    return { stored: true, ...added }
+  })
+}
+
 function checkpointFunction(access: QueueAccess): SystemFunction {
   return operationAtQueue(access, 'queue_job_checkpoint', ({ jobs, name }, input) => {
     const { attempt, generation, job_id: id, text, version } = input
@@ -92,7 +105,7 @@ function checkpointFunction(access: QueueAccess): SystemFunction {
     if (version === null) return readCheckpoint(jobs, claimOf(input), input)
     if (!Number.isSafeInteger(version) || version < 0)
       throw new JobArgumentError(name, 'version', 'a whole number, 0 or more')
-    if (text !== null && text.length > CHECKPOINT_CHARACTERS_MAX)
+    if (text.length > CHECKPOINT_CHARACTERS_MAX)
       throw new JobArgumentError(name, 'text', `at most ${CHECKPOINT_CHARACTERS_MAX} characters`)
     return writeCheckpoint(jobs, claimOf(input), input, { text, version })
   })

@@ -36,17 +36,16 @@ export async function readCheckpoint(
   return { is_held, version: Math.max(stored, Math.floor(now * 1e6)), text: latest?.value }
 }
 
-/** @param text Null deletes the checkpoint. */
 export async function writeCheckpoint(
   jobs: JobStore,
   claim: StepClaim,
   address: CheckpointAddress,
-  { text, version }: { readonly text: string | null; readonly version: number },
+  { text, version }: { readonly text: string; readonly version: number },
 ): Promise<CheckpointAnswer> {
   const { id } = claim
   const prefix = prefixOf(address)
   const own = prefix + String(version).padStart(VERSION_DIGITS, '0')
-  if (text !== null) await jobs.addParts([{ id, name: own, value: text }], claim)
+  await jobs.addParts([{ id, name: own, value: text }], claim)
   // A delivery that is in flight now was also in flight during the write.
   const [is_held, parts] = await Promise.all([
     isHeld(jobs.steps, claim),
@@ -55,6 +54,16 @@ export async function writeCheckpoint(
   const older = parts.filter(({ name }) => name < own)
   if (is_held && older.length > 0) await jobs.removeParts(older.map(({ name }) => ({ id, name })))
   return { is_held, version }
+}
+
+/** Call it when the step has completed. One that has failed keeps its checkpoint for a retry. */
+export async function deleteCheckpoint(
+  jobs: JobStore,
+  id: string,
+  address: CheckpointAddress,
+): Promise<void> {
+  const parts = await jobs.partSizes(id, prefixOf(address))
+  if (parts.length > 0) await jobs.removeParts(parts.map(({ name }) => ({ id, name })))
 }
 
 function generationPrefix({ generation }: CheckpointAddress): string {

@@ -216,7 +216,7 @@ function withoutTies(record: StepRecord): StepRecord {
   return {
     ...record,
     ...{ input: undefined, origin: undefined, output: undefined },
-    ...{ relay: undefined, retry: undefined, answer: undefined, has_answered: undefined },
+    ...{ relay: undefined, retry: undefined, answer: undefined, answered: undefined },
     job: record.state === 'completed' ? record.job : undefined,
   }
 }

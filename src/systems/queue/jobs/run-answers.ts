@@ -1,5 +1,5 @@
 /** Stores the requests to runs, and finds their outcomes. See wire/systems/run-answers.ts. */
-import { JOB_PARTS, type JobPart, numberedPart } from '../../../storage/index.ts'
+import { INTERRUPTED_NOTE, JOB_PARTS, type JobPart, numberedPart } from '../../../storage/index.ts'
 import {
   encodeJson,
   GENERATED_SIGNAL_ID,
@@ -29,30 +29,49 @@ const SIGNAL_KEY_PREFIX = `${GENERATED_SIGNAL_ID}request `
 /** Refused requests must leave room for the signals with which a run can be told to go on. */
 const SIGNALS_MAX = JOB_STEPS_MAX / 2
 
+/** Even a refused request stays in the history, and a run fails at twice this size. */
+const CHARACTERS_MAX = 16_000_000
+/** The limit on their number bounds requests of this size. */
+const SMALL_CHARACTERS = 1_000
+/** A run keeps this many outcomes of requests from before its latest generation. */
+const ANSWERS_KEPT = 1_000
+const TIME_DIGITS = 15
+
 /** Sends a request unless the run has had it. Rejects with `JobArgumentError` or `StorageError`. */
 export async function sendRequest(queue: Queue, request: RunRequest): Promise<RequestReport> {
   const { jobs } = queue
   const { input, name, run } = request
   const key = keyOf(request)
-  const [known, beyond] = await Promise.all([
-    storedOutcome(jobs, request),
-    jobs.partSizes(run, numberedPart(JOB_PARTS.signal, SIGNALS_MAX - 1)),
+  const [hasContinued, exceeded] = await Promise.all([
+    hasStartedOver(jobs, run),
+    exceededLimit(jobs, request),
   ])
+  // A run that starts over may forget the key of a request that is still waiting.
+  const isWaiting = (hasContinued || exceeded !== undefined) && (await isKept(jobs, request))
+  if (isWaiting) return outcomeOf(jobs, request)
+  const known = await storedOutcome(jobs, request)
   if (known !== undefined) return known
-  if (beyond.length > 0) {
-    if (await isKept(jobs, request)) return outcomeOf(jobs, request)
-    const wanted = `at most ${SIGNALS_MAX}; let it continue as a new run`
+  if (exceeded !== undefined) {
+    const wanted = `${exceeded}; let it continue as a new run`
     throw new JobArgumentError(queue.name, 'the requests and signals of one run', wanted)
   }
   const value = `{"key":${JSON.stringify(key)},"input":${input}}`
   const signal = { key: SIGNAL_KEY_PREFIX + key, name: REQUEST_SIGNAL_PREFIX + name, value }
   const { outcome } = await jobs.signals.add(run, signal, 'sender')
   if (outcome === 'stored') return { outcome: 'pending' }
-  const isWaiting = outcome === 'repeated' && (await isKept(jobs, request))
+  if (outcome === 'repeated') return outcomeOrLoss(jobs, request)
+  const report = await outcomeOf(jobs, request)
+  return report.outcome === 'pending' ? { outcome: 'unsent' } : report
+}
+
+/** Unlike {@link outcomeOf}, it reads all signals, to find out whether the request is lost. */
+export async function outcomeOrLoss(jobs: JobStore, request: RunRequest): Promise<RequestReport> {
+  // One search can miss a signal that a restart of the run moves between two pages.
+  const isWaiting = (await isKept(jobs, request)) || (await isKept(jobs, request))
   const report = await outcomeOf(jobs, request)
   if (report.outcome !== 'pending' || isWaiting) return report
-  if (outcome !== 'repeated') return { outcome: 'unsent' }
-  return { outcome: 'unanswered', reason: 'the run that had it has been replaced' }
+  const reason = 'the run that had it has been replaced, or no longer keeps its outcome'
+  return { outcome: 'unanswered', reason }
 }
 
 export async function outcomeOf(jobs: JobStore, request: RunRequest): Promise<RequestReport> {
@@ -63,54 +82,58 @@ export async function outcomeOf(jobs: JobStore, request: RunRequest): Promise<Re
   if (isOpenJob(state)) return { outcome: 'pending' }
   if (state === 'unknown') return { outcome: state, reason: error ?? state }
   // The run's error is left out, because the right to send requests does not include it.
-  const ended = { outcome: 'unanswered', reason: `the run has ended as ${state}` } as const
-  return (await recordedOutcome(jobs, request)) ?? ended
+  return { outcome: 'unanswered', reason: `the run has ended as ${state}` }
 }
 
 /** Returns the parts that are stored together with a list of records. */
 export function answersIn(list: string): JobPart[] {
-  return (parseJson(list) as StepRecord[]).flatMap(({ answer, result }) => {
+  return (parseJson(list) as StepRecord[]).flatMap(({ answer, at, result }) => {
     if (typeof answer?.key !== 'string') return []
     const { key, outcome } = answer
     const report = outcome === 'answered' ? { outcome, result } : { outcome, reason: result }
-    return { name: partNameOf(key), value: encodeJson(report) }
+    const time = String(Math.round(at * 1000)).padStart(TIME_DIGITS, '0')
+    return { name: partPrefixOf(key) + time, value: encodeJson(report) }
   })
 }
 
-/** Call it when a run starts over. It deletes the outcomes of requests whose keys are forgotten. */
-export async function pruneAnswers(jobs: JobStore, id: string): Promise<void> {
+/**
+ * Deletes the oldest outcomes. Call it when a run starts over, or is replaced.
+ * @param latest How many outcomes its latest generation has. Their callers may still be polling.
+ */
+export async function pruneAnswers(jobs: JobStore, id: string, latest = 0): Promise<void> {
   const answers = await jobs.partSizes(id, JOB_PARTS.answer)
-  if (answers.length === 0) return
-  const prefix = JOB_PARTS.signalKey + SIGNAL_KEY_PREFIX
-  const keys = await jobs.partSizes(id, prefix)
-  const kept = new Set(keys.map(({ name }) => partNameOf(name.slice(prefix.length).trimEnd())))
-  const forgotten = answers.filter(({ name }) => !kept.has(name))
-  if (forgotten.length > 0) await jobs.removeParts(forgotten.map(({ name }) => ({ id, name })))
+  const timeOf = ({ name }: { readonly name: string }) => Number(name.slice(-TIME_DIGITS))
+  const oldest = answers.toSorted((a, b) => timeOf(b) - timeOf(a)).slice(ANSWERS_KEPT + latest)
+  if (oldest.length > 0) await jobs.removeParts(oldest.map(({ name }) => ({ id, name })))
 }
 
 async function storedOutcome(
   jobs: JobStore,
   request: RunRequest,
 ): Promise<RequestReport | undefined> {
-  const [part] = await jobs.parts(request.run, partNameOf(keyOf(request)), '')
+  const [part] = await jobs.parts(request.run, partPrefixOf(keyOf(request)), '')
   return part && (parseJson(part.value) as RequestReport)
 }
 
-/** A replica of release 0.5.0 stores a record without the part for its answer. */
-async function recordedOutcome(
+/** Returns the limit that leaves no room for the request, if there is one. */
+async function exceededLimit(
   jobs: JobStore,
-  request: RunRequest,
-): Promise<RequestReport | undefined> {
-  const key = keyOf(request)
-  for await (const list of numberedParts(jobs, request.run, JOB_PARTS.step)) {
-    const parts = list.includes(JSON.stringify(key)) ? answersIn(list) : []
-    const part = parts.find(({ name }) => name === partNameOf(key))
-    if (part !== undefined) return parseJson(part.value) as RequestReport
-  }
-  return undefined
+  { input, run }: RunRequest,
+): Promise<string | undefined> {
+  const beyond = await jobs.partSizes(run, numberedPart(JOB_PARTS.signal, SIGNALS_MAX - 1))
+  if (beyond.length > 0) return `at most ${SIGNALS_MAX}`
+  if (input.length <= SMALL_CHARACTERS) return undefined
+  const signals = await jobs.partSizes(run, JOB_PARTS.signal)
+  const characters = signals.reduce((sum, { size }) => sum + size, input.length)
+  return characters > CHARACTERS_MAX ? `at most ${CHARACTERS_MAX} characters` : undefined
 }
 
-/** The key of a request outlives its signal if `startOrSignal` replaces the run. */
+async function hasStartedOver(jobs: JobStore, id: string): Promise<boolean> {
+  const [first] = await jobs.parts(id, numberedPart(JOB_PARTS.step, 0), '')
+  return INTERRUPTED_NOTE.generation.test(first?.value ?? '')
+}
+
+/** Returns whether the run has the signal of a request, whichever keys it remembers. */
 async function isKept(jobs: JobStore, request: RunRequest): Promise<boolean> {
   const start = `"value":{"key":${JSON.stringify(keyOf(request))},`
   for await (const text of numberedParts(jobs, request.run, JOB_PARTS.signal))
@@ -122,7 +145,7 @@ function keyOf({ id, name }: RunRequest): string {
   return `${encodeURIComponent(name)}/${id}`
 }
 
-/** The space keeps one key from being the prefix of another. */
-function partNameOf(key: string): string {
+/** The time of the outcome follows. The space keeps one key from being the prefix of another. */
+function partPrefixOf(key: string): string {
   return `${JOB_PARTS.answer}${key} `
 }

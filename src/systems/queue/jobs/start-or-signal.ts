@@ -17,6 +17,7 @@ import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-sto
 import { numberedParts } from '../front/jobs/numbered-parts.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
+import { pruneAnswers } from './run-answers.ts'
 import { type UnusedSignal, unusedSignalsOf, withoutUsing } from './unused-signals.ts'
 
 export interface StartingSignal {
@@ -86,6 +87,7 @@ export async function startOrSignal(
     return { ...answer, error_message: refusal.text, error_code: refusal.code }
   }
   const inheritance = await inheritanceFrom(jobs, ended)
+  if (ended !== undefined) await pruneAnswers(jobs, id)
   const job = { topic: name, payload: payload.text, options: all, repeatKey, after: [] }
   const { isNew, problem } = await jobs.signals.start(
     id,

@@ -155,6 +155,7 @@ function stepOf(record: StepRecord, before: JobStep | undefined, result: unknown
     ...{ name, kind, state, started_at: before?.started_at ?? started_at, error, job },
     ended_at: state === 'waiting' ? null : at,
     wake_at: state === 'waiting' ? wake_at : null,
+    ...(typeof record.request === 'string' && { request: record.request }),
     ...(record.limit && { limit: record.limit.name }),
     attempts: [...(before?.attempts ?? []), ...ended].slice(-JOB_ATTEMPTS_KEPT),
     result: result ?? null,

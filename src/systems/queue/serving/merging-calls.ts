@@ -9,6 +9,7 @@ export const SETTLING: ReadonlySet<string> = new Set([
   'queue_ack',
   'queue_ack_many',
   'queue_extend',
+  'queue_job_answer',
   'queue_job_checkpoint',
   'queue_job_close',
   'queue_job_complete',

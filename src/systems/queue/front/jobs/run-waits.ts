@@ -68,6 +68,8 @@ function reasonOf(kind: RunWait['kind'], names: readonly string[]): string | und
   switch (kind) {
     case 'signal':
       return `signal ${[...new Set(names.map(quoted))].join(' or ')}`
+    case 'request':
+      return `request ${quoted(first)}`
     case 'job':
       return jobWaitReason(waitName(first))
     case 'retry':

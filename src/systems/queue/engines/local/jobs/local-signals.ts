@@ -99,7 +99,7 @@ export class LocalSignals implements SignalStore {
       const problem = this.#state.blockProblem(records.blocked.size, job)
       if (problem !== undefined) return { isNew: false, problem }
       for (const part of parts)
-        if (!part.name.startsWith(JOB_PARTS.signalKey))
+        if (!part.name.startsWith(JOB_PARTS.signalKey) && !part.name.startsWith(JOB_PARTS.answer))
           records.archive.write(['jobPart', id, part.name, null])
       ageSignalKeys(records.archive, id, keys)
       const { options } = job
