@@ -29,6 +29,8 @@ export {
   type Problem,
   type Profile,
   profiledAmount,
+  RELEASE_CHECK_DEFAULTS,
+  type ReleaseCheck,
   rankOf,
   SEVERITIES,
   sizeText,
@@ -333,3 +335,4 @@ export {
 export { WORK_INTERVAL_SECONDS, type WorkFeed } from './work/work-feed.ts'
 export type { WorkMeter, WorkSeries } from './work/work-meter.ts'
 export { WorkTable } from './work/work-table.ts'
+export { restartLoop } from './doctor/restart-loop.ts'

@@ -1,0 +1,35 @@
+/** Finds out whether the processes of a release keep crashing or hang. */
+import type { NodeRow, Problem, ReleaseCheck } from '../../wire/index.ts'
+import type { Rollout } from './rollout.ts'
+
+const STARTS_MAX = 200
+const PROCESS_FAULTS: ReadonlySet<string> = new Set(['node_restarting', 'event_loop_stalled'])
+
+/** Returns the problems that the doctor's rules have found with the release's nodes. */
+export function problemsOfNodes(
+  { firstAt, release }: Rollout,
+  nodes: readonly NodeRow[],
+  problems: readonly Problem[],
+): Problem[] {
+  const ids = new Set(nodes.filter((node) => node.release === release).map((one) => one.node_id))
+  return problems.filter(
+    ({ code, severity, since, subject = '' }) =>
+      PROCESS_FAULTS.has(code) && severity !== 'info' && since >= firstAt && ids.has(subject),
+  )
+}
+
+export function nodeStarts({ starts }: Rollout): ReleaseCheck['starts'] {
+  return starts
+    .filter(({ labels }) => labels.program === undefined)
+    .slice(-STARTS_MAX)
+    .map(({ at, labels: { node = '' } }) => ({ node, at }))
+}
+
+/** Returns the most nodes of the release that were measured in one interval. */
+export function peakReplicas({ own }: Rollout): number {
+  const processes = own.filter(({ kind }) => kind === 'resource')
+  const counts = [...Map.groupBy(processes, ({ at }) => at).values()].map(
+    (rows) => new Set(rows.map(({ labels }) => labels.node)).size,
+  )
+  return Math.max(0, ...counts)
+}
