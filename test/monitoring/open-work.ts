@@ -64,6 +64,7 @@ export async function leaveOpenWork(
     async (run, plan) => {
       if (plan === 'signal') await run.waitFor('approved', { timeoutMs: HOUR_MS })
       if (plan === 'race') await Promise.race([run.sleep('late', HOUR_MS), run.waitFor('paid-17')])
+      if (plan === 'request') await run.answer('book', () => 1)
       if (plan === 'timer') await run.sleep('nap', HOUR_MS)
       if (plan === 'job') await run.job('ship', 'unserved', 1)
       if (plan === 'child') await run.child('sub', 'child', 1)
@@ -84,6 +85,7 @@ export async function leaveOpenWork(
   }
   const waiting = await some("run order: signal 'approved'", start('signal'))
   await some("run order: signal 'paid-*'", start('race'))
+  await some("run order: request 'book'", start('request'))
   const sleeping = await some('run order: a timer', start('timer'))
   const jobs = await some("run order: job of queue 'unserved'", start('job'))
   levels['message unserved: a consumer'] =

@@ -138,7 +138,6 @@ export function requestPromises(): void {
     const run = await start()
     await suspended(run)
     const details = await sender.jobs.details(queue, run.id)
-    expect(JSON.stringify(details)).toContain("request 'ask'")
     expect(details?.steps).toMatchObject([{ kind: 'wait', request: 'ask' }])
     await run.cancel()
   })
