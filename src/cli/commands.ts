@@ -192,6 +192,7 @@ export const topCommands: readonly TopCommand[] = [
       limits: 'mpreg workflow limits',
       list: 'mpreg workflow list document --state suspended',
       signal: 'mpreg workflow signal document report-7 approval \'{"by":"ada"}\'',
+      request: 'mpreg workflow request document report-7 pages',
       show: 'mpreg workflow show document report-7',
       cancel: 'mpreg workflow cancel document report-7 --reason "not needed"',
       retry: 'mpreg workflow retry document report-7',

@@ -62,7 +62,12 @@ beforeAll(async () => {
     discoveryResolverMode: true,
     fabricLinkStateMode: 'prefer',
   })
-  node.workflow('document', (run) => run.waitFor('publication'))
+  node.workflow('document', (run) =>
+    run.race({
+      published: (branch) => branch.waitFor('publication'),
+      asked: (branch) => branch.answer('pages', () => 3).then(() => branch.sleep('idle', 86_400_000)),
+    }),
+  )
   await node.start()
   await node.workflows.schedule('document', 'nightly', { cron: '0 2 * * *' })
   await node.declareQueue('exports')

@@ -207,7 +207,8 @@ export class RunStore {
     // A later record would get a place of the old history.
     this.#canWrite = false
     const first = { ...this.#noteOf('start'), result: start, generation: start.generation }
-    if (!IS_BROWSER_BUILD && this.history.answeredKeys) Object.assign(first, { has_answered: true })
+    if (!IS_BROWSER_BUILD && this.history.answeredKeys)
+      Object.assign(first, { answered: this.history.answeredKeys.size })
     if (!IS_BROWSER_BUILD) {
       const { headers, priority } = this.message
       const { fork_of } = this.history.records[0]?.record.origin ?? {}
@@ -304,7 +305,11 @@ export class RunStore {
     })
     const texts = this.#unstored.splice(0, end === -1 ? this.#unstored.length : end)
     const list = `[${texts.join(',')}]`
-    const signalCount = await this.#requests.write(this.#lists, list)
+    const hasAnswer =
+      !IS_BROWSER_BUILD &&
+      this.history.answeredKeys !== undefined &&
+      texts.some((_, at) => this.history.records[this.storedLength + at]?.record.answer)
+    const signalCount = await this.#requests.write(this.#lists, list, { hasAnswer })
     this.#lists++
     this.#lastList = list
     this.storedLength += texts.length

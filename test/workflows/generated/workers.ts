@@ -36,7 +36,7 @@ export function startWorker(
     const seen = observations.of(`${kwargs.job_id ?? kwargs.message_id}`)
     const { extended, is_held: isHeld, stored } = (answer ?? {}) as Record<string, unknown>
     if ([extended, isHeld, stored].includes(false)) seen.losers.add(client)
-    if (fun !== 'queue_job_step' || stored !== true) return
+    if (!['queue_job_step', 'queue_job_answer'].includes(`${fun}`) || stored !== true) return
     for (const record of JSON.parse(`${kwargs.records}`) as StepRecord[]) {
       const { attempt, error, generation = 0, name, state } = record
       if (state !== 'waiting') observations.outcomes++
@@ -134,7 +134,7 @@ interface Observer {
 }
 
 /** Notes what the function asks for and what it gets, and tells each step its name. */
-function observed(run: RunContext, observer: Observer): unknown {
+export function observed(run: RunContext, observer: Observer): unknown {
   const { generation, now, observations } = observer
   const seen = observations.of(run.id)
   const { begunMs, denied, endedMs } = seen.generation(generation)
