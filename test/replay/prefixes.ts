@@ -1,13 +1,14 @@
 /** Runs generated programs through their faults, and replays each prefix of each history. */
 import { deepStrictEqual, ok } from 'node:assert/strict'
-import type { Node, WorkflowRun } from '../../src/index.ts'
+import type { Node, RunContext } from '../../src/index.ts'
 import { exportRun, type RunExport, replay } from '../../src/testing.ts'
 import { generateCase } from '../workflows/generated/cases.ts'
 import { CASE_SIZE } from '../workflows/generated/explore.ts'
 import { FEATURES, featuresOf } from '../workflows/generated/features.ts'
+import { Observations } from '../workflows/generated/observations.ts'
 import { compile, type Input, printProgram } from '../workflows/generated/source.ts'
 import { runCase } from '../workflows/generated/trial.ts'
-import { workflowOf } from '../workflows/generated/workers.ts'
+import { observed, workflowOf } from '../workflows/generated/workers.ts'
 import { type OpenWorld, simulated } from '../workflows/generated/worlds.ts'
 
 /** After these deploys, the code no longer has the path that some of the runs have taken. */
@@ -27,7 +28,9 @@ export async function replayPrefixes(seed: number): Promise<{ runs: number; pref
       const place = `seed ${seed}, ${run.id} after ${prefix.records.length} records: ${printProgram(part)}`
       ok(differences.length + warnings.length === 0, `${JSON.stringify(report)}\n${place}`)
       ok(stepsRun === 0, `a step has run in ${place}`)
-      if (prefix.state === 'completed') ok(/as the run did/.test(ending), `${ending}\n${place}`)
+      // A run that has completed on the first release may lack a last step behind `patched`.
+      const hasAllSteps = report.steps.every(({ state }) => state !== 'new')
+      if (prefix.state === 'completed' && hasAllSteps) ok(/as the run did/.test(ending), `${ending}\n${place}`)
       deepStrictEqual(prefix, before)
       prefixes++
     }
@@ -87,12 +90,12 @@ function prefixOf(run: RunExport, length: number): RunExport {
 function defineGenerated(node: Node, onStep: () => void): void {
   for (const unwinds of [true, false]) {
     const self = workflowOf(unwinds)
-    const define = (run: WorkflowRun, text: string) => {
+    const define = (run: RunContext, text: string) => {
       const input = JSON.parse(text) as Input
       const { generation = 0, part } = input
       const next = JSON.stringify({ ...input, generation: generation + 1 })
       const started = (promise: unknown) => promise
-      return compile(part)(run, { self, release: 2, generation, next, work: () => onStep, started })
+      return compile(part)(observed(run, { observations: new Observations(), generation, now: () => 0 }), { self, release: 2, generation, next, work: () => onStep, started })
     }
     node.workflow(self, define, { cancellation: unwinds ? 'unwind' : 'stop' })
   }
