@@ -5,11 +5,21 @@
 import { describe, expect, it } from 'vitest'
 import { generateCase, printCase, smallerCases } from './generated/cases.ts'
 import { CASE_SIZE, checkSeed } from './generated/explore.ts'
+import { runCase } from './generated/trial.ts'
 import { simulated } from './generated/worlds.ts'
 
 describe('generated programs', () => {
   it('end as the interpreter does', async () => {
     for (let seed = 1; seed <= 8; seed++) await checkSeed(simulated, seed)
+  })
+
+  it('stay known while the target of a merge restarts', async () => {
+    const features = ['stragglers', 'inner-steps'] as const
+    const given = generateCase(91, CASE_SIZE, { isReleased: false, features })
+    expect(given.faults.map(({ kind }) => kind)).toEqual(
+      expect.arrayContaining(['restart', 'merge']),
+    )
+    expect(await runCase(simulated, given)).toEqual([])
   })
 
   it('shrink to a small program that is printed as TypeScript', () => {

@@ -12,6 +12,8 @@ interface OwnClaim {
   readonly id: string
   /** The node to which the queue's messages are being moved. */
   readonly to?: string | undefined
+  /** The nodes whose queues are being moved here, by their claims. */
+  readonly from?: Readonly<Record<string, string>> | undefined
   /**
    * Set if the queue delivers even though the node of an older queue with its name is unreachable.
    */
@@ -125,6 +127,12 @@ export class Claims {
   async setTarget(queue: string, to: string | undefined): Promise<void> {
     const claim = this.#claims.get(queue)
     if (claim !== undefined) await this.#set(queue, { ...claim, to })
+  }
+
+  async setSources(queue: string, sources: ReadonlyMap<string, string>): Promise<void> {
+    const claim = this.#claims.get(queue)
+    const from = sources.size === 0 ? undefined : Object.fromEntries(sources)
+    if (claim !== undefined) await this.#set(queue, { ...claim, from })
   }
 
   /**

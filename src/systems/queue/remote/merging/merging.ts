@@ -60,6 +60,8 @@ export class QueueMerging {
    * claim.
    */
   readonly #parts = new Map<string, Map<string, string>>()
+  /** Each ends the wait for a source from before this node's restart, by its claim. */
+  readonly #restored = new Map<string, Cancel>()
   /** The request that is being handled for each source queue, keyed by its claim. */
   readonly #turns = new Map<string, Promise<unknown>>()
   /**
@@ -94,6 +96,7 @@ export class QueueMerging {
     for (const queue of deps.queues.open.list()) {
       const target = deps.claims.of(queue.name)?.to
       if (target !== undefined) this.#start(queue, target, true, true)
+      this.#restoreParts(queue.name)
     }
     const claimed = deps.queues.open
       .list()
@@ -334,6 +337,9 @@ export class QueueMerging {
     this.#holds.expect(queue, source)
     const parts = this.#parts.get(name) ?? new Map<string, string>()
     this.#parts.set(name, parts.set(source, request.node))
+    this.#restored.get(source)?.()
+    // A full disk must not hold up a merge that would otherwise succeed.
+    await this.#deps.claims.setSources(name, parts).catch(() => {})
     if (request.is_update) {
       for (const { pattern } of request.sources.routes) queues.unroute(name, pattern)
       for (const schedule of request.sources.schedules) queues.unschedule(name, schedule.name)
@@ -363,6 +369,7 @@ export class QueueMerging {
     this.#stopObserving()
     this.#cancelReviews()
     this.#holds.close()
+    for (const cancel of this.#restored.values()) cancel()
     this.#stopping.abort()
   }
 
@@ -386,7 +393,27 @@ export class QueueMerging {
 
   #endPart(name: string, source: string): void {
     const parts = this.#parts.get(name)
-    if (parts?.delete(source) === true && parts.size === 0) this.#parts.delete(name)
+    if (parts?.delete(source) !== true) return
+    if (parts.size === 0) this.#parts.delete(name)
+    // If this write fails, the next start waits for that source in vain, for a limited time.
+    this.#deps.claims.setSources(name, parts).catch(() => {})
+  }
+
+  /**
+   * A source hides its queue before its last jobs leave. After a restart, only the stored
+   * note says that a job which is unknown here may yet arrive.
+   */
+  #restoreParts(name: string): void {
+    const { claims, env } = this.#deps
+    const { from } = claims.of(name) ?? {}
+    if (from === undefined) return
+    this.#parts.set(name, new Map(Object.entries(from)))
+    // The source may have ended meanwhile, and does not say so twice.
+    for (const source of Object.keys(from))
+      this.#restored.set(
+        source,
+        env.timers.after(FORWARDED_MS, () => this.#endPart(name, source)),
+      )
   }
 
   async #take(
