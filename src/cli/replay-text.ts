@@ -11,6 +11,7 @@ const HARMS: Readonly<Record<ReplayDifference['kind'], string>> = {
   repeats: 'repeat a step',
   'skips-cleanup': 'skip a cleanup',
   stalls: 'stall',
+  misreads: 'misread a stored result',
 }
 
 export function replayText(report: ReplayReport): string {

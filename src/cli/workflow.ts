@@ -1,7 +1,14 @@
 /** The commands `mpreg workflow …`, which start, inspect and control runs. */
 
 import type { Command } from 'commander'
-import { type Client, JobError, type JobQuery, type WorkflowHandle } from '../client-node.ts'
+import {
+  type Client,
+  JobError,
+  type JobQuery,
+  RequestTimeoutError,
+  RunRequestError,
+  type WorkflowHandle,
+} from '../client-node.ts'
 import { duration, shellCommand, shownJob, shownRow } from '../telemetry/index.ts'
 import {
   encodeJson,
@@ -100,7 +107,12 @@ function declareRequest(command: Command): void {
     .action((name: string, id: string, request: string, input: string, flags: RequestFlags) =>
       withClient(flags, async (client) => {
         const options = { id: flags.id, timeoutMs: 1000 * flags.timeout }
-        const answer = await client.workflows.get(name, id).request(request, value(input), options)
+        const asking = client.workflows.get(name, id).request(request, value(input), options)
+        const answer = await asking.catch((cause: unknown) => {
+          const isExpected =
+            cause instanceof RunRequestError || cause instanceof RequestTimeoutError
+          throw isExpected ? new CommandFailure(`Error: The ${cause.message}`, { cause }) : cause
+        })
         print(encodeJson(answer ?? null))
       }),
     )

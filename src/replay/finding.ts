@@ -7,8 +7,9 @@ export interface ReplayDifference {
    * - `repeats`: it would run a new step in the place of a stored one, as after a rename.
    * - `skips-cleanup`: it would not run a step of its cleanup.
    * - `stalls`: it would wait for something that does not come.
+   * - `misreads`: it would read a field that a stored result lacks. This is only ever a warning.
    */
-  readonly kind: 'throws' | 'repeats' | 'skips-cleanup' | 'stalls'
+  readonly kind: 'throws' | 'repeats' | 'skips-cleanup' | 'stalls' | 'misreads'
   /** The stored step that is concerned, if there is one. */
   readonly step: string | undefined
   /** What would happen, and why. */

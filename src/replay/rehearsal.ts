@@ -163,7 +163,7 @@ export class Rehearsal {
     const refuse = () => Promise.reject(new Error('a replay sends no request'))
     const requests = { callFunction: refuse, callWith: refuse, submit: refuse }
     const { reads } = this
-    const watching: typeof define = (run, input) => define(run, reads?.watch(input, 'its input'))
+    const watching: typeof define = (run, input) => define(run, reads?.watch(input, undefined))
     return new RunDriver(
       {
         env: ENV,

@@ -144,10 +144,9 @@ export class ReplayExecution extends Execution {
     const value = super.resultOf(step, record)
     const reads = this.#reads
     if (reads === undefined) return value
-    const source = `the stored result of step '${step.name}'`
     return value instanceof Promise
-      ? value.then((settled) => reads.watch(settled, source))
-      : reads.watch(value, source)
+      ? value.then((settled) => reads.watch(settled, step.name))
+      : reads.watch(value, step.name)
   }
 
   #noteSettled(step: OpenStep): void {

@@ -6,8 +6,10 @@ import { type Plan, Rehearsal } from './rehearsal.ts'
 import { isOpen, type RunExport } from './run-export.ts'
 import {
   cleanupBehind,
+  editedSteps,
   isMisled,
   isPlainRename,
+  missingField,
   replacedStep,
   skippedCleanup,
 } from './step-findings.ts'
@@ -55,7 +57,11 @@ export async function replayRun(
   const cleanup = finding?.isCertain
     ? undefined
     : await cleanupAtRisk(run, workflow, first, rehearse)
-  return { first, findings: [...judged, cleanup, stalled].flatMap((one) => one ?? []) }
+  const findings = [...judged, cleanup, stalled].flatMap((one) => one ?? [])
+  const edited = editedSteps(first)
+  if (findings.length > 0 || edited.size === 0) return { first, findings }
+  const misread = missingField(await rehearse({ watchesReads: true }), edited)
+  return { first, findings: misread === undefined ? [] : [misread] }
 }
 
 /** Decides between an error that may rest on an assumed result, and a step in the wrong place. */

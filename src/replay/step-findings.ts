@@ -1,5 +1,5 @@
 /** Judges the stored steps that the function has not come to. Removing a step is allowed. */
-import { type PlacedRecord, WaitStep } from '../client/for-replay.ts'
+import type { PlacedRecord } from '../client/for-replay.ts'
 import type { StepRecord } from '../wire/index.ts'
 import { lineIn } from './code-lines.ts'
 import type { Finding } from './finding.ts'
@@ -98,16 +98,13 @@ function findingFor(run: RunExport, replacement: Replacement): Finding | undefin
   }
   if (stored.state !== 'completed' || stored.kind !== step.kind || hasEffect(stored))
     return undefined
-  const signal = run.signals[stored.signal ?? -1]?.name
-  if (step instanceof WaitStep)
-    return signal === undefined || !step.signalNames.includes(signal)
-      ? undefined
-      : {
-          ...common,
-          kind: 'stalls',
-          message: `The new step '${step.name}' waits for the signal '${signal}' again, which the stored step '${stored.name}' has already used.`,
-          isCertain: true,
-        }
+  if (step.kind === 'wait')
+    return {
+      ...common,
+      kind: 'stalls',
+      message: `The code waits in the new step '${step.name}', and never comes to the stored step '${stored.name}', which has already got what it waited for. Its sender will not send that again.`,
+      isCertain: true,
+    }
   if (asked.wouldAct) return undefined
   const harm = step.kind === 'sleep' ? 'would sleep again' : 'would get another value than before'
   return {
@@ -162,5 +159,37 @@ export function cleanupBehind(inserted: AskedStep, cleanup: string, isCertain: b
     subject: cleanup,
     // A cleanup that no run has stored may be that of the new step, which then needs none.
     ifStored: cleanup,
+  }
+}
+
+/**
+ * Returns the names of the completed steps whose source has changed, and so perhaps their result.
+ */
+export function editedSteps({ asked, execution }: Rehearsal): Set<string> {
+  const edited = asked.filter(
+    (one) =>
+      one.stored?.state === 'completed' &&
+      one.stored.work !== undefined &&
+      one.stored.work !== execution?.fingerprintOf(one),
+  )
+  return new Set(edited.map(({ step }) => step.name))
+}
+
+/** Finds a field that the code reads without an error, and that an edited step has not stored. */
+export function missingField(
+  { reads }: Rehearsal,
+  edited: ReadonlySet<string>,
+): Finding | undefined {
+  const missing = reads?.missingIn(edited)
+  if (missing === undefined) return undefined
+  const { line, sentence, step } = missing
+  return {
+    kind: 'misreads',
+    step,
+    message: `${sentence} It gets undefined, because the run keeps what the previous code of that step has returned.`,
+    remedy: 'Make sure that the code handles both shapes, or put the change behind run.patched.',
+    line,
+    isCertain: false,
+    subject: `${line ?? step}`,
   }
 }

@@ -8,8 +8,8 @@ import type { StepRecord } from '../wire/index.ts'
 import { captureStack, lineIn } from './code-lines.ts'
 
 interface Read {
-  /** For example "the stored result of step 'quote'". */
-  readonly source: string
+  /** The step whose result is read. It is undefined for the input. */
+  readonly step: string | undefined
   readonly path: string
   readonly key: string
   readonly owner: object
@@ -38,7 +38,7 @@ export class StoredReads {
     this.#latest = undefined
   }
 
-  watch(value: unknown, source: string, path = ''): unknown {
+  watch(value: unknown, step: string | undefined, path = ''): unknown {
     if (!isPlain(value)) return value
     const known = this.#proxies.get(value)
     if (known !== undefined) return known
@@ -47,14 +47,24 @@ export class StoredReads {
         const member: unknown = Reflect.get(owner, key)
         if (typeof key === 'symbol' || IMPLICIT.has(key) || typeof member === 'function')
           return member
-        const read = { source, path: path === '' ? key : `${path}.${key}`, key, owner }
+        const read = { step, path: path === '' ? key : `${path}.${key}`, key, owner }
         this.#latest = read
         if (!(key in owner)) this.#missing.set(lineIn(captureStack().stack), read)
-        return Object.isFrozen(owner) ? member : this.watch(member, source, read.path)
+        return Object.isFrozen(owner) ? member : this.watch(member, step, read.path)
       },
     })
     this.#proxies.set(value, proxy)
     return proxy
+  }
+
+  /** Returns a read of a member that the result of one of these steps lacks. */
+  missingIn(steps: ReadonlySet<string>) {
+    for (const [line, read] of this.#missing) {
+      const { owner, step } = read
+      if (step !== undefined && steps.has(step) && !Array.isArray(owner))
+        return { line, step, sentence: sentenceOf(read, '') }
+    }
+    return undefined
   }
 
   /**
@@ -72,7 +82,8 @@ export class StoredReads {
   }
 }
 
-function sentenceOf({ key, owner, path, source }: Read, message: string): string | undefined {
+function sentenceOf({ key, owner, path, step }: Read, message: string): string | undefined {
+  const source = step === undefined ? 'its input' : `the stored result of step '${step}'`
   if (key in owner) {
     const isNamed = message.split(/[^\p{L}\p{N}_$]+/u).includes(key)
     const value: unknown = Reflect.get(owner, key)

@@ -13,7 +13,7 @@ import { endLeftovers, mpreg } from '../support/run-mpreg.ts'
 
 /** Commands that are skipped here because they run until stopped or have their own test. */
 const ELSEWHERE =
-  /^(?:audit (?:prove|check|revert)|init|server|run|demo|storage|node|raft (?:replace|recover)|token (?:create|list|revoke)|workflow (?:replay|check)|debug (?!bundle)\S+)(?: |$)/
+  /^(?:audit (?:prove|check|revert)|init|server|run|demo|storage|node|raft (?:replace|recover)|token (?:create|list|revoke)|workflow (?:replay|check)|release check|debug (?!bundle)\S+)(?: |$)/
 /**
  * Commands that may fail with the given message, for example because there is no alert to
  * acknowledge or no server behind a URL.
@@ -65,7 +65,8 @@ beforeAll(async () => {
   node.workflow('document', (run) =>
     run.race({
       published: (branch) => branch.waitFor('publication'),
-      asked: (branch) => branch.answer('pages', () => 3).then(() => branch.sleep('idle', 86_400_000)),
+      asked: (branch) =>
+        branch.answer('pages', () => 3).then(() => branch.sleep('idle', 86_400_000)),
     }),
   )
   await node.start()

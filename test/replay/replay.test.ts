@@ -189,6 +189,25 @@ describe('a change is found if the run', () => {
     expect(differences).toMatchObject([{ kind: 'stalls', step: 'first' }])
   })
 
+  it('waits for a renamed signal, after it has received that under its old name', async () => {
+    const code = (signal: string) => async (run: WorkflowRun) => {
+      await run.waitFor(signal)
+      await ship(run)
+      await run.sleep('rest', 60_000)
+    }
+    const { groups } = await (await ordersOn(code('approval'), ['completed'])).check(code('ok'))
+    expect(groups).toMatchObject([{ kind: 'stalls', step: 'approval', isWarning: false }])
+  })
+
+  it('computes with a field that its stored result lacks', async () => {
+    const { differences, warnings } = await (await ordersOn(order)).replay(async (run) => {
+      const price = await run.step('quote', () => ({ cents: 4_000 }))
+      return [await holdAndShip(run), 2 * price.cents]
+    })
+    expect(differences).toEqual([])
+    expect(warnings).toMatchObject([{ kind: 'misreads', step: 'quote', line: inThisFile }])
+  })
+
   it('is cancelled at an inserted step, and so really skips its cleanup', async () => {
     const inserted: Code = async (run) => {
       await run.step('screen', () => true)

@@ -14,7 +14,7 @@ const CLOCK =
  */
 export function timeOf(text: string, now: Date = new Date()): number {
   const seconds = text === 'now' ? 0 : secondsOf(text.replace(/ ago$/, ''))
-  const at = seconds === undefined ? clockTime(text, now) : now.getTime() - seconds * 1000
+  const at = seconds === undefined ? clockTime(withTime(text), now) : now.getTime() - seconds * 1000
   if (Number.isNaN(at)) {
     throw new UsageError(
       `'${text}' is not a time. Write 03:12, yesterday 23:50, 2026-03-14 03:12 or 20m ago.`,
@@ -28,6 +28,11 @@ export function timeOf(text: string, now: Date = new Date()): number {
 function secondsOf(text: string): number | undefined {
   const [, number, unit = ''] = SPAN.exec(text) ?? []
   return number === undefined ? undefined : Number(number) * (SECONDS_OF[unit] ?? 1)
+}
+
+/** A day without a time means its beginning. */
+function withTime(text: string): string {
+  return /^\d{4}-\d\d-\d\d$/.test(text) ? `${text} 00:00` : text
 }
 
 /** Returns Unix milliseconds, or NaN. */

@@ -1,6 +1,7 @@
 /**
- * Remembers the starts of a release's nodes from one answer to the next. If all nodes keep crashing,
- * none lives long enough to take over the history of the others, so only the command sees the loop.
+ * Remembers the starts of a release's nodes from one answer to the next. If all nodes keep
+ * crashing, none lives long enough to take over the history of the others, so only the command sees
+ * the loop.
  */
 import { type ReleaseCheck, restartLoop } from '../../telemetry/index.ts'
 
