@@ -160,6 +160,7 @@ export {
 } from './doctor/latest-acknowledgement.ts'
 export { isOnLoopback } from './doctor/loopback.ts'
 export { pair } from './doctor/pair.ts'
+export { restartLoop } from './doctor/restart-loop.ts'
 export { doctorOf, type Rule, refusalColumns, rule } from './doctor/rule.ts'
 export { isPastable, shellCommand } from './doctor/shell-command.ts'
 export { subjects } from './doctor/subjects.ts'
@@ -335,4 +336,3 @@ export {
 export { WORK_INTERVAL_SECONDS, type WorkFeed } from './work/work-feed.ts'
 export type { WorkMeter, WorkSeries } from './work/work-meter.ts'
 export { WorkTable } from './work/work-table.ts'
-export { restartLoop } from './doctor/restart-loop.ts'

@@ -30,7 +30,8 @@ export async function replayPrefixes(seed: number): Promise<{ runs: number; pref
       ok(stepsRun === 0, `a step has run in ${place}`)
       // A run that has completed on the first release may lack a last step behind `patched`.
       const hasAllSteps = report.steps.every(({ state }) => state !== 'new')
-      if (prefix.state === 'completed' && hasAllSteps) ok(/as the run did/.test(ending), `${ending}\n${place}`)
+      if (prefix.state === 'completed' && hasAllSteps)
+        ok(/as the run did/.test(ending), `${ending}\n${place}`)
       deepStrictEqual(prefix, before)
       prefixes++
     }
@@ -95,7 +96,10 @@ function defineGenerated(node: Node, onStep: () => void): void {
       const { generation = 0, part } = input
       const next = JSON.stringify({ ...input, generation: generation + 1 })
       const started = (promise: unknown) => promise
-      return compile(part)(observed(run, { observations: new Observations(), generation, now: () => 0 }), { self, release: 2, generation, next, work: () => onStep, started })
+      return compile(part)(
+        observed(run, { observations: new Observations(), generation, now: () => 0 }),
+        { self, release: 2, generation, next, work: () => onStep, started },
+      )
     }
     node.workflow(self, define, { cancellation: unwinds ? 'unwind' : 'stop' })
   }

@@ -70,7 +70,7 @@ it('need a right of their own, which no user has', async () => {
     stderr: expect.stringContaining('queue_job_request'),
   })
   expect(await ask('a')).toMatchObject({ code: 0, stdout: '42\n' })
-  expect(await ask('a')).toMatchObject({ code: 1, stdout: expect.stringContaining('unanswered') })
+  expect(await ask('a')).toMatchObject({ code: 1, stderr: expect.stringContaining('unanswered') })
 
   const site = await startSite()
   site.node.workflow('double', (run) => run.answer('ask', () => 1))
