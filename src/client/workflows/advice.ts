@@ -55,5 +55,5 @@ export type AdviceTopic = keyof typeof TEXTS
 /** Few web pages run workflows, so the others are spared the download of these texts. */
 export function adviceText(topic: AdviceTopic, facts: AdviceFacts): string {
   if (!IS_BROWSER_BUILD) return TEXTS[topic](facts)
-  return `${topic} ${JSON.stringify(facts)}`
+  return `${topic} ${JSON.stringify(facts)}. A worker on Node.js explains this warning in full`
 }
