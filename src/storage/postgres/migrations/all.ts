@@ -24,8 +24,8 @@ import { jobWaits } from './080-job-waits.ts'
 import { runSlots } from './090-run-slots.ts'
 import { signalsInTransactions } from './100-signals-in-transactions.ts'
 import { jobLifeCycle } from './110-job-life-cycle.ts'
-import { runDeadlines } from './111-run-deadlines.ts'
 import { pausedSchedules } from './112-paused-schedules.ts'
+import { runDeadlines } from './113-run-deadlines.ts'
 import type { Migration } from './migration.ts'
 
 /**
@@ -71,7 +71,7 @@ export const MIGRATIONS: readonly Migration[] = [
   runSlots,
   signalsInTransactions,
   jobLifeCycle,
-  runDeadlines,
   pausedSchedules,
+  runDeadlines,
   functions,
 ]

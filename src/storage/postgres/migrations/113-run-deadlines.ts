@@ -2,7 +2,7 @@ import type { Migration } from './migration.ts'
 
 /** Gives runs a deadline. Only open runs that have one are in the index. */
 export const runDeadlines: Migration = {
-  number: 111,
+  number: 113,
   name: 'run deadlines',
   locks: { job: 'ACCESS EXCLUSIVE' },
   sql: `
