@@ -35,6 +35,34 @@ describe('a run that halts', () => {
     expect(await fabric.settle(second.result(), 4_000)).toBe('done')
   })
 
+  it('begins no cleanup if its first delivery finds it cancelled, as the node may end it', async () => {
+    const { fabric, node, start } = await setUp()
+    const log: string[] = []
+    const define = (run: WorkflowRun) =>
+      run
+        .step('work', () => log.push('work'))
+        .finally(() => run.step('undo', () => log.push('undo')))
+    const startWorker = () => node.workflow('order', define, { cancellation: 'unwind' })
+    const first = startWorker()
+    await fabric.settle(first.ready)
+    await fabric.settle(first.stop())
+    const run = await start('order')
+    // The run counts as running, so the node leaves its cancellation to a worker.
+    const { promise, reject } = Promise.withResolvers()
+    const holder = node.consume(run.queue, () => promise, QUIET)
+    await fabric.advance(1_000)
+    await fabric.settle(run.cancel())
+    const stopped = holder.stop()
+    reject(new Error('not for me'))
+    await fabric.settle(stopped)
+    startWorker()
+    await expect(fabric.settle(run.result(), 60_000)).rejects.toThrow('cancelled')
+    expect(log).toEqual([])
+    await fabric.settle(run.retry())
+    await fabric.settle(run.result())
+    expect(log).toEqual(['work', 'undo'])
+  })
+
   it.each([
     ['its function', forever],
     ['a shield', (run: WorkflowRun) => run.shield((_) => forever())],

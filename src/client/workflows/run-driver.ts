@@ -109,6 +109,12 @@ export class RunDriver {
     this.#kept.delete(id)
     const kept = (await candidate?.store.continueWith(message)) ? candidate : undefined
     const store = kept?.store ?? (await this.#load(message))
+    const { cancelRequest, length } = store.history
+    // The node may cancel a run without records at any moment, which would cut a cleanup short.
+    if (length === 0 && cancelRequest !== undefined) {
+      await store.endAsCancelled(cancelRequest.reason)
+      return { cancelled: cancelRequest.reason }
+    }
     return this.#deps.trials.run(store, async () => {
       const execution = kept ?? (await this.#start(store, { is: 'first' }))
       const end = await execution.proceed()
