@@ -1,15 +1,18 @@
 import { DBOS } from '@dbos-inc/dbos-sdk'
-import { roleInput } from './role.ts'
 
-/** Without a Conductor key and with OTLP off, DBOS connects only to the role's database. */
-export async function launchDbos(): Promise<void> {
+/** Without a Conductor key and with OTLP off, DBOS connects only to this database. */
+export async function launchDbos(
+  databaseUrl: string,
+  more: { readonly listenQueues?: string[] } = {},
+): Promise<void> {
   DBOS.setConfig({
     name: 'bench',
-    systemDatabaseUrl: roleInput<{ databaseUrl: string }>().databaseUrl,
+    systemDatabaseUrl: databaseUrl,
     systemDatabasePoolSize: 10,
     enableOTLP: false,
     tracingEnabled: false,
     logLevel: 'error',
+    ...more,
   })
   await DBOS.launch()
 }

@@ -15,8 +15,6 @@ export interface SendInput {
   readonly perSecond?: number
   /** Gives each message a unique `messageId`. Only the MPREG producer sends the id. */
   readonly withIds?: boolean
-  /** Submits each message as a job and waits for its result. Only the MPREG producer does. */
-  readonly asJobs?: boolean
 }
 
 export interface ConsumeInput {
@@ -37,6 +35,8 @@ export interface Consumers {
   readonly begin: (input: ConsumeInput) => Promise<void>
   /** Resolves when `count` messages have been handled and acknowledged since `begin`. */
   readonly finish: (input: { readonly count: number }) => Promise<void>
+  /** Returns the progress since `begin`, for messages that several consumers share. */
+  readonly progress: (input: undefined) => Handling
   /** Returns the time of the latest call of {@link noteArrival}. */
   readonly arrivedUs: (input: undefined) => number
 }
@@ -81,12 +81,11 @@ export function noteArrival(): void {
 
 export function producer(
   send: (queue: string, message: { readonly text: string }, id?: string) => Promise<unknown>,
-  submit = send,
 ): Producer {
   let lastId = 0
   return {
     async send({ bytes, inFlight, perSecond = Number.POSITIVE_INFINITY, seconds, ...more }) {
-      const { asJobs, withIds } = more
+      const { withIds } = more
       const message = messageOf(bytes)
       const queue = queueFor(inFlight)
       const startedMs = performance.now()
@@ -99,7 +98,7 @@ export function producer(
             continue
           }
           begun++
-          await (asJobs ? submit : send)(queue, message, withIds ? `id-${++lastId}` : undefined)
+          await send(queue, message, withIds ? `id-${++lastId}` : undefined)
         }
       }
       await Promise.all(Array.from({ length: inFlight }, lane))
@@ -128,6 +127,7 @@ export function consumers(
     async finish({ count }) {
       while (current.handled - before < count || current.open > 0) await sleep(1)
     },
+    progress: () => ({ handled: current.handled - before, open: current.open }),
     arrivedUs: () => arrivedUs,
   }
 }

@@ -7,8 +7,6 @@ import { startNatsBroker } from './nats.ts'
 import { type Consumers, IN_FLIGHT, type Producer, type SendInput } from './queue-load.ts'
 import { startRedis } from './redis.ts'
 import { type Role, startRole } from './role.ts'
-import type { PeerInput } from './roles/postgres-peer.ts'
-import type { EmbeddedInput } from './roles/queue-embedded.ts'
 import type { QueueNode, QueueNodeInput } from './roles/queue-node.ts'
 import type { QueueClientInput } from './roles/queue-producer.ts'
 
@@ -127,30 +125,5 @@ export async function startJetStream(): Promise<QueueSystem | undefined> {
   }
   return startClients(['jetstream-producer', 'jetstream-consumer'], { url: broker.url }, () =>
     broker.stop().then(remove),
-  )
-}
-
-export function startPostgresPeer(
-  library: PeerInput['library'],
-  url: string,
-  inFlight: number,
-): Promise<QueueSystem> {
-  return startClients(
-    ['postgres-peer', 'postgres-peer'],
-    { library, url, inFlight },
-    async () => {},
-  )
-}
-
-/** Starts a producer and a consumer that each embed a node, as the peers embed their library. */
-export function startEmbeddedNodes(
-  settings: object,
-  inFlight: number,
-  checkout: string = root,
-): Promise<QueueSystem> {
-  return startClients(
-    ['queue-embedded', 'queue-embedded'],
-    { checkout, settings, inFlight } satisfies Omit<EmbeddedInput, 'side'>,
-    async () => {},
   )
 }

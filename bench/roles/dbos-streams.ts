@@ -1,7 +1,7 @@
 /** Writes or reads streams with DBOS. A step writes them, which is cheaper than a workflow. */
 import { DBOS } from '@dbos-inc/dbos-sdk'
 import { launchDbos } from '../dbos.ts'
-import { serveRole } from '../role.ts'
+import { roleInput, serveRole } from '../role.ts'
 import { streamLoad, type Writing, writeChunks } from '../stream-load.ts'
 
 const stream = DBOS.registerWorkflow(
@@ -13,7 +13,7 @@ const stream = DBOS.registerWorkflow(
   },
   { name: 'stream' },
 )
-await launchDbos()
+await launchDbos(roleInput<{ databaseUrl: string }>().databaseUrl)
 serveRole(
   streamLoad({
     start: (id, writing) => DBOS.startWorkflow(stream, { workflowID: id })(writing),

@@ -4,7 +4,7 @@
  */
 import { DBOS } from '@dbos-inc/dbos-sdk'
 import { launchDbos } from '../dbos.ts'
-import { serveRole } from '../role.ts'
+import { roleInput, serveRole } from '../role.ts'
 import { STEP_RESULT, workflowLoad } from '../workflow-load.ts'
 
 const steps = DBOS.registerWorkflow(
@@ -15,5 +15,5 @@ const steps = DBOS.registerWorkflow(
   },
   { name: 'steps' },
 )
-await launchDbos()
+await launchDbos(roleInput<{ databaseUrl: string }>().databaseUrl)
 serveRole(workflowLoad(steps))

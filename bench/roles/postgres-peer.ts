@@ -9,27 +9,19 @@ import { createPostgresBackend, Queue, Worker } from 'bullmq'
 import { Logger, makeWorkerUtils, run, type WorkerEvents } from 'graphile-worker'
 import { PgBoss } from 'pg-boss'
 import { gathered } from '../../src/storage/postgres/gather.ts'
-import { consumers, type Handling, noteArrival, producer, queueFor } from '../queue-load.ts'
-import { roleInput, serveRole } from '../role.ts'
+import { CONNECTIONS, INPUT, type Library, QUEUE, RESULT, serveLibrary } from '../postgres-role.ts'
+import { noteArrival } from '../queue-load.ts'
 
-export interface PeerInput {
-  readonly library: keyof typeof LIBRARIES
-  readonly side: 'producer' | 'consumer'
-  readonly url: string
-  readonly inFlight: number
-}
-
-type Enqueue = (messages: readonly object[]) => Promise<unknown>
-
-interface Library {
-  produce(): Promise<Enqueue>
-  consume(): Promise<Handling>
-}
-
-const { inFlight, library, side, url } = roleInput<PeerInput>()
-const queue = queueFor(inFlight)
-const CONNECTIONS = 10
+const { inFlight, library, url, work } = INPUT
 const logError = (error: unknown): void => console.error(`${library}:`, error)
+
+function inBulk(enqueue: (messages: readonly object[]) => Promise<unknown>) {
+  return gathered<object, void>({
+    weightMax: inFlight,
+    weightOf: () => 1,
+    run: (messages) => enqueue(messages).then(() => []),
+  })
+}
 
 const graphileOptions = {
   connectionString: url,
@@ -39,10 +31,11 @@ const graphileOptions = {
 const graphileWorker: Library = {
   async produce() {
     const utils = await makeWorkerUtils(graphileOptions)
-    return (messages) =>
+    return inBulk((messages) =>
       messages.length === 1
-        ? utils.addJob(queue, messages[0])
-        : utils.addJobs(messages.map((payload) => ({ identifier: queue, payload })))
+        ? utils.addJob(QUEUE, messages[0])
+        : utils.addJobs(messages.map((payload) => ({ identifier: QUEUE, payload }))),
+    )
   },
   async consume() {
     const handling = { handled: 0, open: 0 }
@@ -55,7 +48,7 @@ const graphileWorker: Library = {
       concurrency: inFlight,
       noHandleSignals: true,
       events,
-      taskList: { [queue]: noteArrival },
+      taskList: { [QUEUE]: noteArrival },
       preset: { worker: inFlight === 1 ? {} : worker },
     })
     return handling
@@ -67,32 +60,34 @@ async function startBoss(): Promise<PgBoss> {
   const boss = new PgBoss(options)
   boss.on('error', logError)
   await boss.start()
-  await boss.createQueue(queue)
+  await boss.createQueue(QUEUE)
   return boss
 }
 const pgBoss: Library = {
   async produce() {
     const boss = await startBoss()
-    return (messages) =>
+    return inBulk((messages) =>
       messages.length === 1
-        ? boss.send(queue, messages[0])
+        ? boss.send(QUEUE, messages[0])
         : boss.insert(
-            queue,
+            QUEUE,
             messages.map((data) => ({ data })),
-          )
+          ),
+    )
   },
   /** Its method `work` does the same, but pauses for half a second after an incomplete batch. */
   async consume() {
     const boss = await startBoss()
     const handling = { handled: 0, open: 0 }
-    async function work(): Promise<void> {
+    const output = work === 'message' ? undefined : RESULT
+    async function poll(): Promise<void> {
       for (;;) {
-        const ids = (await boss.fetch(queue, { batchSize: inFlight })).map(({ id }) => id)
-        await (ids.length === 0 ? sleep(1) : boss.complete(queue, ids))
+        const ids = (await boss.fetch(QUEUE, { batchSize: inFlight })).map(({ id }) => id)
+        await (ids.length === 0 ? sleep(1) : boss.complete(QUEUE, ids, output))
         handling.handled += ids.length
       }
     }
-    void work()
+    void poll()
     return handling
   },
 }
@@ -100,18 +95,23 @@ const pgBoss: Library = {
 const connection = { connectionString: url, max: CONNECTIONS, migrate: true }
 const bullMq: Library = {
   async produce() {
-    const options = { connection, defaultJobOptions: { removeOnComplete: true } }
-    const jobs = new Queue(queue, options, createPostgresBackend)
+    const options = { connection, defaultJobOptions: { removeOnComplete: work === 'message' } }
+    const jobs = new Queue(QUEUE, options, createPostgresBackend)
     await jobs.waitUntilReady()
-    return (messages) =>
+    return inBulk((messages) =>
       messages.length === 1
         ? jobs.add('message', messages[0])
-        : jobs.addBulk(messages.map((data) => ({ name: 'message', data })))
+        : jobs.addBulk(messages.map((data) => ({ name: 'message', data }))),
+    )
   },
   async consume() {
     const handling = { handled: 0, open: 0 }
     const options = { connection, concurrency: inFlight }
-    const worker = new Worker(queue, async () => noteArrival(), options, createPostgresBackend)
+    async function handle(): Promise<object | undefined> {
+      noteArrival()
+      return work === 'message' ? undefined : RESULT
+    }
+    const worker = new Worker(QUEUE, handle, options, createPostgresBackend)
     worker.on('completed', () => handling.handled++)
     worker.on('error', logError)
     await worker.waitUntilReady()
@@ -121,13 +121,4 @@ const bullMq: Library = {
 
 const LIBRARIES = { graphile_worker: graphileWorker, pg_boss: pgBoss, bullmq: bullMq }
 
-if (side === 'consumer') serveRole(consumers(() => LIBRARIES[library].consume()))
-else {
-  const enqueue = await LIBRARIES[library].produce()
-  const send = gathered<object, void>({
-    weightMax: inFlight,
-    weightOf: () => 1,
-    run: (messages) => enqueue(messages).then(() => []),
-  })
-  serveRole(producer((_, message) => send(message)))
-}
+await serveLibrary(LIBRARIES[library as keyof typeof LIBRARIES])
