@@ -9,7 +9,7 @@ import { Observations } from '../workflows/generated/observations.ts'
 import { compile, type Input, printProgram } from '../workflows/generated/source.ts'
 import { runCase } from '../workflows/generated/trial.ts'
 import { observed, workflowOf } from '../workflows/generated/workers.ts'
-import { type OpenWorld, simulated } from '../workflows/generated/worlds.ts'
+import { type OpenWorld, pause, simulated, type World } from '../workflows/generated/worlds.ts'
 
 /** After these deploys, the code no longer has the path that some of the runs have taken. */
 const WITH_ALL_PATHS = FEATURES.filter((feature) => !feature.includes('removal'))
@@ -44,7 +44,7 @@ async function historiesOf(seed: number): Promise<RunExport[]> {
     const world = await simulated(...given)
     const settle = async <T>(trial: Promise<T>) => {
       const result = await world.settle(trial)
-      runs.push(...(await world.settle(exportAll(world.node(1) as Node))))
+      runs.push(...(await world.settle(exportAll(world.node(1) as Node, world.env))))
       return result
     }
     return { ...world, settle }
@@ -57,15 +57,27 @@ async function historiesOf(seed: number): Promise<RunExport[]> {
   return runs.filter(({ input }) => input !== undefined)
 }
 
-async function exportAll(node: Node): Promise<RunExport[]> {
+async function exportAll(node: Node, env: World['env']): Promise<RunExport[]> {
   const runs: RunExport[] = []
   for (const workflow of [true, false].map(workflowOf)) {
-    const listing = node.jobs.list(`workflow.${workflow}`, { limit: 500 })
-    // A case may have no program for one of the two workflows.
-    const { jobs } = await listing.catch(() => ({ jobs: [] }))
-    for (const { job_id: id } of jobs) runs.push(await exportRun(node, workflow, id))
+    for (const id of await idsOf(node, env, workflow)) runs.push(await exportRun(node, workflow, id))
   }
   return runs
+}
+
+async function idsOf(node: Node, env: World['env'], workflow: string): Promise<string[]> {
+  for (let tries = 1; ; tries++) {
+    try {
+      const { jobs } = await node.jobs.list(`workflow.${workflow}`, { limit: 500 })
+      return jobs.map(({ job_id }) => job_id)
+    } catch (error) {
+      // A case may have no program for one of the two workflows.
+      if (/QueueNotFoundError/.test(String(error))) return []
+      // The queue's node may have restarted just before the case ended.
+      if (tries === 60) throw error
+      await pause(env, 1_000)
+    }
+  }
 }
 
 /** Returns the run as it was when it had this many records. */
