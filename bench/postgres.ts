@@ -92,7 +92,7 @@ async function compare(
   const ours: SetUp = { library: 'mpreg', ...comparison.ours }
   const changes = { mpreg: {}, ...others, ...(beside && { beside: { checkout: beside } }) }
   const setUps = Object.values(changes).map((change) => ({ ...ours, ...change }))
-  const samples = await inTurns(server, setUps, runs, (contender) =>
+  const samples = await inTurns<Measured | number>(server, setUps, runs, (contender) =>
     isLatency ? latencyOf(contender) : contender.measure(seconds),
   )
   const figures = new Map<string, number[]>()

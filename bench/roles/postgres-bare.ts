@@ -20,7 +20,7 @@ await node.declareQueue(QUEUE)
 await node.stop()
 
 const options = '-c jit=off -c enable_seqscan=off -c enable_bitmapscan=off -c enable_hashjoin=off'
-const pool = new Pool({ connectionString: url, options })
+const pool = new Pool({ connectionString: `${url}?options=${encodeURIComponent(options)}` })
 const found = await pool.query('SELECT number FROM mpreg.queue WHERE name = $1', [QUEUE])
 const { number: queue } = found.rows[0] as { number: number }
 

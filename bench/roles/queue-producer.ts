@@ -30,8 +30,4 @@ function send(queue: string, message: object, messageId?: string): Promise<unkno
   return client.send(queue, message, messageId === undefined ? undefined : { messageId })
 }
 
-async function submit(queue: string, message: object): Promise<unknown> {
-  return (await client.submit(queue, message)).result()
-}
-
-serveRole(producer('send' in client ? send : call, submit))
+serveRole(producer('send' in client ? send : call))

@@ -20,14 +20,7 @@ export const WITHIN = Symbol('within')
  */
 export const DEFAULT_TIMEOUT = Symbol('default timeout')
 
-/**
- * An internal option of a send. It is true if the arguments are only a queue's name and payloads
- * that any node accepts, as `RawJson`. Such a call needs no frame within one process.
- */
-export const IS_PLAIN_SEND = Symbol('plain send')
-
 export interface InternalTarget extends CallTarget {
-  readonly [IS_PLAIN_SEND]?: boolean | undefined
   readonly [DEFAULT_TIMEOUT]?: boolean | undefined
   readonly [WITHIN]?: string | undefined
 }

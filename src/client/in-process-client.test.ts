@@ -10,29 +10,32 @@ function setUp() {
   /** The time that the node has spent in functions, during which no timer runs. */
   let busyMs = 0
   const clock = { ...env.clock, monotonic: () => env.clock.monotonic() + busyMs }
-  const run: OwnNode['run'] = (request, respond) => {
-    const fun =
-      typeof request === 'string' ? JSON.parse(request).cmds[0].fun : `plain ${request.fun}`
+  const start = (fun: string) => (respond: (answer: string) => void) => {
     started.push(fun)
     if (fun === 'broken') throw new Error('broken')
     if (fun === 'busy') busyMs += 2
     if (fun === 'quick') respond('{"r":{"quick":7},"error":null}')
     return () => void abandoned.push(fun)
   }
-  const client = new InProcessClient({ ...env, clock }, {}, { run, takesPlainSends: true })
+  const node: OwnNode = {
+    request: (frame) => start(JSON.parse(frame).cmds[0].fun),
+    portRequest: (_id, fun) => (fun === 'queue_send' ? start(`port ${fun}`) : undefined),
+  }
+  const client = new InProcessClient({ ...env, clock }, {}, node)
   return { abandoned, client, env, started, call: (fun: string) => watch(client.callWith({}, fun)) }
 }
 
 describe("a node's own client", () => {
-  it('writes no frame for a send without options', async () => {
+  it('writes a frame only for a call that the application made or the port does not take', async () => {
     const { client, env, started } = setUp()
     watch(client.send('mails', 1))
     await env.advance(0)
     watch(client.send('mails', 2, { priority: 1 }))
     watch(client.send('rows', 3))
     watch(client.send('rows', 4))
+    watch(client.callWith({}, 'queue_send', 'mails', 5))
     await env.advance(0)
-    expect(started).toEqual(['plain queue_send', 'queue_send', 'plain queue_send_many'])
+    expect(started).toEqual(['port queue_send', 'port queue_send', 'queue_send_many', 'queue_send'])
   })
 
   it('forgets a call once it is answered', async () => {

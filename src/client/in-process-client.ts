@@ -1,14 +1,14 @@
 /**
- * The client through which an application uses the node that it embeds. It writes the same frames
- * and reads the same answers as any other client, so senders and consumers behave as they do over a
- * connection. The node runs each frame directly, without a socket or credentials. Only plain sends
- * skip the frame, so that their payloads are encoded once and never parsed.
+ * The client through which an application uses the node that it embeds. It has the senders and
+ * consumers of any other client, so they behave as they do over a connection. Their frequent calls
+ * pass values through the port of the node's queues. All other calls are frames, which the node
+ * runs directly, without a socket or credentials.
  */
 import { type Coordination, type DeadlineHandle, DeadlineQueue, type Env } from '../base/index.ts'
 import { parseJson } from '../wire/browser.ts'
 import { outcomeOf, type ResponseFrame } from './answer.ts'
 import type { CallOptions } from './api.ts'
-import { callerOf, encodeCall, type InternalTarget, IS_PLAIN_SEND } from './call-frame.ts'
+import { callerOf, encodeCall } from './call-frame.ts'
 import { createClientCoordination } from './coordination.ts'
 import {
   ClientClosedError,
@@ -21,35 +21,32 @@ import { QueueClient } from './queue/queue-client.ts'
 import type { ProgramOptions } from './queue/sending-client.ts'
 import type { ValueWarnings } from './value-warnings.ts'
 
-/** The node, as its own client sees it. */
-export interface OwnNode {
-  /**
-   * Runs a request, given as a frame or as a plain send, and passes its answer to `respond`.
-   * @returns A function that abandons the request.
-   */
-  run(
-    request: string | PlainSend,
-    respond: (answer: string) => void,
-    caller: string | undefined,
-  ): () => void
-  /** False while something on the node expects the payloads of sends as parsed values. */
-  readonly takesPlainSends: boolean
-}
+/** An answer is a frame, or a value that has come through the port. */
+export type OwnAnswer = string | { readonly value: unknown }
 
-export interface PlainSend {
-  readonly id: string
-  readonly fun: string
-  readonly args: readonly unknown[]
+/** Starts a request, and returns a function that abandons it. */
+type Start = (respond: (answer: OwnAnswer) => void, caller: string | undefined) => () => void
+
+/** The node, as its own client sees it. Both methods copy the arguments, and start nothing yet. */
+export interface OwnNode {
+  request(frame: string): Start
+  /** Returns undefined if the port does not take this call. */
+  portRequest(
+    id: string,
+    fun: string,
+    args: readonly unknown[],
+    kwargs: CallOptions['kwargs'],
+  ): Start | undefined
 }
 
 interface OpenCall {
   readonly fun: string
-  readonly request: string | PlainSend
+  readonly start: Start
   /** The function or handler that makes the call. */
   readonly caller: string | undefined
-  readonly resolve: (answer: string) => void
+  readonly resolve: (answer: OwnAnswer) => void
   readonly reject: (error: unknown) => void
-  /** Abandons the request. It is undefined until the frame has been passed to the node. */
+  /** Abandons the request. It is undefined until the request has started. */
   abandon: (() => void) | undefined
   deadline: DeadlineHandle<OpenCall> | undefined
 }
@@ -144,7 +141,30 @@ export class InProcessClient extends QueueClient {
     this.#deadlines.close()
   }
 
-  async callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+  callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    return this.#call(options, fun, (id) => this.#node.request(encodeCall(id, fun, args, options)))
+  }
+
+  override callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    const call: typeof this.callWith = (...given) => this.callWith(...given)
+    return (this.checks?.richCalls?.calling(call) ?? call)(options, fun, ...args)
+  }
+
+  protected override callQueue(
+    options: CallOptions,
+    fun: string,
+    ...args: unknown[]
+  ): Promise<unknown> {
+    return this.#call(
+      options,
+      fun,
+      (id) =>
+        this.#node.portRequest(id, fun, args, options.kwargs) ??
+        this.#node.request(encodeCall(id, fun, args, options)),
+    )
+  }
+
+  async #call(options: CallOptions, fun: string, prepare: (id: string) => Start): Promise<unknown> {
     const { signal, timeoutMs } = options
     if (this.#state === 'closed') throw stopped()
     if (fun === CANCEL_RECEIVE && !this.#hasStarted)
@@ -156,13 +176,11 @@ export class InProcessClient extends QueueClient {
         `${OPEN_CALLS_MAX} requests are already pending; await some of them first`,
       )
     const { clock, random } = this.#env
-    const id = random.ulid()
-    const isPlain = (options as InternalTarget)[IS_PLAIN_SEND] === true
-    const request = isPlain ? { id, fun, args } : encodeCall(id, fun, args, options)
-    const { promise, reject, resolve } = Promise.withResolvers<string>()
+    const start = prepare(random.ulid())
+    const { promise, reject, resolve } = Promise.withResolvers<OwnAnswer>()
     const call: OpenCall = {
       fun,
-      request,
+      start,
       caller: callerOf(options, fun),
       resolve,
       reject,
@@ -177,15 +195,11 @@ export class InProcessClient extends QueueClient {
     this.#submit(call)
     try {
       const answer = await promise
+      if (typeof answer !== 'string') return answer.value
       return outcomeOf('value', parseJson(answer) as ResponseFrame, answer, true)
     } finally {
       signal?.removeEventListener('abort', abort)
     }
-  }
-
-  override callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
-    const call: typeof this.callWith = (...given) => this.callWith(...given)
-    return (this.checks?.richCalls?.calling(call) ?? call)(options, fun, ...args)
   }
 
   protected override adopt(consumer: Consumer, ended: Promise<void>): Consumer {
@@ -215,18 +229,11 @@ export class InProcessClient extends QueueClient {
   }
 
   #execute(call: OpenCall): void {
-    const { request } = call
     try {
-      // This is decided late, because middleware may be added while a send waits for its turn.
-      const isReady = typeof request === 'string' || this.#node.takesPlainSends
-      call.abandon = this.#node.run(
-        isReady ? request : encodeCall(request.id, request.fun, request.args, {}),
-        (answer) => {
-          this.#unregister(call)
-          call.resolve(answer)
-        },
-        call.caller,
-      )
+      call.abandon = call.start((answer) => {
+        this.#unregister(call)
+        call.resolve(answer)
+      }, call.caller)
     } catch (error) {
       this.#fail(call, error)
     }

@@ -5,7 +5,7 @@
  */
 
 export * from './codec/canonical.ts'
-export { refuseUnfit, wholeCharacters } from './codec/carried-text.ts'
+export { fitsInList, refuseUnfit, wholeCharacters } from './codec/carried-text.ts'
 export * from './codec/ed25519.ts'
 export { memberNames, type RecordOf, readFrame } from './codec/fields.ts'
 export * from './codec/json.ts'
@@ -111,6 +111,7 @@ export { QUEUE_RECEIVE_MAX } from './systems/queue-message-operations.ts'
 export type * from './systems/queue-messages.ts'
 export * from './systems/queue-operations.ts'
 export {
+  type Parameter as QueueParameter,
   QUEUE_WAIT_SECONDS_MAX,
   type QueueOperation,
   type RawArgument,

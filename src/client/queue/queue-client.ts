@@ -151,7 +151,7 @@ export abstract class QueueClient extends SendingClient {
     own: OwnHandler,
   ): QueueConsumer<T> {
     checkName('the name of a queue', queue)
-    const call = (given: CallOptions, fun: string): Promise<unknown> => this.callWith(given, fun)
+    const call = (given: CallOptions, fun: string): Promise<unknown> => this.callQueue(given, fun)
     const spare = (asked as { [SPARE_RECEIVES]?: SpareReceives })[SPARE_RECEIVES]
     const options: ConsumeOptions = {
       ...asked,

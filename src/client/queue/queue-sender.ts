@@ -9,7 +9,7 @@
 
 import { currentScope, defined } from '../../base/index.ts'
 import { encodeJson, encodeValidated, fitsInList, RawJson } from '../../wire/browser.ts'
-import { type InternalTarget, IS_PLAIN_SEND, WITHIN } from '../call-frame.ts'
+import { type InternalTarget, WITHIN } from '../call-frame.ts'
 import { CommandNotFoundError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
 import type {
@@ -58,7 +58,7 @@ export interface SendOptions {
 
 /** Calls a function of the node. */
 export type CallFunction = (
-  options: Pick<InternalTarget, 'kwargs' | typeof IS_PLAIN_SEND | typeof WITHIN>,
+  options: Pick<InternalTarget, 'kwargs' | typeof WITHIN>,
   fun: string,
   ...args: readonly unknown[]
 ) => Promise<unknown>
@@ -191,7 +191,7 @@ export class QueueSender {
     try {
       const payloads = messages.map(({ payload }) => payload)
       const answered = this.#ask(
-        { [WITHIN]: messages[0]?.caller, [IS_PLAIN_SEND]: messages[0]?.mayJoin },
+        { [WITHIN]: messages[0]?.caller },
         'queue_send_many',
         queue,
         payloads,
@@ -218,7 +218,6 @@ export class QueueSender {
       const given = {
         kwargs: options && kwargsOf(options),
         [WITHIN]: message.caller,
-        [IS_PLAIN_SEND]: message.mayJoin,
         [PREPARED_FOR]: transaction,
       }
       const fun = transaction === undefined ? 'queue_send' : 'queue_prepare_send'

@@ -44,11 +44,11 @@ export abstract class SendingClient {
   readonly #env: Env
   readonly #tracer: ProgramOptions['tracer']
   readonly #sender = new QueueSender((options, fun, ...args) =>
-    this.callWith(options, fun, ...args),
+    this.callQueue(options, fun, ...args),
   )
   /** At any time, only this or the sender has collected something, which keeps the order. */
   readonly #submitter = new JobSubmitter({
-    call: (options, fun, ...args) => this.callWith(options, fun, ...args),
+    call: (options, fun, ...args) => this.callQueue(options, fun, ...args),
     flushMessages: () => this.#sender.flush(),
   })
   readonly #sendToQueue: SendToQueue = (queue, payload, options) => {
@@ -74,6 +74,11 @@ export abstract class SendingClient {
   }
 
   abstract callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
+
+  /** Makes a call whose arguments the client has built itself. A node's own client needs no frame. */
+  protected callQueue(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    return this.callWith(options, fun, ...args)
+  }
 
   get queues(): QueueManagement {
     this.#queues ??= createQueueManagement(
@@ -156,7 +161,7 @@ export abstract class SendingClient {
   get #jobs(): Jobs {
     this.#cachedJobs ??= new Jobs(
       this.#env,
-      (options, fun) => this.callWith(options, fun),
+      (options, fun) => this.callQueue(options, fun),
       this.#sendToQueue,
       this.checks,
       this.#submitter,

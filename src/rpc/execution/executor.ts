@@ -31,6 +31,7 @@ import { createRequestTimes } from './request-times.ts'
 import { isTracked, type OpenCall, type Run, type RunHost } from './run.ts'
 import type { RequestSource, RunDeps, RunOptions } from './run-deps.ts'
 import { type CommandOutcome, CommandRun, SingleRun } from './single-run.ts'
+import { type ValueCall, ValueRun } from './value-run.ts'
 
 /** The longest time that a caller can allow a stream or a wait: 24 days, which one timer spans. */
 const OWN_LIMIT_MS_MAX = 24 * 86_400_000
@@ -106,6 +107,25 @@ export class Executor {
       : new GraphRun(this.#host, request, source, answer, deadlineMs, observer)
     run.span = span
     this.#start(run)
+  }
+
+  /**
+   * Like `execute`, for one command whose function is known and whose arguments are checked. It
+   * runs no middleware, so the caller must use `execute` if there is any.
+   */
+  executeWithValues(
+    request: RpcRequest,
+    source: RequestSource,
+    call: ValueCall,
+    respond: (text: string) => void,
+  ): void {
+    if (!this.#accepts(request, source, respond)) return
+    const span = this.#spanOf(request)
+    const run = new ValueRun(this.#host, request, source, call, respond, (answer) =>
+      span === undefined ? answer : respondTraced(span, answer),
+    )
+    run.span = span
+    run.start()
   }
 
   /**

@@ -312,11 +312,11 @@ export abstract class Run {
     if ('remote' in fn) return fn.call(cmd, args, kwargs, call)
     const { meters } = this.host.deps
     this.begun = fn
-    if (meters === undefined) return this.#invokeHere(fn, args, kwargs, call)
-    return meters.run(fn, call, () => this.#invokeHere(fn, args, kwargs, call))
+    if (meters === undefined) return this.invokeHere(fn, args, kwargs, call)
+    return meters.run(fn, call, () => this.invokeHere(fn, args, kwargs, call))
   }
 
-  #invokeHere(
+  protected invokeHere(
     fn: RegisteredFunction,
     args: readonly unknown[],
     kwargs: Readonly<Record<string, unknown>>,
@@ -329,7 +329,7 @@ export abstract class Run {
     try {
       return fn.invoke(bound, call)
     } catch (error) {
-      this.#threw(fn, error)
+      this.threw(fn, error)
       throw error
     }
   }
@@ -339,11 +339,11 @@ export abstract class Run {
    * @param fn The function, or undefined if it ran on another node.
    */
   protected rejected(fn: RegisteredFunction | undefined, error: unknown): void {
-    if (!this.answered && fn !== undefined) this.#threw(fn, error)
+    if (!this.answered && fn !== undefined) this.threw(fn, error)
     this.fail(error)
   }
 
-  #threw(fn: RegisteredFunction, error: unknown): void {
+  protected threw(fn: RegisteredFunction, error: unknown): void {
     fn.ended++
     if (this.#origin !== undefined)
       this.host.deps.meters?.threw(fn, this.#origin, this.source.caller, readableThrown(error))

@@ -164,6 +164,11 @@ export class Registry {
     return this.#byName.has(name)
   }
 
+  /** Returns the version of a function that a command without any constraint would run. */
+  named(name: string): RegisteredFunction | undefined {
+    return this.#byName.get(name)?.[0]
+  }
+
   find(selector: Selector): RegisteredFunction | undefined {
     const versions = this.#byName.get(selector.fun)
     if (versions === undefined) return undefined

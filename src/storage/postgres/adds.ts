@@ -139,6 +139,17 @@ function isLocked(error: unknown): boolean {
   return sqlStateOf(error) === LOCK_NOT_AVAILABLE
 }
 
+/** Whether a message is added whatever the queue already contains. */
+export function isPlain({ fairKey, fingerprint, repeatKey, replaceKey }: SharedMessage): boolean {
+  return (fairKey ?? replaceKey ?? fingerprint ?? repeatKey) === undefined
+}
+
+/** `unnest` fills up a missing array with nulls, which saves a batch without jobs the work. */
+export function jobFactsColumn(messages: readonly SharedMessage[]): (string | null)[] | undefined {
+  if (!messages.some(({ jobFacts }) => jobFacts !== undefined)) return undefined
+  return messages.map(({ jobFacts }) => (jobFacts === undefined ? null : JSON.stringify(jobFacts)))
+}
+
 /** Runs the cheapest statement that can add these messages. */
 function insert(query: Query, sent: readonly Sent[], lockTimeout: string): Promise<Inserted[]> {
   const column = (read: (message: SharedMessage) => unknown): unknown[] =>
@@ -153,17 +164,10 @@ function insert(query: Query, sent: readonly Sent[], lockTimeout: string): Promi
     deliveriesMax: column(({ deliveriesMax }) => deliveriesMax),
     pulledSeconds: column(({ pulledSeconds }) => pulledSeconds),
     pushedSeconds: column(({ pushedSeconds }) => pushedSeconds),
-    // `unnest` fills up a missing array with nulls, which saves a batch without jobs the work.
-    jobFacts: sent.some(([, { jobFacts }]) => jobFacts !== undefined)
-      ? column(({ jobFacts }) => jobFacts && JSON.stringify(jobFacts))
-      : undefined,
+    jobFacts: jobFactsColumn(sent.map(([, message]) => message)),
     delaySeconds: column(({ delaySeconds }) => delaySeconds),
   }
-  const isPlain = sent.every(
-    ([, { fairKey, fingerprint, repeatKey, replaceKey }]) =>
-      (fairKey ?? replaceKey ?? fingerprint ?? repeatKey) === undefined,
-  )
-  if (isPlain) return insertPlain(query, columns)
+  if (sent.every(([, message]) => isPlain(message))) return insertPlain(query, columns)
   return insertChecked(query, {
     ...columns,
     fingerprint: column(({ fingerprint }) => fingerprint?.text),

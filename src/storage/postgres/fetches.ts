@@ -7,23 +7,30 @@
  */
 
 import type { Acknowledgements } from './acknowledgements.ts'
+import { jobFactsColumn } from './adds.ts'
 import type { Cursors } from './cursors.ts'
 import { gathered, isOfOneCall } from './gather.ts'
 import { LostFetches } from './lost-fetches.ts'
+import { afterMicrotasks, type Offer, Offers } from './offers.ts'
+import { wasRolledBack } from './postgres-error.ts'
 import type { Query } from './query.ts'
-import type { SharedRequest, SharedTakes } from './shared-queue-store.ts'
+import type { SharedAdded, SharedMessage, SharedRequest, SharedTakes } from './shared-queue-store.ts'
 import type { Statement } from './statement.ts'
+import type { Claims, Settling } from './statements/acknowledge.ts'
 import {
   type Fetch,
   type Fetched,
+  fetchAndInsert,
   fetchAtRate,
   fetchCancelling,
   fetchFairly,
   fetchKeyedAtRate,
   fetchKeyedMessages,
   fetchMessages,
+  type NewMessages,
   settleAndFetch,
 } from './statements/fetch.ts'
+import type { Wakes } from './wakes.ts'
 
 /** The most messages that one statement fetches. */
 const FETCHED_MAX = 1_000
@@ -35,26 +42,94 @@ interface Batch {
   readonly mark: string
 }
 
-export type Fetches = ReturnType<typeof createFetches>
+/** The requests of the consumers of one queue, and the new messages that may join them. */
+interface Line {
+  fetch(request: SharedRequest): Promise<SharedTakes>
+  readonly offers: Offers
+}
 
-/** @param owner this run of this node */
-export function createFetches(
-  query: Query,
-  owner: string,
-  cursors: Cursors,
-  acknowledgements: Acknowledgements,
-) {
-  /** The function that batches the requests of each queue. */
-  const lines = new Map<number, (request: SharedRequest) => Promise<SharedTakes>>()
+export interface FetchesDeps {
+  readonly query: Query
+  readonly wakes: Pick<Wakes, 'mayKeep' | 'shares'>
+  /** The id of this run of this node. */
+  readonly owner: string
+  readonly cursors: Cursors
+  readonly acknowledgements: Acknowledgements
+  /** Adds a message as a waiting one. */
+  insert(queue: number, message: SharedMessage): Promise<SharedAdded>
+}
+
+export class Fetches {
+  readonly lost = new LostFetches()
+  readonly #deps: FetchesDeps
+  readonly #lines = new Map<number, Line>()
   /** Queues in which messages had a key. */
-  const keyed = new Set<number>()
-  const lost = new LostFetches()
+  readonly #keyed = new Set<number>()
 
-  async function rows(
+  constructor(deps: FetchesDeps) {
+    this.#deps = deps
+  }
+
+  async fetch(queue: number, request: SharedRequest): Promise<SharedTakes> {
+    const { consumer, max, onlyCancelling } = request
+    if (consumer !== undefined && onlyCancelling !== true) {
+      const { fetch, offers } = this.#lineOf(queue)
+      return offers.during(fetch(request))
+    }
+    const consumers = consumer === undefined ? max : new Array<string>(max).fill(consumer)
+    return partOf(await this.#run(queue, request, consumers), 0, max)
+  }
+
+  /** Whether a fetch of this node may insert a new message of this queue as delivered. */
+  takesOffers(queue: number): boolean {
+    const { offers } = this.#lineOf(queue)
+    return offers.isOpen && !this.#keyed.has(queue) && this.#deps.wakes.mayKeep(queue)
+  }
+
+  /** Adds a message. See offers.ts for one that is offered. */
+  add(queue: number, message: SharedMessage, isOffered: boolean): Promise<SharedAdded> {
+    return this.#lineOf(queue).offers.add(message, isOffered)
+  }
+
+  /** Forgets all queues but these. */
+  retain(queues: ReadonlySet<number>): void {
+    for (const queue of this.#lines.keys()) if (!queues.has(queue)) this.#lines.delete(queue)
+    for (const queue of this.#keyed) if (!queues.has(queue)) this.#keyed.delete(queue)
+  }
+
+  #lineOf(queue: number): Line {
+    const known = this.#lines.get(queue)
+    if (known !== undefined) return known
+    const offers = new Offers((message) => this.#deps.insert(queue, message))
+    const fetch = gathered<SharedRequest, SharedTakes>({
+      weightMax: FETCHED_MAX,
+      weightOf: ({ max }) => max,
+      defer: afterMicrotasks,
+      run: async (requests) => {
+        const consumers = requests.flatMap(({ consumer = '', max }) =>
+          new Array<string>(max).fill(consumer),
+        )
+        const batch = await this.#run(queue, requests[0] as SharedRequest, consumers, offers)
+        let end = 0
+        return requests.map(({ max }) => {
+          const start = end
+          end += max
+          return partOf(batch, start, end)
+        })
+      },
+    })
+    this.#lines.set(queue, { fetch, offers })
+    return { fetch, offers }
+  }
+
+  /** @param consumers The consumer of each message, or only their number for subscribers. */
+  async #run(
     queue: number,
     request: SharedRequest,
     consumers: readonly string[] | number,
+    offers?: Offers,
   ): Promise<Batch> {
+    const { cursors, owner, wakes } = this.#deps
     const { keyLimits, lifetimeSeconds, perSecond, topics } = request
     const isPushed = typeof consumers === 'number'
     const parameters = {
@@ -71,10 +146,14 @@ export function createFetches(
     }
     for (let tries = 0; tries < TRIES; tries++) {
       try {
-        const fetch = statementFor(request, keyed.has(queue))
-        return await lost.marking(async (mark) => {
-          const found = await runWith(query, acknowledgements, fetch, { ...parameters, mark })
-          if (found.some(({ hasKey }) => hasKey)) keyed.add(queue)
+        const fetch = statementFor(request, this.#keyed.has(queue))
+        return await this.lost.marking(async (mark) => {
+          const marked = { ...parameters, mark }
+          const found = await (fetch === fetchMessages
+            ? this.#fetchPlainly(marked, offers)
+            : fetch(this.#deps.query, marked))
+          if (found.some(({ hasKey }) => hasKey)) this.#keyed.add(queue)
+          if (typeof found[0]?.place === 'number') wakes.shares.delivered(queue, found.length)
           return { found, mark }
         })
       } catch (error) {
@@ -84,72 +163,92 @@ export function createFetches(
     return { found: [], mark: '' }
   }
 
-  function lineOf(queue: number): (request: SharedRequest) => Promise<SharedTakes> {
-    const known = lines.get(queue)
-    if (known !== undefined) return known
-    const line = gathered<SharedRequest, SharedTakes>({
-      weightMax: FETCHED_MAX,
-      weightOf: ({ max }) => max,
-      async run(requests) {
-        const [first] = requests as [SharedRequest]
-        const batch = await rows(
-          queue,
-          first,
-          requests.flatMap(({ consumer = '', max }) => new Array<string>(max).fill(consumer)),
-        )
-        let end = 0
-        return requests.map(({ max }) => {
-          const start = end
-          end += max
-          return partOf(batch, start, end)
-        })
-      },
-    })
-    lines.set(queue, line)
-    return line
+  /**
+   * Only the plain fetch takes acknowledgements and new messages along. It cannot see their effect,
+   * which the others need in order to pass a key on.
+   */
+  async #fetchPlainly(parameters: Fetch, offers: Offers | undefined): Promise<Fetched[]> {
+    const { query } = this.#deps
+    const taken = offers?.take(parameters.max) ?? []
+    if (offers !== undefined && taken.length > 0) {
+      try {
+        return await this.#fetchAndInsert(parameters, offers, taken)
+      } catch (error) {
+        if (wasRolledBack(error)) offers.giveBack(taken)
+        else offers.fail(taken, error)
+        // The server may have rejected a message, which must not fail the fetch.
+        if (!isOfOneCall(error)) throw error
+      }
+    }
+    const found = await this.#withAcknowledgements(
+      (settling, claims) => settleAndFetch[settling](query, { ...parameters, ...claims }),
+      () => fetchMessages(query, parameters),
+    )
+    offers?.fetched(found.length, parameters.max)
+    return found
   }
 
-  return {
-    lost,
-    async fetch(queue: number, request: SharedRequest): Promise<SharedTakes> {
-      const { consumer, max, onlyCancelling } = request
-      if (consumer !== undefined && onlyCancelling !== true) return lineOf(queue)(request)
-      const consumers = consumer === undefined ? max : new Array<string>(max).fill(consumer)
-      return partOf(await rows(queue, request, consumers), 0, max)
-    },
-    /** Forgets all queues but these. */
-    retain(queues: ReadonlySet<number>): void {
-      for (const queue of lines.keys()) if (!queues.has(queue)) lines.delete(queue)
-      for (const queue of keyed) if (!queues.has(queue)) keyed.delete(queue)
-    },
+  async #fetchAndInsert(
+    parameters: Fetch,
+    offers: Offers,
+    taken: readonly Offer[],
+  ): Promise<Fetched[]> {
+    const { query } = this.#deps
+    const inTurn = taken.toSorted((a, b) => b.message.rank - a.message.rank)
+    const all = { ...parameters, ...columnsOf(taken, inTurn) }
+    const [room, ...found] = (await this.#withAcknowledgements(
+      (settling, claims) => fetchAndInsert[settling](query, { ...all, ...claims }),
+      () => fetchAndInsert.alone(query, all),
+    )) as [Fetched, ...Fetched[]]
+    const delivered = inTurn.slice(0, room.attempt)
+    offers.fetched(found.length, parameters.max)
+    offers.stored(taken, new Set(delivered))
+    for (const { message } of delivered) {
+      const place = found.length + 1
+      const { body } = message
+      found.push({ place, attempt: 1, body, hasKey: false, wait: 0, insertedAt: room.wait })
+    }
+    // As with an ordinary insert, the senders go on before the handlers begin.
+    await new Promise<void>(afterMicrotasks)
+    return found
+  }
+
+  /** Runs `together` if acknowledgements are waiting, and `alone` if not. */
+  async #withAcknowledgements(
+    together: (settling: Settling, claims: Claims) => Promise<Fetched[]>,
+    alone: () => Promise<Fetched[]>,
+  ): Promise<Fetched[]> {
+    let found: Fetched[] = []
+    const settled = this.#deps.acknowledgements.takeAlong(async (settling, claims) => {
+      found = await together(settling, claims)
+      return JSON.parse((found.shift() as Fetched).body)
+    })
+    if (settled === undefined) return alone()
+    try {
+      await settled
+      return found
+    } catch (error) {
+      if (!isOfOneCall(error)) throw error
+      // The server may have rejected an acknowledgement, which must not fail the fetch.
+      return alone()
+    }
   }
 }
 
-/**
- * Only the plain fetch takes acknowledgements along. It cannot see their effect, which the others
- * need in order to pass a key on.
- */
-async function runWith(
-  query: Query,
-  acknowledgements: Acknowledgements,
-  fetch: Statement<Fetch, Fetched>,
-  parameters: Fetch,
-): Promise<Fetched[]> {
-  let found: Fetched[] = []
-  const together =
-    fetch === fetchMessages &&
-    acknowledgements.takeAlong(async (settling, claims) => {
-      found = await settleAndFetch[settling](query, { ...parameters, ...claims })
-      return JSON.parse((found.shift() as Fetched).body)
-    })
-  if (!together) return fetch(query, parameters)
-  try {
-    await together
-    return found
-  } catch (error) {
-    if (!isOfOneCall(error)) throw error
-    // The server may have rejected an acknowledgement, which must not fail the fetch.
-    return fetch(query, parameters)
+/** @param inTurn The same offers, in the order of delivery. */
+function columnsOf(offers: readonly Offer[], inTurn: readonly Offer[]): NewMessages {
+  const messages = offers.map(({ message }) => message)
+  const turns = new Map(inTurn.map((offer, at) => [offer, at + 1]))
+  return {
+    newIds: messages.map(({ id }) => id),
+    newTopics: messages.map(({ topic }) => topic),
+    ranks: messages.map(({ rank }) => rank),
+    bodies: messages.map(({ body }) => body),
+    jobFacts: jobFactsColumn(messages),
+    deliveriesMax: messages.map(({ deliveriesMax }) => deliveriesMax),
+    pulledSeconds: messages.map(({ pulledSeconds }) => pulledSeconds),
+    pushedSeconds: messages.map(({ pushedSeconds }) => pushedSeconds),
+    turns: offers.map((offer) => turns.get(offer) as number),
   }
 }
 

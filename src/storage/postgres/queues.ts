@@ -6,11 +6,11 @@
  */
 
 import { Acknowledgements } from './acknowledgements.ts'
-import { createAdds } from './adds.ts'
+import { createAdds, isPlain } from './adds.ts'
 import { AwaitedCommits } from './awaited-commits.ts'
 import { createChoices } from './choices.ts'
 import { type CursorLimits, Cursors } from './cursors.ts'
-import { createFetches, type Fetches } from './fetches.ts'
+import { Fetches } from './fetches.ts'
 import { PostgresJobTables } from './jobs.ts'
 import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.ts'
 import { PostgresLimitTable } from './limits.ts'
@@ -18,6 +18,7 @@ import { PostgresOpenWork } from './open-work.ts'
 import type { Query } from './query.ts'
 import type {
   Claim,
+  SharedAdded,
   SharedChanges,
   SharedChoice,
   SharedDeliveries,
@@ -33,8 +34,10 @@ import type {
   SharedQueueState,
   SharedRemoved,
   SharedReplaced,
+  SharedRequest,
   SharedSchedule,
   SharedService,
+  SharedTakes,
   SharedWaiting,
 } from './shared-queue-store.ts'
 import * as backlog from './statements/backlog.ts'
@@ -65,13 +68,11 @@ export interface QueueTablesDeps {
 export type SharedQueueStore = Pick<PostgresQueueTables, keyof PostgresQueueTables>
 
 export class PostgresQueueTables {
-  readonly add: ReturnType<typeof createAdds>
   /**
    * Makes a decision once for all nodes. The first node that is asked about a key decides, and for
    * a minute the others get the same answer. The decisions of one group depend on one another.
    */
   readonly choose: ReturnType<typeof createChoices>
-  readonly fetch: Fetches['fetch']
   readonly jobs: PostgresJobTables
   readonly limits: PostgresLimitTable
   readonly openWork: PostgresOpenWork
@@ -92,9 +93,14 @@ export class PostgresQueueTables {
     this.commits = deps.commits ?? new AwaitedCommits(query)
     this.cursors = new Cursors(query, cluster, deps.cursorLimits)
     this.#acknowledgements = new Acknowledgements(query, owner)
-    this.#fetches = createFetches(query, owner, this.cursors, this.#acknowledgements)
-    this.fetch = this.#fetches.fetch
-    this.add = createAdds(query, (replaced) => this.#onReplaced(replaced))
+    this.#fetches = new Fetches({
+      query,
+      owner,
+      wakes,
+      cursors: this.cursors,
+      acknowledgements: this.#acknowledgements,
+      insert: createAdds(query, (replaced) => this.#onReplaced(replaced)),
+    })
     this.jobs = new PostgresJobTables(query, cluster, this.cursors)
     this.limits = new PostgresLimitTable(query, cluster)
     this.openWork = new PostgresOpenWork(query, cluster, this.cursors)
@@ -251,6 +257,27 @@ export class PostgresQueueTables {
     if (texts.length === 0) return new Map()
     const rows = await findFingerprints(this.#query, { queue, texts })
     return new Map(rows.map(({ message, text }) => [text, message]))
+  }
+
+  // --- adding and fetching ---
+
+  /** @param isOffered Whether a fetch may insert it as delivered. Ask {@link mayOffer} first. */
+  add(queue: number, message: SharedMessage, isOffered = false): Promise<SharedAdded> {
+    return this.#fetches.add(queue, message, isOffered)
+  }
+
+  /**
+   * Whether a message may be inserted as delivered. It must be ready at once, and its fate must not
+   * depend on other messages, as that of one with a key or a chosen id does.
+   */
+  mayOffer(queue: number, message: SharedMessage): boolean {
+    const { delaySeconds, jobFacts, key } = message
+    const isFree = delaySeconds === 0 && key === null && jobFacts?.rivals === undefined
+    return isFree && isPlain(message) && this.#fetches.takesOffers(queue)
+  }
+
+  fetch(queue: number, request: SharedRequest): Promise<SharedTakes> {
+    return this.#fetches.fetch(queue, request)
   }
 
   // --- messages in flight ---

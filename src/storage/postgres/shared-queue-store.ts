@@ -100,6 +100,8 @@ export interface SharedAdded {
    * to replace another one and found none.
    */
   readonly isTaken?: boolean
+  /** True if the message was inserted as delivered to a consumer of this node. */
+  readonly isDelivered?: boolean
 }
 
 /** A message that was removed because a newer one with the same key replaced it. */
@@ -163,6 +165,8 @@ export interface SharedTaken {
   /** The number of deliveries, including this one. */
   readonly attempt: number
   readonly body: string
+  /** If the message was inserted as delivered, the time of that statement in Unix seconds. */
+  readonly insertedAt?: number
 }
 
 /** Identifies the delivery that a consumer acknowledges, fails or otherwise updates. */

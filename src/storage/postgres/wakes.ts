@@ -7,6 +7,7 @@
  * is always a statement of its own.
  */
 import type { QueueNewsPayload } from '../../wire/index.ts'
+import { DeliveryShares } from './delivery-shares.ts'
 import type { Query } from './query.ts'
 
 /** `added` means that messages were added to a queue, and that nothing else has changed. */
@@ -64,6 +65,11 @@ export class Wakes {
   links: WakeLinks | undefined
   /** Receives the id of the run of a linked node that cannot write its heartbeat. */
   onCutOff: (owner: string) => void = () => {}
+  readonly shares = new DeliveryShares((delivered) => {
+    const owners = this.links?.owners().filter((owner) => this.#others.has(owner)) ?? []
+    const news = { owner: this.owner, added: [], changed: [], completed: [], delivered }
+    if (owners.length > 0) this.links?.send(owners, news)
+  })
   readonly #query: Query
   readonly #listeners = new Set<WakeListener>()
   /** The ids of the runs of the other live nodes. */
@@ -105,6 +111,11 @@ export class Wakes {
     this.#sendSoon()
   }
 
+  /** Whether this node may deliver a new message itself, without offering it to the others. */
+  mayKeep(queue: number): boolean {
+    return this.#others.size === 0 || this.shares.mayKeep(queue, this.#others)
+  }
+
   /** Tells the linked nodes that this one lives, although it cannot reach the database. */
   sayCutOff(): void {
     const news = { owner: this.owner, added: [], changed: [], completed: [], cut_off: true }
@@ -112,9 +123,11 @@ export class Wakes {
   }
 
   /** Takes the news of a linked node. Results count only if it is known to use this database. */
-  receive({ added, changed, completed, cut_off: isCutOff, owner }: QueueNewsPayload): void {
+  receive(news: QueueNewsPayload): void {
+    const { added, changed, completed, cut_off: isCutOff, delivered, owner } = news
     if (isCutOff === true) this.onCutOff(owner)
     const isKnown = this.#others.has(owner)
+    if (isKnown && delivered !== undefined) this.shares.receive(owner, delivered)
     for (const listener of this.#listeners) {
       if (isKnown) for (const completion of completed) listener.completed(completion)
       for (const queue of added) listener.woken(queue, 'added')

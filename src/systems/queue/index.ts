@@ -23,6 +23,7 @@ export {
   mergedPages,
   unsuccessfulJobs,
 } from './jobs/job-inspection.ts'
+export type { PortCall } from './port.ts'
 export type { QueuesSnapshot } from './registry/queue-registry.ts'
 export type { ScheduleInit } from './registry/schedules.ts'
 export type { ClusterSendInit } from './remote/cross-cluster/cluster-send-options.ts'

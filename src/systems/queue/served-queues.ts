@@ -26,6 +26,7 @@ import { CreationWarnings } from './functions/declarations/creation-warnings.ts'
 import { queueFunctions } from './functions/queue-functions.ts'
 import type { NodeJobs } from './jobs/node-jobs.ts'
 import type { NodeLimits } from './limits/node-limits.ts'
+import type { QueuePort } from './port.ts'
 import { LocalCatalog } from './registry/local-catalog.ts'
 import { PostgresCatalog } from './registry/postgres-catalog.ts'
 import type { QueueCatalog } from './registry/queue-catalog.ts'
@@ -51,6 +52,7 @@ export class ServedQueues implements QueueApi {
   /** Undefined if the node takes no measurements. */
   readonly meter: (QueueObserver & SystemMeter) | undefined
   readonly functions: readonly SystemFunction[]
+  readonly port: QueuePort
   readonly declaration: ClusterDeclaration
   readonly offers: QueueOffers
   /** Undefined if the queues are in PostgreSQL, where no two can have the same name. */
@@ -95,7 +97,7 @@ export class ServedQueues implements QueueApi {
     this.anywhere = new FabricQueues(queues, settings.clusterId)
     work?.addResources(() => queues.list().flatMap(capacityOf))
     this.offers = new QueueOffers(settings, this, claims)
-    const { declaration, functions, jobs, limits } = queueFunctions({
+    const { declaration, functions, jobs, limits, port } = queueFunctions({
       host,
       queues,
       anywhere: this.anywhere,
@@ -105,6 +107,7 @@ export class ServedQueues implements QueueApi {
       asked: (...consumer) => this.#watch?.asked(...consumer),
     })
     this.functions = functions
+    this.port = port
     this.declaration = declaration
     this.#jobs = jobs
     this.#limits = limits

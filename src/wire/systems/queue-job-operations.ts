@@ -5,6 +5,7 @@ import type { OutputBatch, OutputChange, OutputPage, OutputPosition } from './jo
 import type { CheckpointAnswer, Closing, JobHistoryPage } from './job-steps.ts'
 import {
   type DependencyFailurePolicy,
+  type JobReport,
   JOB_FAILURE_LEASE_SECONDS,
   JOB_RESULT_CHARACTERS_MAX,
   type JobFailure,
@@ -124,7 +125,7 @@ export const JOB_OPERATIONS = {
       max_bytes,
       local_only,
     },
-    output: output<readonly object[]>('list[dict]'),
+    output: output<readonly JobReport[]>('list[dict]'),
   },
   queue_job_cancel: {
     summary: 'Cancels a job that is blocked, waits or runs. It is not delivered again.',

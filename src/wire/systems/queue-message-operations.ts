@@ -1,5 +1,6 @@
 /** The entries of `QUEUE_OPERATIONS` with which messages are sent and consumed. */
 import type { QueueSendResult } from './queue.ts'
+import type { ReceivedQueueMessage } from './queue-messages.ts'
 import type { QueueMessageGuarantee } from './queue-guarantees.ts'
 import {
   attempt,
@@ -56,7 +57,7 @@ export const MESSAGE_OPERATIONS = {
   queue_send_many: {
     summary: 'Sends messages to a queue, each as queue_send does with a payload only.',
     input: { queue_name, payloads },
-    output: output<unknown>('list[dict]'),
+    output: output<readonly QueueSendResult[]>('list[dict]'),
   },
   queue_prepare_send: {
     summary:
@@ -121,7 +122,7 @@ export const MESSAGE_OPERATIONS = {
         false,
       ),
     },
-    output: output<readonly object[]>('list[dict]'),
+    output: output<readonly ReceivedQueueMessage[]>('list[dict]'),
   },
   queue_cancel_receive: {
     summary: 'Ends the waiting queue_receive of a consumer without a message, so that it can stop.',

@@ -3,7 +3,7 @@
  * Consumers with long-running work can extend their deadline and report progress.
  */
 
-import { originOf, RunningCall } from '../../../rpc/index.ts'
+import { type Call, originOf, RunningCall } from '../../../rpc/index.ts'
 import {
   checkedStoredError,
   frameOf,
@@ -84,8 +84,7 @@ function receiveFunction(
   access: QueueAccess,
   { asked, meters }: QueueFunctionsDeps,
 ): SystemFunction {
-  const receivedText = createReceivedText()
-  return operation('queue_receive', (input, call) => {
+  const receive = (input: QueueInput<'queue_receive'>, call: Call) => {
     const { max_messages: max, queue_name: name, subscriber_id: subscriberId } = input
     checkCount(name, 'max_messages', max)
     checkCount(name, 'max_bytes', input.max_bytes)
@@ -118,9 +117,10 @@ function receiveFunction(
         call: call instanceof RunningCall ? call : undefined,
         signal: call instanceof RunningCall ? undefined : call.signal,
       }
-      return queue.receive(request).then(receivedText)
+      return queue.receive(request)
     })
-  })
+  }
+  return operation('queue_receive', receive, { encode: createReceivedText() })
 }
 
 /** A null token means that there is none, as it does in the other functions. */

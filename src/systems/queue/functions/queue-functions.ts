@@ -4,9 +4,11 @@
  * forwarded to that node (see {@link QueueAccess.at}).
  */
 
+import type { Call } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { NodeJobs } from '../jobs/node-jobs.ts'
 import { NodeLimits } from '../limits/node-limits.ts'
+import { QueuePort } from '../port.ts'
 import { QueueAccess, type QueueFunctionsDeps } from '../serving/queue-access.ts'
 import { clusterFunctions } from './cluster-functions.ts'
 import { consumerFunctions } from './consumer-functions.ts'
@@ -19,16 +21,15 @@ import { jobFunctions } from './job-functions.ts'
 import { limitFunctions } from './limit-functions.ts'
 import { mergeFunction } from './merge-function.ts'
 import { noteFunction } from './note-function.ts'
-import { ReplacedProcess } from './replaced-process.ts'
 import { scheduleFunctions } from './schedule-functions.ts'
 import { sendFunctions } from './send-functions.ts'
 import { topicFunctions } from './topic-functions.ts'
 import { transactionFunction } from './transaction-function.ts'
-import { afterWaiting } from './waiting-calls.ts'
 
 /** @returns The functions, and their background components, which the node starts and closes. */
 export function queueFunctions(deps: QueueFunctionsDeps): {
   readonly functions: SystemFunction[]
+  readonly port: QueuePort
   readonly jobs: NodeJobs
   readonly limits: NodeLimits
   readonly declaration: ClusterDeclaration
@@ -55,16 +56,21 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     ...clusterFunctions(access, deps.anywhere),
     mergeFunction(access, deps.claims),
   ]
-  const replaced = new ReplacedProcess(host, access)
-  const isShared = host.settings.persistenceConfig?.mode === 'postgres'
-  const found = (fn: SystemFunction) =>
-    isShared
-      ? afterWaiting(fn, (name) => queues.lookFor(name, () => access.isOutsideDatabase(name)))
-      : fn
   return {
-    functions: functions.map((fn) => replaced.awaiting(found(fn))),
+    functions: functions.map((fn) => onceFound(access, fn)),
+    port: new QueuePort(access, functions),
     jobs,
     limits,
     declaration,
   }
+}
+
+/** Returns the function itself if it is not about one queue. */
+function onceFound(access: QueueAccess, fn: SystemFunction): SystemFunction {
+  const [first] = Object.keys(fn.options.params ?? {})
+  if (first !== 'queue_name') return fn
+  const atOnce = fn.run as (call: Call, ...args: unknown[]) => unknown
+  const run = (call: Call, queue: string, ...rest: unknown[]) =>
+    access.whenFound(queue, call, () => atOnce(call, queue, ...rest))
+  return { ...fn, run }
 }

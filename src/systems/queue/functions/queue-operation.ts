@@ -10,18 +10,37 @@ import {
   RawJson,
 } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
+import { andThen } from '../front/and-then.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkCount } from '../front/request-checks.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 
-/**
- * Implements an operation that finds the right node itself.
- * @param run May resolve with the unparsed reply of another node.
- */
+/** It may resolve with the unparsed reply of another node. */
+type Implementation<Name extends QueueOperationName> = (
+  input: QueueInput<Name>,
+  call: Call,
+) => QueueOutput<Name> | Promise<unknown>
+
+interface OperationOptions<Name extends QueueOperationName> extends FunctionOptions {
+  /** Encodes a result for a frame, where that is faster than the general encoder. */
+  readonly encode?: (output: QueueOutput<Name>) => RawJson
+}
+
+const implementations = new WeakMap<SystemFunction, unknown>()
+
+/** Returns the code behind a function of {@link operation}, which takes and returns values. */
+export function implementationOf<Name extends QueueOperationName>(
+  fn: SystemFunction,
+  _fun: Name,
+): Implementation<Name> {
+  return implementations.get(fn) as Implementation<Name>
+}
+
+/** Implements an operation that finds the right node itself. */
 export function operation<Name extends QueueOperationName>(
   fun: Name,
-  run: (input: QueueInput<Name>, call: Call) => QueueOutput<Name> | Promise<unknown>,
-  options?: FunctionOptions,
+  run: Implementation<Name>,
+  { encode, ...options }: OperationOptions<Name> = {},
 ): SystemFunction {
   const { input: params, output, summary }: QueueOperation = QUEUE_OPERATIONS[fun]
   const names = Object.keys(params)
@@ -31,9 +50,15 @@ export function operation<Name extends QueueOperationName>(
     for (let at = 0; at < names.length; at++)
       input[names[at] as string] = at === restAt ? values.slice(at) : values[at]
     if (input.subscriber_id === null) input.subscriber_id = params.subscriber_id?.default
-    return run(input as QueueInput<Name>, call)
+    const answer = run(input as QueueInput<Name>, call)
+    if (encode === undefined) return answer
+    return andThen(answer, (value) =>
+      value instanceof RawJson ? value : encode(value as QueueOutput<Name>),
+    )
   }
-  return declareFunction(fun, summary, output.type, params, invoke, options)
+  const fn = declareFunction(fun, summary, output.type, params, invoke, options)
+  implementations.set(fn, run)
+  return fn
 }
 
 /** The inputs that {@link operationAtQueue} handles itself. Only the first two are always there. */

@@ -115,17 +115,16 @@ class Sender {
 export function sendFunctions(deps: JobFunctionsDeps): SystemFunction[] {
   const { host } = deps
   const sender = new Sender(deps)
+  const encode = (results: readonly QueueSendResult[]) =>
+    answerText(results, host.settings.clientMessageBytesMax)
   return [
     operation('queue_send', (input, call) => sender.send(input, call), { raw: true }),
     operation(
       'queue_send_many',
-      ({ payloads, queue_name }, call) =>
-        andThen(sender.sendAll(call, queue_name, payloads), (results) =>
-          answerText(results, host.settings.clientMessageBytesMax),
-        ),
+      ({ payloads, queue_name }, call) => sender.sendAll(call, queue_name, payloads),
       // Only this node's clients may call it, because other clusters' rules on who may send refer
       // to `queue_send`.
-      { raw: true, scope: 'local' },
+      { raw: true, scope: 'local', encode },
     ),
   ]
 }

@@ -209,6 +209,8 @@ export class PostgresCatalog implements QueueCatalog {
       completed: (job) => this.#numbered(job[0])?.engine.jobs.completedElsewhere(job),
       blocked: (number) => this.#numbered(number) && this.#withNewBlocked.add(number),
     })
+    shared.wakes.shares.awaitedQueues = () =>
+      [...this.#queues.values()].flatMap(({ engine, number }) => (engine.isAwaited ? [number] : []))
     shared.commits.onReady((number) => this.#numbered(number)?.engine.wakeUps.wakeAllNodes())
     shared.onReplaced((replaced) => {
       for (const one of replaced) this.#numbered(one.queue)?.engine.replaced(one)

@@ -26,6 +26,7 @@ import type { QueueMerging } from '../remote/merging/merging.ts'
 import { targetOf } from '../remote/merging/ownership.ts'
 import type { JoinedQueues } from './joined-queues.ts'
 import { SETTLING, settleAnywhere } from './merging-calls.ts'
+import { ReplacedProcess } from './replaced-process.ts'
 
 /** No node has a queue of this name. */
 export class QueueNotFoundError extends MpregError {
@@ -64,7 +65,7 @@ export class QueueFunctionMissingError extends QueueUnreachableError {
 /** What the functions for senders and jobs need. A client that has only the database has it too. */
 export interface JobFunctionsDeps {
   readonly host: Pick<SystemHost, 'env' | 'nodeId'> &
-    Partial<Pick<SystemHost, 'events' | 'foreign' | 'visibility'>> & {
+    Partial<Pick<SystemHost, 'events' | 'foreign' | 'replacedNode' | 'visibility'>> & {
       readonly settings: Pick<SystemHost['settings'], 'clientMessageBytesMax' | 'clusterId'>
     }
   readonly queues: QueueRegistry
@@ -93,9 +94,12 @@ export type QueueArguments = Arguments & { readonly queue_name: string }
 
 export class QueueAccess {
   readonly #deps: JobFunctionsDeps
+  /** Set only if the node is one of several processes, which a reload replaces. */
+  readonly #replaced: ReplacedProcess | undefined
 
   constructor(deps: JobFunctionsDeps) {
     this.#deps = deps
+    this.#replaced = deps.host.replacedNode && new ReplacedProcess(deps.host, this)
   }
 
   get joined(): JoinedQueues | undefined {
@@ -144,6 +148,29 @@ export class QueueAccess {
   }
 
   /**
+   * Calls `run` once {@link at} can tell where a queue is, which is usually at once. Otherwise the
+   * call waits for the process that replaces the queue's own, or for a look into the database.
+   * Calls keep their order.
+   */
+  whenFound(name: string, call: Call, run: () => unknown): unknown {
+    const replaced = this.#replaced?.waitFor(name)
+    if (replaced === undefined) return this.#afterLookUp(name, call, run)
+    return replaced.then(() => {
+      call.signal.throwIfAborted()
+      return this.#afterLookUp(name, call, run)
+    })
+  }
+
+  #afterLookUp(name: string, call: Call, run: () => unknown): unknown {
+    const lookUp = this.#deps.queues.lookFor(name, () => this.#isOutsideDatabase(name))
+    if (lookUp === undefined) return run()
+    return lookUp.then(() => {
+      call.signal.throwIfAborted()
+      return run()
+    })
+  }
+
+  /**
    * Calls `run` if this node has the queue, and otherwise forwards the call to the node that has
    * it.
    * @param kwargs Builds the arguments of a forwarded call, apart from the queue's name.
@@ -160,7 +187,8 @@ export class QueueAccess {
     const isHere = cluster === undefined || cluster === this.clusterId
     const queue = isHere ? this.#deps.queues.get(queueName) : undefined
     if (queue !== undefined) {
-      const merging = this.joined?.merging
+      // A queue in PostgreSQL never moves.
+      const merging = queue.moves && this.joined?.merging
       return merging?.isActive === true
         ? this.#atMoving(merging, queue, isLocal, call, kwargs, run)
         : run(queue)
@@ -255,6 +283,11 @@ export class QueueAccess {
     return all.filter((entry) => this.joined?.absent.isGivenUp(entry) !== true)
   }
 
+  /** Returns the entries of a queue whose nodes have become unreachable. */
+  absent(queue: string): readonly QueueEntry[] {
+    return this.joined?.absent.of(queue).map(({ entry }) => entry) ?? []
+  }
+
   /** Returns whether a job that this queue does not know may be on its way to or from it. */
   isMerging({ moves, name }: Queue): boolean {
     if (moves === undefined) return false
@@ -271,7 +304,7 @@ export class QueueAccess {
   }
 
   /** Returns whether another cluster, or a node with a storage of its own, announces the queue. */
-  isOutsideDatabase(queue: string): boolean {
+  #isOutsideDatabase(queue: string): boolean {
     return this.announced(queue).some(
       ({ cluster_id, metadata }) =>
         cluster_id !== this.clusterId || metadata.shared_id === undefined,

@@ -42,6 +42,7 @@ export class SharedDeliveries {
   #isAtLimit = false
   #cancelRateWait: Cancel | undefined
   #isDispatching = false
+  #hasConsumer = false
 
   constructor(rows: SharedRows, settlements: SharedSettlements, onDelivered: DeliveryListener) {
     this.#rows = rows
@@ -58,6 +59,7 @@ export class SharedDeliveries {
    */
   async take(request: ReceiveRequest): Promise<ReceivedQueueMessage[]> {
     if (this.#rows.state.gate.is('held')) return []
+    this.#hasConsumer = true
     const { mark, messages } = await this.#takeFitting(request)
     // The consumer may have given up while the database was slow.
     if (request.call?.abortReason !== undefined || request.signal?.aborted === true) {
@@ -66,6 +68,12 @@ export class SharedDeliveries {
     }
     for (const message of messages) this.#countReceived(message, 1)
     return messages
+  }
+
+  /** A fetch at a limited rate must lock the queue first, and so takes no new messages along. */
+  get mayDeliverOnInsert(): boolean {
+    const { config, gate } = this.#rows.state
+    return this.#hasConsumer && gate.isOpen && config.max_deliveries_per_second === null
   }
 
   /** Called when deliveries may have ended, so that `max_in_flight` may allow new ones. */

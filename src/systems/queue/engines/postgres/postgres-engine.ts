@@ -93,7 +93,6 @@ export class PostgresEngine implements QueueEngine {
       }),
     }
     this.#rows = rows
-    this.intake = new SharedIntake(rows)
     this.#letters = new SharedLetters(rows)
     this.#openRows = new SharedOpenRows(rows)
     this.settlements = new SharedSettlements(rows, this.#letters)
@@ -101,6 +100,7 @@ export class PostgresEngine implements QueueEngine {
     this.wakeUps.listen((cause) => cause === 'added' || this.jobs.look())
     this.wakeUps.listen(() => rows.slots.look())
     this.#deliveries = new SharedDeliveries(rows, this.settlements, onDelivered)
+    this.intake = new SharedIntake(rows, this.#deliveries)
     this.operations = new SharedOperations({
       number,
       store,
@@ -126,12 +126,19 @@ export class PostgresEngine implements QueueEngine {
     return this.#deliveries.take(request)
   }
 
+  /** No job has changed, so their watchers need not look. */
   dispatch(): void {
-    this.wakeUps.wakeThisNode()
+    this.wakeUps.wakeThisNode('added')
   }
 
   get dispatches(): number {
     return this.wakeUps.count
+  }
+
+  /** Whether a consumer of this node would take a message now. */
+  get isAwaited(): boolean {
+    const { gate, receivers, subscriptions } = this.#rows.state
+    return gate.isOpen && receivers.size + subscriptions.size > 0
   }
 
   subscribed(): void {
@@ -295,7 +302,7 @@ export class PostgresEngine implements QueueEngine {
     this.#deliveries.leftFlight()
     this.settlements.pushed.expire()
     // This node may have missed the notification of a message.
-    if (ready > 0) this.dispatch()
+    if (ready > 0) this.wakeUps.wakeThisNode()
     else this.jobs.look()
     if (this.#fairShare?.isLooking === false) void this.#fairShare.look(ready)
     await Promise.allSettled([this.#letters.polled(), this.#expire()])

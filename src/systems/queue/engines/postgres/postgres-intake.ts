@@ -23,6 +23,7 @@ import type { PreparedSend, SharedView } from '../../front/queue.ts'
 import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from '../../front/room.ts'
 import { type SlotClaim, type SlotLine, slotClaimOf, slotNeedOf } from '../../front/slot-claim.ts'
 import { jobFactsOf, rivalsOf } from './job-facts.ts'
+import type { SharedDeliveries } from './postgres-deliveries.ts'
 import type { SharedRows } from './postgres-rows.ts'
 import { PUSH_GRACE_SECONDS } from './pushed-messages.ts'
 import { unstorableRefusal } from './unstorable-text.ts'
@@ -30,10 +31,12 @@ import { unstorableRefusal } from './unstorable-text.ts'
 export class SharedIntake implements Intake {
   readonly recognisesSends = true
   readonly #rows: SharedRows
+  readonly #deliveries: Pick<SharedDeliveries, 'mayDeliverOnInsert'>
   #repeats = 0
 
-  constructor(rows: SharedRows) {
+  constructor(rows: SharedRows, deliveries: Pick<SharedDeliveries, 'mayDeliverOnInsert'>) {
     this.#rows = rows
+    this.#deliveries = deliveries
   }
 
   get waiting(): number {
@@ -126,7 +129,12 @@ export class SharedIntake implements Intake {
     const { message_id: id } = message
     if (isJob(message)) recentJobs.adding(id)
     this.#rows.slots.adding(message)
-    const added = await store.add(number, this.#rowOf(admitted))
+    const row = this.#rowOf(admitted)
+    const isOffered = this.#deliveries.mayDeliverOnInsert && store.mayOffer(number, row)
+    const adding = store.add(number, row, isOffered)
+    // A waiting consumer fetches now, and so takes the message along.
+    if (isOffered) wakeUps.wakeThisNode('added')
+    const added = await adding
     if (!added.isNew) recentJobs.notAdded(id)
     // The id is already in use, so retry with a new one.
     if (added.isTaken === true && noRoom === undefined)
@@ -140,7 +148,8 @@ export class SharedIntake implements Intake {
       counts.add(slotNeedOf(state.config, message.options) === 'held' ? 'held' : 'waiting', 1)
       const result = state.accepted(message)
       const { delay_seconds: delay, replace_key: replaceKey } = message.options
-      if (delay === 0) wakeUps.wakeAllNodes(replaceKey === undefined ? 'added' : 'any')
+      if (delay === 0 && added.isDelivered !== true)
+        wakeUps.wakeAllNodes(replaceKey === undefined ? 'added' : 'any')
       return result
     }
     if (added.isRepeated !== true) return state.refused(id, queueRefusal('duplicate_message'))

@@ -2,32 +2,37 @@
  * Keeps calls to a queue from failing while a reload replaces the process that has it. Such calls
  * wait for the successor, in their order.
  */
-import type { SystemFunction, SystemHost } from '../../contract/index.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
-import { afterWaiting } from './waiting-calls.ts'
+import type { SystemHost } from '../../contract/index.ts'
+import type { QueueEntry } from '../../../wire/index.ts'
 
 const POLL_MS = 20
 /** How long a successor may take to announce the queue. A queue in memory may never return. */
 const ANNOUNCE_MS = 2_000
 
+type Host = Pick<SystemHost, 'env' | 'nodeId' | 'replacedNode'>
+
+/** What this node knows of the queues of other nodes. */
+interface OtherQueues {
+  readonly clusterId: string
+  announced(queue: string): readonly QueueEntry[]
+  absent(queue: string): readonly QueueEntry[]
+  problemOf(nodeId: string): string | undefined
+}
+
 export class ReplacedProcess {
-  readonly #host: SystemHost
-  readonly #access: QueueAccess
+  readonly #host: Host
+  readonly #access: OtherQueues
   /** The current wait for each queue name. It resolves when the queue's calls may continue. */
   readonly #waits = new Map<string, Promise<void>>()
 
-  constructor(host: SystemHost, access: QueueAccess) {
+  constructor(host: Host, access: OtherQueues) {
     this.#host = host
     this.#access = access
   }
 
-  /**
-   * Wraps a function so that its calls wait for the successor. The function is returned unchanged
-   * on a node that runs alone, or if it does not act on one queue.
-   */
-  awaiting(fn: SystemFunction): SystemFunction {
-    if (this.#host.replacedNode === undefined) return fn
-    return afterWaiting(fn, (queue) => this.#waits.get(queue) ?? this.#beginWait(queue))
+  /** Returns undefined if a call can run at once. The calls of one queue share the promise. */
+  waitFor(queue: string): Promise<void> | undefined {
+    return this.#waits.get(queue) ?? this.#beginWait(queue)
   }
 
   /** Returns undefined unless the queue is served only by the process that is being replaced. */
@@ -35,7 +40,7 @@ export class ReplacedProcess {
     const node = this.#host.replacedNode?.()
     if (node === undefined || node === this.#host.nodeId()) return undefined
     const serving = this.#servingNodes(queue)
-    const away = this.#access.joined?.absent.of(queue).map(({ entry }) => entry.node_id) ?? []
+    const away = this.#access.absent(queue).map(({ node_id }) => node_id)
     if (serving.some((other) => other !== node) || ![...serving, ...away].includes(node))
       return undefined
     const wait = this.#untilBack(queue, node)

@@ -1,0 +1,163 @@
+/**
+ * The way from the application that embeds a node to its queues, for the operations that every
+ * message, job or step needs. Arguments and results pass as values, so no frame is encoded or
+ * parsed. The executor still runs each call, and so applies rights, traces and measurements.
+ *
+ * The application and the queue never share an object. Its payloads and results are encoded when it
+ * makes a call, and parsed anew for each answer. A call with an argument that a node would refuse
+ * takes the way of a frame instead, which gives it the usual error.
+ */
+import type { Call } from '../../rpc/index.ts'
+import {
+  encodeJson,
+  encodeValidated,
+  fitsInList,
+  type QueueParameter,
+  QUEUE_OPERATIONS,
+  type QueueInput,
+  type QueueOutput,
+  RawJson,
+  wholeCharacters,
+} from '../../wire/index.ts'
+import type { SystemFunction } from '../contract/index.ts'
+import { implementationOf } from './functions/queue-operation.ts'
+import type { QueueAccess } from './serving/queue-access.ts'
+
+const asItIs = <T>(answer: T): T => answer
+
+/** The operations of the port, each with the function that copies its answer for the caller. */
+const ANSWERS = {
+  queue_send: asItIs,
+  queue_send_many: asItIs,
+  queue_job_submit: asItIs,
+  queue_job_submit_many: (answers) => answers.map(parsedIfRaw),
+  queue_job_status: (reports) =>
+    reports.map((report) => ({ ...report, result: parsedIfRaw(report.result) })),
+  queue_receive: (messages) =>
+    messages.map((message) => ({
+      ...message,
+      payload: message.payload.parse(),
+      options: { ...message.options, headers: { ...message.options.headers } },
+    })),
+  queue_ack: asItIs,
+  queue_ack_many: asItIs,
+  queue_job_complete: asItIs,
+  queue_job_complete_many: asItIs,
+  queue_job_read: asItIs,
+  queue_job_step: asItIs,
+} as const satisfies {
+  readonly [Name in keyof typeof QUEUE_OPERATIONS]?: (answer: QueueOutput<Name>) => unknown
+}
+
+type PortOperation = keyof typeof ANSWERS
+
+/** A call whose arguments have been copied. */
+export interface PortCall {
+  readonly fun: string
+  /** The arguments in the form that a frame takes, in case the call must take that way after all. */
+  readonly args: readonly unknown[]
+  readonly kwargs: Readonly<Record<string, unknown>>
+  /** Returns the answer or a promise of it. The answer of another node is still `RawJson`. */
+  run(call: Call): unknown
+  /** Returns the caller's copy of an answer. */
+  read(answer: unknown): unknown
+}
+
+interface Entry {
+  readonly parameters: readonly (readonly [name: string, QueueParameter<unknown>, Copy])[]
+  run(input: QueueInput<PortOperation>, call: Call): unknown
+  read(answer: unknown): unknown
+}
+
+/** Stands for an argument that the port does not take. */
+const UNFIT = Symbol('unfit')
+
+type Copy = (given: unknown) => unknown
+
+export class QueuePort {
+  readonly #access: QueueAccess
+  readonly #entries = new Map<string, Entry>()
+
+  constructor(access: QueueAccess, functions: readonly SystemFunction[]) {
+    this.#access = access
+    for (const fn of functions) {
+      if (!Object.hasOwn(ANSWERS, fn.name)) continue
+      const fun = fn.name as PortOperation
+      const parameters = Object.entries<QueueParameter<unknown>>(QUEUE_OPERATIONS[fun].input).map(
+        ([name, parameter]) => [name, parameter, copyFor(name, parameter)] as const,
+      )
+      const read = ANSWERS[fun] as Entry['read']
+      this.#entries.set(fun, { parameters, run: implementationOf(fn, fun), read })
+    }
+  }
+
+  /** Returns undefined if the call must take the way of a frame. */
+  prepare(
+    fun: string,
+    given: readonly unknown[],
+    named: Readonly<Record<string, unknown>> = {},
+  ): PortCall | undefined {
+    const entry = this.#entries.get(fun)
+    if (entry === undefined) return undefined
+    const values: Record<string, unknown> = {}
+    let args: readonly unknown[] = []
+    for (const [at, [name, parameter, copy]] of entry.parameters.entries()) {
+      if (parameter.kind === 'var_positional') {
+        const rest = given.slice(at).map(carried)
+        if (rest.includes(UNFIT)) return undefined
+        args = [values.queue_name, ...rest]
+        values[name] = rest
+        continue
+      }
+      const value = at < given.length ? given[at] : named[name]
+      const isPayload = at < given.length && name === 'payload'
+      if (value === undefined || (value === null && parameter.default === null))
+        values[name] = 'default' in parameter ? parameter.default : UNFIT
+      else values[name] = isPayload ? carried(value) : copy(value)
+      if (values[name] === UNFIT) return undefined
+    }
+    const input = values as QueueInput<PortOperation>
+    return {
+      fun,
+      args,
+      kwargs: args.length > 0 ? {} : values,
+      run: (call) => this.#access.whenFound(input.queue_name, call, () => entry.run(input, call)),
+      read: entry.read,
+    }
+  }
+}
+
+/** Lists and dictionaries without values of the application are made by the client for one call. */
+function copyFor(name: string, { type }: QueueParameter<unknown>): Copy {
+  if (type === 'Any') return encoded
+  if (name === 'options' || name === 'after') return encodedUnlessEmpty
+  if (type.startsWith('str'))
+    return (given) => (typeof given === 'string' ? given.toWellFormed() : UNFIT)
+  if (type.startsWith('int')) return (given) => (Number.isInteger(given) ? given : UNFIT)
+  if (type.startsWith('float')) return (given) => (Number.isFinite(given) ? given : UNFIT)
+  return asItIs
+}
+
+function encoded(value: unknown): unknown {
+  try {
+    return carried(new RawJson(encodeValidated(encodeJson, value)))
+  } catch {
+    return UNFIT
+  }
+}
+
+function encodedUnlessEmpty(value: unknown): unknown {
+  for (const _ in value as object) return encoded(value)
+  return null
+}
+
+/** Takes a payload that is known to be JSON. Lone surrogates are replaced, as in a frame. */
+function carried(payload: unknown): unknown {
+  if (!(payload instanceof RawJson && fitsInList(payload.text))) return UNFIT
+  const text = wholeCharacters(payload.text).toWellFormed()
+  return text === payload.text ? payload : new RawJson(text)
+}
+
+function parsedIfRaw(value: unknown): unknown {
+  return value instanceof RawJson ? value.parse() : value
+}
