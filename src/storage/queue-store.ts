@@ -1,4 +1,4 @@
-import type { JobChange } from './job-table.ts'
+import type { JobChange, JobRow } from './job-table.ts'
 
 /**
  * Stores queue messages so that they survive a restart of their node.
@@ -98,6 +98,8 @@ export interface NewMessage {
    * If set, the message replaces the latest message with the same key. See {@link Added.previous}.
    */
   readonly replaceable?: Replaceable | undefined
+  /** The row of a new job. It is stored together with the message, whose id becomes its `row`. */
+  readonly job?: JobRow | undefined
 }
 
 export interface Replaceable {

@@ -78,7 +78,10 @@ export class MemoryQueues implements QueueStore {
   }
 
   add(queue: string, message: NewMessage): Added {
-    return this.#add(queue, message.body, message)
+    const added = this.#add(queue, message.body, message)
+    const { job } = message
+    if (job !== undefined) this.#jobs.change(queue, ['job', job.id, '', { ...job, row: added.id }])
+    return added
   }
 
   take(queue: string, max: number, nowMs: number): Taken {

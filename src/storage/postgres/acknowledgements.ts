@@ -6,7 +6,8 @@
 import { Line } from './gather.ts'
 import type { Query } from './query.ts'
 import type { Claim, SharedRemoved } from './shared-queue-store.ts'
-import { type Claims, type Settled, type Settling, settle } from './statements/acknowledge.ts'
+import { type Claims, type CompletedJob, type Settled, type Settling, settle } from './statements/acknowledge.ts'
+import { column, jsonTexts } from './statements/batches.ts'
 
 type Call = readonly [queue: number, claim: Claim]
 type Answer = SharedRemoved | undefined
@@ -26,7 +27,8 @@ export class Acknowledgements {
         weightMax: CHARACTERS_AT_ONCE,
         weightOf: ([, { result = '' }]) => CALL_CHARACTERS + result.length,
         defer: setImmediate,
-        run: (calls) => this.#run(calls, (claims) => settle[settling](query, claims)),
+        run: (calls) =>
+          this.#run(calls, async (claims) => (await settle[settling](query, claims))[0]?.body ?? ''),
       })
     this.#owner = owner
     this.#lines = { acknowledge: lineOf('acknowledge'), complete: lineOf('complete') }
@@ -39,10 +41,11 @@ export class Acknowledgements {
 
   /**
    * Lets another statement settle a waiting batch. If the server rejects it, the batch runs alone.
+   * @param run Resolves with the value of the table `settled`.
    * @returns Undefined if nothing is waiting.
    */
   takeAlong(
-    run: (settling: Settling, claims: Claims) => Promise<readonly Settled[]>,
+    run: (settling: Settling, claims: Claims) => Promise<string>,
   ): Promise<void> | undefined {
     const settling = this.#lines.complete.isEmpty ? 'acknowledge' : 'complete'
     const line = this.#lines[settling]
@@ -50,20 +53,33 @@ export class Acknowledgements {
     return line.lend((calls) => this.#run(calls, (claims) => run(settling, claims)))
   }
 
-  async #run(
-    calls: readonly Call[],
-    run: (claims: Claims) => Promise<readonly Settled[]>,
-  ): Promise<Answer[]> {
+  async #run(calls: readonly Call[], run: (claims: Claims) => Promise<string>): Promise<Answer[]> {
+    const claims = calls.map(([, claim]) => claim)
+    const hasResults = claims[0]?.result !== undefined
     const settled = await run({
-      queues: calls.map(([queue]) => queue),
-      ids: calls.map(([, { id }]) => id),
-      attempts: calls.map(([, { attempt }]) => attempt ?? null),
-      tokens: calls.map(([, { token }]) => token ?? null),
-      claimants: calls.map(([, { consumer }]) => consumer ?? null),
-      results: calls.map(([, { result }]) => result ?? null),
+      queues: column(calls, ([queue]) => queue),
+      ids: claims.map(({ id }) => id),
+      attempts: column(claims, ({ attempt }) => attempt),
+      tokens: column(claims, ({ token }) => token),
+      claimants: column(claims, ({ consumer }) => consumer),
+      results: hasResults ? jsonTexts(claims.map(({ result }) => result as string)) : undefined,
       owner: this.#owner,
     })
-    const byPlace = new Map(settled.map((one) => [one.place, one]))
-    return calls.map((_, index) => byPlace.get(index + 1))
+    const [removed, completed] = JSON.parse(settled) as Settled
+    const jobs = new Map(completed?.map((job) => [`${job[0]} ${job[1]}`, job]))
+    const answers = new Array<Answer>(calls.length).fill(undefined)
+    for (const [place, hasKey, us, attempts] of removed ?? []) {
+      const [queue, { id }] = calls[place - 1] as Call
+      const job = hasResults ? jobs.get(`${queue} ${id}`) : undefined
+      answers[place - 1] = { hasKey, ms: us / 1000, job: job && jobOf(job, attempts) }
+    }
+    return answers
   }
+}
+
+function jobOf(
+  [, , progress, progressCount, us, signals]: CompletedJob,
+  attempts: number,
+): SharedRemoved['job'] {
+  return { attempts, progress, progressCount, ms: us / 1000, signals }
 }

@@ -13,7 +13,8 @@ import { removeSuperseded } from './keys.ts'
 import { sqlStateOf } from './postgres-error.ts'
 import type { Query } from './query.ts'
 import type { SharedAdded, SharedMessage, SharedReplaced } from './shared-queue-store.ts'
-import { findOriginal, type Inserted, insertChecked, insertPlain } from './statements/insert.ts'
+import { column } from './statements/batches.ts'
+import { columnsOf, findOriginal, type Inserted, insertChecked, insertPlain } from './statements/insert.ts'
 
 type Sent = readonly [queue: number, message: SharedMessage]
 
@@ -28,6 +29,7 @@ const WEIGHTS = {
 
 /** https://www.postgresql.org/docs/current/errcodes-appendix.html */
 const FOREIGN_KEY_VIOLATION = '23503'
+const UNIQUE_VIOLATION = '23505'
 const DIVISION_BY_ZERO = '22012'
 const LOCK_NOT_AVAILABLE = '55P03'
 
@@ -67,6 +69,7 @@ export function createAdds(
 
   async function run(sent: readonly Sent[], lockTimeout: string): Promise<SharedAdded[]> {
     try {
+      if (await addedPlainly(query, sent)) return sent.map(([, { id }]) => ({ id, isNew: true }))
       const rows = await insert(query, sent, lockTimeout)
       const added = new Set(rows.map(({ name, queue }) => `${queue} ${name}`))
       if (sent.some(([, { replaceKey }]) => replaceKey !== undefined)) {
@@ -140,43 +143,43 @@ function isLocked(error: unknown): boolean {
 }
 
 /** Whether a message is added whatever the queue already contains. */
-export function isPlain({ fairKey, fingerprint, repeatKey, replaceKey }: SharedMessage): boolean {
+function isPlain({ fairKey, fingerprint, repeatKey, replaceKey }: SharedMessage): boolean {
   return (fairKey ?? replaceKey ?? fingerprint ?? repeatKey) === undefined
 }
 
-/** `unnest` fills up a missing array with nulls, which saves a batch without jobs the work. */
-export function jobFactsColumn(messages: readonly SharedMessage[]): (string | null)[] | undefined {
-  if (!messages.some(({ jobFacts }) => jobFacts !== undefined)) return undefined
-  return messages.map(({ jobFacts }) => (jobFacts === undefined ? null : JSON.stringify(jobFacts)))
+function sentColumns(sent: readonly Sent[]): Record<string, unknown> {
+  const messages = sent.map(([, message]) => message)
+  return {
+    ...columnsOf(messages),
+    queue: column(sent, ([queue]) => queue),
+    key: column(messages, ({ key }) => key),
+    delaySeconds: column(messages, ({ delaySeconds }) => delaySeconds),
+  }
 }
 
-/** Runs the cheapest statement that can add these messages. */
-function insert(query: Query, sent: readonly Sent[], lockTimeout: string): Promise<Inserted[]> {
-  const column = (read: (message: SharedMessage) => unknown): unknown[] =>
-    sent.map(([, message]) => read(message) ?? null)
-  const columns = {
-    queue: sent.map(([queue]) => queue),
-    id: column(({ id }) => id),
-    topic: column(({ topic }) => topic),
-    rank: column(({ rank }) => rank),
-    key: column(({ key }) => key),
-    body: column(({ body }) => body),
-    deliveriesMax: column(({ deliveriesMax }) => deliveriesMax),
-    pulledSeconds: column(({ pulledSeconds }) => pulledSeconds),
-    pushedSeconds: column(({ pushedSeconds }) => pushedSeconds),
-    jobFacts: jobFactsColumn(sent.map(([, message]) => message)),
-    delaySeconds: column(({ delaySeconds }) => delaySeconds),
+/** Resolves with false if the messages need the checks, or if one of their ids is taken. */
+async function addedPlainly(query: Query, sent: readonly Sent[]): Promise<boolean> {
+  if (!sent.every(([, message]) => isPlain(message))) return false
+  try {
+    await insertPlain(query, sentColumns(sent))
+    return true
+  } catch (error) {
+    if (sqlStateOf(error) === UNIQUE_VIOLATION) return false
+    throw error
   }
-  if (sent.every(([, message]) => isPlain(message))) return insertPlain(query, columns)
+}
+
+function insert(query: Query, sent: readonly Sent[], lockTimeout: string): Promise<Inserted[]> {
+  const messages = sent.map(([, message]) => message)
   return insertChecked(query, {
-    ...columns,
-    fingerprint: column(({ fingerprint }) => fingerprint?.text),
-    fingerprintSeconds: column(({ fingerprint }) => fingerprint?.seconds),
-    repeatKey: column(({ repeatKey }) => repeatKey?.text),
-    repeatSeconds: column(({ repeatKey }) => repeatKey?.seconds),
-    fairKey: column(({ fairKey }) => fairKey),
-    replaceKey: column(({ replaceKey }) => replaceKey),
-    mustReplace: column(({ mustReplace }) => mustReplace === true),
+    ...sentColumns(sent),
+    fingerprint: column(messages, ({ fingerprint }) => fingerprint?.text),
+    fingerprintSeconds: column(messages, ({ fingerprint }) => fingerprint?.seconds),
+    repeatKey: column(messages, ({ repeatKey }) => repeatKey?.text),
+    repeatSeconds: column(messages, ({ repeatKey }) => repeatKey?.seconds),
+    fairKey: column(messages, ({ fairKey }) => fairKey),
+    replaceKey: column(messages, ({ replaceKey }) => replaceKey),
+    mustReplace: column(messages, ({ mustReplace }) => mustReplace === true),
     lockTimeout,
   })
 }

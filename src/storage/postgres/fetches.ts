@@ -7,7 +7,6 @@
  */
 
 import type { Acknowledgements } from './acknowledgements.ts'
-import { jobFactsColumn } from './adds.ts'
 import type { Cursors } from './cursors.ts'
 import { gathered, isOfOneCall } from './gather.ts'
 import { LostFetches } from './lost-fetches.ts'
@@ -17,19 +16,20 @@ import type { Query } from './query.ts'
 import type { SharedAdded, SharedMessage, SharedRequest, SharedTakes } from './shared-queue-store.ts'
 import type { Statement } from './statement.ts'
 import type { Claims, Settling } from './statements/acknowledge.ts'
+import { column } from './statements/batches.ts'
 import {
   type Fetch,
   type Fetched,
-  fetchAndInsert,
   fetchAtRate,
   fetchCancelling,
   fetchFairly,
   fetchKeyedAtRate,
   fetchKeyedMessages,
   fetchMessages,
-  type NewMessages,
   settleAndFetch,
 } from './statements/fetch.ts'
+import { fetchAndInsert, fetchAndInsertWithIds } from './statements/fetch-and-insert.ts'
+import { columnsOf } from './statements/insert.ts'
 import type { Wakes } from './wakes.ts'
 
 /** The most messages that one statement fetches. */
@@ -136,7 +136,7 @@ export class Fetches {
       queue,
       spans: cursors.spansOf(queue),
       max: isPushed ? consumers : consumers.length,
-      consumers: isPushed ? null : consumers,
+      consumers: isPushed ? null : keyLimits ? consumers : (column(consumers, String) as string[]),
       topics: topics?.map(topicExpression) ?? null,
       lifetimeSeconds,
       owner,
@@ -174,10 +174,12 @@ export class Fetches {
       try {
         return await this.#fetchAndInsert(parameters, offers, taken)
       } catch (error) {
-        if (wasRolledBack(error)) offers.giveBack(taken)
-        else offers.fail(taken, error)
+        if (!wasRolledBack(error)) {
+          offers.fail(taken, error)
+          throw error
+        }
         // The server may have rejected a message, which must not fail the fetch.
-        if (!isOfOneCall(error)) throw error
+        offers.giveBack(taken)
       }
     }
     const found = await this.#withAcknowledgements(
@@ -195,13 +197,23 @@ export class Fetches {
   ): Promise<Fetched[]> {
     const { query } = this.#deps
     const inTurn = taken.toSorted((a, b) => b.message.rank - a.message.rank)
-    const all = { ...parameters, ...columnsOf(taken, inTurn) }
+    const messages = taken.map(({ message }) => message)
+    const ids = messages.some(({ repeatKey }) => repeatKey !== undefined) && {
+      repeatKey: column(messages, ({ repeatKey }) => repeatKey?.text),
+      repeatSeconds: column(messages, ({ repeatKey }) => repeatKey?.seconds),
+    }
+    const all = { ...parameters, ...columnsOf(messages), ...ids, turns: turnsOf(taken, inTurn) }
+    const statements = ids ? fetchAndInsertWithIds : fetchAndInsert
     const [room, ...found] = (await this.#withAcknowledgements(
-      (settling, claims) => fetchAndInsert[settling](query, { ...all, ...claims }),
-      () => fetchAndInsert.alone(query, all),
+      (settling, claims) => statements[settling](query, { ...all, ...claims }),
+      () => statements.alone(query, all),
     )) as [Fetched, ...Fetched[]]
-    const delivered = inTurn.slice(0, room.attempt)
     offers.fetched(found.length, parameters.max)
+    if (room.attempt < 0) {
+      offers.giveBack(taken)
+      return found
+    }
+    const delivered = inTurn.slice(0, room.attempt)
     offers.stored(taken, new Set(delivered))
     for (const { message } of delivered) {
       const place = found.length + 1
@@ -221,7 +233,7 @@ export class Fetches {
     let found: Fetched[] = []
     const settled = this.#deps.acknowledgements.takeAlong(async (settling, claims) => {
       found = await together(settling, claims)
-      return JSON.parse((found.shift() as Fetched).body)
+      return (found.shift() as Fetched).body
     })
     if (settled === undefined) return alone()
     try {
@@ -236,20 +248,10 @@ export class Fetches {
 }
 
 /** @param inTurn The same offers, in the order of delivery. */
-function columnsOf(offers: readonly Offer[], inTurn: readonly Offer[]): NewMessages {
-  const messages = offers.map(({ message }) => message)
+function turnsOf(offers: readonly Offer[], inTurn: readonly Offer[]): number[] | undefined {
+  if (offers.every((offer, at) => offer === inTurn[at])) return undefined
   const turns = new Map(inTurn.map((offer, at) => [offer, at + 1]))
-  return {
-    newIds: messages.map(({ id }) => id),
-    newTopics: messages.map(({ topic }) => topic),
-    ranks: messages.map(({ rank }) => rank),
-    bodies: messages.map(({ body }) => body),
-    jobFacts: jobFactsColumn(messages),
-    deliveriesMax: messages.map(({ deliveriesMax }) => deliveriesMax),
-    pulledSeconds: messages.map(({ pulledSeconds }) => pulledSeconds),
-    pushedSeconds: messages.map(({ pushedSeconds }) => pushedSeconds),
-    turns: offers.map((offer) => turns.get(offer) as number),
-  }
+  return offers.map((offer) => turns.get(offer) as number)
 }
 
 function statementFor(

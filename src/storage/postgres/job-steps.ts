@@ -18,6 +18,7 @@ import { gathered } from './gather.ts'
 import type { PostgresJobSignals } from './job-signals.ts'
 import type { Query } from './query.ts'
 import { statement } from './statement.ts'
+import { batchOf, column, jsonTexts } from './statements/batches.ts'
 import { WAKE_FLOOR } from './statements/spans.ts'
 
 interface OneJob {
@@ -57,8 +58,8 @@ interface Suspended {
   readonly waitMs: number | null
 }
 
-/** Each parameter is an array with one entry for each call. */
-type Columns = Readonly<Record<string, readonly unknown[]>>
+/** The columns of a batch of calls. */
+type Columns = Readonly<Record<string, string | readonly unknown[]>>
 
 const READ_AT_ONCE = 64
 const READ_BYTES_MAX = 1_000_000
@@ -71,8 +72,13 @@ const CALL_CHARACTERS = 4_000
 const IS_CLAIMED = `m.queue = s.queue AND m.name = s.job
       AND ${isClaimed('s.consumer', 's.attempt', 's.token')}`
 /** The parameters that {@link columnsOf} gives. */
-const CLAIMS =
-  '@queues::integer[], @ids::text[], @consumers::text[], @attempts::integer[], @tokens::text[]'
+const CLAIMS = {
+  queue: '@queues integer',
+  job: '@ids text',
+  consumer: '@consumers text',
+  attempt: '@attempts integer',
+  token: '@tokens text',
+}
 
 /** Signals sort before steps, so a step never arrives before the signal with which it ended. */
 const readHistories = statement<
@@ -89,9 +95,7 @@ const readHistories = statement<
 >(`
   SELECT place, date_part('epoch', now()) AS now, claimed.id IS NOT NULL AS "isHeld",
          claimed.fair_key, p.name, p.value, p.total
-  FROM unnest(${CLAIMS},
-      @signals::text[], @steps::text[])
-    WITH ORDINALITY AS s (queue, job, consumer, attempt, token, first_signal, first_step, place)
+  FROM ${batchOf({ ...CLAIMS, first_signal: '@signals text', first_step: '@steps text' })} s
   LEFT JOIN LATERAL (
     SELECT id, fair_key FROM mpreg.message m WHERE ${IS_CLAIMED} LIMIT 1) claimed ON true
   LEFT JOIN LATERAL (
@@ -107,9 +111,8 @@ const readHistories = statement<
 const APPEND = `
   INSERT INTO mpreg.job_part AS p (queue, job, name, value)
   SELECT s.queue, s.job, s.name, s.value
-  FROM unnest(${CLAIMS},
-    @names::text[], @values::text[], @previous::text[])
-    AS s (queue, job, consumer, attempt, token, name, value, previous), LATERAL (
+  FROM ${batchOf({ ...CLAIMS, name: '@names text', value: '@values json text', previous: '@previous text' })} s,
+  LATERAL (
     SELECT FROM mpreg.message m WHERE ${IS_CLAIMED} LIMIT 1 FOR KEY SHARE) claimed
   WHERE s.previous = '' OR (
     SELECT true FROM mpreg.job_part WHERE queue = s.queue AND job = s.job AND name = s.previous)
@@ -137,16 +140,13 @@ const restartJob = statement<Restarting, { ms: number | null }>(`
 
 const closeJobs = statement<Columns, { outcome: Closing }>(`
   SELECT mpreg.close_job(queue, job, consumer, attempt, token, seen) AS outcome
-  FROM unnest(${CLAIMS}, @seen::integer[])
-    WITH ORDINALITY AS s (queue, job, consumer, attempt, token, seen, place)
+  FROM ${batchOf({ ...CLAIMS, seen: '@seen integer' })} s
   ORDER BY place`)
 
 /** A time that has passed is stored as the present, because searches start near the present. */
 const suspendJobs = statement<Columns, Suspended>(`
   SELECT outcome, ms, 1000 * (wake_at - date_part('epoch', clock_timestamp())) AS "waitMs"
-  FROM unnest(${CLAIMS},
-      @seen::integer[], @wakes::float8[], @waits::text[])
-    WITH ORDINALITY AS s (queue, job, consumer, attempt, token, seen, wake_at, wait, place),
+  FROM ${batchOf({ ...CLAIMS, seen: '@seen integer', wake_at: '@wakes float8', wait: '@waits text' })} s,
     mpreg.suspend_job(queue, job, consumer, attempt, token, seen,
       CASE WHEN wake_at < date_part('epoch', now()) THEN date_part('epoch', now()) ELSE wake_at END,
       wait::jsonb)
@@ -270,7 +270,7 @@ export class PostgresJobSteps {
 
   async #appendAll(calls: readonly Appending[]): Promise<(Appended | undefined)[]> {
     const names = calls.map(({ place }) => numberedPart(JOB_PARTS.step, place))
-    const values = calls.map(({ records }) => records)
+    const values = jsonTexts(calls.map(({ records }) => records))
     const keys = calls.map(({ id, queue }, at) => `${queue} ${id} ${names[at]}`)
     // Two attempts may compete for one place, and the rows would not tell which one has won.
     if (new Set(keys).size < keys.length) {
@@ -304,10 +304,10 @@ export class PostgresJobSteps {
 
 function columnsOf(calls: readonly (OneJob & Partial<Claimed>)[]): Columns {
   return {
-    queues: calls.map(({ queue }) => queue),
+    queues: column(calls, ({ queue }) => queue),
     ids: calls.map(({ id }) => id),
-    consumers: calls.map(({ consumer }) => consumer ?? null),
-    attempts: calls.map(({ attempt }) => attempt ?? null),
-    tokens: calls.map(({ token }) => token ?? null),
+    consumers: column(calls, ({ consumer }) => consumer),
+    attempts: column(calls, ({ attempt }) => attempt),
+    tokens: column(calls, ({ token }) => token),
   }
 }

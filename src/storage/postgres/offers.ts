@@ -85,8 +85,11 @@ export class Offers {
   take(max: number): readonly Offer[] {
     if (this.#inserting > 0 || this.#waiting[0]?.isOffered !== true) return []
     let characters = 0
+    const chosenIds = new Set<string>()
     const end = this.#waiting.findIndex(({ isOffered, message }, at) => {
       characters += message.body.length
+      if (chosenIds.has(message.id)) return true
+      if (message.repeatKey !== undefined) chosenIds.add(message.id)
       return !isOffered || at === TAKEN_MAX || (at > 0 && characters > TAKEN_CHARACTERS_MAX)
     })
     const count = end === -1 ? this.#waiting.length : end
@@ -113,7 +116,7 @@ export class Offers {
     this.#endTaking()
   }
 
-  /** The server has rejected the statement, so each message gets the answer of its own insert. */
+  /** The fetch has inserted nothing, so each message gets the answer of its own insert. */
   giveBack(taken: readonly Offer[]): void {
     for (const { message, resolve } of taken) resolve(this.#insertNow(message))
     this.#endTaking()

@@ -6,7 +6,7 @@
  */
 
 import { Acknowledgements } from './acknowledgements.ts'
-import { createAdds, isPlain } from './adds.ts'
+import { createAdds } from './adds.ts'
 import { AwaitedCommits } from './awaited-commits.ts'
 import { createChoices } from './choices.ts'
 import { type CursorLimits, Cursors } from './cursors.ts'
@@ -268,12 +268,12 @@ export class PostgresQueueTables {
 
   /**
    * Whether a message may be inserted as delivered. It must be ready at once, and its fate must not
-   * depend on other messages, as that of one with a key or a chosen id does.
+   * depend on other messages, as that of one with a key or a fingerprint does.
    */
   mayOffer(queue: number, message: SharedMessage): boolean {
-    const { delaySeconds, jobFacts, key } = message
-    const isFree = delaySeconds === 0 && key === null && jobFacts?.rivals === undefined
-    return isFree && isPlain(message) && this.#fetches.takesOffers(queue)
+    const { delaySeconds, fairKey, fingerprint, jobFacts, key, replaceKey } = message
+    const ties = key ?? fairKey ?? replaceKey ?? fingerprint ?? jobFacts?.rivals
+    return ties === undefined && delaySeconds === 0 && this.#fetches.takesOffers(queue)
   }
 
   fetch(queue: number, request: SharedRequest): Promise<SharedTakes> {

@@ -196,13 +196,16 @@ export interface SharedRemoved {
    * it.
    */
   readonly hasKey: boolean
-  /** If a job was completed with a result, its progress as a JSON list of strings. */
-  readonly progress?: string | null
-  /** These four count only if `progress` is a string. `jobMs` is the time since submission. */
-  readonly jobMs?: number
-  readonly progressCount?: number
-  readonly signals?: number
-  readonly attempts?: number
+  /** Set if a job was completed with a result. `ms` is the time since its submission. */
+  readonly job?:
+    | {
+        readonly attempts: number
+        readonly progress: readonly string[]
+        readonly progressCount: number
+        readonly ms: number
+        readonly signals: number
+      }
+    | undefined
 }
 
 export interface SharedFailure {

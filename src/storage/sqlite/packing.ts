@@ -39,8 +39,8 @@ export function packCalls(calls: readonly Call[]): Packed {
   return packed
 }
 
-function isFrequent({ fingerprint, replaceable }: NewMessage): boolean {
-  return fingerprint === undefined && replaceable === undefined
+function isFrequent({ fingerprint, job, replaceable }: NewMessage): boolean {
+  return (fingerprint ?? replaceable ?? job) === undefined
 }
 
 function isRemoval([what]: QueueChange): boolean {

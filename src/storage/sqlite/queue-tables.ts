@@ -389,6 +389,8 @@ export class SqliteQueueTables implements QueueStore {
   }
 
   #placeAndReplace(of: Served, id: number, message: Omit<NewMessage, 'body'>): Added {
+    const { job } = message
+    if (job !== undefined) this.jobs.change(of.number, ['job', job.id, '', { ...job, row: id }])
     const added = this.#place(of, id, message)
     const previous = message.replaceable && this.#replace(of, id, message.replaceable)
     return previous === undefined ? added : { ...added, previous }

@@ -1,31 +1,59 @@
 /**
  * The SQL that acknowledges messages in bulk. Each piece defines the table `settled` of a WITH
- * clause, so that it can also be part of a fetch.
+ * clause, so that it can also be part of a fetch. Its only value is {@link Settled} as JSON text.
  */
-import type { SharedRemoved } from '../shared-queue-store.ts'
 import { type Statement, statement } from '../statement.ts'
+import { batchOf } from './batches.ts'
 import { TIMEOUT_SECONDS } from './deliveries.ts'
 
-/** The arrays have one entry for each acknowledgement. */
+/** The columns of the acknowledgements. See batches.ts. */
 export interface Claims {
-  readonly queues: readonly number[]
+  readonly queues: readonly (number | null)[]
   readonly ids: readonly string[]
   readonly attempts: readonly (number | null)[]
   readonly tokens: readonly (string | null)[]
   readonly claimants: readonly (string | null)[]
-  readonly results: readonly (string | null)[]
+  readonly results: string | undefined
   readonly owner: string
 }
 
-/** `place` counts the acknowledgements from 1. */
-export type Settled = SharedRemoved & { readonly place: number }
+/**
+ * The messages that were removed, and the jobs that were completed. Either list is null if it is
+ * empty. `place` counts the acknowledgements from 1. Times are whole microseconds, which the server
+ * prints faster than fractions.
+ */
+export type Settled = readonly [
+  removed: readonly (readonly [place: number, hasKey: boolean, us: number, attempt: number])[] | null,
+  completed?: readonly CompletedJob[] | null,
+]
+
+export type CompletedJob = readonly [
+  queue: number,
+  id: string,
+  progress: readonly string[],
+  progressCount: number,
+  us: number,
+  signals: number,
+]
+
+const CLAIMS = {
+  queue: '@queues integer',
+  name: '@ids text',
+  attempt: '@attempts integer',
+  consumer: '@claimants text',
+  token: '@tokens text',
+}
+
+const REMOVED = `(
+      SELECT json_agg(json_build_array(place, key IS NOT NULL,
+        (1e6::float8 * (date_part('epoch', now() - due) + timeout))::bigint, attempt))
+      FROM removed)`
 
 export const SETTLING = {
   acknowledge: `
-  settled AS (
+  removed AS (
     DELETE FROM mpreg.message m
-    USING unnest(@queues::integer[], @ids::text[], @attempts::integer[], @claimants::text[],
-      @tokens::text[]) WITH ORDINALITY AS c (queue, name, attempt, consumer, token, place)
+    USING ${batchOf(CLAIMS)} c
     WHERE m.queue = c.queue AND m.name = c.name
       AND m.consumers IS NOT NULL AND coalesce(m.due > now(), false)
       AND (c.attempt IS NULL OR m.attempt = c.attempt) AND (c.token IS NULL OR m.token = c.token)
@@ -33,22 +61,20 @@ export const SETTLING = {
         WHEN c.consumer IS NULL THEN m.consumers = '{}' AND m.owner = @owner::text
         ELSE c.consumer = ANY (m.consumers)
       END
-    RETURNING place,
-      m.key IS NOT NULL AS "hasKey",
-      1000 * (date_part('epoch', now() - m.due) + ${TIMEOUT_SECONDS}) AS ms)`,
+    RETURNING c.place, m.key, m.attempt, m.due, ${TIMEOUT_SECONDS} AS timeout),
+  settled AS (SELECT json_build_array(${REMOVED})::text AS body)`,
 
   /** This also stores the results of the messages' jobs, so that each row changes once. */
   complete: `
   removed AS (
     DELETE FROM mpreg.message m
-    USING unnest(@queues::integer[], @ids::text[], @attempts::integer[], @claimants::text[],
-      @tokens::text[], @results::text[])
-      WITH ORDINALITY AS c (queue, name, attempt, consumer, token, result, place)
+    USING ${batchOf({ ...CLAIMS, result: '@results json text' })} c
     WHERE m.queue = c.queue AND m.name = c.name AND coalesce(m.due > now(), false)
       AND c.consumer = ANY (m.consumers) AND (c.attempt IS NULL OR m.attempt = c.attempt)
       AND (c.token IS NULL OR m.token = c.token)
     RETURNING c.place, c.result, m.queue, m.name, m.attempt, m.consumers, m.due, m.pulled_for,
-      m.pushed_for, m.key, m.deliveries_max > 0 AND starts_with(m.body, '[ ') AS is_open_job),
+      m.pushed_for, m.pulled_for AS timeout, m.key,
+      m.deliveries_max > 0 AND starts_with(m.body, '[ ') AS is_open_job),
   completed AS (
     -- Every such message has a job, so this always updates. Unlike a join, it is sure to find each
     -- job by its primary key, whatever the statistics say.
@@ -66,16 +92,15 @@ export const SETTLING = {
     WHERE j.state = 'queued'
     RETURNING queue, name, progress, progress_count, submitted, signals),
   settled AS (
-    SELECT place, key IS NOT NULL AS "hasKey",
-      1000 * date_part('epoch', now() - due + pulled_for * interval '1 s') AS ms,
-      attempt AS attempts, to_json(progress)::text AS progress, progress_count AS "progressCount",
-      1000 * date_part('epoch', now() - submitted) AS "jobMs", signals
-    FROM removed LEFT JOIN completed USING (queue, name))`,
+    SELECT json_build_array(${REMOVED}, (
+      SELECT json_agg(json_build_array(queue, name, progress, progress_count,
+        (1e6::float8 * date_part('epoch', now() - submitted))::bigint, signals))
+      FROM completed))::text AS body)`,
 } as const
 
 export type Settling = keyof typeof SETTLING
 
-const alone = (settling: Settling): Statement<Claims, Settled> =>
-  statement(`WITH ${SETTLING[settling]} SELECT * FROM settled`)
+const alone = (settling: Settling): Statement<Claims, { readonly body: string }> =>
+  statement(`WITH ${SETTLING[settling]} SELECT body FROM settled`)
 
 export const settle = { acknowledge: alone('acknowledge'), complete: alone('complete') } as const

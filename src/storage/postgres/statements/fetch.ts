@@ -18,7 +18,10 @@ export interface Fetch {
   /** The spans that may have ready messages, as JSON text. */
   readonly spans: string
   readonly max: number
-  /** The consumer of each message, or null if subscribers of this node get them all. */
+  /**
+   * The consumer of each message, or null if subscribers of this node get them all. Except in a fair
+   * queue, the last one also gets all further messages.
+   */
   readonly consumers: readonly string[] | null
   /** Regular expressions, one of which the topic must match. Null means any topic. */
   readonly topics: readonly string[] | null
@@ -65,7 +68,7 @@ const FIRST_OF_KEY = `(
  * Locks the next messages. An entire backlog may be blocked by one order key, so a queue with keys
  * examines only its front.
  */
-const lockNext = (limit: string, hasKeys: boolean): string => `
+export const lockNext = (limit: string, hasKeys: boolean): string => `
     SELECT locked.id
     FROM (
       SELECT ready.*
@@ -75,8 +78,11 @@ const lockNext = (limit: string, hasKeys: boolean): string => `
     ${locked('c.tid', `${READY} AND ${FIRST_OF_KEY}`)}
     LIMIT ${limit}`
 
+export const consumerAt = (place: string): string =>
+  `ARRAY[(@consumers::text[])[least(${place}, cardinality(@consumers))]]`
+
 /** Continues a statement whose table `next` has the ids of the locked messages. */
-const DELIVER = `
+export const DELIVER = `
   placed AS (SELECT id, row_number() OVER () AS place FROM next),
   taken AS (
     UPDATE mpreg.message m
@@ -87,7 +93,7 @@ const DELIVER = `
         token = @mark::text,
         consumers = CASE
           WHEN @consumers::text[] IS NULL THEN '{}'::text[]
-          ELSE ARRAY[(@consumers::text[])[place]]
+          ELSE ${consumerAt('place')}
         END,
         due = now() + interval '1 s' * CASE
           WHEN @consumers::text[] IS NULL THEN m.pushed_for
@@ -138,11 +144,9 @@ const rateLimited = (hasKeys: boolean): Statement<Fetch, Fetched> =>
   LEFT JOIN taken ON true
   ORDER BY place`)
 
-/** This row comes first. Its `body` is a JSON list of what the table `settled` contains. */
-const SETTLED_ROW = `
-  SELECT -2 AS place, 0 AS attempt, coalesce(json_agg(settled), '[]')::text AS body,
-    false AS "hasKey", 0::float8 AS wait
-  FROM settled`
+/** This row comes first. Its `body` is the value of the table `settled`. */
+export const SETTLED_ROW = `
+  SELECT -2 AS place, 0 AS attempt, body, false AS "hasKey", 0::float8 AS wait FROM settled`
 
 const afterSettling = (settling: Settling): Statement<Fetch & Claims, Fetched> =>
   statement(`
@@ -154,63 +158,6 @@ const afterSettling = (settling: Settling): Statement<Fetch & Claims, Fetched> =
   SELECT place, attempt, body, "hasKey", 0 FROM taken
   ORDER BY place`)
 
-/** The arrays have one entry for each new message, in the order of sending. */
-export interface NewMessages {
-  readonly newIds: readonly string[]
-  readonly newTopics: readonly string[]
-  readonly ranks: readonly number[]
-  readonly bodies: readonly string[]
-  readonly jobFacts: readonly (string | null)[] | undefined
-  readonly deliveriesMax: readonly number[]
-  readonly pulledSeconds: readonly number[]
-  readonly pushedSeconds: readonly number[]
-  /** The places of the messages in the order of delivery, from 1. */
-  readonly turns: readonly number[]
-}
-
-/**
- * Also inserts new messages. Those for which the fetch still has room are inserted as delivered. The
- * row with the place -1 has their number as `attempt`, and the time in Unix seconds as `wait`.
- */
-const withNewMessages = (settling?: Settling): Statement<Fetch & NewMessages, Fetched> =>
-  statement(`
-  WITH ${settling === undefined ? '' : `${SETTLING[settling]},`}
-  next AS (${lockNext('@max::bigint', false)}),
-  ${DELIVER},
-  room AS MATERIALIZED (
-    SELECT count(*) AS found,
-      CASE WHEN (SELECT paused FROM mpreg.queue WHERE number = @queue) THEN 0
-        ELSE @max - count(*) END AS places
-    FROM next),
-  added AS (
-    INSERT INTO mpreg.message (queue, name, topic, rank, body, job_facts, deliveries_max, pulled_for,
-      pushed_for, attempt, owner, reporter, token, consumers, due)
-    SELECT @queue, name, topic, rank, body, job_facts, deliveries_max, pulled_for, pushed_for,
-      (turn <= places)::integer,
-      CASE WHEN turn <= places THEN @owner::text END,
-      CASE WHEN turn <= places THEN @mark::text END,
-      CASE WHEN turn <= places THEN @mark::text END,
-      CASE WHEN turn <= places THEN ARRAY[(@consumers::text[])[found + turn]] END,
-      CASE WHEN turn <= places THEN now() + pulled_for * interval '1 s' END
-    FROM room, unnest(@newIds::text[], @newTopics::text[], @ranks::bigint[], @bodies::text[],
-      @jobFacts::jsonb[], @deliveriesMax::integer[], @pulledSeconds::float8[],
-      @pushedSeconds::float8[], @turns::integer[])
-      WITH ORDINALITY AS s (name, topic, rank, body, job_facts, deliveries_max, pulled_for,
-        pushed_for, turn, place)
-    ORDER BY place)
-  ${settling === undefined ? '' : `${SETTLED_ROW} UNION ALL`}
-  SELECT -1 AS place, least(places, cardinality(@turns))::integer AS attempt, '' AS body,
-    false AS "hasKey", date_part('epoch', now()) AS wait
-  FROM room
-  UNION ALL
-  SELECT place, attempt, body, "hasKey", 0 FROM taken
-  ORDER BY place`)
-
-export const fetchAndInsert = {
-  alone: withNewMessages(),
-  acknowledge: withNewMessages('acknowledge'),
-  complete: withNewMessages('complete'),
-} as const
 export const settleAndFetch = {
   acknowledge: afterSettling('acknowledge'),
   complete: afterSettling('complete'),

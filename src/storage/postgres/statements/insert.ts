@@ -1,10 +1,8 @@
-/**
- * Statements that add messages in bulk. Each parameter is an array with one entry for each message,
- * and is named after a field of `SharedMessage`.
- */
+/** Statements that add messages in bulk. */
 import { REPLACEABLE, UNDELIVERED } from '../key-schema.ts'
-import type { SharedAdded } from '../shared-queue-store.ts'
+import type { SharedAdded, SharedMessage } from '../shared-queue-store.ts'
 import { statement } from '../statement.ts'
+import { batchOf, column, jsonTexts } from './batches.ts'
 
 type Columns = Readonly<Record<string, unknown>>
 
@@ -18,22 +16,47 @@ export interface Inserted {
   readonly isReplaced?: boolean
 }
 
-const ARRAYS = `@queue::integer[], @id::text[], @topic::text[], @rank::bigint[], @key::text[],
-      @body::text[], @deliveriesMax::integer[], @pulledSeconds::float8[], @pushedSeconds::float8[],
-      @jobFacts::jsonb[], @delaySeconds::float8[]`
-const NAMES =
-  'queue, name, topic, rank, key, body, deliveries_max, pulled_for, pushed_for, job_facts'
+/** The columns that every new message has, and that {@link columnsOf} gives. */
+export const NEW_MESSAGES = {
+  name: '@newIds text',
+  topic: '@newTopics text',
+  rank: '@ranks bigint',
+  body: '@bodies json text',
+  deliveries_max: '@deliveriesMax integer',
+  pulled_for: '@pulledSeconds float8',
+  pushed_for: '@pushedSeconds float8',
+  job_facts: '@jobFacts jsonb',
+} as const
+
+export type NewMessages = ReturnType<typeof columnsOf>
+
+export function columnsOf(messages: readonly SharedMessage[]) {
+  return {
+    newIds: messages.map(({ id }) => id),
+    newTopics: column(messages, ({ topic }) => topic),
+    ranks: column(messages, ({ rank }) => rank),
+    bodies: jsonTexts(messages.map(({ body }) => body)),
+    deliveriesMax: column(messages, ({ deliveriesMax }) => deliveriesMax),
+    pulledSeconds: column(messages, ({ pulledSeconds }) => pulledSeconds),
+    pushedSeconds: column(messages, ({ pushedSeconds }) => pushedSeconds),
+    jobFacts: column(messages, ({ jobFacts }) => jobFacts && JSON.stringify(jobFacts)),
+  }
+}
+
+const STORED = { ...NEW_MESSAGES, queue: '@queue integer', key: '@key text' }
+const SENT = { ...STORED, delay: '@delaySeconds float8' }
+const NAMES = Object.keys(STORED).join(', ')
 const DUE = "CASE WHEN delay > 0 THEN now() + delay * interval '1 s' END"
 
-/** Adds messages that have no fingerprint, repeat key, fair key or replace key. */
-export const insertPlain = statement<Columns, Inserted>(`
+/**
+ * Adds messages that have no fingerprint, repeat key, fair key or replace key. Their ids have just
+ * been generated, so it saves the check for a conflict, and fails as a whole if there is one.
+ */
+export const insertPlain = statement<Columns>(`
   INSERT INTO mpreg.message (${NAMES}, due)
   SELECT ${NAMES}, ${DUE}
-  FROM unnest(${ARRAYS})
-    WITH ORDINALITY AS s (${NAMES}, delay, place)
-  ORDER BY place
-  ON CONFLICT (queue, name) DO NOTHING
-  RETURNING queue, name`)
+  FROM ${batchOf(SENT)} s
+  ORDER BY place`)
 
 /**
  * Adds each message whose fingerprint and repeat key are new, and removes the messages that it
@@ -43,13 +66,16 @@ export const insertPlain = statement<Columns, Inserted>(`
 export const insertChecked = statement<Columns, Inserted>(`
   WITH s AS (
     SELECT *
-    FROM unnest(${ARRAYS},
-      @fingerprint::text[], @fingerprintSeconds::float8[],
-      @repeatKey::text[], @repeatSeconds::float8[],
-      @fairKey::text[], @replaceKey::text[], @mustReplace::boolean[])
-      WITH ORDINALITY AS s (${NAMES}, delay,
-        fingerprint, fingerprint_seconds, repeat_key, repeat_seconds,
-        fair_key, replace_key, must_replace, place)
+    FROM ${batchOf({
+      ...SENT,
+      fingerprint: '@fingerprint text',
+      fingerprint_seconds: '@fingerprintSeconds float8',
+      repeat_key: '@repeatKey text',
+      repeat_seconds: '@repeatSeconds float8',
+      fair_key: '@fairKey text',
+      replace_key: '@replaceKey text',
+      must_replace: '@mustReplace boolean',
+    })} s
     WHERE NOT EXISTS (
         SELECT FROM mpreg.fingerprint f
         WHERE f.queue = s.queue AND f.text IN (s.fingerprint, s.repeat_key) AND f.ends > now())

@@ -23,7 +23,6 @@ import {
   type RawJson,
 } from '../../../wire/index.ts'
 import { andThen } from './and-then.ts'
-import { sendOptions } from './config.ts'
 import { fingerprintOf } from './deduplication.ts'
 import { deliverAtOnce } from './fire-and-forget.ts'
 import type { Admitted, Intake, LookedUp, MaybePromise, OutgoingMessage, Send } from './intake.ts'
@@ -68,9 +67,9 @@ export class Admission {
   prepare(message: OutgoingMessage): Send {
     const { guarantee = 'at_least_once', id, options: given, repeatKey = id, topic } = message
     const payload = rawOf(message.payload)
-    const { config, defaults, name } = this.#state
+    const { config } = this.#state
     this.#intake.checkGuarantee?.(guarantee)
-    const options = given === undefined ? defaults : sendOptions(name, given, defaults)
+    const options = this.#state.optionsOf(given)
     const fingerprint = config.enable_deduplication
       ? fingerprintOf(topic, payload, options.headers)
       : undefined

@@ -3,6 +3,7 @@
  * payload unchanged. A store that was taken over from a Python node also contains messages in the
  * Python format.
  */
+import { copiedText } from '../../../base/index.ts'
 import { JOB_BODY_START } from '../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
@@ -24,19 +25,48 @@ type Head = [
   options: ConcreteQueueOptions | null,
 ]
 
+/** Consecutive jobs usually have the same options, which are then encoded and parsed only once. */
+interface KnownOptions {
+  readonly options: ConcreteQueueOptions | null
+  /** The end of a head with these options. */
+  readonly end: string
+}
+
+const DEFAULT_OPTIONS: KnownOptions = { options: null, end: ',null]' }
+/** This text occurs nowhere else in a head, because the quotes inside strings are escaped. */
+const OPTIONS_START = ',{"priority":'
+let written = DEFAULT_OPTIONS
+let read = DEFAULT_OPTIONS
+
+function headEnd(options: ConcreteQueueOptions): string {
+  if (written.options !== options) written = { options, end: `,${JSON.stringify(options)}]` }
+  return written.end
+}
+
+function headIn(line: string): Head {
+  const { end, options } = read
+  if (options !== null && line.endsWith(end)) {
+    const head = JSON.parse(`${line.slice(0, -end.length)},null]`) as Head
+    head[4] = options
+    return head
+  }
+  const head = JSON.parse(line) as Head
+  const start = head[4] === null ? -1 : line.indexOf(OPTIONS_START)
+  if (start !== -1) read = { options: head[4], end: copiedText(line.slice(start)) }
+  return head
+}
+
 export function storedText(message: QueueMessage, defaults: ConcreteQueueOptions): string {
   const { created_at, delivery_guarantee, message_id, options, payload, topic } = message
-  const given = options === defaults ? 'null' : JSON.stringify(options)
+  const end = options === defaults ? DEFAULT_OPTIONS.end : headEnd(options)
   const start = isJob(message) ? JOB_BODY_START : '['
-  return `${start}${quoted(message_id)},${quoted(topic)},"${delivery_guarantee}",${created_at},${given}]\n${payload.text}`
+  return `${start}${quoted(message_id)},${quoted(topic)},"${delivery_guarantee}",${created_at}${end}\n${payload.text}`
 }
 
 export function messageIn(text: string, defaults: ConcreteQueueOptions): QueueMessage {
   if (text.startsWith('{')) return pythonMessage(text)
   const end = text.indexOf('\n')
-  const [message_id, topic, delivery_guarantee, created_at, options] = JSON.parse(
-    text.slice(0, end),
-  ) as Head
+  const [message_id, topic, delivery_guarantee, created_at, options] = headIn(text.slice(0, end))
   return {
     message_id,
     topic,

@@ -10,6 +10,7 @@ import {
   type QueueMessage,
   type QueueMessageGuarantee,
   type QueueRefusal,
+  type QueueSendOptions,
   type QueueSendResult,
   queueRefusal,
   RawJson,
@@ -20,7 +21,7 @@ import { type QueueObserver, QueueTally } from './counts/queue-tally.ts'
 import { Deduplication } from './deduplication.ts'
 import { DeliveryGate } from './delivery-gate.ts'
 import { IdempotentSends } from './idempotent-sends.ts'
-import type { BlockedJob } from './jobs/job-store.ts'
+import { type BlockedJob, PLAIN_JOB } from './jobs/job-store.ts'
 import { isFair } from './key-options.ts'
 import { exceeds, type Sized } from './message-size.ts'
 import { Receivers } from './receivers.ts'
@@ -52,6 +53,7 @@ export class QueueState {
   readonly messageBytesMax: number
   #defaults: ConcreteQueueOptions
   #storedDefaults: ConcreteQueueOptions
+  #ofPlainJobs: ConcreteQueueOptions | undefined
   /** The clusters that send results report as the location of a message. */
   readonly clusterIds: readonly string[]
 
@@ -113,6 +115,18 @@ export class QueueState {
     // A stored message omits its options only if they are the same object as `storedDefaults`.
     const isAsStored = JSON.stringify(defaults) === JSON.stringify(this.#storedDefaults)
     this.#defaults = isAsStored ? this.#storedDefaults : defaults
+    this.#ofPlainJobs = undefined
+  }
+
+  /**
+   * Returns the options of a new message, with the defaults filled in.
+   * @throws {QueueOptionError} If an option is invalid.
+   */
+  optionsOf(given: QueueSendOptions | undefined): ConcreteQueueOptions {
+    if (given === undefined) return this.#defaults
+    if (given !== PLAIN_JOB) return sendOptions(this.name, given, this.#defaults)
+    this.#ofPlainJobs ??= sendOptions(this.name, given, this.#defaults)
+    return this.#ofPlainJobs
   }
 
   /** Sets the configuration with which the queue was created, if it has changed since. */

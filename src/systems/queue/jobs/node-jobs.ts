@@ -214,11 +214,10 @@ export class NodeJobs {
     const all = jobOptions(options)
     const sent = await queue.enqueue({ topic, payload, options: all, id: id ?? undefined })
     const { error_code, error_message: refusal, message_id: sentId } = sent
-    // A queue on disk writes the job's record after its message, and `reports` resolves once it
-    // has. Without the record, the job would be unknown after a crash until the node reads its
-    // message.
-    if (refusal === null && queue.shared === undefined) await queue.jobs.reports([])
-    if (refusal !== null || id === null || (await isKnown(queue, sentId)))
+    // Without its record, the job would be unknown after a crash until the node reads its message.
+    const recording = refusal === null ? queue.jobs.recorded?.(sentId) : undefined
+    if (recording !== undefined) await recording
+    if (refusal !== null || id === null || !isRepeat(sent) || (await isKnown(queue, sentId)))
       return {
         job_id: sentId,
         error_message: refusal,

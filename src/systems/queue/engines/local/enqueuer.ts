@@ -4,7 +4,7 @@
  * afterwards. Only a consumer that is already waiting can get it earlier (see early-delivery.ts).
  */
 
-import { type Added, isNothingToReplace, type Outcome } from '../../../../storage/index.ts'
+import { type Added, isNothingToReplace, type JobRow, type Outcome } from '../../../../storage/index.ts'
 import {
   type DeadLetter,
   errorLine,
@@ -213,12 +213,20 @@ export class Enqueuer implements Intake {
 
   // --- new messages ---
 
-  /** @param added The result from the store, if the queue has one. */
-  #enqueue(message: QueueMessage, added: Added | undefined, repeatKey?: string): QueueSendResult {
+  /**
+   * @param added The result from the store, if the queue has one.
+   * @param job The row that was stored together with the message.
+   */
+  #enqueue(
+    message: QueueMessage,
+    added: Added | undefined,
+    repeatKey?: string,
+    job?: JobRow,
+  ): QueueSendResult {
     const result = this.#state.accepted(message)
     // Only the release of a blocked job has a key that is not its id.
     const isRelease = repeatKey !== undefined && repeatKey !== message.message_id
-    this.#enter(message, added, isRelease ? 'released' : 'sent')
+    this.#enter(message, added, isRelease ? 'released' : 'sent', job)
     return result
   }
 
@@ -232,6 +240,7 @@ export class Enqueuer implements Intake {
     message: QueueMessage,
     added: Added | undefined,
     how: 'sent' | 'released' | 'redriven',
+    job?: JobRow,
   ): void {
     const isRedriven = how === 'redriven'
     const delaySeconds = isRedriven ? 0 : message.options.delay_seconds
@@ -240,7 +249,7 @@ export class Enqueuer implements Intake {
     const isAdmitted = how === 'released' ? jobs.admitsStored(message) : jobs.admits(message)
     if (!isAdmitted) return this.#unstore(added)
     const mayBeKnown = isRedriven || (isJob(message) && jobs.blocked.has(message.message_id))
-    jobs.entered(message, added?.id)
+    jobs.entered(message, added?.id, job)
     if (jobs.slots?.hold(message, delaySeconds, mayBeKnown)) return this.#unstore(added)
     if (added?.isKept === false) return
     this.#lifecycle.enqueue(message, added?.id ?? this.#nextOrder++, delaySeconds)
@@ -255,20 +264,22 @@ export class Enqueuer implements Intake {
   // --- storing ---
 
   async #storeAndEnqueue(store: MessageStore, admitted: Admitted): Promise<QueueSendResult> {
-    const { arrivals, journal } = this.#state
-    const { message, replaceKey } = admitted
+    const { arrivals, jobs, journal } = this.#state
+    const { message, repeatKey, replaceKey } = admitted
+    // A message without a repeat key has a generated id, so no job has that id yet.
+    const job = repeatKey === undefined ? jobs.firstRowOf(message) : undefined
     arrivals.begin(admitted)
     if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, 1)
     let added: Added
     try {
-      added = await store.add(message, admitted)
+      added = await store.add(message, admitted, job)
     } catch (error) {
       return this.#notStored(admitted, error)
     } finally {
       arrivals.end(admitted)
       if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, -1)
     }
-    const result = this.#enqueue(message, added, admitted.repeatKey)
+    const result = this.#enqueue(message, added, repeatKey, job)
     // Errors are ignored because the journal retries a failed removal, and the new message is
     // already stored.
     if (this.#replacePredecessors(admitted, added)) await journal?.written().catch(() => {})

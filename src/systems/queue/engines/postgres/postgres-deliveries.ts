@@ -4,7 +4,7 @@
  */
 import type { Cancel } from '../../../../base/index.ts'
 import { logOncePer } from '../../../../telemetry/index.ts'
-import { errorLine, type ReceivedQueueMessage } from '../../../../wire/index.ts'
+import { errorLine, type ReceivedQueueMessage, workflowOfQueue } from '../../../../wire/index.ts'
 import { QueueMessageTooLargeError } from '../../front/errors.ts'
 import { messageIn } from '../../front/message-format.ts'
 import { fitting } from '../../front/message-size.ts'
@@ -211,6 +211,7 @@ export class SharedDeliveries {
     const { config } = state
     const patterns = consumer === undefined ? state.subscriptions.topicPatterns() : ['#']
     const wanted = Math.min(max, room)
+    const askedMs = state.env.clock.monotonic()
     this.#asked += wanted
     const answer = store
       .fetch(number, {
@@ -242,6 +243,12 @@ export class SharedDeliveries {
       token: mark,
     }))
     for (const message of taken) this.#settlements.taken?.delivered(message, consumer)
+    const at = messages.at(-1)?.insertedAt
+    if (at !== undefined && workflowOfQueue(state.name) !== undefined) {
+      const fresh = taken.filter((_, place) => messages[place]?.insertedAt !== undefined)
+      const ids = new Set(fresh.map(({ message_id }) => message_id))
+      this.#settlements.jobs.steps.inserted = { ids, token: mark, at, askedMs }
+    }
     return { mark, messages: taken }
   }
 

@@ -130,7 +130,11 @@ export class SharedIntake implements Intake {
     if (isJob(message)) recentJobs.adding(id)
     this.#rows.slots.adding(message)
     const row = this.#rowOf(admitted)
-    const isOffered = this.#deliveries.mayDeliverOnInsert && store.mayOffer(number, row)
+    // A repeat key other than the id belongs to a job that has been in the queue before.
+    const isOffered =
+      this.#deliveries.mayDeliverOnInsert &&
+      (admitted.repeatKey ?? id) === id &&
+      store.mayOffer(number, row)
     const adding = store.add(number, row, isOffered)
     // A waiting consumer fetches now, and so takes the message along.
     if (isOffered) wakeUps.wakeThisNode('added')

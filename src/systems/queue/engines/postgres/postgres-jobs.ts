@@ -278,15 +278,14 @@ export class SharedJobs implements JobStore, SignalledJobs {
   // --- events from the queue ---
 
   /** A message was acknowledged. The statement has returned all that the job's watchers need. */
-  completed({ consumer: worker, id, result }: Claim, removed: SharedRemoved): void {
-    if (typeof removed.progress !== 'string') return void this.measureEnd(id, 'completed', worker)
+  completed({ consumer: worker, id, result }: Claim, { job }: SharedRemoved): void {
+    if (job === undefined) return void this.measureEnd(id, 'completed', worker)
     const { name, observer } = this.#state
-    const ms = removed.jobMs ?? 0
+    const { attempts, ms, progress, progressCount, signals } = job
     observer?.meters?.runs.ended(name, { id, state: 'completed', error: null, ms, worker })
-    if (removed.signals !== 0) this.signals.ended(id)
+    if (signals !== 0) this.signals.ended(id)
     const { number, wakes } = this.#queue
-    const { attempts = 0, progress, progressCount } = removed
-    this.#report(jobReport(id, 'completed', { ...removed, progress: JSON.parse(progress), result }))
+    this.#report(jobReport(id, 'completed', { attempts, progress, progressCount, signals, result }))
     if (progressCount === 0) wakes.completed([number, id, attempts, result ?? 'null'])
     else wakes.wake(number)
   }

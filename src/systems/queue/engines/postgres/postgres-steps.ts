@@ -16,7 +16,21 @@ export interface SharedStepsQueue {
 /** The poll of every node resumes due jobs. A shorter wait also gets a timer of its own. */
 const TIMED_WAIT_MS_MAX = 1_000
 
+/** The worker of a run that was delivered on insert must ask for its history within this time. */
+const INSERTED_MS_MAX = 100
+
+/** The jobs that one statement has inserted as delivered. */
+export interface InsertedJobs {
+  readonly ids: Set<string>
+  readonly token: string
+  /** The time of the statement in Unix seconds, and when it was sent in monotonic milliseconds. */
+  readonly at: number
+  readonly askedMs: number
+}
+
 export class SharedSteps implements StepStore {
+  /** Their histories were empty when they were inserted, so the first read needs no statement. */
+  inserted: InsertedJobs | undefined
   readonly #state: QueueState
   readonly #store: SharedQueueStore['jobs']['steps']
   readonly #queue: SharedStepsQueue
@@ -40,6 +54,12 @@ export class SharedSteps implements StepStore {
     signalPlace: number,
     claim?: StepClaim,
   ): Promise<JobHistoryPage> {
+    const { inserted } = this
+    if (inserted !== undefined && claim?.token === inserted.token && inserted.ids.delete(id)) {
+      const page = { steps: [], signals: [], is_complete: true, now: inserted.at, is_held: true }
+      if (this.#state.env.clock.monotonic() - inserted.askedMs < INSERTED_MS_MAX)
+        return Promise.resolve(page)
+    }
     return this.#store.history({ ...claim, queue: this.#queue.number, id, stepPlace, signalPlace })
   }
 

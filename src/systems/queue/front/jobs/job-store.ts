@@ -45,6 +45,11 @@ export interface JobStore {
    */
   readonly isNew?: ((id: string) => boolean) | undefined
   /**
+   * Resolves when the record of a job that has just entered is stored, and is undefined if it is
+   * stored already. A store that writes every record together with its message lacks it.
+   */
+  readonly recorded?: ((id: string) => Promise<void> | undefined) | undefined
+  /**
    * Returns the ended ones among these jobs, if the store can tell without a read. A watcher then
    * hears of the end of the others, also if that has just happened.
    */
@@ -186,8 +191,12 @@ export function isJob({ options }: Pick<QueueMessage, 'options'>): boolean {
   return options.headers[JOB_HEADER] !== undefined
 }
 
+/** The options of most jobs. A queue checks and encodes them only once. */
+export const PLAIN_JOB: QueueSendOptions = { headers: { [JOB_HEADER]: '[]' } }
+
 /** Returns the options of a job's message. See {@link JOB_HEADER} for the header's value. */
 export function jobOptions(given: QueueSendOptions, header = '[]'): QueueSendOptions {
+  if (header === '[]' && Object.keys(given).length === 0) return PLAIN_JOB
   return { ...given, headers: { ...given.headers, [JOB_HEADER]: header } }
 }
 

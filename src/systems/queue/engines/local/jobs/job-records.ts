@@ -69,6 +69,8 @@ export interface EventDetails {
   readonly start?: AttemptStart
   /** Set if the caller knows the stage better, because the attempt ran before a restart. */
   readonly from?: JobStage | undefined
+  /** Set if the storage has the new row already. */
+  readonly isStored?: true
 }
 
 interface Postponements {
@@ -236,12 +238,26 @@ export class JobRecords {
     return isJob(message) && this.getNow(message.message_id)?.state === ARRIVING
   }
 
+  /** Returns the row of a job whose id is new, unless the job begins with more than its row. */
+  firstRowOf(message: QueueMessage): JobRow | undefined {
+    const { message_id: id, options } = message
+    if (!isJob(message) || RUN_TIMEOUT_HEADER in options.headers) return undefined
+    if (announcedHolds(options).length > 0) return undefined
+    const row = newRow(id, 'queued', this.nowMs())
+    return { ...row, key: keyOf(options), traceId: traceIdOf(options) }
+  }
+
   /**
    * Called when a message enters the queue, whether it is new, redriven or from another queue.
    * @param row The message's id in the store.
+   * @param first The result of {@link firstRowOf}, if it was stored together with the message.
    */
-  entered(message: QueueMessage, row: number | undefined): void {
+  entered(message: QueueMessage, row: number | undefined, first?: JobRow): void {
     if (!isJob(message)) return
+    if (first !== undefined) {
+      const stored = { sinceMs: first.sinceMs, row: row ?? null }
+      return void this.apply('enqueue', first, { row: stored, from: 'waiting', isStored: true })
+    }
     const { message_id: id, options } = message
     if (this.queued.get(id)?.row === (row ?? null)) return
     const key = this.peek(id)?.key ?? keyOf(options)
@@ -443,7 +459,7 @@ export class JobRecords {
   }
 
   /** Stores the new row of a job, and keeps the counts right. */
-  #change(before: JobRow, job: JobRow, { parts, stored }: EventDetails): void {
+  #change(before: JobRow, job: JobRow, { isStored, parts, stored }: EventDetails): void {
     const { id, sinceMs } = job
     const mayHaveSignals =
       job.state !== 'completed' || this.#signalled.has(id) || this.signalCounts.has(id)
@@ -454,7 +470,8 @@ export class JobRecords {
     const mayHaveCount = isRetryableJob(job.state as JobState) || (stored?.attempt ?? 0) > 1
     if (this.#postponements.delete(id) || mayHaveCount)
       this.archive.write(['jobPart', id, JOB_PARTS.postponements, null])
-    this.set(job, parts)
+    if (isStored) this.#remember(job, [])
+    else this.set(job, parts)
     if (!hasEnded(job)) return
     this.archive.countEnded()
     const { error, state, submittedMs } = job
@@ -466,6 +483,12 @@ export class JobRecords {
 
   /** Stores a row as it is. Only flags and merges bypass {@link apply} in this way. */
   set(job: JobRow, parts: readonly JobPart[] = []): void {
+    this.archive.write(['job', job.id, '', job])
+    this.archive.writeParts(job.id, parts)
+    this.#remember(job, parts)
+  }
+
+  #remember(job: JobRow, parts: readonly JobPart[]): void {
     const { id } = job
     const wasBlocked = this.blocked.delete(id)
     const isBlocked = job.state === 'blocked'
@@ -473,8 +496,6 @@ export class JobRecords {
     this.signalCounts.delete(id)
     this.#signalled.delete(id)
     this.#index(job)
-    this.archive.write(['job', id, '', job])
-    this.archive.writeParts(id, parts)
     this.slots?.jobChanged(id, job, parts)
     this.deadlines?.jobChanged(id, job, parts)
     this.watchers.notify(id)

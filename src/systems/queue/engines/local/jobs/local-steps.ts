@@ -74,6 +74,9 @@ export class LocalSteps implements StepStore {
     ])
     const characters = [...steps, ...signals].reduce((sum, text) => sum + text.length, 0)
     const stored = claim && this.#turns.delivered(claim)
+    // The first list of a new run then needs no read of its own.
+    if (stored && stepPlace === 0 && steps.length === 0 && !this.#places.has(stored))
+      this.#places.set(stored, 0)
     if (signals.length > 0) this.#records.signalsRead(id)
     const fair_key = stored?.message.options.fair_key
     const held = claim && { is_held: stored !== undefined, ...(fair_key && { fair_key }) }
@@ -138,7 +141,7 @@ export class LocalSteps implements StepStore {
           })),
           { name: JOB_PARTS.signalCount, value: String(kept.length) },
         ])
-        this.#places.delete(stored)
+        this.#places.set(stored, 1)
         signalCounts.delete(id)
       }
       if (claim.token === undefined) await this.#state.journal?.written()

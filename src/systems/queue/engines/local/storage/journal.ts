@@ -50,6 +50,9 @@ export class Journal {
    * without waiting for other changes to share the transaction.
    */
   #isUrgent = false
+  /** The number of the batch that the store has and may delay, or 0 if there is none. */
+  #lingering = 0
+  #batches = 0
   /** Recent deliveries. Each is recorded if its message is still in flight after `DELIVERY_MS`. */
   #delivered: StoredMessage[] = []
   #isClosed = false
@@ -113,6 +116,11 @@ export class Journal {
    * rejects, because a failed write is retried.
    */
   async flushed(): Promise<void> {
+    // The store may be holding the passed changes back, and an urgent call takes them along.
+    if (this.#lingering > 0 && this.#writing === undefined) {
+      this.#lingering = 0
+      this.#storage.queues.change(this.#queue, []).catch(() => {})
+    }
     await Promise.allSettled([this.#passed, this.#writing && this.written()])
   }
 
@@ -170,11 +178,15 @@ export class Journal {
     this.#writing = undefined
     this.#isUrgent = false
     if (batch.length === 0) return
+    const number = ++this.#batches
+    this.#lingering = mayWait ? number : 0
     try {
       await this.#storage.queues.change(this.#queue, batch, mayWait)
       this.#pairs.written(batch)
     } catch (error) {
       await this.#writeSingly(batch, error)
+    } finally {
+      if (this.#lingering === number) this.#lingering = 0
     }
   }
 

@@ -5,6 +5,7 @@
  */
 import {
   type Added,
+  type JobRow,
   type NewMessage,
   type Outcome,
   readIntact,
@@ -134,9 +135,11 @@ export class MessageStore {
   /**
    * Stores a message, and resolves when it is durable. Rejects with `StorageError` if the write
    * fails.
+   * @param job The row of a new job, which is stored in the same transaction.
    */
-  async add(message: QueueMessage, keys: DuplicateKeys): Promise<Added> {
-    const row = this.#rowOf(message, keys)
+  async add(message: QueueMessage, keys: DuplicateKeys, job?: JobRow): Promise<Added> {
+    const plain = this.#rowOf(message, keys)
+    const row = job === undefined ? plain : { ...plain, job }
     return this.#noted(await this.#storage.queues.add(this.#state.name, row), row)
   }
 
