@@ -19,6 +19,7 @@ export { MachineCalls } from './fabric/machine-calls.ts'
 export {
   ASKED_AT_ONCE_MAX,
   type Asking,
+  askingInBatches,
   createAsking,
   type OwnAsking,
   reportFunction,

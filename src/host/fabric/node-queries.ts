@@ -130,6 +130,21 @@ export function createAsking<A extends Answers>({
   }
 }
 
+/** Returns a client whose `askAll` leaves out no node, because it asks one batch after another. */
+export function askingInBatches<A extends Answers>(asking: Asking<A>): Asking<A> {
+  return {
+    ...asking,
+    async askAll(nodeIds, name, ...question) {
+      const batches: (readonly unknown[])[] = []
+      for (let at = 0; at < nodeIds.length; at += ASKED_AT_ONCE_MAX) {
+        const some = nodeIds.slice(at, at + ASKED_AT_ONCE_MAX)
+        batches.push(await asking.askAll(some, name, ...question))
+      }
+      return batches.flat() as never
+    },
+  }
+}
+
 /**
  * Returns the function through which other nodes query this one.
  * @param answers Returns the query handlers, or undefined while the node has no monitoring.

@@ -61,11 +61,12 @@ export async function checkRelease(
 
 /** @param coverages Receives how many nodes have answered each question. */
 async function historyOf(
-  { now, work }: ReleaseDeps,
+  deps: ReleaseDeps,
   release: string,
   coverages: Coverage[],
 ): Promise<RolloutHistory | undefined> {
-  const searched = { since: now() - SEARCHED_SECONDS, until: now() }
+  const work = deps.work.ofEveryNode()
+  const searched = { since: deps.now() - SEARCHED_SECONDS, until: deps.now() }
   const [stepped, changed] = await Promise.all([
     work.stepsByRelease(searched),
     work.changes(searched, false),

@@ -1,12 +1,14 @@
 import { inflateRawSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
-import type { Asking } from '../../host/index.ts'
+import type { Investigator } from '../../diagnosis/index.ts'
+import { ASKED_AT_ONCE_MAX, type Asking } from '../../host/index.ts'
 import type { StateStorage } from '../../storage/index.ts'
 import { WorkTable } from '../../telemetry/index.ts'
-import type { NodeRow, Problem } from '../../wire/index.ts'
+import { type NodeRow, type Problem, RELEASE_CHECK_DEFAULTS } from '../../wire/index.ts'
 import { withEarlierCalls } from '../history/earlier-calls.ts'
 import { OwnWork, type WorkAnswers } from '../work/own-work.ts'
+import { checkRelease } from './fabric-releases.ts'
 import { FabricWork } from './fabric-work.ts'
 
 const QUOTE = { kind: 'call', name: 'quote' } as const
@@ -29,7 +31,11 @@ function fabric() {
     const ask = async (id: string, what: keyof WorkAnswers, question: unknown) =>
       viaJson(await nodes.get(id)?.history.answers[what](viaJson(question) as never, cluster))
     const askAll = (ids: string[], what: keyof WorkAnswers, question: unknown) =>
-      Promise.all(ids.map(async (id) => ({ nodeId: id, answer: await ask(id, what, question) })))
+      Promise.all(
+        ids
+          .slice(0, ASKED_AT_ONCE_MAX)
+          .map(async (id) => ({ nodeId: id, answer: await ask(id, what, question) })),
+      )
     const work = new FabricWork({
       clock: env.clock,
       details: { name, clusterId: cluster },
@@ -168,6 +174,27 @@ describe('the work of a fabric', () => {
     expect(moment.changes).toMatchObject([{ summary: 'quote 1.1.0 started' }])
     const { edges } = await fresh.work.graph(last(3_600))
     expect(edges).toMatchObject([{ from: 'call:checkout', to: 'call:quote', count: 7_200 }])
+  })
+
+  it('is read from every node for the check of a release, however many there are', async () => {
+    const { env, start } = fabric()
+    const nodes = await Promise.all(Array.from({ length: 120 }, (_, at) => start(`api-${at}`)))
+    const labels = { release: 'r2' }
+    for (const { table } of nodes) table.changed({ kind: 'release', summary: 'started', labels })
+    for (let interval = 0; interval < 10; interval++) {
+      for (const { table } of nodes) table.meter('call', 'quote', labels).done(8)
+      await env.advance(10_000)
+    }
+    await env.advance(2_000)
+    const deps = {
+      now: env.clock.wall,
+      work: nodes[0]?.work as FabricWork,
+      problems: { present: () => [] },
+      nodes: () => nodes.map((_, at) => ({ name: `api-${at}`, ...labels }) as NodeRow),
+    }
+    const question = { ...labels, ...RELEASE_CHECK_DEFAULTS }
+    const check = await checkRelease(deps, question, {} as Investigator)
+    expect(check).toMatchObject({ state: 'good', answered: 120, operations: 1_200 })
   })
 
   it('survives a restart with storage, once, and without its damaged entries', async () => {

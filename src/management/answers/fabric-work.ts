@@ -3,7 +3,7 @@
  * this class asks the others and adds up their answers.
  */
 import type { Clock } from '../../base/index.ts'
-import type { Asking } from '../../host/index.ts'
+import { type Asking, askingInBatches } from '../../host/index.ts'
 import type { NewerWork, TimeRange, WorkFilter, WorkViews } from '../../http-api/index.ts'
 import { groupRows, mergeCells, WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import type {
@@ -23,7 +23,7 @@ import { alignedRange, floorTo, resolutionAt } from '../work/work-history.ts'
 import { knownSeconds, operationsOf, type SteppedWork, timesOf } from '../work/work-lines.ts'
 import { movesBetween } from '../work/work-moves.ts'
 import { numbersOf } from '../work/work-numbers.ts'
-import { labelOf, mergeSteps, rowsOf, type WorkQuery } from '../work/work-query.ts'
+import { inBatches, labelOf, mergeSteps, rowsOf, type WorkQuery } from '../work/work-query.ts'
 import { idsOf } from './fabric-sources.ts'
 
 export interface FabricWorkDeps {
@@ -62,6 +62,11 @@ export class FabricWork implements WorkViews {
 
   constructor(deps: FabricWorkDeps) {
     this.#deps = deps
+  }
+
+  /** Returns a view that asks every node of a large fabric, and takes longer to do so. */
+  ofEveryNode(): FabricWork {
+    return new FabricWork({ ...this.#deps, asking: askingInBatches(this.#deps.asking) })
   }
 
   async summaries(filter: WorkFilter, range: TimeRange, by?: WorkSplit) {
@@ -127,10 +132,10 @@ export class FabricWork implements WorkViews {
    */
   async intervals(range: TimeRange) {
     const { answers, ...coverage } = await this.#askAll('workIntervals', range)
-    const rows = answers
-      .flatMap(({ answer }) => answer)
-      .sort((a, b) => a.start - b.start)
-      .flatMap((period) => rowsOf(period, EVERY_KIND).map((row) => ({ ...row, at: period.start })))
+    const periods = answers.flatMap(({ answer }) => answer).sort((a, b) => a.start - b.start)
+    const rows = await inBatches(periods, (batch) =>
+      batch.flatMap((one) => rowsOf(one, EVERY_KIND).map((row) => ({ ...row, at: one.start }))),
+    )
     return { ...coverage, rows }
   }
 

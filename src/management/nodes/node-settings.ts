@@ -4,7 +4,7 @@
  */
 
 import type { RunningFabric, SettingsInForce } from '../../host/index.ts'
-import { ASKED_AT_ONCE_MAX, type Asking } from '../../host/index.ts'
+import { type Asking, askingInBatches } from '../../host/index.ts'
 import { RequestRefusal, type SettingsViews } from '../../http-api/index.ts'
 import { differsByNature } from '../../settings/index.ts'
 import type { NodeRow, NodeSettings, SettingDifference } from '../../wire/index.ts'
@@ -77,12 +77,8 @@ export function createNodeSettings({ asking, log, running, settings, table }: No
           .rows()
           .filter(isOther)
           .map(({ node_id }) => node_id)
-        const known = [own()]
-        for (let at = 0; at < others.length; at += ASKED_AT_ONCE_MAX) {
-          const some = others.slice(at, at + ASKED_AT_ONCE_MAX)
-          const answers = await asking.askAll(some, 'settings', null)
-          known.push(...answers.map(({ answer }) => answer))
-        }
+        const answers = await askingInBatches(asking).askAll(others, 'settings', null)
+        const known = [own(), ...answers.map(({ answer }) => answer)]
         const answered = new Set(known.map((one) => one.node_id))
         return {
           differences: differencesOf(known),

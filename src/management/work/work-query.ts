@@ -62,7 +62,7 @@ export async function stepsOf(periods: readonly Period[], query: SeriesQuery): P
 }
 
 /** A day has 1,440 periods to decompress. The node's own work goes on between the batches. */
-async function inBatches<T>(
+export async function inBatches<T>(
   periods: readonly Period[],
   read: (batch: readonly Period[]) => T[],
 ): Promise<T[]> {
