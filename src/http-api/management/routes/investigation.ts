@@ -77,8 +77,6 @@ function releaseQuestionOf(request: ManagementRequest): ReleaseQuestion {
   const warmUpSeconds = queryNumber(request, 'warm_up') ?? RELEASE_CHECK_DEFAULTS.warmUpSeconds
   const operationsMin = queryNumber(request, 'operations') ?? RELEASE_CHECK_DEFAULTS.operationsMin
   if (!release) throw new RequestRefusal(400, 'give the name of the release')
-  if (Math.min(warmUpSeconds, operationsMin) < 0)
-    throw new RequestRefusal(400, 'warm_up and operations cannot be negative')
   return { release, warmUpSeconds, operationsMin }
 }
 
