@@ -24,6 +24,10 @@ const WARM_INTERVALS_MIN = 2
 const WARM_EVIDENCE_MIN = 12
 /** Work goes on, or has been replaced, if this share of its rate is left. */
 const CONTINUED_SHARE = 0.5
+/**
+ * Only the busiest callers of stopped work are examined, because each costs a pass over all rows.
+ */
+const CALLERS_MAX = 20
 /** The operations whose rows have the release of the process that asked for them. */
 const REQUESTS: ReadonlySet<string | undefined> = new Set([
   'send',
@@ -79,12 +83,13 @@ export class Blamer {
     const past = (rowsIn(rollout.rowsOf(series), scope) as TimedRow[]).filter(
       ({ at }) => at < rollout.firstAt,
     )
-    return [...Map.groupBy(past, ({ labels }) => labels.caller).values()].some(
-      (rows) =>
-        countOf(rows) >= countOf(past) * CONTINUED_SHARE &&
-        this.#isStillDue(rows.at(-1) as TimedRow, since) &&
-        !this.#isRenamed(rows, since),
-    )
+    const dropped = [...Map.groupBy(past, ({ labels }) => labels.caller).values()]
+      .sort((a, b) => countOf(b) - countOf(a))
+      .slice(0, CALLERS_MAX)
+      .filter(
+        (rows) => this.#isStillDue(rows.at(-1) as TimedRow, since) && !this.#isRenamed(rows, since),
+      )
+    return dropped.length > 0 && countOf(dropped.flat()) >= countOf(past) * CONTINUED_SHARE
   }
 
   #blameByOwnRows(degradation: Degradation, measure: Measure, own: readonly TimedRow[]): Blame {
@@ -218,6 +223,20 @@ export function latestOf(rows: readonly TimedRow[], intervals = LATEST_INTERVALS
   return rows.filter(({ at }) => at >= first)
 }
 
+/**
+ * Like {@link latestOf}, but goes further back if the intervals have fewer operations than this.
+ */
+export function latestOperations(
+  rows: readonly TimedRow[],
+  operations: number,
+  intervals = LATEST_INTERVALS,
+): TimedRow[] {
+  let first = rows.length
+  for (let left = operations; first > 0 && left > 0; ) left -= rows[--first]?.cell.count ?? 0
+  const from = Math.min(rows[first]?.at ?? 0, latestOf(rows, intervals)[0]?.at ?? 0)
+  return rows.filter(({ at }) => at >= from)
+}
+
 /** Returns undefined for symptoms that belong to no process, such as the wait in a queue. */
 function measureOf(degradation: Degradation): Measure | undefined {
   const { symptom } = degradation
@@ -229,7 +248,7 @@ function measureOf(degradation: Degradation): Measure | undefined {
  * Whether a row shows how another release fares. Lost calls have no release, and the requests of
  * clients may have been served by any.
  */
-function isControl({ cell, labels }: WorkRow, release: string): boolean {
+export function isControl({ cell, labels }: WorkRow, release: string): boolean {
   if (labels.release === release) return false
   if (REQUESTS.has(labels.operation) && labels.caller === undefined) return false
   return labels.release !== undefined || cell.count > 0

@@ -18,11 +18,23 @@ export function problemsOfNodes(
   )
 }
 
-export function nodeStarts({ starts }: Rollout): ReleaseCheck['starts'] {
-  return starts
+/**
+ * Replicas that share a name would look like one node that keeps restarting, so they count as one
+ * start together. Their first start is the one that is kept, because the command adds up the starts
+ * of all answers.
+ */
+export function nodeStarts(
+  { starts }: Rollout,
+  running: readonly NodeRow[],
+): ReleaseCheck['starts'] {
+  const namesakes = Map.groupBy(running, ({ name }) => name)
+  const all = starts
     .filter(({ labels }) => labels.program === undefined)
-    .slice(-STARTS_MAX)
     .map(({ at, labels: { node = '' } }) => ({ node, at }))
+  return [...Map.groupBy(all, ({ node }) => node)]
+    .flatMap(([name, same]) => same.toSpliced(1, (namesakes.get(name)?.length ?? 1) - 1))
+    .sort((a, b) => a.at - b.at)
+    .slice(-STARTS_MAX)
 }
 
 /** Returns the most nodes of the release that were measured in one interval. */

@@ -23,7 +23,7 @@ import { FAILURES, TIME } from '../detectors/measures.ts'
 import type { Series } from '../detectors/slices.ts'
 import { capitalized, operationsOf } from '../detectors/wording.ts'
 import { seriesKey, WorkJudge } from '../detectors/work-judge.ts'
-import { Blamer, isWorse, latestOf } from './blame.ts'
+import { Blamer, isControl, isWorse, latestOf, latestOperations } from './blame.ts'
 import { nodeStarts, peakReplicas, problemsOfNodes } from './crashes.ts'
 import { countOf, isExecuted, Rollout, type RolloutHistory } from './rollout.ts'
 
@@ -45,6 +45,12 @@ const WARM_SECONDS = 2 * WORK_INTERVAL_SECONDS
 /** Silence is suspicious from this many missing operations on, until the detectors have decided. */
 const MISSING_MIN = 5
 const MISSING_MAX = 40
+/** The failures of rare work are counted among this many of its latest operations. */
+const SAMPLE_OPERATIONS = 50
+/** A larger sample of the other releases would reach back to before a fault that they share. */
+const CONTROL_OPERATIONS = 20
+/** A suspicion only postpones a good verdict, so half of the evidence for a finding is enough. */
+const SUSPICION_EVIDENCE = 3
 /** After it has replayed this much history, the node lets its own work go on. */
 const BATCH_SECONDS = 100
 const LISTED_MAX = 20
@@ -99,7 +105,7 @@ export async function judgeRelease(
     ...common,
     previous: rollout.previous ?? null,
     since: history.startedAt,
-    starts: nodeStarts(rollout),
+    starts: nodeStarts(rollout, runningNodes(facts.nodes, release)),
     operations,
     faults: faults.slice(0, LISTED_MAX),
     other_findings: found
@@ -134,8 +140,9 @@ function processFaults(rollout: Rollout, { nodes, problems }: ReleaseFacts): Rel
   const ofRules = problemsOfNodes(rollout, nodes, problems)
   if (ofRules.length > 0)
     return ofRules.map(({ code, since, summary }) => ({ code, summary, work: null, since }))
-  const replicas = Math.max(peakReplicas(rollout), runningNodes(nodes, rollout.release).length)
-  const loop = restartLoop(nodeStarts(rollout), replicas)
+  const running = runningNodes(nodes, rollout.release)
+  const replicas = Math.max(peakReplicas(rollout), running.length)
+  const loop = restartLoop(nodeStarts(rollout, running), replicas)
   return loop === undefined ? [] : [loop]
 }
 
@@ -212,11 +219,22 @@ function suspectedSeries(
 ): Series | undefined {
   const { firstAt, history, release } = rollout
   const decided = new Set(degradations.map(({ series }) => seriesKey(series)))
-  const isFailingOrSlow = (series: Series): boolean => {
-    const rows = rollout.rowsOf(series)
-    const past = rows.filter(({ at }) => at < firstAt)
-    const own = rows.filter((row) => row.labels.release === release && rollout.isWarm(row))
-    return [FAILURES, TIME].some((measure) => isWorse(measure, latestOf(own), past))
+  const failing = new Set(
+    degradations.filter((one) => one.symptom === 'failures').map(({ series }) => seriesKey(series)),
+  )
+  const pastOf = (series: Series) => rollout.rowsOf(series).filter(({ at }) => at < firstAt)
+  const warmOf = (series: Series) =>
+    rollout.rowsOf(series).filter((row) => row.labels.release === release && rollout.isWarm(row))
+  const isSlow = (series: Series): boolean =>
+    isWorse(TIME, latestOf(warmOf(series)), pastOf(series))
+  const isFailing = (series: Series): boolean => {
+    const control = rollout.rowsOf(series).filter((row) => isControl(row, release))
+    // Failures that are not held against the release are compared with how the others fared last.
+    const usual = failing.has(seriesKey(series))
+      ? latestOperations(control, CONTROL_OPERATIONS, 1)
+      : pastOf(series)
+    const own = latestOperations(warmOf(series), SAMPLE_OPERATIONS)
+    return isWorse(FAILURES, own, usual, SUSPICION_EVIDENCE)
   }
   const isMissing = (series: Series): boolean => {
     const rows = rollout.rowsOf(series)
@@ -228,8 +246,10 @@ function suspectedSeries(
   }
   const isUndecided = (series: Series): boolean =>
     !decided.has(seriesKey(series)) && rollout.concerns(series)
+  const executed = rollout.executedSeries()
   return (
-    rollout.executedSeries().filter(isUndecided).find(isFailingOrSlow) ??
+    executed.find(isFailing) ??
+    executed.filter(isUndecided).find(isSlow) ??
     rollout.series().filter(isUndecided).find(isMissing)
   )
 }

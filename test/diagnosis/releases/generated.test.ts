@@ -22,6 +22,18 @@ describe('the check of a generated rollout', () => {
     expect(await mistakes(story, 'good')).toEqual([])
   })
 
+  it('calls a release bad if work has stopped of which no caller had the greater part', async () => {
+    expect(await mistakes('no mails of any caller', 'bad')).toEqual([])
+  })
+
+  it.each(['failures', 'failures on top of older ones'] as const)(
+    'does not call a release good whose rare work often fails: %s',
+    async (story) => {
+      const wrong = await mistakes(story, 'bad', 0.15)
+      expect(wrong.filter((summary) => !summary.includes('look worse'))).toEqual([])
+    },
+  )
+
   it('gives no verdict on a release that has had hardly any traffic', async () => {
     expect(await mistakes('nothing', 'too_little_work', 0.02)).toEqual([])
   })

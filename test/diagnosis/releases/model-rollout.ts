@@ -22,9 +22,11 @@ export const HARMLESS = [
   ...['users leave', 'older failures', 'older outage', 'shared failures', 'shared slowdown'],
   ...['slow other service', 'first release'],
 ] as const
-export type Story = (typeof BAD)[number] | (typeof HARMLESS)[number]
+export type Story = (typeof BAD)[number] | (typeof HARMLESS)[number] | 'no mails of any caller'
 
 const REPLICAS = 3
+/** In one story, these functions share the visits, and each does what `checkout` does. */
+const CALLERS = ['checkout', 'reorder', 'gift', 'renew']
 /** The old replicas stop this long after their successors have started. */
 const OVERLAP_SECONDS = 8
 
@@ -123,7 +125,9 @@ export class ModelRollout {
     const inNew = (...stories: Story[]) => replica >= REPLICAS && stories.includes(this.#story)
     const inAll = (...stories: Story[]) => now >= this.#eventAt && stories.includes(this.#story)
     const place = { node: `app-${replica}`, release: replica >= REPLICAS ? 'r2' : 'r1' }
-    const nested = { ...place, caller: 'call:checkout' }
+    const hasCallers = this.#story === 'no mails of any caller'
+    const caller = CALLERS[hasCallers ? dice.bits() % CALLERS.length : 0] as string
+    const nested = { ...place, caller: `call:${caller}` }
     const isCold = inNew('warm-up') && now < this.#lifeOf(replica)[0] + 20 + 35 * this.#size
     const factor =
       (inNew('slowdown') || isCold ? 6 + 10 * this.#size : 1) *
@@ -142,11 +146,16 @@ export class ModelRollout {
     const taxMs = this.#durations() * (inAll('shared slowdown') ? 10 : 1)
     const hasNoTax = dice.uniform() < taxShare
     record('dependency', 'tax.test', nested, taxMs, hasNoTax)
-    record('call', 'checkout', place, priceMs + taxMs, hasNoPrice || hasNoTax)
+    record('call', caller, place, priceMs + taxMs, hasNoPrice || hasNoTax)
     const otherMs = this.#durations() * (inAll('slow other service') ? 20 : 1)
     if (this.#story !== 'first release')
       record('call', 'search', { node: 'search-1', release: 's7' }, otherMs)
-    if (hasNoPrice || hasNoTax || inNew('no mails', 'faster without mails')) return
+    if (
+      hasNoPrice ||
+      hasNoTax ||
+      inNew('no mails', 'faster without mails', 'no mails of any caller')
+    )
+      return
     record('message', 'mails', { ...nested, operation: 'send' }, 1)
     if (!inNew('no consumer'))
       record('message', 'mails', { ...place, operation: 'handle' }, this.#durations())

@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest'
+import { SeenStarts } from '../../../src/cli/work/seen-starts.ts'
+import { judgeRelease } from '../../../src/diagnosis/index.ts'
+import { type NodeRow, RELEASE_CHECK_DEFAULTS, type WorkChange } from '../../../src/wire/index.ts'
+
+/** Returns the state after each start of replicas that are all named `shop`. */
+async function statesOfNamesakes(replicas: number, starts: number): Promise<string[]> {
+  const seen = new SeenStarts()
+  const changes: WorkChange[] = []
+  const states: string[] = []
+  for (let started = 1; started <= starts; started++) {
+    const labels = { node: 'shop', release: 'r2' }
+    changes.push({ at: 100 + started, kind: 'release', summary: 'shop started', labels })
+    const asked = Math.min(started, replicas)
+    const nodes = Array(asked).fill({ name: 'shop', release: 'r2', status: 'healthy' } as NodeRow)
+    const history = { from: 0, startedAt: 101, until: 120, rows: [], changes }
+    const facts = { history, nodes, problems: [], asked, answered: asked }
+    const verdict = await judgeRelease({ release: 'r2', ...RELEASE_CHECK_DEFAULTS }, facts)
+    states.push(seen.judge({ ...verdict, investigation: null }).state)
+  }
+  return states
+}
+
+it('does not take replicas that share a name for one that keeps restarting', async () => {
+  expect(await statesOfNamesakes(6, 6)).toEqual(Array(6).fill('warming_up'))
+})
+
+it('calls a release bad at the third restart among replicas that share a name', async () => {
+  expect((await statesOfNamesakes(6, 9)).indexOf('bad')).toBe(8)
+})
