@@ -72,8 +72,11 @@ export class Investigator {
     return this.#document({ ...found, ...withChange(changes, namedIn(problem, changes)) })
   }
 
-  /** @param since The onset, if the reader knows it. */
-  async ofWork(subject: WorkSubject, since: number | undefined): Promise<Investigation> {
+  /**
+   * @param since The onset, if the reader knows it.
+   * @param omitted A time before the onset whose work was not usual, and whose changes are undone.
+   */
+  async ofWork(subject: WorkSubject, since: number | undefined, omitted?: Period): Promise<Investigation> {
     const now = this.#sources.now()
     const problem = since === undefined ? this.#sources.problemOf(subject) : undefined
     const steps = await this.#sources.steps(subject, { since: now - SEARCHED_SECONDS, until: now })
@@ -85,7 +88,8 @@ export class Investigator {
     const found = problem !== undefined && episode?.until !== undefined ? undefined : episode
     const middle = steps[Math.floor(steps.length / 2)]?.start ?? 0
     const at = known ?? found?.at ?? problem?.since ?? Math.max(now - RECENT_SECONDS, middle)
-    const periods = await this.#periodsAround(subject, at, found?.until)
+    const around = await this.#periodsAround(subject, at, found?.until)
+    const periods = { ...around, before: longerPartOf(around.before, omitted) }
     const comparison = await this.#compare(periods)
     const effects = effectsOn(comparison, subject)
     const lead = effects[0] ?? found?.lead ?? (problem && leadOf(comparison, problem, subject))
@@ -99,7 +103,7 @@ export class Investigator {
     if (chain.length === 0) return this.#document(unchanged(facts, comparison, subject))
     const unasked = problem === undefined || found !== undefined ? 'found' : 'problem'
     const source = since === undefined ? unasked : 'given'
-    return this.#document(await this.#explained({ ...facts, chain }, comparison, { at, source }))
+    return this.#document(await this.#explained({ ...facts, chain }, comparison, { at, source }, omitted))
   }
 
   async ofRun(subject: WorkSubject, queued: QueuedJob): Promise<Investigation> {
@@ -135,7 +139,7 @@ export class Investigator {
   /**
    * Adds to a chain what lies beside it: the processes, the change, the cases and a waiting run.
    */
-  async #explained(facts: Facts, comparison: Comparison, onset: Onset): Promise<Facts> {
+  async #explained(facts: Facts, comparison: Comparison, onset: Onset, omitted?: Period): Promise<Facts> {
     const { problem } = facts
     const periods = facts.periods as Periods
     const [first, last] = [facts.chain[0], facts.chain.at(-1)] as [Link, Link]
@@ -153,7 +157,8 @@ export class Investigator {
     const isLoop = split !== null && growthOf(split.event_loop_ms) >= growthOf(last.amount) / 2
     const isRemote = ['dependency', 'database'].includes(last.work.kind) && !isLoop
     const isFar = isRemote && last.work.operation === '' && last.measure !== 'rate'
-    const past = { changes, hasLeft: (node: string) => this.#sources.hasLeft(node) }
+    const lasting = changes.filter(({ at }) => !omitted || at < omitted.since || at >= omitted.until)
+    const past = { changes: lasting, hasLeft: (node: string) => this.#sources.hasLeft(node) }
     const change =
       problem === null
         ? facts.chain
@@ -255,6 +260,15 @@ export class Investigator {
     const queued = await this.#sources.longestWaiting(queue, reason)
     return queued === undefined ? null : runFacts(this.#sources, queued)
   }
+}
+
+/** Returns the part of a period before or after the omitted time, whichever is longer. */
+function longerPartOf(period: Period, omitted: Period | undefined): Period {
+  const { since, until } = period
+  if (omitted === undefined || omitted.until <= since || omitted.since >= until) return period
+  const [before, after] = [omitted.since - since, until - omitted.until]
+  if (Math.max(before, after) <= 0) return period
+  return before > after ? { since, until: omitted.since } : { since: omitted.until, until }
 }
 
 function verdictOnTime(link: Link | undefined): Facts['verdict'] {

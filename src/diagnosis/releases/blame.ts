@@ -193,7 +193,7 @@ export class Blamer {
   #usualRate(rows: readonly TimedRow[]): number {
     const { firstAt } = this.#rollout
     const past = rows.filter(({ at }) => at < firstAt)
-    return rateOf(past, firstAt - (past[0]?.at ?? 0))
+    return rateOf(past, this.#rollout.secondsBefore(past[0]?.at ?? 0))
   }
 
   #rateSince(rows: readonly TimedRow[], since: number): number {

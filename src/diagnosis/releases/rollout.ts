@@ -19,6 +19,8 @@ export interface RolloutHistory {
   /** The oldest come first. */
   readonly rows: readonly TimedRow[]
   readonly changes: readonly WorkChange[]
+  /** The starts of the intervals that are left out. Their work is unknown, not absent. */
+  readonly omitted?: ReadonlySet<number>
 }
 
 /** Kubernetes waits up to five minutes before it restarts a process that keeps crashing. */
@@ -45,7 +47,7 @@ export function isExecuted({ kind, labels: { operation } }: WorkRow): boolean {
   return kind === 'call' || kind === 'route' ? operation === undefined : operation === 'handle'
 }
 
-function keyOf({ kind, labels: { operation }, name }: WorkRow): string {
+export function keyOf({ kind, labels: { operation }, name }: WorkRow): string {
   return seriesKey({ kind, name, operation })
 }
 
@@ -95,6 +97,12 @@ export class Rollout {
     return this.#bySeries.get(seriesKey({ kind, name, operation })) ?? []
   }
 
+  /** Returns how much of the time from `since` until the rollout the history covers. */
+  secondsBefore(since: number): number {
+    const omitted = [...(this.history.omitted ?? [])].filter((at) => at >= since)
+    return this.firstAt - since - omitted.length * WORK_INTERVAL_SECONDS
+  }
+
   /** Returns the series that either release has executed. */
   executedSeries(): Series[] {
     return this.series().filter((series) =>
@@ -141,11 +149,15 @@ export class Rollout {
     const executed = new Set(this.own.filter(isExecuted).map(keyOf))
     const earlier = this.history.rows.filter(
       ({ at, cell, labels }) =>
-        at < this.firstAt && cell.count > 0 && labels.release !== this.release,
+        at <= this.firstAt && cell.count > 0 && labels.release !== this.release,
     )
-    const last =
-      earlier.findLast((row) => executed.has(keyOf(row))) ??
-      (executed.size === 0 ? earlier.findLast(isExecuted) : undefined)
-    return last?.labels.release
+    const same = earlier.filter(executed.size === 0 ? isExecuted : (row) => executed.has(keyOf(row)))
+    const last = same.filter(({ at }) => at === same.at(-1)?.at).map(({ labels }) => labels.release)
+    // Just after a rollback, two releases share the last interval, and the later start decides.
+    const [start] = this.history.changes
+      .filter((one) => last.some((name) => name !== undefined && isStartOf(name, one)))
+      .filter(({ at }) => at < this.history.startedAt)
+      .sort((a, b) => b.at - a.at)
+    return start?.labels.release ?? last.at(-1)
   }
 }

@@ -23,6 +23,8 @@ import { FAILURES, TIME } from '../detectors/measures.ts'
 import type { Series } from '../detectors/slices.ts'
 import { capitalized, operationsOf } from '../detectors/wording.ts'
 import { seriesKey, WorkJudge } from '../detectors/work-judge.ts'
+import type { Period } from '../investigation/sources.ts'
+import { omittedPeriod, withoutEarlierReleases } from './baseline.ts'
 import { Blamer, isControl, isWorse, latestOf, latestOperations } from './blame.ts'
 import { nodeStarts, peakReplicas, problemsOfNodes } from './crashes.ts'
 import { countOf, isExecuted, Rollout, type RolloutHistory } from './rollout.ts'
@@ -36,7 +38,10 @@ interface ReleaseFacts {
   readonly answered: number
 }
 
-type ReleaseVerdict = Omit<ReleaseCheck, 'investigation'>
+interface ReleaseVerdict extends Omit<ReleaseCheck, 'investigation'> {
+  /** The time of earlier releases, with which an investigation must not compare either. */
+  readonly omitted?: Period | undefined
+}
 type State = Pick<ReleaseVerdict, 'state' | 'summary'>
 
 /** The slowest detectors need five intervals, and the first one is incomplete. */
@@ -67,11 +72,12 @@ export async function judgeRelease(
   facts: ReleaseFacts,
 ): Promise<ReleaseVerdict> {
   const { release, warmUpSeconds } = question
-  const { answered, asked, history } = facts
+  const { answered, asked } = facts
   const nothing = { previous: null, since: null, starts: [], operations: 0, not_compared: [] }
   const common = { release, ...nothing, faults: [], other_findings: [], asked, answered }
-  if (history === undefined) return { ...stateWithoutHistory(release, facts), ...common }
+  if (facts.history === undefined) return { ...stateWithoutHistory(release, facts), ...common }
 
+  const history = withoutEarlierReleases(new Rollout(release, facts.history, warmUpSeconds))
   const rollout = new Rollout(release, history, warmUpSeconds)
   // If the new release is better, the old one is worse than its sibling, which is no fault.
   const degradations = (await degradationsIn(history, answered === asked)).filter(
@@ -105,6 +111,7 @@ export async function judgeRelease(
     ...common,
     previous: rollout.previous ?? null,
     since: history.startedAt,
+    omitted: omittedPeriod(history),
     starts: nodeStarts(rollout, runningNodes(facts.nodes, release)),
     operations,
     faults: faults.slice(0, LISTED_MAX),
@@ -123,13 +130,14 @@ async function degradationsIn(
   history: RolloutHistory,
   isComplete: boolean,
 ): Promise<Degradation[]> {
-  const { changes, from, rows, until } = history
+  const { changes, from, omitted, rows, until } = history
   const judge = new WorkJudge(from)
   const byInterval = Map.groupBy(rows, ({ at }) => at)
   let found: Degradation[] = []
   for (let start = from; start < until; start += WORK_INTERVAL_SECONDS) {
     for (const change of changes)
       if (change.at >= start && change.at < start + WORK_INTERVAL_SECONDS) judge.changed(change)
+    if (omitted?.has(start)) continue
     found = judge.judge({ start, rows: byInterval.get(start) ?? [], isComplete: () => isComplete })
     if (start > from && (start - from) % BATCH_SECONDS === 0) await setImmediate()
   }
@@ -239,7 +247,7 @@ function suspectedSeries(
   const isMissing = (series: Series): boolean => {
     const rows = rollout.rowsOf(series)
     const since = Math.max(firstAt, (rows.at(-1)?.at ?? 0) + WORK_INTERVAL_SECONDS)
-    const rate = countOf(rows.filter(({ at }) => at < firstAt)) / (firstAt - history.from)
+    const rate = countOf(rows.filter(({ at }) => at < firstAt)) / rollout.secondsBefore(history.from)
     const missing = rate * (history.until - since)
     const isOpen = missing < MISSING_MAX || history.until - since < ALONE_SECONDS
     return missing >= MISSING_MIN && isOpen && blamer.hasDropped(series, undefined, since)

@@ -48,11 +48,11 @@ export async function checkRelease(
   ) as [Coverage]
   const problems = deps.problems.present()
   const facts = { history, nodes: deps.nodes(), problems, asked, answered }
-  const verdict = await judgeRelease(question, facts)
+  const { omitted, ...verdict } = await judgeRelease(question, facts)
   for (const { since, summary, work } of verdict.faults) {
     const problem = problems.find((one) => one.summary === summary)
     if (work !== null)
-      return { ...verdict, investigation: await investigator.ofWork(work as WorkSubject, since) }
+      return { ...verdict, investigation: await investigator.ofWork(work as WorkSubject, since, omitted) }
     if (problem !== undefined)
       return { ...verdict, investigation: await investigator.ofProblem(problem) }
   }

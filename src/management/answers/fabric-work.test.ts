@@ -8,6 +8,7 @@ import { WorkTable } from '../../telemetry/index.ts'
 import { type NodeRow, type Problem, RELEASE_CHECK_DEFAULTS } from '../../wire/index.ts'
 import { withEarlierCalls } from '../history/earlier-calls.ts'
 import { OwnWork, type WorkAnswers } from '../work/own-work.ts'
+import { type InvestigationDeps, investigationViews } from './fabric-investigations.ts'
 import { checkRelease } from './fabric-releases.ts'
 import { FabricWork } from './fabric-work.ts'
 
@@ -195,6 +196,43 @@ describe('the work of a fabric', () => {
     const question = { ...labels, ...RELEASE_CHECK_DEFAULTS }
     const check = await checkRelease(deps, question, {} as Investigator)
     expect(check).toMatchObject({ state: 'good', answered: 120, operations: 1_200 })
+  })
+
+  /** Runs each release on a node named `api`, and checks the last one while it still runs. */
+  async function checkOfLast(
+    runs: readonly (readonly [release: string, seconds: number])[],
+    { disk = undefined as Disk | undefined, isKilled = false } = {},
+  ) {
+    const { env, start } = fabric()
+    const web = await start('web')
+    for (const [index, [release, seconds]] of runs.entries()) {
+      const { history, stop, table } = await start('api', { disk })
+      table.changed({ kind: 'release', summary: `api started ${release}`, labels: { release } })
+      const meter = table.meter('call', 'quote', { release })
+      for (let second = 0; second < seconds; second++) {
+        if (release.startsWith('bad')) meter.failed('broken', 8)
+        else meter.done(8)
+        await env.advance(1_000)
+      }
+      if (isKilled) history.stop()
+      else if (index < runs.length - 1) await stop()
+    }
+    const [release] = runs.at(-1) as (typeof runs)[0]
+    const deps = {
+      ...{ now: env.clock.wall, work: web.work, hasLeft: () => false },
+      problems: { present: () => [], refresh() {} },
+      nodes: () => [{ name: 'api', release }],
+    } as unknown as InvestigationDeps
+    const rights = { changes: true, payloads: false, profiles: false }
+    const check = await investigationViews(deps).checkRelease({ release, ...RELEASE_CHECK_DEFAULTS }, rights)
+    return { ...check, changes: (await web.work.changes({ since: 0, until: env.clock.wall() }, true)).changes }
+  }
+
+  it('leaves a release that was rolled back out of the investigation of the next one', async () => {
+    const runs = [['r1', 120], ['bad1', 20], ['r1', 15], ['bad2', 65]] as const
+    const { investigation, summary } = await checkOfLast(runs)
+    for (const text of [summary, investigation?.summary])
+      expect(text).toMatch(/100 % .* up from 0 %.*api started bad2/)
   })
 
   it('survives a restart with storage, once, and without its damaged entries', async () => {

@@ -34,6 +34,22 @@ describe('the check of a generated rollout', () => {
     },
   )
 
+  it.each(['failing new queue', 'failures', 'slowdown', 'no mails'] as const)(
+    'calls a release bad whose fault a rolled back release had too, and blames no other: %s',
+    async (story) => {
+      for (const [seed, secondsAgo] of [15, 25, 40, 55, 1, 3, 5, 7].entries()) {
+        const check = await new ModelRollout(seed, story).afterRollback(secondsAgo).check()
+        expect(check, `seed ${seed}`).toMatchObject({ state: 'bad', previous: 'r1' })
+        expect(JSON.stringify([check.faults, check.other_findings])).not.toMatch(/refused|: r1/)
+      }
+    },
+  )
+
+  it('calls a harmless release good after a rollback', async () => {
+    const check = await new ModelRollout(1, 'nothing').afterRollback(20).check()
+    expect(check).toMatchObject({ state: 'good', previous: 'r1', other_findings: [] })
+  })
+
   it('gives no verdict on a release that has had hardly any traffic', async () => {
     expect(await mistakes('nothing', 'too_little_work', 0.02)).toEqual([])
   })

@@ -22,7 +22,11 @@ export const HARMLESS = [
   ...['users leave', 'older failures', 'older outage', 'shared failures', 'shared slowdown'],
   ...['slow other service', 'first release'],
 ] as const
-export type Story = (typeof BAD)[number] | (typeof HARMLESS)[number] | 'no mails of any caller'
+export type Story =
+  | (typeof BAD)[number]
+  | (typeof HARMLESS)[number]
+  | 'no mails of any caller'
+  | 'failing new queue'
 
 const REPLICAS = 3
 /** In one story, these functions share the visits, and each does what `checkout` does. */
@@ -41,6 +45,8 @@ export class ModelRollout {
   readonly #size: number
   readonly #durations: () => number
   readonly #rows: TimedRow[] = []
+  /** In this time, the old replicas ran the code of r2 under the name `refused`. */
+  #refused: readonly [from: number, to: number] | undefined
 
   /** @param rate The visits in a second. */
   constructor(seed: number, story: Story, rate?: number) {
@@ -56,6 +62,12 @@ export class ModelRollout {
     this.#eventAt = /older|beside/.test(story)
       ? this.#startedAt - dice.between(15, 90)
       : this.#startedAt + dice.uniform() * this.#stepSeconds
+  }
+
+  /** Lets the same code run for 40 seconds as another release, which is then rolled back. */
+  afterRollback(secondsAgo: number): this {
+    this.#refused = [this.#startedAt - secondsAgo - 40, this.#startedAt - secondsAgo]
+    return this
   }
 
   /** Asks every 20 seconds from the start of the rollout on, and returns the last answer. */
@@ -76,6 +88,11 @@ export class ModelRollout {
         return { at: this.#lifeOf(replica)[0], kind: 'release', summary: labels.node, labels }
       })
       .filter(({ at }) => at < until)
+    for (const [index, at] of this.#refused?.entries() ?? [])
+      for (const node of ['app-0', 'app-1', 'app-2']) {
+        const release = index === 0 ? 'refused' : 'r1'
+        changes.push({ at, kind: 'release', summary: release, labels: { node, release } })
+      }
     const history = { from: 0, startedAt: this.#startedAt, until, rows: this.#rows, changes }
     const nodes = [{ release: 'r2', status: 'healthy' } as NodeRow]
     return judgeRelease(
@@ -122,9 +139,13 @@ export class ModelRollout {
     })
     const replica = live[dice.bits() % live.length]
     if (replica === undefined) return
-    const inNew = (...stories: Story[]) => replica >= REPLICAS && stories.includes(this.#story)
+    const isRefused = this.#refused !== undefined && now >= this.#refused[0] && now < this.#refused[1]
+    const oldRelease = isRefused ? 'refused' : 'r1'
+    const inNew = (...stories: Story[]) => (replica >= REPLICAS || isRefused) && stories.includes(this.#story)
     const inAll = (...stories: Story[]) => now >= this.#eventAt && stories.includes(this.#story)
-    const place = { node: `app-${replica}`, release: replica >= REPLICAS ? 'r2' : 'r1' }
+    const place = { node: `app-${replica}`, release: replica >= REPLICAS ? 'r2' : oldRelease }
+    if (inNew('failing new queue'))
+      record('message', 'invoices', { ...place, operation: 'handle' }, 1, true)
     const hasCallers = this.#story === 'no mails of any caller'
     const caller = CALLERS[hasCallers ? dice.bits() % CALLERS.length : 0] as string
     const nested = { ...place, caller: `call:${caller}` }
