@@ -13,8 +13,12 @@ export class SeenStarts {
 
   /** Returns the answer, or a bad verdict if the starts so far are a crash loop. */
   judge(check: ReleaseCheck): ReleaseCheck {
-    for (const start of check.starts)
-      if (this.#starts.size < STARTS_MAX) this.#starts.set(`${start.at} ${start.node}`, start)
+    for (const start of check.starts) {
+      const key = `${start.at} ${start.node}`
+      const known = this.#starts.get(key)
+      if (known === undefined ? this.#starts.size < STARTS_MAX : !known.has_stopped)
+        this.#starts.set(key, start)
+    }
     this.#nodes = Math.max(this.#nodes, check.asked)
     const starts = [...this.#starts.values()]
     const loop = restartLoop(starts, this.#nodes)

@@ -1,9 +1,9 @@
 /** Finds out whether the processes of a release keep crashing or hang. */
 import type { NodeRow, Problem, ReleaseCheck } from '../../wire/index.ts'
+import { KEEPS_CRASHING } from '../rules/restarts.ts'
 import type { Rollout } from './rollout.ts'
 
 const STARTS_MAX = 200
-const PROCESS_FAULTS: ReadonlySet<string> = new Set(['node_restarting', 'event_loop_stalled'])
 
 /** Returns the problems that the doctor's rules have found with the release's nodes. */
 export function problemsOfNodes(
@@ -12,10 +12,14 @@ export function problemsOfNodes(
   problems: readonly Problem[],
 ): Problem[] {
   const ids = new Set(nodes.filter((node) => node.release === release).map((one) => one.node_id))
-  return problems.filter(
-    ({ code, severity, since, subject = '' }) =>
-      PROCESS_FAULTS.has(code) && severity !== 'info' && since >= firstAt && ids.has(subject),
+  return problems.filter(isProcessFault).filter(
+    ({ severity, since, subject = '' }) => severity !== 'info' && since >= firstAt && ids.has(subject),
   )
+}
+
+/** The rule for clean restarts has the same code as the one for crashes. */
+function isProcessFault({ code, summary }: Problem): boolean {
+  return code === 'node_restarting' ? summary.includes(KEEPS_CRASHING) : code === 'event_loop_stalled'
 }
 
 /**
@@ -24,15 +28,19 @@ export function problemsOfNodes(
  * of all answers.
  */
 export function nodeStarts(
-  { starts }: Rollout,
+  { history, starts }: Rollout,
   running: readonly NodeRow[],
 ): ReleaseCheck['starts'] {
   const namesakes = Map.groupBy(running, ({ name }) => name)
+  const stops = history.changes.filter(({ kind }) => kind === 'stop')
+  const stopped = new Set(stops.map(({ labels, startedAt }) => `${startedAt} ${labels.node}`))
   const all = starts
     .filter(({ labels }) => labels.program === undefined)
-    .map(({ at, labels: { node = '' } }) => ({ node, at }))
-  return [...Map.groupBy(all, ({ node }) => node)]
+    .map(({ at, labels: { node = '' } }) => ({ node, at, has_stopped: stopped.has(`${at} ${node}`) }))
+  const others = all.filter((start) => !start.has_stopped)
+  return [...Map.groupBy(others, ({ node }) => node)]
     .flatMap(([name, same]) => same.toSpliced(1, (namesakes.get(name)?.length ?? 1) - 1))
+    .concat(all.filter((start) => start.has_stopped))
     .sort((a, b) => a.at - b.at)
     .slice(-STARTS_MAX)
 }

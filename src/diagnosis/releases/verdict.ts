@@ -131,11 +131,12 @@ async function degradationsIn(
   isComplete: boolean,
 ): Promise<Degradation[]> {
   const { changes, from, omitted, rows, until } = history
+  const causes = changes.filter(({ kind }) => kind !== 'stop')
   const judge = new WorkJudge(from)
   const byInterval = Map.groupBy(rows, ({ at }) => at)
   let found: Degradation[] = []
   for (let start = from; start < until; start += WORK_INTERVAL_SECONDS) {
-    for (const change of changes)
+    for (const change of causes)
       if (change.at >= start && change.at < start + WORK_INTERVAL_SECONDS) judge.changed(change)
     if (omitted?.has(start)) continue
     found = judge.judge({ start, rows: byInterval.get(start) ?? [], isComplete: () => isComplete })

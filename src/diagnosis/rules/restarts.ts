@@ -21,6 +21,8 @@ import {
 } from '../../telemetry/index.ts'
 import { causesOfLoss } from './reachability.ts'
 
+export const KEEPS_CRASHING = 'keeps crashing'
+
 /** What one node observed of a peer that keeps restarting. */
 interface RestartLoop {
   readonly by: string
@@ -82,7 +84,7 @@ const crashing = rule({
     ),
   severity: 'warning',
   summary: ({ node, worst }) =>
-    `Node ${node} keeps crashing: within ${duration(worst.firstAgo)} it exited unexpectedly and restarted ${worst.restarts} times, the last time ${duration(worst.lastAgo)} ago.`,
+    `Node ${node} ${KEEPS_CRASHING}: within ${duration(worst.firstAgo)} it exited unexpectedly and restarted ${worst.restarts} times, the last time ${duration(worst.lastAgo)} ago.`,
   evidence: ({ exam, loops, node }) => {
     const uptime = exam.node(node)?.uptime_seconds
     return [

@@ -69,7 +69,7 @@ async function historyOf(
   const searched = { since: deps.now() - SEARCHED_SECONDS, until: deps.now() }
   const [stepped, changed] = await Promise.all([
     work.stepsByRelease(searched),
-    work.changes(searched, false),
+    work.changes(searched, false, { withStops: true }),
   ])
   coverages.push(stepped, changed)
   const { knownSince, since, step, steps, until } = stepped

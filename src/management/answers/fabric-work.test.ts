@@ -235,6 +235,17 @@ describe('the work of a fabric', () => {
       expect(text).toMatch(/100 % .* up from 0 %.*api started bad2/)
   })
 
+  it.each([undefined, new Map()])('tells the clean stops of a release from crashes', async (disk) => {
+    const check = await checkOfLast(Array(6).fill(['r1', 20]), { disk })
+    expect(check).toMatchObject({ faults: [], starts: { length: 6 } })
+    expect(check.changes).toHaveLength(6)
+  })
+
+  it('calls a release bad whose node is killed again and again', async () => {
+    const check = await checkOfLast(Array(4).fill(['r1', 20]), { disk: new Map(), isKilled: true })
+    expect(check.faults).toMatchObject([{ code: 'node_restarting' }])
+  })
+
   it('survives a restart with storage, once, and without its damaged entries', async () => {
     const { env, last, start } = fabric()
     const disk: Disk = new Map()

@@ -154,11 +154,12 @@ export class FabricWork implements WorkViews {
     return { ...coverage, edges: edges.sort((a, b) => b.count - a.count) }
   }
 
-  async changes({ since, until }: TimeRange, withPrivate: boolean) {
+  async changes({ since, until }: TimeRange, withPrivate: boolean, { withStops = false } = {}) {
     // Whole intervals let readers who ask at about the same time share one answer.
     const range = {
       since: floorTo(since, WORK_INTERVAL_SECONDS),
       until: floorTo(until, WORK_INTERVAL_SECONDS) + WORK_INTERVAL_SECONDS,
+      ...(withStops && { withStops }),
     }
     const { answers, ...coverage } = await this.#askAll('workChanges', range)
     const changes = answers

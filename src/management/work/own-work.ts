@@ -59,6 +59,8 @@ export class OwnWork {
   #stored: StoredHistory | undefined
   #latest: WorkInterval | undefined
   #stops: readonly Cancel[] = []
+  /** The start of this node, if it names its release. */
+  #start: WorkChange | undefined
 
   /** The questions that nodes ask each other, by name. */
   readonly answers = {
@@ -72,9 +74,10 @@ export class OwnWork {
     }),
     workIntervals: ({ since, until }: { since: number; until: number }) =>
       this.#cover(since, until, WORK_INTERVAL_SECONDS),
-    workChanges: (range: { since: number; until: number }, askingCluster?: string) =>
+    workChanges: (range: { since: number; until: number; withStops?: boolean }, askingCluster?: string) =>
       [...this.archive.changes, ...this.#changes]
         .filter(({ at }) => at >= range.since && at <= range.until)
+        .filter(({ kind }) => kind !== 'stop' || range.withStops === true)
         .filter(({ at }) => at > this.#env.clock.wall() - CHANGES_KEPT_SECONDS)
         .filter((change) => askingCluster === this.#clusterId || !isPrivateChange(change)),
     workCases: async (query: CaseQuery, askingCluster?: string): Promise<CaseReport> => {
@@ -134,8 +137,8 @@ export class OwnWork {
           for (const history of this.#inherited) history.forgetOld(interval.start)
       }),
       this.#table.onChange((change) => {
-        this.#changes.push(change)
-        this.#stored?.putChange(change)
+        if (isStartWithRelease(change)) this.#start = change
+        this.#keep(change)
       }),
     ]
   }
@@ -146,10 +149,15 @@ export class OwnWork {
 
   /**
    * Adds the running interval, so that a deploy leaves no dip in the charts. A node that has no
-   * history yet keeps nothing, and so stops without delay.
+   * history yet keeps nothing, and so stops without delay. The stop itself is noted, so that
+   * the check of a release does not take it for a crash.
    */
   finish(): void {
     if (this.#history.oldest !== undefined) this.#history.add(this.#table.takeUnfinished())
+    if (this.#start === undefined) return
+    const { at: startedAt, labels } = this.#start
+    const summary = `${labels.node} shut down cleanly`
+    this.#keep({ at: this.#env.clock.wall(), kind: 'stop', summary, labels, startedAt })
   }
 
   /** Forgets this node's measurements and changes, because the archive has them. */
@@ -169,6 +177,11 @@ export class OwnWork {
     if (histories.length === 0) return undefined
     const changes = this.#stored === undefined ? [...this.#changes].slice(-HANDED_CHANGES_MAX) : []
     return { histories, changes }
+  }
+
+  #keep(change: WorkChange): void {
+    this.#changes.push(change)
+    this.#stored?.putChange(change)
   }
 
   #inherit({ changes, histories }: Handover): boolean {
@@ -217,6 +230,10 @@ export class OwnWork {
     const oldest = this.#histories().flatMap((history) => history.oldest ?? [])
     return Math.min(this.#startedAt, ...oldest)
   }
+}
+
+function isStartWithRelease({ kind, labels: { program, release } }: WorkChange): boolean {
+  return (kind === 'start' || kind === 'release') && program === undefined && release !== undefined
 }
 
 /** Resources are shown as the average of a process, because a sum of heaps means nothing. */

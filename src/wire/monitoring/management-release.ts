@@ -3,6 +3,7 @@ import { investigation } from './management-investigation.ts'
 import { workCoverage } from './management-work.ts'
 import {
   count,
+  flag,
   list,
   nullable,
   oneOf,
@@ -50,8 +51,8 @@ export const releaseCheck = record({
   previous: nullable(text),
   /** When the release first started. */
   since: nullable(time),
-  /** The latest starts of its nodes that the history has. */
-  starts: list(record({ node: text, at: time })),
+  /** The latest starts of its nodes that the history has, and whether each has stopped cleanly. */
+  starts: list(record({ node: text, at: time, has_stopped: flag })),
   /** The calls, requests to routes, messages and steps that the release has handled. */
   operations: count,
   /** What has become worse because of the release, the most harmful first. */

@@ -140,13 +140,16 @@ export interface WorkInterval {
 export interface WorkChange {
   /** Unix seconds. */
   readonly at: number
-  readonly kind: 'version' | 'release' | 'setting' | 'start' | 'action'
+  /** A `stop` is the clean end of a node with a release. Only the check of a release reads it. */
+  readonly kind: 'version' | 'release' | 'setting' | 'start' | 'action' | 'stop'
   /** A sentence for operators, such as "price.quote 1.1.0 started on api-2". */
   readonly summary: string
   /** The work that it touched directly. Without subjects, it touched all work with its labels. */
   readonly subjects?: readonly WorkSubject[]
   /** Where it happened, and the version or release that it brought. */
   readonly labels: Pick<WorkLabels, 'node' | 'program' | 'release' | 'version'>
+  /** For a `stop`, the time of the start that it ends. */
+  readonly startedAt?: number
 }
 
 /** One call or one delivery of a message on one node, as a part of a trace. */
