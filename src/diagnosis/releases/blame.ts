@@ -14,7 +14,10 @@ import { evidenceNeeded, evidenceOfRise, shareOf } from '../detectors/significan
 import { rowsIn, type Scope, type Series } from '../detectors/slices.ts'
 import { countOf, isExecuted, type Rollout, type TimedRow } from './rollout.ts'
 
-/** `undecided` means that only processes which are still warming up have shown the effect. */
+/**
+ * `undecided` means that only processes which are still warming up have shown the effect, or that
+ * the other releases have done too little work to show whether they have the fault too.
+ */
 export type Blame = 'release' | 'other' | 'undecided'
 
 /** The present state of some work is read from this many of its intervals. */
@@ -22,6 +25,14 @@ const LATEST_INTERVALS = 3
 const WARM_INTERVALS_MIN = 2
 /** The test is repeated throughout a warm-up, in which a few outliers must not confirm it. */
 const WARM_EVIDENCE_MIN = 12
+/**
+ * If other releases did this many operations in the last seconds before an onset, they show that
+ * the fault came with the release. Otherwise only their work after the onset can show that.
+ */
+const CONTROL_OPERATIONS_MIN = 8
+const CONTROL_SECONDS = 2 * WORK_INTERVAL_SECONDS
+/** This much evidence is a sign that the other releases have a fault too, though no proof. */
+const SIGN_EVIDENCE = 1
 /** Work goes on, or has been replaced, if this share of its rate is left. */
 const CONTINUED_SHARE = 0.5
 /**
@@ -37,23 +48,24 @@ const REQUESTS: ReadonlySet<string | undefined> = new Set([
   'acquire',
 ])
 
+const REMOTE_KINDS: ReadonlySet<string> = new Set(['dependency', 'database'])
+
 export class Blamer {
   readonly #rollout: Rollout
   readonly #all: readonly Degradation[]
   /** The subjects that a fault of all releases affects, and their callers, as `KIND:NAME`. */
   readonly #troubled: ReadonlySet<string>
+  /** The same for the faults of dependencies and databases, whichever releases have them. */
+  readonly #dependent: ReadonlySet<string>
+  /** The same for the faults that the other releases may or may not have. */
+  readonly #doubted: ReadonlySet<string>
 
   constructor(rollout: Rollout, all: readonly Degradation[]) {
     this.#rollout = rollout
     this.#all = all
-    this.#troubled = new Set(
-      all
-        .filter((one) => this.#isShared(one))
-        .flatMap((one) => [
-          callerLabel(one.series),
-          ...weightsOf(one, 'caller').map(([caller]) => caller),
-        ]),
-    )
+    this.#troubled = subjectsAndCallers(all.filter((one) => this.#isShared(one)))
+    this.#dependent = subjectsAndCallers(all.filter(({ series }) => REMOTE_KINDS.has(series.kind)))
+    this.#doubted = subjectsAndCallers(all.filter((one) => this.#lacksControl(one)))
   }
 
   blameFor(degradation: Degradation): Blame {
@@ -65,11 +77,13 @@ export class Blamer {
     const measure = measureOf(degradation)
     const own = this.#rowsIn(degradation).filter(({ labels }) => labels.release === release)
     if (measure !== undefined && proportionIn(own, measure, 0).bad > 0)
-      return this.#blameByOwnRows(degradation, measure, own)
+      return this.#lacksControl(degradation) ? 'undecided' : this.#blameByOwnRows(degradation, measure, own)
     // Work that is lost, stuck or missing has no release, so the time of its onset must decide.
     if (since < firstAt - WORK_INTERVAL_SECONDS || this.#troubled.has(callerLabel(series)))
       return 'other'
-    if (symptom === 'stopped') return this.hasDropped(series, scope, since) ? 'release' : 'other'
+    if (symptom === 'stopped' && !this.hasDropped(series, scope, since)) return 'other'
+    if (this.#followsDoubt(series)) return 'undecided'
+    if (symptom === 'stopped') return 'release'
     const isOfOwnProcess = affectedValues(degradation, 'release').includes(release)
     if (series.kind === 'resource' && !isOfOwnProcess) return 'other'
     // A backlog from the warm-up is worked off afterwards.
@@ -126,6 +140,36 @@ export class Blamer {
     // A control group that is healthy on the whole met the fault only in its last moments.
     const isComparable = isOlder || isWorse(measure, control, healthy)
     return !(isComparable && isWorse(measure, own, control))
+  }
+
+  /**
+   * Whether the cause may lie outside the release, and the other releases have done too little
+   * since the onset to rule that out. Their earlier work proves nothing about a new outage.
+   */
+  #lacksControl(degradation: Degradation): boolean {
+    const { release } = this.#rollout
+    const { series, since } = degradation
+    const measure = measureOf(degradation)
+    const rows = this.#rowsIn(degradation)
+    const others = rows.filter((row) => isControl(row, release))
+    const own = rows.filter(({ at, labels }) => at >= since && labels.release === release)
+    if (measure === undefined || others.length === 0 || own.length === 0) return false
+    const lastAt = Math.min(since, this.#rollout.sharedUntil()) - CONTROL_SECONDS
+    const healthy = rows.filter(({ at }) => at < lastAt)
+    const showsSigns = (some: readonly TimedRow[]) => isWorse(measure, some, healthy, SIGN_EVIDENCE)
+    const isRemote = this.#dependent.has(callerLabel(series))
+    if (!isRemote && !showsSigns(others.filter(({ at }) => at >= since))) return false
+    const last = latestOf(others, 1)
+    if (showsSigns(last) && !isWorse(measure, own, last)) return true
+    const recent = others.filter(({ at }) => at >= lastAt)
+    const isBusy = countOf(recent.filter(({ at }) => at <= since)) >= CONTROL_OPERATIONS_MIN
+    return !isWorse(measure, own, isBusy ? recent : recent.filter(({ at }) => at > since))
+  }
+
+  /** Whether some work, or the work that gives rise to it, has a fault that may be shared. */
+  #followsDoubt(series: Series): boolean {
+    const sources = this.#rollout.rowsOf(series).flatMap((row) => sourceOf(row) ?? [])
+    return [series, ...sources].some((one) => this.#doubted.has(callerLabel(one)))
   }
 
   #rowsIn({ scope, series }: Degradation): readonly TimedRow[] {
@@ -265,6 +309,15 @@ function sourceOf(row: WorkRow): Series | undefined {
   const caller = callingWork(labels.caller) as { kind: WorkKind; name: string }
   const isHandled = caller.kind === 'message' || caller.kind === 'step'
   return { ...caller, operation: isHandled ? 'handle' : undefined }
+}
+
+function subjectsAndCallers(degradations: readonly Degradation[]): Set<string> {
+  return new Set(
+    degradations.flatMap((one) => [
+      callerLabel(one.series),
+      ...weightsOf(one, 'caller').map(([caller]) => caller),
+    ]),
+  )
 }
 
 function edgeOf({ labels, name }: WorkRow): string {

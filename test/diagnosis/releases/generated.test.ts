@@ -50,6 +50,23 @@ describe('the check of a generated rollout', () => {
     expect(check).toMatchObject({ state: 'good', previous: 'r1', other_findings: [] })
   })
 
+  it.each(['shared failures', 'shared slowdown', 'older failures'] as const)(
+    'does not blame a release for a dependency that the old replicas have hardly used: %s',
+    async (story) => {
+      for (const rate of [0.15, 0.5])
+        for (let seed = 1; seed <= SEEDS; seed++) {
+          const { state, summary } = await new ModelRollout(seed, story, rate).check(300)
+          expect(state, `seed ${seed}, rate ${rate}: ${summary}`).not.toBe('bad')
+        }
+    },
+  )
+
+  it('calls a release bad for which alone a dependency fails, and never good', async () => {
+    expect(await mistakes('wrong use of a dependency', 'bad')).toEqual([])
+    const wrong = await mistakes('wrong use of a dependency', 'bad', 0.15)
+    expect(wrong.filter((summary) => !summary.includes('look worse'))).toEqual([])
+  })
+
   it('gives no verdict on a release that has had hardly any traffic', async () => {
     expect(await mistakes('nothing', 'too_little_work', 0.02)).toEqual([])
   })

@@ -27,6 +27,7 @@ export type Story =
   | (typeof HARMLESS)[number]
   | 'no mails of any caller'
   | 'failing new queue'
+  | 'wrong use of a dependency'
 
 const REPLICAS = 3
 /** In one story, these functions share the visits, and each does what `checkout` does. */
@@ -159,7 +160,7 @@ export class ModelRollout {
     const hasNoPrice = dice.uniform() < priceShare + 0.002
     record('call', inNew('renamed') ? 'quote' : 'price', nested, priceMs, hasNoPrice)
     const taxShare = Math.max(
-      inNew('failures on top of older ones') ? 0.9 : 0,
+      inNew('failures on top of older ones', 'wrong use of a dependency') ? 0.9 : 0,
       inAll('failures on top of older ones') ? 0.1 : 0,
       inAll('older failures', 'shared failures') ? 0.3 + 0.7 * this.#size : 0,
       inAll('older outage', 'failures beside an outage') ? 1 : 0,
