@@ -13,6 +13,18 @@ describe('the script of the deploy guide', () => {
     expect(rolledOut).toEqual(['r1'])
   })
 
+  it('does not roll back because of a wrong argument', async () => {
+    const { deploy, rolledOut } = await deployedApp(1)
+    expect((await deploy('r2 r1 --wait 1h')).code).toBe(2)
+    expect(rolledOut).toEqual(['r1', 'r2'])
+  })
+
+  it('rolls nothing back after a first deploy', async () => {
+    const { deploy, rolledOut } = await deployedApp(1)
+    expect((await deploy("absent '' --wait 1")).code).toBe(1)
+    expect(rolledOut).toEqual(['r1', 'absent'])
+  })
+
   it('rolls back a release that never comes up', async () => {
     const { deploy, rolledOut } = await deployedApp(1)
     const { code, stderr, stdout } = await deploy('absent r1 --wait 1')

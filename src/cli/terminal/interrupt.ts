@@ -20,3 +20,16 @@ export function abortOnInterrupt(): void {
     })
   }
 }
+
+/**
+ * For a command whose exit code 1 is an answer. It exits as shells report a signal, with 128 plus
+ * the signal's number.
+ */
+export function abortWithSignalCode(): void {
+  for (const [signal, code] of Object.entries({ SIGINT: 130, SIGTERM: 143 })) {
+    process.on(signal, () => {
+      process.stderr.write('Aborted!\n')
+      process.exit(code)
+    })
+  }
+}

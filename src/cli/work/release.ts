@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { RELEASE_CHECK_DEFAULTS, type ReleaseCheck } from '../../telemetry/index.ts'
 import { answerFailure, queryOf } from '../monitoring/answers.ts'
-import type { MonitorClient } from '../monitoring/client.ts'
+import { asJson, type MonitorClient } from '../monitoring/client.ts'
 import {
   findMonitorClient,
   givenOptions,
@@ -16,6 +16,7 @@ import { indentJson } from '../output/json-output.ts'
 import { nextCommands, type WithCommand } from '../output/next-commands.ts'
 import { CommandFailure, EXIT_FAILURE, EXIT_OK, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
+import { abortWithSignalCode } from '../terminal/interrupt.ts'
 import { span } from './local-time.ts'
 import { type Outcome, outcomeText, progressText } from './release-text.ts'
 import { SeenStarts } from './seen-starts.ts'
@@ -29,6 +30,10 @@ interface CheckFlags extends MonitoringFlags {
 const WAIT_SECONDS = 600
 /** The history keeps single intervals for an hour, and the previous release must be among them. */
 const WAIT_SECONDS_MAX = 2_700
+/** A good verdict needs the warm-up, but at least a minute, and then three more measurements. */
+const MEASURED_SECONDS_MIN = 60
+const AFTER_WARM_UP_SECONDS = 30
+const UPGRADE_REQUIRED = 426
 /** Nodes have new measurements this often. A verdict is confirmed sooner. */
 const POLL_MS = 10_000
 const CONFIRM_MS = 4_000
@@ -42,6 +47,7 @@ const VERDICTS_AT_LIMIT: Readonly<Record<ReleaseCheck['state'], Outcome['verdict
   good: 'good',
   bad: 'bad',
   not_running: 'bad',
+  unnamed: 'could_not_check',
   rolling_out: 'could_not_check',
   warming_up: 'could_not_check',
   incomplete: 'could_not_check',
@@ -68,13 +74,19 @@ export function declareReleaseCommands(release: Command, withCommand: WithComman
     )
     .addHelpText(
       'after',
-      '\nExit code: 0 if the release is good, 1 if it is bad, 3 if it could not be checked, and 4 if it had not enough traffic.',
+      '\nExit code: 0 if the release is good, 1 if it is bad, 2 if the command line is wrong, 3 if it could not be checked, 4 if it had not enough traffic, and 130 after Ctrl-C.',
     )
     .action(async (name: string, flags: CheckFlags, command: Command) => {
       if (name.trim() === '') throw new UsageError('The name of the release is empty.')
       if (Math.max(flags.wait, flags.warmUp) > WAIT_SECONDS_MAX)
         throw new UsageError('--wait and --warm-up can be at most 45m.')
+      // With the default warm-up, a short wait is still enough for a rollout that is long over.
+      if (command.getOptionValueSource('warmUp') === 'cli' && flags.warmUp > 0)
+        requireWait(flags, flags.warmUp + AFTER_WARM_UP_SECONDS)
+      abortWithSignalCode()
       const outcome = await awaitOutcome(name, flags)
+      if (outcome.check?.state === 'warming_up' || outcome.check?.state === 'rolling_out')
+        requireWait(flags, Math.max(flags.warmUp, MEASURED_SECONDS_MIN) + AFTER_WARM_UP_SECONDS)
       const commands = outcome.check?.investigation?.commands ?? []
       const completed = await nextCommands(withCommand, commands, givenOptions(command, flags))
       const text = isJsonMode()
@@ -83,6 +95,13 @@ export function declareReleaseCommands(release: Command, withCommand: WithComman
       process.stdout.write(`${text}\n`)
       process.exitCode = EXIT_CODES[outcome.verdict]
     })
+}
+
+function requireWait({ wait, warmUp }: CheckFlags, seconds: number): void {
+  if (wait < seconds)
+    throw new UsageError(
+      `--wait is too short for a verdict. With a warm-up of ${warmUp} s, it must be at least ${seconds} s.`,
+    )
 }
 
 /** Asks until two answers in a row have the same verdict, or until the time is up. */
@@ -126,7 +145,12 @@ async function askNode(
   { operations, warmUp }: CheckFlags,
 ): Promise<ReleaseCheck> {
   const query = queryOf({ name, operations, warm_up: warmUp })
-  const answer = await client.getJson(`/mgmt/v1/release?${query}`)
+  const response = await client.get(`/mgmt/v1/release?${query}`)
+  if (response.status === UPGRADE_REQUIRED)
+    throw new UsageError(
+      `${client.url} is the URL of the node itself, not of its monitoring service. Write it as ${client.url.replace(/^http/, 'ws')}.`,
+    )
+  const answer = asJson(response)
   if (answer.status === 200 && Object.hasOwn(VERDICTS_AT_LIMIT, String(answer.body.state)))
     return answer.body as unknown as ReleaseCheck
   // The deploy that is being checked may be the one that upgrades the nodes.

@@ -59,6 +59,7 @@ const SUSPICION_EVIDENCE = 3
 /** After it has replayed this much history, the node lets its own work go on. */
 const BATCH_SECONDS = 100
 const LISTED_MAX = 20
+const NO_RELEASES = 'No node names its release, which MPREG_RELEASE sets.'
 /** The findings serve only for their sentences and severities, which need none of these names. */
 const NO_NAMES = {
   clusterId: '',
@@ -196,6 +197,8 @@ function stateWithoutFault(
 
 function stateWithoutHistory(release: string, facts: ReleaseFacts): State {
   if (facts.answered < facts.asked) return incomplete(facts)
+  if (!runningNodes(facts.nodes).some((node) => node.release))
+    return { state: 'unnamed', summary: `Release ${release} cannot be recognised. ${NO_RELEASES}` }
   if (runningNodes(facts.nodes, release).length === 0)
     return notRunning(release, facts.nodes, 'has not started')
   return { state: 'warming_up', summary: `Release ${release} has not been measured yet.` }
@@ -209,7 +212,7 @@ function notRunning(release: string, nodes: readonly NodeRow[], what: string): S
   const others = new Set(runningNodes(nodes).flatMap((node) => node.release ?? []))
   const running =
     others.size === 0
-      ? 'No node names its release, which MPREG_RELEASE sets.'
+      ? NO_RELEASES
       : `The nodes run ${[...others].slice(0, LISTED_MAX).join(', ')}.`
   return { state: 'not_running', summary: `Release ${release} ${what}. ${running}` }
 }

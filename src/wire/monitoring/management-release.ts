@@ -36,13 +36,14 @@ export const releaseCheck = record({
   /**
    * `good` and `bad` are verdicts. The other states say what a verdict still needs:
    * - `not_running`: no process of the release has started, or none is left.
+   * - `unnamed`: the release has not been seen, and no node says which release it runs.
    * - `rolling_out`: another release still does some of the same work.
    * - `warming_up`: the latest process has not been measured for long enough.
    * - `too_little_work`: the release has not done enough work, or a suspicion needs more of it.
    * - `incomplete`: some nodes have not answered.
    */
   state: oneOf([
-    ...(['good', 'bad', 'not_running', 'rolling_out'] as const),
+    ...(['good', 'bad', 'not_running', 'unnamed', 'rolling_out'] as const),
     ...(['warming_up', 'too_little_work', 'incomplete'] as const),
   ] as const),
   summary: text,
