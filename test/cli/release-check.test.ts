@@ -4,6 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { judgeRelease } from '../../src/diagnosis/index.ts'
+import { freePorts } from '../../src/testing/index.ts'
 import { type NodeRow, RELEASE_CHECK_DEFAULTS } from '../../src/wire/index.ts'
 import { mpreg, startMpreg } from '../support/run-mpreg.ts'
 
@@ -45,6 +46,12 @@ describe('mpreg release check', () => {
     expect(stderr).toContain('the URL of the node itself')
     expect(stderr).not.toContain('Trying again')
     expect(code).toBe(2)
+  })
+
+  it('gives whole sentences if the database cannot be read', async () => {
+    const env = { MPREG_DATABASE_URL: `postgres://127.0.0.1:${(await freePorts(1))[0]}/shop` }
+    const { stdout } = await mpreg(['release', 'check', 'r2', '--wait', '1'], env)
+    expect(stdout).toContain('. Name a node with --url')
   })
 
   it.each([

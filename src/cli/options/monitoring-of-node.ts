@@ -25,7 +25,8 @@ export async function monitoringOfNode(
   const nodes = listAt(map, 'nodes').map((node) => printable(textAt(node, 'node_id') ?? '?'))
   const known = `of cluster '${printable(textAt(map, 'cluster_id') ?? '?')}', which knows ${namesOf(nodes, 'nodes')} and ${namesOf(functions, 'functions')}`
   throw failure(
-    `${source}${url},`,
+    source,
+    `${url},`,
     `${known}, reports no monitoring address: it runs without monitoring, or is a Python node or a node of release 0.1.0`,
   )
 }
@@ -76,7 +77,8 @@ async function ask(url: string, timeoutMs: number, source: string): Promise<Answ
       ? '. Set MPREG_TOKEN to a token of the node'
       : `. Start it if it has stopped, or ask any other node of its fabric instead${known}`
     throw failure(
-      `${source}${url}${source === '' ? '' : ','}`,
+      source,
+      `${url}${source === '' ? '' : ','}`,
       `cannot be asked for the address of its monitoring service: ${(error as Error).message}${advice}`,
       error,
       needsToken ? UsageError : CommandFailure,
@@ -95,17 +97,20 @@ const NAMES_MAX = 10
 
 /**
  * Builds the error for a failed lookup of the monitoring service.
+ * @param source Where the URL came from. It is empty for `--url`.
  * @param kind The error class. It is `UsageError` if the user has to supply something, such as a
  *   token.
  */
 function failure(
+  source: string,
   url: string,
   why: string,
   cause?: unknown,
   kind: typeof CommandFailure | typeof UsageError = CommandFailure,
 ): CommandFailure | UsageError {
-  return new kind(
-    `Error: The node at ${url} ${why}. Name the service with --url or MPREG_MONITORING_URL.`,
-    { cause },
-  )
+  const advice =
+    source === ''
+      ? '--url also takes the http:// address of the monitoring service.'
+      : 'Name the service with --url or MPREG_MONITORING_URL.'
+  return new kind(`Error: The node at ${source}${url} ${why}. ${advice}`, { cause })
 }

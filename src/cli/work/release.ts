@@ -97,6 +97,11 @@ export function declareReleaseCommands(release: Command, withCommand: WithComman
     })
 }
 
+/** A line may end with the message of a database, which has no full stop. */
+function sentencesOf({ lines }: CommandFailure): string {
+  return lines.map((line) => (/[.:?!]$/.test(line) ? line : `${line}.`)).join(' ')
+}
+
 function requireWait({ wait, warmUp }: CheckFlags, seconds: number): void {
   if (wait < seconds)
     throw new UsageError(
@@ -119,7 +124,7 @@ async function awaitOutcome(release: string, flags: CheckFlags): Promise<Outcome
       outcome = { verdict: VERDICTS_AT_LIMIT[check.state], summary: check.summary, check }
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error
-      outcome = { verdict: 'could_not_check', summary: error.lines.join(' '), check: null }
+      outcome = { verdict: 'could_not_check', summary: sentencesOf(error), check: null }
       if (error instanceof LastingFailure) return outcome
       // The deploy may have replaced the node, so the next attempt looks for one again.
       client = undefined

@@ -120,7 +120,7 @@ export async function judgeRelease(
       .filter((one) => !caused.includes(one) && !one.finding.minor)
       .slice(0, LISTED_MAX)
       .map(({ finding }) => listed(finding)),
-    not_compared: rareSeries(rollout)
+    not_compared: (hasPredecessor(rollout) ? rareSeries(rollout) : [])
       .slice(0, LISTED_MAX)
       .map(({ kind, name }) => ({ kind, name })),
   }
@@ -263,6 +263,14 @@ function suspectedSeries(
     executed.find(isFailing) ??
     executed.filter(isUndecided).find(isSlow) ??
     rollout.series().filter(isUndecided).find(isMissing)
+  )
+}
+
+/** A previous release without a name is known only by its work. */
+function hasPredecessor({ history, previous }: Rollout): boolean {
+  return (
+    previous !== undefined ||
+    history.rows.some((row) => isExecuted(row) && row.cell.count > 0 && !row.labels.release)
   )
 }
 

@@ -51,8 +51,11 @@ export async function checkRelease(
   const { omitted, ...verdict } = await judgeRelease(question, facts)
   for (const { since, summary, work } of verdict.faults) {
     const problem = problems.find((one) => one.summary === summary)
-    if (work !== null)
-      return { ...verdict, investigation: await investigator.ofWork(work as WorkSubject, since, omitted) }
+    if (work !== null) {
+      const investigation = await investigator.ofWork(work as WorkSubject, since, omitted)
+      // New work has no past, so its investigation would only cast doubt on the verdict.
+      return { ...verdict, investigation: investigation.verdict === 'unknown' ? null : investigation }
+    }
     if (problem !== undefined)
       return { ...verdict, investigation: await investigator.ofProblem(problem) }
   }

@@ -235,6 +235,10 @@ describe('the work of a fabric', () => {
       expect(text).toMatch(/100 % .* up from 0 %.*api started bad2/)
   })
 
+  it('adds no investigation that has nothing to compare a fault with', async () => {
+    expect(await checkOfLast([['bad1', 65]])).toMatchObject({ state: 'bad', investigation: null })
+  })
+
   it.each([undefined, new Map()])('tells the clean stops of a release from crashes', async (disk) => {
     const check = await checkOfLast(Array(6).fill(['r1', 20]), { disk })
     expect(check).toMatchObject({ faults: [], starts: { length: 6 } })

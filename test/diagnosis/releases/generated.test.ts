@@ -75,5 +75,6 @@ describe('the check of a generated rollout', () => {
     expect((await new ModelRollout(1, 'nothing').check()).previous).toBe('r1')
     const first = await new ModelRollout(1, 'first release').check()
     expect(first).toMatchObject({ previous: null, summary: expect.stringMatching(/no earlier/) })
+    expect(first.not_compared).toEqual([])
   })
 })
