@@ -1,5 +1,5 @@
 /** The text of `mpreg release check`. */
-import type { ReleaseCheck } from '../../telemetry/index.ts'
+import type { Investigation, ReleaseCheck } from '../../telemetry/index.ts'
 import { printable } from '../output/lines.ts'
 import type { NextCommand } from '../output/next-commands.ts'
 import { colors } from '../output/table.ts'
@@ -24,10 +24,16 @@ export function outcomeText({ check, summary, verdict }: Outcome, completed: Nex
     section('Further faults of the release', summaries(faults.slice(1))),
     section('Not held against the release', summaries(other_findings)),
     section('Too little work for a comparison', rare),
-    investigation === null ? '' : investigationText(investigation, completed),
+    investigation === null ? '' : evidenceText(investigation, completed),
   ]
     .filter((part) => part !== '')
     .join('\n\n')
+}
+
+/** An investigation without a past to compare with would only cast doubt on the verdict. */
+function evidenceText(found: Investigation, completed: NextCommand): string {
+  if (found.verdict !== 'unknown') return investigationText(found, completed)
+  return found.commands.map((command) => `$ ${printable(completed(command))}`).join('\n')
 }
 
 export function progressText({ check, summary }: Outcome): string {

@@ -5,7 +5,9 @@ import { SeenStarts } from './seen-starts.ts'
 function statesAfter(...answers: readonly (readonly [node: string, at: number])[]): string[] {
   const seen = new SeenStarts()
   const waiting = { state: 'incomplete', release: 'r2', asked: 3 } as ReleaseCheck
-  return answers.map(([node, at]) => seen.judge({ ...waiting, starts: [{ node, at }] }).state)
+  return answers.map(
+    ([node, at]) => seen.judge({ ...waiting, starts: [{ node, at, has_stopped: false }] }).state,
+  )
 }
 
 it('calls a release bad at the third restart of a node, and counts each start once', () => {

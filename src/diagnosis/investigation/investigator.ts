@@ -76,7 +76,11 @@ export class Investigator {
    * @param since The onset, if the reader knows it.
    * @param omitted A time before the onset whose work was not usual, and whose changes are undone.
    */
-  async ofWork(subject: WorkSubject, since: number | undefined, omitted?: Period): Promise<Investigation> {
+  async ofWork(
+    subject: WorkSubject,
+    since: number | undefined,
+    omitted?: Period,
+  ): Promise<Investigation> {
     const now = this.#sources.now()
     const problem = since === undefined ? this.#sources.problemOf(subject) : undefined
     const steps = await this.#sources.steps(subject, { since: now - SEARCHED_SECONDS, until: now })
@@ -103,7 +107,9 @@ export class Investigator {
     if (chain.length === 0) return this.#document(unchanged(facts, comparison, subject))
     const unasked = problem === undefined || found !== undefined ? 'found' : 'problem'
     const source = since === undefined ? unasked : 'given'
-    return this.#document(await this.#explained({ ...facts, chain }, comparison, { at, source }, omitted))
+    return this.#document(
+      await this.#explained({ ...facts, chain }, comparison, { at, source }, omitted),
+    )
   }
 
   async ofRun(subject: WorkSubject, queued: QueuedJob): Promise<Investigation> {
@@ -139,7 +145,12 @@ export class Investigator {
   /**
    * Adds to a chain what lies beside it: the processes, the change, the cases and a waiting run.
    */
-  async #explained(facts: Facts, comparison: Comparison, onset: Onset, omitted?: Period): Promise<Facts> {
+  async #explained(
+    facts: Facts,
+    comparison: Comparison,
+    onset: Onset,
+    omitted?: Period,
+  ): Promise<Facts> {
     const { problem } = facts
     const periods = facts.periods as Periods
     const [first, last] = [facts.chain[0], facts.chain.at(-1)] as [Link, Link]
@@ -157,7 +168,9 @@ export class Investigator {
     const isLoop = split !== null && growthOf(split.event_loop_ms) >= growthOf(last.amount) / 2
     const isRemote = ['dependency', 'database'].includes(last.work.kind) && !isLoop
     const isFar = isRemote && last.work.operation === '' && last.measure !== 'rate'
-    const lasting = changes.filter(({ at }) => !omitted || at < omitted.since || at >= omitted.until)
+    const lasting = changes.filter(
+      ({ at }) => !omitted || at < omitted.since || at >= omitted.until,
+    )
     const past = { changes: lasting, hasLeft: (node: string) => this.#sources.hasLeft(node) }
     const change =
       problem === null

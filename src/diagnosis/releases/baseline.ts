@@ -55,7 +55,9 @@ export function omittedPeriod({ omitted }: RolloutHistory) {
 function earlierReleases(rollout: Rollout): ReadonlySet<string | undefined> {
   const { firstAt, history, previous, release } = rollout
   const executed = history.rows.filter((row) => isExecuted(row) && row.cell.count > 0)
-  const service = new Set(executed.filter((row) => rollout.isOfEither(row.labels.release)).map(keyOf))
+  const service = new Set(
+    executed.filter((row) => rollout.isOfEither(row.labels.release)).map(keyOf),
+  )
   const previousAt =
     executed.findLast(({ at, labels }) => at <= firstAt && labels.release === previous)?.at ?? 0
   const others = executed.filter(({ at, labels }) =>
@@ -65,7 +67,9 @@ function earlierReleases(rollout: Rollout): ReadonlySet<string | undefined> {
     ([name, rows]) =>
       name !== undefined &&
       rows.some((row) => service.has(keyOf(row))) &&
-      rows.every(({ at }) => (name === release ? at + WORK_INTERVAL_SECONDS < previousAt : at <= previousAt)),
+      rows.every(({ at }) =>
+        name === release ? at + WORK_INTERVAL_SECONDS < previousAt : at <= previousAt,
+      ),
   )
   return new Set(replaced.map(([name]) => name))
 }

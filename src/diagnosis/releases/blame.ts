@@ -77,7 +77,9 @@ export class Blamer {
     const measure = measureOf(degradation)
     const own = this.#rowsIn(degradation).filter(({ labels }) => labels.release === release)
     if (measure !== undefined && proportionIn(own, measure, 0).bad > 0)
-      return this.#lacksControl(degradation) ? 'undecided' : this.#blameByOwnRows(degradation, measure, own)
+      return this.#lacksControl(degradation)
+        ? 'undecided'
+        : this.#blameByOwnRows(degradation, measure, own)
     // Work that is lost, stuck or missing has no release, so the time of its onset must decide.
     if (since < firstAt - WORK_INTERVAL_SECONDS || this.#troubled.has(callerLabel(series)))
       return 'other'

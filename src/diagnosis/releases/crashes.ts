@@ -12,14 +12,19 @@ export function problemsOfNodes(
   problems: readonly Problem[],
 ): Problem[] {
   const ids = new Set(nodes.filter((node) => node.release === release).map((one) => one.node_id))
-  return problems.filter(isProcessFault).filter(
-    ({ severity, since, subject = '' }) => severity !== 'info' && since >= firstAt && ids.has(subject),
-  )
+  return problems
+    .filter(isProcessFault)
+    .filter(
+      ({ severity, since, subject = '' }) =>
+        severity !== 'info' && since >= firstAt && ids.has(subject),
+    )
 }
 
 /** The rule for clean restarts has the same code as the one for crashes. */
 function isProcessFault({ code, summary }: Problem): boolean {
-  return code === 'node_restarting' ? summary.includes(KEEPS_CRASHING) : code === 'event_loop_stalled'
+  return code === 'node_restarting'
+    ? summary.includes(KEEPS_CRASHING)
+    : code === 'event_loop_stalled'
 }
 
 /**
@@ -36,7 +41,11 @@ export function nodeStarts(
   const stopped = new Set(stops.map(({ labels, startedAt }) => `${startedAt} ${labels.node}`))
   const all = starts
     .filter(({ labels }) => labels.program === undefined)
-    .map(({ at, labels: { node = '' } }) => ({ node, at, has_stopped: stopped.has(`${at} ${node}`) }))
+    .map(({ at, labels: { node = '' } }) => ({
+      node,
+      at,
+      has_stopped: stopped.has(`${at} ${node}`),
+    }))
   const others = all.filter((start) => !start.has_stopped)
   return [...Map.groupBy(others, ({ node }) => node)]
     .flatMap(([name, same]) => same.toSpliced(1, (namesakes.get(name)?.length ?? 1) - 1))

@@ -151,7 +151,9 @@ export class Rollout {
       ({ at, cell, labels }) =>
         at <= this.firstAt && cell.count > 0 && labels.release !== this.release,
     )
-    const same = earlier.filter(executed.size === 0 ? isExecuted : (row) => executed.has(keyOf(row)))
+    const same = earlier.filter(
+      executed.size === 0 ? isExecuted : (row) => executed.has(keyOf(row)),
+    )
     const last = same.filter(({ at }) => at === same.at(-1)?.at).map(({ labels }) => labels.release)
     // Just after a rollback, two releases share the last interval, and the later start decides.
     const [start] = this.history.changes

@@ -251,7 +251,8 @@ function suspectedSeries(
   const isMissing = (series: Series): boolean => {
     const rows = rollout.rowsOf(series)
     const since = Math.max(firstAt, (rows.at(-1)?.at ?? 0) + WORK_INTERVAL_SECONDS)
-    const rate = countOf(rows.filter(({ at }) => at < firstAt)) / rollout.secondsBefore(history.from)
+    const rate =
+      countOf(rows.filter(({ at }) => at < firstAt)) / rollout.secondsBefore(history.from)
     const missing = rate * (history.until - since)
     const isOpen = missing < MISSING_MAX || history.until - since < ALONE_SECONDS
     return missing >= MISSING_MIN && isOpen && blamer.hasDropped(series, undefined, since)

@@ -53,8 +53,7 @@ export async function checkRelease(
     const problem = problems.find((one) => one.summary === summary)
     if (work !== null) {
       const investigation = await investigator.ofWork(work as WorkSubject, since, omitted)
-      // New work has no past, so its investigation would only cast doubt on the verdict.
-      return { ...verdict, investigation: investigation.verdict === 'unknown' ? null : investigation }
+      return { ...verdict, investigation }
     }
     if (problem !== undefined)
       return { ...verdict, investigation: await investigator.ofProblem(problem) }

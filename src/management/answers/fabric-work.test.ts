@@ -224,26 +224,36 @@ describe('the work of a fabric', () => {
       nodes: () => [{ name: 'api', release }],
     } as unknown as InvestigationDeps
     const rights = { changes: true, payloads: false, profiles: false }
-    const check = await investigationViews(deps).checkRelease({ release, ...RELEASE_CHECK_DEFAULTS }, rights)
-    return { ...check, changes: (await web.work.changes({ since: 0, until: env.clock.wall() }, true)).changes }
+    const check = await investigationViews(deps).checkRelease(
+      { release, ...RELEASE_CHECK_DEFAULTS },
+      rights,
+    )
+    return {
+      ...check,
+      changes: (await web.work.changes({ since: 0, until: env.clock.wall() }, true)).changes,
+    }
   }
 
   it('leaves a release that was rolled back out of the investigation of the next one', async () => {
-    const runs = [['r1', 120], ['bad1', 20], ['r1', 15], ['bad2', 65]] as const
+    const runs = [
+      ['r1', 120],
+      ['bad1', 20],
+      ['r1', 15],
+      ['bad2', 65],
+    ] as const
     const { investigation, summary } = await checkOfLast(runs)
     for (const text of [summary, investigation?.summary])
       expect(text).toMatch(/100 % .* up from 0 %.*api started bad2/)
   })
 
-  it('adds no investigation that has nothing to compare a fault with', async () => {
-    expect(await checkOfLast([['bad1', 65]])).toMatchObject({ state: 'bad', investigation: null })
-  })
-
-  it.each([undefined, new Map()])('tells the clean stops of a release from crashes', async (disk) => {
-    const check = await checkOfLast(Array(6).fill(['r1', 20]), { disk })
-    expect(check).toMatchObject({ faults: [], starts: { length: 6 } })
-    expect(check.changes).toHaveLength(6)
-  })
+  it.each([undefined, new Map()])(
+    'tells the clean stops of a release from crashes',
+    async (disk) => {
+      const check = await checkOfLast(Array(6).fill(['r1', 20]), { disk })
+      expect(check).toMatchObject({ faults: [], starts: { length: 6 } })
+      expect(check.changes).toHaveLength(6)
+    },
+  )
 
   it('calls a release bad whose node is killed again and again', async () => {
     const check = await checkOfLast(Array(4).fill(['r1', 20]), { disk: new Map(), isKilled: true })

@@ -74,7 +74,10 @@ export class OwnWork {
     }),
     workIntervals: ({ since, until }: { since: number; until: number }) =>
       this.#cover(since, until, WORK_INTERVAL_SECONDS),
-    workChanges: (range: { since: number; until: number; withStops?: boolean }, askingCluster?: string) =>
+    workChanges: (
+      range: { since: number; until: number; withStops?: boolean },
+      askingCluster?: string,
+    ) =>
       [...this.archive.changes, ...this.#changes]
         .filter(({ at }) => at >= range.since && at <= range.until)
         .filter(({ kind }) => kind !== 'stop' || range.withStops === true)

@@ -140,9 +140,11 @@ export class ModelRollout {
     })
     const replica = live[dice.bits() % live.length]
     if (replica === undefined) return
-    const isRefused = this.#refused !== undefined && now >= this.#refused[0] && now < this.#refused[1]
+    const isRefused =
+      this.#refused !== undefined && now >= this.#refused[0] && now < this.#refused[1]
     const oldRelease = isRefused ? 'refused' : 'r1'
-    const inNew = (...stories: Story[]) => (replica >= REPLICAS || isRefused) && stories.includes(this.#story)
+    const inNew = (...stories: Story[]) =>
+      (replica >= REPLICAS || isRefused) && stories.includes(this.#story)
     const inAll = (...stories: Story[]) => now >= this.#eventAt && stories.includes(this.#story)
     const place = { node: `app-${replica}`, release: replica >= REPLICAS ? 'r2' : oldRelease }
     if (inNew('failing new queue'))

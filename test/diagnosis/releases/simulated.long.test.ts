@@ -21,7 +21,7 @@ async function checked(fault: FaultName | undefined, isOnlyInNewRelease: boolean
     const check = (await fabric.settle(Promise.resolve(asked))) as ReleaseCheck
     expect([...Value.Errors(releaseCheck, JSON.parse(JSON.stringify(check)))]).toEqual([])
     const text = outcomeText({ verdict: 'good', summary: check.summary, check }, (one) => one)
-    expect(text).not.toMatch(/undefined|NaN|Infinity/)
+    expect(text).not.toMatch(/undefined|NaN|Infinity|too few measurements/)
     return check
   }
   await serve(100)

@@ -1,10 +1,19 @@
 import { expect, it } from 'vitest'
 import { SeenStarts } from '../../../src/cli/work/seen-starts.ts'
 import { judgeRelease } from '../../../src/diagnosis/index.ts'
-import { type NodeRow, type Problem, RELEASE_CHECK_DEFAULTS, type WorkChange } from '../../../src/wire/index.ts'
+import {
+  type NodeRow,
+  type Problem,
+  RELEASE_CHECK_DEFAULTS,
+  type WorkChange,
+} from '../../../src/wire/index.ts'
 
 /** Returns the state after each start of replicas that are all named `shop`. */
-async function statesOfNamesakes(replicas: number, starts: number, { areStopped = false, problems = [] as Problem[] } = {}): Promise<string[]> {
+async function statesOfNamesakes(
+  replicas: number,
+  starts: number,
+  { areStopped = false, problems = [] as Problem[] } = {},
+): Promise<string[]> {
   const seen = new SeenStarts()
   const changes: WorkChange[] = []
   const states: string[] = []
@@ -15,7 +24,12 @@ async function statesOfNamesakes(replicas: number, starts: number, { areStopped 
     if (areStopped && started > replicas)
       changes.push({ at: 100 + started, kind: 'stop', summary: 'stopped', labels, startedAt })
     const asked = Math.min(started, replicas)
-    const nodes = Array(asked).fill({ name: 'shop', node_id: 'ws://shop', release: 'r2', status: 'healthy' } as NodeRow)
+    const nodes = Array(asked).fill({
+      name: 'shop',
+      node_id: 'ws://shop',
+      release: 'r2',
+      status: 'healthy',
+    } as NodeRow)
     const history = { from: 0, startedAt: 101, until: 120, rows: [], changes }
     const facts = { history, nodes, problems, asked, answered: asked }
     const verdict = await judgeRelease({ release: 'r2', ...RELEASE_CHECK_DEFAULTS }, facts)
