@@ -23,7 +23,9 @@ import { FAILURES, TIME } from '../detectors/measures.ts'
 import type { Series } from '../detectors/slices.ts'
 import { capitalized, operationsOf } from '../detectors/wording.ts'
 import { seriesKey, WorkJudge } from '../detectors/work-judge.ts'
-import { Blamer, isWorse, latestOf } from './blame.ts'
+import type { Period } from '../investigation/sources.ts'
+import { omittedPeriod, withoutEarlierReleases } from './baseline.ts'
+import { Blamer, isControl, isWorse, latestOf, latestOperations } from './blame.ts'
 import { nodeStarts, peakReplicas, problemsOfNodes } from './crashes.ts'
 import { countOf, isExecuted, Rollout, type RolloutHistory } from './rollout.ts'
 
@@ -36,7 +38,10 @@ interface ReleaseFacts {
   readonly answered: number
 }
 
-type ReleaseVerdict = Omit<ReleaseCheck, 'investigation'>
+interface ReleaseVerdict extends Omit<ReleaseCheck, 'investigation'> {
+  /** The time of earlier releases, with which an investigation must not compare either. */
+  readonly omitted?: Period | undefined
+}
 type State = Pick<ReleaseVerdict, 'state' | 'summary'>
 
 /** The slowest detectors need five intervals, and the first one is incomplete. */
@@ -45,9 +50,16 @@ const WARM_SECONDS = 2 * WORK_INTERVAL_SECONDS
 /** Silence is suspicious from this many missing operations on, until the detectors have decided. */
 const MISSING_MIN = 5
 const MISSING_MAX = 40
+/** The failures of rare work are counted among this many of its latest operations. */
+const SAMPLE_OPERATIONS = 50
+/** A larger sample of the other releases would reach back to before a fault that they share. */
+const CONTROL_OPERATIONS = 20
+/** A suspicion only postpones a good verdict, so half of the evidence for a finding is enough. */
+const SUSPICION_EVIDENCE = 3
 /** After it has replayed this much history, the node lets its own work go on. */
 const BATCH_SECONDS = 100
 const LISTED_MAX = 20
+const NO_RELEASES = 'No node names its release, which MPREG_RELEASE sets.'
 /** The findings serve only for their sentences and severities, which need none of these names. */
 const NO_NAMES = {
   clusterId: '',
@@ -61,11 +73,12 @@ export async function judgeRelease(
   facts: ReleaseFacts,
 ): Promise<ReleaseVerdict> {
   const { release, warmUpSeconds } = question
-  const { answered, asked, history } = facts
+  const { answered, asked } = facts
   const nothing = { previous: null, since: null, starts: [], operations: 0, not_compared: [] }
   const common = { release, ...nothing, faults: [], other_findings: [], asked, answered }
-  if (history === undefined) return { ...stateWithoutHistory(release, facts), ...common }
+  if (facts.history === undefined) return { ...stateWithoutHistory(release, facts), ...common }
 
+  const history = withoutEarlierReleases(new Rollout(release, facts.history, warmUpSeconds))
   const rollout = new Rollout(release, history, warmUpSeconds)
   // If the new release is better, the old one is worse than its sibling, which is no fault.
   const degradations = (await degradationsIn(history, answered === asked)).filter(
@@ -99,14 +112,15 @@ export async function judgeRelease(
     ...common,
     previous: rollout.previous ?? null,
     since: history.startedAt,
-    starts: nodeStarts(rollout),
+    omitted: omittedPeriod(history),
+    starts: nodeStarts(rollout, runningNodes(facts.nodes, release)),
     operations,
     faults: faults.slice(0, LISTED_MAX),
     other_findings: found
       .filter((one) => !caused.includes(one) && !one.finding.minor)
       .slice(0, LISTED_MAX)
       .map(({ finding }) => listed(finding)),
-    not_compared: rareSeries(rollout)
+    not_compared: (hasPredecessor(rollout) ? rareSeries(rollout) : [])
       .slice(0, LISTED_MAX)
       .map(({ kind, name }) => ({ kind, name })),
   }
@@ -117,13 +131,15 @@ async function degradationsIn(
   history: RolloutHistory,
   isComplete: boolean,
 ): Promise<Degradation[]> {
-  const { changes, from, rows, until } = history
+  const { changes, from, omitted, rows, until } = history
+  const causes = changes.filter(({ kind }) => kind !== 'stop')
   const judge = new WorkJudge(from)
   const byInterval = Map.groupBy(rows, ({ at }) => at)
   let found: Degradation[] = []
   for (let start = from; start < until; start += WORK_INTERVAL_SECONDS) {
-    for (const change of changes)
+    for (const change of causes)
       if (change.at >= start && change.at < start + WORK_INTERVAL_SECONDS) judge.changed(change)
+    if (omitted?.has(start)) continue
     found = judge.judge({ start, rows: byInterval.get(start) ?? [], isComplete: () => isComplete })
     if (start > from && (start - from) % BATCH_SECONDS === 0) await setImmediate()
   }
@@ -134,8 +150,9 @@ function processFaults(rollout: Rollout, { nodes, problems }: ReleaseFacts): Rel
   const ofRules = problemsOfNodes(rollout, nodes, problems)
   if (ofRules.length > 0)
     return ofRules.map(({ code, since, summary }) => ({ code, summary, work: null, since }))
-  const replicas = Math.max(peakReplicas(rollout), runningNodes(nodes, rollout.release).length)
-  const loop = restartLoop(nodeStarts(rollout), replicas)
+  const running = runningNodes(nodes, rollout.release)
+  const replicas = Math.max(peakReplicas(rollout), running.length)
+  const loop = restartLoop(nodeStarts(rollout, running), replicas)
   return loop === undefined ? [] : [loop]
 }
 
@@ -180,6 +197,8 @@ function stateWithoutFault(
 
 function stateWithoutHistory(release: string, facts: ReleaseFacts): State {
   if (facts.answered < facts.asked) return incomplete(facts)
+  if (!runningNodes(facts.nodes).some((node) => node.release))
+    return { state: 'unnamed', summary: `Release ${release} cannot be recognised. ${NO_RELEASES}` }
   if (runningNodes(facts.nodes, release).length === 0)
     return notRunning(release, facts.nodes, 'has not started')
   return { state: 'warming_up', summary: `Release ${release} has not been measured yet.` }
@@ -193,7 +212,7 @@ function notRunning(release: string, nodes: readonly NodeRow[], what: string): S
   const others = new Set(runningNodes(nodes).flatMap((node) => node.release ?? []))
   const running =
     others.size === 0
-      ? 'No node names its release, which MPREG_RELEASE sets.'
+      ? NO_RELEASES
       : `The nodes run ${[...others].slice(0, LISTED_MAX).join(', ')}.`
   return { state: 'not_running', summary: `Release ${release} ${what}. ${running}` }
 }
@@ -212,25 +231,47 @@ function suspectedSeries(
 ): Series | undefined {
   const { firstAt, history, release } = rollout
   const decided = new Set(degradations.map(({ series }) => seriesKey(series)))
-  const isFailingOrSlow = (series: Series): boolean => {
-    const rows = rollout.rowsOf(series)
-    const past = rows.filter(({ at }) => at < firstAt)
-    const own = rows.filter((row) => row.labels.release === release && rollout.isWarm(row))
-    return [FAILURES, TIME].some((measure) => isWorse(measure, latestOf(own), past))
+  const failing = new Set(
+    degradations.filter((one) => one.symptom === 'failures').map(({ series }) => seriesKey(series)),
+  )
+  const pastOf = (series: Series) => rollout.rowsOf(series).filter(({ at }) => at < firstAt)
+  const warmOf = (series: Series) =>
+    rollout.rowsOf(series).filter((row) => row.labels.release === release && rollout.isWarm(row))
+  const isSlow = (series: Series): boolean =>
+    isWorse(TIME, latestOf(warmOf(series)), pastOf(series))
+  const isFailing = (series: Series): boolean => {
+    const control = rollout.rowsOf(series).filter((row) => isControl(row, release))
+    // Failures that are not held against the release are compared with how the others fared last.
+    const usual = failing.has(seriesKey(series))
+      ? latestOperations(control, CONTROL_OPERATIONS, 1)
+      : pastOf(series)
+    const own = latestOperations(warmOf(series), SAMPLE_OPERATIONS)
+    return isWorse(FAILURES, own, usual, SUSPICION_EVIDENCE)
   }
   const isMissing = (series: Series): boolean => {
     const rows = rollout.rowsOf(series)
     const since = Math.max(firstAt, (rows.at(-1)?.at ?? 0) + WORK_INTERVAL_SECONDS)
-    const rate = countOf(rows.filter(({ at }) => at < firstAt)) / (firstAt - history.from)
+    const rate =
+      countOf(rows.filter(({ at }) => at < firstAt)) / rollout.secondsBefore(history.from)
     const missing = rate * (history.until - since)
     const isOpen = missing < MISSING_MAX || history.until - since < ALONE_SECONDS
     return missing >= MISSING_MIN && isOpen && blamer.hasDropped(series, undefined, since)
   }
   const isUndecided = (series: Series): boolean =>
     !decided.has(seriesKey(series)) && rollout.concerns(series)
+  const executed = rollout.executedSeries()
   return (
-    rollout.executedSeries().filter(isUndecided).find(isFailingOrSlow) ??
+    executed.find(isFailing) ??
+    executed.filter(isUndecided).find(isSlow) ??
     rollout.series().filter(isUndecided).find(isMissing)
+  )
+}
+
+/** A previous release without a name is known only by its work. */
+function hasPredecessor({ history, previous }: Rollout): boolean {
+  return (
+    previous !== undefined ||
+    history.rows.some((row) => isExecuted(row) && row.cell.count > 0 && !row.labels.release)
   )
 }
 

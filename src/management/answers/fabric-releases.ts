@@ -48,11 +48,13 @@ export async function checkRelease(
   ) as [Coverage]
   const problems = deps.problems.present()
   const facts = { history, nodes: deps.nodes(), problems, asked, answered }
-  const verdict = await judgeRelease(question, facts)
+  const { omitted, ...verdict } = await judgeRelease(question, facts)
   for (const { since, summary, work } of verdict.faults) {
     const problem = problems.find((one) => one.summary === summary)
-    if (work !== null)
-      return { ...verdict, investigation: await investigator.ofWork(work as WorkSubject, since) }
+    if (work !== null) {
+      const investigation = await investigator.ofWork(work as WorkSubject, since, omitted)
+      return { ...verdict, investigation }
+    }
     if (problem !== undefined)
       return { ...verdict, investigation: await investigator.ofProblem(problem) }
   }
@@ -61,14 +63,15 @@ export async function checkRelease(
 
 /** @param coverages Receives how many nodes have answered each question. */
 async function historyOf(
-  { now, work }: ReleaseDeps,
+  deps: ReleaseDeps,
   release: string,
   coverages: Coverage[],
 ): Promise<RolloutHistory | undefined> {
-  const searched = { since: now() - SEARCHED_SECONDS, until: now() }
+  const work = deps.work.ofEveryNode()
+  const searched = { since: deps.now() - SEARCHED_SECONDS, until: deps.now() }
   const [stepped, changed] = await Promise.all([
     work.stepsByRelease(searched),
-    work.changes(searched, false),
+    work.changes(searched, false, { withStops: true }),
   ])
   coverages.push(stepped, changed)
   const { knownSince, since, step, steps, until } = stepped

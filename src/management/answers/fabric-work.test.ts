@@ -1,12 +1,15 @@
 import { inflateRawSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
-import type { Asking } from '../../host/index.ts'
+import type { Investigator } from '../../diagnosis/index.ts'
+import { ASKED_AT_ONCE_MAX, type Asking } from '../../host/index.ts'
 import type { StateStorage } from '../../storage/index.ts'
 import { WorkTable } from '../../telemetry/index.ts'
-import type { NodeRow, Problem } from '../../wire/index.ts'
+import { type NodeRow, type Problem, RELEASE_CHECK_DEFAULTS } from '../../wire/index.ts'
 import { withEarlierCalls } from '../history/earlier-calls.ts'
 import { OwnWork, type WorkAnswers } from '../work/own-work.ts'
+import { type InvestigationDeps, investigationViews } from './fabric-investigations.ts'
+import { checkRelease } from './fabric-releases.ts'
 import { FabricWork } from './fabric-work.ts'
 
 const QUOTE = { kind: 'call', name: 'quote' } as const
@@ -29,7 +32,11 @@ function fabric() {
     const ask = async (id: string, what: keyof WorkAnswers, question: unknown) =>
       viaJson(await nodes.get(id)?.history.answers[what](viaJson(question) as never, cluster))
     const askAll = (ids: string[], what: keyof WorkAnswers, question: unknown) =>
-      Promise.all(ids.map(async (id) => ({ nodeId: id, answer: await ask(id, what, question) })))
+      Promise.all(
+        ids
+          .slice(0, ASKED_AT_ONCE_MAX)
+          .map(async (id) => ({ nodeId: id, answer: await ask(id, what, question) })),
+      )
     const work = new FabricWork({
       clock: env.clock,
       details: { name, clusterId: cluster },
@@ -168,6 +175,89 @@ describe('the work of a fabric', () => {
     expect(moment.changes).toMatchObject([{ summary: 'quote 1.1.0 started' }])
     const { edges } = await fresh.work.graph(last(3_600))
     expect(edges).toMatchObject([{ from: 'call:checkout', to: 'call:quote', count: 7_200 }])
+  })
+
+  it('is read from every node for the check of a release, however many there are', async () => {
+    const { env, start } = fabric()
+    const nodes = await Promise.all(Array.from({ length: 120 }, (_, at) => start(`api-${at}`)))
+    const labels = { release: 'r2' }
+    for (const { table } of nodes) table.changed({ kind: 'release', summary: 'started', labels })
+    for (let interval = 0; interval < 10; interval++) {
+      for (const { table } of nodes) table.meter('call', 'quote', labels).done(8)
+      await env.advance(10_000)
+    }
+    await env.advance(2_000)
+    const deps = {
+      now: env.clock.wall,
+      work: nodes[0]?.work as FabricWork,
+      problems: { present: () => [] },
+      nodes: () => nodes.map((_, at) => ({ name: `api-${at}`, ...labels }) as NodeRow),
+    }
+    const question = { ...labels, ...RELEASE_CHECK_DEFAULTS }
+    const check = await checkRelease(deps, question, {} as Investigator)
+    expect(check).toMatchObject({ state: 'good', answered: 120, operations: 1_200 })
+  })
+
+  /** Runs each release on a node named `api`, and checks the last one while it still runs. */
+  async function checkOfLast(
+    runs: readonly (readonly [release: string, seconds: number])[],
+    { disk = undefined as Disk | undefined, isKilled = false } = {},
+  ) {
+    const { env, start } = fabric()
+    const web = await start('web')
+    for (const [index, [release, seconds]] of runs.entries()) {
+      const { history, stop, table } = await start('api', { disk })
+      table.changed({ kind: 'release', summary: `api started ${release}`, labels: { release } })
+      const meter = table.meter('call', 'quote', { release })
+      for (let second = 0; second < seconds; second++) {
+        if (release.startsWith('bad')) meter.failed('broken', 8)
+        else meter.done(8)
+        await env.advance(1_000)
+      }
+      if (isKilled) history.stop()
+      else if (index < runs.length - 1) await stop()
+    }
+    const [release] = runs.at(-1) as (typeof runs)[0]
+    const deps = {
+      ...{ now: env.clock.wall, work: web.work, hasLeft: () => false },
+      problems: { present: () => [], refresh() {} },
+      nodes: () => [{ name: 'api', release }],
+    } as unknown as InvestigationDeps
+    const rights = { changes: true, payloads: false, profiles: false }
+    const check = await investigationViews(deps).checkRelease(
+      { release, ...RELEASE_CHECK_DEFAULTS },
+      rights,
+    )
+    return {
+      ...check,
+      changes: (await web.work.changes({ since: 0, until: env.clock.wall() }, true)).changes,
+    }
+  }
+
+  it('leaves a release that was rolled back out of the investigation of the next one', async () => {
+    const runs = [
+      ['r1', 120],
+      ['bad1', 20],
+      ['r1', 15],
+      ['bad2', 65],
+    ] as const
+    const { investigation, summary } = await checkOfLast(runs)
+    for (const text of [summary, investigation?.summary])
+      expect(text).toMatch(/100 % .* up from 0 %.*api started bad2/)
+  })
+
+  it.each([undefined, new Map()])(
+    'tells the clean stops of a release from crashes',
+    async (disk) => {
+      const check = await checkOfLast(Array(6).fill(['r1', 20]), { disk })
+      expect(check).toMatchObject({ faults: [], starts: { length: 6 } })
+      expect(check.changes).toHaveLength(6)
+    },
+  )
+
+  it('calls a release bad whose node is killed again and again', async () => {
+    const check = await checkOfLast(Array(4).fill(['r1', 20]), { disk: new Map(), isKilled: true })
+    expect(check.faults).toMatchObject([{ code: 'node_restarting' }])
   })
 
   it('survives a restart with storage, once, and without its damaged entries', async () => {

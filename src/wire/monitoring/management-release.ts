@@ -3,6 +3,7 @@ import { investigation } from './management-investigation.ts'
 import { workCoverage } from './management-work.ts'
 import {
   count,
+  flag,
   list,
   nullable,
   oneOf,
@@ -35,13 +36,14 @@ export const releaseCheck = record({
   /**
    * `good` and `bad` are verdicts. The other states say what a verdict still needs:
    * - `not_running`: no process of the release has started, or none is left.
+   * - `unnamed`: the release has not been seen, and no node says which release it runs.
    * - `rolling_out`: another release still does some of the same work.
    * - `warming_up`: the latest process has not been measured for long enough.
    * - `too_little_work`: the release has not done enough work, or a suspicion needs more of it.
    * - `incomplete`: some nodes have not answered.
    */
   state: oneOf([
-    ...(['good', 'bad', 'not_running', 'rolling_out'] as const),
+    ...(['good', 'bad', 'not_running', 'unnamed', 'rolling_out'] as const),
     ...(['warming_up', 'too_little_work', 'incomplete'] as const),
   ] as const),
   summary: text,
@@ -50,8 +52,8 @@ export const releaseCheck = record({
   previous: nullable(text),
   /** When the release first started. */
   since: nullable(time),
-  /** The latest starts of its nodes that the history has. */
-  starts: list(record({ node: text, at: time })),
+  /** The latest starts of its nodes that the history has, and whether each has stopped cleanly. */
+  starts: list(record({ node: text, at: time, has_stopped: flag })),
   /** The calls, requests to routes, messages and steps that the release has handled. */
   operations: count,
   /** What has become worse because of the release, the most harmful first. */

@@ -22,6 +22,51 @@ describe('the check of a generated rollout', () => {
     expect(await mistakes(story, 'good')).toEqual([])
   })
 
+  it('calls a release bad if work has stopped of which no caller had the greater part', async () => {
+    expect(await mistakes('no mails of any caller', 'bad')).toEqual([])
+  })
+
+  it.each(['failures', 'failures on top of older ones'] as const)(
+    'does not call a release good whose rare work often fails: %s',
+    async (story) => {
+      const wrong = await mistakes(story, 'bad', 0.15)
+      expect(wrong.filter((summary) => !summary.includes('look worse'))).toEqual([])
+    },
+  )
+
+  it.each(['failing new queue', 'failures', 'slowdown', 'no mails'] as const)(
+    'calls a release bad whose fault a rolled back release had too, and blames no other: %s',
+    async (story) => {
+      for (const [seed, secondsAgo] of [15, 25, 40, 55, 1, 3, 5, 7].entries()) {
+        const check = await new ModelRollout(seed, story).afterRollback(secondsAgo).check()
+        expect(check, `seed ${seed}`).toMatchObject({ state: 'bad', previous: 'r1' })
+        expect(JSON.stringify([check.faults, check.other_findings])).not.toMatch(/refused|: r1/)
+      }
+    },
+  )
+
+  it('calls a harmless release good after a rollback', async () => {
+    const check = await new ModelRollout(1, 'nothing').afterRollback(20).check()
+    expect(check).toMatchObject({ state: 'good', previous: 'r1', other_findings: [] })
+  })
+
+  it.each(['shared failures', 'shared slowdown', 'older failures'] as const)(
+    'does not blame a release for a dependency that the old replicas have hardly used: %s',
+    async (story) => {
+      for (const rate of [0.15, 0.5])
+        for (let seed = 1; seed <= SEEDS; seed++) {
+          const { state, summary } = await new ModelRollout(seed, story, rate).check(300)
+          expect(state, `seed ${seed}, rate ${rate}: ${summary}`).not.toBe('bad')
+        }
+    },
+  )
+
+  it('calls a release bad for which alone a dependency fails, and never good', async () => {
+    expect(await mistakes('wrong use of a dependency', 'bad')).toEqual([])
+    const wrong = await mistakes('wrong use of a dependency', 'bad', 0.15)
+    expect(wrong.filter((summary) => !summary.includes('look worse'))).toEqual([])
+  })
+
   it('gives no verdict on a release that has had hardly any traffic', async () => {
     expect(await mistakes('nothing', 'too_little_work', 0.02)).toEqual([])
   })
@@ -30,5 +75,6 @@ describe('the check of a generated rollout', () => {
     expect((await new ModelRollout(1, 'nothing').check()).previous).toBe('r1')
     const first = await new ModelRollout(1, 'first release').check()
     expect(first).toMatchObject({ previous: null, summary: expect.stringMatching(/no earlier/) })
+    expect(first.not_compared).toEqual([])
   })
 })

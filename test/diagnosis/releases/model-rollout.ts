@@ -22,9 +22,16 @@ export const HARMLESS = [
   ...['users leave', 'older failures', 'older outage', 'shared failures', 'shared slowdown'],
   ...['slow other service', 'first release'],
 ] as const
-export type Story = (typeof BAD)[number] | (typeof HARMLESS)[number]
+export type Story =
+  | (typeof BAD)[number]
+  | (typeof HARMLESS)[number]
+  | 'no mails of any caller'
+  | 'failing new queue'
+  | 'wrong use of a dependency'
 
 const REPLICAS = 3
+/** In one story, these functions share the visits, and each does what `checkout` does. */
+const CALLERS = ['checkout', 'reorder', 'gift', 'renew']
 /** The old replicas stop this long after their successors have started. */
 const OVERLAP_SECONDS = 8
 
@@ -39,6 +46,8 @@ export class ModelRollout {
   readonly #size: number
   readonly #durations: () => number
   readonly #rows: TimedRow[] = []
+  /** In this time, the old replicas ran the code of r2 under the name `refused`. */
+  #refused: readonly [from: number, to: number] | undefined
 
   /** @param rate The visits in a second. */
   constructor(seed: number, story: Story, rate?: number) {
@@ -54,6 +63,12 @@ export class ModelRollout {
     this.#eventAt = /older|beside/.test(story)
       ? this.#startedAt - dice.between(15, 90)
       : this.#startedAt + dice.uniform() * this.#stepSeconds
+  }
+
+  /** Lets the same code run for 40 seconds as another release, which is then rolled back. */
+  afterRollback(secondsAgo: number): this {
+    this.#refused = [this.#startedAt - secondsAgo - 40, this.#startedAt - secondsAgo]
+    return this
   }
 
   /** Asks every 20 seconds from the start of the rollout on, and returns the last answer. */
@@ -74,6 +89,11 @@ export class ModelRollout {
         return { at: this.#lifeOf(replica)[0], kind: 'release', summary: labels.node, labels }
       })
       .filter(({ at }) => at < until)
+    for (const [index, at] of this.#refused?.entries() ?? [])
+      for (const node of ['app-0', 'app-1', 'app-2']) {
+        const release = index === 0 ? 'refused' : 'r1'
+        changes.push({ at, kind: 'release', summary: release, labels: { node, release } })
+      }
     const history = { from: 0, startedAt: this.#startedAt, until, rows: this.#rows, changes }
     const nodes = [{ release: 'r2', status: 'healthy' } as NodeRow]
     return judgeRelease(
@@ -120,10 +140,18 @@ export class ModelRollout {
     })
     const replica = live[dice.bits() % live.length]
     if (replica === undefined) return
-    const inNew = (...stories: Story[]) => replica >= REPLICAS && stories.includes(this.#story)
+    const isRefused =
+      this.#refused !== undefined && now >= this.#refused[0] && now < this.#refused[1]
+    const oldRelease = isRefused ? 'refused' : 'r1'
+    const inNew = (...stories: Story[]) =>
+      (replica >= REPLICAS || isRefused) && stories.includes(this.#story)
     const inAll = (...stories: Story[]) => now >= this.#eventAt && stories.includes(this.#story)
-    const place = { node: `app-${replica}`, release: replica >= REPLICAS ? 'r2' : 'r1' }
-    const nested = { ...place, caller: 'call:checkout' }
+    const place = { node: `app-${replica}`, release: replica >= REPLICAS ? 'r2' : oldRelease }
+    if (inNew('failing new queue'))
+      record('message', 'invoices', { ...place, operation: 'handle' }, 1, true)
+    const hasCallers = this.#story === 'no mails of any caller'
+    const caller = CALLERS[hasCallers ? dice.bits() % CALLERS.length : 0] as string
+    const nested = { ...place, caller: `call:${caller}` }
     const isCold = inNew('warm-up') && now < this.#lifeOf(replica)[0] + 20 + 35 * this.#size
     const factor =
       (inNew('slowdown') || isCold ? 6 + 10 * this.#size : 1) *
@@ -134,7 +162,7 @@ export class ModelRollout {
     const hasNoPrice = dice.uniform() < priceShare + 0.002
     record('call', inNew('renamed') ? 'quote' : 'price', nested, priceMs, hasNoPrice)
     const taxShare = Math.max(
-      inNew('failures on top of older ones') ? 0.9 : 0,
+      inNew('failures on top of older ones', 'wrong use of a dependency') ? 0.9 : 0,
       inAll('failures on top of older ones') ? 0.1 : 0,
       inAll('older failures', 'shared failures') ? 0.3 + 0.7 * this.#size : 0,
       inAll('older outage', 'failures beside an outage') ? 1 : 0,
@@ -142,11 +170,16 @@ export class ModelRollout {
     const taxMs = this.#durations() * (inAll('shared slowdown') ? 10 : 1)
     const hasNoTax = dice.uniform() < taxShare
     record('dependency', 'tax.test', nested, taxMs, hasNoTax)
-    record('call', 'checkout', place, priceMs + taxMs, hasNoPrice || hasNoTax)
+    record('call', caller, place, priceMs + taxMs, hasNoPrice || hasNoTax)
     const otherMs = this.#durations() * (inAll('slow other service') ? 20 : 1)
     if (this.#story !== 'first release')
       record('call', 'search', { node: 'search-1', release: 's7' }, otherMs)
-    if (hasNoPrice || hasNoTax || inNew('no mails', 'faster without mails')) return
+    if (
+      hasNoPrice ||
+      hasNoTax ||
+      inNew('no mails', 'faster without mails', 'no mails of any caller')
+    )
+      return
     record('message', 'mails', { ...nested, operation: 'send' }, 1)
     if (!inNew('no consumer'))
       record('message', 'mails', { ...place, operation: 'handle' }, this.#durations())
