@@ -63,7 +63,7 @@ interface Processes {
 }
 
 const BYTES = 100
-const WARM_UP_MS = 3_000
+const WARM_UP_MS = 4_000
 /** The bursts are short, because a slow consumer needs many times their length to catch up. */
 const WARM_UP_BURST_SECONDS = 0.3
 const LOG_POSITION = "SELECT (pg_current_wal_insert_lsn() - '0/0')::float8 AS bytes"

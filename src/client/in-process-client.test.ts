@@ -101,7 +101,7 @@ describe("a node's own client", () => {
     call('f')
     watch(client.send('q', 2))
     client.drain()
-    expect(started).toEqual(['plain queue_send', 'f', 'plain queue_send'])
+    expect(started).toEqual(['port queue_send', 'f', 'port queue_send'])
   })
 
   it('asks for messages only between the start and the draining of the node', async () => {

@@ -4,6 +4,7 @@ import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { compareWithModel } from './model/compare.ts'
 import { compareJobsWithModel } from './model/compare-jobs.ts'
 import { inMemory, inSqlite } from './model/local-subjects.ts'
+import { idleSequences } from './model/operations.ts'
 import { startPostgres } from './model/postgres-subject.ts'
 
 const TIMEOUT_MS = 3_600_000
@@ -31,6 +32,7 @@ it.runIf(isPostgresNeeded)(
     const { open, stop } = await startPostgres()
     onTestFinished(stop)
     await compareWithModel(open, runs(500))
+    await compareWithModel(open, runs(500), idleSequences)
   },
   TIMEOUT_MS,
 )

@@ -1,9 +1,10 @@
-import { it } from 'vitest'
+import { expect, it } from 'vitest'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { compareWithModel } from './model/compare.ts'
 import { compareJobsWithModel } from './model/compare-jobs.ts'
 import { inMemory, inSqlite } from './model/local-subjects.ts'
-import { startPostgres } from './model/postgres-subject.ts'
+import { idleSequences } from './model/operations.ts'
+import { delivered, startPostgres } from './model/postgres-subject.ts'
 
 it(
   'a queue in memory answers as the reference model does',
@@ -35,6 +36,8 @@ it.runIf(isPostgresNeeded)(
     const { open, stop } = await startPostgres()
     onTestFinished(stop)
     await compareWithModel(open, { numRuns: 100, seed: 3 })
+    await compareWithModel(open, { numRuns: 100, seed: 4 }, idleSequences)
+    expect(delivered.onInsert).toBeGreaterThan(300)
   },
   300_000,
 )

@@ -5,14 +5,13 @@
  *
  * The statement first takes the messages that were waiting, so it has the effect of a fetch, an
  * insert and a second fetch. Messages keep their order, because those of one queue are never in a
- * fetch and in an ordinary insert at the same time.
+ * fetch and in an ordinary insert at the same time. Messages that are sent together take the same
+ * way, so that the one with the highest priority comes first.
  */
 import type { SharedAdded, SharedMessage } from './shared-queue-store.ts'
 
 export interface Offer {
   readonly message: SharedMessage
-  /** False for a message that only waits here in order to stay behind earlier ones. */
-  readonly isOffered: boolean
   readonly resolve: (added: SharedAdded | Promise<SharedAdded>) => void
   readonly reject: (error: unknown) => void
 }
@@ -33,7 +32,12 @@ export function afterMicrotasks(run: () => void): void {
 
 export class Offers {
   readonly #insert: (message: SharedMessage) => Promise<SharedAdded>
-  #waiting: Offer[] = []
+  readonly #waiting: Offer[] = []
+  #characters = 0
+  /** Whether one of the waiting messages was not offered, and only stays behind the others. */
+  #isMixed = false
+  /** Whether the next ordinary insert has a message of this queue, and can still take more. */
+  #isBurstInserted = false
   /** The number of messages in ordinary inserts that have not ended. */
   #inserting = 0
   /** The number of requests of consumers that have not been answered. */
@@ -60,10 +64,13 @@ export class Offers {
   }
 
   add(message: SharedMessage, isOffered: boolean): Promise<SharedAdded> {
-    if (!isOffered && !this.#isTaken && this.#waiting.length === 0) return this.#insertNow(message)
+    const isAlone = !this.#isTaken && this.#waiting.length === 0
+    if (isAlone && (!isOffered || this.#isBurstInserted)) return this.#insertNow(message)
+    this.#isMixed ||= !isOffered
+    this.#characters += message.body.length
     this.#reviewSoon()
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ message, isOffered, resolve, reject })
+      this.#waiting.push({ message, resolve, reject })
     })
   }
 
@@ -83,23 +90,15 @@ export class Offers {
    * {@link giveBack} and {@link fail} must follow.
    */
   take(max: number): readonly Offer[] {
-    if (this.#inserting > 0 || this.#waiting[0]?.isOffered !== true) return []
-    let characters = 0
-    const chosenIds = new Set<string>()
-    const end = this.#waiting.findIndex(({ isOffered, message }, at) => {
-      characters += message.body.length
-      if (chosenIds.has(message.id)) return true
-      if (message.repeatKey !== undefined) chosenIds.add(message.id)
-      return !isOffered || at === TAKEN_MAX || (at > 0 && characters > TAKEN_CHARACTERS_MAX)
-    })
-    const count = end === -1 ? this.#waiting.length : end
+    const count = this.#waiting.length
+    if (this.#inserting > 0 || count === 0 || !this.#areFit) return []
     // A fetch that adds as many messages as it takes would never work off those that were left.
     if (this.#left > 0 && this.#left + count > max && !this.#wasPassed) {
       this.#wasPassed = true
       return []
     }
     this.#isTaken = true
-    return this.#remove(count)
+    return this.#removeAll()
   }
 
   /** Notes how many waiting messages a fetch has found, of the `max` that it wanted. */
@@ -135,10 +134,16 @@ export class Offers {
 
   #insertNow(message: SharedMessage): Promise<SharedAdded> {
     const added = this.#insert(message)
+    if (!this.#isBurstInserted) queueMicrotask(this.#endBurst)
+    this.#isBurstInserted = true
     this.#inserting++
     this.#left++
     added.then(this.#inserted, this.#inserted)
     return added
+  }
+
+  readonly #endBurst = (): void => {
+    this.#isBurstInserted = false
   }
 
   readonly #inserted = (): void => {
@@ -157,10 +162,8 @@ export class Offers {
   /** An insert that is under way would delay the offers anyway, and its end wakes the consumers. */
   #review(): void {
     if (this.#isTaken || this.#waiting.length === 0) return
-    const mayBeTaken = this.#waiting[0]?.isOffered === true && this.isOpen
-    if (!mayBeTaken || this.#requests + this.#inserting === 0) {
-      for (const { message, resolve } of this.#remove(this.#waiting.length))
-        resolve(this.#insertNow(message))
+    if (!this.isOpen || !this.#areFit || this.#requests + this.#inserting === 0) {
+      for (const { message, resolve } of this.#removeAll()) resolve(this.#insertNow(message))
       return
     }
     this.#holdTimer ??= setTimeout(() => {
@@ -170,10 +173,21 @@ export class Offers {
     }, HOLD_MS_MAX)
   }
 
-  #remove(count: number): Offer[] {
+  /** Whether one fetch can insert all waiting messages. */
+  get #areFit(): boolean {
+    const waiting = this.#waiting
+    if (this.#isMixed || waiting.length > TAKEN_MAX) return false
+    if (this.#characters > TAKEN_CHARACTERS_MAX) return false
+    const chosen = waiting.flatMap(({ message }) => message.repeatKey?.text ?? [])
+    return new Set(chosen).size === chosen.length
+  }
+
+  #removeAll(): Offer[] {
     clearTimeout(this.#holdTimer)
     this.#holdTimer = undefined
     this.#wasPassed = false
-    return this.#waiting.splice(0, count)
+    this.#isMixed = false
+    this.#characters = 0
+    return this.#waiting.splice(0)
   }
 }

@@ -131,11 +131,21 @@ export class QueuePort {
 function copyFor(name: string, { type }: QueueParameter<unknown>): Copy {
   if (type === 'Any') return encoded
   if (name === 'options' || name === 'after') return encodedUnlessEmpty
+  if (name === 'messages') return wellFormedRows
   if (type.startsWith('str'))
     return (given) => (typeof given === 'string' ? given.toWellFormed() : UNFIT)
   if (type.startsWith('int')) return (given) => (Number.isInteger(given) ? given : UNFIT)
   if (type.startsWith('float')) return (given) => (Number.isFinite(given) ? given : UNFIT)
   return asItIs
+}
+
+/** The rows of a batch of completions have the results as JSON text. */
+function wellFormedRows(given: unknown): unknown {
+  const rows = given as readonly (readonly unknown[])[]
+  const isOdd = (cell: unknown): cell is string => typeof cell === 'string' && !cell.isWellFormed()
+  return rows.map((row) =>
+    row.some(isOdd) ? row.map((cell) => (isOdd(cell) ? cell.toWellFormed() : cell)) : row,
+  )
 }
 
 function encoded(value: unknown): unknown {

@@ -1,5 +1,6 @@
 /** Gives the same random operations to the reference model and to a real queue. */
-import { deepStrictEqual } from 'node:assert'
+import { deepStrictEqual, ok } from 'node:assert'
+import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import type { Env } from '../../../src/base/index.ts'
 import { QUEUES_PRESETS, queueConfig } from '../../../src/systems/queue/front/config.ts'
@@ -31,9 +32,10 @@ export type OpenSubject = (config: QueueConfig) => Promise<Subject>
 export function compareWithModel(
   open: OpenSubject,
   parameters: { numRuns: number; seed: number },
+  from: fc.Arbitrary<Sequence> = sequences,
 ): Promise<void> {
   return fc.assert(
-    fc.asyncProperty(sequences, (sequence) => compareSequence(open, sequence)),
+    fc.asyncProperty(from, (sequence) => compareSequence(open, sequence)),
     parameters,
   )
 }
@@ -58,7 +60,7 @@ const EVERYTHING = 10_000
 
 class Comparison {
   readonly #subject: Subject
-  readonly #model: ReferenceQueue
+  #model: ReferenceQueue
   /** All deliveries so far, the latest first. */
   readonly #deliveries: [id: string, attempt: number][] = []
   #hours = 0
@@ -81,6 +83,8 @@ class Comparison {
         return this.#sendAll(operation.contents)
       case 'receive':
         return this.#receive(operation.max)
+      case 'receive while sending':
+        return this.#receiveWhileSending(operation.max, operation.sends)
       case 'wait an hour':
         this.#hours++
         for (const seconds of STEPS) {
@@ -114,6 +118,11 @@ class Comparison {
 
   /** The sends of one turn must get the answers that they would get one after another. */
   async #send(given: readonly Send[]): Promise<void> {
+    const { answers, sends } = this.#beginSends(given)
+    this.#compareAnswers(sends, await answers)
+  }
+
+  #beginSends(given: readonly Send[]) {
     // In PostgreSQL, a message whose id an old message still has may be overtaken within its burst.
     const fresh = (send: Send) => ({ ...send, id: send.id && `${send.id}${this.#hours}` })
     const sends = given.map((send, index) =>
@@ -129,7 +138,38 @@ class Comparison {
         id,
       })
     })
-    this.#compareAnswers(sends, await Promise.all(answers))
+    return { sends, answers: Promise.all(answers) }
+  }
+
+  /**
+   * This is how messages come to be delivered on insert. The consumer must get what it would get
+   * before the sends, and may fill its other places after them. Or it comes after them altogether.
+   */
+  async #receiveWhileSending(max: number, given: readonly Send[]): Promise<void> {
+    const before = this.#model
+    const { config } = before
+    const isRoomy = before.in('waiting').length + given.length <= config.max_size
+    // There the receive would also change the answers to the sends.
+    if (!isRoomy || before.isFair || config.enable_deduplication) return this.#receive(max)
+    const plain = given.map(({ options: { order_key: _, replace_key: __, ...options }, ...send }) => ({
+      ...send,
+      options,
+      isFireAndForget: false,
+    }))
+    const receiving = this.#queue.receive({ subscriberId: CONSUMER, max })
+    const { answers, sends } = this.#beginSends(plain)
+    const [actual, results] = await Promise.all([receiving, answers])
+    const received = actual.map(({ attempt, message_id }) => [message_id, attempt])
+    const explained = [max, 0].some((first) => {
+      this.#model = before.copy()
+      const early = this.#model.receive(first, [])
+      this.#compareAnswers(sends, results)
+      const late = this.#model.receive(first === 0 ? max : actual.length - early.length, [])
+      const expected = [...early, ...late].map(({ attempts, id }) => [id, attempts])
+      return isDeepStrictEqual(received, expected)
+    })
+    ok(explained, `no order of the receive and the sends explains ${received.join(' ')}`)
+    for (const { attempt, message_id: id } of actual) this.#deliveries.unshift([id, attempt])
   }
 
   async #sendAll(contents: readonly number[]): Promise<void> {

@@ -86,6 +86,10 @@ const operation = fc.oneof(
   weighted(5, 'send', { sends: fc.array(send, { minLength: 2, maxLength: 8 }) }),
   weighted(2, 'send all', { contents: fc.array(fc.nat(9), { minLength: 1, maxLength: 12 }) }),
   weighted(12, 'receive', { max: fc.integer({ min: 1, max: 4 }) }),
+  weighted(8, 'receive while sending', {
+    max: fc.integer({ min: 1, max: 6 }),
+    sends: fc.array(send, { minLength: 1, maxLength: 5 }),
+  }),
   weighted(4, 'acknowledge', { delivery }),
   weighted(7, 'reject', {
     delivery,
@@ -109,5 +113,19 @@ export const sequences = fc.record({
   options,
   operations: fc.array(operation, { minLength: 1, maxLength: 60, size: 'max' }),
 })
+
+/** These queues are mostly empty, and have no option that rules out delivery on insert. */
+export const idleSequences = sequences.map(({ operations, options }) => ({
+  options: withoutLookUps(options),
+  operations: operations.map((one): Operation => {
+    if (one.kind === 'reconfigure') return { ...one, options: withoutLookUps(one.options) }
+    return one.kind === 'send' ? { ...one, kind: 'receive while sending', max: 4 } : one
+  }),
+}))
+
+function withoutLookUps(given: Partial<QueueConfig>): Partial<QueueConfig> {
+  const ruledOut = /^(enable_deduplication|fair_share|max_size|.*_per_key)$/
+  return Object.fromEntries(Object.entries(given).filter(([name]) => !ruledOut.test(name)))
+}
 
 export type Sequence = typeof sequences extends fc.Arbitrary<infer T> ? T : never

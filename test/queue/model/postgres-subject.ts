@@ -22,6 +22,9 @@ const MOVE_CLOCKS = `
   UPDATE mpreg.message
   SET sent = sent - $1::interval, due = due - $1::interval, postponed = postponed - $1::interval`
 
+/** Counts the messages of all subjects that were inserted as delivered. */
+export const delivered = { onInsert: 0 }
+
 export async function startPostgres(): Promise<{ open: OpenSubject; stop(): Promise<void> }> {
   const server = await createPostgresServer()
   await server.start()
@@ -80,6 +83,7 @@ class Activity {
     const forget = () => this.#open.delete(answer)
     this.#open.add(answer)
     answer.then(forget, forget)
+    answer.then((added) => added?.isDelivered && delivered.onInsert++, forget)
     return answer
   }
 }

@@ -73,6 +73,16 @@ export class ReferenceQueue {
     this.#traits = traits
   }
 
+  copy(): ReferenceQueue {
+    const copy = new ReferenceQueue(this.config, this.#traits)
+    Object.assign(copy, { isPaused: this.isPaused, counts: { ...this.counts } })
+    copy.#now = this.#now
+    copy.#nextOrder = this.#nextOrder
+    copy.#messages = structuredClone(this.#messages)
+    copy.#recent = [...this.#recent]
+    return copy
+  }
+
   in(state: Message['state']): Message[] {
     return this.#messages.filter((message) => message.state === state)
   }
