@@ -55,12 +55,15 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
     while (nodes.length < count) nodes.push(await start(cluster))
     onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.stop()))))
     for (const node of nodes) await node.declareQueue('q', options)
-    await expect.poll(() => nodes.map((node) => node.listPeers().length), SOON).not.toContain(count - 2)
+    await expect
+      .poll(() => nodes.map((node) => node.listPeers().length), SOON)
+      .not.toContain(count - 2)
     return nodes as [Node, ...Node[]]
   }
 
   async function idle(node: Node, queue = 'q', consumers = 1): Promise<void> {
-    const waiting = async () => (await node.anywhere.queues.info(queue)).statistics.waiting_receivers
+    const waiting = async () =>
+      (await node.anywhere.queues.info(queue)).statistics.waiting_receivers
     await expect.poll(waiting, SOON).toBe(consumers)
   }
 
@@ -118,7 +121,9 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
     const handled: unknown[] = []
     node.consume('q', ({ payload }) => handled.push(payload))
     await idle(node)
-    await admin.query('UPDATE mpreg.queue SET paused = true WHERE cluster = $1', [`cluster-${names}`])
+    await admin.query('UPDATE mpreg.queue SET paused = true WHERE cluster = $1', [
+      `cluster-${names}`,
+    ])
     expect(await wereDelivered([await node.send('q', 1)])).toEqual([false])
     expect(handled).toEqual([])
   })

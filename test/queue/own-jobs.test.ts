@@ -17,7 +17,9 @@ const value = fc.oneof(
     withSet: true,
     stringUnit: fc.constantFrom('a', '"', '\\', '\u0001', '\ud800', '😀', '7'),
   }),
-  fc.constantFrom('"\\ud800"', '"\ud800"', '1.0', ' [1] ', '9007199254740993').map((text) => new RawJson(text)),
+  fc
+    .constantFrom('"\\ud800"', '"\ud800"', '1.0', ' [1] ', '9007199254740993')
+    .map((text) => new RawJson(text)),
   fc.constantFrom(250, 300).map(nested),
 )
 const options: fc.Arbitrary<SubmitOptions> = fc.record(
@@ -93,7 +95,10 @@ describe("a node's own jobs", () => {
       { onError() {} },
     )
     const [payload, headers] = [{ to: ['ada'] }, { by: 'test' }]
-    const sending = [node.send('mails', payload, { headers }), node.submit('mails', payload, { headers })] as const
+    const sending = [
+      node.send('mails', payload, { headers }),
+      node.submit('mails', payload, { headers }),
+    ] as const
     payload.to.push('by the sender')
     headers.by = 'the sender'
     const [, job] = await fabric.settle(Promise.all(sending))

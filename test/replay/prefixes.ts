@@ -60,7 +60,8 @@ async function historiesOf(seed: number): Promise<RunExport[]> {
 async function exportAll(node: Node, env: World['env']): Promise<RunExport[]> {
   const runs: RunExport[] = []
   for (const workflow of [true, false].map(workflowOf)) {
-    for (const id of await idsOf(node, env, workflow)) runs.push(await exportRun(node, workflow, id))
+    for (const id of await idsOf(node, env, workflow))
+      runs.push(await exportRun(node, workflow, id))
   }
   return runs
 }

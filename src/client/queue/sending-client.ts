@@ -75,7 +75,9 @@ export abstract class SendingClient {
 
   abstract callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
 
-  /** Makes a call whose arguments the client has built itself. A node's own client needs no frame. */
+  /**
+   * Makes a call whose arguments the client has built itself. A node's own client needs no frame.
+   */
   protected callQueue(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
     return this.callWith(options, fun, ...args)
   }

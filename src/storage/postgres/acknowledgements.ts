@@ -6,7 +6,13 @@
 import { Line } from './gather.ts'
 import type { Query } from './query.ts'
 import type { Claim, SharedRemoved } from './shared-queue-store.ts'
-import { type Claims, type CompletedJob, type Settled, type Settling, settle } from './statements/acknowledge.ts'
+import {
+  type Claims,
+  type CompletedJob,
+  type Settled,
+  type Settling,
+  settle,
+} from './statements/acknowledge.ts'
 import { column, jsonTexts } from './statements/batches.ts'
 
 type Call = readonly [queue: number, claim: Claim]
@@ -28,7 +34,10 @@ export class Acknowledgements {
         weightOf: ([, { result = '' }]) => CALL_CHARACTERS + result.length,
         defer: setImmediate,
         run: (calls) =>
-          this.#run(calls, async (claims) => (await settle[settling](query, claims))[0]?.body ?? ''),
+          this.#run(
+            calls,
+            async (claims) => (await settle[settling](query, claims))[0]?.body ?? '',
+          ),
       })
     this.#owner = owner
     this.#lines = { acknowledge: lineOf('acknowledge'), complete: lineOf('complete') }

@@ -14,7 +14,13 @@ import { sqlStateOf } from './postgres-error.ts'
 import type { Query } from './query.ts'
 import type { SharedAdded, SharedMessage, SharedReplaced } from './shared-queue-store.ts'
 import { column } from './statements/batches.ts'
-import { columnsOf, findOriginal, type Inserted, insertChecked, insertPlain } from './statements/insert.ts'
+import {
+  columnsOf,
+  findOriginal,
+  type Inserted,
+  insertChecked,
+  insertPlain,
+} from './statements/insert.ts'
 
 type Sent = readonly [queue: number, message: SharedMessage]
 

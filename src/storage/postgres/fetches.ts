@@ -13,7 +13,12 @@ import { LostFetches } from './lost-fetches.ts'
 import { afterMicrotasks, type Offer, Offers } from './offers.ts'
 import { wasRolledBack } from './postgres-error.ts'
 import type { Query } from './query.ts'
-import type { SharedAdded, SharedMessage, SharedRequest, SharedTakes } from './shared-queue-store.ts'
+import type {
+  SharedAdded,
+  SharedMessage,
+  SharedRequest,
+  SharedTakes,
+} from './shared-queue-store.ts'
 import type { Statement } from './statement.ts'
 import type { Claims, Settling } from './statements/acknowledge.ts'
 import { column } from './statements/batches.ts'

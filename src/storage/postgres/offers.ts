@@ -16,7 +16,9 @@ export interface Offer {
   readonly reject: (error: unknown) => void
 }
 
-/** After this many fetches in a row that were filled with waiting messages, a backlog is assumed. */
+/**
+ * After this many fetches in a row that were filled with waiting messages, a backlog is assumed.
+ */
 const FULL_FETCHES_MAX = 8
 /** Messages wait no longer than this for a statement that is stuck, for example on a lock. */
 const HOLD_MS_MAX = 100

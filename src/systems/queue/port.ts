@@ -12,10 +12,10 @@ import {
   encodeJson,
   encodeValidated,
   fitsInList,
-  type QueueParameter,
   QUEUE_OPERATIONS,
   type QueueInput,
   type QueueOutput,
+  type QueueParameter,
   RawJson,
   wholeCharacters,
 } from '../../wire/index.ts'
@@ -54,7 +54,9 @@ type PortOperation = keyof typeof ANSWERS
 /** A call whose arguments have been copied. */
 export interface PortCall {
   readonly fun: string
-  /** The arguments in the form that a frame takes, in case the call must take that way after all. */
+  /**
+   * The arguments in the form that a frame takes, in case the call must take that way after all.
+   */
   readonly args: readonly unknown[]
   readonly kwargs: Readonly<Record<string, unknown>>
   /** Returns the answer or a promise of it. The answer of another node is still `RawJson`. */

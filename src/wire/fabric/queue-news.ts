@@ -23,7 +23,9 @@ const queueNews = frameSchema(
     completed: Type.Array(
       Type.Tuple([Type.Integer(), Type.String(), Type.Integer(), Type.String()]),
     ),
-    /** For each queue in which the sender has a consumer, its deliveries of about the last second. */
+    /**
+     * For each queue in which the sender has a consumer, its deliveries of about the last second.
+     */
     delivered: Type.Optional(Type.Array(Type.Tuple([Type.Integer(), Type.Integer()]))),
     /** The sender cannot reach the database, and asks the receiver to write its heartbeat. */
     cut_off: Type.Optional(Type.Boolean()),

@@ -5,10 +5,10 @@ import type { OutputBatch, OutputChange, OutputPage, OutputPosition } from './jo
 import type { CheckpointAnswer, Closing, JobHistoryPage } from './job-steps.ts'
 import {
   type DependencyFailurePolicy,
-  type JobReport,
   JOB_FAILURE_LEASE_SECONDS,
   JOB_RESULT_CHARACTERS_MAX,
   type JobFailure,
+  type JobReport,
 } from './jobs.ts'
 import {
   attempt,

@@ -1,7 +1,7 @@
 /** The entries of `QUEUE_OPERATIONS` with which messages are sent and consumed. */
 import type { QueueSendResult } from './queue.ts'
-import type { ReceivedQueueMessage } from './queue-messages.ts'
 import type { QueueMessageGuarantee } from './queue-guarantees.ts'
+import type { ReceivedQueueMessage } from './queue-messages.ts'
 import {
   attempt,
   local_only,

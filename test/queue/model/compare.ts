@@ -151,11 +151,11 @@ class Comparison {
     const isRoomy = before.in('waiting').length + given.length <= config.max_size
     // There the receive would also change the answers to the sends.
     if (!isRoomy || before.isFair || config.enable_deduplication) return this.#receive(max)
-    const plain = given.map(({ options: { order_key: _, replace_key: __, ...options }, ...send }) => ({
-      ...send,
-      options,
-      isFireAndForget: false,
-    }))
+    // A send that may be refused waits for the earlier ones, which the consumer may take meanwhile.
+    const plain = given.map((send) => {
+      const { fair_key: _, replace_key: __, ...options } = send.options
+      return { ...send, options, isFireAndForget: false }
+    })
     const receiving = this.#queue.receive({ subscriberId: CONSUMER, max })
     const { answers, sends } = this.#beginSends(plain)
     const [actual, results] = await Promise.all([receiving, answers])

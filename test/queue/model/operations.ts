@@ -119,7 +119,12 @@ export const idleSequences = sequences.map(({ operations, options }) => ({
   options: withoutLookUps(options),
   operations: operations.map((one): Operation => {
     if (one.kind === 'reconfigure') return { ...one, options: withoutLookUps(one.options) }
-    return one.kind === 'send' ? { ...one, kind: 'receive while sending', max: 4 } : one
+    if (one.kind !== 'send' && one.kind !== 'receive while sending') return one
+    const sends = one.sends.map((send) => {
+      const { delay_seconds: _, order_key: __, ...others } = send.options
+      return send.content === 0 ? send : { ...send, options: others }
+    })
+    return { max: 6, ...one, kind: 'receive while sending', sends }
   }),
 }))
 

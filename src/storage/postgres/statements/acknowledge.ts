@@ -23,7 +23,9 @@ export interface Claims {
  * prints faster than fractions.
  */
 export type Settled = readonly [
-  removed: readonly (readonly [place: number, hasKey: boolean, us: number, attempt: number])[] | null,
+  removed:
+    | readonly (readonly [place: number, hasKey: boolean, us: number, attempt: number])[]
+    | null,
   completed?: readonly CompletedJob[] | null,
 ]
 

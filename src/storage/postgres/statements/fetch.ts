@@ -19,8 +19,8 @@ export interface Fetch {
   readonly spans: string
   readonly max: number
   /**
-   * The consumer of each message, or null if subscribers of this node get them all. Except in a fair
-   * queue, the last one also gets all further messages.
+   * The consumer of each message, or null if subscribers of this node get them all. Except in a
+   * fair queue, the last one also gets all further messages.
    */
   readonly consumers: readonly string[] | null
   /** Regular expressions, one of which the topic must match. Null means any topic. */

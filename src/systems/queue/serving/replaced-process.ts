@@ -2,8 +2,9 @@
  * Keeps calls to a queue from failing while a reload replaces the process that has it. Such calls
  * wait for the successor, in their order.
  */
-import type { SystemHost } from '../../contract/index.ts'
+
 import type { QueueEntry } from '../../../wire/index.ts'
+import type { SystemHost } from '../../contract/index.ts'
 
 const POLL_MS = 20
 /** How long a successor may take to announce the queue. A queue in memory may never return. */

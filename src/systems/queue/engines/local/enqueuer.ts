@@ -4,7 +4,12 @@
  * afterwards. Only a consumer that is already waiting can get it earlier (see early-delivery.ts).
  */
 
-import { type Added, isNothingToReplace, type JobRow, type Outcome } from '../../../../storage/index.ts'
+import {
+  type Added,
+  isNothingToReplace,
+  type JobRow,
+  type Outcome,
+} from '../../../../storage/index.ts'
 import {
   type DeadLetter,
   errorLine,
