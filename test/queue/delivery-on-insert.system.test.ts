@@ -174,9 +174,9 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
   it('leaves each of three replicas a fifth of the work of one sender', async () => {
     const nodes = await replicas(3)
     const [sender] = nodes
-    const shares = nodes.map(() => 0)
+    const takers: number[] = []
     for (const [at, node] of nodes.entries()) {
-      node.consume('q', () => void (shares[at] = (shares[at] ?? 0) + 1), { concurrency: 16 })
+      node.consume('q', () => takers.push(at), { concurrency: 16 })
       await idle(node)
     }
     let left = 6_000
@@ -184,7 +184,8 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
       while (left-- > 0) await sender.send('q', null)
     }
     await Promise.all(Array.from({ length: 16 }, lane))
-    await expect.poll(() => shares.reduce((sum, share) => sum + share), SOON).toBe(6_000)
+    await expect.poll(() => takers.length, SOON).toBe(6_000)
+    const shares = nodes.map((_, at) => takers.filter((taker) => taker === at).length)
     expect(Math.min(...shares), `${shares}`).toBeGreaterThanOrEqual(6_000 / 5)
   }, 120_000)
 })

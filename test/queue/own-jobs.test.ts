@@ -25,7 +25,7 @@ const value = fc.oneof(
 const options: fc.Arbitrary<SubmitOptions> = fc.record(
   {
     topic: fc.constantFrom('t', 'odd\ud800'),
-    headers: fc.constantFrom({}, { by: 'odd\ud800' }),
+    headers: fc.constantFrom<Record<string, string>>({}, { by: 'odd\ud800' }),
     priority: fc.constantFrom(1, 2),
   },
   { requiredKeys: [] },

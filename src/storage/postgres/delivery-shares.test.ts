@@ -63,7 +63,10 @@ describe('delivery on insert among replicas', () => {
 
   it('is used on an idle queue, whatever the others report', () => {
     let nowMs = 0
-    const shares = new DeliveryShares(expect.unreachable, () => nowMs)
+    const shares = new DeliveryShares(
+      () => expect.unreachable(),
+      () => nowMs,
+    )
     for (; nowMs < 60_000; nowMs += 1_000) {
       expect(shares.mayKeep(QUEUE, ['silent'])).toBe(true)
       shares.delivered(QUEUE, 1)

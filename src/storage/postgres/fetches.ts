@@ -141,7 +141,7 @@ export class Fetches {
       queue,
       spans: cursors.spansOf(queue),
       max: isPushed ? consumers : consumers.length,
-      consumers: isPushed ? null : keyLimits ? consumers : (column(consumers, String) as string[]),
+      consumers: isPushed ? null : consumersFor(request, consumers),
       topics: topics?.map(topicExpression) ?? null,
       lifetimeSeconds,
       owner,
@@ -250,6 +250,12 @@ export class Fetches {
       return alone()
     }
   }
+}
+
+/** A single consumer is named only once, except to the function that serves a fair queue. */
+function consumersFor({ keyLimits }: SharedRequest, all: readonly string[]): readonly string[] {
+  const isSingle = keyLimits === undefined && all.every((consumer) => consumer === all[0])
+  return isSingle ? all.slice(0, 1) : all
 }
 
 /** @param inTurn The same offers, in the order of delivery. */

@@ -104,19 +104,15 @@ export class QueuePort {
     const values: Record<string, unknown> = {}
     let args: readonly unknown[] = []
     for (const [at, [name, parameter, copy]] of entry.parameters.entries()) {
+      let value: unknown
       if (parameter.kind === 'var_positional') {
         const rest = given.slice(at).map(carried)
-        if (rest.includes(UNFIT)) return undefined
         args = [values.queue_name, ...rest]
-        values[name] = rest
-        continue
-      }
-      const value = at < given.length ? given[at] : named[name]
-      const isPayload = at < given.length && name === 'payload'
-      if (value === undefined || (value === null && parameter.default === null))
-        values[name] = 'default' in parameter ? parameter.default : UNFIT
-      else values[name] = isPayload ? carried(value) : copy(value)
-      if (values[name] === UNFIT) return undefined
+        value = rest.includes(UNFIT) ? UNFIT : rest
+      } else if (at >= given.length) value = argumentOf(parameter, named[name], copy)
+      else value = name === 'payload' ? carried(given[at]) : copy(given[at])
+      if (value === UNFIT) return undefined
+      values[name] = value
     }
     const input = values as QueueInput<PortOperation>
     return {
@@ -127,6 +123,12 @@ export class QueuePort {
       read: entry.read,
     }
   }
+}
+
+function argumentOf(parameter: QueueParameter<unknown>, given: unknown, copy: Copy): unknown {
+  const isLeftOut = given === undefined || (given === null && parameter.default === null)
+  if (!isLeftOut) return copy(given)
+  return 'default' in parameter ? parameter.default : UNFIT
 }
 
 /** Lists and dictionaries without values of the application are made by the client for one call. */

@@ -209,8 +209,7 @@ export class PostgresCatalog implements QueueCatalog {
       completed: (job) => this.#numbered(job[0])?.engine.jobs.completedElsewhere(job),
       blocked: (number) => this.#numbered(number) && this.#withNewBlocked.add(number),
     })
-    shared.wakes.shares.awaitedQueues = () =>
-      [...this.#queues.values()].flatMap(({ engine, number }) => (engine.isAwaited ? [number] : []))
+    shared.wakes.shares.awaitedQueues = this.#awaitedQueues
     shared.commits.onReady((number) => this.#numbered(number)?.engine.wakeUps.wakeAllNodes())
     shared.onReplaced((replaced) => {
       for (const one of replaced) this.#numbered(one.queue)?.engine.replaced(one)
@@ -394,6 +393,9 @@ export class PostgresCatalog implements QueueCatalog {
     const guarantee = checkGuarantee(name, given ?? 'at_least_once')
     this.open.routes.add(name, { pattern, guarantee, share })
   }
+
+  readonly #awaitedQueues = (): number[] =>
+    [...this.#queues.values()].filter(({ engine }) => engine.isAwaited).map(({ number }) => number)
 
   #numbered(number: number): SharedQueue | undefined {
     for (const queue of this.#queues.values()) if (queue.number === number) return queue
