@@ -1,6 +1,7 @@
 /**
  * A heap of messages in delivery order: by rank (priority), then redeliveries first, then in send
- * order. Adding a message and taking the first one cost O(log n). Removal is lazy: a removed
+ * order. Most messages arrive in that order, and wait in a plain list at constant cost. For the
+ * others, adding a message and taking the first one cost O(log n). Removal is lazy: a removed
  * message stays in the heap and is skipped, and the heap is rebuilt when half of its entries are
  * such messages.
  */
@@ -29,30 +30,49 @@ export function comesBefore(a: Ordered, b: Ordered): boolean {
 const GONE_MAX = 64
 
 export class MessageHeap<T extends Ordered> {
+  /** The messages that came in order. Those before `#start` have been taken. */
+  #list: (T | undefined)[] = []
+  #start = 0
   #heap: T[] = []
   #gone = 0
 
   get size(): number {
-    return this.#heap.length - this.#gone
+    return this.#entries - this.#gone
+  }
+
+  get #entries(): number {
+    return this.#list.length - this.#start + this.#heap.length
   }
 
   add(message: T): void {
-    heapPush(this.#heap, message, comesBefore)
+    const last = this.#list.at(-1)
+    if (last === undefined || comesBefore(last, message)) this.#list.push(message)
+    else heapPush(this.#heap, message, comesBefore)
   }
 
   first(): T | undefined {
     for (;;) {
-      const first = this.#heap[0]
+      const [listed, top] = [this.#list[this.#start], this.#heap[0]]
+      const isListed = top === undefined || (listed !== undefined && comesBefore(listed, top))
+      const first = isListed ? listed : top
       if (first === undefined || !first.isGone) return first
-      heapPop(this.#heap, comesBefore)
+      this.#remove(first)
       this.#gone--
     }
   }
 
   takeFirst(): T | undefined {
     const first = this.first()
-    if (first !== undefined) heapPop(this.#heap, comesBefore)
+    if (first !== undefined) this.#remove(first)
     return first
+  }
+
+  #remove(first: T): void {
+    if (this.#list[this.#start] !== first) return void heapPop(this.#heap, comesBefore)
+    this.#list[this.#start++] = undefined
+    if (this.#start * 2 < this.#list.length) return
+    this.#list = this.#list.slice(this.#start)
+    this.#start = 0
   }
 
   /** Returns the first `count` messages in order, without removing them. */
@@ -65,7 +85,7 @@ export class MessageHeap<T extends Ordered> {
   /** Records that the `isGone` of one of the heap's messages has become true. */
   noteGone(): void {
     this.#gone++
-    if (this.#gone <= GONE_MAX || this.#gone * 2 <= this.#heap.length) return
+    if (this.#gone <= GONE_MAX || this.#gone * 2 <= this.#entries) return
     for (const message of this.takeAll()) this.add(message)
   }
 
@@ -74,7 +94,11 @@ export class MessageHeap<T extends Ordered> {
    * @returns Its messages, in no particular order.
    */
   takeAll(): T[] {
-    const all = this.#heap.filter((message) => !message.isGone)
+    const all = [...(this.#list.slice(this.#start) as T[]), ...this.#heap].filter(
+      (message) => !message.isGone,
+    )
+    this.#list = []
+    this.#start = 0
     this.#heap = []
     this.#gone = 0
     return all

@@ -86,6 +86,7 @@ export class DeliveryRounds {
   receive(request: ReceiveRequest): ReceivedQueueMessage[] {
     const { bytesMax, max = 1 } = request
     const out: ReceivedQueueMessage[] = []
+    let token: string | undefined
     let bytesLeft = bytesMax ?? Number.POSITIVE_INFINITY
     while (out.length < max && !this.#state.isClosed) {
       const stored = this.#nextFor(request)
@@ -99,7 +100,8 @@ export class DeliveryRounds {
         bytesLeft -= bytes
       }
       this.#pending.take(stored)
-      out.push(this.#lifecycle.receive(stored, request))
+      token ??= this.#lifecycle.newToken()
+      out.push(this.#lifecycle.receive(stored, request, token))
     }
     if (out.length > 0) this.#acknowledgements.answerStored()
     return out
@@ -129,7 +131,8 @@ export class DeliveryRounds {
     stored.early = store(stored)
     messages.set(message.message_id, stored)
     this.#acknowledgements.answerStored()
-    receivers.answer(receiver, [this.#lifecycle.receive(stored, receiver.request)])
+    const token = this.#lifecycle.newToken()
+    receivers.answer(receiver, [this.#lifecycle.receive(stored, receiver.request, token)])
     return true
   }
 

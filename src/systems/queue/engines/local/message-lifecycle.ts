@@ -166,20 +166,26 @@ export class MessageLifecycle {
       this.#setTimeout(stored, stored.deliveredMs + stored.timeoutMs)
   }
 
+  /** Returns the token for the messages of one answer to `receive`. */
+  newToken(): string {
+    this.#tokenPrefix ??= this.#state.env.random.ulid().slice(-8)
+    return `${this.#tokenPrefix}#${++this.#tokens}`
+  }
+
   /**
    * Delivers a message to a consumer that called `receive`. That consumer's acknowledgement
    * completes the message, regardless of the guarantee.
    */
-  receive(stored: StoredMessage, request: ReceiveRequest): ReceivedQueueMessage {
-    this.#tokenPrefix ??= this.#state.env.random.ulid().slice(-8)
-    const token = `${this.#tokenPrefix}#${++this.#tokens}`
+  receive(stored: StoredMessage, request: ReceiveRequest, token: string): ReceivedQueueMessage {
     stored.token = token
     this.#handOut(stored, request)
     this.#measureWait(stored)
     this.#setTimeout(stored, stored.deliveredMs + stored.timeoutMs)
     this.#state.tally.received(1, stored.deliveredMs)
     this.#logDelivery(stored)
-    return { ...stored.message, attempt: stored.attempt, token }
+    const { created_at, delivery_guarantee, message_id, options, payload, topic } = stored.message
+    const { attempt } = stored
+    return { message_id, topic, payload, delivery_guarantee, options, created_at, attempt, token }
   }
 
   #handOut(stored: StoredMessage, request: ReceiveRequest, startedMs?: number): void {
