@@ -64,7 +64,7 @@ const benches: Readonly<
     run: benchQueue,
   },
   postgres: {
-    about: 'messages and jobs in PostgreSQL, beside graphile-worker, pg-boss and BullMQ',
+    about: 'messages and jobs in PostgreSQL, beside graphile-worker, pg-boss, BullMQ and DBOS',
     run: benchPostgres,
   },
   workflows: {
@@ -160,7 +160,7 @@ ${Object.entries(benches)
   --seconds S   length of a run (${SECONDS})
   --minutes M   keeps one system under load for so long, for postgres
   --snapshot    holds a snapshot of the database during those minutes
-  --beside DIR  the other checkout, for versions, queue, fabric and coordination
+  --beside DIR  the other checkout, for versions, queue, postgres, fabric and coordination
   --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, workflows, streams, cache, fabric, coordination and versions`
 
 async function main(args: string[]): Promise<void> {

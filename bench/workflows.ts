@@ -57,7 +57,7 @@ async function compareWithDbos(report: Report, { runs, seconds }: BenchOptions):
         inFlight === 1 ? 'ms/step' : 'steps/s',
         [`mpreg_${inFlight}`, `dbos_${inFlight}`],
         await measurePairs(runs, measure(ours), measure(theirs)),
-        inFlight === 1 ? '<= 1' : '>= 4',
+        inFlight === 1 ? '<= 1' : '>= 7',
       )
     }
   } finally {
