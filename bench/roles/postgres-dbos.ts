@@ -7,6 +7,7 @@ import { INPUT, QUEUE, RESULT, serveLibrary } from '../postgres-role.ts'
 const POLL_MS = 10
 
 const { inFlight, side, url } = INPUT
+/** A job counts before its result is stored, which slightly favours DBOS. */
 const handling = { handled: 0, open: 0 }
 const job = DBOS.registerWorkflow(
   async (_message: object) => {

@@ -13,9 +13,9 @@ async function database(): Promise<string> {
 
 async function jobsIn(clusterId: string, databaseUrl: string): Promise<string[]> {
   const client = await connect({ clusterId, databaseUrl })
-  const { jobs } = await client.jobs('invoices')
+  const { jobs } = await client.jobs.list('invoices')
   await client.close()
-  return jobs.map(({ id }) => id)
+  return jobs.map(({ job_id }) => job_id)
 }
 
 it.runIf(isPostgresNeeded)('keeps the jobs of each customer in one of two databases', async () => {

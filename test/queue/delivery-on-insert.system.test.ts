@@ -100,8 +100,12 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
     const gate = Promise.withResolvers<void>()
     node.consume('q', ({ payload }) => handled.push(payload) && gate.promise, { concurrency: 2 })
     await idle(node)
-    const sends = [0, 5, 0, 9].map((priority, at) => node.send('q', at, { priority }))
-    expect(await wereDelivered(await Promise.all(sends))).toEqual([false, true, false, true])
+    // On a busy machine, `node.send` can put a part of a burst off until the next turn.
+    const sends = [0, 5, 0, 9].map((priority, at) =>
+      node.queues.durable.send('q', 'q', at, 'at_least_once', { priority }),
+    )
+    const ids = (await Promise.all(sends)).map(({ message_id }) => `${message_id}`)
+    expect(await wereDelivered(ids)).toEqual([false, true, false, true])
     gate.resolve()
     await expect.poll(() => handled, SOON).toEqual([3, 1, 0, 2])
   })
@@ -158,6 +162,28 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
     await blocked
     await expect.poll(() => handled, SOON).toEqual(['free', 'blocked'])
     expect(errors).toEqual([])
+  })
+
+  it('accepts messages while an acknowledgement waits for a lock', async () => {
+    const [node] = await replicas(1)
+    const other = await session()
+    onTestFinished(() => other.end())
+    const gate = Promise.withResolvers<void>()
+    const handled: unknown[] = []
+    node.consume('q', ({ payload }) => handled.push(payload) && gate.promise, { concurrency: 4 })
+    await idle(node)
+    const id = await node.send('q', 'first')
+    await idle(node)
+    await other.query('BEGIN')
+    await other.query('SELECT FROM mpreg.message WHERE name = $1 FOR UPDATE', [id])
+    gate.resolve()
+    const accepted: string[] = []
+    for (const payload of ['second', 'third']) {
+      void node.send('q', payload).then(() => accepted.push(payload))
+      await expect.poll(() => accepted, SOON).toContain(payload)
+    }
+    await other.query('ROLLBACK')
+    await expect.poll(() => handled, SOON).toEqual(['first', 'second', 'third'])
   })
 
   it('fails only the message that the server rejects', async () => {

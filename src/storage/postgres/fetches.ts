@@ -6,11 +6,12 @@
  * same moment, the index `message_turn` refuses the second, and that node fetches again.
  */
 
+import { afterMicrotasks } from '../after-microtasks.ts'
 import type { Acknowledgements } from './acknowledgements.ts'
 import type { Cursors } from './cursors.ts'
 import { gathered, isOfOneCall } from './gather.ts'
 import { LostFetches } from './lost-fetches.ts'
-import { afterMicrotasks, type Offer, Offers } from './offers.ts'
+import { type Offer, Offers } from './offers.ts'
 import { wasRolledBack } from './postgres-error.ts'
 import type { Query } from './query.ts'
 import type {

@@ -5,11 +5,13 @@
  * A node that cannot reach the database is not dead. It tells the nodes to which it is linked, and
  * they write its heartbeat together with their own.
  */
+
 import { failureOf } from '../errors.ts'
 import { sharedError } from './postgres-error.ts'
 import type { Query } from './query.ts'
 import { DEAD_SECONDS } from './replicas.ts'
 import { statement } from './statement.ts'
+import { lookedUp } from './statements/looked-up.ts'
 
 const BEAT_MS = 3_000
 /** A node asks for help if its heartbeat has not been written after this time. */
@@ -91,7 +93,7 @@ const rescue = statement<{ owners: readonly string[] }>(`
   UPDATE mpreg.message m SET due = now(), owner = NULL
   FROM ended JOIN mpreg.queue q USING (cluster)
   WHERE EXISTS (SELECT FROM ended)
-    AND m.queue = q.number AND m.due IS NOT NULL AND m.died IS NULL
+    AND ${lookedUp('m.queue', 'q.number')} AND m.due IS NOT NULL AND m.died IS NULL
     AND starts_with(m.consumers[1], 'consumer_' || ended.id)`)
 
 /** Marks this node as dead, and requeues the messages that its subscribers were processing. */

@@ -335,7 +335,7 @@ export const removeBlocked = statement<{ queue: number }>(`
   UPDATE mpreg.job
   SET state = 'removed', ended = now(), children = coalesce(after, children), after = NULL,
       message = NULL, results = '{}'
-  WHERE queue = @queue AND state IN ('blocked', 'suspended')
+  WHERE queue + 0 = @queue AND state IN ('blocked', 'suspended')
   RETURNING name`)
 
 /** Deletes the dead letter first, because a redrive locks it before it locks the job. */

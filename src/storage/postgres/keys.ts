@@ -96,11 +96,11 @@ export async function waitingByKey(
 
 const assignEmptyKey = statement<{ queue: number }>(`
   UPDATE mpreg.message SET fair_key = ''
-  WHERE id IN (
+  WHERE id = ANY (ARRAY(
     SELECT id FROM mpreg.message
     WHERE queue = @queue AND due IS NULL AND died IS NULL AND fair_key IS NULL
     LIMIT ${AT_ONCE}
-    FOR UPDATE SKIP LOCKED)`)
+    FOR UPDATE SKIP LOCKED))`)
 
 /** Gives a fair key to the messages that nodes of older releases have added without one. */
 export async function adoptKeyless(query: Query, queue: number): Promise<void> {

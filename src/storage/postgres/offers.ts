@@ -8,6 +8,7 @@
  * fetch and in an ordinary insert at the same time. Messages that are sent together take the same
  * way, so that the one with the highest priority comes first.
  */
+import { afterMicrotasks } from '../after-microtasks.ts'
 import type { SharedAdded, SharedMessage } from './shared-queue-store.ts'
 
 export interface Offer {
@@ -26,11 +27,6 @@ const HOLD_MS_MAX = 100
 const PAUSE_MS = 1_000
 const TAKEN_MAX = 1_000
 const TAKEN_CHARACTERS_MAX = 1_000_000
-
-/** A `nextTick` that is requested from a microtask runs after all other microtasks. */
-export function afterMicrotasks(run: () => void): void {
-  queueMicrotask(() => process.nextTick(run))
-}
 
 export class Offers {
   readonly #insert: (message: SharedMessage) => Promise<SharedAdded>

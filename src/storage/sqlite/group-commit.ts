@@ -6,7 +6,9 @@
  * Callers rely on this guarantee: calls made in one callback and its microtasks share a
  * transaction, unless one of them blocks or fails.
  */
+
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
+import { afterMicrotasks } from '../after-microtasks.ts'
 import type { Call } from '../calls.ts'
 import { errorOf, StorageError, storageClosed } from '../errors.ts'
 import type { Outcome } from '../storage.ts'
@@ -165,9 +167,8 @@ export class GroupCommit {
   #scheduleWithinTurn(): void {
     if (this.#isScheduledWithinTurn) return
     this.#isScheduledWithinTurn = true
-    // A `nextTick` requested from a microtask runs after all other microtasks, which may still add
-    // calls to the transaction.
-    queueMicrotask(() => process.nextTick(() => this.#postWithinTurn()))
+    // Other microtasks may still add calls to the transaction.
+    afterMicrotasks(() => this.#postWithinTurn())
   }
 
   #postWithinTurn(): void {

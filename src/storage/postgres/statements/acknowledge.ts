@@ -2,9 +2,11 @@
  * The SQL that acknowledges messages in bulk. Each piece defines the table `settled` of a WITH
  * clause, so that it can also be part of a fetch. Its only value is {@link Settled} as JSON text.
  */
+
 import { type Statement, statement } from '../statement.ts'
 import { batchOf } from './batches.ts'
 import { TIMEOUT_SECONDS } from './deliveries.ts'
+import { lookedUp } from './looked-up.ts'
 
 /** The columns of the acknowledgements. See batches.ts. */
 export interface Claims {
@@ -56,7 +58,7 @@ export const SETTLING = {
   removed AS (
     DELETE FROM mpreg.message m
     USING ${batchOf(CLAIMS)} c
-    WHERE m.queue = c.queue AND m.name = c.name
+    WHERE ${lookedUp('m.queue', 'c.queue')} AND m.name = c.name
       AND m.consumers IS NOT NULL AND coalesce(m.due > now(), false)
       AND (c.attempt IS NULL OR m.attempt = c.attempt) AND (c.token IS NULL OR m.token = c.token)
       AND CASE
@@ -71,7 +73,7 @@ export const SETTLING = {
   removed AS (
     DELETE FROM mpreg.message m
     USING ${batchOf({ ...CLAIMS, result: '@results json text' })} c
-    WHERE m.queue = c.queue AND m.name = c.name AND coalesce(m.due > now(), false)
+    WHERE ${lookedUp('m.queue', 'c.queue')} AND m.name = c.name AND coalesce(m.due > now(), false)
       AND c.consumer = ANY (m.consumers) AND (c.attempt IS NULL OR m.attempt = c.attempt)
       AND (c.token IS NULL OR m.token = c.token)
     RETURNING c.place, c.result, m.queue, m.name, m.attempt, m.consumers, m.due, m.pulled_for,

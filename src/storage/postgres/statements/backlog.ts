@@ -1,6 +1,8 @@
 /** Statements that list, remove and move the messages that wait for their delivery. */
+
 import type { SharedChoice, SharedWaiting } from '../shared-queue-store.ts'
 import { statement } from '../statement.ts'
+import { lookedUp } from './looked-up.ts'
 import { DELAYED, READY } from './message-states.ts'
 import { type Bounds, locked, readyIn, spansOf, TIMED } from './spans.ts'
 
@@ -51,12 +53,12 @@ const purge = (state: string) =>
   statement<{ queue: number; sentUntil: number | undefined }, { count: number }>(`
     WITH purged AS (
       DELETE FROM mpreg.message
-      WHERE id IN (
+      WHERE id = ANY (ARRAY(
         SELECT id FROM mpreg.message
         WHERE queue = @queue AND ${state}
           AND (@sentUntil::float8 IS NULL OR sent <= to_timestamp(@sentUntil))
         LIMIT ${PURGED_AT_ONCE}
-        FOR UPDATE SKIP LOCKED)
+        FOR UPDATE SKIP LOCKED))
       RETURNING id)
     SELECT count(*) AS count FROM purged`)
 export const purgeReady = purge(READY)
@@ -84,7 +86,7 @@ export const reserveMessages = statement<
     UPDATE mpreg.message m
     SET consumers = ARRAY[@mover::text], due = now() + @seconds::float8 * interval '1 s'
     FROM chosen c
-    WHERE m.id = c.id
+    WHERE ${lookedUp('m.id', 'c.id')}
     RETURNING m.id, m.rank, m.body)
   SELECT body FROM reserved
   ORDER BY rank DESC, id`)

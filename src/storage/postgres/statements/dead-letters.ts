@@ -7,6 +7,7 @@ import { OWN_DELIVERIES_MAX } from '../functions/fragments.ts'
 import type { SharedLetter, SharedLetterNote, SharedMessage } from '../shared-queue-store.ts'
 import { statement } from '../statement.ts'
 import type { MovedIds } from './backlog.ts'
+import { lookedUp } from './looked-up.ts'
 import { DEAD } from './message-states.ts'
 
 interface Selection {
@@ -75,12 +76,12 @@ export const insertLetter = statement<SharedMessage & SharedLetter & { queue: nu
 
 export const pruneLetters = statement<{ queue: number; kept: number }>(`
   DELETE FROM mpreg.message
-  WHERE id IN (
+  WHERE id = ANY (ARRAY(
     SELECT id FROM mpreg.message
     WHERE queue = @queue AND ${DEAD}
     ORDER BY died DESC, id DESC
     OFFSET @kept
-    FOR UPDATE SKIP LOCKED)
+    FOR UPDATE SKIP LOCKED))
   RETURNING id`)
 
 /**
@@ -106,5 +107,5 @@ export const redriveLetters = statement<Selection>(`
       END,
       deliveries_max = CASE WHEN NOT starts_with(m.body, '[ ') THEN m.deliveries_max ELSE ${OWN_DELIVERIES_MAX} END
   FROM back
-  WHERE m.id = back.id
+  WHERE ${lookedUp('m.id', 'back.id')}
   RETURNING m.id`)

@@ -1,4 +1,5 @@
 /** Statements about messages that are in flight, and about deadlines that have passed. */
+
 import { JOB_PROGRESS_KEPT } from '../../../wire/index.ts'
 import { JOB_PARTS, JOB_POSTPONED_SECONDS } from '../../job-table.ts'
 import { REPLACED_GRACE } from '../key-schema.ts'
@@ -10,6 +11,7 @@ import type {
   SharedOutcome,
 } from '../shared-queue-store.ts'
 import { statement } from '../statement.ts'
+import { lookedUp } from './looked-up.ts'
 import { IN_FLIGHT } from './message-states.ts'
 import { type Bounds, locked, TIMED } from './spans.ts'
 
@@ -146,7 +148,7 @@ const APPLY_FAILURES = `
   cancelled AS (
     DELETE FROM mpreg.message m
     USING failure f
-    WHERE m.id = f.id AND f.deliveries_max = 0
+    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max = 0
     RETURNING m.queue, m.name),
   failed AS (
     UPDATE mpreg.message m
@@ -162,7 +164,7 @@ const APPLY_FAILURES = `
           CASE WHEN f.wait > 0 THEN now() + f.wait * interval '1 s' END)
         END
     FROM failure f
-    WHERE m.id = f.id AND f.deliveries_max > 0
+    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max > 0
     RETURNING m.queue, m.name, f.dies, m.replace_key)
   SELECT queue, name AS id, dies AS "isDead", false AS "isCancelled", replace_key AS "replaceKey"
   FROM failed
@@ -226,9 +228,9 @@ export const reclaimOverdue = statement<Sweep, SharedOutcome & LeftFlight>(`
 /** Marks delayed messages as ready once their delay is over. */
 export const promoteDelayed = statement<Sweep, { queue: number }>(`
   UPDATE mpreg.message SET due = NULL
-  WHERE id IN (
+  WHERE id = ANY (ARRAY(
     SELECT m.id
     FROM mpreg.queue q
     CROSS JOIN ${lockOverdue('consumers IS NULL AND NOT is_replaced', 'id')}
-    WHERE q.cluster = @cluster)
+    WHERE q.cluster = @cluster))
   RETURNING queue`)

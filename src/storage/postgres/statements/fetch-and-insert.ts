@@ -21,15 +21,19 @@ const WITH_KEYS = {
 }
 
 /**
- * An id that is not known yet can still belong to an application's open transaction. The consumers
- * must not wait for that.
+ * The senders must not wait for a lock on an acknowledged message. Nor must the consumers wait for
+ * an application's open transaction that has sent the same id.
  */
-const ARE_IDS_FREE = `set_config('lock_timeout', '20ms', true) IS NOT NULL AND NOT EXISTS (
+const LIMIT_WAITS = "(SELECT set_config('lock_timeout', '20ms', true)) IS NOT NULL"
+
+/** The range keeps the planner from reading the whole index of states for a job. */
+const ARE_IDS_FREE = `${LIMIT_WAITS} AND NOT EXISTS (
       SELECT FROM sent
       WHERE repeat_key IS NOT NULL AND coalesce(
         (SELECT true FROM mpreg.fingerprint WHERE queue = @queue AND text = sent.repeat_key),
         (SELECT true FROM mpreg.message WHERE queue = @queue AND name = sent.name),
-        (SELECT true FROM mpreg.job WHERE queue = @queue AND name = sent.name)))`
+        (SELECT true FROM mpreg.job WHERE queue = @queue AND name BETWEEN sent.name AND sent.name
+          ORDER BY name LIMIT 1)))`
 
 const REMEMBER_IDS = `
   remembered AS (
@@ -66,7 +70,7 @@ const build = (hasIds: boolean, settling?: Settling): Statement<Fetch & Offered,
     FROM room, sent
     WHERE is_free
     ORDER BY place)
-  ${settling === undefined ? '' : `${SETTLED_ROW} UNION ALL`}
+  ${settling === undefined ? '' : `${SETTLED_ROW} WHERE ${LIMIT_WAITS} UNION ALL`}
   SELECT -1 AS place,
     CASE WHEN is_free THEN least(places, cardinality(@newIds))::integer ELSE -1 END AS attempt,
     '' AS body, false AS "hasKey", date_part('epoch', now()) AS wait

@@ -4,6 +4,7 @@ import { inSlotStages } from '../job-slots.ts'
 import type { SharedTaken } from '../shared-queue-store.ts'
 import { type Statement, statement } from '../statement.ts'
 import { type Claims, SETTLING, type Settling } from './acknowledge.ts'
+import { lookedUp } from './looked-up.ts'
 import { READY } from './message-states.ts'
 import { locked, readyIn } from './spans.ts'
 
@@ -100,7 +101,7 @@ export const DELIVER = `
           ELSE m.pulled_for
         END
     FROM placed
-    WHERE m.id = placed.id
+    WHERE ${lookedUp('m.id', 'placed.id')}
     RETURNING place, m.attempt, m.body, m.key IS NOT NULL AS "hasKey")`
 
 const unlimited = (hasKeys: boolean): Statement<Fetch, Fetched> =>

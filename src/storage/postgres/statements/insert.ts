@@ -78,8 +78,11 @@ export const insertChecked = statement<Columns, Inserted>(`
     })} s
     WHERE NOT EXISTS (
         SELECT FROM mpreg.fingerprint f
-        WHERE f.queue = s.queue AND f.text IN (s.fingerprint, s.repeat_key) AND f.ends > now())
-      AND NOT EXISTS (SELECT FROM mpreg.message m WHERE m.queue = s.queue AND m.name = s.name)
+        WHERE f.queue = s.queue AND f.text IN (s.fingerprint, s.repeat_key)
+          AND coalesce(f.ends > now(), false)
+        OFFSET 0)
+      AND NOT EXISTS (
+        SELECT FROM mpreg.message m WHERE m.queue = s.queue AND m.name = s.name OFFSET 0)
       AND (NOT must_replace OR EXISTS (
         SELECT FROM mpreg.message m
         WHERE m.queue + 0 = s.queue AND m.replace_key = s.replace_key AND ${REPLACEABLE}))

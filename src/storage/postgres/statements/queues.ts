@@ -214,8 +214,8 @@ export const pruneKeyRates = statement(`
 
 export const pruneFingerprints = statement(`
   DELETE FROM mpreg.fingerprint
-  WHERE (queue, text) IN (
-    SELECT queue, text FROM mpreg.fingerprint
+  WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM mpreg.fingerprint
     WHERE ends <= now()
     LIMIT ${PRUNED_AT_ONCE}
-    FOR UPDATE SKIP LOCKED)`)
+    FOR UPDATE SKIP LOCKED))`)

@@ -128,7 +128,8 @@ const DUE_SOON = "due <= now() + @aheadSeconds::float8 * interval '1 s'"
 /** Finds the messages that are ready or in flight, or whose delay will soon be over. */
 export const surveyQueues = statement<SurveyParameters, Surveyed>(`
   WITH audited AS MATERIALIZED (
-    SELECT queue, rank, id / @blockIds::bigint AS block, min(due) AS due FROM mpreg.message
+    SELECT queue + 0 AS queue, rank, id / @blockIds::bigint AS block, min(due) AS due
+    FROM mpreg.message
     WHERE id >= @auditFromId::bigint AND id < @auditToId::bigint AND died IS NULL
       AND (due IS NULL OR consumers IS NOT NULL OR ${DUE_SOON})
     GROUP BY 1, 2, 3)
