@@ -46,7 +46,8 @@ export interface Measured {
 
 export interface Contender {
   readonly url: string
-  warmUp(): Promise<void>
+  /** Runs at least one burst, which also reopens the connections that have closed during a rest. */
+  warmUp(ms?: number): Promise<void>
   measure(seconds: number): Promise<Measured>
   /** Returns the milliseconds from the send of one message to the start of its handler. */
   latency(): Promise<number>
@@ -104,9 +105,10 @@ export async function startContender(server: PostgresServer, setUp: SetUp): Prom
   return {
     url,
     measure,
-    async warmUp() {
-      const endMs = performance.now() + WARM_UP_MS
-      while (performance.now() < endMs) await measure(WARM_UP_BURST_SECONDS)
+    async warmUp(ms = WARM_UP_MS) {
+      const endMs = performance.now() + ms
+      do await measure(WARM_UP_BURST_SECONDS)
+      while (performance.now() < endMs)
     },
     async latency() {
       const [[producer], [consumer]] = [producers, consumers] as [

@@ -57,8 +57,6 @@ const SCALES = [1, 3, 10]
 const RUNS_MAX = 7
 const IDLE_SENDS = 15
 const IDLE_MS = 25
-/** A system that was frozen first catches up on its timers. */
-const THAW_MS = 50
 /** All systems of a comparison are connected at once. */
 const CONNECTIONS_MAX = 200
 
@@ -148,7 +146,7 @@ async function inTurns<T>(
     for (let run = 0; run < Math.min(runs, RUNS_MAX); run++)
       for (const [contender, own] of run % 2 === 0 ? samples : [...samples].reverse()) {
         contender.rest(false)
-        await sleep(THAW_MS)
+        await contender.warmUp(0)
         own.push(await measure(contender))
         contender.rest(true)
       }

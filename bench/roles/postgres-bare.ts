@@ -32,7 +32,7 @@ const SETTLE =
     : `${REMOVE}, completed AS (
         UPDATE mpreg.job j
         SET state = 'completed', ended = now(), attempts = 1, result = '${JSON.stringify(RESULT)}'
-        FROM removed WHERE j.queue = ${queue} AND j.name = removed.name)`
+        WHERE j.queue = ${queue} AND j.name = ANY (ARRAY(SELECT name FROM removed)))`
 const insert = (delivery: string): string => `
   WITH ${SETTLE}
   INSERT INTO mpreg.message (queue, name, topic, rank, body, job_facts, deliveries_max, pulled_for,
