@@ -4,6 +4,7 @@ import { statement as real } from '../../src/storage/postgres/statement.ts'
 
 export const declared: { place: string; text: string; parameters: number }[] = []
 
+/** @public The hook below gives it to the storage in place of the real function. */
 export function statement(sql: string): unknown {
   const place = /postgres\/([\w/-]+\.ts:\d+)/.exec(String(new Error('here').stack))?.[1] ?? ''
   async function note(text: string, values: readonly unknown[] = []): Promise<never[]> {

@@ -51,8 +51,10 @@ describe.runIf(isPostgresNeeded)('the plans of statements', () => {
    * Lists the scans that read a large table, or a complete index of one, without its first column.
    */
   async function wholeScans(): Promise<string[]> {
-    const { rows } =
-      await admin.query(`SELECT relname AS name, pg_get_indexdef(oid, 1, false) AS first
+    const { rows } = await admin.query<{
+      name: string
+      first: string
+    }>(`SELECT relname AS name, pg_get_indexdef(oid, 1, false) AS first
       FROM pg_index JOIN pg_class ON oid = indexrelid WHERE indpred IS NULL`)
     const firstOf = new Map(rows.map(({ first, name }) => [name, first]))
     const found: string[] = []
@@ -60,8 +62,10 @@ describe.runIf(isPostgresNeeded)('the plans of statements', () => {
     for (const { parameters, place, text } of declared) {
       await admin.query(`DEALLOCATE ALL; PREPARE p AS ${text}`)
       const nulls = parameters === 0 ? '' : `(${new Array(parameters).fill('NULL')})`
-      const [explained] = (await admin.query(`EXPLAIN (FORMAT JSON) EXECUTE p${nulls}`)).rows
-      for (const scan of nodesOf(explained['QUERY PLAN'][0].Plan)) {
+      const explained = await admin.query<{ 'QUERY PLAN': [{ Plan: Plan }] }>(
+        `EXPLAIN (FORMAT JSON) EXECUTE p${nulls}`,
+      )
+      for (const scan of explained.rows.flatMap((row) => nodesOf(row['QUERY PLAN'][0].Plan))) {
         if (!LARGE.test(scan['Relation Name']) || !/^(Seq|Index)/.test(scan['Node Type'])) continue
         const index = scan['Index Name']
         const first = index === undefined ? 'no index' : firstOf.get(index)

@@ -23,7 +23,6 @@ export {
   mergedPages,
   unsuccessfulJobs,
 } from './jobs/job-inspection.ts'
-export type { PortCall } from './port.ts'
 export type { QueuesSnapshot } from './registry/queue-registry.ts'
 export type { ScheduleInit } from './registry/schedules.ts'
 export type { ClusterSendInit } from './remote/cross-cluster/cluster-send-options.ts'
@@ -32,5 +31,6 @@ export type { QueueFederationSnapshot, RemoteSendInit } from './remote/federatio
 export type { GlobalSubscriptionInit } from './remote/global-subscriptions.ts'
 export { LostQueues } from './remote/lost-queues.ts'
 export type { QueueSystemSnapshot } from './serving/metrics.ts'
+export type { PortCall } from './serving/port-call.ts'
 export type { QueueApi } from './serving/queue-api.ts'
 export { queueSystem } from './system.ts'

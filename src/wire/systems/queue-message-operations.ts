@@ -1,7 +1,7 @@
 /** The entries of `QUEUE_OPERATIONS` with which messages are sent and consumed. */
+import type { RawJson } from '../codec/json.ts'
 import type { QueueSendResult } from './queue.ts'
 import type { QueueMessageGuarantee } from './queue-guarantees.ts'
-import type { ReceivedQueueMessage } from './queue-messages.ts'
 import {
   attempt,
   local_only,
@@ -36,6 +36,14 @@ const delivery_guarantee = optional<QueueMessageGuarantee>(
   'fire_and_forget, at_least_once, broadcast or quorum',
   'at_least_once',
 )
+
+/**
+ * The parts of a `ReceivedQueueMessage` that are objects. Its full type needs the codecs of nodes.
+ */
+interface Received {
+  readonly payload: RawJson
+  readonly options: { readonly headers: object }
+}
 
 export const MESSAGE_OPERATIONS = {
   queue_send: {
@@ -122,7 +130,7 @@ export const MESSAGE_OPERATIONS = {
         false,
       ),
     },
-    output: output<readonly ReceivedQueueMessage[]>('list[dict]'),
+    output: output<readonly Received[]>('list[dict]'),
   },
   queue_cancel_receive: {
     summary: 'Ends the waiting queue_receive of a consumer without a message, so that it can stop.',

@@ -10,17 +10,17 @@ import type { QueueFault } from '../diagnosis/faults.ts'
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { MaybePromise } from '../front/intake.ts'
 import type { Queue } from '../front/queue.ts'
-import type { QueuePort } from '../port.ts'
 import type { LocalCatalog } from '../registry/local-catalog.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
+import type { Port } from './port-call.ts'
 
 export interface QueueApi extends Pick<QueueRegistry, 'get' | 'list'> {
   readonly registry: QueueRegistry
   /** The catalog of the registry, unless the queues are in PostgreSQL. */
   readonly local: LocalCatalog | undefined
   readonly anywhere: FabricQueues
-  readonly port: Pick<QueuePort, 'prepare'>
+  readonly port: Port
   readonly outputs: {
     read(queue: Queue, id: string, request: OutputRequest): Promise<OutputPage>
     /** Takes a `fabric-output` frame. */

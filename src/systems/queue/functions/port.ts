@@ -7,7 +7,7 @@
  * makes a call, and parsed anew for each answer. A call with an argument that a node would refuse
  * takes the way of a frame instead, which gives it the usual error.
  */
-import type { Call } from '../../rpc/index.ts'
+import type { Call } from '../../../rpc/index.ts'
 import {
   encodeJson,
   encodeValidated,
@@ -18,10 +18,11 @@ import {
   type QueueParameter,
   RawJson,
   wholeCharacters,
-} from '../../wire/index.ts'
-import type { SystemFunction } from '../contract/index.ts'
-import { implementationOf } from './functions/queue-operation.ts'
-import type { QueueAccess } from './serving/queue-access.ts'
+} from '../../../wire/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
+import type { Port, PortCall } from '../serving/port-call.ts'
+import type { QueueAccess } from '../serving/queue-access.ts'
+import { implementationOf } from './queue-operation.ts'
 
 const asItIs = <T>(answer: T): T => answer
 
@@ -51,20 +52,6 @@ const ANSWERS = {
 
 type PortOperation = keyof typeof ANSWERS
 
-/** A call whose arguments have been copied. */
-export interface PortCall {
-  readonly fun: string
-  /**
-   * The arguments in the form that a frame takes, in case the call must take that way after all.
-   */
-  readonly args: readonly unknown[]
-  readonly kwargs: Readonly<Record<string, unknown>>
-  /** Returns the answer or a promise of it. The answer of another node is still `RawJson`. */
-  run(call: Call): unknown
-  /** Returns the caller's copy of an answer. */
-  read(answer: unknown): unknown
-}
-
 interface Entry {
   readonly parameters: readonly (readonly [name: string, QueueParameter<unknown>, Copy])[]
   run(input: QueueInput<PortOperation>, call: Call): unknown
@@ -76,7 +63,7 @@ const UNFIT = Symbol('unfit')
 
 type Copy = (given: unknown) => unknown
 
-export class QueuePort {
+export class QueuePort implements Port {
   readonly #access: QueueAccess
   readonly #entries = new Map<string, Entry>()
 
@@ -93,7 +80,6 @@ export class QueuePort {
     }
   }
 
-  /** Returns undefined if the call must take the way of a frame. */
   prepare(
     fun: string,
     given: readonly unknown[],
