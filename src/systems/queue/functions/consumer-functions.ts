@@ -120,7 +120,8 @@ function receiveFunction(
       return queue.receive(request)
     })
   }
-  return operation('queue_receive', receive, { encode: createReceivedText() })
+  const encode = createReceivedText() as (messages: readonly object[]) => RawJson
+  return operation('queue_receive', receive, { encode })
 }
 
 /** A null token means that there is none, as it does in the other functions. */
