@@ -72,8 +72,8 @@ export const jobSequences = fc.record({
 export type JobSequence = typeof jobSequences extends fc.Arbitrary<infer T> ? T : never
 
 const rules = { maxRetries: 0, timeoutSeconds: PERIOD_SECONDS, ttlSeconds: null }
-const submit = (id: 'a' | 'b', after: number[]): JobOperation => ({
-  ...{ kind: 'submit', id, after, policy: 'run' },
+const submit = (id: 'a' | 'b', after: number[], policy: 'run' | 'fail' = 'run'): JobOperation => ({
+  ...{ kind: 'submit', id, after, policy },
   ...{ orderKey: undefined, delaySeconds: undefined },
 })
 const work = (...requests: JobRequest[]): JobOperation[] => [
@@ -102,6 +102,18 @@ export const RARE_SEQUENCES: readonly JobSequence[] = [
       ...work({ kind: 'complete' }),
       ...work({ kind: 'suspend', behind: 0, seconds: null }, { kind: 'cancel' }),
       { kind: 'retry', job: 1 },
+    ],
+  },
+  // A job does not keep the error of a dependency that has failed again without one.
+  {
+    rules,
+    operations: [
+      submit('a', []),
+      submit('b', [0], 'fail'),
+      ...work({ kind: 'fail', isFinal: false, hasError: true }),
+      { kind: 'redrive' },
+      ...work({ kind: 'fail', isFinal: false, hasError: false }),
+      submit('a', []),
     ],
   },
 ]

@@ -246,15 +246,12 @@ export class JobDependencies {
   }
 
   async #fail({ id, queue }: Followed, { dependency, reason, thrown }: Failure): Promise<void> {
-    if (thrown !== undefined) {
-      const value = JSON.stringify({ reason, error: thrown } satisfies InheritedError)
-      const name = JOB_PARTS.inheritedError
-      // PostgreSQL does not replace a part. An equal one is from another replica, and must stay.
-      const [stored] = await queue.jobs.parts(id, name, '')
-      if (stored !== undefined && stored.value !== value)
-        await queue.jobs.removeParts([{ id, name }])
-      await queue.jobs.addParts([{ id, name, value }])
-    }
+    const value = thrown && JSON.stringify({ reason, error: thrown } satisfies InheritedError)
+    const name = JOB_PARTS.inheritedError
+    // PostgreSQL does not replace a part. An equal one is from another replica, and must stay.
+    const [stored] = await queue.jobs.parts(id, name, '')
+    if (stored !== undefined && stored.value !== value) await queue.jobs.removeParts([{ id, name }])
+    if (value !== undefined) await queue.jobs.addParts([{ id, name, value }])
     await queue.jobs.failBlocked(id, reason, dependency)
   }
 
