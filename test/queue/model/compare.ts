@@ -160,14 +160,26 @@ class Comparison {
     const { answers, sends } = this.#beginSends(plain)
     const [actual, results] = await Promise.all([receiving, answers])
     const received = actual.map(({ attempt, message_id }) => [message_id, attempt])
-    const explained = [max, 0].some((first) => {
-      this.#model = before.copy()
-      const early = this.#model.receive(first, [])
-      this.#compareAnswers(sends, results)
-      const late = this.#model.receive(first === 0 ? max : actual.length - early.length, [])
-      const expected = [...early, ...late].map(({ attempts, id }) => [id, attempts])
-      return isDeepStrictEqual(received, expected)
-    })
+    // A send that repeats an id waits for the original, so the consumer may also come just before
+    // it.
+    const repeats = sends.flatMap(({ id }, at) =>
+      id !== undefined && sends.findIndex((send) => send.id === id) < at ? [at] : [],
+    )
+    const orders = [
+      { at: 0, first: max },
+      { at: 0, first: 0 },
+    ]
+    const explained = [...orders, ...repeats.map((at) => ({ at, first: max }))].some(
+      ({ at, first }) => {
+        this.#model = before.copy()
+        this.#compareAnswers(sends.slice(0, at), results.slice(0, at))
+        const early = this.#model.receive(first, [])
+        this.#compareAnswers(sends.slice(at), results.slice(at))
+        const late = this.#model.receive(first === 0 ? max : actual.length - early.length, [])
+        const expected = [...early, ...late].map(({ attempts, id }) => [id, attempts])
+        return isDeepStrictEqual(received, expected)
+      },
+    )
     ok(explained, `no order of the receive and the sends explains ${received.join(' ')}`)
     for (const { attempt, message_id: id } of actual) this.#deliveries.unshift([id, attempt])
   }

@@ -116,4 +116,20 @@ export const RARE_SEQUENCES: readonly JobSequence[] = [
       submit('a', []),
     ],
   },
+  // The output from before a suspension is discarded, also if the job completes before it is read.
+  {
+    rules,
+    operations: [
+      submit('a', []),
+      { kind: 'receive', consumer: 'ada', max: 1 },
+      { kind: 'write output', delivery: 0 },
+      {
+        kind: 'one after another',
+        delivery: 0,
+        requests: [{ kind: 'suspend', behind: 0, seconds: null }],
+      },
+      { kind: 'signal', job: 0, key: 'k' },
+      ...work({ kind: 'complete' }),
+    ],
+  },
 ]

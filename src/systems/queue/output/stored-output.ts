@@ -117,7 +117,10 @@ export class StoredOutput {
     const job = await this.#jobs.stored(this.#id)
     const ended = job?.attemptLog.find((entry) => isSame(delivery, entry))
     const { error, state } = await this.#report()
-    const hasCompleted = state === 'completed' && ended?.ended_at != null && ended.error === null
+    // A delivery that suspends its job also ends without an error, but it is not the last one.
+    const isLast = isSame(delivery, job?.attemptLog.at(-1))
+    const hasCompleted =
+      state === 'completed' && isLast && ended?.ended_at != null && ended.error === null
     // The chunks of a cancelled delivery stay undecided, because a retry discards them after all.
     const hasEndedWithJob = 1000 * (ended?.ended_at ?? 0) > (job?.sinceMs ?? 0) - ROUNDING_MS
     const isCancelled = state === 'cancelled' && ended?.error === error && hasEndedWithJob
