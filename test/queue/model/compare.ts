@@ -160,16 +160,14 @@ class Comparison {
     const { answers, sends } = this.#beginSends(plain)
     const [actual, results] = await Promise.all([receiving, answers])
     const received = actual.map(({ attempt, message_id }) => [message_id, attempt])
-    // A send that repeats an id waits for the original, so the consumer may also come just before
-    // it.
-    const repeats = sends.flatMap(({ id }, at) =>
-      id !== undefined && sends.findIndex((send) => send.id === id) < at ? [at] : [],
-    )
+    // PostgreSQL stores a burst that repeats an id one by one, so the consumer may come in between.
+    const ids = sends.flatMap(({ id }) => id ?? [])
+    const gaps = new Set(ids).size < ids.length ? [...sends.keys()] : []
     const orders = [
       { at: 0, first: max },
       { at: 0, first: 0 },
     ]
-    const explained = [...orders, ...repeats.map((at) => ({ at, first: max }))].some(
+    const explained = [...orders, ...gaps.map((at) => ({ at, first: max }))].some(
       ({ at, first }) => {
         this.#model = before.copy()
         this.#compareAnswers(sends.slice(0, at), results.slice(0, at))
