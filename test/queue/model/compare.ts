@@ -160,9 +160,10 @@ class Comparison {
     const { answers, sends } = this.#beginSends(plain)
     const [actual, results] = await Promise.all([receiving, answers])
     const received = actual.map(({ attempt, message_id }) => [message_id, attempt])
-    // PostgreSQL stores a burst that repeats an id one by one, so the consumer may come in between.
+    // PostgreSQL takes several statements for a burst that repeats an id or has that of an old
+    // message, so the consumer may come in between.
     const ids = sends.flatMap(({ id }) => id ?? [])
-    const gaps = new Set(ids).size < ids.length ? [...sends.keys()] : []
+    const gaps = new Set(ids).size < ids.length || ids.includes('a') ? [...sends.keys()] : []
     const orders = [
       { at: 0, first: max },
       { at: 0, first: 0 },

@@ -140,8 +140,9 @@ export class SharedIntake implements Intake {
     if (isOffered) wakeUps.wakeThisNode('added')
     const added = await adding
     if (!added.isNew) recentJobs.notAdded(id)
-    // The id is already in use, so retry with a new one.
-    if (added.isTaken === true && noRoom === undefined)
+    // The id is already in use, so retry with a new one. A full queue gives the same answer if
+    // there is nothing to replace, so there only an id of the sender is worth another try.
+    if (added.isTaken === true && (noRoom === undefined || id === admitted.repeatKey))
       return this.#insert({
         ...admitted,
         message: { ...message, message_id: state.env.random.ulid() },
