@@ -109,6 +109,8 @@ describe('the log', () => {
     )
     vi.stubEnv('MPREG_LOG_DEBUG_SCOPES', 'goodbye,client.pubsub')
     expect(await scopesHeard()).toEqual(new Set(['mpreg.client.pubsub']))
+    // A thread that this command starts would keep the variable for the commands of later tests.
+    vi.unstubAllEnvs()
     const { stderr, stdout } = await mpreg(['-v', 'client', 'call', 'echo', '1', '--url', url])
     expect(stdout).toBe('1\n')
     expect(stderr).toMatch(/^mpreg\.client\.api: request .* fun=echo sent/m)
