@@ -40,7 +40,7 @@ const delivery_guarantee = optional<QueueMessageGuarantee>(
 /**
  * The parts of a `ReceivedQueueMessage` that are objects. Its full type needs the codecs of nodes.
  */
-interface Received {
+export interface Received {
   readonly payload: RawJson
   readonly options: { readonly headers: object }
 }
