@@ -80,6 +80,11 @@ describe.runIf(isPostgresNeeded)('the plans of statements', () => {
     expect(await wholeScans()).toEqual([])
   })
 
+  it('read no whole table that was analysed while it was empty', async () => {
+    await admin.query('VACUUM ANALYZE')
+    expect(await wholeScans()).toEqual([])
+  })
+
   it('read no whole table of a queue that was drained', async () => {
     for (const payload of [1, 2, 3]) await (await node.submit('q', payload)).result()
     await admin.query('VACUUM ANALYZE')

@@ -26,6 +26,7 @@ import { signalsInTransactions } from './100-signals-in-transactions.ts'
 import { jobLifeCycle } from './110-job-life-cycle.ts'
 import { pausedSchedules } from './112-paused-schedules.ts'
 import { runDeadlines } from './113-run-deadlines.ts'
+import { partialStateIndex } from './114-partial-state-index.ts'
 import type { Migration } from './migration.ts'
 
 /**
@@ -73,5 +74,6 @@ export const MIGRATIONS: readonly Migration[] = [
   jobLifeCycle,
   pausedSchedules,
   runDeadlines,
+  partialStateIndex,
   functions,
 ]

@@ -26,14 +26,12 @@ const WITH_KEYS = {
  */
 const LIMIT_WAITS = "(SELECT set_config('lock_timeout', '20ms', true)) IS NOT NULL"
 
-/** The range keeps the planner from reading the whole index of states for a job. */
 const ARE_IDS_FREE = `${LIMIT_WAITS} AND NOT EXISTS (
       SELECT FROM sent
       WHERE repeat_key IS NOT NULL AND coalesce(
         (SELECT true FROM mpreg.fingerprint WHERE queue = @queue AND text = sent.repeat_key),
         (SELECT true FROM mpreg.message WHERE queue = @queue AND name = sent.name),
-        (SELECT true FROM mpreg.job WHERE queue = @queue AND name BETWEEN sent.name AND sent.name
-          ORDER BY name LIMIT 1)))`
+        (SELECT true FROM mpreg.job WHERE queue = @queue AND name = sent.name)))`
 
 const REMEMBER_IDS = `
   remembered AS (
