@@ -32,3 +32,28 @@ it.each([
     fabric.records(0).filter((record) => JSON.stringify(record).includes('chunks are lost')),
   ).toHaveLength(count)
 })
+
+it('keeps the output of a retry that begins in the millisecond of the last failure', async () => {
+  const fabric = await createTestFabric({
+    nodes: 1,
+    seed: 1,
+    settings: { enableDefaultQueue: true },
+  })
+  onTestFinished(() => fabric.close())
+  const node = fabric.node(0)
+  let tries = 0
+  await fabric.settle(node.declareQueue('chat', { maxRetries: 1 }))
+  const reply = async ({ output }: QueuedMessage) => {
+    if (++tries <= 2) throw new Error('broken')
+    await output.write('answer')
+  }
+  node.consume('chat', reply, { retryDelaySeconds: 0, onError() {} })
+  const retried = async () => {
+    const job = await node.submit('chat', null)
+    await job.result().catch(() => job.retry())
+    await job.result()
+    return Array.fromAsync(job.output())
+  }
+  expect(JSON.stringify(await fabric.settle(retried()))).toContain('answer')
+  expect(tries).toBe(3)
+})

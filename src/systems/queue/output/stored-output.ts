@@ -116,11 +116,13 @@ export class StoredOutput {
     if (delivery === undefined || isSame(delivery, running)) return false
     const job = await this.#jobs.stored(this.#id)
     const ended = job?.attemptLog.find((entry) => isSame(delivery, entry))
-    const { error, state } = await this.#report()
-    // A delivery that suspends its job also ends without an error, but it is not the last one.
-    const isLast = isSame(delivery, job?.attemptLog.at(-1))
-    const hasCompleted =
-      state === 'completed' && isLast && ended?.ended_at != null && ended.error === null
+    const { attempts, error, state } = await this.#report()
+    // A delivery that suspends its job also ends without an error, but earlier. A failed delivery
+    // may sort after the last one, if the job was retried within the same millisecond.
+    const last = job?.attemptLog.findLast(
+      (entry) => entry.attempt === attempts && entry.ended_at !== null && entry.error === null,
+    )
+    const hasCompleted = state === 'completed' && isSame(delivery, last)
     // The chunks of a cancelled delivery stay undecided, because a retry discards them after all.
     const hasEndedWithJob = 1000 * (ended?.ended_at ?? 0) > (job?.sinceMs ?? 0) - ROUNDING_MS
     const isCancelled = state === 'cancelled' && ended?.error === error && hasEndedWithJob
