@@ -27,6 +27,7 @@ import {
 import {
   dependencyPart,
   type InheritedError,
+  inheritedErrorIn,
   outcomeIn,
   outcomeText,
   placeOf,
@@ -250,7 +251,9 @@ export class JobDependencies {
     const name = JOB_PARTS.inheritedError
     // PostgreSQL does not replace a part. An equal one is from another replica, and must stay.
     const [stored] = await queue.jobs.parts(id, name, '')
-    if (stored !== undefined && stored.value !== value) await queue.jobs.removeParts([{ id, name }])
+    // So must one about another dependency, unless this failure has an error to put in its place.
+    if (stored && (value ? stored.value !== value : inheritedErrorIn(stored, reason)))
+      await queue.jobs.removeParts([{ id, name }])
     if (value !== undefined) await queue.jobs.addParts([{ id, name, value }])
     await queue.jobs.failBlocked(id, reason, dependency)
   }

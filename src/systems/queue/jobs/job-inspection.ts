@@ -18,7 +18,7 @@ import {
 import {
   type AttemptError,
   dependencyPart,
-  type InheritedError,
+  inheritedErrorIn,
   outcomeIn,
   placeOf,
 } from '../front/jobs/job-parts.ts'
@@ -31,8 +31,6 @@ import { type DescribeOptions, describeSteps, retryRefusalOf } from './step-hist
 const EXAMINED_MAX = 5_000
 const PAGE_SIZE = 50
 const PARENTS_LISTED = 1_000
-/** The stores shorten a long reason. Its start names the dependency, and how that has ended. */
-const REASON_COMPARED = 500
 const FAILED_STATES = ['failed', 'cancelled', 'expired', 'removed']
 const OPEN_STATES = ['blocked', 'queued', 'suspended']
 export const ENDED_STATES: readonly string[] = ['completed', ...FAILED_STATES]
@@ -183,9 +181,8 @@ async function inheritedErrorOf(
   { error: shown, id }: StoredJob,
 ): Promise<Pick<JobDetails, 'error_details'>> {
   const [part] = await store.parts(id, JOB_PARTS.inheritedError, '')
-  if (part === undefined) return {}
-  const { error, reason } = JSON.parse(part.value) as InheritedError
-  return shown?.startsWith(reason.slice(0, REASON_COMPARED)) ? { error_details: error } : {}
+  const error = part && inheritedErrorIn(part, shown ?? '')
+  return error === undefined ? {} : { error_details: error }
 }
 
 export async function parentsOf(store: JobStore, id: string): Promise<JobReference[]> {

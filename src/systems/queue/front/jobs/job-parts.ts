@@ -33,6 +33,15 @@ export interface InheritedError {
   readonly error: StoredError
 }
 
+/** The stores shorten a long reason. Its start names the dependency, and how that has ended. */
+const REASON_COMPARED = 500
+
+/** Returns the error in an {@link InheritedError}, if it applies to a failure with this reason. */
+export function inheritedErrorIn({ value }: JobPart, reason: string): StoredError | undefined {
+  const inherited = JSON.parse(value) as InheritedError
+  return reason.startsWith(inherited.reason.slice(0, REASON_COMPARED)) ? inherited.error : undefined
+}
+
 export function dependencyPart(place: number): string {
   return JOB_PARTS.dependency + String(place).padStart(4, '0')
 }
