@@ -123,7 +123,8 @@ export class SharedIntake implements Intake {
     return Promise.all(admitted.map((one) => this.add(one)))
   }
 
-  async #insert(admitted: Admitted): Promise<QueueSendResult> {
+  /** @param firstId The id that a refusal reports, also after a try under another id. */
+  async #insert(admitted: Admitted, firstId = admitted.message.message_id): Promise<QueueSendResult> {
     const { counts, number, recentJobs, state, store, wakeUps } = this.#rows
     const { message, noRoom } = admitted
     const { message_id: id } = message
@@ -143,12 +144,12 @@ export class SharedIntake implements Intake {
     // The id is already in use, so retry with a new one. A full queue gives the same answer if
     // there is nothing to replace, so there only an id of the sender is worth another try.
     if (added.isTaken === true && (noRoom === undefined || id === admitted.repeatKey))
-      return this.#insert({
-        ...admitted,
-        message: { ...message, message_id: state.env.random.ulid() },
-      })
+      return this.#insert(
+        { ...admitted, message: { ...message, message_id: state.env.random.ulid() } },
+        firstId,
+      )
     state.arrivals.end(admitted)
-    if (added.isTaken === true && noRoom !== undefined) return state.refused(id, noRoom)
+    if (added.isTaken === true && noRoom !== undefined) return state.refused(firstId, noRoom)
     if (added.isNew) {
       counts.add(slotNeedOf(state.config, message.options) === 'held' ? 'held' : 'waiting', 1)
       const result = state.accepted(message)
