@@ -5,6 +5,7 @@
 import { WORK_INTERVAL_SECONDS } from '../../telemetry/index.ts'
 import type { WorkChange } from '../../wire/index.ts'
 import { BASELINE_OPERATIONS_MIN } from '../detectors/baselines.ts'
+import type { Period } from '../investigation/sources.ts'
 import { countOf, isExecuted, keyOf, type Rollout, type RolloutHistory } from './rollout.ts'
 
 const BASELINE_INTERVALS_MIN = 3
@@ -43,7 +44,7 @@ export function withoutEarlierReleases(rollout: Rollout): RolloutHistory {
 }
 
 /** Returns the time from the first to the last interval that is left out. */
-export function omittedPeriod({ omitted }: RolloutHistory) {
+export function omittedPeriod({ omitted }: RolloutHistory): Period | undefined {
   if (omitted === undefined) return undefined
   return { since: Math.min(...omitted), until: Math.max(...omitted) + WORK_INTERVAL_SECONDS }
 }
