@@ -52,7 +52,9 @@ it('keeps the output of a retry that begins in the millisecond of the last failu
     const job = await node.submit('chat', null)
     await job.result().catch(() => job.retry())
     await job.result()
-    return Array.fromAsync(job.output())
+    const events: unknown[] = []
+    for await (const event of job.output()) events.push(event)
+    return events
   }
   expect(JSON.stringify(await fabric.settle(retried()))).toContain('answer')
   expect(tries).toBe(3)
