@@ -3,9 +3,9 @@
  * bounded number of parts, and is cancelled if the loop ends early.
  */
 import { ResultInbox, type ResultStream } from '../base/index.ts'
-import type { StreamOptions } from './api.ts'
 import { CallCancelledError } from './errors.ts'
 import type { PartReceiver } from './followed-requests.ts'
+import type { StreamOptions } from './options.ts'
 
 export type Follow = (
   options: StreamOptions & { readonly signal: AbortSignal },

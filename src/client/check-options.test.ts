@@ -7,6 +7,8 @@ import {
   checkOptions,
   checkPatterns,
 } from './check-options.ts'
+import { checkClusterOptions } from './cluster/check-cluster-options.ts'
+import { checkJobOptions } from './queue/check-job-options.ts'
 
 describe('invalid options are refused before anything is sent', () => {
   it.each<[string, () => void, string]>([
@@ -28,7 +30,7 @@ describe('invalid options are refused before anything is sent', () => {
     ],
     [
       'half a message at a time',
-      () => checkOptions('consume', { concurrency: 0.5 }),
+      () => checkJobOptions('consume', { concurrency: 0.5 }),
       'must be a whole number from 1, got 0.5',
     ],
     [
@@ -63,7 +65,7 @@ describe('invalid options are refused before anything is sent', () => {
     ],
     [
       'a cluster without nodes to begin with',
-      () => checkOptions('connectCluster', 'ws://h' as never),
+      () => checkClusterOptions('ws://h' as never),
       "such as { seeds: ['ws://",
     ],
     [

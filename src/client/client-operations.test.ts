@@ -3,9 +3,9 @@ import { z } from 'zod'
 import { loggingEnv, scriptedNode, watch } from '../../test/support/scripted-client.ts'
 import type { Tracer } from '../base/index.ts'
 import { CALL_INTERRUPTED, REPEAT_UNKNOWN } from '../wire/browser.ts'
-import type { ClientOptions } from './api.ts'
 import { openNodeClient } from './client.ts'
 import { defineContract } from './contract/contract.ts'
+import type { ClientOptions } from './options.ts'
 
 async function setUp(options: Partial<ClientOptions> = {}, debugOn = false) {
   const { env, logged } = loggingEnv({ debugOn })

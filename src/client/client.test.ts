@@ -7,7 +7,7 @@ import {
   TransportConnectionError,
 } from '../transport/browser.ts'
 import { EncodingError } from '../wire/browser.ts'
-import type { Client, ClientOptions } from './api.ts'
+import type { Client } from './api.ts'
 import { connectWith, REQUEST_TIMEOUT_MS } from './client.ts'
 import {
   ClientClosedError,
@@ -17,6 +17,7 @@ import {
   RequestTimeoutError,
   TooManyPendingError,
 } from './errors.ts'
+import type { ClientOptions } from './options.ts'
 import type { Message } from './topics/subscription.ts'
 
 interface Frame {

@@ -33,17 +33,7 @@ import {
   scanPlainResult,
 } from '../wire/browser.ts'
 import { outcomeOf, type ResponseFrame } from './answer.ts'
-import type {
-  CallOptions,
-  Client,
-  ClientOptions,
-  ClientState,
-  ClientStats,
-  Dial,
-  Functions,
-  RequestOptions,
-  Response,
-} from './api.ts'
+import type { Client, Functions } from './api.ts'
 import { ClientLogin, isRefusedLogin, refusalIn } from './auth-token.ts'
 import type { CacheOptions } from './cache/cache-api.ts'
 import { encodeCall, NO_TARGET } from './call-frame.ts'
@@ -74,6 +64,15 @@ import {
 } from './machine-session.ts'
 import { type CallLink, NodeCalls } from './node-calls.ts'
 import { isStoppingRefusal, RESEND_MS } from './not-begun.ts'
+import type {
+  CallOptions,
+  ClientOptions,
+  ClientState,
+  ClientStats,
+  Dial,
+  RequestOptions,
+  Response,
+} from './options.ts'
 import { OwnerCallbacks } from './owner-callbacks.ts'
 import {
   type CacheKind,

@@ -11,8 +11,7 @@ import {
   type SharedValue,
 } from '../base/index.ts'
 import { coordinationError } from '../wire/browser.ts'
-import type { CallOptions } from './api.ts'
-import type { Repeatable } from './cluster/cluster-api.ts'
+import type { CallOptions, Repeatable } from './options.ts'
 
 const WATCH_SECONDS = 20
 /**

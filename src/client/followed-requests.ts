@@ -7,8 +7,8 @@
 import { describeThrown, type LogScope } from '../base/index.ts'
 import { followCancel, followTaken, RpcError } from '../wire/browser.ts'
 import type { ResponseFrame } from './answer.ts'
-import type { StreamOptions } from './api.ts'
 import { WaitUnsupportedError } from './errors.ts'
+import type { StreamOptions } from './options.ts'
 import type { OwnerCallbacks } from './owner-callbacks.ts'
 import type { Kind } from './pending-request.ts'
 

@@ -1,12 +1,12 @@
 /** The parts of the workflow engine with which a replay runs a function on an exported history. */
 
 export { SchemaError } from '../wire/browser.ts'
-export { checkOptions, checkStepOptions } from './check-options.ts'
 export type { Contract } from './contract/contract.ts'
 export { CHECKS_OWN_PAYLOAD } from './contract/own-payload.ts'
 export { type JobLink, JobMessage } from './queue/job-message.ts'
 export { withNewDefaults } from './queue/queue-client.ts'
 export { type AdviceFacts, type AdviceTopic, adviceText } from './workflows/advice.ts'
+export { checkStepOptions, checkWorkflowOptions } from './workflows/check-workflow-options.ts'
 export { Execution } from './workflows/execution.ts'
 export { noteName, type PlacedRecord } from './workflows/history.ts'
 export { type Move, NEVER, type OpenStep, type RunDeps } from './workflows/open-step.ts'

@@ -13,10 +13,10 @@ import {
   TransportConnectionError,
 } from '../transport/browser.ts'
 import { InvalidOptionError, RPC_CODES } from '../wire/browser.ts'
-import type { ClientOptions, Dial } from './api.ts'
 import { encodeCall, NO_TARGET } from './call-frame.ts'
 import { HEARTBEAT_PREFIX } from './heartbeat.ts'
 import { HttpPolls } from './http-polls.ts'
+import type { ClientOptions, Dial } from './options.ts'
 
 type Token = ClientOptions['authToken']
 

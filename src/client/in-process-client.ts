@@ -7,7 +7,6 @@
 import { type Coordination, type DeadlineHandle, DeadlineQueue, type Env } from '../base/index.ts'
 import { parseJson } from '../wire/browser.ts'
 import { outcomeOf, type ResponseFrame } from './answer.ts'
-import type { CallOptions } from './api.ts'
 import { callerOf, encodeCall } from './call-frame.ts'
 import { createClientCoordination } from './coordination.ts'
 import {
@@ -16,6 +15,7 @@ import {
   RequestTimeoutError,
   TooManyPendingError,
 } from './errors.ts'
+import type { CallOptions } from './options.ts'
 import type { Consumer } from './queue/consumer-api.ts'
 import { QueueClient } from './queue/queue-client.ts'
 import type { ProgramOptions } from './queue/sending-client.ts'

@@ -4,7 +4,7 @@
  * client.ts. For the cluster client, see cluster-api.ts.
  */
 import { dialNativeWebSocket } from '../transport/browser.ts'
-import type { Client, ClientOptions, Functions } from './api.ts'
+import type { Client, Functions } from './api.ts'
 import { connectOptions } from './check-options.ts'
 import { connectWith } from './client.ts'
 import { connectClusterWith } from './cluster/cluster.ts'
@@ -12,6 +12,7 @@ import type { ClusterClient, ClusterClientOptions } from './cluster/cluster-api.
 import type { Api, DefaultsName, WhereNamed, WithDefaults } from './contract/api-types.ts'
 import type { Contract } from './contract/contract.ts'
 import type { TypedClient, TypedClusterClient } from './contract/typed-client.ts'
+import type { ClientOptions } from './options.ts'
 
 export type { ResultStream, StandardSchema } from '../base/index.ts'
 export {
@@ -77,18 +78,7 @@ export {
   type WaitTarget,
 } from '../wire/browser.ts'
 export type { Anywhere } from './anywhere.ts'
-export type {
-  CallOptions,
-  Client,
-  ClientOptions,
-  ClientState,
-  ClientStats,
-  Dial,
-  Functions,
-  RequestOptions,
-  Response,
-  StreamOptions,
-} from './api.ts'
+export type { Client, Functions } from './api.ts'
 export type { TokenSource } from './auth-token.ts'
 export type {
   CacheAnswer,
@@ -106,13 +96,11 @@ export type {
 export { connectWith } from './client.ts'
 export { connectClusterWith } from './cluster/cluster.ts'
 export type {
-  ClusterCallOptions,
   ClusterClient,
   ClusterClientOptions,
   ClusterClientStats,
   ClusterRequestOptions,
   EndpointExplanation,
-  Repeatable,
   SummaryRedirect,
 } from './cluster/cluster-api.ts'
 export type { EndpointScore } from './cluster/endpoint-score.ts'
@@ -122,6 +110,18 @@ export type { TypedClient, TypedClusterClient } from './contract/typed-client.ts
 export { createClientCoordination } from './coordination.ts'
 export * from './errors.ts'
 export type { MessageHeaders } from './headers.ts'
+export type {
+  CallOptions,
+  ClientOptions,
+  ClientState,
+  ClientStats,
+  ClusterCallOptions,
+  Dial,
+  Repeatable,
+  RequestOptions,
+  Response,
+  StreamOptions,
+} from './options.ts'
 export { JobOutputError, type OutputEvent, type OutputWriter } from './output/output-api.ts'
 export type { Backoff } from './queue/backoff.ts'
 export type { Batch, BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'

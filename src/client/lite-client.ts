@@ -12,7 +12,6 @@ import {
 } from '../transport/browser.ts'
 import { encodeJson, encodeLabelledCall, InvalidOptionError, parseJson } from '../wire/browser.ts'
 import { isAccepted, type ResponseFrame, valueIn } from './answer.ts'
-import type { ClientOptions, ClientState, Dial } from './api.ts'
 import { ClientLogin, isRefusedLogin, refusalIn } from './auth-token.ts'
 import type { TypedClient } from './contract/typed-client.ts'
 import {
@@ -29,6 +28,7 @@ import {
   SILENT_CHECKS_MAX,
 } from './heartbeat.ts'
 import { isOrderlyStop, isStoppingRefusal } from './not-begun.ts'
+import type { ClientOptions, ClientState, Dial } from './options.ts'
 import { OwnerCallbacks } from './owner-callbacks.ts'
 import { NodeSubscriptions } from './topics/node-subscriptions.ts'
 import type { Message, SubscribeOptions, Subscription } from './topics/subscription.ts'

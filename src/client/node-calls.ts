@@ -19,7 +19,6 @@ import {
   type WaitTarget,
   withCaller,
 } from '../wire/browser.ts'
-import type { CallOptions, ClientOptions, RequestOptions } from './api.ts'
 import {
   callerOf,
   DEFAULT_TIMEOUT,
@@ -30,6 +29,7 @@ import {
 import { checkCommands, checkFunctionName, checkOptions } from './check-options.ts'
 import { ConnectionLostError, OverloadedError } from './errors.ts'
 import type { Followed, PartReceiver } from './followed-requests.ts'
+import type { CallOptions, ClientOptions, RequestOptions } from './options.ts'
 import type { Kind } from './pending-request.ts'
 import { clientSpan, endedWith, freshContext, type TracedCall, tracedCall } from './traced-call.ts'
 

@@ -4,7 +4,6 @@
  * From a browser every value travels as JSON, so the mistake shows at once, and nothing warns.
  */
 import { isThenable, type LogScope } from '../base/index.ts'
-import { JobMessage } from './queue/job-message.ts'
 
 /** The kind of operation, as it appears in the warning before the name. */
 export type ValueSite =
@@ -68,15 +67,6 @@ export class ValueWarnings {
     if (result instanceof Promise)
       result.then((value) => this.#inspect(site, name, value)).catch(() => {})
     else if (!isThenable(result)) this.#inspect(site, name, result)
-  }
-
-  /** Wraps a queue's handler. Only a job keeps what the handler returns. */
-  handling<M>(queue: string, handle: (message: M) => unknown): typeof handle {
-    return (message) => {
-      const result = handle(message)
-      if (message instanceof JobMessage) this.sampleResult('a job result of queue', queue, result)
-      return result
-    }
   }
 
   #inspect(site: ValueSite, name: string, value: unknown): void {

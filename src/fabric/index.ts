@@ -39,7 +39,7 @@ export { dialFailure } from './dialing/failure-code.ts'
 // gossip
 export { Gossip } from './gossip/gossip.ts'
 export { gossipFrame } from './gossip/message.ts'
-
+export type { HubLinks, HubRole, HubsSnapshot, HubView } from './hub-views.ts'
 // hubs
 export {
   type HierarchyHub,
@@ -53,8 +53,8 @@ export {
   hubUtilization,
   selectHub,
 } from './hubs/hierarchy-rules.ts'
-export { type HubRole, hubRole, hubSeeds } from './hubs/hub-role.ts'
-export { Hubs, type HubView } from './hubs/hubs.ts'
+export { hubRole, hubSeeds } from './hubs/hub-role.ts'
+export { Hubs } from './hubs/hubs.ts'
 export {
   type AggregatedInterest,
   aggregateInterest,
@@ -120,7 +120,7 @@ export { Peers } from './peers/peers.ts'
 export type { FrameHandlers, RefusalRecord, RoleHandler } from './peers/ports.ts'
 export type { LocalNode } from './peers/status-frame.ts'
 export type { ClusterMap, HiddenPeer, ListedPeer, MappedNode, PeerViews } from './peers/views.ts'
-
+export type { RouteTrustSnapshot } from './route-trust-snapshot.ts'
 // routing
 export { FederationGraph } from './routing/graph/federation-graph.ts'
 export { GraphMonitor } from './routing/graph/graph-monitor.ts'
@@ -154,10 +154,11 @@ export type { RouteCandidate, RouteExplanation } from './routing/path-vector/rou
 export type { PolicyDirectory, RoutePolicy } from './routing/path-vector/route-policy.ts'
 export type { RouteStatistics } from './routing/path-vector/route-statistics.ts'
 export type { Plan, PlanStep } from './routing/planner/plan.ts'
-export { canForward, Planner, type PlanRequest } from './routing/planner/planner.ts'
+export { canForward, type PlanRequest } from './routing/planner/plan.ts'
+export { Planner } from './routing/planner/planner.ts'
 export { createFileKeyProvider, type KeyProvider } from './routing/security/key-provider.ts'
 export type { KeyExplanation } from './routing/security/key-registry.ts'
 export type { KeySnapshotStore } from './routing/security/ports.ts'
-export { RouteTrust, type RouteTrustSnapshot } from './routing/security/route-trust.ts'
+export { RouteTrust } from './routing/security/route-trust.ts'
 // sync
 export { Sync } from './sync/sync.ts'

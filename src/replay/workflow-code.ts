@@ -5,8 +5,8 @@
 import { createRealEnv, silentLog } from '../base/index.ts'
 import {
   type Contract,
-  checkOptions,
   checkStepOptions,
+  checkWorkflowOptions,
   type Definition,
   type RunDeps,
   type WorkflowOptions,
@@ -43,7 +43,7 @@ export class WorkflowCode {
   createNode({ contract, defaults }: NodeOptions): unknown {
     const checks = contract?.createChecks(createRealEnv({ log: silentLog }))
     const workflow = (name: string, define: Definition, options: WorkflowOptions = {}) => {
-      checkOptions('workflow', options)
+      checkWorkflowOptions('workflow', options)
       checkStepOptions(options.steps ?? {})
       this.#workflows.set(name, { define, options, checks, defaults })
       return node

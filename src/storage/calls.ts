@@ -2,8 +2,10 @@
  * Represents calls to stores as plain values, so that they can be queued, sent to another thread
  * and grouped into one transaction.
  */
+
+import type { PromisedQueues, Stores } from './queue-storage.ts'
 import type { Added } from './queue-store.ts'
-import type { Outcome, Promised, PromisedQueues, Stores } from './storage.ts'
+import type { Outcome, Promised } from './storage.ts'
 
 export type Call = readonly [store: keyof Stores, method: string, ...args: readonly unknown[]]
 

@@ -77,6 +77,7 @@ export type {
 export { storableText } from './postgres/storable-text.ts'
 export { openPostgresStorage } from './postgres/storage.ts'
 export type { Completion, WakeCause, WakeLinks } from './postgres/wakes.ts'
+export type { LocalQueueStorage, PostgresQueueStorage, QueueStorage } from './queue-storage.ts'
 export type {
   Added,
   NewMessage,

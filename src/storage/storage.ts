@@ -1,39 +1,16 @@
 /** The storage interfaces, which are independent of the back end. */
 import type { DiskSpace } from './disk-space.ts'
-import type { JobTable } from './job-table.ts'
 import type { KeyValueStore } from './key-value-store.ts'
 import type { LogStore } from './log-store.ts'
 import type { LeaseTable } from './postgres/leases.ts'
-import type { SharedQueueStore } from './postgres/queues.ts'
 import type { ReplicaTable } from './postgres/replicas.ts'
-import type { SharedQueueState } from './postgres/shared-queue-store.ts'
 import type { SettingTable } from './postgres/shared-settings.ts'
 import type { DatabaseStatistics } from './postgres/statistics.ts'
 import type { Promised } from './promised.ts'
-import type { Added, NewMessage, QueueStore } from './queue-store.ts'
-
-/**
- * The four stores. Once a call returns or resolves, its effect is as durable as the storage
- * itself. A call that fails changes nothing.
- */
-export interface Stores {
-  readonly keys: KeyValueStore
-  readonly queues: QueueStore
-  readonly jobs: JobTable
-  readonly logs: LogStore
-}
 
 export type { Promised }
 
 export type Outcome<T> = { readonly value: T } | { readonly error: unknown }
-
-export interface PromisedQueues extends Promised<QueueStore> {
-  /**
-   * Adds several messages in one batch, which is much cheaper than adding them separately. Each
-   * message is stored or refused independently, so the promise never rejects.
-   */
-  addAll(queue: string, messages: readonly NewMessage[]): Promise<readonly Outcome<Added>[]>
-}
 
 /** A log store that has a dedicated file. */
 export interface Journal {
@@ -54,7 +31,7 @@ export interface StorageRemark {
   readonly text: string
 }
 
-/** Storage for all of a node's state except its queues. */
+/** The keys and logs of a node. Queues add stores of their own. */
 export interface StateStorage {
   readonly keys: Promised<KeyValueStore>
   readonly logs: Promised<LogStore>
@@ -89,29 +66,22 @@ export interface StateStorage {
 
 /** Storage that belongs to a single node. */
 export interface Storage extends StateStorage {
-  readonly queues: PromisedQueues
-  readonly jobs: Promised<JobTable>
   /** The path of the database file, or undefined for in-memory storage. */
   readonly path: string | undefined
   /** Notices for the operator. The list is complete once the storage is open. */
   readonly remarks: readonly StorageRemark[]
-  /**
-   * Synchronous versions of the same stores. Each call blocks the current thread until it finishes.
-   */
-  readonly now: Stores
   status(): Promise<StorageStatus>
 }
 
-/** Storage on a database server, where several nodes share queues. */
+/** Storage on a database server, which several nodes share. */
 export interface SharedStorage extends StateStorage {
-  readonly shared: SharedQueueStore
+  /** The tables of the queues, which no other system uses. */
+  readonly shared: object
   /** Only nodes with `database_url` use the registry, the leases and the settings. */
   readonly replicas: ReplicaTable
   readonly leases: LeaseTable
   readonly settings: SettingTable
   readonly statistics: DatabaseStatistics
-  /** The queues that existed when the storage was opened. */
-  readonly found: readonly SharedQueueState[]
   /** Sets the id by which other nodes know this node. */
   identify(nodeId: string): void
   /** Returns how many connections the node has needed in the last seconds. */

@@ -140,8 +140,6 @@ export {
   type StepKind,
   type StepRecord,
   type Suspension,
-  workflowOfQueue,
-  workflowQueue,
 } from './systems/job-steps.ts'
 export {
   type DependencyFailurePolicy,
@@ -216,6 +214,7 @@ export {
 } from './systems/stored-error.ts'
 export { storedOriginOf } from './systems/stored-origin.ts'
 export { ownerOfJob, userJobId } from './systems/user-jobs.ts'
+export { workflowOfQueue, workflowQueue } from './systems/workflow-names.ts'
 export type { TraceHop } from './trace-context.ts'
 export { traceContextOf } from './trace-context.ts'
 export { encodeTokenRenewal } from './user-frames.ts'

@@ -5,7 +5,7 @@
 
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import { TopicExchange } from '../../src/pubsub/index.ts'
-import type { SqliteOptions, Storage } from '../../src/storage/index.ts'
+import type { LocalQueueStorage, SqliteOptions } from '../../src/storage/index.ts'
 import { QUEUES_PRESETS } from '../../src/systems/queue/front/config.ts'
 import { createQueues, type Queues } from '../support/queues.ts'
 
@@ -24,7 +24,7 @@ export function optionsIn(
   return { directory, filename: 'mpreg.sqlite', node: 'Ada', synchronous, writeAheadLog: true }
 }
 
-export function openQueues(storage: Storage): Queues {
+export function openQueues(storage: LocalQueueStorage): Queues {
   const env = createRealEnv({ log: silentLog })
   const exchange = new TopicExchange(env, {
     backlog: { bytesMax: 1_000, retentionSeconds: 10, messagesPerTopicMax: 10 },

@@ -8,7 +8,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { Storage } from '../../src/storage/index.ts'
+import type { LocalQueueStorage } from '../../src/storage/index.ts'
 import { openInThread } from '../storage/in-thread.ts'
 import { bundle } from './bundle.ts'
 import { DIRECT, openQueues, optionsIn, QUEUES } from './killed-queues.ts'
@@ -134,7 +134,7 @@ async function left(directory: string, wrong: string[]): Promise<Set<string>> {
  * Reads the keyed queue directly from storage, because a consumer would receive only the first
  * message of each key.
  */
-function keyedMessages(storage: Storage): string[] {
+function keyedMessages(storage: LocalQueueStorage): string[] {
   if (!storage.now.queues.queues().some(({ name }) => name === 'keyed')) return []
   const keys: string[] = []
   for (;;) {

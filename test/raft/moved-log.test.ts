@@ -8,7 +8,11 @@ import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type Env, silentLog } from '../../src/base/index.ts'
-import { openSqliteStorage, type StateStorage, type Storage } from '../../src/storage/index.ts'
+import {
+  type LocalQueueStorage,
+  openSqliteStorage,
+  type StateStorage,
+} from '../../src/storage/index.ts'
 import { createStoredForm } from '../../src/systems/coordination/default-group/stored-form.ts'
 import { MemberStore } from '../../src/systems/coordination/storage/member-store.ts'
 
@@ -22,9 +26,9 @@ const JOURNAL = 'mpreg.sqlite.raft-coordination.journal'
 const SELF = 'ws://127.0.0.1:7401#0a0b0c0d0e0f'
 
 let directory: string
-const opened: Storage[] = []
+const opened: LocalQueueStorage[] = []
 
-function open(): Storage {
+function open(): LocalQueueStorage {
   const storage = openSqliteStorage({
     directory,
     filename: 'mpreg.sqlite',
@@ -190,7 +194,7 @@ describe('a log stored by an earlier release', () => {
 })
 
 /** Wraps the storage so that only the given number of changes succeed. */
-function killedAfter(calls: number, storage: Storage): StateStorage {
+function killedAfter(calls: number, storage: LocalQueueStorage): StateStorage {
   let left = calls
   const limited = <Store extends object>(store: Store): Store =>
     new Proxy(store, {

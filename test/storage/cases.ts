@@ -1,12 +1,13 @@
 /** The conformance tests that every storage back end must pass. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { NewMessage, Storage } from '../../src/storage/index.ts'
+import type { LocalQueueStorage, NewMessage } from '../../src/storage/index.ts'
 
 /**
  * The asynchronous interface of a storage. `queues` is optional, because a storage whose queues are
  * shared by several nodes gives different guarantees for them.
  */
-export type Tested = Pick<Storage, 'close' | 'keys' | 'logs'> & Partial<Pick<Storage, 'queues'>>
+export type Tested = Pick<LocalQueueStorage, 'close' | 'keys' | 'logs'> &
+  Partial<Pick<LocalQueueStorage, 'queues'>>
 
 export interface Subject {
   /** Opens the storage. Each call opens the same storage, with its contents preserved. */
@@ -127,12 +128,12 @@ export function storageCases(
     if (!hasQueues) return
 
     describe('queues', () => {
-      let queues: Storage['queues']
+      let queues: LocalQueueStorage['queues']
       const bodies = async (max = 100, nowMs = NOW_MS): Promise<string[]> =>
         (await queues.take(QUEUE, max, nowMs)).messages.map(({ body }) => body)
 
       const open = (): void => {
-        queues = storage.queues as Storage['queues']
+        queues = storage.queues as LocalQueueStorage['queues']
       }
       const reopen = async (): Promise<void> => {
         await reopenStorage()

@@ -4,10 +4,10 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import {
   createMemoryData,
+  type LocalQueueStorage,
   openMemoryStorage,
   openSqliteStorage,
   type SqliteOptions,
-  type Storage,
 } from '../../src/storage/index.ts'
 import { type Subject, storageCases } from './cases.ts'
 import { openInThread } from './in-thread.ts'
@@ -18,8 +18,8 @@ storageCases('memory', () => {
 })
 
 function sqlite(
-  open: (options: SqliteOptions) => Storage,
-): Omit<Subject, 'open'> & { open(): Promise<Storage> } {
+  open: (options: SqliteOptions) => LocalQueueStorage,
+): Omit<Subject, 'open'> & { open(): Promise<LocalQueueStorage> } {
   const directory = mkdtempSync(join(tmpdir(), 'mpreg-storage-'))
   return {
     open: async () =>
@@ -38,7 +38,7 @@ storageCases('SQLite', () => sqlite(openInThread))
 
 describe('the storage thread', () => {
   let subject: ReturnType<typeof sqlite>
-  let storage: Storage
+  let storage: LocalQueueStorage
   beforeEach(async () => {
     subject = sqlite(openSqliteStorage)
     storage = await subject.open()

@@ -17,7 +17,11 @@ import { DatabaseSync } from 'node:sqlite'
 import { setTimeout } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { Call } from '../../src/storage/calls.ts'
-import { openSqliteStorage, type SqliteOptions, type Storage } from '../../src/storage/index.ts'
+import {
+  type LocalQueueStorage,
+  openSqliteStorage,
+  type SqliteOptions,
+} from '../../src/storage/index.ts'
 import { openEngine } from '../../src/storage/sqlite/engine.ts'
 import { APPLICATION_ID, bringUpToDate, FORMATS } from '../../src/storage/sqlite/format.ts'
 import { openInThread } from './in-thread.ts'
@@ -28,7 +32,7 @@ const SENT = { rank: 0, sentMs: NOW_MS, dueMs: null, keep: true }
 
 let directory: string
 let path: string
-const opened: Storage[] = []
+const opened: LocalQueueStorage[] = []
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'mpreg-storage-'))
@@ -39,7 +43,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-async function open(options: Partial<SqliteOptions> = {}): Promise<Storage> {
+async function open(options: Partial<SqliteOptions> = {}): Promise<LocalQueueStorage> {
   const storage = openInThread({
     directory,
     filename: FILE,

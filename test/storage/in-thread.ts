@@ -3,11 +3,15 @@
  * take to run.
  */
 import { askedStores, type Call, calledStores } from '../../src/storage/calls.ts'
-import { type SqliteOptions, type Storage, StorageError } from '../../src/storage/index.ts'
+import {
+  type LocalQueueStorage,
+  type SqliteOptions,
+  StorageError,
+} from '../../src/storage/index.ts'
 import { openEngine } from '../../src/storage/sqlite/engine.ts'
 
 /** @throws StorageError If the storage cannot be opened. */
-export function openInThread(options: SqliteOptions): Storage {
+export function openInThread(options: SqliteOptions): LocalQueueStorage {
   const engine = openEngine(options)
   let isClosed = false
 

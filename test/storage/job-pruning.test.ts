@@ -5,14 +5,14 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import {
   JOB_HOLD_SECONDS,
   JOB_PARTS,
+  type LocalQueueStorage,
   openMemoryStorage,
-  type Storage,
 } from '../../src/storage/index.ts'
 import { newRow } from '../../src/systems/queue/front/jobs/job-entries.ts'
 import { openInThread } from './in-thread.ts'
 import { comparePruning, type PrunedTable } from './job-pruning.ts'
 
-function openSqlite(): Storage {
+function openSqlite(): LocalQueueStorage {
   const directory = mkdtempSync(join(tmpdir(), 'mpreg-pruning-'))
   const options = { directory, filename: 'jobs.sqlite', node: 'ada', writeAheadLog: true }
   const storage = openInThread({ ...options, synchronous: 'OFF' })
@@ -20,7 +20,7 @@ function openSqlite(): Storage {
   return storage
 }
 
-function tableIn({ now: { jobs, queues } }: Storage, queue: string): PrunedTable {
+function tableIn({ now: { jobs, queues } }: LocalQueueStorage, queue: string): PrunedTable {
   const ids: string[] = []
   let nowMs = 1e12
   queues.define(queue, '{}')

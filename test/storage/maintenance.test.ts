@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { databaseIn, type Storage, usualDatabases } from '../../src/storage/index.ts'
+import { databaseIn, type LocalQueueStorage, usualDatabases } from '../../src/storage/index.ts'
 import { openJournal } from '../../src/storage/journal/journal.ts'
 import { journalPath } from '../../src/storage/journal/place.ts'
 import {
@@ -27,7 +27,7 @@ import { openInThread } from './in-thread.ts'
 
 let directory: string
 let path: string
-let storage: Storage
+let storage: LocalQueueStorage
 const SENT = { rank: 0, sentMs: 0, dueMs: null, keep: true }
 
 const open = () =>

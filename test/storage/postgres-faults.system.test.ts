@@ -4,7 +4,7 @@
  */
 import { Pool } from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { openPostgresStorage, type SharedStorage } from '../../src/storage/index.ts'
+import { openPostgresStorage, type PostgresQueueStorage } from '../../src/storage/index.ts'
 import { Database } from '../../src/storage/postgres/database.ts'
 import { encryptionWarning } from '../../src/storage/postgres/servers.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
@@ -16,7 +16,7 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
   const certificate = mintCertificate({ name: 'database', issuer: authority })
   let server: PostgresServer
   let admin: Pool
-  const opened: SharedStorage[] = []
+  const opened: PostgresQueueStorage[] = []
 
   beforeAll(async () => {
     const rules = ['hostnossl all careful 127.0.0.1/32 reject']
@@ -33,14 +33,14 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
     await server.dispose()
   })
 
-  function open(url = server.url, node = 'Ada'): SharedStorage {
+  function open(url = server.url, node = 'Ada'): PostgresQueueStorage {
     const storage = openPostgresStorage({ url, cluster: 'c', node })
     opened.push(storage)
     return storage
   }
 
   it('lets the server cancel a statement before the node gives up on it, or sooner if an administrator has configured that', async () => {
-    const settings = async (storage: SharedStorage) => {
+    const settings = async (storage: PostgresQueueStorage) => {
       await storage.keys.put('n', 'limit', '', null)
       return storage.keys.get('n', 'limit', 0)
     }

@@ -2,7 +2,7 @@
 import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createNode, type Node } from '../../src/node/index.ts'
-import { openPostgresStorage, type SharedStorage } from '../../src/storage/index.ts'
+import { openPostgresStorage, type PostgresQueueStorage } from '../../src/storage/index.ts'
 import { MIGRATIONS } from '../../src/storage/postgres/migrations/all.ts'
 import { migrate } from '../../src/storage/postgres/schema.ts'
 import { isPgBouncerNeeded, startPgBouncer } from './pgbouncer.ts'
@@ -33,7 +33,7 @@ async function createDatabase(...settings: string[]): Promise<string> {
   return server.url.replace(/postgres$/, name)
 }
 
-async function open(url: string): Promise<SharedStorage> {
+async function open(url: string): Promise<PostgresQueueStorage> {
   const storage = openPostgresStorage({ url, cluster: 'c', node: 'Ada' })
   onTestFinished(() => storage.close())
   await storage.opened

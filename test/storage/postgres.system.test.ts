@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { Pool } from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { matchesTopicGlob } from '../../src/base/index.ts'
-import { openPostgresStorage, type SharedStorage } from '../../src/storage/index.ts'
+import { openPostgresStorage, type PostgresQueueStorage } from '../../src/storage/index.ts'
 import { failDelivery, releaseMessage } from '../../src/storage/postgres/statements/deliveries.ts'
 import { SharedOperations } from '../../src/systems/queue/engines/postgres/postgres-operations.ts'
 import { storageCases } from './cases.ts'
@@ -15,7 +15,7 @@ import { createPostgresServer, isPostgresNeeded, type PostgresServer } from './p
 describe.runIf(isPostgresNeeded)('with a server', () => {
   let server: PostgresServer
   let clusters = 0
-  const opened: SharedStorage[] = []
+  const opened: PostgresQueueStorage[] = []
 
   beforeAll(async () => {
     server = await createPostgresServer()
@@ -28,7 +28,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
   afterAll(() => server.dispose())
 
   /** The storages of one test share a cluster name that no other test uses. */
-  function open(node: string): SharedStorage {
+  function open(node: string): PostgresQueueStorage {
     const storage = openPostgresStorage({ url: server.url, cluster: `${clusters}`, node })
     opened.push(storage)
     return storage
@@ -108,7 +108,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
     const any = { max: 100, topics: null, lifetimeSeconds: null, perSecond: null }
 
     /** @returns The number of the queue. */
-    async function define({ shared }: SharedStorage, config = {}): Promise<number> {
+    async function define({ shared }: PostgresQueueStorage, config = {}): Promise<number> {
       expect(await shared.define('q', JSON.stringify(config))).toBe(true)
       expect(await shared.define('q', '{}')).toBe(false)
       return (await shared.list())[0]?.number ?? 0
@@ -116,7 +116,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
 
     /** @param consumer The name of the consumer, or null for the subscribers of the node. */
     async function bodies(
-      { shared }: SharedStorage,
+      { shared }: PostgresQueueStorage,
       queue: number,
       consumer: string | null = 'w',
       more = {},
@@ -477,7 +477,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
     it('adds a message only if both its fingerprint and its key are new, and otherwise records neither', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
-      const add = ({ shared }: SharedStorage, id: string, text: string, key: string) =>
+      const add = ({ shared }: PostgresQueueStorage, id: string, text: string, key: string) =>
         shared.add(queue, {
           ...sent,
           id,

@@ -7,7 +7,7 @@ import { copyFileSync, mkdirSync, mkdtempSync, rmSync, statSync, truncateSync } 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { SqliteOptions, Storage } from '../../src/storage/index.ts'
+import type { LocalQueueStorage, SqliteOptions } from '../../src/storage/index.ts'
 import { openInThread } from './in-thread.ts'
 
 const FILE = 'mpreg.sqlite'
@@ -20,11 +20,11 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(root, { recursive: true }))
 
-function open(directory: string, synchronous: SqliteOptions['synchronous']): Storage {
+function open(directory: string, synchronous: SqliteOptions['synchronous']): LocalQueueStorage {
   return openInThread({ directory, filename: FILE, node: 'Ada', synchronous, writeAheadLog: true })
 }
 
-const add = (storage: Storage, n: number): Promise<unknown> =>
+const add = (storage: LocalQueueStorage, n: number): Promise<unknown> =>
   storage.queues.add('q', {
     body: `${n}`.padEnd(3_000, '.'),
     rank: 0,

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { createNode } from '../../src/node/index.ts'
-import type { Storage } from '../../src/storage/index.ts'
+import type { LocalQueueStorage } from '../../src/storage/index.ts'
 import { mpreg } from '../support/run-mpreg.ts'
 import { damagePages } from './damage-pages.ts'
 import { openInThread } from './in-thread.ts'
@@ -18,9 +18,9 @@ const MESSAGES = 500
 
 let directory: string
 let path: string
-const opened: Storage[] = []
+const opened: LocalQueueStorage[] = []
 
-function open(): Storage {
+function open(): LocalQueueStorage {
   const storage = openInThread({
     directory,
     filename: 'mpreg.sqlite',
@@ -61,7 +61,7 @@ const damage = (name: string, which?: (pages: readonly number[]) => readonly num
   damagePages(path, name, which)
 const leaf = (pages: readonly number[]) => pages.slice(5, 6)
 
-function bodies(storage: Storage, queue = 'jobs'): string[] {
+function bodies(storage: LocalQueueStorage, queue = 'jobs'): string[] {
   const found = storage.now.queues.take(queue, 10_000, NOW_MS + 10_000).messages
   return found.map(({ body }) => body.trim())
 }

@@ -2,6 +2,8 @@
  * Implements the client's cache methods, each as one `cache-request`. The interface is documented
  * in cache-api.ts.
  */
+
+import { optionRules as is, type OptionRules } from '../../base/index.ts'
 import {
   CACHE_KEY_VERSION_DEFAULT,
   cacheKeyParts,
@@ -11,10 +13,22 @@ import {
   RawJson,
   shortCacheKey,
 } from '../../wire/browser.ts'
-import { checkOptions } from '../check-options.ts'
+import { checkByRules } from '../check-options.ts'
 import type { CacheKind } from '../pending-request.ts'
 import type { CacheKey, CacheOptions, CachePutOptions, ClientCache } from './cache-api.ts'
 import { cachedStructures, type StructureAt } from './cached-structures.ts'
+
+const OPTION_RULES: OptionRules<CachePutOptions> = {
+  consistency: is.wordOf('eventual', 'weak', 'strong'),
+  maxStalenessSeconds: is.seconds,
+  timeoutMs: is.milliseconds,
+  signal: is.abortSignal,
+  ttlSeconds: is.positiveSeconds,
+  tags: is.texts,
+  dependsOn: is.list,
+  costMs: is.amount,
+  replicas: is.amount,
+}
 
 /**
  * Sends a `cache-request`.
@@ -230,7 +244,7 @@ function keyText(key: CacheKey, tags?: readonly string[]): string {
  */
 function optionsText(options?: CachePutOptions): string {
   if (options === undefined) return '"options":{"include_metadata":false}'
-  checkOptions('cache', options)
+  checkByRules('cache', options, OPTION_RULES)
   const { consistency, maxStalenessSeconds, replicas, timeoutMs } = options
   return `"options":${encodeJson({
     include_metadata: false,

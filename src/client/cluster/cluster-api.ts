@@ -12,18 +12,17 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { CommandInit, RawJson } from '../../wire/browser.ts'
-import type {
-  CallOptions,
-  Client,
-  ClientOptions,
-  Functions,
-  RequestOptions,
-  Response,
-  Streamed,
-  StreamOptions,
-} from '../api.ts'
+import type { Client, Functions, Streamed } from '../api.ts'
 import type { Callable } from '../callable.ts'
 import type { MessageHeaders } from '../headers.ts'
+import type {
+  ClientOptions,
+  ClusterCallOptions,
+  Repeatable,
+  RequestOptions,
+  Response,
+  StreamOptions,
+} from '../options.ts'
 import type { EndpointScore } from './endpoint-score.ts'
 
 /** The options that a cluster client shares with a single-node client. */
@@ -103,22 +102,6 @@ export interface SummaryRedirect {
   readonly ingressScope?: 'zone' | 'region' | 'global' | undefined
 }
 
-/** The option that marks a request as safe to run more than once. */
-export interface Repeatable {
-  /**
-   * Whether the request is safe to run twice. If true, it is retried on another node when the
-   * connection is lost before the answer arrives. Defaults to false.
-   */
-  readonly idempotent?: boolean | undefined
-}
-
-export interface ClusterCallOptions extends CallOptions, Repeatable {
-  /**
-   * URLs to try before all others. With `targetCluster`, pass the entry points that `summary_query`
-   * lists for that cluster.
-   */
-  readonly ingress?: readonly string[] | undefined
-}
 export interface ClusterRequestOptions extends RequestOptions, Repeatable {}
 
 export interface EndpointExplanation {

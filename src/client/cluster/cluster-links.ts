@@ -4,9 +4,9 @@
  */
 import type { Clock } from '../../base/index.ts'
 import { InvalidUrlError } from '../../transport/browser.ts'
-import type { ClientOptions, Dial } from '../api.ts'
 import type { ClientLogin } from '../auth-token.ts'
 import { type NodeClient, openNodeClient } from '../client.ts'
+import type { ClientOptions, Dial } from '../options.ts'
 
 export interface ClusterLinksDeps {
   readonly clock: Pick<Clock, 'monotonic'>

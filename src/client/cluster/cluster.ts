@@ -15,7 +15,7 @@ import {
 } from '../../base/index.ts'
 import type { ClientLoss, CommandInit, RawJson } from '../../wire/browser.ts'
 import { RpcError } from '../../wire/browser.ts'
-import type { CallOptions, Dial, Functions, RequestOptions, Response } from '../api.ts'
+import type { Functions } from '../api.ts'
 import { ClientLogin } from '../auth-token.ts'
 import type { CacheOptions } from '../cache/cache-api.ts'
 import { withTimeLeft } from '../call-frame.ts'
@@ -35,18 +35,25 @@ import {
 import type { PartReceiver } from '../followed-requests.ts'
 import type { MessageHeaders } from '../headers.ts'
 import { repetitions } from '../machine-session.ts'
+import type {
+  CallOptions,
+  ClusterCallOptions,
+  Dial,
+  Repeatable,
+  RequestOptions,
+  Response,
+} from '../options.ts'
 import type { CacheKind } from '../pending-request.ts'
 import type { MessageIdentity } from '../topics/publisher.ts'
 import type { Subscription } from '../topics/subscription.ts'
 import { SHARED_WARNINGS } from '../value-warnings.ts'
+import { checkClusterOptions } from './check-cluster-options.ts'
 import type {
-  ClusterCallOptions,
   ClusterClient,
   ClusterClientOptions,
   ClusterClientStats,
   ClusterRequestOptions,
   EndpointExplanation,
-  Repeatable,
   SummaryRedirect,
 } from './cluster-api.ts'
 import { type Candidate, ClusterEndpoints } from './cluster-endpoints.ts'
@@ -154,7 +161,7 @@ class ClusterNodesClient extends ClientBase {
   #mapFailures = 0
 
   constructor(dial: Dial, options: ClusterClientOptions) {
-    checkOptions('connectCluster', options)
+    checkClusterOptions(options)
     const { apiKey, tls, pendingMax, raiseRemoteFailures, tracer } = options
     const env = options.env ?? createRealEnv({ log: consoleLogWith(options.logDebugScopes) })
     super(env, options)

@@ -21,8 +21,6 @@ import {
   SchemaError,
   workflowQueue,
 } from '../../wire/browser.ts'
-import type { ConsumeOptions } from '../queue/consumer-api.ts'
-import type { QueuedMessage } from '../queue/queued-message.ts'
 import type { Message } from '../topics/subscription.ts'
 import type { ValueSite } from '../value-warnings.ts'
 import { withFirstValues } from './first-values.ts'
@@ -34,7 +32,11 @@ import { strip, stripPart } from './strip.ts'
 import { type Tables, tablesOf } from './tables.ts'
 import { PLAIN_JSON, RICH_VALUES, type ValueForm } from './value-forms.ts'
 
-type Handler = (message: QueuedMessage) => unknown
+type Handler<M> = (message: M) => unknown
+/** The option of a consumer that decides on a retry. */
+interface Retrying<M> {
+  readonly backoff?: ((attempt: number, error: unknown, message: M) => unknown) | undefined
+}
 type Report = (part: unknown) => Promise<void>
 
 /** Removes the fields that a function's `returns` schema strips, and encodes rich values. */
@@ -349,16 +351,20 @@ export class ContractChecks {
    * Wraps the handler and options of a consumer, so that it validates each message first and does
    * not retry invalid ones.
    */
-  consuming(queue: string, handle: Handler, options: ConsumeOptions): [Handler, ConsumeOptions] {
+  consuming<M extends { readonly payload: unknown }, Options extends Retrying<M>>(
+    queue: string,
+    handle: Handler<M>,
+    options: Options,
+  ): [Handler<M>, Options] {
     const schema = this.#tables.queues.get(queue)?.payload
     if (schema === undefined) return [handle, options]
-    const handleAndStrip: Handler = async (message) =>
+    const handleAndStrip: Handler<M> = async (message) =>
       this.leaving(this.#tables.queues.get(queue)?.result, await handle(message))
     if (checksOwnPayload(options)) return [handleAndStrip, options]
     // Only messages that fail validation skip their retries. A SchemaError thrown by the handler is
     // about other data, and a schema that throws may work next time, so both cases are retried.
-    const invalid = new WeakSet<QueuedMessage>()
-    const check: Handler = async (message) => {
+    const invalid = new WeakSet<M>()
+    const check: Handler<M> = async (message) => {
       try {
         const payload = this.#form.decode(message.payload)
         const { value } = await conformReceived(schema, payload, 'payload', `message of ${queue}`)
@@ -369,7 +375,7 @@ export class ContractChecks {
       }
       return handleAndStrip(message)
     }
-    const backoff: ConsumeOptions['backoff'] = (attempt, error, message) =>
+    const backoff: Retrying<M>['backoff'] = (attempt, error, message) =>
       invalid.has(message) ? false : options.backoff?.(attempt, error, message)
     return [check, { ...options, backoff }]
   }

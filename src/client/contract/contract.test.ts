@@ -88,7 +88,7 @@ describe('a contract', () => {
     const [handle, { backoff }] = checks.consuming(
       'jobs',
       async ({ payload }) => ({ ...(payload as object), secret: 2 }),
-      { backoff: () => 5 },
+      { backoff: (..._: unknown[]) => 5 },
     )
     const [valid, invalid] = [queued({ id: 1 }), queued({})]
     expect(await handle(valid)).toEqual({ id: 1, size: 1 })

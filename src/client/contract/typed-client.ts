@@ -10,73 +10,22 @@ import type {
 } from '../../base/index.ts'
 import type { Anywhere } from '../anywhere.ts'
 import type { Client } from '../api.ts'
-import type { ClusterClient, Repeatable } from '../cluster/cluster-api.ts'
+import type { ClusterClient } from '../cluster/cluster-api.ts'
 import type { MessageHeaders } from '../headers.ts'
-import type { Batch, ConsumeBatchOptions } from '../queue/batch-consumer.ts'
-import type { ConsumeOptions, Consumer } from '../queue/consumer-api.ts'
-import type { Job, JobOwner, SubmitOptions } from '../queue/job-api.ts'
-import type { DeclaredQueue, QueueManagement, QueueOptions } from '../queue/management-api.ts'
-import type { SendOptions } from '../queue/queue-sender.ts'
-import type { QueuedMessage } from '../queue/queued-message.ts'
+import type { Repeatable } from '../options.ts'
+import type { QueueManagement } from '../queue/management-api.ts'
+import type { TypedQueueMethods } from '../queue/typed-queues.ts'
 import type { MessagesOptions, ReplyOptions } from '../topics/message-stream.ts'
 import type { Message, MessageOf, SubscribeOptions, Subscription } from '../topics/subscription.ts'
 import type { WorkflowMethods } from '../workflows/workflow-api.ts'
 import type {
-  ConsumedPayload,
   FunctionsOf,
-  HandlerResult,
-  JobChunk,
-  JobProgress,
-  JobResult,
   KnownPattern,
   MessageFor,
   PublishedPayload,
-  QueueName,
-  SentPayload,
   SentPayloads,
   TopicName,
 } from './api-types.ts'
-
-/** The typed queue methods that clients and nodes share. They are documented on {@link Client}. */
-export interface TypedQueueMethods<A> {
-  /** See {@link Client.declareQueue}. */
-  declareQueue(queue: QueueName<A>, options?: QueueOptions): Promise<DeclaredQueue>
-  /** See {@link Client.send}. */
-  send<Q extends QueueName<A>>(
-    queue: Q,
-    payload: SentPayload<A, Q>,
-    options?: SendOptions,
-  ): Promise<string>
-  /** See {@link Client.submit}. */
-  submit<Q extends QueueName<A>>(
-    queue: Q,
-    payload: SentPayload<A, Q>,
-    options?: SubmitOptions,
-  ): Promise<Job<JobResult<A, Q>, JobChunk<A, Q>, JobProgress<A, Q>>>
-  /** See {@link Client.job}. */
-  job<Q extends QueueName<A>>(
-    queue: Q,
-    id: string,
-    options?: JobOwner,
-  ): Job<JobResult<A, Q>, JobChunk<A, Q>, JobProgress<A, Q>>
-  /** See {@link Client.consume}. */
-  consume<Q extends QueueName<A>>(
-    queue: Q,
-    handle: (
-      message: QueuedMessage<ConsumedPayload<A, Q>, JobChunk<A, Q>, JobProgress<A, Q, unknown>>,
-    ) => HandlerResult<A, Q>,
-    options?: ConsumeOptions,
-  ): Consumer
-  /** See {@link Client.consumeBatch}. */
-  consumeBatch<Q extends QueueName<A>>(
-    queue: Q,
-    handle: (
-      messages: QueuedMessage<ConsumedPayload<A, Q>, JobChunk<A, Q>, JobProgress<A, Q, unknown>>[],
-      batch: Batch,
-    ) => unknown,
-    options?: ConsumeBatchOptions,
-  ): Consumer
-}
 
 /**
  * The typed presence methods that clients and nodes share. Their type argument is the data that

@@ -17,12 +17,13 @@ import {
   type JobReport,
   thrownClassOf,
 } from '../../wire/browser.ts'
-import { checkName, checkOptions } from '../check-options.ts'
+import { checkName } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../errors.ts'
 import type { OutputEvent, OutputOptions } from '../output/output-api.ts'
 import { readOutput } from '../output/read-output.ts'
 import { problemText } from '../problem-texts.ts'
+import { checkJobOptions } from './check-job-options.ts'
 import type {
   Job,
   JobCancelOptions,
@@ -198,7 +199,7 @@ class JobHandle<R> implements Job<R> {
   }
 
   async result(options: JobWaitOptions = {}): Promise<R> {
-    checkOptions('result', options)
+    checkJobOptions('result', options)
     return inCurrentScope(`wait for a job of ${this.queue}`, '', () => this.#awaitResult(options))
   }
 
@@ -263,12 +264,12 @@ class JobHandle<R> implements Job<R> {
   }
 
   output(options: OutputOptions = {}): AsyncIterableIterator<OutputEvent> {
-    checkOptions('output', options)
+    checkJobOptions('output', options)
     return readOutput(this.#jobs, this, options)
   }
 
   async *#reports(options: Pick<JobWaitOptions, 'signal'>): AsyncGenerator<JobReport<unknown>> {
-    checkOptions('progress', options)
+    checkJobOptions('progress', options)
     /** Only the latest report is kept, because it includes the most recent progress texts. */
     let latest: JobReport<unknown> | undefined
     let failure: { readonly error: unknown } | undefined
@@ -298,7 +299,7 @@ class JobHandle<R> implements Job<R> {
 
   async cancel(reason?: string, options: JobCancelOptions = {}): Promise<boolean> {
     if (reason !== undefined) checkName('the reason of cancel', reason)
-    checkOptions('cancel', options)
+    checkJobOptions('cancel', options)
     const force = options.force === true && { force: true }
     const kwargs = { queue_name: this.queue, job_id: this.id, reason: reason ?? null, ...force }
     const answer = await onceMoved(this.#jobs.env, () =>

@@ -12,9 +12,10 @@ import {
   type QueueOperationName,
   type QueueOutput,
 } from '../../wire/browser.ts'
-import { checkName, checkOptions } from '../check-options.ts'
+import { checkName } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
 import { OperationRefusedError } from '../errors.ts'
+import { checkJobOptions } from './check-job-options.ts'
 import type {
   DeclaredQueue,
   ListedMessage,
@@ -70,12 +71,12 @@ function inspection(ask: Ask): Pick<QueueManagement, 'deadLetters' | 'info' | 'l
     },
     info: (queue_name) => ask('queue_info', { queue_name }),
     async peek(queue_name, options = {}) {
-      checkOptions('peek', options)
+      checkJobOptions('peek', options)
       const waiting = await ask('queue_peek', { queue_name, ...options })
       return waiting.map((message) => listed(message, message.attempts))
     },
     async deadLetters(queue_name, options = {}) {
-      checkOptions('deadLetters', options)
+      checkJobOptions('deadLetters', options)
       const letters = await ask('queue_dead_letters', { queue_name, ...options })
       return letters.map(({ attempts, detail, died_at: diedAt, message, reason }) => ({
         ...listed(message, attempts),
@@ -129,7 +130,7 @@ function sources(
         throw new InvalidOptionError(
           "the name of a schedule comes before its options: schedule('reports', 'nightly', { cron: '0 2 * * *' })",
         )
-      checkOptions('schedule', options)
+      checkJobOptions('schedule', options)
       const { cron, payload, timeZone, topic, ...ofMessage } = options
       const { due_at: dueAt } = await ask('queue_schedule', {
         queue_name,
@@ -145,7 +146,7 @@ function sources(
     unschedule: async (queue_name, schedule_name) =>
       (await ask('queue_unschedule', { queue_name, schedule_name })).unscheduled,
     async routeTopic(topic_pattern, queue_name, options = {}) {
-      checkOptions('routeTopic', options)
+      checkJobOptions('routeTopic', options)
       const kwargs = { topic_pattern, queue_name, ...snakeCased(options) }
       return (await ask('queue_route_topic', kwargs)).routed
     },

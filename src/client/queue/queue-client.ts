@@ -5,16 +5,20 @@
 
 import { type Env, IS_BROWSER_BUILD, macroTurn, withTimeLimit } from '../../base/index.ts'
 import type { ProgramName } from '../../wire/browser.ts'
-import type { CallOptions } from '../api.ts'
-import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
+import { checkCallback, checkName } from '../check-options.ts'
+import type { CallOptions } from '../options.ts'
+import type { ValueWarnings } from '../value-warnings.ts'
+import { checkStepOptions, checkWorkflowOptions } from '../workflows/check-workflow-options.ts'
 import type { Definition } from '../workflows/run-driver.ts'
 import { Trials } from '../workflows/trials.ts'
 import { Worker } from '../workflows/worker.ts'
 import type { WorkflowOptions, WorkflowWorker } from '../workflows/workflow-api.ts'
 import { BatchConsumer, type BatchHandler, type ConsumeBatchOptions } from './batch-consumer.ts'
+import { checkJobOptions } from './check-job-options.ts'
 import { QueueConsumer } from './consumer.ts'
 import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { HandlerScopes, type HandlerScopesDeps } from './handler-scopes.ts'
+import { JobMessage } from './job-message.ts'
 import { declareQueue } from './management.ts'
 import type { DeclaredQueue, QueueOptions } from './management-api.ts'
 import { OwnHandler } from './own-handler.ts'
@@ -59,13 +63,13 @@ export abstract class QueueClient extends SendingClient {
 
   consume<T>(queue: string, handle: Handler<T>, options: ConsumeOptions = {}): Consumer {
     checkCallback('the handler of messages', handle)
-    checkOptions('consume', options)
+    checkJobOptions('consume', options)
     const own = new OwnHandler()
     const tracked = own.track(handle)
     const consumer = this.#startConsumer(
       queue,
       new HandlerScopes(this.#scopeDeps, queue).single(
-        this.valueWarnings?.handling(queue, tracked) ?? tracked,
+        this.valueWarnings ? samplingResults(this.valueWarnings, queue, tracked) : tracked,
       ),
       options,
       own,
@@ -79,7 +83,7 @@ export abstract class QueueClient extends SendingClient {
     options: ConsumeBatchOptions = {},
   ): Consumer {
     checkCallback('the handler of batches', handle)
-    checkOptions('consumeBatch', options)
+    checkJobOptions('consumeBatch', options)
     const own = new OwnHandler()
     const { promise: stopped, resolve } = Promise.withResolvers<void>()
     const consume = (handleOne: Handler<T>, given: ConsumeOptions): Consumer => {
@@ -99,7 +103,7 @@ export abstract class QueueClient extends SendingClient {
     const options = given as WorkflowOptions
     checkName('the name of a workflow', name)
     checkCallback('the second argument of workflow', define)
-    checkOptions('workflow', options)
+    checkWorkflowOptions('workflow', options)
     checkStepOptions(options.steps ?? {})
     const worker = new Worker(
       { env: this.#env, client: this, workflow: name, trials: this.#trials },
@@ -181,5 +185,18 @@ export function withNewDefaults(options: WorkflowOptions): WorkflowOptions {
     cancellation,
     exactTypes: exactTypes as false,
     queue: { ...queue, fairShare },
+  }
+}
+
+/** Wraps a queue's handler. Only a job keeps what the handler returns. */
+function samplingResults<M>(
+  warnings: ValueWarnings,
+  queue: string,
+  handle: (message: M) => unknown,
+): typeof handle {
+  return (message) => {
+    const result = handle(message)
+    if (message instanceof JobMessage) warnings.sampleResult('a job result of queue', queue, result)
+    return result
   }
 }

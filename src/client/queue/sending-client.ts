@@ -10,12 +10,13 @@ import {
   type TraceSpan,
 } from '../../base/index.ts'
 import { userJobId } from '../../wire/browser.ts'
-import type { CallOptions, ClientOptions } from '../api.ts'
-import { checkName, checkOptions } from '../check-options.ts'
+import { checkName } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
+import type { CallOptions, ClientOptions } from '../options.ts'
 import { endedWith, sendSpan, traceHeaders } from '../traced-call.ts'
 import { SHARED_WARNINGS, ValueWarnings } from '../value-warnings.ts'
 import { ClientWorkflows } from '../workflows/workflows.ts'
+import { checkJobOptions } from './check-job-options.ts'
 import type { Job, JobListing, JobOwner, SubmitOptions } from './job-api.ts'
 import { Jobs, MUST_EXIST } from './job-handle.ts'
 import { createJobListing } from './job-listing.ts'
@@ -92,7 +93,7 @@ export abstract class SendingClient {
 
   async send(queue: string, payload: unknown, asked?: SendOptions): Promise<string> {
     checkName('the name of a queue', queue)
-    if (asked !== undefined) checkOptions('send', asked)
+    if (asked !== undefined) checkJobOptions('send', asked)
     const options = asked && withPinnedTransaction(asked)
     if (!IS_BROWSER_BUILD) this.valueWarnings?.sample('a message for queue', queue, payload)
     const span = sendSpan(this.#tracer, queue)
@@ -109,7 +110,7 @@ export abstract class SendingClient {
 
   async submit<R>(queue: string, payload: unknown, options: SubmitOptions = {}): Promise<Job<R>> {
     checkName('the name of a queue', queue)
-    checkOptions('submit', options)
+    checkJobOptions('submit', options)
     if (!IS_BROWSER_BUILD) this.valueWarnings?.sample('a message for queue', queue, payload)
     const marked = MUST_EXIST in options ? { ...options, [IS_RUN]: true } : options
     const owned = withOwner(withPinnedTransaction(marked), this.#env.random)

@@ -3,7 +3,7 @@
  * cancelled, so that their cleanup does not wait for the long steps of other runs.
  */
 import type { Cancel, Env } from '../../base/index.ts'
-import type { CallOptions } from '../api.ts'
+import type { CallOptions } from '../options.ts'
 
 /** An internal option of `consume`. Its value is a {@link SpareReceives}. */
 export const SPARE_RECEIVES = Symbol('spare receives')

@@ -5,13 +5,14 @@
 
 import { type Env, unlessAborted, withTimeLimit } from '../../base/index.ts'
 import { type RequestReport, thrownClassOf } from '../../wire/browser.ts'
-import { checkName, checkOptions } from '../check-options.ts'
+import { checkName } from '../check-options.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../errors.ts'
 import { problemText } from '../problem-texts.ts'
 import { mayPass } from '../queue/delivery-requests.ts'
 import type { JobId } from '../queue/job-api.ts'
 import { jobErrorOf } from '../queue/job-errors.ts'
 import { lacksJobs } from '../queue/job-followers.ts'
+import { checkWorkflowOptions } from './check-workflow-options.ts'
 import type { RunClient } from './open-step.ts'
 import type { RunRequestOptions } from './start-api.ts'
 import { RunRequestError } from './workflow-errors.ts'
@@ -38,7 +39,7 @@ export async function askRun(
   options: RunRequestOptions,
 ): Promise<unknown> {
   checkName('the name of a request', name)
-  checkOptions('run.request', options)
+  checkWorkflowOptions('run.request', options)
   const { checks } = client
   const { id = random.ulid(), signal, timeoutMs = TIMEOUT_MS } = options
   const address = { queue_name: job.queue, job_id: job.id, name, request_id: id }

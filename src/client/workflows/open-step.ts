@@ -1,8 +1,8 @@
 /** What all kinds of step have in common while the function waits for them. */
 import type { Env, WorkScope } from '../../base/index.ts'
 import type { RunWait, StepKind, StepRecord } from '../../wire/browser.ts'
-import type { CallOptions } from '../api.ts'
 import type { ContractChecks } from '../contract/checks.ts'
+import type { CallOptions } from '../options.ts'
 import type { Job, SubmitOptions } from '../queue/job-api.ts'
 import type { ValueWarnings } from '../value-warnings.ts'
 import type { AdviceFacts, AdviceTopic } from './advice.ts'

@@ -3,12 +3,13 @@
 import { defined, IS_BROWSER_BUILD, type User } from '../../base/index.ts'
 import { InvalidOptionError, ownerOfJob, type StepKind, workflowQueue } from '../../wire/browser.ts'
 import type { CallTarget } from '../call-frame.ts'
-import { checkCallback, checkName, checkOptions, checkStepOptions } from '../check-options.ts'
+import { checkCallback, checkName, checkOptions } from '../check-options.ts'
 import { problemText } from '../problem-texts.ts'
 import { MUST_EXIST } from '../queue/job-handle.ts'
 import { withRunTimeout } from '../queue/queue-sender.ts'
 import { answerRequest } from './answer-request.ts'
 import type { Branch } from './branches.ts'
+import { checkStepOptions, checkWorkflowOptions } from './check-workflow-options.ts'
 import { CodeStep } from './code-step.ts'
 import type { Execution } from './execution.ts'
 import { JobStep } from './job-step.ts'
@@ -128,7 +129,7 @@ export class Run {
   readonly waitFor = (signals: string | readonly string[], options: WaitOptions = {}) => {
     const names = Array.isArray(signals) && signals.length > 0 ? signals : [signals]
     for (const name of names) checkSignalName(name)
-    checkOptions('waitFor', options)
+    checkWorkflowOptions('waitFor', options)
     const { step = names.join(' or '), timeoutMs = NEVER } = options
     const { waits } = this.#execution
     if (
@@ -147,7 +148,7 @@ export class Run {
 
   readonly job = (name: string, queue: string, payload: unknown, given: StepJobOptions = {}) => {
     checkName('the queue of a step, which follows the name of the step,', queue)
-    checkOptions('job', given)
+    checkWorkflowOptions('job', given)
     const { detached: isDetached = false, ...others } = given
     const options = { ...others, messageId: undefined }
     const job = { queue, payload, options, isDetached, isChild: false }
@@ -156,7 +157,7 @@ export class Run {
 
   readonly child = (name: string, workflow: string, payload: unknown, given: ChildOptions = {}) => {
     checkName('the workflow of a child, which follows the name of the step,', workflow)
-    checkOptions('child', given)
+    checkWorkflowOptions('child', given)
     const { detached: isDetached = false, id: messageId, ...others } = given
     const { adviseOnce, unwinds } = this.#execution.deps
     if (!unwinds && !isDetached) adviseOnce('child is not cancelled', { step: name })

@@ -9,7 +9,7 @@ import {
   thrownClassOf,
   workflowQueue,
 } from '../../wire/browser.ts'
-import { checkName, checkOptions } from '../check-options.ts'
+import { checkName } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
 import { problemText } from '../problem-texts.ts'
 import type { Job, JobOwner, SubmitOptions } from '../queue/job-api.ts'
@@ -19,6 +19,7 @@ import type { QueueManagement, ScheduleOptions } from '../queue/management-api.t
 import { IS_RUN, messageOptionsOf, withRunTimeout } from '../queue/queue-sender.ts'
 import { insertPrepared, PREPARED_FOR, withPinnedTransaction } from '../queue/transactional-send.ts'
 import { askRun } from './ask-run.ts'
+import { checkWorkflowOptions } from './check-workflow-options.ts'
 import { controlOf } from './control.ts'
 import type {
   RunHandle,
@@ -68,7 +69,7 @@ export class ClientWorkflows implements WorkflowClient {
   }
 
   async start(name: string, input: unknown, options: StartOptions = {}): Promise<RunHandle> {
-    checkOptions('start', options)
+    checkWorkflowOptions('start', options)
     const { id: messageId, ...others } = withPinnedTransaction(options)
     return this.#submit(name, input, { ...others, messageId })
   }
@@ -78,7 +79,7 @@ export class ClientWorkflows implements WorkflowClient {
     input: unknown,
     options: StartOrSignalOptions,
   ): Promise<RunHandle> {
-    checkOptions('startOrSignal', options)
+    checkWorkflowOptions('startOrSignal', options)
     const {
       id: messageId,
       signal,
@@ -116,7 +117,7 @@ export class ClientWorkflows implements WorkflowClient {
 
   async schedule(name: string, schedule: string, options: WorkflowScheduleOptions) {
     checkName('the name of a schedule', schedule)
-    checkOptions('workflows.schedule', options)
+    checkWorkflowOptions('workflows.schedule', options)
     const { cron, input = null, timeZone = 'UTC', user, ...others } = options
     const { checks } = this.#client
     const queue = await this.#queue(name)
@@ -154,7 +155,7 @@ export class ClientWorkflows implements WorkflowClient {
     const client = this.#client
     const signal: WorkflowHandle['signal'] = async (name, given, options = {}) => {
       checkName('the name of a signal', name)
-      checkOptions('signal', options)
+      checkWorkflowOptions('signal', options)
       const { transaction } = withPinnedTransaction(options)
       const ids = { job_id: job.id, signal_id: options.id ?? this.#newSignalId() }
       const send = async (value: unknown) => {

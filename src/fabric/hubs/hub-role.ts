@@ -4,9 +4,8 @@
  */
 import { hash64, isSameNodeUrl, mixed32 } from '../../base/index.ts'
 import { compareCodePoints } from '../../wire/index.ts'
+import type { HubRole } from '../hub-views.ts'
 import { HUBS_LINKED } from './constants.ts'
-
-export type HubRole = 'hub' | 'leaf'
 
 /**
  * Returns this node's role, or undefined if no hubs are configured.

@@ -17,7 +17,7 @@ import {
   Registry,
 } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
-import { journalsOf, type NodeStorage, StorageError } from '../../storage/index.ts'
+import { journalsOf, type QueueStorage, StorageError } from '../../storage/index.ts'
 import type { NodePresence } from '../../systems/presence/index.ts'
 import { presenceSystem } from '../../systems/presence/system.ts'
 import type { NodeUsers } from '../../systems/users/index.ts'
@@ -390,7 +390,7 @@ export class NodeHost {
  * Whether the state that a Raft member must not forget is in a separate journal file. If so, a copy
  * can safely replace a damaged database.
  */
-function hasJournal(storage: NodeStorage | undefined): boolean {
+function hasJournal(storage: QueueStorage | undefined): boolean {
   return (
     storage !== undefined &&
     'path' in storage &&

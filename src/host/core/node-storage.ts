@@ -1,6 +1,6 @@
 /** The storage in which a node keeps its state, as configured by its settings. */
 import type { Settings } from '../../settings/index.ts'
-import type { NodeStorage } from '../../storage/index.ts'
+import type { QueueStorage } from '../../storage/index.ts'
 import type { StorageSettings } from '../../systems/persistence/index.ts'
 import type { Machine } from '../runtime/machine.ts'
 
@@ -24,11 +24,11 @@ export function createNodeStorage(
   settings: Settings,
   machine: Pick<Machine, 'openStorage'> | undefined,
   beforeOpen: () => void,
-  measured: (storage: NodeStorage) => NodeStorage = (storage) => storage,
+  measured: (storage: QueueStorage) => QueueStorage = (storage) => storage,
 ) {
-  let storage: NodeStorage | undefined
+  let storage: QueueStorage | undefined
 
-  function opened(): NodeStorage | undefined {
+  function opened(): QueueStorage | undefined {
     beforeOpen()
     if (machine === undefined) return loaded?.openStorage(settings)
     return settings.persistenceConfig === null ? undefined : machine.openStorage(settings)

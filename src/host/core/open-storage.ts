@@ -4,14 +4,14 @@
  */
 import { hasLastingName, type Settings } from '../../settings/index.ts'
 import {
-  type NodeStorage,
   openMemoryStorage,
   openPostgresStorage,
   openSqliteStorage,
+  type QueueStorage,
 } from '../../storage/index.ts'
 import { storageDirectory } from '../../systems/persistence/index.ts'
 
-export function openStorage(settings: Settings): NodeStorage | undefined {
+export function openStorage(settings: Settings): QueueStorage | undefined {
   const { clusterId, databaseUrl, name, persistenceConfig: config } = settings
   if (config === null) return undefined
   if (config.mode === 'postgres') {

@@ -2,7 +2,7 @@
  * What a node gets from its host, apart from time and the network. A real node uses the runtime and
  * the disk, whereas a simulated host implements this interface.
  */
-import type { NodeStorage } from '../../storage/index.ts'
+import type { QueueStorage } from '../../storage/index.ts'
 import type { StorageSettings } from '../../systems/persistence/index.ts'
 import type { CertificateFacts, ProcessProbe } from '../../telemetry/index.ts'
 
@@ -15,5 +15,5 @@ export interface Machine {
    * Opens a substitute for a storage file or database server. Called only if the settings configure
    * a storage.
    */
-  openStorage(settings: StorageSettings): NodeStorage
+  openStorage(settings: StorageSettings): QueueStorage
 }

@@ -2,15 +2,19 @@
 import { type Clock, isThenable } from '../../base/index.ts'
 import {
   isNothingToReplace,
-  type NodeStorage,
+  type LocalQueueStorage,
   type Outcome,
-  type Storage,
+  type QueueStorage,
 } from '../../storage/index.ts'
 import type { WorkMeter, WorkTable } from '../../telemetry/index.ts'
 import { errorLine, type ResourceReading } from '../../wire/index.ts'
 
 /** Returns a storage that behaves like the given one. Its operations are named `STORE.METHOD`. */
-export function measuredStorage(storage: NodeStorage, clock: Clock, work: WorkTable): NodeStorage {
+export function measuredStorage(
+  storage: QueueStorage,
+  clock: Clock,
+  work: WorkTable,
+): QueueStorage {
   if (!(storage.cluster ?? storage).isDurable) return storage
   const measured = <T extends object>(name: string, store: T): PropertyDescriptor => ({
     value: measuredStore(name, store, clock, work),
@@ -93,7 +97,7 @@ function firstError(outcomes: readonly Outcome<unknown>[]): unknown {
 }
 
 /** The size is known only to the storage's thread, so each reading is one interval old. */
-function sizeReader(storage: Storage): () => readonly ResourceReading[] {
+function sizeReader(storage: LocalQueueStorage): () => readonly ResourceReading[] {
   let latest: readonly ResourceReading[] = []
   return () => {
     storage.status().then(

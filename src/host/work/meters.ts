@@ -12,7 +12,7 @@ import {
   type RequestObserver,
 } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
-import type { NodeStorage } from '../../storage/index.ts'
+import type { QueueStorage } from '../../storage/index.ts'
 import {
   AdmissionMeters,
   EventLog,
@@ -91,7 +91,7 @@ export class Meters implements RequestObserver {
   readonly dependencies: DependencyMeters
   readonly routes: RouteMeters
   /** Returns the storage with its operations measured. */
-  readonly measuredStorage: (storage: NodeStorage) => NodeStorage
+  readonly measuredStorage: (storage: QueueStorage) => QueueStorage
   readonly #waitingFunctions: ReadonlySet<string>
   readonly #clusterId: Settings['clusterId']
   readonly #clock: Clock

@@ -4,7 +4,7 @@
  */
 import { answerOf, askedStores, type Call, calledStores } from '../calls.ts'
 import { storageClosed } from '../errors.ts'
-import type { Storage, Stores } from '../storage.ts'
+import type { LocalQueueStorage, Stores } from '../queue-storage.ts'
 import { type JobData, MemoryJobs } from './jobs.ts'
 import { createKeyValueMap, type KeyValueData } from './key-values.ts'
 import { createLogMap, type LogData } from './logs.ts'
@@ -28,7 +28,7 @@ export function createMemoryData(): MemoryData {
 export function openMemoryStorage(
   data: MemoryData = createMemoryData(),
   check: (call: Call) => void = () => {},
-): Storage {
+): LocalQueueStorage {
   const keys = createKeyValueMap(data.keys)
   const jobs = new MemoryJobs(data.jobs)
   const stores: Stores = {

@@ -3,7 +3,6 @@
  * as 070-epochs.ts explains. The node adds the latest epoch that it has seen, and migrates a backup
  * that an earlier release has made.
  */
-import { MIGRATIONS } from './migrations/all.ts'
 import { isSchemaIncomplete } from './postgres-error.ts'
 import type { Query } from './query.ts'
 import { statement } from './statement.ts'
@@ -11,11 +10,10 @@ import { statement } from './statement.ts'
 const CHECK_MS = 2_000
 /** A migration locks tables, so one that has failed is not repeated at each check. */
 const MIGRATE_AGAIN_MS = 30_000
-const NUMBERS = MIGRATIONS.map(({ number }) => number)
 
 /** The statement does not see an epoch that it begins itself, so it is repeated after a change. */
 const enterEpoch = statement<
-  { cluster: string; seen: number | undefined; numbers: number[] },
+  { cluster: string; seen: number | undefined; numbers: readonly number[] },
   { epoch: number; restored: number | null; applied: number }
 >(`
   WITH entered AS MATERIALIZED (SELECT mpreg.enter_epoch(@cluster, @seen) AS epoch),
@@ -37,6 +35,8 @@ const findRestoredSchema = statement(`
 export interface EpochsDeps {
   readonly query: Query
   readonly cluster: string
+  /** The numbers of all migrations of this release. */
+  readonly migrations: readonly number[]
   /** Applies the migrations that the database lacks. */
   migrate(): Promise<void>
 }
@@ -115,11 +115,11 @@ export class Epochs {
   async #enter(): Promise<boolean> {
     const { cluster, query } = this.#deps
     const seen = this.#seen
-    const [row] = await enterEpoch(query, { cluster, seen, numbers: NUMBERS })
+    const [row] = await enterEpoch(query, { cluster, seen, numbers: this.#deps.migrations })
     const { applied, epoch, restored } = row as NonNullable<typeof row>
     this.#see(epoch)
     if (seen !== undefined && epoch > seen) return this.#enter()
-    if (applied < NUMBERS.length) return false
+    if (applied < this.#deps.migrations.length) return false
     if (restored !== null && restored > this.#reported && !this.#isStopped) {
       this.#reported = restored
       for (const listener of this.#listeners) listener()

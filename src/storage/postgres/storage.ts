@@ -3,7 +3,8 @@
  * database, and the nodes of a cluster share its queues.
  */
 import { randomUUID } from 'node:crypto'
-import type { SharedStorage, StorageRemark } from '../storage.ts'
+import type { PostgresQueueStorage } from '../queue-storage.ts'
+import type { StorageRemark } from '../storage.ts'
 import { Blockers } from './blockers.ts'
 import type { Connection } from './connection.ts'
 import type { Lane } from './connection-pool.ts'
@@ -13,6 +14,7 @@ import { Heartbeats } from './heartbeats.ts'
 import { IntervalClaims } from './interval-claims.ts'
 import { LeaseTable } from './leases.ts'
 import { createLogTables } from './logs.ts'
+import { MIGRATIONS } from './migrations/all.ts'
 import { createPairTables } from './pairs.ts'
 import { sharedError } from './postgres-error.ts'
 import type { Query } from './query.ts'
@@ -38,7 +40,7 @@ export interface PostgresOptions {
   readonly connectionsMax?: number | undefined
 }
 
-export function openPostgresStorage(options: PostgresOptions): SharedStorage {
+export function openPostgresStorage(options: PostgresOptions): PostgresQueueStorage {
   const { cluster, connectionsMax, isEphemeral = false, node, url } = options
   const onListening = ({ client }: Connection): void => wakes.listenOn(client)
   const database = new Database({ url, node, connectionsMax, onListening })
@@ -81,7 +83,8 @@ export function openPostgresStorage(options: PostgresOptions): SharedStorage {
   const wakes = new Wakes(owner, ask)
   const heartbeats = heartbeatsOf(database, wakes, askIn, () => nodeId)
   const migrateAgain = () => database.withConnection(({ client }) => migrate(client, place))
-  const epochs = new Epochs({ query: ask, cluster, migrate: migrateAgain })
+  const migrations = MIGRATIONS.map(({ number }) => number)
+  const epochs = new Epochs({ query: ask, cluster, migrations, migrate: migrateAgain })
   const tables = { query, cluster, owner, wakes, node: () => nodeId }
   const shared = new PostgresQueueTables(tables)
   epochs.onRestored(() => shared.cursors.forget())
@@ -152,12 +155,12 @@ function namedHome({ cluster, node }: PostgresOptions): string {
 }
 
 /** Returns the keys and logs whose names begin with `home`. */
-function stateIn(home: string, query: Query): NonNullable<SharedStorage['cluster']> {
+function stateIn(home: string, query: Query): NonNullable<PostgresQueueStorage['cluster']> {
   const [keys, logs] = [createPairTables(query, home), createLogTables(query, home)]
   return { keys, logs, isDurable: true }
 }
 
-function poolReading(database: Database): ReturnType<SharedStorage['pool']> {
+function poolReading(database: Database): ReturnType<PostgresQueueStorage['pool']> {
   const { connectionsMax: limit, connectionsUsed: used } = database
   return { resource: 'database_pool', used, limit, setting: 'database_connections_max' }
 }

@@ -10,15 +10,16 @@ import { askedStores, calledStores } from '../calls.ts'
 import { StorageError } from '../errors.ts'
 import type { OpenJournal } from '../journal/journal.ts'
 import { journalPath } from '../journal/place.ts'
+import type { LocalQueueStorage } from '../queue-storage.ts'
 import { startThread } from '../start-thread.ts'
-import type { Storage, StorageStatus } from '../storage.ts'
+import type { StorageStatus } from '../storage.ts'
 import type { OpenedFile, SqliteOptions } from './engine.ts'
 import { GroupCommit } from './group-commit.ts'
 import type { WorkerInit } from './worker.ts'
 
 export type { SqliteOptions } from './engine.ts'
 
-export function openSqliteStorage(options: SqliteOptions): Storage {
+export function openSqliteStorage(options: SqliteOptions): LocalQueueStorage {
   const { port1: port, port2 } = new MessageChannel()
   const signal = new Int32Array(new SharedArrayBuffer(4))
   const init: WorkerInit = { options, port: port2, signal }

@@ -5,7 +5,6 @@
  * loses no more data than with the default setting.
  */
 import { open } from 'node:fs/promises'
-import type { Call } from '../calls.ts'
 import type { DiskSpace } from '../disk-space.ts'
 
 /**
@@ -45,7 +44,7 @@ export class WriteBack {
    * Accounts for a committed transaction, and starts a background sync once enough has been
    * written.
    */
-  committed(calls: readonly Call[]): void {
+  committed(calls: readonly unknown[]): void {
     this.#bytes += TRANSACTION_BYTES + textLength(calls)
     if (this.#bytes >= WRITE_BACK_BYTES && !this.#isRunning) void this.#run()
   }

@@ -11,7 +11,7 @@ import type {
   CatalogKind,
   Dialing,
   EntryOfKind,
-  Hubs,
+  HubLinks,
   Membership,
   MembershipChange,
   MessageRouter,
@@ -175,7 +175,7 @@ export interface FabricHost {
 }
 
 export interface FabricHubs {
-  readonly links: Pick<Hubs, 'clusters' | 'explain' | 'hasOwnHub' | 'role' | 'snapshot'>
+  readonly links: HubLinks
   /**
    * Sends a hub a query that nodes normally answer themselves, because the hub knows all clusters.
    * The promise resolves with undefined if no hub answers. This member is undefined if this node

@@ -2,7 +2,7 @@
  * The doctor's rules for hubs. A cluster with only one hub left is cut off if that hub fails too.
  */
 
-import type { Hubs } from '../../fabric/index.ts'
+import type { HubLinks } from '../../fabric/index.ts'
 import type { FactsOf } from '../../telemetry/index.ts'
 import {
   commands,
@@ -37,7 +37,7 @@ const facts = record({
 export type HubsFacts = FactsOf<typeof facts>
 const HEALTHY_LINK_COUNT = 2
 
-export function hubsFacts(hubs: Pick<Hubs, 'explain' | 'hasOwnHub' | 'role'>): HubsFacts {
+export function hubsFacts(hubs: HubLinks): HubsFacts {
   if (hubs.role === 'hub' || hubs.hasOwnHub()) return {}
   const all = hubs.explain()
   const missing = all.filter(({ linked }) => !linked).map(({ since, url }) => ({ url, since }))

@@ -1,5 +1,5 @@
 /** The dashboard page for hubs: which nodes are hubs, and which clusters use each of them. */
-import type { Hubs } from '../../fabric/index.ts'
+import type { HubLinks } from '../../fabric/index.ts'
 import type { SystemPage, SystemTableRow } from '../contract/index.ts'
 
 /** The capability that hubs announce. */
@@ -39,10 +39,7 @@ export const hubsPage: SystemPage = {
   ],
 }
 
-export function hubRows(
-  type: string,
-  hubs: Pick<Hubs, 'clusters' | 'explain' | 'role'>,
-): SystemTableRow[] {
+export function hubRows(type: string, hubs: HubLinks): SystemTableRow[] {
   if (hubs.role !== 'hub') return []
   const clusters = hubs.clusters()
   if (type === 'hub_clusters') {

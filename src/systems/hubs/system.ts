@@ -1,14 +1,12 @@
 /** Declares hubs as a system of a node. The implementation is in fabric/hubs. */
-import type { Hubs, HubView } from '../../fabric/index.ts'
+import type { HubsSnapshot, HubView } from '../../fabric/index.ts'
 import { counterBy, gaugeBy } from '../../telemetry/index.ts'
 import type { FabricHubs, SystemDefinition } from '../contract/index.ts'
 import { hubsDoctor, hubsFacts } from './doctor.ts'
 import { HUB_CAPABILITY, hubRows, hubsPage } from './page.ts'
 
 /** Undefined if no hubs are configured, or if the node has not started. */
-export type HubsSystemSnapshot =
-  | (ReturnType<Hubs['snapshot']> & { readonly hubs: readonly HubView[] })
-  | undefined
+export type HubsSystemSnapshot = (HubsSnapshot & { readonly hubs: readonly HubView[] }) | undefined
 
 export const hubsSystem: SystemDefinition<object, HubsSystemSnapshot> = {
   name: 'hubs',

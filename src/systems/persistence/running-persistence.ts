@@ -1,5 +1,5 @@
 import type { LogScope } from '../../base/index.ts'
-import { CATALOG_KINDS, type CatalogKind, type KeySnapshotStore } from '../../fabric/index.ts'
+import { CATALOG_KINDS, type CatalogKind } from '../../fabric/index.ts'
 import { BacklogStore } from '../../pubsub/index.ts'
 import type { NodeStorage, StateStorage } from '../../storage/index.ts'
 import {
@@ -253,8 +253,13 @@ function countsText(counts: Counts): string {
     .join(' ')
 }
 
+interface TextStore {
+  load(key: string): Promise<string | undefined>
+  save(key: string, text: string): Promise<void>
+}
+
 /** Returns the store for route keys, or null if the node has no storage. */
-export function routeKeyStore(storage: StateStorage | undefined): KeySnapshotStore | null {
+export function routeKeyStore(storage: StateStorage | undefined): TextStore | null {
   if (storage === undefined) return null
   return {
     load: (key) => storage.keys.get(NAMESPACE, key, 0),

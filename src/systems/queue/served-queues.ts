@@ -4,7 +4,7 @@
  */
 
 import type { Caller } from '../../rpc/index.ts'
-import type { NodeStorage, SharedStorage, Storage } from '../../storage/index.ts'
+import type { LocalQueueStorage, PostgresQueueStorage, QueueStorage } from '../../storage/index.ts'
 import { PolledLevels } from '../../telemetry/index.ts'
 import type { QueueConfig, QueueSendResult, ResourceReading } from '../../wire/index.ts'
 import type { SystemFunction, SystemHost, SystemMeter } from '../contract/index.ts'
@@ -21,6 +21,7 @@ import { roomWithin } from './front/frame-room.ts'
 import type { MaybePromise } from './front/intake.ts'
 import type { Queue } from './front/queue.ts'
 import type { QueueObserver } from './front/queue-state.ts'
+import { queueStorageOf } from './front/queue-storage.ts'
 import type { ClusterDeclaration } from './functions/declarations/cluster-declaration.ts'
 import { CreationWarnings } from './functions/declarations/creation-warnings.ts'
 import type { QueuePort } from './functions/port.ts'
@@ -151,8 +152,8 @@ export class ServedQueues implements QueueApi {
   }
 
   /** Returns the node's storage if its queues survive a restart. */
-  storage(): NodeStorage | undefined {
-    const storage = this.#host.storage()
+  storage(): QueueStorage | undefined {
+    const storage = queueStorageOf(this.#host)
     return (storage?.cluster ?? storage)?.isDurable === true ? storage : undefined
   }
 
@@ -187,7 +188,9 @@ export class ServedQueues implements QueueApi {
     this.#jobs.start()
     this.#limits.start(this.registry)
     if (events === undefined) return
-    const claims = this.local ? undefined : (storage() as SharedStorage).shared.openWork.claims
+    const claims = this.local
+      ? undefined
+      : (storage() as PostgresQueueStorage).shared.openWork.claims
     this.#levels =
       work &&
       new PolledLevels(
@@ -275,11 +278,11 @@ function createCatalog(host: SystemHost, observer: QueueObserver | undefined): Q
   const deps = { clusterId, env, exchange, observer, messageBytesMax }
   if (settings.persistenceConfig?.mode === 'postgres')
     return new PostgresCatalog(
-      { ...deps, nodeId, storage: () => storage() as SharedStorage },
+      { ...deps, nodeId, storage: () => storage() as PostgresQueueStorage },
       preset,
     )
-  const durable = (): Storage | undefined => {
-    const found = storage() as Storage | undefined
+  const durable = (): LocalQueueStorage | undefined => {
+    const found = storage() as LocalQueueStorage | undefined
     return found?.isDurable === true ? found : undefined
   }
   const arbiter = { claimOnMachine, coordination }

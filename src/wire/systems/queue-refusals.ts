@@ -3,7 +3,7 @@
  * this file turns a code into text. Released clients match some of the texts, so those must stay.
  */
 
-import { workflowOfQueue } from './job-steps.ts'
+import { workflowOfQueue } from './workflow-names.ts'
 
 export const DUPLICATE_TEXT = 'Duplicate message within deduplication window'
 

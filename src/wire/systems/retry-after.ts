@@ -1,5 +1,7 @@
 /** Finds the pause that a provider has asked for with the header `Retry-After`. */
-import { LIMIT_PAUSE_MS_MAX } from './step-limits.ts'
+
+/** The longest pause that a provider can ask for. */
+export const LIMIT_PAUSE_MS_MAX = 900_000
 
 /** Too Many Requests (RFC 6585), Service Unavailable (RFC 9110), and Anthropic's Overloaded. */
 const STATUSES: readonly unknown[] = [429, 503, 529]

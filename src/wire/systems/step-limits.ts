@@ -10,7 +10,6 @@ export const LIMITS_QUEUE = 'mpreg.limits'
 export const PERMIT_LEASE_MS = 10_000
 /** The highest rate and concurrency. Each change of a limit rewrites all of its permits. */
 export const LIMIT_MAX = 1_000
-export const LIMIT_PAUSE_MS_MAX = 900_000
 /** A ticket begins with its lane, which is a hash of the run's tenant of this length. */
 export const LANE_CHARACTERS = 8
 /**

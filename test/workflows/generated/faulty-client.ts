@@ -3,8 +3,8 @@
  * repetition, freeze, or die with its process.
  */
 import { type Env, silentLog } from '../../../src/base/index.ts'
-import type { CallOptions } from '../../../src/client/api.ts'
 import { NotConnectedError } from '../../../src/client/errors.ts'
+import type { CallOptions } from '../../../src/client/options.ts'
 import { QueueClient } from '../../../src/client/queue/queue-client.ts'
 import { pause, stragglingMs, type World } from './worlds.ts'
 

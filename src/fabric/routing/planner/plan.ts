@@ -116,3 +116,22 @@ export function reasonOf(outcome: PlanStepOutcome): PlanReason | undefined {
       return undefined
   }
 }
+
+export interface PlanRequest {
+  /** The target cluster. Null or an empty string means that there is none. */
+  readonly targetCluster: string | null
+  /**
+   * The clusters that the message has passed through, in order. The last one may be the local
+   * cluster.
+   */
+  readonly visited?: readonly string[]
+  /** The number of hops that the message has left. Null selects the default. */
+  readonly remainingHops?: number | null
+  /** The nodes that have already had the message. It is not sent to them again. */
+  readonly visitedNodes?: readonly string[]
+}
+
+/** Returns true if the plan has a node to forward the message to. */
+export function canForward(plan: Plan): plan is Plan & { readonly next_peer_url: string } {
+  return plan.next_peer_url !== null
+}

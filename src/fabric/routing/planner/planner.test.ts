@@ -4,7 +4,8 @@ import { createVirtualEnv } from '../../../base/index.ts'
 import { FederationGraph } from '../graph/federation-graph.ts'
 import { PathRouter } from '../graph/path-router.ts'
 import { LinkState, type LinkStateMode } from '../link-state/link-state.ts'
-import { canForward, Planner, type PlannerOptions } from './planner.ts'
+import { canForward } from './plan.ts'
+import { Planner, type PlannerOptions } from './planner.ts'
 import type { OfferedRoute, PlannerPeer, PlannerPorts } from './ports.ts'
 
 type Edge = readonly [a: string, b: string, latencyMs?: number]

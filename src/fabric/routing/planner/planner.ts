@@ -11,22 +11,9 @@
  * paths, and a cached plan would be invalidated by every change of links, loads or routes.
  */
 import { NextHopSearch } from './next-hop-search.ts'
+import type { PlanRequest } from './plan.ts'
 import { failedPlan, type Plan, type PlanReason, type PlanStepName } from './plan.ts'
 import type { PlannerPorts } from './ports.ts'
-
-export interface PlanRequest {
-  /** The target cluster. Null or an empty string means that there is none. */
-  readonly targetCluster: string | null
-  /**
-   * The clusters that the message has passed through, in order. The last one may be the local
-   * cluster.
-   */
-  readonly visited?: readonly string[]
-  /** The number of hops that the message has left. Null selects the default. */
-  readonly remainingHops?: number | null
-  /** The nodes that have already had the message. It is not sent to them again. */
-  readonly visitedNodes?: readonly string[]
-}
 
 export interface PlannerOptions {
   readonly clusterId: string
@@ -34,11 +21,6 @@ export interface PlannerOptions {
   readonly hopsMax: number
   /** Whether to try an arbitrary neighbour when no path is known. */
   readonly fallbackNeighbor: boolean
-}
-
-/** Returns true if the plan has a node to forward the message to. */
-export function canForward(plan: Plan): plan is Plan & { readonly next_peer_url: string } {
-  return plan.next_peer_url !== null
 }
 
 export class Planner {

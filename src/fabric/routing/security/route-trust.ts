@@ -12,8 +12,10 @@
  * Without a registry (`keys: null`), no keys are learned or announced, and a message can be
  * verified only with its embedded key.
  */
+
 import type { Cancel, Env, LogScope } from '../../../base/index.ts'
 import type { RouteKeyAnnouncement } from '../../../wire/index.ts'
+import type { RouteTrustSnapshot } from '../../route-trust-snapshot.ts'
 import { PURGE_INTERVAL_MS, ROTATION_OVERLAP_SECONDS } from './constants.ts'
 import { type KeyAnnouncementOutcome, KeyGossip } from './key-gossip.ts'
 import { routeKeyId } from './key-id.ts'
@@ -55,8 +57,6 @@ export interface RouteTrustOptions extends Required<RouteTrustChanges> {
   readonly keyAnnounceIntervalSeconds: number
   readonly keyRefreshIntervalSeconds: number
 }
-
-export type RouteTrustSnapshot = ReturnType<RouteTrust['snapshot']>
 
 /**
  * The maximum number of previous signing keys that are remembered when several rotations fall
@@ -232,7 +232,7 @@ export class RouteTrust {
     this.#refresher?.stop()
   }
 
-  snapshot() {
+  snapshot(): RouteTrustSnapshot {
     return {
       signatures: this.signatures.snapshot(),
       ...(this.#configured !== null && {

@@ -10,18 +10,18 @@ import { createVirtualEnv, macroTurn, type VirtualEnv } from '../../../base/inde
 import { TopicExchange } from '../../../pubsub/index.ts'
 import {
   createMemoryData,
+  type LocalQueueStorage,
   openMemoryStorage,
-  type Storage,
   StorageError,
 } from '../../../storage/index.ts'
 import { type QueueConfig, RawJson, type ReceivedQueueMessage } from '../../../wire/index.ts'
 import type { ScheduleInit } from '../registry/schedules.ts'
 import { QUEUES_PRESETS, queueConfig } from './config.ts'
 
-type Kept = Pick<Storage, 'jobs' | 'keys' | 'now' | 'queues'>
+type Kept = Pick<LocalQueueStorage, 'jobs' | 'keys' | 'now' | 'queues'>
 
 /** Storage that outlives nodes, and the nodes. */
-function house(change: (storage: Storage) => Kept = (storage) => storage) {
+function house(change: (storage: LocalQueueStorage) => Kept = (storage) => storage) {
   const env = createVirtualEnv({ seed: 1 })
   const data = createMemoryData()
   function start(): Queues {
@@ -38,7 +38,7 @@ function house(change: (storage: Storage) => Kept = (storage) => storage) {
 }
 
 /** Without room in the node's memory: every message comes back from the store. */
-function crowded(storage: Storage): Kept {
+function crowded(storage: LocalQueueStorage): Kept {
   const { now, queues } = storage
   return {
     ...storage,
@@ -232,7 +232,7 @@ describe('a durable queue', () => {
   })
 
   it.each([
-    ['in memory', (storage: Storage): Kept => storage],
+    ['in memory', (storage: LocalQueueStorage): Kept => storage],
     ['with the store', crowded],
   ])('shows its first messages, and is purged, wherever they are: %s', async (_where, change) => {
     const { env, start } = house(change)

@@ -3,8 +3,8 @@ import { createQueue, type Queue } from '../../../../test/support/queues.ts'
 import { createVirtualEnv, macroTurn } from '../../../base/index.ts'
 import {
   createMemoryData,
+  type LocalQueueStorage,
   openMemoryStorage,
-  type Storage,
   StorageError,
 } from '../../../storage/index.ts'
 import {
@@ -28,7 +28,7 @@ function slowDisk(given: Partial<QueueConfig> = {}) {
   function open() {
     const storage = openMemoryStorage(data)
     if (storage.now.queues.queues().length === 0) storage.now.queues.define('q', '{}')
-    const add: Storage['queues']['add'] = (...args) =>
+    const add: LocalQueueStorage['queues']['add'] = (...args) =>
       new Promise((resolve, reject) =>
         writes.push(() => (problem ? reject(problem) : resolve(storage.queues.add(...args)))),
       )

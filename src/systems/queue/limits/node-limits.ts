@@ -13,6 +13,7 @@ import {
 } from '../../../wire/index.ts'
 import type { SystemHost } from '../../contract/index.ts'
 import { holderText, type LimitFacts } from '../diagnosis/limit-doctor.ts'
+import { queueStorageOf } from '../front/queue-storage.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { factsAbout, isStalled, statusOf } from './limit-reports.ts'
 import { LimitRound, type LimitState, type RoundRequest } from './limit-round.ts'
@@ -251,7 +252,7 @@ function pageOf(after: string, texts: readonly string[]): LinePage {
 }
 
 function tableOf(host: SystemHost): LimitTable {
-  const storage = host.storage() ?? openMemoryStorage()
+  const storage = queueStorageOf(host) ?? openMemoryStorage()
   if ('shared' in storage) return storage.shared.limits
   // Setting the wall clock must not shorten a window or a lease.
   const { clock } = host.env

@@ -3,7 +3,7 @@
  * it is stored, and throws `StorageError` if that fails.
  */
 import type { LogScope } from '../../../base/index.ts'
-import type { Storage, StoredQueue } from '../../../storage/index.ts'
+import type { LocalQueueStorage, StoredQueue } from '../../../storage/index.ts'
 import {
   type QueueConfig,
   type QueueOptionChanges,
@@ -51,7 +51,7 @@ export interface LocalCatalogDeps extends QueuesDeps {
    * or returns undefined, queues are kept only in memory.
    */
   readonly storage?:
-    | (() => Pick<Storage, 'jobs' | 'keys' | 'now' | 'queues'> | undefined)
+    | (() => Pick<LocalQueueStorage, 'jobs' | 'keys' | 'now' | 'queues'> | undefined)
     | undefined
 }
 

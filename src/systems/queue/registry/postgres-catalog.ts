@@ -4,7 +4,7 @@
  */
 
 import { type Cancel, DutyCycle, type LogScope } from '../../../base/index.ts'
-import type { SharedQueueState, SharedStorage } from '../../../storage/index.ts'
+import type { PostgresQueueStorage, SharedQueueState } from '../../../storage/index.ts'
 import { logOncePer } from '../../../telemetry/index.ts'
 import {
   errorLine,
@@ -28,7 +28,7 @@ import type { ScheduleInit } from './schedules.ts'
 import { SoughtQueues } from './sought-queues.ts'
 
 export interface PostgresCatalogDeps extends QueuesDeps {
-  storage(): SharedStorage
+  storage(): PostgresQueueStorage
   /** Returns the node's id, which is available once the node starts. */
   nodeId(): string
 }
@@ -85,7 +85,7 @@ export class PostgresCatalog implements QueueCatalog {
     this.#jobCounts = new DutyCycle(clock, COUNT_JOBS_SHARE, 6 * PRUNE_MS)
     this.#log = log.scope('queue.manager')
     this.#warnings = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
-    const choose = (...args: Parameters<SharedStorage['shared']['choose']>) =>
+    const choose = (...args: Parameters<PostgresQueueStorage['shared']['choose']>) =>
       this.#store.choose(...args)
     this.open = new OpenQueues(deps, config, { publicationId, choose })
     this.#schedules = new SharedSchedules({
@@ -95,7 +95,7 @@ export class PostgresCatalog implements QueueCatalog {
     })
   }
 
-  get #store(): SharedStorage['shared'] {
+  get #store(): PostgresQueueStorage['shared'] {
     return this.#deps.storage().shared
   }
 

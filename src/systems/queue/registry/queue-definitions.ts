@@ -4,7 +4,7 @@
  */
 
 import type { LogScope } from '../../../base/index.ts'
-import { readIntact, type Storage, type StoredQueue } from '../../../storage/index.ts'
+import { type LocalQueueStorage, readIntact, type StoredQueue } from '../../../storage/index.ts'
 import type { QueueConfig, QueueMessageGuarantee, RouteShare } from '../../../wire/index.ts'
 import { JOBS } from '../engines/local/jobs/job-records.ts'
 import { FIRST_CONFIG, lastRepeatKeys, PAUSED } from '../engines/local/storage/message-store.ts'
@@ -26,10 +26,10 @@ export interface QueueSources {
 }
 
 export class QueueDefinitions {
-  readonly #store: Storage['now']
+  readonly #store: LocalQueueStorage['now']
   readonly #log: LogScope
 
-  constructor(store: Storage['now'], log: LogScope) {
+  constructor(store: LocalQueueStorage['now'], log: LogScope) {
     this.#store = store
     this.#log = log
   }

@@ -4,7 +4,7 @@
  * between the two clocks is stored, and the node's next run continues from it.
  */
 import type { Env } from '../../../base/index.ts'
-import type { Storage } from '../../../storage/index.ts'
+import type { LocalQueueStorage } from '../../../storage/index.ts'
 
 export interface StoreClock {
   /**
@@ -29,7 +29,7 @@ const DIFFERENCE_MS_MIN = 5_000
  */
 export function createStoreClock(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,
-  { keys, now }: Pick<Storage, 'keys' | 'now'>,
+  { keys, now }: Pick<LocalQueueStorage, 'keys' | 'now'>,
   isEmpty: boolean,
 ): StoreClock {
   const stored = Number(now.keys.get(NAMESPACE, AHEAD, 0) ?? 0)

@@ -3,10 +3,11 @@
  * about other nodes. It is created when the node joins.
  */
 
-import type { NodeStorage } from '../../../storage/index.ts'
+import type { QueueStorage } from '../../../storage/index.ts'
 import { readOutputNews } from '../../../wire/index.ts'
 import type { FabricHost, FabricPart, SystemHost } from '../../contract/index.ts'
 import { NewsLinks } from '../engines/postgres/news-links.ts'
+import { queueStorageOf } from '../front/queue-storage.ts'
 import { VOTE_TOPICS } from '../remote/cross-cluster/constants.ts'
 import { explainDispatch } from '../remote/cross-cluster/explain-dispatch.ts'
 import { QueueFederation } from '../remote/federation.ts'
@@ -42,7 +43,7 @@ interface ServedQueues extends QueueApi {
   readonly offers: QueueOffers
   readonly claims: Claims | undefined
   readonly merging: QueueMerging | undefined
-  storage(): NodeStorage | undefined
+  storage(): QueueStorage | undefined
 }
 
 export class JoinedQueues {
@@ -102,7 +103,8 @@ export class JoinedQueues {
       voteKeys: () => served()?.storage()?.keys,
     })
     this.lost = new LostQueues(catalog)
-    const storage = settings.persistenceConfig?.mode === 'postgres' ? host.storage() : undefined
+    const storage =
+      settings.persistenceConfig?.mode === 'postgres' ? queueStorageOf(host) : undefined
     if (storage !== undefined && 'shared' in storage)
       this.#news = new NewsLinks(fabric.links, clusterId, storage.shared.wakes)
   }

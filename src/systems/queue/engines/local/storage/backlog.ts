@@ -6,7 +6,7 @@
 import type { Cancel } from '../../../../../base/index.ts'
 import {
   type Added,
-  type Storage,
+  type LocalQueueStorage,
   StorageError,
   type Taken,
   type TakenMessage,
@@ -34,7 +34,7 @@ const SWEEP_MS_MIN = 1_000
 export class Backlog {
   readonly #state: LocalQueueState
   readonly #nowMs: () => number
-  readonly #store: Storage['queues']
+  readonly #store: LocalQueueStorage['queues']
   /** Called with each fetched message. */
   readonly #onFetched: (message: TakenMessage) => void
   readonly #warnings: ReturnType<typeof logOncePer>

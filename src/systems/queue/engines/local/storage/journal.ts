@@ -6,7 +6,7 @@
  * that the message may be redelivered.
  */
 import type { Env } from '../../../../../base/index.ts'
-import type { JobRow, QueueChange, Storage } from '../../../../../storage/index.ts'
+import type { JobRow, LocalQueueStorage, QueueChange } from '../../../../../storage/index.ts'
 import { logOncePer } from '../../../../../telemetry/index.ts'
 import { type DeadLetter, errorLine } from '../../../../../wire/index.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
@@ -22,7 +22,7 @@ const LOG_INTERVAL_MS = 10_000
 
 /** Where the messages of a durable queue are stored. */
 export interface QueuePlace {
-  readonly storage: Pick<Storage, 'jobs' | 'keys' | 'now' | 'queues'>
+  readonly storage: Pick<LocalQueueStorage, 'jobs' | 'keys' | 'now' | 'queues'>
   /** The number of messages that are already in the store. */
   readonly messages: number
   /**

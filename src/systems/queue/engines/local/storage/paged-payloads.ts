@@ -3,7 +3,7 @@
  * message was sent, so such a queue keeps all ready messages in memory. Except for the first ones,
  * it leaves their payloads in the store, and reads them shortly before delivery.
  */
-import { readIntact, type Storage } from '../../../../../storage/index.ts'
+import { type LocalQueueStorage, readIntact } from '../../../../../storage/index.ts'
 import { type QueueMessage, RawJson } from '../../../../../wire/index.ts'
 import { messageIn } from '../../../front/message-format.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
@@ -26,7 +26,7 @@ const PAGED_OUT = new RawJson('null')
 
 export class PagedPayloads {
   readonly #state: LocalQueueState
-  readonly #store: Storage['queues']
+  readonly #store: LocalQueueStorage['queues']
   readonly #pending: PendingMessages
   readonly #backlog: Backlog
   /** The messages of the latest reads, oldest read first. */
@@ -34,7 +34,7 @@ export class PagedPayloads {
 
   constructor(
     state: LocalQueueState,
-    store: Storage['queues'],
+    store: LocalQueueStorage['queues'],
     pending: PendingMessages,
     backlog: Backlog,
   ) {
