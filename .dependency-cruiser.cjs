@@ -8,60 +8,75 @@
  */
 'use strict'
 
-const { layers, pureModules: pure, sees } = require('./scripts/modules.ts')
+const { clientModules, features, modules, pureModules: pure } = require('./scripts/modules.ts')
 
 const oneOf = (names) => `(?:${names.join('|')})`
+const within = (names) => `^src/${oneOf(names)}/`
 const tests = '\\.(?:long\\.)?test\\.ts$'
-const realEnv = '^src/base/real-env\\.ts$'
-/** A module is a folder of src/, of src/systems/ or of src/extras/. */
-const anyModule = '(?:systems/|extras/)?[^/]+'
+const realEnv = '^src/core/base/real-env\\.ts$'
+const anyModule = '[^/]+/[^/]+'
+const entries = '^src/(?:[^/]+|cli/main)\\.ts$'
 const core = (names) => `^(?:node:)?${oneOf(names)}(?:/|$)`
 
-/**
- * Each is loaded by itself, and the version check before anything else, so there is no index.ts.
- */
-const platformFiles = '^src/platform/'
-const forNodes = '^src/client/for-nodes\\.ts$'
-const forReplay = '^src/client/for-replay\\.ts$'
-const legacyQueues = '^src/systems/queue/serving/legacy-api\\.ts$'
-const forClients = '^src/(?:storage|systems/queue)/for-clients\\.ts$'
-/** Single files of a module that certain others may import beside its index.ts. */
-const nodeEntries = [
-  // Its program sends and consumes with the code of clients.
-  forNodes,
-  platformFiles,
+const legacyQueues = '^src/jobs/server/serving/legacy-api\\.ts$'
+const browserFaces = `^src/${anyModule}/browser\\.ts$`
+/** The files that other modules may import. */
+const faces = [
+  `^src/${anyModule}/index\\.ts$`,
+  browserFaces,
+  // These modules have no index.ts, because each program needs only some of their files.
+  within([...clientModules, 'core/platform']),
+  // What a system declares is loaded without the system.
+  `^src/${anyModule}/(?:default-group/)?system\\.ts$`,
+  '^src/node/host/systems/definitions\\.ts$',
   // The rule `older-queue-api-for-applications-only` narrows this to one file.
   legacyQueues,
-  // What systems declare is loaded without them.
-  `^src/${anyModule}/system\\.ts$`,
-  '^src/systems/coordination/default-group/system\\.ts$',
-  '^src/host/systems/definitions\\.ts$',
+  '^src/jobs/(?:storage|server)/for-clients\\.ts$',
+  // Every command line reads this table.
+  '^src/tools/debug/tools\\.ts$',
 ]
-const extraEntries = {
-  client: ['^src/transport/browser\\.ts$', '^src/wire/browser\\.ts$'],
-  'database-client': [platformFiles, forClients],
-  host: nodeEntries,
-  diagnosis: nodeEntries,
-  management: nodeEntries,
-  node: nodeEntries,
-  react: [forNodes],
-  testing: [forNodes],
-  'extras/debug': ['^src/client-node\\.ts$'],
-  cli: ['^src/client-node\\.ts$', '^src/host/systems/definitions\\.ts$'],
+
+/**
+ * Queues and discovery are not among these systems, because the monitoring service has fixed paths
+ * and pages for them.
+ */
+const declared = [
+  ...['cache/server', 'coordination/server', 'federation/dns'],
+  ...['extras/ledger', 'extras/recovery', 'extras/proposals'],
+]
+
+/** A feature imports `core`, `cluster` and the features that it lists, if they come before it. */
+function featureRule([name, { imports = {} }], index) {
+  const earlier = Object.keys(features).slice(0, index)
+  const allowed = ['core', 'cluster', ...Object.keys(imports)].filter((one) =>
+    earlier.includes(one),
+  )
+  return {
+    name: `listed-edges-only-from-${name}`,
+    comment: `src/${name} may import ${allowed.join(', ') || 'no other feature'}. Move the code, hand it in from src/node, or list the edge with its reason in scripts/modules.ts.`,
+    severity: 'error',
+    from: { path: `^src/${name}/`, pathNot: tests },
+    to: {
+      path: '^src/',
+      // Integrations and tools also use MPREG as applications do.
+      pathNot: [within([name, ...allowed]), ...(allowed.includes('node') ? [entries] : [])],
+    },
+  }
 }
-// `src/extras/debug/tools.ts` is a table that every command line reads.
-const lightEntries = [...nodeEntries, forClients, forReplay, '^src/extras/debug/tools\\.ts$']
 
-/**
- * Queues and discovery are no such systems: the monitoring service has fixed paths and pages for
- * them.
- */
-const declared = ['cache', 'dns', 'coordination', 'ledger', 'recovery', 'proposals']
+/** Each part of a folder imports only the parts that are listed before it. */
+function orderRules(name, folder, parts) {
+  return parts.map((part, index) => ({
+    name,
+    comment:
+      'A module or folder imports only those that scripts/modules.ts lists before it. Move the code down, or hand it in from above.',
+    severity: 'error',
+    from: { path: `^src/${folder}/${part}/`, pathNot: tests },
+    to: { path: `^src/${folder}/`, pathNot: `^src/${folder}/${oneOf(parts.slice(0, index + 1))}/` },
+  }))
+}
 
-/**
- * A folder of a module imports only the folders that are listed before it, so there are no cycles.
- */
-function folderRules({ folders = {}, modules: [module] }) {
+function folderRules([module, { folders = {} }]) {
   const names = Object.keys(folders)
   if (names.length === 0) return []
   const known = {
@@ -71,86 +86,82 @@ function folderRules({ folders = {}, modules: [module] }) {
     from: {},
     to: { path: `^src/${module}/[^/]+/`, pathNot: `^src/${module}/${oneOf(names)}/` },
   }
-  const downward = names.map((folder, index) => ({
-    name: 'folders-in-order',
-    comment:
-      'A folder imports only those that scripts/modules.ts lists before it. Move the code down, or hand it in from above.',
-    severity: 'error',
-    from: { path: `^src/${module}/${folder}/`, pathNot: tests },
-    to: { path: `^src/${module}/`, pathNot: `^src/${module}/${oneOf(names.slice(0, index + 1))}/` },
-  }))
-  return [known, ...downward]
+  return [known, ...orderRules('folders-in-order', module, names)]
+}
+
+const throughTheIndex = {
+  name: 'only-through-the-index',
+  comment:
+    "A module's index.ts is its whole public face. Export from there what others need. Only code that is loaded on demand may be imported by its file.",
+  severity: 'error',
 }
 
 module.exports = {
   forbidden: [
-    ...Object.entries(sees).map(([module, allowed]) => ({
-      name: `downward-only-from-${module.replace(/^(?:systems|extras)\//, '')}`,
-      comment: `src/${module} may import ${allowed.length ? allowed.join(', ') : 'no other module'}. Move the code down, or hand it in from above.`,
-      severity: 'error',
-      from: { path: `^src/${module}/`, pathNot: tests },
-      to: {
-        path: '^src/',
-        pathNot: [`^src/${oneOf([module, ...allowed])}/`, ...(extraEntries[module] ?? [])],
-      },
-    })),
-    ...layers.flatMap(folderRules),
+    ...Object.entries(features).map(featureRule),
+    ...Object.entries(features).flatMap(([name, feature]) =>
+      orderRules('modules-in-order', name, Object.keys(feature.modules)),
+    ),
+    ...[...modules].flatMap(folderRules),
     {
-      name: 'only-through-the-index',
-      comment:
-        "A module's index.ts is its whole public face. Export from there what others need. Only code that is loaded on demand may be imported by its file.",
-      severity: 'error',
-      from: { path: `^src/(${anyModule})/`, pathNot: '^src/client/' },
+      ...throughTheIndex,
+      // The `wire` and `storage` of a feature extend those of the core, and share their files.
+      from: { path: '^src/([^/]+)/([^/]+)/', pathNot: tests },
       to: {
         dynamic: false,
         path: `^src/${anyModule}/`,
-        pathNot: ['^src/$1/', `^src/${anyModule}/index\\.ts$`, ...lightEntries],
+        pathNot: ['^src/$1/$2/', '^src/[^/]+/(?=wire/|storage/)$2/', ...faces],
       },
     },
     {
-      name: 'only-through-the-index-client',
-      comment:
-        "A client uses a module's index.ts, and of transport and wire the faces that also run in a browser.",
-      severity: 'error',
-      from: { path: '^src/client/' },
-      to: {
-        path: `^src/${anyModule}/`,
-        pathNot: ['^src/client/', `^src/${anyModule}/index\\.ts$`, ...extraEntries.client],
-      },
-    },
-    {
-      name: 'only-through-the-index-entries',
-      comment: 'The package entries compose modules by their index.ts.',
-      severity: 'error',
+      ...throughTheIndex,
       from: { path: '^src/[^/]+\\.ts$' },
+      to: { path: `^src/${anyModule}/`, pathNot: faces },
+    },
+    {
+      name: 'clients-use-browser-faces',
+      comment: 'Client code imports other client code, core/base, and the browser.ts of a module.',
+      severity: 'error',
+      from: { path: [within(clientModules), '^src/(?:client|lite)\\.ts$'], pathNot: tests },
+      to: { path: '^src/', pathNot: [within([...clientModules, 'core/base']), browserFaces] },
+    },
+    {
+      name: 'http-api-by-its-views',
+      comment:
+        'The monitoring service defines views of what it shows, and src/node implements them.',
+      severity: 'error',
+      from: { path: '^src/observe/http-api/', pathNot: tests },
       to: {
-        path: `^src/${anyModule}/`,
-        pathNot: [`^src/${anyModule}/index\\.ts$`, ...extraEntries.client, forNodes, platformFiles],
+        path: '^src/',
+        pathNot: within([
+          'observe/http-api',
+          'core/(?:base|wire|transport|telemetry)',
+          'jobs/wire',
+        ]),
       },
     },
     {
       name: 'systems-by-their-definition',
       comment:
-        'The node knows these systems by what they declare. If that does not say enough, extend the contract in src/systems/contract/.',
+        'The node knows these systems by what they declare. If that does not say enough, extend the contract in src/cluster/contract/.',
       severity: 'error',
       from: {
         path: '^src/',
         pathNot: [
-          `^src/(?:systems|extras)/${oneOf(declared)}/`,
-          '^src/host/systems/definitions\\.ts$',
+          within([...declared, 'tools/cli']),
+          '^src/node/host/systems/definitions\\.ts$',
           '^src/(?:index|ledger)\\.ts$',
-          '^src/cli/',
           tests,
         ],
       },
-      to: { path: `^src/(?:systems|extras)/${oneOf(declared)}/` },
+      to: { path: within(declared) },
     },
     {
       name: 'older-queue-api-for-applications-only',
       comment:
         'These forms exist only for applications, as node.queues. Use QueueRegistry and Queue.enqueue.',
       severity: 'error',
-      from: { path: '^src/', pathNot: ['^src/host/systems/node-queues\\.ts$', tests] },
+      from: { path: '^src/', pathNot: ['^src/node/host/systems/node-queues\\.ts$', tests] },
       to: { path: legacyQueues },
     },
     {
@@ -159,7 +170,7 @@ module.exports = {
         'A new module needs its place in the order: add it to scripts/modules.ts, and run scripts/gen-docs.ts.',
       severity: 'error',
       from: {},
-      to: { path: `^src/${anyModule}/`, pathNot: `^src/${oneOf(Object.keys(sees))}/` },
+      to: { path: '^src/', pathNot: [within([...modules.keys()]), entries] },
     },
     {
       name: 'no-cycles',
@@ -231,6 +242,7 @@ module.exports = {
             'readline',
           ]),
           '^node_modules/(?:ws|fastify|pg|pino)/',
+          '^src/core/files/',
         ],
       },
     },
@@ -238,7 +250,7 @@ module.exports = {
       name: 'client-runs-in-a-browser',
       comment: 'Whatever the client reaches, at any distance, must exist in a browser too.',
       severity: 'error',
-      from: { path: '^src/client/', pathNot: tests },
+      from: { path: [within(clientModules), '^src/(?:client|lite)\\.ts$'], pathNot: tests },
       to: {
         reachable: true,
         path: [

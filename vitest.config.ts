@@ -10,7 +10,7 @@ import { sourcesFolder } from './scripts/bundle-sources.ts'
 const long = '**/*.long.test.ts'
 const system = 'test/**/*.system.test.ts'
 /** These files measure or change their process, so each gets a process of its own. */
-const alone = ['node/process-probe', 'storage/full-disk-journal'].map(testFiles)
+const alone = ['node/app/process-probe', 'node/storage/full-disk-journal'].map(testFiles)
 
 /**
  * They run in virtual time and wait for nothing. scripts/test.ts gives them few workers, so that
@@ -18,32 +18,33 @@ const alone = ['node/process-probe', 'storage/full-disk-journal'].map(testFiles)
  */
 const simulated = [
   'cache/{deciding,events,histories,lifetimes,shared-cache,writes-after-clock-set}',
-  'client/presence',
-  'diagnosis/{accounts/accounts,detectors,releases/generated}',
-  'fabric/{discovery,doctor,explanations,fabric,federation,forwarding,hubs,losses}',
-  'fabric/{backlog-gaps,guide-situations,namespace-policy,own-changes,topologies}',
-  'monitoring/{measured-work,measured-messages}',
-  'queue/{jobs-in-fabric,one-queue,postponed-jobs,queue-federation,queue-reach,trouble,unattended}',
-  'output/generated',
-  'raft/{histories,mixed-groups}',
-  'replay/generated',
-  'simulator/**',
-  'workflows/{engine,generated,halts,paused-limits,simulated,step-retries,versions}',
-  'workflows/{changed-work,control/control,slots/deadlocks}',
+  'core/client/presence',
+  'observe/diagnosis/{accounts/accounts,detectors,releases/generated}',
+  'cluster/fabric/{doctor,explanations,fabric,forwarding,losses}',
+  'federation/{discovery,federation,hubs,namespace-policy}',
+  'cluster/fabric/{backlog-gaps,guide-situations,own-changes,topologies}',
+  'observe/monitoring/{measured-work,measured-messages}',
+  'jobs/queue/{jobs-in-fabric,one-queue,postponed-jobs,queue-federation,queue-reach,trouble,unattended}',
+  'jobs/output/generated',
+  'coordination/{histories,mixed-groups}',
+  'jobs/replay/generated',
+  'tools/simulator/**',
+  'jobs/workflows/{engine,generated,halts,paused-limits,simulated,step-retries,versions}',
+  'jobs/workflows/{changed-work,control/control,slots/deadlocks}',
 ].map(testFiles)
 
 /** These files mostly wait. They start early, while other tests can keep the cores busy. */
 const early = [
-  'autodiscovery/sources.system',
-  'cli/{queue,tour}.system',
-  'dashboard/browser.system',
-  'monitoring/{moved-numbers,silences}.system',
-  'multiprocess/lifecycle.system',
-  'custom-systems/shared-counter',
-  'fabric/socket-fabric',
-  'monitoring/node-actions',
-  'node/system-pages',
-  'queue/features',
+  'federation/autodiscovery/sources.system',
+  'tools/cli/{queue,tour}.system',
+  'observe/dashboard/browser.system',
+  'observe/monitoring/{moved-numbers,silences}.system',
+  'node/multiprocess/lifecycle.system',
+  'node/custom-systems/shared-counter',
+  'cluster/fabric/socket-fabric',
+  'observe/monitoring/node-actions',
+  'node/app/system-pages',
+  'jobs/queue/features',
 ].map(testFiles)
 
 /** Keeps Vitest's order of projects, and within each moves the early files to the front. */

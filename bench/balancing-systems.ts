@@ -3,8 +3,8 @@
  */
 import { connect as connectNats } from '@nats-io/transport-node'
 import { connectCluster, createNode, type Node } from '../src/index.ts'
-import { freePorts } from '../src/testing/free-ports.ts'
-import { waitUntil } from '../src/testing/index.ts'
+import { freePorts } from '../src/tools/testing/free-ports.ts'
+import { waitUntil } from '../src/tools/testing/index.ts'
 import { createBroker } from './moleculer.ts'
 import { startNatsBroker } from './nats.ts'
 

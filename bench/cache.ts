@@ -3,8 +3,8 @@
  * traces of reads.
  */
 import { LRUCache } from 'lru-cache'
-import { realClock } from '../src/base/index.ts'
-import { LocalCache } from '../src/systems/cache/engine/local-cache.ts'
+import { LocalCache } from '../src/cache/server/engine/local-cache.ts'
+import { realClock } from '../src/core/base/index.ts'
 import {
   type CacheTrace,
   cacheTraces,

@@ -1,5 +1,5 @@
 /** Measures the processor time of a query and of a Redis command, with and without measuring. */
-import { createPostgresServer } from '../test/storage/postgres-server.ts'
+import { createPostgresServer } from '../test/node/storage/postgres-server.ts'
 import type { BenchOptions } from './options.ts'
 import { type Contender, measureFreshPairs } from './pairs.ts'
 import { startRedis } from './redis.ts'

@@ -10,7 +10,7 @@ import {
   RawJson,
   scanFabricFrame,
   spliceFabricFrame,
-} from '../src/wire/index.ts'
+} from '../src/core/wire/index.ts'
 import type { Report } from './report.ts'
 import { summarize } from './statistics.ts'
 

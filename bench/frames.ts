@@ -3,8 +3,8 @@
  * private members of the `ws` library. Both contenders read the same masked frames from memory.
  */
 import * as ws from 'ws'
-import { type LibraryReceiver, readAheadOf } from '../src/transport/websocket/frame-reader.ts'
-import { clientFraming } from '../src/transport/websocket/websocket-frames.ts'
+import { type LibraryReceiver, readAheadOf } from '../src/core/transport/websocket/frame-reader.ts'
+import { clientFraming } from '../src/core/transport/websocket/websocket-frames.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'

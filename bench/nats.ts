@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process'
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freePorts } from '../src/testing/free-ports.ts'
+import { freePorts } from '../src/tools/testing/free-ports.ts'
 
 export interface NatsBroker {
   readonly url: string

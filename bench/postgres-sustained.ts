@@ -1,6 +1,6 @@
 /** Keeps one system on PostgreSQL under load for minutes, and shows whether its rate holds. */
 import { Client, Pool } from 'pg'
-import type { PostgresServer } from '../test/storage/postgres-server.ts'
+import type { PostgresServer } from '../test/node/storage/postgres-server.ts'
 import type { BenchOptions } from './options.ts'
 import { type SetUp, startContender } from './postgres-contenders.ts'
 import { Report } from './report.ts'

@@ -4,7 +4,7 @@
  * speed of the machine affects them all.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createPostgresServer, type PostgresServer } from '../test/storage/postgres-server.ts'
+import { createPostgresServer, type PostgresServer } from '../test/node/storage/postgres-server.ts'
 import type { BenchOptions } from './options.ts'
 import { type Contender, type Measured, type SetUp, startContender } from './postgres-contenders.ts'
 import { sustain } from './postgres-sustained.ts'

@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { freePorts } from '../src/testing/free-ports.ts'
+import { freePorts } from '../src/tools/testing/free-ports.ts'
 
 export interface RedisServer {
   readonly port: number

@@ -2,7 +2,7 @@
  * Benchmarks calls of one function with a payload of 100 bytes, both with 64 calls in flight and
  * sequentially.
  */
-import { freePorts } from '../src/testing/free-ports.ts'
+import { freePorts } from '../src/tools/testing/free-ports.ts'
 import type { LoadOperations } from './load.ts'
 import type { MoleculerInput } from './moleculer.ts'
 import { startNatsBroker } from './nats.ts'

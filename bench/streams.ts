@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Pool } from 'pg'
-import { createPostgresServer, type PostgresServer } from '../test/storage/postgres-server.ts'
+import { createPostgresServer, type PostgresServer } from '../test/node/storage/postgres-server.ts'
 import type { BenchOptions } from './options.ts'
 import { outcomeOf } from './pairs.ts'
 import { processorUs, serverUs } from './processor-time.ts'

@@ -11,7 +11,7 @@
  * and 12 have `#` in place of all but the last two segments. With 10,000 patterns, this gives about
  * 28 matches per topic. Patterns may repeat, as the interests of real subscribers do.
  */
-import { createSeededRandom } from '../src/base/index.ts'
+import { createSeededRandom } from '../src/core/base/index.ts'
 
 const NAMES = [
   { stem: 'region', count: 8 },

@@ -2,7 +2,7 @@
  * Measures the cost of tracing for local calls and for calls over one hop. Tracing 1 % of the calls
  * and tracing all of them are each compared with a node that does not trace.
  */
-import type { SettingsInput } from '../src/node/index.ts'
+import type { SettingsInput } from '../src/node/app/index.ts'
 import type { LoadOperations, ThroughputInput } from './load.ts'
 import type { BenchOptions } from './options.ts'
 import { measureFreshPairs } from './pairs.ts'

@@ -4,7 +4,7 @@
  * make the last two parts smaller.
  */
 import { Pool } from 'pg'
-import { createPostgresServer } from '../test/storage/postgres-server.ts'
+import { createPostgresServer } from '../test/node/storage/postgres-server.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs, outcomeOf } from './pairs.ts'
 import { makeFolder, role } from './queue-systems.ts'

@@ -40,10 +40,10 @@ const RETENTION_MS = 24 * 60 * 60_000
  * files and everything they import. All other modules get their own output files.
  */
 const LOADED_TOGETHER: Readonly<Record<string, readonly string[]>> = {
-  thread: ['src/storage/sqlite/worker.ts'],
+  thread: ['src/node/storage/sqlite/worker.ts'],
   client: ['src/client-node.ts'],
   command: ['src/cli/main.ts'],
-  node: ['node/index', 'management/monitoring/node-monitoring', ...NODE_MODULES].map(
+  node: ['node/app/index', 'node/management/monitoring/node-monitoring', ...NODE_MODULES].map(
     (name) => `src/${name}.ts`,
   ),
   http: ['node_modules/fastify/fastify.js'],
@@ -57,7 +57,7 @@ const COMPILE_TIMEOUT_MS = 60_000
 
 const FIRST_START = `
 import { connect } from './src/client-node.js'
-import { createNode } from './src/node/index.js'
+import { createNode } from './src/node/app/index.js'
 const node = await createNode({ port: 0, monitoringPort: 0, logLevel: 'ERROR' })
 await node.start()
 const client = await connect({ url: node.url })
@@ -188,13 +188,13 @@ function loadedTogether(
 }
 
 /**
- * Returns the project module (the folder under src/) that a file belongs to. Each project module
+ * Returns the project module (a folder of a feature) that a file belongs to. Each project module
  * gets its own output file, because V8 searches a file's exports linearly whenever it compiles a
  * function, and a whole node has three thousand exports.
  */
 function moduleOf(id: string): string {
   const [top, ...folders] = path.relative(root, path.dirname(id)).split(path.sep)
-  return top === 'src' ? folders.slice(0, folders[0] === 'systems' ? 2 : 1).join('-') : 'packages'
+  return top === 'src' ? folders.slice(0, 2).join('-') : 'packages'
 }
 
 /**

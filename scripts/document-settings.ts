@@ -4,12 +4,12 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { settingFields } from '../src/settings/schema.ts'
+import { settingFields } from '../src/core/settings/schema.ts'
 
 const FIELDS = 'export declare const settingFields: {\n'
 
 export function documentSettings(dist: string): void {
-  const file = path.join(dist, 'settings', 'schema.d.ts')
+  const file = path.join(dist, 'core', 'settings', 'schema.d.ts')
   const [before = '', fields] = readFileSync(file, 'utf8').split(FIELDS)
   if (fields === undefined) throw new Error(`${file} does not declare settingFields`)
   const documented = fields.replace(/^ {4}(\w+): /gm, (line, name: string) => {

@@ -32,7 +32,7 @@ export function embedThreads(dist: string, external: InputOptions['external']): 
 }
 
 export function hasEmbeddedThread(dist: string, module: string): boolean {
-  return module.startsWith(path.join(dist, 'storage', path.sep))
+  return path.relative(dist, module).split(path.sep)[1] === 'storage'
 }
 
 /**
@@ -40,7 +40,7 @@ export function hasEmbeddedThread(dist: string, module: string): boolean {
  * loaded when the dashboard is first requested.
  */
 export function embedDashboard(dist: string): Plugin {
-  const locator = path.join(dist, 'management', 'common', 'page-folder.js')
+  const locator = path.join(dist, 'node', 'management', 'common', 'page-folder.js')
   const contents = path.join(dist, 'dashboard.js')
   return {
     name: 'embed-dashboard',

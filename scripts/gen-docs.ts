@@ -1,9 +1,9 @@
 /**
  * Writes the generated parts of the documentation: the API reference, all of
  * docs/reference/settings.md and docs/reference/metrics.md, the log tables in
- * docs/reference/log-scopes.md, the actions in docs/reference/cli.md, the module table in
- * docs/architecture.md, the tools in docs/reference/debug-tools.md, the files of examples/nextjs in
- * the tutorial, and llms.txt.
+ * docs/reference/log-scopes.md, the actions in docs/reference/cli.md, the tables of the layout in
+ * docs/architecture.md and src/, the tools in docs/reference/debug-tools.md, the files of
+ * examples/nextjs in the tutorial, and llms.txt.
  *
  *     node scripts/gen-docs.ts           writes the files
  *     node scripts/gen-docs.ts --check
@@ -11,18 +11,19 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { debugTools } from '../src/extras/debug/tools.ts'
-import { definitions } from '../src/host/systems/definitions.ts'
-import { renderMetricsGuide } from '../src/http-api/index.ts'
-import { nodeActions } from '../src/management/actions/node-actions.ts'
-import { problemActions } from '../src/management/actions/problem-actions.ts'
-import { silenceActions } from '../src/management/actions/silence-actions.ts'
-import { clientActions } from '../src/management/clients/client-actions.ts'
-import { renderSettingsGuide } from '../src/settings/guide.ts'
-import { createLogScopes, diagnosticChannels } from '../src/telemetry/index.ts'
+import { renderSettingsGuide } from '../src/core/settings/guide.ts'
+import { createLogScopes, diagnosticChannels } from '../src/core/telemetry/index.ts'
+import { definitions } from '../src/node/host/systems/definitions.ts'
+import { nodeActions } from '../src/node/management/actions/node-actions.ts'
+import { problemActions } from '../src/node/management/actions/problem-actions.ts'
+import { silenceActions } from '../src/node/management/actions/silence-actions.ts'
+import { clientActions } from '../src/node/management/clients/client-actions.ts'
+import { renderMetricsGuide } from '../src/observe/http-api/index.ts'
+import { debugTools } from '../src/tools/debug/tools.ts'
 import { apiPages } from './api-reference/pages.ts'
+import { edgeTable, featureTable, moduleTables } from './layout-tables.ts'
 import { llmsText } from './llms-text.ts'
-import { layers } from './modules.ts'
+import { features } from './modules.ts'
 
 const docs = join(import.meta.dirname, '..', 'docs')
 
@@ -47,8 +48,12 @@ const pages = [
   },
   {
     file: join(docs, 'architecture.md'),
-    render: (old: string) => fill(fill(old, 'modules', moduleTable()), 'folders', folderTables()),
+    render: (old: string) => fill(fill(old, 'features', featureTable()), 'edges', edgeTable()),
   },
+  ...Object.entries(features).map(([name, feature]) => ({
+    file: join(docs, `../src/${name}/README.md`),
+    render: (old: string) => fill(old, 'modules', moduleTables(feature)),
+  })),
   {
     file: join(docs, 'reference/debug-tools.md'),
     render: (old: string) => fill(old, 'tools', toolTable()),
@@ -108,22 +113,6 @@ function actionTable(): string {
   return ['| action | what it does | takes | who may |', '| --- | --- | --- | --- |', ...rows].join(
     '\n',
   )
-}
-
-function folderTables(): string {
-  const tables = layers.flatMap(({ folders, modules: [module] }) => {
-    if (folders === undefined) return []
-    const rows = Object.entries(folders).map(([name, holds]) => `| \`${name}\` | ${holds} |`)
-    return [`| Folder of \`${module}\` | What it contains |`, '| --- | --- |', ...rows].join('\n')
-  })
-  return tables.join('\n\n')
-}
-
-function moduleTable(): string {
-  const rows = layers.map(
-    ({ holds, modules }) => `| ${modules.map((module) => `\`${module}\``).join(', ')} | ${holds} |`,
-  )
-  return ['| Module | What it contains |', '| --- | --- |', ...rows].join('\n')
 }
 
 function toolTable(): string {

@@ -33,8 +33,8 @@ const STARTED_FILES = /\.endsWith\('\.ts'\) \? '[^']+' : '\.\/([^']+)\.js'/g
  * The module that ends the process if Node.js is too old. It exports nothing and must run before
  * all other modules.
  */
-const VERSION_CHECK = 'platform/node-version.js'
-const FOR_BROWSERS: readonly string[] = ['client/index', 'client/lite', 'react', 'ai-client']
+const VERSION_CHECK = 'core/platform/node-version.js'
+const FOR_BROWSERS: readonly string[] = ['client', 'lite', 'react', 'ai-client']
 const COMMAND = 'cli/main'
 /**
  * This entry point is a real ES module for `import`, because it must get the same copy of NestJS as

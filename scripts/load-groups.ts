@@ -9,7 +9,7 @@
 import path from 'node:path'
 import type { OutputChunk } from 'rolldown'
 
-const NODE = 'node/lifecycle/create-node'
+const NODE = 'node/app/lifecycle/create-node'
 
 /**
  * The modules that a node with default settings loads before it starts listening. A module that is
@@ -17,23 +17,23 @@ const NODE = 'node/lifecycle/create-node'
  */
 export const NODE_MODULES: readonly string[] = [
   NODE,
-  'host/work/meters',
-  'systems/persistence/running-persistence',
-  'systems/presence/node-presence',
-  'systems/silences/silences',
-  'systems/tokens/node-tokens',
-  'systems/commands/running-commands',
-  'systems/discovery/running-discovery',
-  'systems/dns/running-dns',
-  'systems/queue/running-queues',
+  'observe/recording/meters',
+  'cluster/persistence/running-persistence',
+  'cluster/presence/node-presence',
+  'observe/silences/silences',
+  'cluster/tokens/node-tokens',
+  'cluster/commands/running-commands',
+  'federation/discovery/running-discovery',
+  'federation/dns/running-dns',
+  'jobs/server/running-queues',
 ]
 
 /** The kinds of programs to group modules for, in addition to the package's entry points. */
 const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   node: NODE_MODULES,
-  monitoring: [...NODE_MODULES, 'management/monitoring/node-monitoring'],
-  server: [...NODE_MODULES, 'cli/server'],
-  call: ['cli/client'],
+  monitoring: [...NODE_MODULES, 'node/management/monitoring/node-monitoring'],
+  server: [...NODE_MODULES, 'tools/cli/server'],
+  call: ['tools/cli/client'],
 }
 
 /** Entry points that are loaded only beside a node or a client. They would only split groups. */
@@ -73,7 +73,7 @@ export function loadGroups(dist: string, chunks: readonly OutputChunk[]): Map<st
   for (const entry of chunks.filter(({ isEntry }) => isEntry).filter(hasNoNode))
     if (!ADDITIONS.includes(entry.name)) programs.set(entry.name, loadedBy([entry]))
 
-  const commands = chunkOf('cli/commands')
+  const commands = chunkOf('tools/cli/commands')
     .dynamicImports.flatMap((file) => byFile.get(file) ?? [])
     .filter(hasNoNode)
   const ofCommands = COMMAND_BYTES_MAX.map((bytesMax) =>

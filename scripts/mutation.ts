@@ -26,7 +26,8 @@ const { positionals, values } = parseArgs({
 })
 const targets = positionals.map((target) => path.relative(root, target).split(path.sep).join('/'))
 const count = Number(values.count)
-if (targets.length === 0) fail('name a file or folder: npm run test:mutation -- src/rpc/forwarding')
+if (targets.length === 0)
+  fail('name a file or folder: npm run test:mutation -- src/core/rpc/forwarding')
 for (const target of targets) if (!existsSync(target)) fail(`${target} does not exist`)
 if (!Number.isInteger(count) || count < 1) fail(`--count takes a whole number, not ${values.count}`)
 // Exiting runs the handler that kills the tests in progress.

@@ -6,4 +6,4 @@
  * const { cancel, ...chat } = await openChat(client, 'first')
  * useChat({ ...chat, resume: true })
  */
-export { type ChatClient, type OpenedChat, openChat } from './ai-client/index.ts'
+export { type ChatClient, type OpenedChat, openChat } from './integrations/ai-client/index.ts'

@@ -5,7 +5,7 @@
  * @example
  * serveChat(node, { store, answer: { model, tools } })
  */
-import './platform/node-version.ts'
+import './core/platform/node-version.ts'
 
 export {
   type AnswerOptions,
@@ -16,4 +16,4 @@ export {
   type StoredChat,
   serveChat,
   UnsupportedSdkError,
-} from './ai/index.ts'
+} from './integrations/ai/index.ts'

@@ -2,14 +2,7 @@
  * The client for Node.js. It is the same as the browser client, and adds TCP, TLS options and
  * headers on the WebSocket upgrade request.
  */
-import './platform/node-version.ts'
-import { createRealEnv, isOpenTelemetryRegistered, silentLog, substituteFor } from './base/index.ts'
-import {
-  connectOptions,
-  type DefaultsName,
-  type WhereNamed,
-  type WithDefaults,
-} from './client/for-nodes.ts'
+import './core/platform/node-version.ts'
 import {
   type Api,
   type Client,
@@ -24,12 +17,20 @@ import {
   InvalidOptionError,
   type TypedClient,
   type TypedClusterClient,
-} from './client/index.ts'
-import { ownProgram, releaseIn } from './platform/program-name.ts'
-import { createSocketNetwork, type SocketNetwork } from './transport/index.ts'
+} from './client.ts'
+import {
+  createRealEnv,
+  isOpenTelemetryRegistered,
+  silentLog,
+  substituteFor,
+} from './core/base/index.ts'
+import { connectOptions } from './core/client/check-options.ts'
+import type { DefaultsName, WhereNamed, WithDefaults } from './core/client/contract/api-types.ts'
+import { ownProgram, releaseIn } from './core/platform/program-name.ts'
+import { createSocketNetwork, type SocketNetwork } from './core/transport/index.ts'
 
-export { setAttribute } from './base/index.ts'
-export * from './client/index.ts'
+export * from './client.ts'
+export { setAttribute } from './core/base/index.ts'
 
 let network: SocketNetwork | undefined
 
@@ -126,7 +127,7 @@ function withDefaults<O extends Pick<ClientOptions, 'logDebugScopes' | 'program'
  */
 async function withTracer<O extends Pick<ClientOptions, 'env' | 'tracer'>>(options: O): Promise<O> {
   if (options?.tracer !== undefined || !isOpenTelemetryRegistered()) return options
-  const { createClientTracer } = await import('./platform/client-tracer.ts')
+  const { createClientTracer } = await import('./core/platform/client-tracer.ts')
   const { clock } = options.env ?? createRealEnv({ log: silentLog })
   return { ...options, tracer: createClientTracer(clock) }
 }

@@ -9,7 +9,7 @@
  * app.mpreg.stopOnSignals()
  * await app.listen({ port: 3000 })
  */
-import './platform/node-version.ts'
+import './core/platform/node-version.ts'
 import type { FastifyInstance, FastifyPluginAsync, RegisterOptions } from 'fastify'
 import {
   attachOptionsOf,
@@ -18,7 +18,7 @@ import {
   type Node,
   serveInFastify,
   startUnlessRunning,
-} from './node/index.ts'
+} from './node/app/index.ts'
 
 export type FastifyMpregOptions = HostedNodeOptions
 

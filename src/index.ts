@@ -5,7 +5,80 @@
  * the client, which also runs in browsers, import `mpreg/client`.
  */
 
+export {
+  CacheBusyError,
+  type CacheCallOptions,
+  type CacheEntryView,
+  type CacheEventType,
+  CacheHomeError,
+  CacheInputError,
+  type CacheKeyInit,
+  CacheLoadError,
+  type CacheNotification,
+  type CachePutOptions,
+  CacheTimeoutError,
+  CacheValueTooLargeError,
+  type FetchOptions,
+  type NodeCache,
+} from './cache/server/index.ts'
 export * from './client-node.ts'
+export type { FollowedCallOptions, NodeCommands } from './cluster/commands/index.ts'
+export {
+  type ActionDefinition,
+  type ActionOrder,
+  type ActionOutcome,
+  type ActionSubject,
+  actionsOn,
+  type ClientFrame,
+  type ExplainedKind,
+  type FabricHost,
+  type FabricPart,
+  type System,
+  type SystemDefinition,
+  type SystemFunction,
+  type SystemHost,
+  type SystemMessages,
+} from './cluster/contract/index.ts'
+export {
+  type ClusterMetrics,
+  clusterFitness,
+  type LeaderElection,
+  metricElection,
+  type NodeRaft,
+  NotLeaderError,
+  namespaceLeaders,
+  quorumElection,
+  RaftCommandError,
+  type RaftGroup,
+  type RaftJoinOptions,
+  type RaftStateMachine,
+  type RaftStatus,
+  type RaftWaitOptions,
+  raftElection,
+  SupersededError,
+} from './coordination/server/index.ts'
+export {
+  type Call,
+  type Caller,
+  type CallMiddleware,
+  type FunctionOptions,
+  RegistrationError,
+  type ResultCaching,
+} from './core/rpc/index.ts'
+export {
+  basicEscalationPolicy,
+  clusterRule,
+  consoleChannel,
+  counter,
+  counterBy,
+  type Explanation,
+  gauge,
+  gaugeBy,
+  type MetricSection,
+  severityRule,
+  slackChannel,
+  webhookChannel,
+} from './core/telemetry/index.ts'
 export {
   type ConflictPolicy,
   type ConflictRule,
@@ -19,6 +92,16 @@ export {
   type StateValue,
 } from './extras/proposals/index.ts'
 export type { ClusterTrouble, NodeRecovery } from './extras/recovery/index.ts'
+export {
+  DnsClientError,
+  type DnsClientOptions,
+  type DnsResult,
+  type NodeServices,
+  type OwnService,
+  resolveDns,
+  type ServiceCheck,
+  type ServiceInit,
+} from './federation/dns/index.ts'
 export {
   type AggregatedInterest,
   type AssignmentStrategy,
@@ -56,7 +139,7 @@ export {
   zoneLatencyMs,
   zoneOf,
   zonePath,
-} from './fabric/index.ts'
+} from './federation/hubs/index.ts'
 export {
   type Attachment,
   type AttachOptions,
@@ -94,87 +177,4 @@ export {
   type UserRightsGrant,
   type Users,
   type WorkerFunction,
-} from './node/index.ts'
-export {
-  type Call,
-  type Caller,
-  type CallMiddleware,
-  type FunctionOptions,
-  RegistrationError,
-  type ResultCaching,
-} from './rpc/index.ts'
-export {
-  CacheBusyError,
-  type CacheCallOptions,
-  type CacheEntryView,
-  type CacheEventType,
-  CacheHomeError,
-  CacheInputError,
-  type CacheKeyInit,
-  CacheLoadError,
-  type CacheNotification,
-  type CachePutOptions,
-  CacheTimeoutError,
-  CacheValueTooLargeError,
-  type FetchOptions,
-  type NodeCache,
-} from './systems/cache/index.ts'
-export type { FollowedCallOptions, NodeCommands } from './systems/commands/index.ts'
-export {
-  type ActionDefinition,
-  type ActionOrder,
-  type ActionOutcome,
-  type ActionSubject,
-  actionsOn,
-  type ClientFrame,
-  type ExplainedKind,
-  type FabricHost,
-  type FabricPart,
-  type System,
-  type SystemDefinition,
-  type SystemFunction,
-  type SystemHost,
-  type SystemMessages,
-} from './systems/contract/index.ts'
-export {
-  type ClusterMetrics,
-  clusterFitness,
-  type LeaderElection,
-  metricElection,
-  type NodeRaft,
-  NotLeaderError,
-  namespaceLeaders,
-  quorumElection,
-  RaftCommandError,
-  type RaftGroup,
-  type RaftJoinOptions,
-  type RaftStateMachine,
-  type RaftStatus,
-  type RaftWaitOptions,
-  raftElection,
-  SupersededError,
-} from './systems/coordination/index.ts'
-export {
-  DnsClientError,
-  type DnsClientOptions,
-  type DnsResult,
-  type NodeServices,
-  type OwnService,
-  resolveDns,
-  type ServiceCheck,
-  type ServiceInit,
-} from './systems/dns/index.ts'
-export {
-  basicEscalationPolicy,
-  clusterRule,
-  consoleChannel,
-  counter,
-  counterBy,
-  type Explanation,
-  gauge,
-  gaugeBy,
-  type MetricSection,
-  severityRule,
-  slackChannel,
-  webhookChannel,
-} from './telemetry/index.ts'
+} from './node/app/index.ts'

@@ -10,8 +10,9 @@
  * await ledger.append('oak', [signTransaction(sent, signer)])
  */
 /// <reference lib="esnext.disposable" preserve="true" />
-import './platform/node-version.ts'
-import { consoleLog, createRealEnv, type Env, MerkleTree } from './base/index.ts'
+import './core/platform/node-version.ts'
+import { consoleLog, createRealEnv, type Env, MerkleTree } from './core/base/index.ts'
+import { openChainFile } from './core/storage/index.ts'
 import {
   type Block,
   type BridgeOptions,
@@ -48,7 +49,6 @@ import {
   type VerifyOptions,
   verifyChain as verifyStoredChain,
 } from './extras/ledger/index.ts'
-import { openChainFile } from './storage/index.ts'
 
 export {
   type CausalOrder,
@@ -69,10 +69,10 @@ export {
   totalEvents,
   type VectorClock,
   vectorClock,
-} from './base/index.ts'
+} from './core/base/index.ts'
+export { StorageError } from './core/storage/index.ts'
+export { float, RawJson } from './core/wire/index.ts'
 export * from './extras/ledger/index.ts'
-export { StorageError } from './storage/index.ts'
-export { float, RawJson } from './wire/index.ts'
 
 /** The source of timestamps and ids. It defaults to this host's clock and random numbers. */
 type World = Pick<Env, 'clock' | 'random'>

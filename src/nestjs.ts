@@ -18,7 +18,7 @@
  * class AppModule {}
  * ```
  */
-import './platform/node-version.ts'
+import './core/platform/node-version.ts'
 
 export {
   InjectMpreg,
@@ -29,4 +29,4 @@ export {
   type MpregModuleAsyncOptions,
   type MpregModuleOptions,
   MpregSubscribe,
-} from './nestjs/index.ts'
+} from './integrations/nestjs/index.ts'

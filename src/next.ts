@@ -8,7 +8,7 @@
  * export const { GET, POST } = mpreg.handlers
  * ```
  */
-import './platform/node-version.ts'
+import './core/platform/node-version.ts'
 
 export {
   createNextNode,
@@ -16,4 +16,4 @@ export {
   type NextNodeOptions,
   NodeUnavailableError,
   startThroughRoute,
-} from './next/index.ts'
+} from './integrations/next/index.ts'

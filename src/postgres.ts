@@ -2,38 +2,39 @@
  * The client that needs only PostgreSQL. It starts workflows and submits jobs in serverless
  * functions and scripts, also while no worker is running.
  */
-import './platform/node-version.ts'
-import { substituteFor } from './base/index.ts'
-import type { WhereNamed } from './client/for-nodes.ts'
-import type { Api, Contract } from './client/index.ts'
+import './core/platform/node-version.ts'
+import type { Api, Contract } from './client.ts'
+import { substituteFor } from './core/base/index.ts'
+import type { WhereNamed } from './core/client/contract/api-types.ts'
 import {
   connectToDatabase,
   type DatabaseClient,
   type DatabaseClientOptions,
-} from './database-client/index.ts'
+} from './jobs/database-client/index.ts'
 
+export { defineContract } from './core/client/contract/contract.ts'
 export {
   ClientClosedError,
   ConnectionLostError,
-  defineContract,
+  NotConnectedError,
+  OperationRefusedError,
+  RequestTimeoutError,
+} from './core/client/errors.ts'
+export { InvalidOptionError, MpregError, RpcError, SchemaError } from './core/wire/browser.ts'
+export {
   JobCancelledError,
   JobError,
   JobExpiredError,
   JobFailedError,
   JobNotFoundError,
   JobRemovedError,
-  NotConnectedError,
-  OperationRefusedError,
-  RequestTimeoutError,
-  RunRequestError,
-  WorkflowNotFoundError,
-} from './client/for-nodes.ts'
+} from './jobs/client/job-errors.ts'
 export {
   type DatabaseClient,
   type DatabaseClientOptions,
   DatabaseSetupError,
-} from './database-client/index.ts'
-export { InvalidOptionError, MpregError, RpcError, SchemaError } from './wire/browser.ts'
+} from './jobs/database-client/index.ts'
+export { RunRequestError, WorkflowNotFoundError } from './jobs/workflows/workflow-errors.ts'
 
 /**
  * Creates a client for the database of your workers. It connects at its first call, so this

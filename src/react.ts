@@ -5,4 +5,4 @@
  * @example
  * export const { MpregProvider, useJob, useSubscription } = createHooks<Shop>()
  */
-export * from './react/index.ts'
+export * from './integrations/react/index.ts'

@@ -21,9 +21,19 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import './platform/node-version.ts'
-import type { DefaultsName, WhereNamed, WithDefaults } from './client/for-nodes.ts'
-import { type Api, type Client, type Contract, connectWith } from './client/index.ts'
+import './core/platform/node-version.ts'
+import { type Api, type Client, type Contract, connectWith } from './client.ts'
+import type { DefaultsName, WhereNamed, WithDefaults } from './core/client/contract/api-types.ts'
+import {
+  type ReplayReport,
+  type RunExport,
+  RunExportError,
+  type RunSource,
+  readExport,
+  exportRun as readRun,
+  replayReport,
+  WorkflowCode,
+} from './jobs/replay/index.ts'
 import type {
   CacheOn,
   Flag,
@@ -34,24 +44,14 @@ import type {
   SwitchedOn,
   TypedNode,
   Urls,
-} from './node/index.ts'
-import {
-  type ReplayReport,
-  type RunExport,
-  RunExportError,
-  type RunSource,
-  readExport,
-  exportRun as readRun,
-  replayReport,
-  WorkflowCode,
-} from './replay/index.ts'
+} from './node/app/index.ts'
 import {
   createFabric,
   type Fabric,
   type FabricDeps,
   type FabricOptions,
   simUrl,
-} from './sim/index.ts'
+} from './tools/sim/index.ts'
 import type {
   NodeWith,
   SocketFabricOf,
@@ -60,20 +60,20 @@ import type {
   TestOptions,
   TypedSocketFabric,
   TypedTestFabric,
-} from './testing/index.ts'
+} from './tools/testing/index.ts'
 import {
   createSocketFabric as createUntypedSocketFabric,
   type SocketFabric,
   type SocketFabricOptions,
   type Topology,
-} from './testing/index.ts'
+} from './tools/testing/index.ts'
 
 export {
   type ReplayDifference,
   type ReplayReport,
   type RunExport,
   RunExportError,
-} from './replay/index.ts'
+} from './jobs/replay/index.ts'
 export {
   type Conditions,
   type CrashOptions,
@@ -85,14 +85,14 @@ export {
   type SimNetworkOptions,
   SimulationFaultError,
   type Traffic,
-} from './sim/index.ts'
+} from './tools/sim/index.ts'
 export type {
   NodeWith,
   SocketFabricOf,
   TestFabricOf,
   TypedSocketFabric,
   TypedTestFabric,
-} from './testing/index.ts'
+} from './tools/testing/index.ts'
 export {
   bridgedTo,
   clusters,
@@ -104,7 +104,7 @@ export {
   type Topology,
   WaitTimeoutError,
   waitUntil,
-} from './testing/index.ts'
+} from './tools/testing/index.ts'
 
 /**
  * Reads the history of a run through a node or a client, as `mpreg workflow export` does.

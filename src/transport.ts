@@ -10,8 +10,17 @@
  * console.log(adapter.endpoints())
  * // { ws: 'ws://127.0.0.1:10000', tcp: 'tcp://127.0.0.1:10001' }
  */
-import './platform/node-version.ts'
-import { consoleLog, createRealEnv, defined, type Env, withOwnMethods } from './base/index.ts'
+import './core/platform/node-version.ts'
+import { consoleLog, createRealEnv, defined, type Env, withOwnMethods } from './core/base/index.ts'
+import {
+  type Access,
+  type AccessOptions as AllAccessOptions,
+  type Connection,
+  createPortAllocator,
+  createSocketNetwork,
+  type DialOptions,
+  createAccess as newAccess,
+} from './core/transport/index.ts'
 import {
   type AdapterDeps,
   type AdapterOptions,
@@ -24,16 +33,24 @@ import {
   createEnhancedAdapter as newEnhancedAdapter,
   createMultiProtocolAdapter as newMultiProtocolAdapter,
 } from './extras/toolkit/index.ts'
-import {
-  type Access,
-  type AccessOptions as AllAccessOptions,
-  type Connection,
-  createPortAllocator,
-  createSocketNetwork,
-  type DialOptions,
-  createAccess as newAccess,
-} from './transport/index.ts'
 
+export {
+  type Access,
+  AccessDeniedError,
+  AccessSettingsError,
+  CertificateError,
+  type CloseInfo,
+  type Connection,
+  type ConnectionHandlers,
+  endpointRegistry,
+  InvalidUrlError,
+  MessageTooLargeError,
+  PortAllocationError,
+  type TlsOptions,
+  TransportConnectionError,
+  TransportError,
+  TransportTimeoutError,
+} from './core/transport/index.ts'
 export {
   type AdapterDeps,
   AdapterError,
@@ -57,23 +74,6 @@ export {
   type SocketProtocolId,
   type TrackedResponse,
 } from './extras/toolkit/index.ts'
-export {
-  type Access,
-  AccessDeniedError,
-  AccessSettingsError,
-  CertificateError,
-  type CloseInfo,
-  type Connection,
-  type ConnectionHandlers,
-  endpointRegistry,
-  InvalidUrlError,
-  MessageTooLargeError,
-  PortAllocationError,
-  type TlsOptions,
-  TransportConnectionError,
-  TransportError,
-  TransportTimeoutError,
-} from './transport/index.ts'
 
 export type AccessOptions = Pick<
   AllAccessOptions,

@@ -3,8 +3,8 @@
  * is always full.
  */
 import { LRUCache } from 'lru-cache'
-import { createSeededRandom, realClock } from '../../src/base/index.ts'
-import { LocalCache } from '../../src/systems/cache/engine/local-cache.ts'
+import { LocalCache } from '../../src/cache/server/engine/local-cache.ts'
+import { createSeededRandom, realClock } from '../../src/core/base/index.ts'
 import { zipf } from '../../test/support/cache-traces.ts'
 import { roleInput, serveRole } from '../role.ts'
 

@@ -2,10 +2,12 @@
  * Runs the in-memory store of a node's cache in its own process, and measures how much the process
  * grows.
  */
-import { createRealEnv, silentLog } from '../../src/base/index.ts'
-import { MemoryCopies } from '../../src/systems/cache/copies/memory-copies.ts'
-import { NO_METADATA } from '../../src/systems/cache/levels.ts'
-import { CACHE_LEVELS, RawJson } from '../../src/wire/index.ts'
+
+import { MemoryCopies } from '../../src/cache/server/copies/memory-copies.ts'
+import { NO_METADATA } from '../../src/cache/server/levels.ts'
+import { CACHE_LEVELS } from '../../src/cache/wire/index.ts'
+import { createRealEnv, silentLog } from '../../src/core/base/index.ts'
+import { RawJson } from '../../src/core/wire/index.ts'
 import { serveRole } from '../role.ts'
 
 export interface CacheFilling {

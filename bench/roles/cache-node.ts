@@ -1,5 +1,5 @@
 /** An MPREG node with an in-memory cache. */
-import { createNode } from '../../src/node/index.ts'
+import { createNode } from '../../src/node/app/index.ts'
 import { serveRole } from '../role.ts'
 
 const node = await createNode({

@@ -15,8 +15,8 @@ export interface CoordinationMemberInput {
 
 const { checkout, directory, url, urls } = roleInput<CoordinationMemberInput>()
 const { createNode } = (await import(
-  `${checkout}/src/node/index.ts`
-)) as typeof import('../../src/node/index.ts')
+  `${checkout}/src/index.ts`
+)) as typeof import('../../src/index.ts')
 const node = await createNode({
   host: '127.0.0.1',
   port: Number(new URL(url).port),

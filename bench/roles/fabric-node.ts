@@ -3,9 +3,10 @@
  * of discovery and of an idle fabric.
  */
 
+import { existsSync } from 'node:fs'
 import { root } from '../../scripts/bootstrap.mjs'
-import type { Node } from '../../src/node/index.ts'
-import type { Network } from '../../src/transport/index.ts'
+import type { Network } from '../../src/core/transport/index.ts'
+import type { Node } from '../../src/node/app/index.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 export interface FabricNodeInput {
@@ -31,10 +32,13 @@ const {
   monitored = false,
   peers,
 } = roleInput<FabricNodeInput>()
-const load = (module: string) => import(`${checkout}/src/${module}/index.ts`)
-const { createRealEnv, silentLog }: typeof import('../../src/base/index.ts') = await load('base')
-const { createNode }: typeof import('../../src/node/index.ts') = await load('node')
-const { createSocketNetwork }: typeof import('../../src/transport/index.ts') =
+/** Up to release 0.5.0, the modules of the core were directly under src/. */
+const core = existsSync(`${checkout}/src/core`) ? `${checkout}/src/core` : `${checkout}/src`
+const load = (module: string) => import(`${core}/${module}/index.ts`)
+const { createRealEnv, silentLog }: typeof import('../../src/core/base/index.ts') =
+  await load('base')
+const { createNode }: typeof import('../../src/index.ts') = await import(`${checkout}/src/index.ts`)
+const { createSocketNetwork }: typeof import('../../src/core/transport/index.ts') =
   await load('transport')
 const env = createRealEnv({ log: silentLog })
 const sockets = createSocketNetwork({ env })

@@ -3,9 +3,7 @@ import { promiseLoad } from '../load.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 const { checkout, url } = roleInput<{ readonly checkout: string; readonly url: string }>()
-const { createNode }: typeof import('../../src/node/index.ts') = await import(
-  `${checkout}/src/node/index.ts`
-)
+const { createNode }: typeof import('../../src/index.ts') = await import(`${checkout}/src/index.ts`)
 const node = await createNode({ host: '127.0.0.1', logLevel: 'ERROR' })
 node.register('bench.fetch', async () => {
   await Promise.resolve()

@@ -3,7 +3,8 @@
  * with verifying only their signatures.
  */
 import { createPublicKey, verify } from 'node:crypto'
-import { createRealEnv, silentLog } from '../../src/base/index.ts'
+import { createRealEnv, silentLog } from '../../src/core/base/index.ts'
+import type { BlockRow, ChainRows } from '../../src/core/storage/index.ts'
 import {
   type Block,
   blockJson,
@@ -20,7 +21,6 @@ import {
   signTransaction,
   verifyChain,
 } from '../../src/ledger.ts'
-import type { BlockRow, ChainRows } from '../../src/storage/index.ts'
 import { serveRole } from '../role.ts'
 
 const SHORT = 100

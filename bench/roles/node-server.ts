@@ -2,7 +2,7 @@
  * An MPREG node from `createNode`, with one WebSocket listener, one TCP listener and one function.
  * Monitoring is enabled if the benchmark asks for it.
  */
-import { createNode } from '../../src/node/index.ts'
+import { createNode } from '../../src/node/app/index.ts'
 import { memoryOperations } from '../memory.ts'
 import { roleInput, serveRole } from '../role.ts'
 

@@ -7,8 +7,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Pool } from 'pg'
+import { gathered } from '../../src/core/storage/postgres/gather.ts'
 import { createNode } from '../../src/index.ts'
-import { gathered } from '../../src/storage/postgres/gather.ts'
 import { INPUT, QUEUE, RESULT, serveLibrary } from '../postgres-role.ts'
 import { NODE_SETTINGS } from '../queue-load.ts'
 

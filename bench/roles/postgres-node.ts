@@ -7,8 +7,8 @@ const KEPT_JOBS = 1_000_000
 
 const { checkout, inFlight, url, work } = INPUT
 const { createNode } = (await import(
-  `${checkout}/src/node/index.ts`
-)) as typeof import('../../src/node/index.ts')
+  `${checkout}/src/index.ts`
+)) as typeof import('../../src/index.ts')
 const node = await createNode({ ...NODE_SETTINGS, databaseUrl: url, jobOutcomesMax: KEPT_JOBS })
 await node.start()
 await node.queues?.durable.create(QUEUE, { max_size: 10_000_000 })

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createPostgresBackend, Queue, Worker } from 'bullmq'
 import { Logger, makeWorkerUtils, run, type WorkerEvents } from 'graphile-worker'
 import { PgBoss } from 'pg-boss'
-import { gathered } from '../../src/storage/postgres/gather.ts'
+import { gathered } from '../../src/core/storage/postgres/gather.ts'
 import { CONNECTIONS, INPUT, type Library, QUEUE, RESULT, serveLibrary } from '../postgres-role.ts'
 import { noteArrival } from '../queue-load.ts'
 

@@ -4,7 +4,7 @@
  * process to itself while it runs.
  */
 import { DatabaseSync } from 'node:sqlite'
-import { createNode } from '../../src/node/index.ts'
+import { createNode } from '../../src/node/app/index.ts'
 import { messageOf, NODE_SETTINGS, type SendInput } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'
 

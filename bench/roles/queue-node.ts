@@ -18,8 +18,8 @@ export interface QueueNodeInput {
 
 const { checkout, inFlight, monitored = false, persistenceConfig } = roleInput<QueueNodeInput>()
 const { createNode } = (await import(
-  `${checkout}/src/node/index.ts`
-)) as typeof import('../../src/node/index.ts')
+  `${checkout}/src/index.ts`
+)) as typeof import('../../src/index.ts')
 const beganMs = performance.now()
 const node = await createNode({
   ...NODE_SETTINGS,

@@ -3,10 +3,10 @@
  * destination clusters, each advertised by four neighbours.
  */
 import { createPrivateKey, createPublicKey, sign, verify } from 'node:crypto'
-import { createRealEnv, macroTurn, silentLog } from '../../src/base/index.ts'
+import { createRealEnv, macroTurn, silentLog } from '../../src/core/base/index.ts'
+import { announcementSigningText, type RouteAnnouncement } from '../../src/core/wire/index.ts'
 // This benchmark measures the internals of the module, not only its public interface.
-import { RouteControl } from '../../src/fabric/routing/path-vector/route-control.ts'
-import { announcementSigningText, type RouteAnnouncement } from '../../src/wire/index.ts'
+import { RouteControl } from '../../src/federation/routing/path-vector/route-control.ts'
 import { settle } from '../memory.ts'
 import { serveRole } from '../role.ts'
 

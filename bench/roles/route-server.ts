@@ -4,7 +4,7 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import express from 'express'
 import { fastify } from 'fastify'
-import { createNode } from '../../src/node/index.ts'
+import { createNode } from '../../src/node/app/index.ts'
 import { PAYLOAD } from '../payload.ts'
 import { roleInput, serveRole } from '../role.ts'
 

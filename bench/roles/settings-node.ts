@@ -2,7 +2,7 @@
  * A node with the settings that a benchmark provides, and with functions that return their
  * argument.
  */
-import { createNode, type SettingsInput } from '../../src/node/index.ts'
+import { createNode, type SettingsInput } from '../../src/node/app/index.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 export interface SettingsNodeInput {

@@ -2,7 +2,7 @@
  * An application with one function that uses as much processor time as the caller requests. It runs
  * standalone or under `mpreg run`.
  */
-import { createNode } from '../../src/node/index.ts'
+import { createNode } from '../../src/node/app/index.ts'
 
 /**
  * The number of loop steps (about 2 µs) between two clock readings, each of which costs a system

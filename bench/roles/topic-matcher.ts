@@ -1,6 +1,6 @@
 /** Runs one topic matcher, either ours or qlobber's, with 10,000 wildcard subscriptions. */
 import qlobber from 'qlobber'
-import { TopicTrie } from '../../src/base/index.ts'
+import { TopicTrie } from '../../src/core/base/index.ts'
 import { settle } from '../memory.ts'
 import { roleInput, serveRole } from '../role.ts'
 import { createTopicLoad } from '../topic-load.ts'

@@ -5,7 +5,7 @@
  */
 import { SignJWT } from 'jose'
 import { WebSocket } from 'ws'
-import { encodeSubscribe, offeringBatches } from '../../src/wire/browser.ts'
+import { encodeSubscribe, offeringBatches } from '../../src/core/wire/browser.ts'
 import { roleInput, serveRole } from '../role.ts'
 import type { Contender } from './users-server.ts'
 

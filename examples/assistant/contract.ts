@@ -2,7 +2,7 @@
  * What the server and the browser offer each other. It gives both their types, and checks input.
  */
 import { z } from 'zod'
-import { defineContract } from '../../src/client/index.ts'
+import { defineContract } from '../../src/client.ts'
 
 const question = z.string().min(1).max(2_000)
 const turn = z.object({

@@ -1,5 +1,5 @@
 /** The page of the chat. In a project with the package, import from 'mpreg/client'. */
-import { connect } from '../../src/client/index.ts'
+import { connect } from '../../src/client.ts'
 
 const ROOM = 'chat.lobby'
 const [state, join, members, log, say] = ['state', 'join', 'members', 'log', 'say'].map((id) =>

@@ -2,7 +2,7 @@
  * What the server and the browser offer each other. It gives both their types, and checks input.
  */
 import { z } from 'zod'
-import { defineContract } from '../../src/client/index.ts'
+import { defineContract } from '../../src/client.ts'
 
 const FILE_BYTES_MAX = 1_000_000
 

@@ -1,5 +1,5 @@
 // The script of the page. start.sh bundles it as live.js. In a project with the package, import from 'mpreg/client'.
-import { connect } from '../../src/client/index.ts'
+import { connect } from '../../src/client.ts'
 
 const url = `${location.origin.replace('http', 'ws')}/mpreg`
 const client = await connect({ url, authToken: 'public' })

@@ -41,7 +41,8 @@ export class SourceFile {
     const found = new Map<string, Declared | undefined>()
     for (const statement of this.#program.body) {
       if (statement.type === 'ExportAllDeclaration')
-        for (const entry of this.#open(statement.source.value)?.exports() ?? []) found.set(...entry)
+        for (const [name, declared] of this.#open(statement.source.value)?.exports() ?? [])
+          if (!found.has(name)) found.set(name, declared)
       if (statement.type !== 'ExportNamedDeclaration') continue
       const { declaration, source, specifiers } = statement
       const own = declaration && nameOf(declaration)

@@ -51,7 +51,7 @@ const ENTRIES: readonly Entry[] = [
   },
   {
     name: 'mpreg/lite',
-    source: 'client/lite',
+    source: 'lite',
     about: 'A small browser client that calls and subscribes',
     main: ['connect'],
   },

@@ -84,7 +84,7 @@ function wordsIn(files: readonly string[]): Words {
   return new Set(files.flatMap((file) => read(file).match(/[A-Za-z_]\w{2,}/g) ?? []))
 }
 
-/** A plural counts as its singular, so that `test/queue` matches `queues.ts`. */
+/** A plural counts as its singular, so that `test/jobs/queue` matches `queues.ts`. */
 function wordsOfPaths(files: readonly string[]): Words {
   const words = files.flatMap((file) => file.replace(/\..*/, '').split(/[/-]/).slice(1))
   return new Set(words.map((word) => word.replace(/s$/, '')))

@@ -5,11 +5,11 @@
  */
 import { readFileSync } from 'node:fs'
 import { Command, CommanderError } from 'commander'
-import { hiddenVariables } from '../base/index.ts'
-import { mainCommands, topCommands } from './commands.ts'
-import { examples } from './examples.ts'
-import { addJsonOption, applyJsonOption } from './output/json-mode.ts'
-import { printable } from './output/lines.ts'
+import { hiddenVariables } from '../core/base/index.ts'
+import { mainCommands, topCommands } from '../tools/cli/commands.ts'
+import { examples } from '../tools/cli/examples.ts'
+import { addJsonOption, applyJsonOption } from '../tools/cli/output/json-mode.ts'
+import { printable } from '../tools/cli/output/lines.ts'
 import {
   EXIT_FAILURE,
   EXIT_OK,
@@ -17,9 +17,9 @@ import {
   report,
   UsageError,
   verboseWanted,
-} from './output/outcome.ts'
-import { notice } from './output/remark.ts'
-import { abortOnInterrupt } from './terminal/interrupt.ts'
+} from '../tools/cli/output/outcome.ts'
+import { notice } from '../tools/cli/output/remark.ts'
+import { abortOnInterrupt } from '../tools/cli/terminal/interrupt.ts'
 
 Object.assign(process.env, hiddenVariables(process.env))
 
@@ -211,7 +211,7 @@ async function adviceOn({ code, message }: CommanderError): Promise<readonly str
   const [, option] = /unknown option '(--.*?)'/s.exec(message) ?? []
   if (code !== 'commander.unknownOption' || option === undefined) return []
   if (pathOf(addressed(program, words)).join(' ') !== 'mpreg server start') return []
-  const { adviceOnOption } = await import('../node/index.ts')
+  const { adviceOnOption } = await import('../node/app/index.ts')
   const advice = adviceOnOption(option)
   return advice === undefined ? [] : [advice]
 }

@@ -7,7 +7,7 @@ import {
   InvalidOptionError,
   OperationRefusedError,
 } from '../../src/client-node.ts'
-import { createNode, type Node } from '../../src/node/index.ts'
+import { createNode, type Node } from '../../src/node/app/index.ts'
 
 const settings = {
   host: '127.0.0.1',

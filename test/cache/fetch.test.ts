@@ -1,7 +1,7 @@
 /** A missing value is loaded only once for the whole cluster. */
 import { describe, expect, it } from 'vitest'
-import type { NodeCache } from '../../src/systems/cache/index.ts'
-import { rendezvous } from '../../src/systems/cache/strong/rendezvous.ts'
+import type { NodeCache } from '../../src/cache/server/index.ts'
+import { rendezvous } from '../../src/cache/server/strong/rendezvous.ts'
 import { createSocketFabric, createTestFabric, waitUntil } from '../../src/testing.ts'
 
 const NODES = 10

@@ -3,9 +3,10 @@
  * restarts and clock skew. It records every result that applications see from strong operations. At
  * the end, after all faults have healed, it also records what each node holds.
  */
-import { createSeededRandom } from '../../src/base/index.ts'
-import { isNewer } from '../../src/systems/cache/copies/copy.ts'
-import { keyText } from '../../src/systems/cache/keys.ts'
+
+import { isNewer } from '../../src/cache/server/copies/copy.ts'
+import { keyText } from '../../src/cache/server/keys.ts'
+import { createSeededRandom } from '../../src/core/base/index.ts'
 import { keysOutOfOrder, type RecordedOperation } from '../support/linearizability.ts'
 import { type SimulatedCachesOptions, simulateCaches } from '../support/simulated-caches.ts'
 

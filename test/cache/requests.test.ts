@@ -1,7 +1,7 @@
 /** Tests what a client of the cache protocol can rely on, frame by frame against a running node. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { createNode, type Node } from '../../src/node/index.ts'
-import { openSession, type WireSession } from '../interop/wire-session.ts'
+import { createNode, type Node } from '../../src/node/app/index.ts'
+import { openSession, type WireSession } from '../core/interop/wire-session.ts'
 
 let node: Node
 let session: WireSession

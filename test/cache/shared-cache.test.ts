@@ -1,6 +1,6 @@
 /** Tests the cache on complete nodes with their own links and catalog, in virtual time. */
 import { describe, expect, it } from 'vitest'
-import type { NodeCache } from '../../src/systems/cache/index.ts'
+import type { NodeCache } from '../../src/cache/server/index.ts'
 import { createTestFabric } from '../../src/testing.ts'
 
 const key = { namespace: 'quotes', identifier: 'eurusd' }

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Browser } from 'playwright-core'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
+import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
 import { serve } from '../support/http-server.ts'
 import { type ModelCall, startPacedModel } from '../support/paced-model.ts'

@@ -1,7 +1,7 @@
 /** Runs examples/documents with its start.sh, on free ports, and uses it in a browser. */
 import type { Browser } from 'playwright-core'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
+import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
 import { connectAs, startReplicas } from './start-replicas.ts'
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { createNode } from '../../src/index.ts'
-import type { SettingsInput } from '../../src/node/index.ts'
+import type { SettingsInput } from '../../src/node/app/index.ts'
 import { startCommand } from '../support/run-mpreg.ts'
 
 const OUTPUT = [

@@ -7,7 +7,7 @@ import { afterAll, describe, expect, it } from 'vitest'
 import type { Order } from '../../examples/shop/shop-api.ts'
 import { root } from '../../scripts/bootstrap.mjs'
 import { connect } from '../../src/client-node.ts'
-import { freePorts } from '../../src/testing/index.ts'
+import { freePorts } from '../../src/tools/testing/index.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
 import { endLeftovers, type Running, startCommand } from '../support/run-mpreg.ts'
 

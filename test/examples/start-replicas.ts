@@ -4,7 +4,7 @@ import path from 'node:path'
 import { onTestFinished } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { connect } from '../../src/client-node.ts'
-import { freePorts } from '../../src/testing/index.ts'
+import { freePorts } from '../../src/tools/testing/index.ts'
 import { startCommand } from '../support/run-mpreg.ts'
 
 /** Runs the start.sh of an example on a free port, and waits for its three replicas. */

@@ -1,7 +1,7 @@
 import path from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
-import { freePorts } from '../../src/testing/index.ts'
+import { freePorts } from '../../src/tools/testing/index.ts'
 import { endLeftovers, startProgram } from '../support/run-mpreg.ts'
 
 afterAll(() => endLeftovers())

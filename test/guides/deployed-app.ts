@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { onTestFinished } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { createNode, type Node } from '../../src/index.ts'
-import { freePorts } from '../../src/testing/index.ts'
+import { freePorts } from '../../src/tools/testing/index.ts'
 import { PageProject } from './page-project.ts'
 
 const WORKER = `import { createNode } from '${new URL('../../src/index.ts', import.meta.url)}'

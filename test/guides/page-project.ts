@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { root } from '../../scripts/bootstrap.mjs'
-import { freePorts } from '../../src/testing/index.ts'
+import { freePorts } from '../../src/tools/testing/index.ts'
 import { type Running, startCommand } from '../support/run-mpreg.ts'
 
 interface Block {

@@ -1,8 +1,8 @@
 /** A worker in another language may pass arguments in the order that the reference gives. */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
+import { QUEUE_OPERATIONS } from '../../src/jobs/wire/index.ts'
 import { createTestFabric } from '../../src/testing.ts'
-import { QUEUE_OPERATIONS } from '../../src/wire/index.ts'
 
 it('lists the leading parameters of each job function in their order', () => {
   const page = readFileSync(new URL('../../docs/reference/queues.md', import.meta.url), 'utf8')

@@ -1,6 +1,6 @@
 /** Runs the script of the deploy guide. The cases that take minutes are in the long test. */
 import { describe, expect, it } from 'vitest'
-import { freePorts } from '../../src/testing/index.ts'
+import { freePorts } from '../../src/tools/testing/index.ts'
 import { mpreg } from '../support/run-mpreg.ts'
 import { deployedApp } from './deployed-app.ts'
 

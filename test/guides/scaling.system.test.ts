@@ -1,7 +1,7 @@
 /** Runs the guide's example of two databases. */
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/postgres.ts'
-import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
+import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import { PageProject } from './page-project.ts'
 
 async function database(): Promise<string> {

@@ -3,8 +3,8 @@
  * that on to nodes of this release.
  */
 import { afterAll, expect, it } from 'vitest'
-import { freePorts } from '../../src/testing/free-ports.ts'
-import type { Problem } from '../../src/wire/index.ts'
+import type { Problem } from '../../src/core/wire/index.ts'
+import { freePorts } from '../../src/tools/testing/free-ports.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
 import { buildRelease, RELEASES } from './releases.ts'
 

@@ -5,7 +5,7 @@
 
 import semver from 'semver'
 import { afterEach, expect, it, vi } from 'vitest'
-import type { SettingsInput } from '../../src/node/index.ts'
+import type { SettingsInput } from '../../src/node/app/index.ts'
 import { startMonitored } from '../support/monitored-node.ts'
 import { startActor } from './actor.ts'
 import { buildRelease, RELEASES } from './releases.ts'

@@ -5,7 +5,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import type { SettingsInput } from '../../src/node/index.ts'
+import type { SettingsInput } from '../../src/node/app/index.ts'
 import { createProgram, type Request } from './program.ts'
 
 const PROGRAM = fileURLToPath(new URL('./program-process.ts', import.meta.url))

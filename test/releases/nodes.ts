@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import type * as Mpreg from '../../src/index.ts'
-import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
+import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
 
 const QUIET = {
   host: '127.0.0.1',

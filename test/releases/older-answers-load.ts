@@ -5,11 +5,11 @@
  */
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { createRealEnv, isThenable, silentLog } from '../../src/base/index.ts'
-import { type Client, connectWith } from '../../src/client/index.ts'
-import { createMonitorService } from '../../src/http-api/index.ts'
-import { NodeMonitoring } from '../../src/management/monitoring/node-monitoring.ts'
-import { createFabric } from '../../src/sim/index.ts'
+import { type Client, connectWith } from '../../src/client.ts'
+import { createRealEnv, isThenable, silentLog } from '../../src/core/base/index.ts'
+import { NodeMonitoring } from '../../src/node/management/monitoring/node-monitoring.ts'
+import { createMonitorService } from '../../src/observe/http-api/index.ts'
+import { createFabric } from '../../src/tools/sim/index.ts'
 
 const CALLS = 'calls_per_second,failed_percent,p95_ms,messages_waiting,cpu_percent,memory_bytes'
 const MESSAGES = 'messages_waiting,sent_per_second,acknowledged_per_second,dead_letters'

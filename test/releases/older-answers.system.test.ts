@@ -13,6 +13,14 @@ import { differences } from './older-answers-differences.ts'
 import { checkOutRelease } from './releases.ts'
 
 const LOAD = 'test/releases/older-answers-load.ts'
+/** The modules that the load imports, each with its place in release 0.4.0. */
+const MOVED = Object.entries({
+  'core/base/': 'base/',
+  'client.ts': 'client/index.ts',
+  'observe/http-api/': 'http-api/',
+  'node/management/': 'node/',
+  'tools/sim/': 'sim/',
+})
 
 async function answersIn(checkout: string): Promise<unknown> {
   // The tests' preload would redirect the imports to the bundled sources of this checkout.
@@ -25,8 +33,9 @@ function releaseWithLoad(): string {
   const checkout = mkdtempSync(path.join(tmpdir(), 'mpreg-answers-'))
   onTestFinished(() => rmSync(checkout, { recursive: true }))
   checkOutRelease('0.4.0', checkout)
-  const load = readFileSync(path.join(root, LOAD), 'utf8')
-  writeFileSync(path.join(checkout, LOAD), load.replace('src/management/', 'src/node/'))
+  let load = readFileSync(path.join(root, LOAD), 'utf8')
+  for (const [now, then] of MOVED) load = load.replace(`src/${now}`, `src/${then}`)
+  writeFileSync(path.join(checkout, LOAD), load)
   // In this release, a simulated node keeps its views to itself.
   const file = path.join(checkout, 'src/node/monitoring/node-monitoring.ts')
   const shown = 'this.managementViews = management.views\nconst views = this.views ='

@@ -5,7 +5,7 @@
 import { Client } from 'pg'
 import { expect } from 'vitest'
 import type * as Mpreg from '../../src/index.ts'
-import { suspended } from '../workflows/flows.ts'
+import { suspended } from '../jobs/workflows/flows.ts'
 
 /** A client or a node, of any release since 0.5.0. */
 type Application = Pick<Mpreg.Client, 'workflow' | 'workflows'>

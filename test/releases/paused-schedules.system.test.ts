@@ -1,7 +1,7 @@
 /** A replica of release 0.5.0 does not know pauses, and must obey one all the same. */
 import { expect, it } from 'vitest'
 import * as current from '../../src/index.ts'
-import { isPostgresNeeded } from '../storage/postgres-server.ts'
+import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import { inPostgres, STORAGES, startNode } from './nodes.ts'
 import { buildRelease } from './releases.ts'
 

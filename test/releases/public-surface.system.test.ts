@@ -23,7 +23,7 @@ describe.for(RELEASES)('what %s offered still exists', (version) => {
   it.for(ENTRIES.filter((entry) => existsSync(declarations(entry))))(
     'exports of %s, including types',
     (entry) => {
-      const now = exportedNames(path.join(root, 'src', `${entry}.ts`))
+      const now = exportedNames(path.join(root, 'src', `${entry.replace('/index', '')}.ts`))
       expect(missing(exportedNames(declarations(entry)), now)).toEqual([])
     },
   )

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { vi } from 'vitest'
 import { type ClusterClient, connectCluster } from '../../src/client-node.ts'
-import type { SettingsInput } from '../../src/node/index.ts'
+import type { SettingsInput } from '../../src/node/app/index.ts'
 
 const PROGRAM = fileURLToPath(new URL('./member.ts', import.meta.url))
 export const PRESENT = new URL('../../src/index.ts', import.meta.url).href

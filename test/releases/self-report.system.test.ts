@@ -9,7 +9,7 @@ import {
   reportedProblem,
   type SelfReport,
   type SyncMessage,
-} from '../../src/wire/index.ts'
+} from '../../src/core/wire/index.ts'
 import { buildRelease } from './releases.ts'
 
 const vitals = packVitals({
@@ -45,7 +45,7 @@ describe('release 0.1.0', () => {
   ])('reads a heartbeat in $kind, and skips the report', async (message) => {
     const { decodeSync } = (await import(
       buildRelease('0.1.0').module('wire/index.js')
-    )) as typeof import('../../src/wire/index.ts')
+    )) as typeof import('../../src/core/wire/index.ts')
     const withoutReports = JSON.parse(
       JSON.stringify(message, (name, value) => (name === 'report' ? undefined : value)),
     )

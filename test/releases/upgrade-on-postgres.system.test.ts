@@ -2,9 +2,9 @@
 import { Pool } from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectCluster } from '../../src/client-node.ts'
-import type { SettingsInput } from '../../src/node/index.ts'
-import { MIGRATIONS } from '../../src/storage/postgres/migrations/all.ts'
-import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
+import type { SettingsInput } from '../../src/node/app/index.ts'
+import { MIGRATIONS } from '../../src/node/storage/postgres/migrations/all.ts'
+import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import { buildRelease } from './releases.ts'
 import { NAMES, PRESENT, startLoad, startTrio } from './rolling-upgrade.ts'
 

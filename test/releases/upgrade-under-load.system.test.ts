@@ -2,7 +2,7 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
-import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
+import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import type { BusyEvent } from './busy-replica.ts'
 import { buildRelease } from './releases.ts'
 import { PRESENT } from './rolling-upgrade.ts'

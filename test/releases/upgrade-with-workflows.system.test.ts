@@ -3,12 +3,12 @@
  * together.
  */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createRealEnv, silentLog } from '../../src/base/index.ts'
+import { createRealEnv, silentLog } from '../../src/core/base/index.ts'
 import type * as Mpreg from '../../src/index.ts'
 import * as present from '../../src/index.ts'
-import { freePorts } from '../../src/testing/index.ts'
-import { isPostgresNeeded } from '../storage/postgres-server.ts'
-import { suspended } from '../workflows/flows.ts'
+import { freePorts } from '../../src/tools/testing/index.ts'
+import { suspended } from '../jobs/workflows/flows.ts'
+import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import { inPostgres, inSqlite, STORAGES, startNode } from './nodes.ts'
 import { leaveWorkOpen, type Scene, workOn } from './open-work.ts'
 import { buildRelease } from './releases.ts'

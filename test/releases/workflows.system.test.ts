@@ -2,10 +2,10 @@
 import { readFileSync } from 'node:fs'
 import { Client } from 'pg'
 import { describe, expect, it } from 'vitest'
-import { createRealEnv, silentLog } from '../../src/base/index.ts'
+import { createRealEnv, silentLog } from '../../src/core/base/index.ts'
 import type * as Mpreg from '../../src/index.ts'
 import * as present from '../../src/index.ts'
-import { suspended } from '../workflows/flows.ts'
+import { suspended } from '../jobs/workflows/flows.ts'
 import { STORAGES, startNode } from './nodes.ts'
 import { buildRelease } from './releases.ts'
 

@@ -3,8 +3,8 @@
  * write these frames.
  */
 import { Type } from 'typebox'
-import { CorrelationId, FreeObject, frameSchema, Maybe } from '../../src/wire/codec/schema.ts'
-import { messageObject } from '../../src/wire/pubsub/pubsub.ts'
+import { CorrelationId, FreeObject, frameSchema, Maybe } from '../../src/core/wire/codec/schema.ts'
+import { messageObject } from '../../src/core/wire/pubsub/pubsub.ts'
 
 export const rpcResponseFrame = frameSchema(
   Type.Object({

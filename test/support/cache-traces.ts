@@ -2,7 +2,7 @@
  * Seeded sequences of reads for comparing the hit ratios of caches. After a miss, the reader stores
  * the entry.
  */
-import { createSeededRandom } from '../../src/base/index.ts'
+import { createSeededRandom } from '../../src/core/base/index.ts'
 
 export interface CacheTrace {
   readonly name: string

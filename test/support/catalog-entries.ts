@@ -2,10 +2,15 @@
  * Concise builders of valid catalog entries for tests. By default, each entry belongs to `ws://n1`
  * in cluster `moss`.
  */
-import { createVirtualEnv, type VirtualEnv } from '../../src/base/index.ts'
-import { createCatalog } from '../../src/fabric/catalog/catalog.ts'
-import type { Catalog, CatalogDeps, CatalogOptions } from '../../src/fabric/catalog/catalog-api.ts'
-import { CATALOG_KINDS, REMOVALS_OF } from '../../src/fabric/catalog/kinds.ts'
+
+import { createCatalog } from '../../src/cluster/fabric/catalog/catalog.ts'
+import type {
+  Catalog,
+  CatalogDeps,
+  CatalogOptions,
+} from '../../src/cluster/fabric/catalog/catalog-api.ts'
+import { CATALOG_KINDS, REMOVALS_OF } from '../../src/cluster/fabric/catalog/kinds.ts'
+import { createVirtualEnv, type VirtualEnv } from '../../src/core/base/index.ts'
 import type {
   CacheProfileEntry,
   CacheRoleEntry,
@@ -15,7 +20,7 @@ import type {
   QueueEntry,
   ServiceEntry,
   TopicEntry,
-} from '../../src/wire/index.ts'
+} from '../../src/core/wire/index.ts'
 
 export const SELF = 'ws://self:1'
 export const N1 = 'ws://n1:1'

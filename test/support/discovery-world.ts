@@ -10,18 +10,16 @@ import {
   type PolicySettings,
   type TenantOptions,
   Viewers,
-} from '../../src/authorization/index.ts'
-import { createVirtualEnv, type VirtualEnv } from '../../src/base/index.ts'
-import type { CatalogKind, EntryOfKind, MappedNode } from '../../src/fabric/index.ts'
+} from '../../src/cluster/authorization/index.ts'
+import type { CatalogKind, EntryOfKind, MappedNode } from '../../src/cluster/fabric/index.ts'
+import { createVirtualEnv, type VirtualEnv } from '../../src/core/base/index.ts'
 import {
   type Call,
   type Caller,
   describeFunction,
   type FunctionOptions,
   Registry,
-} from '../../src/rpc/index.ts'
-import type { CatalogSource } from '../../src/systems/discovery/catalog-source.ts'
-import type { Command } from '../../src/systems/discovery/queries/query-context.ts'
+} from '../../src/core/rpc/index.ts'
 import {
   type AccessAuditEntry,
   catalogRecords,
@@ -29,7 +27,9 @@ import {
   type NamespaceRule,
   namespaceRule,
   RawJson,
-} from '../../src/wire/index.ts'
+} from '../../src/core/wire/index.ts'
+import type { CatalogSource } from '../../src/federation/discovery/catalog-source.ts'
+import type { Command } from '../../src/federation/discovery/queries/query-context.ts'
 
 export const SELF = 'ws://self:1'
 const OTHER = 'ws://n1:1'

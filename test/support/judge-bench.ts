@@ -1,10 +1,17 @@
 /** Feeds rows to the detectors, interval by interval, and reads the problems that they make. */
-import type { Degradation } from '../../src/diagnosis/detectors/degradation.ts'
-import { findingsAbout } from '../../src/diagnosis/detectors/degradation-findings.ts'
-import { type JudgedInterval, WorkJudge } from '../../src/diagnosis/detectors/work-judge.ts'
-import { rootCauses } from '../../src/diagnosis/doctor/root-causes.ts'
-import { bucketOf, type Finding } from '../../src/telemetry/index.ts'
-import type { WorkCell, WorkChange, WorkKind, WorkLabels, WorkRow } from '../../src/wire/index.ts'
+
+import { bucketOf, type Finding } from '../../src/core/telemetry/index.ts'
+import type {
+  WorkCell,
+  WorkChange,
+  WorkKind,
+  WorkLabels,
+  WorkRow,
+} from '../../src/core/wire/index.ts'
+import type { Degradation } from '../../src/observe/diagnosis/detectors/degradation.ts'
+import { findingsAbout } from '../../src/observe/diagnosis/detectors/degradation-findings.ts'
+import { type JudgedInterval, WorkJudge } from '../../src/observe/diagnosis/detectors/work-judge.ts'
+import { rootCauses } from '../../src/observe/diagnosis/doctor/root-causes.ts'
 
 export const NAMES = {
   clusterId: 'shop',

@@ -1,7 +1,7 @@
 /**
  * A test environment whose clock is set manually, and which can generate the ids of a recording.
  */
-import { type Clock, createSeededRandom, type Env, type Random } from '../../src/base/index.ts'
+import { type Clock, createSeededRandom, type Env, type Random } from '../../src/core/base/index.ts'
 
 export interface LedgerWorld extends Pick<Env, 'clock' | 'random'> {
   /** The current time in Unix seconds. It does not advance until it is set again. */

@@ -1,10 +1,10 @@
 /** Loads settings from a file only, ignoring the environment and command-line options. */
-import { readSettingsFile } from '../../src/settings/load.ts'
+import { readSettingsFile } from '../../src/core/settings/load.ts'
 import {
   type ResolvedSettings,
   type ResolveOptions,
   resolveGiven,
-} from '../../src/settings/resolve.ts'
+} from '../../src/core/settings/resolve.ts'
 
 /**
  * @throws SettingsError If the file is invalid. The error names the file and lists every problem

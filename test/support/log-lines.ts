@@ -1,5 +1,5 @@
 /** A log for tests that keeps each message, prefixed with its level. */
-import type { LogScope } from '../../src/base/index.ts'
+import type { LogScope } from '../../src/core/base/index.ts'
 
 export function logLines(): { readonly log: LogScope; readonly lines: string[] } {
   const lines: string[] = []

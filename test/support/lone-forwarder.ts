@@ -2,23 +2,23 @@
  * One forwarder, on the node `me` of the cluster `moss`, whose surroundings the test controls. It
  * starts with links to the nodes `a` and `b`, and has the function `f`.
  */
-import { createVirtualEnv, type Tracer, type TraceSpan } from '../../src/base/index.ts'
-import type { Plan, PlanRequest } from '../../src/fabric/index.ts'
-import { Cancellation, RunningCall } from '../../src/rpc/call.ts'
-import { Forwarder } from '../../src/rpc/forwarding/forwarder.ts'
+import { createVirtualEnv, type Tracer, type TraceSpan } from '../../src/core/base/index.ts'
+import { Cancellation, RunningCall } from '../../src/core/rpc/call.ts'
+import { Forwarder } from '../../src/core/rpc/forwarding/forwarder.ts'
 import type {
   CallOutcome,
   ForwarderParts,
   RefusedCall,
-} from '../../src/rpc/forwarding/forwarder-parts.ts'
-import { ownCaller } from '../../src/rpc/forwarding/internal-calls.ts'
+} from '../../src/core/rpc/forwarding/forwarder-parts.ts'
+import { ownCaller } from '../../src/core/rpc/forwarding/internal-calls.ts'
+import type { Plan, PlanRequest } from '../../src/core/rpc/index.ts'
 import {
   type Command,
   type FabricHeaders,
   type FabricMessage,
   type FunctionEntry,
   RawJson,
-} from '../../src/wire/index.ts'
+} from '../../src/core/wire/index.ts'
 import { functionSample } from './catalog-entries.ts'
 import { logLines } from './log-lines.ts'
 

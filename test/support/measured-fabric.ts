@@ -1,9 +1,9 @@
 /** A simulated fabric whose tables of measurements are collected, with one program per client. */
-import { type Client, type ClientOptions, connectWith } from '../../src/client/index.ts'
-import type { SettingsInput } from '../../src/node/index.ts'
-import { createFabric } from '../../src/sim/index.ts'
-import { groupRows } from '../../src/telemetry/index.ts'
-import type { ResourceReading, WorkChange, WorkLabels, WorkRow } from '../../src/wire/index.ts'
+import { type Client, type ClientOptions, connectWith } from '../../src/client.ts'
+import { groupRows } from '../../src/core/telemetry/index.ts'
+import type { ResourceReading, WorkChange, WorkLabels, WorkRow } from '../../src/core/wire/index.ts'
+import type { SettingsInput } from '../../src/node/app/index.ts'
+import { createFabric } from '../../src/tools/sim/index.ts'
 
 export async function measuredFabric(
   nodes: number,

@@ -8,8 +8,8 @@
  * until they are delivered.
  */
 
-import type { Env } from '../../src/base/index.ts'
-import { nextConnectionId } from '../../src/transport/connection-id.ts'
+import type { Env } from '../../src/core/base/index.ts'
+import { nextConnectionId } from '../../src/core/transport/connection-id.ts'
 import {
   CLOSE_GOING_AWAY,
   CLOSE_NORMAL,
@@ -18,7 +18,7 @@ import {
   CONNECTIONS_MAX,
   DEFAULT_LIMITS,
   SHUTDOWN_REASON,
-} from '../../src/transport/constants.ts'
+} from '../../src/core/transport/constants.ts'
 import {
   AccessDeniedError,
   firstLine,
@@ -28,10 +28,10 @@ import {
   StreamAbortedError,
   StreamTooLargeError,
   TransportConnectionError,
-} from '../../src/transport/errors.ts'
-import { DEFAULT_ACCESS } from '../../src/transport/security/access.ts'
-import { NO_HEADERS, NO_IDENTITY } from '../../src/transport/socket-connection.ts'
-import { collectStream } from '../../src/transport/stream-source.ts'
+} from '../../src/core/transport/errors.ts'
+import { DEFAULT_ACCESS } from '../../src/core/transport/security/access.ts'
+import { NO_HEADERS, NO_IDENTITY } from '../../src/core/transport/socket-connection.ts'
+import { collectStream } from '../../src/core/transport/stream-source.ts'
 import type {
   AccessRefused,
   CloseInfo,
@@ -45,7 +45,7 @@ import type {
   Network,
   RemoteIdentity,
   StreamSource,
-} from '../../src/transport/transport.ts'
+} from '../../src/core/transport/transport.ts'
 
 export interface MemoryNetworkOptions {
   readonly env: Env

@@ -6,8 +6,8 @@
  *     const links = bus.join('ws://a:1', { extensions: ['sync/1'], connected, lost, frame })
  *     bus.link('ws://a:1', 'ws://b:1')
  */
-import type { Timers } from '../../src/base/index.ts'
-import type { OutboundObject } from '../../src/transport/index.ts'
+import type { Timers } from '../../src/core/base/index.ts'
+import type { OutboundObject } from '../../src/core/transport/index.ts'
 
 export interface BusMember {
   readonly clusterId?: string

@@ -1,7 +1,8 @@
 /** A node's message router for unit tests, with links that record the messages sent over them. */
-import type { Env } from '../../src/base/index.ts'
-import { MessageRouter, type MessageRouterDeps } from '../../src/fabric/index.ts'
-import type { FabricMessage, FabricScan, OutboundFrame } from '../../src/wire/index.ts'
+
+import { MessageRouter, type MessageRouterDeps } from '../../src/cluster/fabric/index.ts'
+import type { Env } from '../../src/core/base/index.ts'
+import type { FabricMessage, FabricScan, OutboundFrame } from '../../src/core/wire/index.ts'
 
 export interface TestRouterOptions
   extends Partial<Omit<MessageRouterDeps, 'env' | 'links' | 'place'>> {

@@ -1,5 +1,10 @@
 /** A node that runs in this process, with helpers for querying its monitoring service over HTTP. */
-import { createNode, type Node, type NodeDeps, type SettingsInput } from '../../src/node/index.ts'
+import {
+  createNode,
+  type Node,
+  type NodeDeps,
+  type SettingsInput,
+} from '../../src/node/app/index.ts'
 
 export interface MonitoredNode {
   readonly node: Node

@@ -6,7 +6,7 @@ import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { expect, onTestFinished } from 'vitest'
-import { listen } from '../web/web-world.ts'
+import { listen } from '../node/web/web-world.ts'
 import { findProgram } from './installed-programs.ts'
 
 export const nginx = findProgram('nginx')

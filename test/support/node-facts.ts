@@ -3,7 +3,7 @@ import type {
   NodeFacts,
   PeerFacts,
   PeerLinkFacts,
-} from '../../src/telemetry/doctor/facts/node-facts.ts'
+} from '../../src/core/telemetry/doctor/facts/node-facts.ts'
 
 export const NOW = 1_700_000_000
 

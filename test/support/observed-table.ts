@@ -1,7 +1,7 @@
-import type { Env } from '../../src/base/index.ts'
+import type { Env } from '../../src/core/base/index.ts'
+import { groupRows, SystemReader, WorkTable } from '../../src/core/telemetry/index.ts'
+import type { WorkKind, WorkRow } from '../../src/core/wire/index.ts'
 import type { Node } from '../../src/index.ts'
-import { groupRows, SystemReader, WorkTable } from '../../src/telemetry/index.ts'
-import type { WorkKind, WorkRow } from '../../src/wire/index.ts'
 
 /** Returns a table of measurements whose intervals end, as they do in a monitored node. */
 export function observedTable(env: Env): WorkTable {

@@ -1,7 +1,7 @@
 /** Imitates a server of the Python implementation with a Raft member, on real sockets. */
-import { createRealEnv, silentLog } from '../../src/base/index.ts'
-import { createSocketNetwork } from '../../src/transport/index.ts'
-import { type Json, ScriptedPeer } from '../interop/scripted-peer.ts'
+import { createRealEnv, silentLog } from '../../src/core/base/index.ts'
+import { createSocketNetwork } from '../../src/core/transport/index.ts'
+import { type Json, ScriptedPeer } from '../core/interop/scripted-peer.ts'
 import { PythonRaftMember, type PythonRequest, type Rpc } from './python-raft-member.ts'
 
 const HEARTBEAT_MS = 50

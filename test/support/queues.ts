@@ -1,20 +1,16 @@
 /** Queues without a node, with the blocking calls that keep unit tests short. */
 
-import { LocalQueue } from '../../src/systems/queue/engines/local/local-queue.ts'
-import type { LocalQueueInit } from '../../src/systems/queue/engines/local/local-queue-state.ts'
-import type { QueuesConfig } from '../../src/systems/queue/front/config.ts'
+import { LocalQueue } from '../../src/jobs/server/engines/local/local-queue.ts'
+import type { LocalQueueInit } from '../../src/jobs/server/engines/local/local-queue-state.ts'
+import type { QueuesConfig } from '../../src/jobs/server/front/config.ts'
 import {
   LocalCatalog,
   type LocalCatalogDeps,
-} from '../../src/systems/queue/registry/local-catalog.ts'
-import { QueueRegistry } from '../../src/systems/queue/registry/queue-registry.ts'
-import {
-  LegacyQueues,
-  legacyQueue,
-  type Queue,
-} from '../../src/systems/queue/serving/legacy-api.ts'
+} from '../../src/jobs/server/registry/local-catalog.ts'
+import { QueueRegistry } from '../../src/jobs/server/registry/queue-registry.ts'
+import { LegacyQueues, legacyQueue, type Queue } from '../../src/jobs/server/serving/legacy-api.ts'
 
-export type { Queue, Queues } from '../../src/systems/queue/serving/legacy-api.ts'
+export type { Queue, Queues } from '../../src/jobs/server/serving/legacy-api.ts'
 
 export type TestQueue = LocalQueue & Queue
 

@@ -3,7 +3,7 @@
  * restored.
  */
 import { describe, expect, it } from 'vitest'
-import { createSeededRandom } from '../../src/base/index.ts'
+import { createSeededRandom } from '../../src/core/base/index.ts'
 import { type SimulatedClusters, simulateClusters } from './simulated-clusters.ts'
 
 export function startAll(clusters: SimulatedClusters): void {

@@ -1,6 +1,6 @@
 /** Ed25519 for tests. It calls the platform's implementation directly, without any cache. */
 import { createHash, createPrivateKey, createPublicKey, sign, verify } from 'node:crypto'
-import type { RouteCrypto } from '../../src/fabric/routing/security/ports.ts'
+import type { RouteCrypto } from '../../src/federation/routing/security/ports.ts'
 
 const privateKey = (seedHex: string) =>
   createPrivateKey({

@@ -1,8 +1,8 @@
 /** Concise builders of valid route messages for tests. */
 
-import { type LinkMetrics, UNKNOWN_LINK } from '../../src/fabric/routing/neighbor.ts'
-import { ZERO_METRICS } from '../../src/fabric/routing/path-vector/route-metrics.ts'
-import type { RouteAnnouncement, RouteMetrics, RouteWithdrawal } from '../../src/wire/index.ts'
+import type { RouteAnnouncement, RouteMetrics, RouteWithdrawal } from '../../src/core/wire/index.ts'
+import { type LinkMetrics, UNKNOWN_LINK } from '../../src/federation/routing/neighbor.ts'
+import { ZERO_METRICS } from '../../src/federation/routing/path-vector/route-metrics.ts'
 
 const UNSIGNED = { signature: '', public_key: '', signature_algorithm: 'ed25519' }
 

@@ -1,6 +1,6 @@
 /** Stand-ins for the node in unit tests of the client. The test gives each answer itself. */
-import { createVirtualEnv, type LogScope, silentLog } from '../../src/base/index.ts'
-import type { Connection, ConnectionHandlers } from '../../src/transport/browser.ts'
+import { createVirtualEnv, type LogScope, silentLog } from '../../src/core/base/index.ts'
+import type { Connection, ConnectionHandlers } from '../../src/core/transport/browser.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 

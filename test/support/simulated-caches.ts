@@ -1,32 +1,34 @@
 /**
  * Simulates the caches of one cluster in virtual time. The caches are real, and their messages are
- * delayed, lost or blocked by a partition. The simulator (src/sim) is not used here: it runs whole
- * nodes, so hundreds of seeds would take minutes, and its connections never lose individual
+ * delayed, lost or blocked by a partition. The simulator (src/tools/sim) is not used here: it runs
+ * whole nodes, so hundreds of seeds would take minutes, and its connections never lose individual
  * messages.
  */
+
+import type { Copies } from '../../src/cache/server/copies/copies.ts'
+import { MemoryCopies } from '../../src/cache/server/copies/memory-copies.ts'
+import type { CachePeer } from '../../src/cache/server/fabric/peers.ts'
+import { type CachePayload, Replication } from '../../src/cache/server/fabric/replication.ts'
+import { CacheLevels, type Levels, matchesEntry } from '../../src/cache/server/levels.ts'
+import { Fetching } from '../../src/cache/server/loading/fetch.ts'
+import { createNodeCache, type NodeCache } from '../../src/cache/server/node-cache.ts'
+import { CacheRequests } from '../../src/cache/server/requests/requests.ts'
+import {
+  besideDecided,
+  createHomeLevels,
+  optionsAtHome,
+} from '../../src/cache/server/strong/owned-entries.ts'
+import { createHomes, type Homes } from '../../src/cache/server/strong/owners.ts'
+import { withStrongOperations } from '../../src/cache/server/strong/strong-levels.ts'
+import { cachePayloads } from '../../src/cache/wire/index.ts'
 import {
   createSeededRandom,
   createVirtualTime,
   type Env,
   silentLog,
   type VirtualTime,
-} from '../../src/base/index.ts'
-import type { Copies } from '../../src/systems/cache/copies/copies.ts'
-import { MemoryCopies } from '../../src/systems/cache/copies/memory-copies.ts'
-import type { CachePeer } from '../../src/systems/cache/fabric/peers.ts'
-import { type CachePayload, Replication } from '../../src/systems/cache/fabric/replication.ts'
-import { CacheLevels, type Levels, matchesEntry } from '../../src/systems/cache/levels.ts'
-import { Fetching } from '../../src/systems/cache/loading/fetch.ts'
-import { createNodeCache, type NodeCache } from '../../src/systems/cache/node-cache.ts'
-import { CacheRequests } from '../../src/systems/cache/requests/requests.ts'
-import {
-  besideDecided,
-  createHomeLevels,
-  optionsAtHome,
-} from '../../src/systems/cache/strong/owned-entries.ts'
-import { createHomes, type Homes } from '../../src/systems/cache/strong/owners.ts'
-import { withStrongOperations } from '../../src/systems/cache/strong/strong-levels.ts'
-import { cachePayloads, RawJson } from '../../src/wire/index.ts'
+} from '../../src/core/base/index.ts'
+import { RawJson } from '../../src/core/wire/index.ts'
 
 export interface SimulatedCache {
   readonly nodeId: string

@@ -2,13 +2,13 @@
  * Simulates clusters of nodes in virtual time for tests. Each node runs the real route control,
  * messages take one millisecond, and links can be cut.
  */
-import { createSeededRandom, silentLog, type VirtualTime } from '../../src/base/index.ts'
-import { type Neighbor, UNKNOWN_LINK } from '../../src/fabric/routing/neighbor.ts'
-import type { RouteMessage } from '../../src/fabric/routing/path-vector/ports.ts'
+import { createSeededRandom, silentLog, type VirtualTime } from '../../src/core/base/index.ts'
+import { type Neighbor, UNKNOWN_LINK } from '../../src/federation/routing/neighbor.ts'
+import type { RouteMessage } from '../../src/federation/routing/path-vector/ports.ts'
 import {
   RouteControl,
   type RouteControlOptions,
-} from '../../src/fabric/routing/path-vector/route-control.ts'
+} from '../../src/federation/routing/path-vector/route-control.ts'
 import { createSynchronousTime } from './synchronous-time.ts'
 
 export interface SimulatedNode extends Neighbor {

@@ -3,7 +3,7 @@
  * a busy machine, their timeouts therefore expire only if a reply is really missing.
  */
 import { onTestFinished } from 'vitest'
-import { createRealEnv, type Env, silentLog } from '../../src/base/index.ts'
+import { createRealEnv, type Env, silentLog } from '../../src/core/base/index.ts'
 
 const TICK_MS = 10
 /** A longer gap between two readings of the clock is a stall, and counts as only this long. */

@@ -2,7 +2,12 @@
  * Concise builders of valid entries and summaries for tests. By default, they belong to `ws://n1`
  * in cluster `moss`.
  */
-import type { FunctionEntry, Message, NodeEntry, ServiceSummary } from '../../src/wire/index.ts'
+import type {
+  FunctionEntry,
+  Message,
+  NodeEntry,
+  ServiceSummary,
+} from '../../src/core/wire/index.ts'
 import { entry, functionEntry } from './discovery-world.ts'
 
 export const N1 = 'ws://n1:1'

@@ -3,17 +3,17 @@
  * code over simulated links.
  */
 import { describe, expect, it } from 'vitest'
+import { createCatalog } from '../../src/cluster/fabric/catalog/catalog.ts'
+import type { Catalog } from '../../src/cluster/fabric/catalog/catalog-api.ts'
+import { Sync } from '../../src/cluster/fabric/sync/sync.ts'
 import {
   createSeededRandom,
   type Env,
   type Random,
   silentLog,
   type VirtualTime,
-} from '../../src/base/index.ts'
-import { createCatalog } from '../../src/fabric/catalog/catalog.ts'
-import type { Catalog } from '../../src/fabric/catalog/catalog-api.ts'
-import { Sync } from '../../src/fabric/sync/sync.ts'
-import type { FunctionEntry, NodeEntry, SelfReport, SyncFrame } from '../../src/wire/index.ts'
+} from '../../src/core/base/index.ts'
+import type { FunctionEntry, NodeEntry, SelfReport, SyncFrame } from '../../src/core/wire/index.ts'
 import { type BusLinks, type BusOptions, createMessageBus, type MessageBus } from './message-bus.ts'
 import { createSynchronousTime } from './synchronous-time.ts'
 

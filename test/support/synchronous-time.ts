@@ -1,4 +1,4 @@
-import { createVirtualTime, type VirtualTime } from '../../src/base/index.ts'
+import { createVirtualTime, type VirtualTime } from '../../src/core/base/index.ts'
 
 /**
  * Virtual time for code whose timers settle no promises, such as routing, gossip and catalog

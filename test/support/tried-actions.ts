@@ -1,5 +1,5 @@
 /** Helpers to preview and run operator actions, as if they had been requested from the node oak. */
-import type { ActionDefinition } from '../../src/systems/contract/index.ts'
+import type { ActionDefinition } from '../../src/cluster/contract/index.ts'
 
 const ORDER = {
   name: 'oak',

@@ -2,8 +2,8 @@ import { globSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
-import { systemDoctors } from '../../src/host/systems/definitions.ts'
-import { FINDING_CODES } from '../../src/telemetry/doctor/finding.ts'
+import { FINDING_CODES } from '../../src/core/telemetry/doctor/finding.ts'
+import { systemDoctors } from '../../src/node/host/systems/definitions.ts'
 
 const read = (file: string) => readFileSync(path.join(root, file), 'utf8')
 /** A system may have a more specific rule under the code of a general one. */
@@ -17,9 +17,12 @@ describe('the rules of the doctor', () => {
   })
 
   it('each have a test that finds a fault', () => {
-    const tests = globSync(['src/diagnosis/doctor/diagnose.test.ts', 'src/**/*doctor.test.ts'], {
-      cwd: root,
-    })
+    const tests = globSync(
+      ['src/observe/diagnosis/doctor/diagnose.test.ts', 'src/**/*doctor.test.ts'],
+      {
+        cwd: root,
+      },
+    )
     const found = tests.flatMap((file) =>
       [...read(file).matchAll(/finds: \[([^\]]*)\]/g)].map(([, findings]) => findings),
     )

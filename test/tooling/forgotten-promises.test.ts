@@ -27,15 +27,18 @@ describe('an assertion that returns a promise', () => {
   beforeAll(() => {
     const code = `${[...forgotten, ...head, ...harmless].join('\n')}\n`
     reported = lintEverywhere(code, [
-      'src/rpc/one.test.ts',
+      'src/core/rpc/one.test.ts',
       'test/fabric/one.test.ts',
-      'src/rpc/one.ts',
+      'src/core/rpc/one.ts',
     ])
   })
 
-  it.each(['src/rpc/one.test.ts', 'test/fabric/one.test.ts'])('must be awaited in %s', (file) => {
-    expect(reported.get(file)).toEqual(forgotten.map((_, index) => index + 1))
-  })
+  it.each(['src/core/rpc/one.test.ts', 'test/fabric/one.test.ts'])(
+    'must be awaited in %s',
+    (file) => {
+      expect(reported.get(file)).toEqual(forgotten.map((_, index) => index + 1))
+    },
+  )
 
-  it('is checked only in tests', () => expect(reported.get('src/rpc/one.ts')).toBeUndefined())
+  it('is checked only in tests', () => expect(reported.get('src/core/rpc/one.ts')).toBeUndefined())
 })

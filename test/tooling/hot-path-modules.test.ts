@@ -17,7 +17,11 @@ const harmless = [
 const head = ["const holder: Record<string, unknown> = {}; const text = ''"]
 const code = `${[...assigned, ...head, ...harmless].join('\n')}\n`
 
-const free = ['src/transport/tcp/tcp.ts', 'src/cli/main.ts', 'src/rpc/forwarding/forwarder.test.ts']
+const free = [
+  'src/core/transport/tcp/tcp.ts',
+  'src/cli/main.ts',
+  'src/core/rpc/forwarding/forwarder.test.ts',
+]
 
 describe('a module that handles messages', () => {
   let reported: Map<string, number[]>

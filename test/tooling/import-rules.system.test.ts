@@ -17,7 +17,7 @@ describe('import rules', () => {
 
   it('are applied to the real sources, and every file of a module is read', async () => {
     tree = plantTree({})
-    cpSync(path.join(root, 'src', 'base'), path.join(tree.folder, 'src', 'base'), {
+    cpSync(path.join(root, 'src', 'core', 'base'), path.join(tree.folder, 'src', 'core', 'base'), {
       recursive: true,
     })
     const { modules, sources } = await checkImports(tree.folder)
@@ -27,15 +27,16 @@ describe('import rules', () => {
 
   it('let a module use its own files and the public entry points of the modules below it', async () => {
     const broken = await brokenRules({
-      'src/base/index.ts': "export { one } from './one.ts'\n",
-      'src/base/one.ts': 'export const one = 1\n',
-      'src/fabric/index.ts': "export { two } from './routing/two.ts'\n",
-      'src/fabric/routing/two.ts':
-        "import { one } from '../../base/index.ts'\nexport const two = one + 1\n",
-      'src/fabric/routing/two.test.ts': "import { two } from './two.ts'\nconsole.log(two)\n",
-      'src/transport/browser.ts': 'export const dial = 1\n',
-      'src/client/index.ts': "export { dial } from '../transport/browser.ts'\n",
-      'src/client-node.ts': "export { dial } from './client/index.ts'\n",
+      'src/core/base/index.ts': "export { one } from './one.ts'\n",
+      'src/core/base/one.ts': 'export const one = 1\n',
+      'src/cluster/fabric/index.ts': "export { two } from './routing/two.ts'\n",
+      'src/cluster/fabric/routing/two.ts':
+        "import { one } from '../../../core/base/index.ts'\nexport const two = one + 1\n",
+      'src/cluster/fabric/routing/two.test.ts':
+        "import { two } from './two.ts'\nconsole.log(two)\n",
+      'src/core/transport/browser.ts': 'export const dial = 1\n',
+      'src/core/client/call.ts': "export { dial } from '../transport/browser.ts'\n",
+      'src/client-node.ts': "export { dial } from './core/client/call.ts'\n",
       'src/cli/main.ts': "import { dial } from '../client-node.ts'\nconsole.log(dial)\n",
     })
     expect(broken).toEqual([])
@@ -46,85 +47,103 @@ describe('import rules', () => {
       mistake: 'a use of the older forms of node.queues inside the node',
       rule: 'older-queue-api-for-applications-only',
       files: {
-        'src/systems/queue/serving/legacy-api.ts': 'export const send = 1\n',
-        'src/systems/queue/system.ts': "export { send } from './serving/legacy-api.ts'\n",
+        'src/jobs/server/serving/legacy-api.ts': 'export const send = 1\n',
+        'src/jobs/server/system.ts': "export { send } from './serving/legacy-api.ts'\n",
       },
     },
     {
       mistake: 'an import of a later folder of the same module',
       rule: 'folders-in-order',
       files: {
-        'src/host/fabric/fabric.ts': 'export const fabric = 1\n',
-        'src/host/sessions/session.ts': "export { fabric } from '../fabric/fabric.ts'\n",
+        'src/node/host/fabric/fabric.ts': 'export const fabric = 1\n',
+        'src/node/host/sessions/session.ts': "export { fabric } from '../fabric/fabric.ts'\n",
       },
     },
     {
       mistake: 'a folder that has no place in the order',
       rule: 'known-folders-only',
       files: {
-        'src/host/gadgets/gadget.ts': 'export const gadget = 1\n',
-        'src/host/index.ts': "export { gadget } from './gadgets/gadget.ts'\n",
+        'src/node/host/gadgets/gadget.ts': 'export const gadget = 1\n',
+        'src/node/host/index.ts': "export { gadget } from './gadgets/gadget.ts'\n",
       },
     },
     {
       mistake: 'an import upward',
-      rule: 'downward-only-from-wire',
+      rule: 'modules-in-order',
       files: {
-        'src/rpc/index.ts': 'export const call = 1\n',
-        'src/wire/frame.ts': "import { call } from '../rpc/index.ts'\nexport const frame = call\n",
+        'src/core/rpc/index.ts': 'export const call = 1\n',
+        'src/core/wire/frame.ts':
+          "import { call } from '../rpc/index.ts'\nexport const frame = call\n",
       },
     },
     {
       mistake: 'an import upward of a type alone',
-      rule: 'downward-only-from-base',
+      rule: 'modules-in-order',
       files: {
-        'src/wire/index.ts': 'export type Frame = string\n',
-        'src/base/clock.ts':
+        'src/core/wire/index.ts': 'export type Frame = string\n',
+        'src/core/base/clock.ts':
           "import type { Frame } from '../wire/index.ts'\nexport type Clock = Frame\n",
       },
     },
     {
-      mistake: 'an import of a neighbour on the same level',
-      rule: 'downward-only-from-queue',
+      mistake: 'an import of another feature without a listed edge',
+      rule: 'listed-edges-only-from-jobs',
       files: {
-        'src/systems/cache/index.ts': 'export const cache = 1\n',
-        'src/systems/queue/engines/local/local-queue.ts':
-          "import { cache } from '../../../cache/index.ts'\nexport const queue = cache\n",
+        'src/cache/server/index.ts': 'export const cache = 1\n',
+        'src/jobs/server/engines/local/local-queue.ts':
+          "import { cache } from '../../../../cache/server/index.ts'\nexport const queue = cache\n",
+      },
+    },
+    {
+      mistake: 'a core that knows a feature',
+      rule: 'listed-edges-only-from-core',
+      files: {
+        'src/jobs/wire/index.ts': 'export type Job = string\n',
+        'src/core/wire/frame.ts': "export type { Job } from '../../jobs/wire/index.ts'\n",
+      },
+    },
+    {
+      mistake: 'a way round the public face of a module of the same name',
+      rule: 'only-through-the-index',
+      files: {
+        'src/observe/diagnosis/rules/rule.ts': 'export const rule = 1\n',
+        'src/node/diagnosis/facts/fact.ts':
+          "export { rule } from '../../../observe/diagnosis/rules/rule.ts'\n",
       },
     },
     {
       mistake: 'a way round the public face',
       rule: 'only-through-the-index',
       files: {
-        'src/base/clock.ts': 'export const clock = 1\n',
-        'src/wire/frame.ts':
+        'src/core/base/clock.ts': 'export const clock = 1\n',
+        'src/core/wire/frame.ts':
           "import { clock } from '../base/clock.ts'\nexport const frame = clock\n",
       },
     },
     {
       mistake: 'a client that uses server transport',
-      rule: 'downward-only-from-client',
+      rule: 'clients-use-browser-faces',
       files: {
-        'src/transport/index.ts': 'export const listen = 1\n',
-        'src/client/index.ts': "export { listen } from '../transport/index.ts'\n",
+        'src/core/transport/index.ts': 'export const listen = 1\n',
+        'src/core/client/call.ts': "export { listen } from '../transport/index.ts'\n",
       },
     },
     {
       mistake: 'a client that reaches a Node.js module through others',
       rule: 'client-runs-in-a-browser',
       files: {
-        'src/base/index.ts': "export { host } from './host.ts'\n",
-        'src/base/host.ts': "export { request as host } from 'node:http2'\n",
-        'src/client/index.ts': "export { host } from '../base/index.ts'\n",
+        'src/core/base/index.ts': "export { host } from './host.ts'\n",
+        'src/core/base/host.ts': "export { request as host } from 'node:http2'\n",
+        'src/core/client/call.ts': "export { host } from '../base/index.ts'\n",
       },
     },
     {
       mistake: 'a cycle',
       rule: 'no-cycles',
       files: {
-        'src/rpc/one.ts':
+        'src/core/rpc/one.ts':
           "import { two } from './two.ts'\nexport const one = (): number => two()\n",
-        'src/rpc/two.ts':
+        'src/core/rpc/two.ts':
           "import { one } from './one.ts'\nexport const two = (): number => one()\n",
       },
     },
@@ -140,7 +159,7 @@ describe('import rules', () => {
       mistake: 'a pure module that opens files',
       rule: 'pure-modules-touch-no-world',
       files: {
-        'src/systems/coordination/raft/log.ts':
+        'src/coordination/server/raft/log.ts':
           "import { readFileSync } from 'node:fs'\nexport const read = readFileSync\n",
       },
     },
@@ -148,7 +167,7 @@ describe('import rules', () => {
       mistake: 'an import inside a using declaration',
       rule: 'no-unresolved',
       files: {
-        'src/rpc/call.ts':
+        'src/core/rpc/call.ts':
           "export async function call() {\n  using gone = await import('./gone.ts')\n  return gone\n}\n",
       },
     },
@@ -157,14 +176,16 @@ describe('import rules', () => {
       rule: 'src-stands-alone',
       files: {
         'test/support.ts': 'export const support = 1\n',
-        'src/rpc/call.ts':
-          "import { support } from '../../test/support.ts'\nexport const call = support\n",
+        'src/core/rpc/call.ts':
+          "import { support } from '../../../test/support.ts'\nexport const call = support\n",
       },
     },
     {
       mistake: 'an import that leads nowhere',
       rule: 'no-unresolved',
-      files: { 'src/rpc/call.ts': "import { gone } from './gone.ts'\nexport const call = gone\n" },
+      files: {
+        'src/core/rpc/call.ts': "import { gone } from './gone.ts'\nexport const call = gone\n",
+      },
     },
   ])('detect $mistake', async ({ rule, files }) => {
     expect(await brokenRules(files)).toContain(rule)

@@ -42,11 +42,11 @@ total`
 })
 
 it.for([
-  ['src/client/workflows', 'test/workflows/'],
-  ['src/systems/users', 'test/users/'],
-  ['src/react', 'test/react/'],
-  ['src/nestjs', 'test/web/nestjs'],
-  ['src/storage/postgres', 'test/storage/postgres'],
+  ['src/jobs/workflows', 'test/jobs/workflows/'],
+  ['src/cluster/users', 'test/cluster/users/'],
+  ['src/integrations/react', 'test/integrations/react/'],
+  ['src/integrations/nestjs', 'test/node/web/nestjs'],
+  ['src/jobs/storage/postgres', 'test/node/storage/postgres'],
 ] as const)('tries the tests of %s first, although they are elsewhere', ([module, tests]) => {
   const files = globSync(`${module}/**/*.ts`, { cwd: root, exclude: ['**/*.test.ts'] })
   const first = new LikelyTests().ranked(files).slice(0, 8)
@@ -73,11 +73,11 @@ it('counts a time-out as noticed only if the tests are quick without the fault',
 })
 
 it('finds the tests of a file, and tells the faults that they notice from the others', async () => {
-  const sample = ['src/platform/program-name.ts', '--count', '2']
+  const sample = ['src/core/platform/program-name.ts', '--count', '2']
   const own = await mutate(...sample)
-  expect(own.stdout).toContain('src/platform/program-name.test.ts reaches 2 of 2')
+  expect(own.stdout).toContain('src/core/platform/program-name.test.ts reaches 2 of 2')
   expect(own.stdout).toContain('2 of 2 noticed, 0 of them by a confirmed hang')
-  const unrelated = await mutate(...sample, '--tests', 'src/base/random.test.ts')
+  const unrelated = await mutate(...sample, '--tests', 'src/core/base/random.test.ts')
   expect(unrelated.stdout).toMatch(/Not reached.*:\nsrc\/platform\/program-name\.ts:\d+: .+ => /)
   expect(unrelated.stdout).toContain('0 of 2 noticed')
 })

@@ -143,7 +143,9 @@ describe(`the package on Node.js ${OLDEST}`, () => {
 
   it('passes its storage tests, because node:sqlite differs between releases in more than its names', async () => {
     const vitest = path.join(root, 'node_modules', 'vitest', 'vitest.mjs')
-    const files = ['contracts', 'chains', 'repair'].map((name) => `test/storage/${name}.test.ts`)
+    const files = ['contracts', 'chains', 'repair'].map(
+      (name) => `test/node/storage/${name}.test.ts`,
+    )
     const { stdout } = await run(path.join(binOf(OLDEST), 'node'), [vitest, 'run', ...files], {
       cwd: root,
       env: { ...optionsOn(OLDEST).env, NO_COLOR: '1' },

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
-import { settingsOfOperator } from '../../src/node/index.ts'
+import { settingsOfOperator } from '../../src/node/app/index.ts'
 
 const files = {
   container: 'ops/container/Containerfile',

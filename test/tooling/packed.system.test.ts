@@ -14,7 +14,7 @@ import { promisify } from 'node:util'
 import { rolldown } from 'rolldown'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
-import { startProvider } from '../ai/mock-provider.ts'
+import { startProvider } from '../integrations/ai/mock-provider.ts'
 import { PAGES, samplesOf } from '../support/guide-samples.ts'
 import { connectAgent } from '../support/mcp-client.ts'
 import { commonJsProject } from './commonjs-types.ts'
@@ -268,7 +268,7 @@ describe('the packed package', () => {
 
   it('includes the help text of each setting for editors', () => {
     const types = readFileSync(
-      path.join(project.folder, 'node_modules/mpreg/dist/settings/schema.d.ts'),
+      path.join(project.folder, 'node_modules/mpreg/dist/core/settings/schema.d.ts'),
       'utf8',
     )
     expect(types).toMatch(/\/\*\* Enable queues on this node\..* \*\/\n +enableDefaultQueue: /)

@@ -29,9 +29,9 @@ const code = `${[...asksTheWorld, ...harmless].join('\n')}\n`
 const forbiddenLines = asksTheWorld.map((_, index) => index + 1)
 
 const free = [
-  'src/base/real-env.ts',
-  'src/node/lifecycle/running-node.ts',
-  'src/transport/tcp/tcp.ts',
+  'src/core/base/real-env.ts',
+  'src/node/app/lifecycle/running-node.ts',
+  'src/core/transport/tcp/tcp.ts',
   'test/rpc.test.ts',
 ]
 

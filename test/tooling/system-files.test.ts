@@ -6,33 +6,33 @@ import { globSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
-import { definitions } from '../../src/host/systems/definitions.ts'
-import { sections } from '../../src/settings/schema.ts'
+import { sections } from '../../src/core/settings/schema.ts'
+import { definitions } from '../../src/node/host/systems/definitions.ts'
 
 const LISTED = [
-  'src/host/systems/definitions.ts',
-  'src/settings/schema.ts',
-  'src/cli/commands.ts',
+  'src/node/host/systems/definitions.ts',
+  'src/core/settings/schema.ts',
+  'src/tools/cli/commands.ts',
   'src/index.ts',
-  'src/wire/index.ts',
+  'src/core/wire/index.ts',
   // These files check every setting that lists nodes.
-  'src/settings/tls-rules.ts',
-  'src/node/multiprocess/process-settings.ts',
+  'src/core/settings/tls-rules.ts',
+  'src/node/app/multiprocess/process-settings.ts',
   // This file checks every setting whose state needs a stable name.
-  'src/settings/database-rules.ts',
+  'src/core/settings/database-rules.ts',
 ]
 /** Files that use a system as any application would. */
 const USERS = {
   cache: [
-    'src/systems/commands/function-waits.ts',
-    'src/extras/debug/fabric/scenarios/replication.ts',
+    'src/cluster/commands/function-waits.ts',
+    'src/tools/debug/fabric/scenarios/replication.ts',
   ],
-  ledger: ['src/ledger.ts', 'src/cli/audit-proof.ts'],
+  ledger: ['src/ledger.ts', 'src/tools/cli/audit-proof.ts'],
   proposals: [],
   recovery: [],
 }
 
-const CLIENTS = /^src\/(?:client\/|rpc\/|wire\/browser\.ts)/
+const CLIENTS = /^src\/(?:client\.ts|\w+\/client\/|core\/rpc\/|core\/wire\/browser\.ts)/
 const COMMENTS = /^\s*(?:\/?\*|\/\/).*$/gm
 const texts = new Map(
   globSync('src/**/*.ts', { cwd: root, exclude: ['**/*.test.ts'] }).map((file) => [
@@ -46,12 +46,10 @@ const texts = new Map(
  * settings or message kinds. Client code is excluded because it talks to all systems.
  */
 function filesThatKnow(name: string): string[] {
-  const own = new RegExp(
-    `^src/(?:(?:systems|extras)/${name}/|wire/systems/${name}[-.]|cli/(?:demos/)?${name}\\.ts)`,
-  )
+  const own = new RegExp(`^src/(?:(?:extras/)?${name}/|tools/cli/(?:demos/)?${name}\\.ts)`)
   const { functions = {}, settings } = definitions.find((each) => each.name === name) ?? {}
   const kinds = [
-    ...(texts.get(`src/wire/systems/${name}-payloads.ts`) ?? '').matchAll(/literal\('(\w+)'\)/g),
+    ...(texts.get(`src/${name}/wire/${name}-payloads.ts`) ?? '').matchAll(/literal\('(\w+)'\)/g),
   ].map(([, kind]) => kind)
   const fields = settings === undefined ? [] : Object.keys(sections[settings].fields)
   const names = new RegExp(
@@ -71,7 +69,7 @@ describe('a system', () => {
     'is referenced only by the files that list it: %s',
     (name, users) => {
       const known = filesThatKnow(name)
-      expect(known).toContain('src/host/systems/definitions.ts')
+      expect(known).toContain('src/node/host/systems/definitions.ts')
       expect(
         known.filter(
           (file) => !LISTED.includes(file) && !(users as readonly string[]).includes(file),

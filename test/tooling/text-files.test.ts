@@ -9,11 +9,15 @@ const misread = [
 const harmless = ["readFileSync('a')", "readTextFileSync('a')"]
 const code = `${[...misread, ...harmless].join('\n')}\n`
 
-const reading = ['src/cli/queue.ts', 'src/settings/load.ts', 'src/transport/security/access.ts']
+const reading = [
+  'src/tools/cli/queue.ts',
+  'src/core/settings/load.ts',
+  'src/core/transport/security/access.ts',
+]
 const free = [
-  'src/files/read-text-file.ts',
-  'src/transport/ports/port-locks.ts',
-  'src/cli/queue.test.ts',
+  'src/core/files/read-text-file.ts',
+  'src/core/transport/ports/port-locks.ts',
+  'src/tools/cli/queue.test.ts',
 ]
 
 describe('files that people write', () => {

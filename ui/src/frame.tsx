@@ -6,7 +6,7 @@
 import { computed, signal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
 import { useEffect } from 'preact/hooks'
-import type { Whoami } from '../../src/wire/monitoring/management.ts'
+import type { Whoami } from '../../src/core/wire/monitoring/management.ts'
 import { link, type Place, parameter, place } from './address.ts'
 import {
   mayOperate,

@@ -1,6 +1,6 @@
 import { StrictMode, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
-import { topicSegment } from '../../../src/client/index.ts'
+import { topicSegment } from '../../../src/client.ts'
 import { createHooks } from '../../../src/react.ts'
 import { contract, type Document } from '../contract.ts'
 

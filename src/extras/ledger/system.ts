@@ -1,5 +1,5 @@
 /** The definition of the ledger as a node system. */
-import type { SystemDefinition } from '../../systems/contract/index.ts'
+import type { SystemDefinition } from '../../cluster/contract/index.ts'
 import { ledgerDoctor } from './node/doctor.ts'
 import { type LedgerSnapshot, ledgerMetrics } from './node/metrics.ts'
 import type { NodeLedger } from './node/node-ledger.ts'

@@ -2,7 +2,7 @@
  * The values that the cluster has agreed on, by key. For each key it keeps the values that no later
  * value supersedes, along with the proposals that produced them.
  */
-import { emptyClock, mergeClocks, type VectorClock } from '../../base/index.ts'
+import { emptyClock, mergeClocks, type VectorClock } from '../../core/base/index.ts'
 import type { Ballot } from './ballot.ts'
 import { clockOf, type StateValue, withValue } from './conflicts.ts'
 

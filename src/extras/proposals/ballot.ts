@@ -1,5 +1,5 @@
 /** One proposal and the votes on it. */
-import type { ConsensusProposal } from '../../wire/index.ts'
+import type { ConsensusProposal } from '../../core/wire/index.ts'
 
 /**
  * A proposal is `pending` until its first vote, and then `proposed` until it is decided. `timeout`

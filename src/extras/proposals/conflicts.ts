@@ -3,8 +3,13 @@
  * supersedes which (see base/vector-clock.ts). All nodes compute the same result from the same
  * values, regardless of the order in which the values arrived.
  */
-import { type CausalOrder, compareClocks, isObject, type VectorClock } from '../../base/index.ts'
-import { canonicalJson } from '../../wire/index.ts'
+import {
+  type CausalOrder,
+  compareClocks,
+  isObject,
+  type VectorClock,
+} from '../../core/base/index.ts'
+import { canonicalJson } from '../../core/wire/index.ts'
 
 export const CONFLICT_POLICIES = [
   'last_write_wins',

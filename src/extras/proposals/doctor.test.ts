@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { Examination } from '../../telemetry/index.ts'
+import type { Examination } from '../../core/telemetry/index.ts'
 import { type ProposalFacts, type ProposalWithoutVotes, proposalsDoctor } from './doctor.ts'
 
 const open: ProposalWithoutVotes = {

@@ -11,7 +11,7 @@ import {
   faults,
   rule,
   shellCommand,
-} from '../../telemetry/index.ts'
+} from '../../core/telemetry/index.ts'
 
 const { listOf, number, optional, orNull, record, text, time } = factsOf
 

@@ -2,7 +2,7 @@
  * Explains a proposal's current state or outcome. The proposal is chosen by id, or is the latest
  * one for a key.
  */
-import { THIS_NODE } from '../../systems/contract/index.ts'
+import { THIS_NODE } from '../../cluster/contract/index.ts'
 import {
   commands,
   didYouMean,
@@ -10,8 +10,8 @@ import {
   type Evidence,
   type ExplainedReason,
   type Explanation,
-} from '../../telemetry/index.ts'
-import { encodeJson } from '../../wire/index.ts'
+} from '../../core/telemetry/index.ts'
+import { encodeJson } from '../../core/wire/index.ts'
 import { type Ballot, isOpen, votesOf } from './ballot.ts'
 
 export interface ProposalExplainerDeps {

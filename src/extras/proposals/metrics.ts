@@ -1,5 +1,5 @@
 /** Metrics for the proposals and votes that one node has seen. */
-import { counter, counterBy, gauge, type MetricSection } from '../../telemetry/index.ts'
+import { counter, counterBy, gauge, type MetricSection } from '../../core/telemetry/index.ts'
 import type { RunningProposals } from './running-proposals.ts'
 
 export type ProposalsSnapshot = ReturnType<RunningProposals['snapshot']>

@@ -1,6 +1,6 @@
 /** The proposals API of an in-process node. */
-import type { Cancel } from '../../base/index.ts'
-import { MpregError } from '../../wire/index.ts'
+import type { Cancel } from '../../core/base/index.ts'
+import { MpregError } from '../../core/wire/index.ts'
 import type { ProposalView } from './ballot.ts'
 import type { ConflictRule } from './conflicts.ts'
 

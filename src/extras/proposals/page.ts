@@ -1,7 +1,7 @@
 /** The dashboard page for proposals. */
 
-import type { SystemPage, SystemTableRow } from '../../systems/contract/index.ts'
-import { encodeJson } from '../../wire/index.ts'
+import type { SystemPage, SystemTableRow } from '../../cluster/contract/index.ts'
+import { encodeJson } from '../../core/wire/index.ts'
 import type { ProposalView } from './ballot.ts'
 
 export const proposalsPage: SystemPage = {

@@ -6,6 +6,8 @@
  * nodes that join later. That way a proposal also reaches nodes that have no link to its sender.
  * Python nodes do neither.
  */
+
+import type { FabricHost, FabricPart, System, SystemHost } from '../../cluster/contract/index.ts'
 import {
   type Cancel,
   copiedText,
@@ -13,9 +15,8 @@ import {
   type Env,
   incrementClock,
   type LogScope,
-} from '../../base/index.ts'
-import type { FabricHost, FabricPart, System, SystemHost } from '../../systems/contract/index.ts'
-import { logOncePer } from '../../telemetry/index.ts'
+} from '../../core/base/index.ts'
+import { logOncePer } from '../../core/telemetry/index.ts'
 import {
   type ConsensusProposal,
   type ConsensusVote,
@@ -28,7 +29,7 @@ import {
   parseFrame,
   RawJson,
   readFrame,
-} from '../../wire/index.ts'
+} from '../../core/wire/index.ts'
 import { AgreedValues } from './agreed-values.ts'
 import {
   type Ballot,

@@ -1,5 +1,5 @@
 /** The definition of proposals and votes as a node system. */
-import type { SystemDefinition } from '../../systems/contract/index.ts'
+import type { SystemDefinition } from '../../cluster/contract/index.ts'
 import { proposalsDoctor } from './doctor.ts'
 import { type ProposalsSnapshot, proposalMetrics } from './metrics.ts'
 import type { NodeProposals } from './node-proposals.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { type Examination, faults } from '../../telemetry/index.ts'
+import { type Examination, faults } from '../../core/telemetry/index.ts'
 import { type RecoveryFacts, recoveryDoctor, type SlowCluster } from './doctor.ts'
 
 const beta: SlowCluster = { cluster_id: 'beta', round_trip_ms: 412, limit_ms: 300, since: 5 }

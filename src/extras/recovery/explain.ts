@@ -3,9 +3,14 @@
  * next.
  */
 
-import { isSameNodeUrl } from '../../base/index.ts'
-import { THIS_NODE } from '../../systems/contract/index.ts'
-import { commands, type Evidence, type Explanation, nearestName } from '../../telemetry/index.ts'
+import { THIS_NODE } from '../../cluster/contract/index.ts'
+import { isSameNodeUrl } from '../../core/base/index.ts'
+import {
+  commands,
+  type Evidence,
+  type Explanation,
+  nearestName,
+} from '../../core/telemetry/index.ts'
 import { type Condition, isUsable, type Judgement, type SeenNode, troubleOf } from './judgement.ts'
 import type { Recovery } from './recovery.ts'
 import type { Sightings } from './sightings.ts'

@@ -3,7 +3,7 @@
  * measures are taken by links, dialling, failure detection and routing. This file only describes
  * them and does not control them.
  */
-import type { DialExplanation } from '../../fabric/index.ts'
+import type { DialExplanation } from '../../cluster/fabric/index.ts'
 
 /** The recovery strategies, named as in the Python implementation. */
 export const STRATEGIES = [

@@ -1,5 +1,5 @@
 /** Metrics for the recovery steps taken for other clusters, and for their outcomes. */
-import { counterBy, gaugeBy, type MetricSection } from '../../telemetry/index.ts'
+import { counterBy, gaugeBy, type MetricSection } from '../../core/telemetry/index.ts'
 import { CONDITIONS } from './judgement.ts'
 import type { RunningRecovery } from './running-recovery.ts'
 

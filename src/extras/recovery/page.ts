@@ -2,7 +2,7 @@
  * The dashboard page for other clusters that have problems. It shows what failed, what is being
  * done, and what happens next.
  */
-import type { SystemPage, SystemTableRow } from '../../systems/contract/index.ts'
+import type { SystemPage, SystemTableRow } from '../../cluster/contract/index.ts'
 import { REASONS } from './explain.ts'
 import type { Recovery } from './recovery.ts'
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { createVirtualEnv } from '../../base/index.ts'
-import type { FabricHost, SystemHost } from '../../systems/contract/index.ts'
+import type { FabricHost, SystemHost } from '../../cluster/contract/index.ts'
+import { createVirtualEnv } from '../../core/base/index.ts'
 import { RunningRecovery } from './running-recovery.ts'
 
 /** Cluster beta cannot be dialled. */

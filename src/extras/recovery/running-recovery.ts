@@ -3,9 +3,10 @@
  * step is logged, counted and kept for explanations. The dialling, probing and rerouting are done
  * by the usual parts of the fabric.
  */
-import type { Cancel, Clock, LogScope, Timers } from '../../base/index.ts'
-import type { FabricHost, FabricPart, System, SystemHost } from '../../systems/contract/index.ts'
-import { logOncePer } from '../../telemetry/index.ts'
+
+import type { FabricHost, FabricPart, System, SystemHost } from '../../cluster/contract/index.ts'
+import type { Cancel, Clock, LogScope, Timers } from '../../core/base/index.ts'
+import { logOncePer } from '../../core/telemetry/index.ts'
 import { explainRecovery } from './explain.ts'
 import {
   HEALTHY,

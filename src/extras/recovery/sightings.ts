@@ -3,10 +3,10 @@
  * detection.
  */
 
-import type { Cancel, Clock } from '../../base/index.ts'
-import type { ConnectionEvent } from '../../fabric/index.ts'
-import type { FabricHost } from '../../systems/contract/index.ts'
-import { CLUSTER_MISMATCH_TEXT } from '../../wire/index.ts'
+import type { FabricHost } from '../../cluster/contract/index.ts'
+import type { ConnectionEvent } from '../../cluster/fabric/index.ts'
+import type { Cancel, Clock } from '../../core/base/index.ts'
+import { CLUSTER_MISMATCH_TEXT } from '../../core/wire/index.ts'
 import type { SeenNode } from './judgement.ts'
 
 /** The maximum number of nodes to remember, including those whose links have ended. */

@@ -2,7 +2,7 @@
  * The node system that recovers links to other clusters. It runs only on nodes that can have such
  * links.
  */
-import type { SystemDefinition } from '../../systems/contract/index.ts'
+import type { SystemDefinition } from '../../cluster/contract/index.ts'
 import { recoveryDoctor } from './doctor.ts'
 import { type RecoverySnapshot, recoveryMetrics } from './metrics.ts'
 import { recoveryPage } from './page.ts'

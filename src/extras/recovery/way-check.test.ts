@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { createVirtualEnv } from '../../base/index.ts'
+import { createVirtualEnv } from '../../core/base/index.ts'
 import { WayCheck } from './way-check.ts'
 
 function setUp(answersOf: (nodeId: string, round: number) => number | undefined) {

@@ -4,7 +4,7 @@
  * therefore measured at once, and then again, so that a node that froze briefly is not mistaken for
  * a slow path.
  */
-import type { Clock } from '../../base/index.ts'
+import type { Clock } from '../../core/base/index.ts'
 
 export interface WayCheckDeps {
   readonly clock: Pick<Clock, 'monotonic'>

@@ -12,7 +12,7 @@
  * gets its own port from the allocator.
  */
 
-import type { Env, LogScope } from '../../base/index.ts'
+import type { Env, LogScope } from '../../core/base/index.ts'
 import type {
   Connection,
   ConnectionKind,
@@ -21,13 +21,13 @@ import type {
   Network,
   PortAllocator,
   PortCategory,
-} from '../../transport/index.ts'
+} from '../../core/transport/index.ts'
 import {
   type EndpointRegistry,
   endpointRegistry,
   firstLine,
   TransportError,
-} from '../../transport/index.ts'
+} from '../../core/transport/index.ts'
 import { PROTOCOL_IDS, type SocketProtocolId } from './protocols.ts'
 
 /** The argument of the port callbacks. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { createVirtualEnv } from '../../base/index.ts'
+import { createVirtualEnv } from '../../core/base/index.ts'
 import { createCorrelationTracker } from './correlation.ts'
 
 const DONE = { endpoint: 'ws://a:1', connectionId: 'ws-1', success: true }

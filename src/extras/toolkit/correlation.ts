@@ -6,7 +6,7 @@
  * there are open requests.
  */
 
-import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
+import { BoundedQueue, type Cancel, type Env } from '../../core/base/index.ts'
 
 export interface CorrelationOptions {
   /** The time after which a request that has not completed is dropped, in ms. */

@@ -8,15 +8,15 @@
  * numbers in the snapshot are measured from real operations.
  */
 
-import { type Clock, defined } from '../../base/index.ts'
+import { type Clock, defined } from '../../core/base/index.ts'
 import type {
   CircuitBreakerOptions,
   CircuitState,
   DialOptions,
   EndpointHealthSnapshot,
   HealthOptions,
-} from '../../transport/index.ts'
-import { firstLine, parseDialUrl, TransportConnectionError } from '../../transport/index.ts'
+} from '../../core/transport/index.ts'
+import { firstLine, parseDialUrl, TransportConnectionError } from '../../core/transport/index.ts'
 import {
   type AdapterDeps,
   AdapterError,

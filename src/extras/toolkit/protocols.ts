@@ -3,8 +3,12 @@
  * for authors of clients in other languages who need a working example of the framing.
  */
 
-import type { ProtocolId } from '../../transport/index.ts'
-import { InvalidUrlError, MESSAGE_BYTES_MAX, TCP_KEEPALIVE_IDLE_MS } from '../../transport/index.ts'
+import type { ProtocolId } from '../../core/transport/index.ts'
+import {
+  InvalidUrlError,
+  MESSAGE_BYTES_MAX,
+  TCP_KEEPALIVE_IDLE_MS,
+} from '../../core/transport/index.ts'
 
 export type SocketProtocolId = Exclude<ProtocolId, 'memory'>
 

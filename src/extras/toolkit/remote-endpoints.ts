@@ -2,8 +2,8 @@
  * The endpoints that an adapter sends requests to: one connection, one circuit breaker and one
  * queue of requests for each.
  */
-import type { Env } from '../../base/index.ts'
-import type { Connection, DialOptions, Network } from '../../transport/index.ts'
+import type { Env } from '../../core/base/index.ts'
+import type { Connection, DialOptions, Network } from '../../core/transport/index.ts'
 import {
   CircuitBreaker,
   type CircuitBreakerOptions,
@@ -15,7 +15,7 @@ import {
   logChanges,
   TransportConnectionError,
   TransportTimeoutError,
-} from '../../transport/index.ts'
+} from '../../core/transport/index.ts'
 import type { SocketProtocolId } from './protocols.ts'
 
 export interface RemoteEndpointsOptions {

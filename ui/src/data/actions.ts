@@ -3,8 +3,11 @@
  * functions that perform them.
  */
 import { signal } from '@preact/signals'
-import type { ActionCall, OfferedAction } from '../../../src/wire/monitoring/management-actions.ts'
-import type { ManagementAnswer } from '../../../src/wire/monitoring/management-answers.ts'
+import type {
+  ActionCall,
+  OfferedAction,
+} from '../../../src/core/wire/monitoring/management-actions.ts'
+import type { ManagementAnswer } from '../../../src/core/wire/monitoring/management-answers.ts'
 import { ask, command } from './api.ts'
 
 /** The available actions. The list is empty if the user may not change anything. */

@@ -6,7 +6,7 @@ import type {
   ManagementAnswer,
   ManagementError,
   ManagementPath,
-} from '../../../src/wire/monitoring/management-answers.ts'
+} from '../../../src/core/wire/monitoring/management-answers.ts'
 import { PREFIX } from '../prefix.ts'
 
 export const API_ROOT = `${PREFIX}/mgmt/v1`

@@ -15,9 +15,9 @@ import type {
   Subject,
   SystemPage,
   Whoami,
-} from '../../../src/wire/monitoring/management.ts'
-import type { NodeColumns } from '../../../src/wire/monitoring/management-answers.ts'
-import { rankOf } from '../../../src/wire/monitoring/problem-rank.ts'
+} from '../../../src/core/wire/monitoring/management.ts'
+import type { NodeColumns } from '../../../src/core/wire/monitoring/management-answers.ts'
+import { rankOf } from '../../../src/core/wire/monitoring/problem-rank.ts'
 
 /**
  * The current user and the node that serves the dashboard. It is undefined until that node has

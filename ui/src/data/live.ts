@@ -11,7 +11,7 @@ import { batch, signal } from '@preact/signals'
 import type {
   ManagementEvent,
   ManagementEventType,
-} from '../../../src/wire/monitoring/management-events.ts'
+} from '../../../src/core/wire/monitoring/management-events.ts'
 import { actionsDone, readActions } from './actions.ts'
 import { API_ROOT, ask, Refusal, rememberCsrf } from './api.ts'
 import {

@@ -1,6 +1,6 @@
 /** The deploys, settings, starts and actions that charts mark. */
-import type { ListedChange } from '../../../src/wire/monitoring/management-work.ts'
-import type { WorkKind } from '../../../src/wire/monitoring/work-kinds.ts'
+import type { ListedChange } from '../../../src/core/wire/monitoring/management-work.ts'
+import type { WorkKind } from '../../../src/core/wire/monitoring/work-kinds.ts'
 import type { RangeQuery } from '../range.ts'
 import { useAnswer } from './answer.ts'
 

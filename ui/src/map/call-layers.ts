@@ -1,5 +1,5 @@
 /** Arranges the call graph in columns, so that work flows from left to right. */
-import type { WorkEdge } from '../../../src/wire/monitoring/management-work.ts'
+import type { WorkEdge } from '../../../src/core/wire/monitoring/management-work.ts'
 
 export interface Box {
   /** `KIND:NAME`. */

@@ -7,7 +7,7 @@ import type {
   ClusterRow,
   ManagedStatus,
   NodeRow,
-} from '../../../src/wire/monitoring/management.ts'
+} from '../../../src/core/wire/monitoring/management.ts'
 import { isWell } from '../data/fabric.ts'
 import { MARK_OF } from '../parts/glyph.tsx'
 import { named, whole } from '../words.ts'

@@ -5,7 +5,7 @@
  * Clusters that are only linked to hubs are drawn small, in blocks below those hubs. A phone has no
  * space for the blocks, so it shows a line of text for each one instead.
  */
-import type { NodeRow } from '../../../src/wire/monitoring/management.ts'
+import type { NodeRow } from '../../../src/core/wire/monitoring/management.ts'
 import type { MapLayout } from './layout.ts'
 
 /** A cluster on the map, drawn as a grid of squares with one square per node. */

@@ -1,5 +1,5 @@
 /** Who calls what, through which queues and topics, and where does it fail? */
-import type { WorkEdge } from '../../../src/wire/monitoring/management-work.ts'
+import type { WorkEdge } from '../../../src/core/wire/monitoring/management-work.ts'
 import { useAnswer } from '../data/answer.ts'
 import { faults } from '../data/fabric.ts'
 import { WORK_EVERY_MS } from '../data/work-changes.ts'

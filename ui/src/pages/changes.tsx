@@ -1,8 +1,8 @@
 /**
  * The changes page shows what changed before something broke, who changed it, and how to undo it.
  */
-import type { AuditRecord, Change } from '../../../src/wire/monitoring/management.ts'
-import type { ListedChange } from '../../../src/wire/monitoring/management-work.ts'
+import type { AuditRecord, Change } from '../../../src/core/wire/monitoring/management.ts'
+import type { ListedChange } from '../../../src/core/wire/monitoring/management-work.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now, problems } from '../data/fabric.ts'

@@ -2,7 +2,7 @@
  * The clients page shows which clients are connected and which messages they hold, and lets the
  * user disconnect them.
  */
-import type { ClientRow } from '../../../src/wire/monitoring/management-clients.ts'
+import type { ClientRow } from '../../../src/core/wire/monitoring/management-clients.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { nameOf, now, who } from '../data/fabric.ts'

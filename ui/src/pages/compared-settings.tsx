@@ -1,5 +1,5 @@
 /** This page shows which settings differ between the nodes of this cluster. */
-import type { SettingDifference } from '../../../src/wire/monitoring/management-settings.ts'
+import type { SettingDifference } from '../../../src/core/wire/monitoring/management-settings.ts'
 import { useAnswer } from '../data/answer.ts'
 import { nameOf } from '../data/fabric.ts'
 import { Asked } from '../parts/asked.tsx'

@@ -1,5 +1,5 @@
 /** The functions page shows which functions can be called, and which calls were refused. */
-import type { FunctionRow } from '../../../src/wire/monitoring/management.ts'
+import type { FunctionRow } from '../../../src/core/wire/monitoring/management.ts'
 import { useAnswer } from '../data/answer.ts'
 import { BADNESS, faults, isWell, statusWith } from '../data/fabric.ts'
 import { Asked } from '../parts/asked.tsx'

@@ -1,5 +1,5 @@
 /** Which jobs does a queue have, and which of them have failed? */
-import type { ManagementAnswer } from '../../../src/wire/monitoring/management-answers.ts'
+import type { ManagementAnswer } from '../../../src/core/wire/monitoring/management-answers.ts'
 import { go, link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'

@@ -1,6 +1,6 @@
 /** The nodes page shows which nodes are unhealthy, slow, or different from the others. */
 import { useMemo } from 'preact/hooks'
-import type { ManagedStatus, NodeRow } from '../../../src/wire/monitoring/management.ts'
+import type { ManagedStatus, NodeRow } from '../../../src/core/wire/monitoring/management.ts'
 import { link, parameter } from '../address.ts'
 import { BADNESS, nodes } from '../data/fabric.ts'
 import { Filter, NothingFound } from '../parts/filter.tsx'

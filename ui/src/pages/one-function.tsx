@@ -7,7 +7,7 @@ import type {
   FunctionRow,
   RefusalRow,
   Resolution,
-} from '../../../src/wire/monitoring/management.ts'
+} from '../../../src/core/wire/monitoring/management.ts'
 import { go, link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'

@@ -1,5 +1,9 @@
 /** What happened to one job: who worked on it, why did it fail, and what depends on it? */
-import type { JobDetail, JobLink, JobValue } from '../../../src/wire/monitoring/management-jobs.ts'
+import type {
+  JobDetail,
+  JobLink,
+  JobValue,
+} from '../../../src/core/wire/monitoring/management-jobs.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'
 import { asSentence } from '../parts/actions.tsx'

@@ -3,7 +3,7 @@
  * that work now.
  */
 import type { ComponentChildren } from 'preact'
-import type { NodeDetail, Problem, Sighting } from '../../../src/wire/monitoring/management.ts'
+import type { NodeDetail, Problem, Sighting } from '../../../src/core/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import {

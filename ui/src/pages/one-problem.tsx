@@ -1,5 +1,5 @@
 /** One problem, also one that is over, with its investigation and the charts of its time. */
-import type { Problem } from '../../../src/wire/monitoring/management.ts'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'

@@ -1,5 +1,5 @@
 /** Where are the runs of one workflow: what do they wait for, and which steps are slow or fail? */
-import type { JobCounts } from '../../../src/wire/monitoring/management-jobs.ts'
+import type { JobCounts } from '../../../src/core/wire/monitoring/management-jobs.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now, problemsOf } from '../data/fabric.ts'
 import { WORK_EVERY_MS } from '../data/work-changes.ts'

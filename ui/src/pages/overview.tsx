@@ -2,7 +2,7 @@
  * The overview shows whether the fabric is healthy and, if not, why, since when, and what to do
  * about it.
  */
-import type { ClusterRow, FabricHealth } from '../../../src/wire/monitoring/management.ts'
+import type { ClusterRow, FabricHealth } from '../../../src/core/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { clusters, faults, health, nodes, now, openFaults } from '../data/fabric.ts'
 import { connection } from '../data/live.ts'

@@ -2,7 +2,7 @@
  * The problems page shows what is wrong now, which nodes observed it, what happened first, and
  * which problems were resolved recently.
  */
-import type { Problem } from '../../../src/wire/monitoring/management.ts'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { faults, health, now, openFaults, problems, who } from '../data/fabric.ts'

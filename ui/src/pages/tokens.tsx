@@ -1,6 +1,6 @@
 /** The tokens page shows who has a token, when it expires, and when it was last used. */
 import { useSignal } from '@preact/signals'
-import type { TokenRow } from '../../../src/wire/monitoring/management-tokens.ts'
+import type { TokenRow } from '../../../src/core/wire/monitoring/management-tokens.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'
 import { Actions } from '../parts/actions.tsx'

@@ -1,6 +1,9 @@
 /** Draws an account as two stacked bars on one scale, before and now, with a label on each part. */
-import type { Account, AccountTerm } from '../../../src/wire/monitoring/management-investigation.ts'
-import { accountAmount } from '../../../src/wire/monitoring/work-units.ts'
+import type {
+  Account,
+  AccountTerm,
+} from '../../../src/core/wire/monitoring/management-investigation.ts'
+import { accountAmount } from '../../../src/core/wire/monitoring/work-units.ts'
 import { named } from '../words.ts'
 
 type Part = Pick<AccountTerm, 'amount' | 'count' | 'is_cause' | 'label'>

@@ -1,6 +1,6 @@
 /** Form fields for the input of an action, generated from its schema. */
 import { useId } from 'preact/hooks'
-import type { OfferedAction } from '../../../src/wire/monitoring/management-actions.ts'
+import type { OfferedAction } from '../../../src/core/wire/monitoring/management-actions.ts'
 import { useAnswer } from '../data/answer.ts'
 import { capitalized, visible } from '../words.ts'
 

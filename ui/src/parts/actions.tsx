@@ -5,7 +5,10 @@
 import { type Signal, useSignal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useLayoutEffect, useMemo, useRef } from 'preact/hooks'
-import type { ActionCall, OfferedAction } from '../../../src/wire/monitoring/management-actions.ts'
+import type {
+  ActionCall,
+  OfferedAction,
+} from '../../../src/core/wire/monitoring/management-actions.ts'
 import {
   type ActionAnswer,
   actionOf,

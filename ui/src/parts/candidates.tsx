@@ -2,7 +2,7 @@
  * Lists the candidates for a call or a message, and why each was chosen, passed over or ruled out.
  * Candidates with the same reasons share one row.
  */
-import type { CandidateGroup } from '../../../src/wire/monitoring/management.ts'
+import type { CandidateGroup } from '../../../src/core/wire/monitoring/management.ts'
 import { isWell, nodeOf } from '../data/fabric.ts'
 import { counted, named, whole } from '../words.ts'
 import { Glyph, StatusGlyph } from './glyph.tsx'

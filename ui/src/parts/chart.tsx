@@ -4,8 +4,11 @@
  */
 import { useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
-import type { Problem } from '../../../src/wire/monitoring/management.ts'
-import type { ListedChange, WorkExample } from '../../../src/wire/monitoring/management-work.ts'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
+import type {
+  ListedChange,
+  WorkExample,
+} from '../../../src/core/wire/monitoring/management-work.ts'
 import { go, link } from '../address.ts'
 import { now } from '../data/fabric.ts'
 import { isDark } from '../preferences.ts'

@@ -2,7 +2,11 @@
  * The membership table for a fabric with many nodes. It has one row per cluster or region, and one
  * square per node.
  */
-import type { ClusterRow, ManagedStatus, NodeRow } from '../../../src/wire/monitoring/management.ts'
+import type {
+  ClusterRow,
+  ManagedStatus,
+  NodeRow,
+} from '../../../src/core/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { BADNESS, isWell, nodes, troubledQueues } from '../data/fabric.ts'
 import { compareNames, counted, named, percent, whole } from '../words.ts'

@@ -4,7 +4,7 @@
  */
 import { signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
-import type { NodeDetail } from '../../../src/wire/monitoring/management.ts'
+import type { NodeDetail } from '../../../src/core/wire/monitoring/management.ts'
 import { now } from '../data/fabric.ts'
 import { clock, counted, visible, whole } from '../words.ts'
 

@@ -2,7 +2,7 @@
  * A form that asks a system to explain the state of something, such as a cache key, given its name.
  */
 import { useEffect, useRef } from 'preact/hooks'
-import type { Resolution } from '../../../src/wire/monitoring/management.ts'
+import type { Resolution } from '../../../src/core/wire/monitoring/management.ts'
 import { go, link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'

@@ -1,7 +1,10 @@
 /** Draws a call tree with each caller above the functions that it calls. A click zooms in. */
 import { useSignal } from '@preact/signals'
-import type { Profile, ProfileFrame } from '../../../src/wire/monitoring/management-profiles.ts'
-import { profiledAmount } from '../../../src/wire/monitoring/work-units.ts'
+import type {
+  Profile,
+  ProfileFrame,
+} from '../../../src/core/wire/monitoring/management-profiles.ts'
+import { profiledAmount } from '../../../src/core/wire/monitoring/work-units.ts'
 import { visible } from '../words.ts'
 
 const ROW_PX = 24

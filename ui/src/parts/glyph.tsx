@@ -3,7 +3,10 @@
  * colour alone.
  */
 import type { ComponentChild } from 'preact'
-import type { ManagedStatus, ProblemSeverity } from '../../../src/wire/monitoring/management.ts'
+import type {
+  ManagedStatus,
+  ProblemSeverity,
+} from '../../../src/core/wire/monitoring/management.ts'
 
 export type Mark = 'ok' | 'warning' | 'critical' | 'gone' | 'info'
 

@@ -2,9 +2,9 @@
  * Shows an investigation: its account as a picture, the chain, the change, the cases and the rest.
  */
 import type { ComponentChildren } from 'preact'
-import type { CaseComparison } from '../../../src/wire/monitoring/management-cases.ts'
-import type { Investigation } from '../../../src/wire/monitoring/management-investigation.ts'
-import { accountAmount } from '../../../src/wire/monitoring/work-units.ts'
+import type { CaseComparison } from '../../../src/core/wire/monitoring/management-cases.ts'
+import type { Investigation } from '../../../src/core/wire/monitoring/management-investigation.ts'
+import { accountAmount } from '../../../src/core/wire/monitoring/work-units.ts'
 import { link } from '../address.ts'
 import { now } from '../data/fabric.ts'
 import { clock, named, visible } from '../words.ts'

@@ -1,5 +1,5 @@
 /** Groups the failed jobs of a queue by their error. Each group leads to its jobs. */
-import type { JobCounts } from '../../../src/wire/monitoring/management-jobs.ts'
+import type { JobCounts } from '../../../src/core/wire/monitoring/management-jobs.ts'
 import { now } from '../data/fabric.ts'
 import { clock, visible, whole } from '../words.ts'
 import { jobsPage, type QueueProps } from './job-parts.tsx'

@@ -1,8 +1,8 @@
 /** Shows the end of a job's output, and follows it while the job is open. */
 import { type Signal, useSignal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
-import type { JobOutput } from '../../../src/wire/monitoring/management-jobs.ts'
-import { outputText } from '../../../src/wire/monitoring/output-text.ts'
+import type { JobOutput } from '../../../src/core/wire/monitoring/management-jobs.ts'
+import { outputText } from '../../../src/core/wire/monitoring/output-text.ts'
 import { ask } from '../data/api.ts'
 import { isPaused } from '../data/live.ts'
 import { visible } from '../words.ts'

@@ -1,6 +1,6 @@
 /** What the pages about jobs share: links, the icon of a state, and the buttons of actions. */
 import type { ComponentChildren } from 'preact'
-import type { JobLink } from '../../../src/wire/monitoring/management-jobs.ts'
+import type { JobLink } from '../../../src/core/wire/monitoring/management-jobs.ts'
 import { link } from '../address.ts'
 import { named, visible } from '../words.ts'
 import { schemaOf } from './action-fields.tsx'

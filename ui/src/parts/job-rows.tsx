@@ -1,5 +1,5 @@
 /** The table of jobs or runs. */
-import type { JobRow } from '../../../src/wire/monitoring/management-jobs.ts'
+import type { JobRow } from '../../../src/core/wire/monitoring/management-jobs.ts'
 import { now } from '../data/fabric.ts'
 import { clock, named, visible, whole } from '../words.ts'
 import { hasRuns, JobName, type QueueProps, StateGlyph } from './job-parts.tsx'

@@ -2,7 +2,7 @@
  * Shows the problems of the last 24 hours as bars on a shared time axis, so that it is easy to see
  * what happened first. Problems of the same kind share a row.
  */
-import type { Problem } from '../../../src/wire/monitoring/management.ts'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import { health, now } from '../data/fabric.ts'
 import { clock, duration, whole } from '../words.ts'
 import { plainly, problemPage } from './links.tsx'

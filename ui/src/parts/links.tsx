@@ -3,7 +3,7 @@
  * the direction of the surrounding text.
  */
 import type { ComponentChildren } from 'preact'
-import type { Subject } from '../../../src/wire/monitoring/management.ts'
+import type { Subject } from '../../../src/core/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { addressOf, nameOf, nodeOf } from '../data/fabric.ts'
 import { named, visible, wordAt } from '../words.ts'

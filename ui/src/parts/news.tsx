@@ -4,7 +4,7 @@
  */
 import { useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
-import type { Problem } from '../../../src/wire/monitoring/management.ts'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import { health, identityOf, openFaults } from '../data/fabric.ts'
 import { Glyph } from './glyph.tsx'
 import { plainly, problemPage } from './links.tsx'

@@ -1,9 +1,9 @@
 /** Shows a node's latest log lines, and lets the user temporarily increase its logging. */
 import { useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
-import type { NodeDetail } from '../../../src/wire/monitoring/management.ts'
-import type { OfferedAction } from '../../../src/wire/monitoring/management-actions.ts'
-import type { NodeLog as Log, LogLine } from '../../../src/wire/monitoring/monitoring-tools.ts'
+import type { NodeDetail } from '../../../src/core/wire/monitoring/management.ts'
+import type { OfferedAction } from '../../../src/core/wire/monitoring/management-actions.ts'
+import type { NodeLog as Log, LogLine } from '../../../src/core/wire/monitoring/monitoring-tools.ts'
 import { done } from '../data/actions.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'

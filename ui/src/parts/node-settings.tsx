@@ -2,9 +2,9 @@
  * Shows a node's settings and the source of each one, with an action to reload the settings file.
  */
 import { useSignal } from '@preact/signals'
-import type { NodeDetail } from '../../../src/wire/monitoring/management.ts'
-import type { OfferedAction } from '../../../src/wire/monitoring/management-actions.ts'
-import type { NodeSettings as Settings } from '../../../src/wire/monitoring/management-settings.ts'
+import type { NodeDetail } from '../../../src/core/wire/monitoring/management.ts'
+import type { OfferedAction } from '../../../src/core/wire/monitoring/management-actions.ts'
+import type { NodeSettings as Settings } from '../../../src/core/wire/monitoring/management-settings.ts'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'

@@ -4,7 +4,7 @@
  */
 import type { Signal } from '@preact/signals'
 import { useMemo, useRef } from 'preact/hooks'
-import type { NodeRow } from '../../../src/wire/monitoring/management.ts'
+import type { NodeRow } from '../../../src/core/wire/monitoring/management.ts'
 import { link, parameter } from '../address.ts'
 import { BADNESS, isWell, nodes, now } from '../data/fabric.ts'
 import {

@@ -4,7 +4,7 @@
  */
 import { useSignal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
-import type { ActionCall } from '../../../src/wire/monitoring/management-actions.ts'
+import type { ActionCall } from '../../../src/core/wire/monitoring/management-actions.ts'
 import { place } from '../address.ts'
 import { carryOut, done } from '../data/actions.ts'
 import { visible } from '../words.ts'

@@ -3,9 +3,9 @@
  * nodes observed it.
  */
 import type { ComponentChildren } from 'preact'
-import { FAILED_RUN_TEXT } from '../../../src/wire/fixed-texts.ts'
-import type { Problem } from '../../../src/wire/monitoring/management.ts'
-import { specificCommand } from '../../../src/wire/monitoring/problem-command.ts'
+import { FAILED_RUN_TEXT } from '../../../src/core/wire/fixed-texts.ts'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
+import { specificCommand } from '../../../src/core/wire/monitoring/problem-command.ts'
 import { link } from '../address.ts'
 import { mayReadChanges, nodeOf, now } from '../data/fabric.ts'
 import { clock, duration, named, visible } from '../words.ts'

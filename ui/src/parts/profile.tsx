@@ -1,7 +1,7 @@
 /** Shows which code used a node's processor time or memory. Only operators may read profiles. */
 import { useSignal } from '@preact/signals'
-import type { ProfileKind } from '../../../src/wire/monitoring/management-profiles.ts'
-import { profiledAmount } from '../../../src/wire/monitoring/work-units.ts'
+import type { ProfileKind } from '../../../src/core/wire/monitoring/management-profiles.ts'
+import { profiledAmount } from '../../../src/core/wire/monitoring/work-units.ts'
 import { go, link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { command } from '../data/api.ts'

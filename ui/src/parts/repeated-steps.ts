@@ -1,5 +1,5 @@
 /** Finds the steps that a loop has made, such as `validate-1` to `validate-30`. */
-import type { RunStep } from '../../../src/wire/monitoring/management-jobs.ts'
+import type { RunStep } from '../../../src/core/wire/monitoring/management-jobs.ts'
 
 export interface RepeatedSteps {
   /** The name of the steps, with `*` for each number. */

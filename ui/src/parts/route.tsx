@@ -3,7 +3,7 @@
  * not chosen.
  */
 import { useEffect } from 'preact/hooks'
-import type { RouteOption } from '../../../src/wire/monitoring/management.ts'
+import type { RouteOption } from '../../../src/core/wire/monitoring/management.ts'
 import { useAnswer } from '../data/answer.ts'
 import { amount, counted, named, visible } from '../words.ts'
 import { Asked } from './asked.tsx'

@@ -1,5 +1,5 @@
 /** Shows the run of a workflow as a timeline, with a lane for each step, wait and signal. */
-import type { JobDetail, RunStep } from '../../../src/wire/monitoring/management-jobs.ts'
+import type { JobDetail, RunStep } from '../../../src/core/wire/monitoring/management-jobs.ts'
 import { now } from '../data/fabric.ts'
 import { clock, counted, duration, elapsed, named, visible, whole } from '../words.ts'
 import { Actions } from './actions.tsx'

@@ -2,7 +2,7 @@
  * Silences suppress notifications for a limited time during planned work. These components show who
  * created each one and why, and have the buttons to start and end them.
  */
-import type { Silence } from '../../../src/wire/monitoring/management-silences.ts'
+import type { Silence } from '../../../src/core/wire/monitoring/management-silences.ts'
 import { useAnswer } from '../data/answer.ts'
 import { nameOf, now } from '../data/fabric.ts'
 import { clock, named, visible } from '../words.ts'

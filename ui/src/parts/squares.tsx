@@ -2,7 +2,7 @@
  * Draws one square per node, in order, so that an unhealthy node stands out by its colour. Even
  * thousands of squares are a single SVG.
  */
-import type { ManagedStatus } from '../../../src/wire/monitoring/management.ts'
+import type { ManagedStatus } from '../../../src/core/wire/monitoring/management.ts'
 import { MARK_OF } from './glyph.tsx'
 
 /**

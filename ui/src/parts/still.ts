@@ -6,7 +6,7 @@
  */
 import { signal } from '@preact/signals'
 import { useRef } from 'preact/hooks'
-import type { Problem } from '../../../src/wire/monitoring/management.ts'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import { health, now, problems } from '../data/fabric.ts'
 
 /** If the pointer has not moved for this long, the user is assumed not to be about to click. */

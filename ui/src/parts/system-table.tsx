@@ -8,7 +8,7 @@ import type {
   SystemPage,
   SystemRow,
   SystemTable,
-} from '../../../src/wire/monitoring/management.ts'
+} from '../../../src/core/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { canActOn } from '../data/actions.ts'
 import { useSystemList } from '../data/answer.ts'

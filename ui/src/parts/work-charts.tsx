@@ -3,7 +3,7 @@
  * usual range is drawn in, and changes and problems are marked.
  */
 import type { ComponentChildren } from 'preact'
-import type { Problem } from '../../../src/wire/monitoring/management.ts'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import type {
   ListedChange,
   OperationSeries,
@@ -11,9 +11,9 @@ import type {
   WorkMeasure,
   WorkOverTime,
   WorkSplit,
-} from '../../../src/wire/monitoring/management-work.ts'
-import type { WorkKind } from '../../../src/wire/monitoring/work-kinds.ts'
-import { levelUnit } from '../../../src/wire/monitoring/work-units.ts'
+} from '../../../src/core/wire/monitoring/management-work.ts'
+import type { WorkKind } from '../../../src/core/wire/monitoring/work-kinds.ts'
+import { levelUnit } from '../../../src/core/wire/monitoring/work-units.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'

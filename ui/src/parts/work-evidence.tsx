@@ -1,6 +1,6 @@
 /** The tables below the charts of some work: its levels, its example traces and what it uses. */
 import type { ComponentChildren } from 'preact'
-import type { WorkExample, WorkLine } from '../../../src/wire/monitoring/management-work.ts'
+import type { WorkExample, WorkLine } from '../../../src/core/wire/monitoring/management-work.ts'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'

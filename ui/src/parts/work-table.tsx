@@ -2,7 +2,10 @@
  * Tables of measured work, and the links to the pages of functions, queues, topics and programs.
  */
 import type { ComponentChildren } from 'preact'
-import type { ListedChange, WorkNumbers } from '../../../src/wire/monitoring/management-work.ts'
+import type {
+  ListedChange,
+  WorkNumbers,
+} from '../../../src/core/wire/monitoring/management-work.ts'
 import { link } from '../address.ts'
 import { now } from '../data/fabric.ts'
 import { amount, clock, named, percent, visible, whole } from '../words.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { createVirtualEnv } from '../../../base/index.ts'
+import { createVirtualEnv } from '../../../core/base/index.ts'
 import { createQueueBridge } from './bridge.ts'
 
 const hub = (hub_id: string, tier: 'local' | 'regional' | 'global', region: string) => ({

@@ -5,7 +5,12 @@
  * Everything runs in one process. The `deliver` option transports messages to the destination hub,
  * for example through a fabric queue or a call.
  */
-import { describeThrown, type Env, type LogScope, withOwnMethods } from '../../../base/index.ts'
+import {
+  describeThrown,
+  type Env,
+  type LogScope,
+  withOwnMethods,
+} from '../../../core/base/index.ts'
 import { createGenesis } from '../chain/block.ts'
 import { createChain } from '../chain/chain.ts'
 import { createLedger, type Ledger } from '../chain/ledger.ts'

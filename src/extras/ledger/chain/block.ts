@@ -18,7 +18,7 @@ import {
   sortedClockEntries,
   type VectorClock,
   vectorClock,
-} from '../../../base/index.ts'
+} from '../../../core/base/index.ts'
 import { BlockError, TransactionError } from './errors.ts'
 import { fieldsOf, isCount, isName, mayBeInteger, timeOf } from './record-text.ts'
 import { hashOf, quotedText, sha256, type Timed, timeText, uuid } from './text.ts'

@@ -6,8 +6,8 @@ import {
   type ChainRows,
   checkHeight,
   type NodeStorage,
-} from '../../../storage/index.ts'
-import { canonicalJson, RawJson } from '../../../wire/index.ts'
+} from '../../../core/storage/index.ts'
+import { canonicalJson, RawJson } from '../../../core/wire/index.ts'
 import { type Block, blockJson } from './block.ts'
 import { begun, type Chain, type ChainRules, decodeBlockAt } from './chain.ts'
 import { configJson } from './config.ts'

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createLedgerWorld } from '../../../../test/support/ledger-world.ts'
-import { compareClocks } from '../../../base/index.ts'
+import { compareClocks } from '../../../core/base/index.ts'
 import {
   type Block,
   blockJson,

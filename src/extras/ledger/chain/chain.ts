@@ -3,8 +3,8 @@
  *
  * The old and new chains share their blocks, so adding takes constant time at any height.
  */
-import type { Env } from '../../../base/index.ts'
-import { RawJson } from '../../../wire/index.ts'
+import type { Env } from '../../../core/base/index.ts'
+import { RawJson } from '../../../core/wire/index.ts'
 import {
   type Block,
   blockInconsistency,

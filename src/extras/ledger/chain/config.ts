@@ -2,7 +2,7 @@
  * A chain's configuration: how its blocks are agreed on, hashed and signed. The names and defaults
  * match the JSON form.
  */
-import { isObject } from '../../../base/index.ts'
+import { isObject } from '../../../core/base/index.ts'
 import { ChainError } from './errors.ts'
 import { spacedJson } from './text.ts'
 

@@ -1,5 +1,5 @@
 /** Errors for invalid ledger records. Each one says where the problem is. */
-import { MpregError } from '../../../wire/index.ts'
+import { MpregError } from '../../../core/wire/index.ts'
 
 export class TransactionError extends MpregError {
   override readonly name = 'TransactionError'

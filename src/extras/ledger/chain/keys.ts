@@ -2,8 +2,8 @@
  * Hex-encoded Ed25519 keys (RFC 8032) for signing transactions. Signing is deterministic, so the
  * same text always gets the same signature.
  */
-import type { Env } from '../../../base/index.ts'
-import { createEd25519 } from '../../../wire/index.ts'
+import type { Env } from '../../../core/base/index.ts'
+import { createEd25519 } from '../../../core/wire/index.ts'
 
 export interface KeyPair {
   /** The 32-byte private key, in hex. */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createLedgerWorld } from '../../../../test/support/ledger-world.ts'
-import { createMemoryData, openMemoryStorage } from '../../../storage/index.ts'
+import { createMemoryData, openMemoryStorage } from '../../../jobs/storage/index.ts'
 import { createChain, extended } from './chain.ts'
 import { chainLogs } from './chain-store.ts'
 import { createLedger, openLedger } from './ledger.ts'

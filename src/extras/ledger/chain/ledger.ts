@@ -4,8 +4,8 @@
  * Each block is validated, then written to disk, and only then becomes visible. More blocks can be
  * added while one is being written, and those are stored together.
  */
-import type { Env } from '../../../base/index.ts'
-import type { ChainRows } from '../../../storage/index.ts'
+import type { Env } from '../../../core/base/index.ts'
+import type { ChainRows } from '../../../core/storage/index.ts'
 import { type Block, nextBlock } from './block.ts'
 import type { Chain } from './chain.ts'
 import { blockRow, chainRow, type LoadOptions, loadChain } from './chain-store.ts'

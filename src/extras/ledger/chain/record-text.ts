@@ -2,8 +2,8 @@
  * Helpers for reading external records, which arrive either as JSON text or as an already parsed
  * object.
  */
-import { isObject } from '../../../base/index.ts'
-import { RawJson } from '../../../wire/index.ts'
+import { isObject } from '../../../core/base/index.ts'
+import { RawJson } from '../../../core/wire/index.ts'
 import type { Timed } from './text.ts'
 
 export type Fields = Readonly<Record<string, unknown>>

@@ -7,7 +7,7 @@
  * `float(1)` from the wire module stands for `1.0`, and a plain `1` for `1`.
  */
 import crypto from 'node:crypto'
-import type { Random, Sha256 } from '../../../base/index.ts'
+import type { Random, Sha256 } from '../../../core/base/index.ts'
 import {
   canonicalFloat,
   canonicalJson,
@@ -16,7 +16,7 @@ import {
   RawJson,
   scanArray,
   scanObject,
-} from '../../../wire/index.ts'
+} from '../../../core/wire/index.ts'
 
 export interface Timed {
   /** The time, in Unix seconds. */

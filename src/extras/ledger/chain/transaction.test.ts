@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createLedgerWorld } from '../../../../test/support/ledger-world.ts'
-import { RawJson } from '../../../wire/index.ts'
+import { RawJson } from '../../../core/wire/index.ts'
 import { createSigner } from './keys.ts'
 import { spacedJson } from './text.ts'
 import {

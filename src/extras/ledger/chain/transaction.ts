@@ -4,7 +4,7 @@
  * It is a plain object with the same fields as its JSON form, with bytes in hex. The signature
  * covers all of its content, while the hash covers only some of the fields.
  */
-import type { Env } from '../../../base/index.ts'
+import type { Env } from '../../../core/base/index.ts'
 import { TransactionError } from './errors.ts'
 import { isSignedBy, type Signer } from './keys.ts'
 import { fieldsOf, isCount, isName, mayBeInteger, timeOf } from './record-text.ts'

@@ -2,7 +2,7 @@
  * Verifies a stored chain from its first block to its last. Blocks are streamed and only their
  * transaction ids are retained, so even a long chain needs little memory.
  */
-import type { ChainRows } from '../../../storage/index.ts'
+import type { ChainRows } from '../../../core/storage/index.ts'
 import { type Block, blockProblem } from './block.ts'
 import { type ChainRules, ruleProblem, transactionRules } from './chain.ts'
 import { configOf, readBlocks } from './chain-store.ts'

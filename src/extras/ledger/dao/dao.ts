@@ -4,8 +4,8 @@
  *
  * An organisation is immutable. Each operation returns a new one, whose chain has one more block.
  */
-import type { Env } from '../../../base/index.ts'
-import { float } from '../../../wire/index.ts'
+import type { Env } from '../../../core/base/index.ts'
+import { float } from '../../../core/wire/index.ts'
 import { createGenesis } from '../chain/block.ts'
 import { type Chain, createChain, extended } from '../chain/chain.ts'
 import { createSigner, generateKeyPair, type Signer } from '../chain/keys.ts'

@@ -2,8 +2,8 @@
  * The JSON form of an organisation. It extends the Python implementation's form, which omits
  * proposals and votes and therefore cannot be loaded again. This form contains the full state.
  */
-import { type Env, isObject } from '../../../base/index.ts'
-import { float, RawJson } from '../../../wire/index.ts'
+import { type Env, isObject } from '../../../core/base/index.ts'
+import { float, RawJson } from '../../../core/wire/index.ts'
 import { type ChainRules, chainJson, decodeChain } from '../chain/chain.ts'
 import type { Signer } from '../chain/keys.ts'
 import { fieldsOf } from '../chain/record-text.ts'

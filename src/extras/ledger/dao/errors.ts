@@ -1,4 +1,4 @@
-import { MpregError } from '../../../wire/index.ts'
+import { MpregError } from '../../../core/wire/index.ts'
 
 /** An organisation refused an operation because its rules do not allow it. Nothing was changed. */
 export class DaoError extends MpregError {

@@ -2,7 +2,7 @@
  * Runs an organisation on a ledger that has other writers too. Operations run one at a time, and
  * each takes effect only once it has been stored.
  */
-import { describeThrown, type Env, KeyedMutex } from '../../../base/index.ts'
+import { describeThrown, type Env, KeyedMutex } from '../../../core/base/index.ts'
 import type { Ledger } from '../chain/ledger.ts'
 import type { Dao, MemberInit, ProposalInit } from './dao.ts'
 import { DaoError } from './errors.ts'

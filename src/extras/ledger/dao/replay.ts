@@ -5,7 +5,7 @@
  * The chain does not record the voting rules or informational notes about members and proposals, so
  * the caller must supply the rules.
  */
-import { type Env, isObject } from '../../../base/index.ts'
+import { type Env, isObject } from '../../../core/base/index.ts'
 import type { Chain } from '../chain/chain.ts'
 import { dataOf, type Transaction } from '../chain/transaction.ts'
 import { createDao, type Dao, type DaoInit } from './dao.ts'

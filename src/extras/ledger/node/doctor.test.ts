@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { Examination } from '../../../telemetry/index.ts'
+import type { Examination } from '../../../core/telemetry/index.ts'
 import { type LedgerFacts, type LedgerNodeFacts, ledgerDoctor } from './doctor.ts'
 
 const CASES: Readonly<

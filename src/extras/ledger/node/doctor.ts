@@ -6,7 +6,7 @@ import {
   factsOf,
   faults,
   rule,
-} from '../../../telemetry/index.ts'
+} from '../../../core/telemetry/index.ts'
 
 export interface LedgerFacts {
   /** The path of the ledger's file, or a description of where else it is kept. */

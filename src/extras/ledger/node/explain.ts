@@ -1,5 +1,5 @@
 /** Explains one ledger block: its contents, who signed it, and whether it is unchanged. */
-import type { Explanation } from '../../../telemetry/index.ts'
+import type { Explanation } from '../../../core/telemetry/index.ts'
 import { type Block, blockInconsistency } from '../chain/block.ts'
 import type { Chain } from '../chain/chain.ts'
 import { payloadOf, type Transaction } from '../chain/transaction.ts'

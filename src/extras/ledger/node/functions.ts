@@ -3,8 +3,8 @@
  * independently, and submit signed transactions.
  */
 
-import type { SystemFunction } from '../../../systems/contract/index.ts'
-import { RawJson } from '../../../wire/index.ts'
+import type { SystemFunction } from '../../../cluster/contract/index.ts'
+import { RawJson } from '../../../core/wire/index.ts'
 import { type Block, blockJson } from '../chain/block.ts'
 import type { Chain } from '../chain/chain.ts'
 import { chainRow } from '../chain/chain-store.ts'

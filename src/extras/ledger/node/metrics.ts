@@ -1,5 +1,5 @@
 /** Statistics of one node's ledger. */
-import { counter, gauge, type MetricSection, metricTable } from '../../../telemetry/index.ts'
+import { counter, gauge, type MetricSection, metricTable } from '../../../core/telemetry/index.ts'
 
 export interface LedgerSnapshot {
   readonly chain_id: string

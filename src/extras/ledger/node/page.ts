@@ -1,7 +1,7 @@
 /**
  * The dashboard page for ledgers. It shows how many records there are, but never their contents.
  */
-import type { SystemPage } from '../../../systems/contract/index.ts'
+import type { SystemPage } from '../../../cluster/contract/index.ts'
 
 export const ledgerPage: SystemPage = {
   path: 'ledger',

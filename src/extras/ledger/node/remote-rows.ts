@@ -2,8 +2,8 @@
  * Reads another node's chain through remote calls. The data is not trusted, so the reader must
  * verify it.
  */
-import type { BlockRow, ChainRows, StoredChain } from '../../../storage/index.ts'
-import { scanArray } from '../../../wire/index.ts'
+import type { BlockRow, ChainRows, StoredChain } from '../../../core/storage/index.ts'
+import { scanArray } from '../../../core/wire/index.ts'
 import { decodeBlockAt } from '../chain/chain.ts'
 import { blockRow } from '../chain/chain-store.ts'
 

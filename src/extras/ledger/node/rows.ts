@@ -1,5 +1,5 @@
 /** Builds the table rows for the ledger's dashboard page. */
-import type { SystemTableRow } from '../../../systems/contract/index.ts'
+import type { SystemTableRow } from '../../../cluster/contract/index.ts'
 import type { Chain } from '../chain/chain.ts'
 import type { Dao } from '../dao/dao.ts'
 import type { Proposal } from '../dao/organisation.ts'

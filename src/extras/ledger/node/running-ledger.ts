@@ -3,10 +3,10 @@
  * to it, which Python applications can also open.
  */
 import { dirname, join } from 'node:path'
-import { type Env, type LogScope, printable } from '../../../base/index.ts'
-import { type ChainRows, type NodeStorage, openChainFile } from '../../../storage/index.ts'
-import type { System, SystemHost, SystemTableRow } from '../../../systems/contract/index.ts'
-import { errorLine } from '../../../wire/index.ts'
+import type { System, SystemHost, SystemTableRow } from '../../../cluster/contract/index.ts'
+import { type Env, type LogScope, printable } from '../../../core/base/index.ts'
+import { type ChainRows, type NodeStorage, openChainFile } from '../../../core/storage/index.ts'
+import { errorLine } from '../../../core/wire/index.ts'
 import { type Block, createGenesis } from '../chain/block.ts'
 import { createChain } from '../chain/chain.ts'
 import { chainLogs } from '../chain/chain-store.ts'

@@ -1,4 +1,4 @@
-import { MpregError } from '../../../wire/index.ts'
+import { MpregError } from '../../../core/wire/index.ts'
 
 /** A ledger-backed queue refused a message, a route or a decision. */
 export class LedgerQueueError extends MpregError {

@@ -2,7 +2,7 @@
  * A priority queue that no sender can monopolize. A sender that sends many messages waits longer,
  * and cannot get every delivery in a row.
  */
-import type { Env } from '../../../base/index.ts'
+import type { Env } from '../../../core/base/index.ts'
 import { LedgerQueueError } from './errors.ts'
 import type { QueueMessage, QueuePriority } from './message.ts'
 import { customNumber, feeOf, POLICY_DEFAULTS, type Policies, type QueuePolicy } from './policy.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { createVirtualEnv, type VirtualEnv } from '../../../base/index.ts'
+import { createVirtualEnv, type VirtualEnv } from '../../../core/base/index.ts'
 import { createLedgerQueue, type LedgerQueue } from './ledger-queue.ts'
 import { type QueueGuarantee, type QueuePriority, queueMessage } from './message.ts'
 import { createPolicies, feeOf, POLICY_DEFAULTS, type QueuePolicy } from './policy.ts'

@@ -2,8 +2,8 @@
  * An in-process queue that records its own activity. Accepted messages, their routes and the
  * queue's policies are all written to a ledger. Members vote on fees, fairness and routes.
  */
-import { type Env, withOwnMethods } from '../../../base/index.ts'
-import { float } from '../../../wire/index.ts'
+import { type Env, withOwnMethods } from '../../../core/base/index.ts'
+import { float } from '../../../core/wire/index.ts'
 import { createGenesis } from '../chain/block.ts'
 import { createChain } from '../chain/chain.ts'
 import type { Signer } from '../chain/keys.ts'

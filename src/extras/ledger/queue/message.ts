@@ -2,7 +2,7 @@
  * The messages of ledger-backed queues, and their routes. They share terminology with the fabric's
  * queues but are otherwise unrelated. Times are in Unix seconds.
  */
-import type { Env } from '../../../base/index.ts'
+import type { Env } from '../../../core/base/index.ts'
 import { uuid } from '../chain/text.ts'
 import { LedgerQueueError } from './errors.ts'
 

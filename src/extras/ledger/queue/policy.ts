@@ -1,5 +1,5 @@
 /** The policies that members have voted for, which govern fees, fairness and routes. */
-import { type Env, isObject } from '../../../base/index.ts'
+import { type Env, isObject } from '../../../core/base/index.ts'
 import { uuid } from '../chain/text.ts'
 import type { Proposal } from '../dao/organisation.ts'
 import type { QueueGuarantee, QueueMessage, QueuePriority } from './message.ts'

@@ -2,8 +2,8 @@
  * Lets a queue's members decide on its fees, fairness and routes. A passed proposal becomes a
  * policy, which applies from then on.
  */
-import type { Env } from '../../../base/index.ts'
-import { float } from '../../../wire/index.ts'
+import type { Env } from '../../../core/base/index.ts'
+import { float } from '../../../core/wire/index.ts'
 import type { Governance } from '../dao/governance.ts'
 import { LedgerQueueError } from './errors.ts'
 import { type Policies, type PolicyType, policyOf, type QueuePolicy, specOf } from './policy.ts'

@@ -1,5 +1,5 @@
 /** Records a queue's events as blocks in its ledger. */
-import type { Env } from '../../../base/index.ts'
+import type { Env } from '../../../core/base/index.ts'
 import { createSigner, generateKeyPair, type Signer } from '../chain/keys.ts'
 import type { Ledger } from '../chain/ledger.ts'
 import { createTransaction, type OperationType, signTransaction } from '../chain/transaction.ts'

@@ -1,0 +1,53 @@
+/**
+ * Runs regular expressions supplied by clients. Even a short expression can backtrack practically
+ * for ever, so each match has a timeout, which only `node:vm` can enforce.
+ */
+import { runInThisContext } from 'node:vm'
+import { errorLine } from '../../../core/wire/index.ts'
+import { CacheInputError } from '../errors.ts'
+
+/** The timeout of one match. The node serves no other request while a match runs. */
+const TIME_MAX_MS = 100
+/**
+ * The maximum number of attempts at a match. A match that timed out is retried if it got little CPU
+ * time because other processes were using the processor.
+ */
+const TRIES_MAX = 5
+
+/**
+ * Returns the CPU usage of this thread. On Node.js 22.18, which cannot measure a thread, it returns
+ * that of the whole process.
+ */
+function cpuUsage(since?: NodeJS.CpuUsage): NodeJS.CpuUsage {
+  const newer: { threadCpuUsage?: typeof process.cpuUsage; pid: number } = process
+  return newer.threadCpuUsage?.(since) ?? process.cpuUsage(since)
+}
+
+/**
+ * Returns a function that tests whether the expression, with the `u` flag, matches anywhere in a
+ * string.
+ * @throws {CacheInputError} If the expression is invalid. The returned function throws the same
+ *   error if a match times out.
+ */
+export function compilePattern(source: string): (text: string) => boolean {
+  const run = (text: string, triesLeft = TRIES_MAX - 1): boolean => {
+    const before = cpuUsage()
+    try {
+      return runInThisContext(
+        `new RegExp(${JSON.stringify(source)}, 'u').test(${JSON.stringify(text)})`,
+        { timeout: TIME_MAX_MS },
+      )
+    } catch (error) {
+      const { system, user } = cpuUsage(before)
+      const isStarved =
+        (error as { code?: unknown }).code === 'ERR_SCRIPT_EXECUTION_TIMEOUT' &&
+        (system + user) / 1000 < TIME_MAX_MS / 2
+      if (isStarved && triesLeft > 0) return run(text, triesLeft - 1)
+      throw new CacheInputError(`the regular expression cannot be used: ${errorLine(error)}`, {
+        cause: error,
+      })
+    }
+  }
+  run('')
+  return (text) => run(text)
+}

@@ -1,7 +1,0 @@
-import { readQueueRefusal } from '../../wire/browser.ts'
-import { OperationRefusedError } from '../errors.ts'
-
-/** Makes the error for an answer with an `error_message`. Older nodes send no `error_code`. */
-export function refusedSend(text: string, code?: string | null): OperationRefusedError {
-  return new OperationRefusedError(text, { errorCode: readQueueRefusal(text, code).code })
-}

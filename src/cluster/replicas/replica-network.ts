@@ -1,0 +1,154 @@
+/**
+ * The network of a node with `database_url`. It hands over a connection between replicas only after
+ * the challenge, and it refuses clients on other hosts that present no credential.
+ */
+import { isSameNodeUrl } from '../../core/base/index.ts'
+import type { Settings } from '../../core/settings/index.ts'
+import type { Replica } from '../../core/storage/index.ts'
+import {
+  AccessDeniedError,
+  type AccessOptions,
+  type AccessPolicy,
+  type AccessRefused,
+  type AccessRequest,
+  type Connection,
+  type DialOptions,
+  type Listener,
+  type ListenOptions,
+  type Network,
+  type RemoteIdentity,
+  TransportConnectionError,
+  TrustedProxies,
+} from '../../core/transport/index.ts'
+import { type Challenge, claimIn } from './challenge.ts'
+
+export interface Registry {
+  /** Finds another replica. It reads the database again before it gives up, and never rejects. */
+  find(isMeant: (replica: Replica) => boolean): Promise<Replica | undefined>
+}
+
+export interface ReplicaNetworkDeps {
+  readonly network: Network
+  readonly settings: Pick<
+    Settings,
+    'peerApiKey' | 'peerAuthToken' | 'tlsRequireClientCert' | 'trustedProxies'
+  >
+  readonly registry: Registry
+  readonly challenge: Challenge
+  readonly onRefused: NonNullable<AccessOptions['onRefused']>
+}
+
+const UNKNOWN_REPLICA: AccessRefused = {
+  status: 401,
+  reason: 'This replica is not registered in the database of this node',
+}
+const REMOTE_CLIENT: AccessRefused = {
+  status: 401,
+  reason: 'Credential required: a node with database_url admits other hosts only with auth_tokens',
+}
+/** Other loopback addresses are not local: Istio forwards remote connections from 127.0.0.6. */
+const LOCAL_ADDRESS = /^(?:::1|(?:::ffff:)?127\.0\.0\.1)$/
+
+export class ReplicaNetwork implements Network {
+  readonly #deps: ReplicaNetworkDeps
+  readonly #proxies: TrustedProxies
+  /** The claims of admitted handshakes. Their connections still have to pass the challenge. */
+  readonly #claims = new WeakMap<RemoteIdentity, Parameters<Challenge['answer']>[1]>()
+
+  constructor(deps: ReplicaNetworkDeps) {
+    this.#deps = deps
+    this.#proxies = new TrustedProxies(deps.settings.trustedProxies)
+  }
+
+  listen(options: ListenOptions, accept: (connection: Connection) => void): Promise<Listener> {
+    const access = this.#guarded(options.access as AccessPolicy)
+    return this.#deps.network.listen({ ...options, access }, (connection) => {
+      const { headers, identity, remote } = connection
+      const claim = this.#claims.get(identity)
+      if (claim === undefined) return accept(connection)
+      this.#deps.challenge.answer(connection, claim, (isProved) => {
+        if (isProved) return accept(connection)
+        const refused = { ...UNKNOWN_REPLICA, reason: 'The replica has not answered its challenge' }
+        const remoteAddress = remote.replace(/:\d+$/, '')
+        this.#deps.onRefused(refused, { remoteAddress, headers, path: '/' })
+      })
+    })
+  }
+
+  async dial(url: string, options: DialOptions = {}): Promise<Connection> {
+    const { challenge, network, registry, settings } = this.#deps
+    const isThere = ({ urls }: Replica): boolean => urls.some((one) => isSameNodeUrl(one, url))
+    if ((await registry.find(isThere)) !== undefined)
+      return challenge.dial(
+        (authToken) => network.dial(url, { ...options, authToken }),
+        (id) => registry.find((replica) => replica.id === id && isThere(replica)),
+      )
+    // A node trusts the nodes that it dials, and any host may have inherited a replica's address.
+    const { peerApiKey, peerAuthToken, tlsRequireClientCert } = settings
+    if (peerAuthToken !== null || peerApiKey !== null || tlsRequireClientCert)
+      return network.dial(url, options)
+    await this.#probe(url, options)
+    throw new TransportConnectionError(
+      `no replica has registered ${url} in the database. To link with other nodes, set peer_auth_token`,
+    )
+  }
+
+  /**
+   * Rejects unless something answers at an address. The doctor needs that error to tell a frozen
+   * replica from one that has ended. The connection carries no token, and is closed unread.
+   */
+  async #probe(url: string, { connectTimeoutMs, signal, tls }: DialOptions): Promise<void> {
+    try {
+      const connection = await this.#deps.network.dial(url, { connectTimeoutMs, signal, tls })
+      connection.attach({ message() {}, malformed() {}, close() {} })
+      connection.close()
+    } catch (error) {
+      if (!(error instanceof AccessDeniedError)) throw error
+    }
+  }
+
+  #guarded(access: AccessPolicy): AccessPolicy {
+    return {
+      ...(access.credentialsRequired === true && { credentialsRequired: true }),
+      proxies: access.proxies,
+      check: (request) => this.#asClient(access.check(request), request),
+      checkSigned: (request) =>
+        this.#checkClaim(request) ??
+        access.checkSigned?.(request)?.then((found) => this.#asClient(found, request)),
+    }
+  }
+
+  /** Returns undefined if the request does not claim to come from a replica. */
+  #checkClaim(request: AccessRequest): Promise<RemoteIdentity | AccessRefused> | undefined {
+    const claim = claimIn(request.headers)
+    if (claim === undefined) return undefined
+    return this.#deps.registry
+      .find(({ id }) => id === claim.id)
+      .then((replica) => {
+        if (replica === undefined) return this.#refuse(UNKNOWN_REPLICA, request)
+        const identity: RemoteIdentity = { method: 'bearer', name: 'replica', role: 'node' }
+        this.#claims.set(identity, { ...claim, publicKey: replica.publicKey })
+        return identity
+      })
+  }
+
+  /** Only the credentials of nodes and client certificates still admit a node. */
+  #asClient(found: RemoteIdentity | AccessRefused, request: AccessRequest) {
+    if ('status' in found || found.role === 'node' || found.method === 'client-cert') return found
+    if (found.method === 'none' && !this.#isLocal(request))
+      return this.#refuse(REMOTE_CLIENT, request)
+    return { ...found, role: 'client' as const }
+  }
+
+  #isLocal({ headers, remoteAddress }: AccessRequest): boolean {
+    return (
+      LOCAL_ADDRESS.test(remoteAddress) &&
+      !this.#proxies.visitorOf({ remoteAddress }, headers).isProxied
+    )
+  }
+
+  #refuse(refused: AccessRefused, request: AccessRequest): AccessRefused {
+    this.#deps.onRefused(refused, request)
+    return refused
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * Admits fabric clients that present signed tokens, and closes their connections when the token is
+ * no longer valid.
+ */
+import type { Cancel, Env } from '../../core/base/index.ts'
+import { fabricLimits, type Settings } from '../../core/settings/index.ts'
+import type { AccessOptions, Connection } from '../../core/transport/index.ts'
+import type { NodeTokens } from './node-tokens.ts'
+import type { TokenRenewals } from './token-renewals.ts'
+
+/** How often connections are checked for expired tokens. */
+const CHECK_MS = 10_000
+
+/** Returns undefined if this node accepts no signed tokens. */
+export function signedTokenReader(
+  { tokenRights }: Pick<Settings, 'tokenRights'>,
+  tokens: NodeTokens,
+  /** True if connections without a credential are refused. */
+  asksForCredentials: boolean,
+): AccessOptions['readSigned'] {
+  if (!tokens.areAccepted) return undefined
+  const listed = fabricLimits(tokenRights)
+  return async (text) => {
+    const token = await tokens.read(text)
+    if (token === undefined) return undefined
+    if ('refusal' in token) return { reason: token.refusal }
+    const { expiresAt, id, name, role } = token
+    if (asksForCredentials && role !== 'admin' && !Object.hasOwn(listed, name))
+      return {
+        reason: `${name} may use only the dashboard and its API: list further rights in token_rights.${name}`,
+      }
+    return { method: 'bearer', name, role: 'client', token: { id, expiresAt } }
+  }
+}
+
+/**
+ * Closes connections whose token has expired or been revoked.
+ * @returns A function that stops the checks.
+ */
+export function endWithTokens(
+  timers: Env['timers'],
+  tokens: NodeTokens,
+  open: () => Iterable<{ readonly connection: Connection; disconnect(reason: string): void }>,
+  renewals?: TokenRenewals,
+): Cancel {
+  function check(): void {
+    for (const session of open()) {
+      const { connection } = session
+      const { name = '' } = connection.identity
+      const token = renewals?.tokenOf(connection) ?? connection.identity.token
+      const refusal = token && tokens.refusalOf({ ...token, name })
+      if (refusal !== undefined) session.disconnect(refusal)
+      else renewals?.askIfDue(connection)
+    }
+  }
+  if (!tokens.areAccepted) return () => {}
+  const stops = [tokens.observe(check), timers.every(CHECK_MS, check)]
+  return () => {
+    for (const stop of stops) stop()
+  }
+}

@@ -1,0 +1,53 @@
+/** Keeps the revocations of users in the node's storage, so that they outlast a restart. */
+import type { Env } from '../../core/base/index.ts'
+import { intactEntries, type KeyValueStore, type Promised } from '../../core/storage/index.ts'
+import type { UserOrder } from '../../core/wire/index.ts'
+import { RetriedWrites } from '../records/index.ts'
+
+const NAMESPACE = 'users.revoked'
+
+export class StoredRevocations {
+  readonly #env: Env
+  readonly #keys: Promised<KeyValueStore>
+  readonly #writes: RetriedWrites
+
+  constructor(env: Env, keys: Promised<KeyValueStore>) {
+    this.#env = env
+    this.#keys = keys
+    this.#writes = new RetriedWrites(env, keys, {
+      namespace: NAMESPACE,
+      subject: 'the revocation of a user',
+      log: env.log.scope('server'),
+    })
+  }
+
+  /** Returns the revocations with their current age. Rejects with `StorageError`. */
+  async read(): Promise<UserOrder[]> {
+    const { clock, log } = this.#env
+    const nowMs = clock.wall() * 1000
+    const entries = await intactEntries<UserOrder>(
+      this.#keys,
+      NAMESPACE,
+      nowMs,
+      log.scope('server'),
+    )
+    return entries.map(({ value }) => ({
+      ...value,
+      age_ms: Math.max(0, nowMs - (value.issued_until ?? 0) * 1000),
+    }))
+  }
+
+  /**
+   * Stores an order if it is a revocation. The promise may be ignored. It resolves when the order
+   * is stored, and rejects if the node stops first.
+   */
+  write(order: UserOrder): Promise<void> | undefined {
+    const { id, issued_until: at, lifetime_ms: lifetimeMs } = order
+    if (at === undefined) return undefined
+    return this.#writes.put(id, JSON.stringify(order), at * 1000 + lifetimeMs).stored
+  }
+
+  stop(): Promise<void> {
+    return this.#writes.stop()
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * Assembles the coordination system of a node with `database_url`. Every such node answers from the
+ * database, so there is no leader and no list of members.
+ */
+
+import type { System, SystemHost, SystemTableRow } from '../../../cluster/contract/index.ts'
+import { type Cancel, type Coordination, createCoordination } from '../../../core/base/index.ts'
+import type { SharedStorage } from '../../../core/storage/index.ts'
+import { CoordinationInputError } from '../../../core/wire/index.ts'
+import { explainLock } from '../explain.ts'
+import { declare, FunctionContext, optional } from '../functions/function-context.ts'
+import { backupFunctions } from '../functions/group-functions.ts'
+import { keyValueFunctions } from '../functions/key-value-functions.ts'
+import { lockFunctions } from '../functions/lock-functions.ts'
+import { Rights } from '../functions/rights.ts'
+import { coordinationService } from '../functions/service.ts'
+import { lockRows, SHOWN_MAX } from '../page.ts'
+import { DatabaseRequests, locksOf, NO_RAFT_GROUP } from './database-requests.ts'
+import { LeaseMeters } from './lease-meters.ts'
+
+const EXPLAIN_MS = 5_000
+const REFRESH_MS = 5_000
+const LEASES_SHOWN_MAX = 2_000
+
+export function createDatabaseCoordination(host: SystemHost): System<Coordination, undefined> {
+  const { env, settings, work } = host
+  const tables = () => host.storage() as SharedStorage
+  const meters = work && new LeaseMeters(env.clock, work, () => host.ownOrigin?.().text)
+  const requests = new DatabaseRequests(env, tables, meters)
+  const { coordinationRights: rules } = settings
+  const rights = rules.length === 0 ? undefined : new Rights(rules)
+  const context = new FunctionContext(requests.ask, env.random, settings.clusterId, rights)
+  const page = new PageRows()
+  let cancelRefresh: Cancel | undefined
+
+  return {
+    api: createCoordination(env, coordinationService(env, requests.ask, host.nodeId)),
+    functions: [
+      ...keyValueFunctions(context),
+      ...lockFunctions(context),
+      ...backupFunctions(context),
+      declare(
+        'raft_status',
+        'Shows the coordination group.',
+        'dict',
+        { own: optional('bool', false, 'only what this node knows') },
+        () => {
+          throw new CoordinationInputError(NO_RAFT_GROUP)
+        },
+      ),
+    ],
+    join: () => ({
+      explanations: {
+        lock: async (name) =>
+          explainLock(name, await requests.ask({ ask: 'lock', name }, EXPLAIN_MS)),
+        leader: () => ({
+          kind: 'leader',
+          name: 'coordination',
+          verdict: 'none',
+          reason: NO_RAFT_GROUP,
+          since: null,
+          candidates: [],
+          next: [],
+        }),
+      },
+    }),
+    start() {
+      if (meters === undefined) return
+      void page.refresh(tables(), host.nodeId())
+      cancelRefresh = env.timers.every(REFRESH_MS, () => {
+        meters.prune()
+        void meters.findHolders(tables().leases)
+        void page.refresh(tables(), host.nodeId())
+      })
+    },
+    drain: () => requests.drain(),
+    stop() {
+      cancelRefresh?.()
+      requests.stop()
+    },
+    rows: (type) => page.rows[type] ?? [],
+    snapshot: () => undefined,
+  }
+}
+
+/**
+ * The dashboard reads its rows synchronously, so they are fetched ahead of time. It lists the rows
+ * of all nodes, so only the oldest replica has any.
+ */
+class PageRows {
+  rows: Record<string, readonly SystemTableRow[]> = {}
+  #settingsRevision = 0
+  #isRefreshing = false
+
+  async refresh({ leases, replicas, settings }: SharedStorage, nodeId: string): Promise<void> {
+    if (this.#isRefreshing) return
+    this.#isRefreshing = true
+    try {
+      const oldest = (await replicas.list()).find(({ isLive, isMeasured }) => isLive && isMeasured)
+      if (oldest?.urls[0] !== nodeId) {
+        this.rows = {}
+        this.#settingsRevision = 0
+        return
+      }
+      this.rows.locks = lockRows(locksOf(await leases.oldest(LEASES_SHOWN_MAX)))
+      const { settingsRevision } = await leases.state()
+      if (settingsRevision === this.#settingsRevision) return
+      this.rows.shared_settings = await settings.groups(SHOWN_MAX)
+      this.#settingsRevision = settingsRevision
+    } catch {
+      // The page keeps its last rows, and the doctor reports the outage.
+    } finally {
+      this.#isRefreshing = false
+    }
+  }
+}

@@ -1,0 +1,45 @@
+/**
+ * The stores that keep a node's data through a restart: key-value pairs, and logs whose tail can be
+ * truncated. Each exists in memory, in SQLite and in PostgreSQL. A SQLite file may have journal
+ * files next to it, for logs whose callers wait for each individual write.
+ *
+ * Start reading at storage.ts. The stores never read a clock for the data they keep. The caller
+ * passes in the current time, so that a simulation can control it.
+ */
+export { type ChainFileOptions, openChainFile } from './chains/chain-file.ts'
+export {
+  type BlockRow,
+  type ChainRow,
+  type ChainRows,
+  checkHeight,
+  type StoredChain,
+} from './chains/chain-rows.ts'
+export { isNothingToReplace, StorageError, type StorageErrorCode } from './errors.ts'
+export { intactEntries, readIntact } from './intact.ts'
+export { journalsOf } from './journal/place.ts'
+export type { KeyValueStore } from './key-value-store.ts'
+export type { LogBounds, LogStore } from './log-store.ts'
+export type { LeasePlace, LeaseRequest } from './postgres/leases.ts'
+export type { Replica, ReplicaTable } from './postgres/replicas.ts'
+export { storableText } from './postgres/storable-text.ts'
+export { type ChainedRecord, recordOfLine } from './records/record-chain.ts'
+export { openRecordFiles, type RecordFiles } from './records/record-files.ts'
+export {
+  isSealed,
+  type RecordSeal,
+  recordProof,
+  recordSealIn,
+  sealOf,
+} from './records/record-seal.ts'
+export { readRecords, type VerifiedRecords, verifyRecords } from './records/verify-records.ts'
+export { databaseIn, nodeDirectory, processDirectories, usualDatabases } from './state-directory.ts'
+export type {
+  Journal,
+  NodeStorage,
+  Outcome,
+  Promised,
+  SharedStorage,
+  StateStorage,
+  Storage,
+  StorageRemark,
+} from './storage.ts'

@@ -1,7 +1,0 @@
-import { MpregError } from '../../wire/index.ts'
-
-/** The processes of a machine cannot run with the given configuration. */
-export class ProcessesError extends MpregError {
-  override readonly name = 'ProcessesError'
-  readonly code = 'processes_refused'
-}

@@ -1,0 +1,148 @@
+/**
+ * Reads and writes the application's store. An answer is built from the output of its run, as the
+ * browser builds it, so a reload shows what the user has seen.
+ */
+import { createHash } from 'node:crypto'
+import { consumeStream, createUIMessageStream, type UIMessage, type UIMessageChunk } from 'ai'
+import type { Job } from '../../client.ts'
+import { RpcError } from '../../core/wire/index.ts'
+import type { Node } from '../../node/app/index.ts'
+import { type ChatView, readAnswer } from '../ai-client/index.ts'
+import type { ChatKey, ChatStore, StoredChat } from './chat-api.ts'
+import { applyRequest, parseRequest } from './chat-request.ts'
+
+export interface RunInput {
+  /** The JSON of a `ChatRequest`. */
+  readonly request: string
+  /** The `data` of the user's grant, which a run does not have by itself. */
+  readonly userData: unknown
+  /** The id of the answer, unless the run continues an earlier one. */
+  readonly answerId: string
+}
+
+const RUN_ID_CHARACTERS = 26
+/** A page that loads waits this long for the end of an answer that a new question has stopped. */
+const STOPPED_WAIT_MS = 2_000
+
+const ENDED: readonly string[] = [
+  'completed',
+  'cancelled',
+  'failed',
+  'expired',
+  'removed',
+  'unknown',
+]
+
+export class Chats {
+  readonly #store: ChatStore
+  readonly #node: Node
+  readonly #workflow: string
+
+  constructor(store: ChatStore, node: Node, workflow: string) {
+    this.#store = store
+    this.#node = node
+    this.#workflow = workflow
+  }
+
+  async load(key: ChatKey): Promise<StoredChat> {
+    return (await this.#store.load(key)) ?? { messages: [] }
+  }
+
+  async save(key: ChatKey, chat: StoredChat): Promise<void> {
+    await this.#store.save(key, chat)
+  }
+
+  /** A run may have ended without saving its answer, for example if it was cancelled by force. */
+  async view(key: ChatKey): Promise<ChatView> {
+    let chat = await this.load(key)
+    const waiting = await this.#viewWithWaitingRequest(key, chat)
+    if (waiting !== undefined) return waiting
+    if (chat.isAnswering && (await this.hasEnded(chat.runId ?? '')))
+      chat = await this.withAnswer(chat)
+    const { isAnswering = false, messages, runId = null } = chat
+    return { messages, runId, isAnswering }
+  }
+
+  async hasEnded(runId: string): Promise<boolean> {
+    return ENDED.includes((await this.#runOf(runId).status()).state)
+  }
+
+  /** Adds the missing answer. It waits for the last chunk of its run, or else for the signal. */
+  async withAnswer(chat: StoredChat, signal?: AbortSignal): Promise<StoredChat> {
+    const { isAnswering, messages, runId } = chat
+    if (!isAnswering || runId === undefined) return chat
+    const chunks = await this.#chunksOf(runId, signal)
+    return { ...chat, messages: await withChunks(messages, chunks), isAnswering: false }
+  }
+
+  /** Until its run begins, a request is only in the input of that run. */
+  async #viewWithWaitingRequest(key: ChatKey, chat: StoredChat): Promise<ChatView | undefined> {
+    const nextId = nextRunId(key.chatId, chat.runId ?? null)
+    const { id, queue } = this.#node.workflows.get(this.#workflow, nextId, { user: key.userId })
+    const next = await this.#node.jobs.details(queue, id)
+    if (next === undefined || ENDED.includes(next.state)) return undefined
+    const earlier = await this.withAnswer(chat, AbortSignal.timeout(STOPPED_WAIT_MS))
+    try {
+      const request = await parseRequest((next.payload as RunInput | null)?.request)
+      // Only the run knows the tools, so it checks who may answer them. This view is not stored.
+      const messages = applyRequest(earlier, request, () => true)
+      return { messages, runId: id, isAnswering: true, isWaiting: true }
+    } catch (error) {
+      // The run will refuse this request too.
+      if (error instanceof RpcError) return undefined
+      throw error
+    }
+  }
+
+  #runOf(runId: string): Job {
+    return this.#node.workflows.get(this.#workflow, runId)
+  }
+
+  async #chunksOf(runId: string, signal: AbortSignal | undefined): Promise<UIMessageChunk[]> {
+    const run = this.#runOf(runId)
+    let events: { readonly offset: number; readonly value: UIMessageChunk }[] = []
+    try {
+      for await (const event of readAnswer(run.output({ signal }))) {
+        if (event.type === 'rewind') events = events.filter(({ offset }) => offset <= event.offset)
+        if (event.type !== 'chunk') continue
+        events.push(event)
+        if (event.value.type === 'finish' || event.value.type === 'abort') break
+      }
+    } catch (error) {
+      // The answer of a run that has been pruned is lost, and the chat must go on without it.
+      if (!signal?.aborted && (await run.status()).state !== 'unknown') throw error
+    }
+    return events.map(({ value }) => value)
+  }
+}
+
+/** Returns the id, among those of the chat's user, of the run that follows the given one. */
+export function nextRunId(chatId: string, runId: string | null): string {
+  const hash = createHash('sha256').update(JSON.stringify([chatId, runId]))
+  return hash.digest('hex').slice(0, RUN_ID_CHARACTERS)
+}
+
+async function withChunks(
+  originalMessages: UIMessage[],
+  chunks: readonly UIMessageChunk[],
+): Promise<UIMessage[]> {
+  let messages = originalMessages
+  if (chunks.length === 0) return messages
+  const stream = createUIMessageStream({
+    originalMessages,
+    execute({ writer }) {
+      for (const chunk of chunks) writer.write(chunk)
+    },
+    onEnd({ isContinuation, responseMessage }) {
+      const answer: UIMessage = JSON.parse(JSON.stringify(responseMessage))
+      messages = [...(isContinuation ? messages.slice(0, -1) : messages), answer]
+    },
+  })
+  await consumeStream({
+    stream,
+    onError(error) {
+      throw error
+    },
+  })
+  return messages
+}

@@ -1,0 +1,103 @@
+/**
+ * Runs the guards of NestJS before a function. They see a context of the type `rpc`, whose data is
+ * the list of arguments and whose context is the running call.
+ *
+ * The data is never a single argument: a guard written for HTTP takes the data for its request, and
+ * would believe a `user` or `headers` that the caller made up.
+ */
+import { type CanActivate, HttpException, HttpStatus, Logger, type Type } from '@nestjs/common'
+import type { ApplicationConfig, DiscoveryService } from '@nestjs/core'
+import { ExecutionContextHost } from '@nestjs/core/helpers/execution-context-host.js'
+import type { FunctionOptions } from '../../core/rpc/index.ts'
+import { InvalidOptionError } from '../../core/wire/index.ts'
+import type { Method } from './decorators.ts'
+
+export type Provider = ReturnType<DiscoveryService['getProviders']>[number]
+
+/** The metadata key under which `@UseGuards` lists guards. */
+const GUARDS = '__guards__'
+const REFUSALS: readonly number[] = [HttpStatus.UNAUTHORIZED, HttpStatus.FORBIDDEN]
+
+export class Guards {
+  readonly #config: ApplicationConfig
+  readonly #runsGlobal: boolean | undefined
+  readonly #logger = new Logger('MpregModule')
+  #hasWarned = false
+
+  /** @param runsGlobal the option `globalGuards` */
+  constructor(config: ApplicationConfig, runsGlobal: boolean | undefined) {
+    this.#config = config
+    this.#runsGlobal = runsGlobal
+  }
+
+  /**
+   * Returns the `authorize` hook that runs the guards of a method, or undefined if it has none.
+   * @throws InvalidOptionError for a guard that cannot be run
+   */
+  authorizerOf(provider: Provider, method: Method): FunctionOptions['authorize'] {
+    const type: Type = provider.instance.constructor
+    const own = [type, method]
+      .flatMap((target): (CanActivate | Type)[] => Reflect.getMetadata(GUARDS, target) ?? [])
+      .map((guard) => (typeof guard === 'function' ? instanceOf(guard, provider) : guard))
+    const guards = [...this.#global(), ...own]
+    if (guards.length === 0) return undefined
+    return async (call, args) => {
+      const context = new ExecutionContextHost([args, call], type, method)
+      context.setType('rpc')
+      try {
+        for (const guard of guards) if (!(await verdictOf(guard.canActivate(context)))) return false
+        return true
+      } catch (error) {
+        if (error instanceof HttpException && REFUSALS.includes(error.getStatus())) return false
+        throw error
+      }
+    }
+  }
+
+  /** Subscribers and consumers have no caller whom a guard could refuse. */
+  warnIfIgnored(title: string, method: Method): void {
+    if (Reflect.hasMetadata(GUARDS, method))
+      this.#logger.warn(`The guards of ${title} do not run for events or queue messages`)
+  }
+
+  #global(): readonly CanActivate[] {
+    const guards = this.#config.getGlobalGuards()
+    const scoped = this.#config.getGlobalRequestGuards()
+    if (this.#runsGlobal === true) {
+      if (scoped[0] !== undefined) throw unusable(scoped[0].name)
+      return guards
+    }
+    if (this.#runsGlobal === undefined && !this.#hasWarned && guards.length + scoped.length > 0) {
+      this.#hasWarned = true
+      this.#logger.warn(
+        'Global guards do not protect methods with @MpregFunction. Set globalGuards: true to run them, or false to silence this warning',
+      )
+    }
+    return []
+  }
+}
+
+function instanceOf(guard: Type, { host }: Provider): CanActivate {
+  const wrapper = host?.injectables.get(guard)
+  if (wrapper === undefined || wrapper.isTransient || !wrapper.isDependencyTreeStatic())
+    throw unusable(guard.name)
+  return wrapper.instance as CanActivate
+}
+
+function unusable(guard: string): InvalidOptionError {
+  return new InvalidOptionError(
+    `the guard ${guard} protects a method with @MpregFunction, and has no single instance: give it and its dependencies the default scope`,
+  )
+}
+
+/** As in Nest, the last value of an observable decides. */
+async function verdictOf(answer: ReturnType<CanActivate['canActivate']>): Promise<boolean> {
+  const verdict = await answer
+  if (typeof verdict !== 'object' || typeof verdict?.subscribe !== 'function')
+    return Boolean(verdict)
+  let last = false
+  await verdict.forEach((value) => {
+    last = value
+  })
+  return last
+}

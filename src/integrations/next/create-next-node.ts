@@ -1,0 +1,56 @@
+import type { Defaults } from '../../client.ts'
+import {
+  optionRules as is,
+  type OptionRules,
+  optionProblem,
+  substituteFor,
+} from '../../core/base/index.ts'
+import { contractRule } from '../../core/client/check-options.ts'
+import type { Contract } from '../../core/client/contract/contract.ts'
+import { InvalidOptionError } from '../../core/wire/index.ts'
+import type { TypedNode } from '../../node/app/index.ts'
+import type { NextNode, NextNodeOptions } from './next-node-api.ts'
+import type { KeptOptions } from './node-keeper.ts'
+import { isStartRequest, keeperWith } from './process-keeper.ts'
+
+const OPTIONS: OptionRules<KeptOptions> = {
+  databaseUrl: { holds: (value) => typeof value === 'string', wanted: 'a PostgreSQL URL' },
+  contract: contractRule,
+  settings: is.object,
+  setup: is.callback,
+  authenticate: is.callback,
+  jwt: is.object,
+  canFollow: is.callback,
+  userLimits: is.object,
+  path: is.text,
+}
+
+/** The node takes its types from the contract, and validates against it. */
+export function createNextNode<A extends Contract>(
+  options: NextNodeOptions<TypedNode<A & Defaults>> & { readonly contract: A },
+): NextNode<TypedNode<A & Defaults>>
+/**
+ * Describes the one node of a Next.js server. Call it at the top level of one module. It starts
+ * nothing, so `next build` can load that module.
+ * @throws {InvalidOptionError} If an option is invalid.
+ */
+export function createNextNode(options?: NextNodeOptions): NextNode
+export function createNextNode(given: object = {}): unknown {
+  const options = given as KeptOptions
+  const problem = optionProblem('createNextNode', options, OPTIONS)
+  if (problem !== undefined) throw new InvalidOptionError(problem)
+  const { contract, settings, setup } = options
+  const defaults = settings?.defaults === undefined ? '0.6' : settings.defaults
+  const asWorker = (node: never) => setup?.(node, { isWorker: true })
+  const substitute = substituteFor({ contract, defaults, setup: asWorker })
+  if (substitute !== undefined) return substitute
+  const keeper = keeperWith(options)
+  const handle = async (request: Request): Promise<Response> =>
+    isStartRequest(request) ? new Response(null, { status: 204 }) : keeper.handle(request)
+  return {
+    start: () => keeper.start(),
+    node: () => keeper.node(),
+    handlers: { GET: handle, POST: handle },
+    runWorker: () => keeper.runWorker(),
+  } satisfies NextNode
+}

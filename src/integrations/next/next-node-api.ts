@@ -1,0 +1,46 @@
+/** The options and the result of `createNextNode`. */
+import type { HandlerOptions, Node, ScopeMethods, SettingsInput } from '../../node/app/index.ts'
+
+export interface NextNodeOptions<N = Node> extends HandlerOptions {
+  /**
+   * The PostgreSQL database that all servers and workers share. Without it, `next dev` stores work
+   * in `.mpreg/`, and any other process refuses to start its node.
+   */
+  readonly databaseUrl?: string | undefined
+  /** Further settings of the node. `MPREG_` variables in the environment override them. */
+  readonly settings?: SettingsInput | undefined
+  /**
+   * Defines workflows, functions and consumers on the started node. Under `next dev`, it runs again
+   * after each edit, and replaces what it defined before. Requests wait until it has finished.
+   * `isWorker` is true in a process that has called `runWorker`.
+   */
+  readonly setup?:
+    | ((node: N & ScopeMethods, process: { readonly isWorker: boolean }) => unknown)
+    | undefined
+}
+
+export interface NextNode<N = Node> {
+  /**
+   * Starts the node in the background, and tries again for as long as its database is down. Call it
+   * in `instrumentation.ts`, so that open runs continue before the first request. Under
+   * `next dev`, call `startThroughRoute` there instead.
+   */
+  start(): void
+  /**
+   * Returns the process's node, and starts it if necessary.
+   * @throws {NodeUnavailableError} While the node cannot start, and during `next build`.
+   * @throws {InvalidOptionError} If the node has no durable storage, or runs in a serverless
+   *   function.
+   */
+  node(): Promise<N>
+  /** The route handlers for `app/mpreg/[...path]/route.ts`. See `createHandler`. */
+  readonly handlers: {
+    readonly GET: (request: Request) => Promise<Response>
+    readonly POST: (request: Request) => Promise<Response>
+  }
+  /**
+   * Runs the node in a process without Next.js, until SIGTERM or SIGINT. It waits for the database,
+   * and resolves once the node works. It rejects if the options or the settings are invalid.
+   */
+  runWorker(): Promise<N>
+}

@@ -1,0 +1,98 @@
+/** Validates the options of queues and jobs, before anything is sent. */
+import {
+  IS_BROWSER_BUILD,
+  optionRules as is,
+  type OptionRule,
+  type OptionRules,
+} from '../../core/base/index.ts'
+import { checkByRules, type Rules, requireOption } from '../../core/client/check-options.ts'
+import type { ConsumeBatchOptions } from './batch-consumer.ts'
+import type { ConsumeOptions } from './consumer-api.ts'
+import type { JobCancelOptions, JobWaitOptions, SubmitOptions } from './job-api.ts'
+import type { RouteOptions, ScheduleOptions } from './management-api.ts'
+import type { SendOptions } from './queue-sender.ts'
+import { runnerOf } from './transaction-forms.ts'
+
+const CONSUME: OptionRules<ConsumeOptions> = {
+  concurrency: is.count,
+  retryDelaySeconds: is.finiteSeconds,
+  backoff: is.callback,
+  timeoutMs: is.positiveMilliseconds,
+  signal: is.abortSignal,
+  onError: is.callback,
+  onFailed: is.callback,
+}
+
+export const transaction: OptionRule = {
+  holds: (value) => runnerOf(value) !== undefined,
+  wanted: `${IS_BROWSER_BUILD ? '' : 'the transaction of your library, or '}an object with query(text, values) or sql(parts, ...values); not a pool`,
+}
+const SEND: OptionRules<SendOptions> = {
+  topic: is.text,
+  priority: is.anything,
+  delaySeconds: is.finiteSeconds,
+  orderKey: is.text,
+  replaceKey: is.text,
+  fairKey: is.text,
+  transaction,
+  headers: is.object,
+  messageId: is.text,
+}
+
+export const SUBMIT = {
+  ...SEND,
+  user: is.text,
+  after: is.list,
+  onDependencyFailure: is.wordOf('fail', 'run', 'wait'),
+} satisfies OptionRules<SubmitOptions>
+
+const RULES = {
+  consume: CONSUME,
+  consumeBatch: {
+    ...CONSUME,
+    size: is.count,
+    waitMs: is.milliseconds,
+  } satisfies OptionRules<ConsumeBatchOptions>,
+  send: SEND,
+  submit: SUBMIT,
+  cancel: { force: is.flag } satisfies OptionRules<JobCancelOptions>,
+  result: {
+    signal: is.abortSignal,
+    timeoutMs: is.milliseconds,
+  } satisfies OptionRules<JobWaitOptions>,
+  progress: { signal: is.abortSignal },
+  output: {
+    after: {
+      holds: (value) => Number.isSafeInteger(value) && (value as number) >= 0,
+      wanted: '0 or the offset of an event, as a number',
+    },
+    signal: is.abortSignal,
+  },
+  schedule: {
+    cron: is.text,
+    timeZone: is.text,
+    payload: is.anything,
+    topic: is.text,
+    priority: is.amount,
+    orderKey: is.text,
+    replaceKey: is.text,
+    fairKey: is.text,
+    headers: is.object,
+  } satisfies OptionRules<ScheduleOptions>,
+  routeTopic: {
+    deliveryGuarantee: is.text,
+    strategy: is.text,
+    priority: is.amount,
+    weight: is.amount,
+  } satisfies OptionRules<RouteOptions>,
+  peek: { limit: is.count },
+  deadLetters: { limit: is.count },
+} as const satisfies Record<string, Rules>
+
+export const NEEDS_CRON = ['cron', "a cron expression, such as { cron: '0 2 * * *' }"] as const
+
+/** @throws {InvalidOptionError} If an option is missing, unknown or invalid. */
+export function checkJobOptions(where: keyof typeof RULES, given: object): void {
+  if (where === 'schedule') requireOption(where, given, ...NEEDS_CRON)
+  checkByRules(where, given, RULES[where])
+}

@@ -1,0 +1,103 @@
+/** The calls that one consumer makes to its queue, and how it reports their errors. */
+import { describeThrown, type Env, type LogScope } from '../../core/base/index.ts'
+import type { ContractChecks } from '../../core/client/contract/checks.ts'
+import { isPassing, ResultUnknownError } from '../../core/client/errors.ts'
+import { consumerId, type ProgramName } from '../../core/wire/browser.ts'
+import type { QueueOperationName } from '../wire/browser.ts'
+import type { ConsumeOptions } from './consumer-api.ts'
+import type { QueuedMessage } from './queued-message.ts'
+
+export interface ConsumerDeps {
+  readonly env: Env
+  /** Identifies the application. It is undefined if that is unknown, as in a browser. */
+  readonly program?: ProgramName | undefined
+  readonly uniqueId?: (() => string) | undefined
+  /** Returns whether the present code runs inside this consumer's handler. */
+  isInOwnHandler?(): boolean
+  readonly checks?: ContractChecks | undefined
+  call(
+    options: { readonly kwargs: Readonly<Record<string, unknown>>; readonly timeoutMs: number },
+    fun: string,
+  ): Promise<unknown>
+}
+
+/**
+ * The timeout of each request. It is set explicitly because the client's default may be shorter
+ * than the long poll.
+ */
+const TIMEOUT_MS = 35_000
+
+/** Released nodes send no code for this refusal. */
+const UNKNOWN_TOKEN = "unexpected keyword argument 'token'"
+
+export class ConsumerCalls {
+  readonly env: Env
+  readonly log: LogScope
+  readonly queue: string
+  readonly subscriberId: string
+  readonly #deps: ConsumerDeps
+  readonly #onError: ConsumeOptions['onError']
+
+  constructor(deps: ConsumerDeps, queue: string, { onError }: ConsumeOptions) {
+    const { env, program } = deps
+    this.env = env
+    this.log = env.log.scope('client.api')
+    this.queue = queue
+    this.subscriberId = consumerId(deps.uniqueId?.() ?? env.random.ulid(), program)
+    this.#deps = deps
+    this.#onError = onError
+  }
+
+  ask(
+    fun: QueueOperationName,
+    kwargs: Readonly<Record<string, unknown>>,
+    timeoutMs = TIMEOUT_MS,
+  ): Promise<unknown> {
+    const ids = { queue_name: this.queue, subscriber_id: this.subscriberId }
+    return this.#call(fun, { ...ids, ...kwargs }, timeoutMs)
+  }
+
+  /** Calls a function that takes no subscriber id. */
+  askQueue(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown> {
+    return this.#call(fun, { queue_name: this.queue, ...kwargs }, TIMEOUT_MS)
+  }
+
+  /** Any request may reach a node of an earlier release, which refuses the argument `token`. */
+  #call(
+    fun: string,
+    kwargs: Readonly<Record<string, unknown>>,
+    timeoutMs: number,
+  ): Promise<unknown> {
+    if (!('token' in kwargs)) return this.#deps.call({ kwargs, timeoutMs }, fun)
+    const { token, ...others } = kwargs
+    const withoutToken = () => this.#deps.call({ kwargs: others, timeoutMs }, fun)
+    if (token === undefined) return withoutToken()
+    return this.#deps.call({ kwargs, timeoutMs }, fun).catch((error: unknown) => {
+      if (describeThrown(error).message.includes(UNKNOWN_TOKEN)) return withoutToken()
+      throw error
+    })
+  }
+
+  /** Passes an error to `onError`, or else logs it. Never rejects. */
+  async report(error: unknown, message?: QueuedMessage): Promise<void> {
+    const onError = this.#onError
+    try {
+      if (onError !== undefined) await onError(error, message)
+      else if (message !== undefined)
+        this.log.error(`consumer of queue ${this.queue} failed on ${message.messageId}`, error)
+      // Log only the error's message, because the stack of a remote error shows only this client,
+      // and the next attempt may fail in the same way.
+      else this.log.error(`consumer of queue ${this.queue}: ${describeThrown(error).message}`)
+    } catch (other) {
+      this.log.error('onError failed', other)
+    }
+  }
+}
+
+/**
+ * Returns whether a request failed because of a connection problem, from which the client recovers
+ * by itself.
+ */
+export function isConnectionError(error: unknown): boolean {
+  return isPassing(error) || error instanceof ResultUnknownError
+}

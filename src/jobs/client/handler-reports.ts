@@ -1,0 +1,126 @@
+/** Runs each handler of a queue in a scope, and reports to the node what it has done. */
+import {
+  callerLabel,
+  closeScope,
+  describeThrown,
+  type Env,
+  isThenable,
+  runInScope,
+  TokenBucket,
+  type WorkScope,
+  WorkSite,
+} from '../../core/base/index.ts'
+import { CommandNotFoundError } from '../../core/client/errors.ts'
+import { attributesOfScope, type CaseAttribute, workflowOfQueue } from '../../core/wire/browser.ts'
+import type { CallFunction } from './queue-sender.ts'
+import type { QueuedMessage } from './queued-message.ts'
+
+export interface HandlerScope extends WorkScope {
+  /** A worker sets it for the delivery that ends a run. */
+  describeRun?: () => CaseAttribute[]
+}
+
+/** The report costs a call, so it is made only for handlers that take much longer than that. */
+const REPORTED_MS_MIN = 5
+/** Nodes keep only a sample, so a busy consumer describes only some successes and some failures. */
+const DESCRIBING_RATE = { ratePerSecond: 20, burst: 100 }
+const UNKNOWN_ATTRIBUTES = "unexpected keyword argument 'attributes'"
+
+export class HandlerReports {
+  readonly #call: CallFunction
+  readonly #now: () => number
+  readonly #queue: string
+  readonly #isOfRuns: boolean
+  readonly #site: WorkSite
+  readonly #successes: TokenBucket
+  readonly #failures: TokenBucket
+  /** Once a handler has set an attribute, the lack of one says something too. */
+  #hasAttributes = false
+  /** What the node has turned out to accept. Earlier releases refuse attributes, or any report. */
+  #accepted: 'attributes' | 'steps' | 'nothing' = 'attributes'
+
+  constructor({ call, env }: { call: CallFunction; env: Pick<Env, 'clock'> }, queue: string) {
+    this.#call = call
+    this.#now = env.clock.monotonic
+    this.#queue = queue
+    this.#isOfRuns = workflowOfQueue(queue) !== undefined
+    this.#site = new WorkSite(callerLabel({ kind: 'message', name: queue }), env)
+    this.#successes = new TokenBucket(env.clock, DESCRIBING_RATE)
+    this.#failures = new TokenBucket(env.clock, DESCRIBING_RATE)
+  }
+
+  run(messages: readonly QueuedMessage[], handle: () => unknown): unknown {
+    const now = this.#now
+    const scope: HandlerScope = {
+      requestId: messages[0]?.messageId,
+      site: undefined,
+      nested: undefined,
+      attributes: undefined,
+      isFollowed: false,
+      startedMs: now(),
+      now,
+    }
+    let result: unknown
+    try {
+      result = runInScope(scope, this.#site, handle)
+    } catch (error) {
+      this.#ended(scope, messages, { error })
+      throw error
+    }
+    const isDescribed = this.#isOfRuns || this.#hasAttributes || scope.attributes !== undefined
+    // A scope that the storage does not follow and that has no steps has nothing more to learn.
+    if (!isThenable(result) || !(scope.isFollowed || scope.nested || isDescribed)) {
+      if (isDescribed) this.#ended(scope, messages, undefined)
+      else closeScope(scope)
+      return result
+    }
+    // These run before the consumer continues, so the report precedes the acknowledgement.
+    const promise = Promise.resolve(result)
+    promise.then(
+      () => this.#ended(scope, messages, undefined),
+      (error: unknown) => this.#ended(scope, messages, { error }),
+    )
+    return promise
+  }
+
+  #ended(
+    scope: HandlerScope,
+    messages: readonly QueuedMessage[],
+    failure: { readonly error: unknown } | undefined,
+  ): void {
+    closeScope(scope, failure === undefined)
+    // A batch shares its calls among its messages, so none of them has an own time.
+    const [message] = messages
+    if (message === undefined || messages.length > 1 || this.#accepted === 'nothing') return
+    const { nested } = scope
+    this.#hasAttributes ||= scope.attributes !== undefined
+    const isDescribed = this.#isOfRuns ? scope.describeRun !== undefined : this.#hasAttributes
+    // A handler without attributes or nested work costs no further request. If it fails, its
+    // rejection carries the stack frame.
+    if (nested === undefined && !isDescribed) return
+    const ms = scope.now() - scope.startedMs
+    const hasSteps = nested !== undefined && (failure !== undefined || ms >= REPORTED_MS_MIN)
+    const wantsAttributes = isDescribed || (failure !== undefined && !this.#isOfRuns)
+    // Whether a case is described must not depend on its steps, or the sample would not be fair.
+    const bucket = failure ? this.#failures : this.#successes
+    const hasAttributes = this.#accepted === 'attributes' && wantsAttributes && bucket.tryTake()
+    if (!hasSteps && !hasAttributes) return
+    const kwargs = {
+      queue_name: this.#queue,
+      message_id: message.messageId,
+      nested_ms: nested?.unionMs(ms) ?? 0,
+      steps: nested?.steps ?? [],
+      ...(hasAttributes && { attributes: attributesOf(scope, failure?.error) }),
+    }
+    this.#call({ kwargs }, 'queue_note_work').catch((error: unknown) => {
+      if (error instanceof CommandNotFoundError) this.#accepted = 'nothing'
+      else if (describeThrown(error).message.includes(UNKNOWN_ATTRIBUTES)) this.#accepted = 'steps'
+    })
+  }
+}
+
+function attributesOf(scope: HandlerScope, error: unknown): CaseAttribute[] {
+  const attributes = attributesOfScope(scope, error)
+  if (scope.describeRun === undefined) return attributes
+  return [...scope.describeRun(), ...attributes.filter(({ source }) => source === 'code')]
+}

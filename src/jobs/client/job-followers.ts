@@ -1,0 +1,165 @@
+/**
+ * Watches jobs for a client or a consumer. All watched jobs of a queue share a few long polls of
+ * `queue_job_status`.
+ */
+import { type Cancel, type Env, isTransientError, LongPolls } from '../../core/base/index.ts'
+import { CommandNotFoundError, TooManyPendingError } from '../../core/client/errors.ts'
+import { MISSING_FUNCTION_TEXT, RPC_CODES, RpcError } from '../../core/wire/browser.ts'
+import { isOpenJob, type JobReport } from '../wire/browser.ts'
+import type { JobId } from './job-api.ts'
+
+export type CallForJobs<More = unknown> = (
+  options: More & {
+    readonly kwargs: Readonly<Record<string, unknown>>
+    readonly timeoutMs?: number
+    readonly idempotent?: boolean
+  },
+  fun: string,
+) => Promise<unknown>
+
+export interface JobListener {
+  /**
+   * Whether the listener gets every report. If false, it gets only the final one, when the job
+   * ends.
+   */
+  readonly wantsChanges: boolean
+  /**
+   * Whether the job is known to have existed. If so, a "command not found" error only means that
+   * the queue's node is unreachable, and the wait continues.
+   */
+  readonly wasSeen: boolean
+  onReport(report: JobReport<unknown>): void
+  /** Called when the job cannot be watched any longer. */
+  onError(error: unknown): void
+}
+
+interface Follower {
+  readonly id: string
+  readonly listener: JobListener
+  wasSeen: boolean
+  /** The version of the last report, or an empty string if there has been none. */
+  version: string
+}
+
+/**
+ * The timeout of each poll. Besides the poll's own wait, it allows for the 20 s that a node waits
+ * for a queue that it does not know.
+ */
+export const POLL_TIMEOUT_MS = 35_000
+
+export class JobFollowers {
+  readonly #env: Pick<Env, 'log' | 'random' | 'timers'>
+  readonly #call: CallForJobs<{ readonly timeoutMs: number }>
+  /** The long polls by queue name. A queue has an entry as long as one of its jobs is watched. */
+  readonly #polls = new Map<string, LongPolls<Follower>>()
+  /** Whether the last poll failed on a node. A run of such failures is logged only once. */
+  #isFailing = false
+
+  constructor(
+    env: Pick<Env, 'log' | 'random' | 'timers'>,
+    call: CallForJobs<{ readonly timeoutMs: number }>,
+  ) {
+    this.#env = env
+    this.#call = call
+  }
+
+  /**
+   * Watches a job until it ends or `listener.onError` is called.
+   * @returns A function that stops watching earlier.
+   */
+  follow({ id, queue }: JobId, listener: JobListener): Cancel {
+    const follower = { id, listener, wasSeen: listener.wasSeen, version: '' }
+    const polls =
+      this.#polls.get(queue) ??
+      new LongPolls<Follower>(this.#env, (followers, waitMs) =>
+        this.#poll(queue, followers, waitMs),
+      )
+    this.#polls.set(queue, polls)
+    polls.add(follower)
+    return () => void this.#remove(queue, follower)
+  }
+
+  /** @returns False if the follower had already been removed. */
+  #remove(queue: string, follower: Follower): boolean {
+    const polls = this.#polls.get(queue)
+    if (polls?.has(follower) !== true) return false
+    polls.delete(follower)
+    if (polls.size === 0) this.#polls.delete(queue)
+    return true
+  }
+
+  async #poll(queue: string, followers: readonly Follower[], waitMs: number): Promise<void> {
+    const kwargs = {
+      queue_name: queue,
+      job_ids: [...new Set(followers.map(({ id }) => id))],
+      wait_seconds: waitMs / 1000,
+      versions: versionsOf(followers),
+    }
+    try {
+      const options = { kwargs, timeoutMs: POLL_TIMEOUT_MS, idempotent: true }
+      const reports = (await this.#call(options, 'queue_job_status')) as JobReport<unknown>[]
+      this.#isFailing = false
+      const byId = new Map(reports.map((report) => [report.job_id, report]))
+      for (const follower of followers) this.#deliverReport(queue, follower, byId.get(follower.id))
+    } catch (error) {
+      for (const follower of followers)
+        if (!isRetryable(error, follower.wasSeen) && this.#remove(queue, follower))
+          follower.listener.onError(error)
+      if (error instanceof RpcError && this.#polls.has(queue)) this.#warn(queue, error)
+      throw error
+    }
+  }
+
+  #warn(queue: string, { message }: RpcError): void {
+    if (!this.#isFailing)
+      this.#env.log
+        .scope('client.api')
+        .warn(`jobs of queue ${queue} could not be polled, and the client will retry: ${message}`)
+    this.#isFailing = true
+  }
+
+  #deliverReport(queue: string, follower: Follower, report: JobReport<unknown> | undefined): void {
+    if (report === undefined || this.#polls.get(queue)?.has(follower) !== true) return
+    const { listener } = follower
+    const isOpen = isOpenJob(report.state)
+    follower.wasSeen = true
+    follower.version = report.version
+    if (!isOpen) this.#remove(queue, follower)
+    if (!isOpen || listener.wantsChanges) listener.onReport(report)
+  }
+}
+
+/**
+ * Returns the version of each job that its followers have seen. An empty version never matches the
+ * queue's, so the queue then answers immediately.
+ */
+function versionsOf(followers: readonly Follower[]): Record<string, string> {
+  const versions = new Map<string, string>()
+  for (const { id, listener, version, wasSeen } of followers)
+    if (listener.wantsChanges || !wasSeen)
+      versions.set(id, (versions.get(id) ?? version) === version ? version : '')
+  return Object.fromEntries(versions)
+}
+
+/**
+ * Returns whether a failed poll should be retried. A poll fails on the node while the queue's own
+ * node or its database is unreachable.
+ */
+export function isRetryable(error: unknown, wasSeen: boolean): boolean {
+  if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed)
+    return wasSeen || !lacksJobs(error)
+  return error instanceof TooManyPendingError || isTransientError(error, wasSeen)
+}
+
+/**
+ * Returns whether a job request failed because the queue is on a node whose release does not
+ * support jobs.
+ */
+export function lacksJobs(error: unknown): boolean {
+  if (error instanceof CommandNotFoundError) return true
+  if (!(error instanceof RpcError)) return false
+  const named = (error.explanation as { readonly missing_function?: unknown } | null)
+    ?.missing_function
+  // A node of release 0.3.0 names the function only in its message.
+  return String(named ?? MISSING_FUNCTION_TEXT.read(error.message)).startsWith('queue_job_')
+}

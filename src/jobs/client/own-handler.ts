@@ -1,0 +1,49 @@
+/**
+ * Tells whether code runs inside a consumer's own handler, where waiting for the consumer's
+ * handlers to end would never finish.
+ */
+import { IS_BROWSER_BUILD, isThenable } from '../../core/base/index.ts'
+
+interface Run {
+  readonly owner: OwnHandler
+  isOver: boolean
+}
+
+interface NodeProcess {
+  readonly versions?: { readonly node?: string }
+  getBuiltinModule?(name: 'async_hooks'): {
+    AsyncLocalStorage: new () => { run<T>(run: Run, work: () => T): T; getStore(): Run | undefined }
+  }
+}
+
+const { process } = globalThis as { process?: NodeProcess }
+/** Before Node.js 24, the storage slows every promise of the process once it has been used. */
+const isStorageCheap = !IS_BROWSER_BUILD && Number.parseInt(process?.versions?.node ?? '', 10) >= 24
+const hooks = isStorageCheap ? process?.getBuiltinModule?.('async_hooks') : undefined
+const storage = hooks && new hooks.AsyncLocalStorage()
+
+export class OwnHandler {
+  #isOnStack = false
+
+  get isRunning(): boolean {
+    const run = storage?.getStore()
+    return this.#isOnStack || (run?.owner === this && !run.isOver)
+  }
+
+  /** Wraps a handler. Without the storage, it is recognised only until its first `await`. */
+  track<Args extends unknown[]>(handle: (...args: Args) => unknown): typeof handle {
+    return (...args) => {
+      const run = { owner: this, isOver: true }
+      this.#isOnStack = true
+      try {
+        const result =
+          storage === undefined ? handle(...args) : storage.run(run, () => handle(...args))
+        if (storage === undefined || !isThenable(result)) return result
+        run.isOver = false
+        return Promise.resolve(result).finally(() => Object.assign(run, { isOver: true }))
+      } finally {
+        this.#isOnStack = false
+      }
+    }
+  }
+}

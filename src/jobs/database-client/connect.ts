@@ -1,0 +1,54 @@
+/** Checks the options of the database client, and creates it. */
+import {
+  consoleLogWith,
+  createRealEnv,
+  optionRules as is,
+  isOpenTelemetryRegistered,
+  type OptionRules,
+  optionProblem,
+} from '../../core/base/index.ts'
+import { contractRule } from '../../core/client/check-options.ts'
+import { InvalidOptionError } from '../../core/wire/index.ts'
+import { ClientDatabase } from '../storage/for-clients.ts'
+import type { DatabaseClientOptions } from './api.ts'
+import { PostgresClient } from './database-client.ts'
+
+const RULES: OptionRules<DatabaseClientOptions> = {
+  databaseUrl: is.anything,
+  pool: is.anything,
+  clusterId: is.text,
+  contract: contractRule,
+  tracer: is.object,
+  defaults: is.wordOf('0.6'),
+}
+
+export async function connectToDatabase(
+  target: string | DatabaseClientOptions,
+): Promise<PostgresClient> {
+  const options = typeof target === 'string' ? { databaseUrl: target } : target
+  const problem = optionProblem('connect', options, RULES) ?? sourceProblem(options)
+  if (problem !== undefined) throw new InvalidOptionError(problem)
+  const { clusterId = 'default-cluster', contract, databaseUrl = '', pool } = options
+  const env = createRealEnv({ log: consoleLogWith(undefined) })
+  let { tracer } = options
+  if (tracer === undefined && isOpenTelemetryRegistered())
+    tracer = (await import('../../core/platform/client-tracer.ts')).createClientTracer(env.clock)
+  const database = new ClientDatabase({
+    source: pool ?? databaseUrl,
+    cluster: clusterId,
+    onWarning: (text) => env.log.scope('client').warn(text),
+  })
+  return new PostgresClient(env, { contract, defaults: '0.6', tracer }, database)
+}
+
+/** The messages show neither value, because both can contain a password. */
+function sourceProblem({ databaseUrl, pool }: DatabaseClientOptions): string | undefined {
+  if (pool === undefined)
+    return typeof databaseUrl === 'string' && /^postgres(?:ql)?:\/\//i.test(databaseUrl)
+      ? undefined
+      : `connect of mpreg/postgres needs a pool, or a databaseUrl that begins with postgres://, and got ${databaseUrl ? 'another kind of URL. For the URL of a node, use mpreg/client' : 'neither. Check that the variable with the URL is set'}`
+  if (databaseUrl !== undefined) return 'connect takes either databaseUrl or pool, not both'
+  return typeof pool?.connect === 'function' && typeof pool.idleCount === 'number'
+    ? undefined
+    : "option 'pool' of connect must be a Pool of pg. With any other library, pass databaseUrl; its transactions still work as the option transaction"
+}

@@ -1,0 +1,200 @@
+/**
+ * The client whose calls run in this process, on the database. Nothing tells it of a change,
+ * because `LISTEN` works neither behind a pooler nor in a frozen process. So it turns each long
+ * poll into one read, followed by a pause if there is no news.
+ */
+import { type Env, macroTurn, unlessAborted, withTimeLimit } from '../../core/base/index.ts'
+import {
+  ClientClosedError,
+  RequestTimeoutError,
+  TooManyPendingError,
+} from '../../core/client/errors.ts'
+import type { CallOptions } from '../../core/client/options.ts'
+import { ownCall, ownCaller } from '../../core/rpc/index.ts'
+import { InvalidOptionError } from '../../core/wire/index.ts'
+import { type ProgramOptions, SendingClient } from '../api/sending-client.ts'
+import type { Job, SubmitOptions } from '../client/job-api.ts'
+import type { SendOptions } from '../client/queue-sender.ts'
+import { transactionOfCall } from '../client/transactional-send.ts'
+import { ClientQueues } from '../server/for-clients.ts'
+import type { ClientDatabase } from '../storage/for-clients.ts'
+import type { JobReference, OutputPage } from '../wire/index.ts'
+import { DormantTimers } from './dormant-timers.ts'
+import { callError, rethrowSendError } from './errors.ts'
+import { type Arguments, copiedArguments, runFunction } from './run-function.ts'
+
+const CALLS_MAX = 10_000
+/** `startOrSignal` validates its signal, and then its input. */
+const SCHEMAS_PER_CALL_MAX = 2
+const CALL_MS = 35_000
+/** A poll pauses for this share of the time since the client's last call or news. */
+const PAUSE_SHARE = 0.25
+const PAUSE_MS_MIN = 20
+const PAUSE_MS_MAX = 500
+/** With any wait, `queue_job_status` reports only the jobs that have changed. */
+const SHORTEST_WAIT_SECONDS = 0.001
+
+export class PostgresClient extends SendingClient {
+  readonly #env: Env
+  readonly #timers: DormantTimers
+  readonly #database: ClientDatabase
+  readonly #queues: ClientQueues
+  /** The sends of one transaction share their lookups, which keeps their order. */
+  readonly #ofTransactions = new WeakMap<object, ClientQueues>()
+  readonly #calls = new Set<Promise<unknown>>()
+  /** Each function ends the pause of a poll. */
+  readonly #pauses = new Set<() => void>()
+  #activeMs: number
+  #closing: Promise<void> | undefined
+  #isClosed = false
+
+  constructor(env: Env, options: ProgramOptions, database: ClientDatabase) {
+    super(env, options)
+    this.#env = env
+    this.#timers = new DormantTimers(env.clock)
+    this.#database = database
+    this.#queues = new ClientQueues({ ...env, timers: this.#timers }, database.store)
+    this.#activeMs = env.clock.monotonic()
+  }
+
+  async callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    const { kwargs = {} } = options
+    if (Number(kwargs.wait_seconds) > 0) return this.#poll(options, fun)
+    this.#activeMs = this.#env.clock.monotonic()
+    return this.#call(options, fun, { args, kwargs })
+  }
+
+  override send(queue: string, payload: unknown, options?: SendOptions): Promise<string> {
+    return super.send(queue, payload, options).catch(rethrowSendError)
+  }
+
+  override submit<R>(queue: string, payload: unknown, options?: SubmitOptions): Promise<Job<R>> {
+    return super.submit<R>(queue, payload, options).catch(rethrowSendError)
+  }
+
+  /** Only the command line asks for this. */
+  queueNames(): Promise<string[]> {
+    return withTimeLimit(this.#env.timers, CALL_MS, () => this.#database.store.names(), noAnswer)
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #close(): Promise<void> {
+    this.flushSends()
+    // A call that was not awaited reaches its next schema, or `callWith`, within one turn.
+    await macroTurn()
+    for (let passed = 0; passed < SCHEMAS_PER_CALL_MAX && this.checks?.pending; passed++) {
+      await this.checks.pending
+      await macroTurn()
+    }
+    this.flushSends()
+    this.#isClosed = true
+    for (const end of this.#pauses) end()
+    await Promise.allSettled(this.#calls)
+    this.#queues.close()
+    await this.#database.close()
+  }
+
+  async #poll(options: CallOptions, fun: string): Promise<unknown> {
+    const { kwargs: asked = {}, signal } = options
+    const isStatus = fun === 'queue_job_status'
+    const kwargs = { ...asked, wait_seconds: isStatus ? SHORTEST_WAIT_SECONDS : 0 }
+    const answer = await this.#call(options, fun, { args: [], kwargs })
+    const isNews = isStatus ? (answer as unknown[]).length > 0 : hasNews(answer, asked.after)
+    if (isNews) this.#activeMs = this.#env.clock.monotonic()
+    else await this.#pause(Number(asked.wait_seconds) * 1000, signal)
+    return answer
+  }
+
+  async #pause(msMax: number, signal: AbortSignal | undefined): Promise<void> {
+    if (this.#isClosed) return
+    const { clock, timers } = this.#env
+    const wantedMs = Math.max(PAUSE_MS_MIN, PAUSE_SHARE * (clock.monotonic() - this.#activeMs))
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const cancel = timers.after(Math.min(wantedMs, PAUSE_MS_MAX, msMax), resolve)
+    this.#pauses.add(resolve)
+    try {
+      await unlessAborted(promise, signal)
+    } finally {
+      cancel()
+      this.#pauses.delete(resolve)
+    }
+  }
+
+  /** The timer of the limit keeps the process alive, which the connection does not. */
+  #call(options: CallOptions, fun: string, given: Arguments): Promise<unknown> {
+    if (this.#isClosed) throw new ClientClosedError('the client is closed')
+    this.flushSends()
+    if (this.#calls.size >= CALLS_MAX)
+      throw new TooManyPendingError(
+        `${CALLS_MAX} requests are already pending; await some of them first`,
+      )
+    this.#timers.runDue()
+    const copied = copiedArguments(given)
+    const call = withTimeLimit(
+      this.#env.timers,
+      CALL_MS,
+      () => this.#run(options, fun, copied),
+      noAnswer,
+    )
+    this.#calls.add(call)
+    return call.finally(() => this.#calls.delete(call))
+  }
+
+  async #run(options: CallOptions, fun: string, given: Arguments): Promise<unknown> {
+    const queues = await this.#queuesFor(options)
+    const fn = queues.functionNamed(fun)
+    if (fn === undefined) throw needsNode(fun)
+    const { after, queue_name: name = given.args[0] } = given.kwargs
+    try {
+      await queues.lookUp(String(name), fun)
+      if (Array.isArray(after))
+        for (const { queue_name } of after as JobReference[]) await queues.lookUp(queue_name)
+    } catch (error) {
+      throw callError(error, 'lookup')
+    }
+    try {
+      const caller = ownCaller(this.#database.store.cluster)
+      const call = ownCall(this.#env, caller, fun, CALL_MS)
+      return await runFunction(fn, call, given).finally(() => queues.finish())
+    } catch (error) {
+      throw callError(error, 'function')
+    }
+  }
+
+  async #queuesFor(options: CallOptions): Promise<ClientQueues> {
+    const pinned = transactionOfCall(options)
+    if (pinned === undefined) return this.#queues
+    await pinned.inspected
+    const queues =
+      this.#ofTransactions.get(pinned.given) ??
+      new ClientQueues(
+        { ...this.#env, timers: this.#timers },
+        this.#database.storeIn((parts, values) => pinned.ask(parts, values)),
+      )
+    this.#ofTransactions.set(pinned.given, queues)
+    return queues
+  }
+}
+
+function noAnswer(): RequestTimeoutError {
+  return new RequestTimeoutError(`no answer from PostgreSQL within ${CALL_MS / 1000} s`)
+}
+
+function hasNews(answer: unknown, offset: unknown): boolean {
+  const { after, end, rewind } = answer as OutputPage
+  return after !== offset || end !== null || rewind !== null
+}
+
+function needsNode(what: string): InvalidOptionError {
+  return new InvalidOptionError(
+    `${what} needs a node, and the client of mpreg/postgres has only the database: call it in your worker, or on a client of mpreg/client`,
+  )
+}

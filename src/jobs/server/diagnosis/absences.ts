@@ -1,0 +1,58 @@
+/** Decides how long the messages of a queue may wait without a consumer before that is a fault. */
+import { workflowOfQueue } from '../../../core/wire/index.ts'
+import type { KnownConsumer } from '../front/counts/known-consumer.ts'
+import type { Queue } from '../front/queue.ts'
+
+/** The time in which a worker starts, also one that is scaled up from zero. */
+export const START_SECONDS = 60
+/** The grace period for a consumer that runs only once a day. */
+export const DAILY_SECONDS = 25 * 3_600
+/** The margin above the usual absence, because a periodic consumer may be late. */
+const LATE = 1.5
+const READY_CHECK_MS = 30_000
+
+export class Absences {
+  /** The lengths of the last two long absences that a consumer has ended, in seconds. */
+  #latest: readonly number[] = []
+  #endedMs = 0
+  /** Whether a consumer could have taken a message at the latest check. */
+  #hasReady = true
+  #checkedMs = Number.NEGATIVE_INFINITY
+
+  ended(sinceMs: number, nowMs: number): void {
+    this.#hasReady = true
+    const seconds = (nowMs - sinceMs) / 1000
+    if (seconds < START_SECONDS) return
+    const isSeries = sinceMs - this.#endedMs <= DAILY_SECONDS * 1000
+    this.#latest = [...(isSeries ? this.#latest.slice(-1) : []), seconds]
+    this.#endedMs = nowMs
+  }
+
+  /**
+   * A node does not see the idle consumers of other nodes. They take nothing while an order key or
+   * a rate limit holds all messages back, and only the database knows whether that is the case.
+   */
+  lasts(queue: Queue, sinceMs: number, nowMs: number): void {
+    if (queue.shared === undefined) return
+    if (nowMs - Math.max(sinceMs, this.#checkedMs) < READY_CHECK_MS) return
+    this.#checkedMs = nowMs
+    queue.openGroups().then(
+      (groups) =>
+        (this.#hasReady = groups.some(({ count, state }) => state === 'ready' && count > 0)),
+      // A failing database is reported by itself.
+      () => (this.#hasReady = false),
+    )
+  }
+
+  graceSeconds(queue: Queue, consumers: readonly KnownConsumer[], sinceMs: number): number {
+    if (!this.#hasReady) return DAILY_SECONDS
+    if (workflowOfQueue(queue.name) !== undefined) return START_SECONDS
+    // The consumers of the time before this process, and their habits, are not known.
+    if (consumers.length === 0 && queue.hasPast) return DAILY_SECONDS
+    // A consumer that takes what is there, and never waits for more, runs in batches.
+    if (consumers.length > 0 && !consumers.some(({ hasWaited }) => hasWaited)) return DAILY_SECONDS
+    // One absence may have been an outage, but two in a day are a habit.
+    const isHabit = this.#latest.length === 2 && sinceMs - this.#endedMs <= DAILY_SECONDS * 1000
+    return isHabit ? Math.min(DAILY_SECONDS, LATE * Math.min(...this.#latest)) : START_SECONDS
+  }
+}

@@ -1,0 +1,163 @@
+/**
+ * Finds the keys whose line of runs grows while its head does not move, because the runs that have
+ * the key's slots do not end. A line that only is long, such as a batch, is no problem.
+ */
+import { type Clock, counted } from '../../../core/base/index.ts'
+import {
+  duration,
+  type Examination,
+  type FactsOf,
+  factsOf,
+  faults,
+  rule,
+  shellCommand,
+  subjects,
+} from '../../../core/telemetry/index.ts'
+import { WAIT_FOR_STEP, workflowQueue } from '../../../core/wire/index.ts'
+import type { WaitingLine } from '../front/jobs/slot-store.ts'
+import type { Queue } from '../front/queue.ts'
+
+const { listOf, number, optional, record, text, time } = factsOf
+
+const stuckLine = record({
+  workflow: text,
+  key: text,
+  count: number,
+  /** When the first of the waiting runs began to wait. */
+  since: time,
+  /** The first run that has a slot, what it waits for, and the number of such runs. */
+  holder: text,
+  reason: text,
+  holders: number,
+  /** The other keys of the workflow whose lines are stuck too. */
+  other_keys: number,
+})
+type StuckLine = FactsOf<typeof stuckLine>
+
+export const stuckLineFacts = { stuck_lines: optional(listOf(stuckLine)) }
+
+export interface StuckLineFacts {
+  readonly stuck_lines?: readonly StuckLine[]
+}
+
+/** What the looks at one line have shown. Times are monotonic milliseconds. */
+interface Watched {
+  readonly line: WaitingLine
+  /** When its head was first seen, and when it was last seen to grow. */
+  readonly headMs: number
+  readonly grownMs: number
+  /** How long the previous head stayed. */
+  readonly turnMs: number
+}
+
+interface Look {
+  readonly atMs: number
+  readonly lines: ReadonlyMap<string, Watched>
+  readonly stuck: StuckLine | undefined
+}
+
+/** Open work is read every ten seconds, and the lines at every second time. */
+const LOOK_MS = 15_000
+const STILL_MS = 55_000
+/** A line that has been seen to move must stand still for this many of its turns. */
+const STILL_TURNS = 3
+/** Another replica may take over the looking. It then needs this long to see the same. */
+const KEPT_MS = 90_000
+
+export class StuckLines {
+  readonly #clock: Clock
+  readonly #looks = new Map<string, Look>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Rejects if the storage fails. */
+  async look(workflow: string, queue: Queue): Promise<void> {
+    this.#forgetOld()
+    const atMs = this.#clock.monotonic()
+    const before = this.#looks.get(workflow)
+    if (before !== undefined && atMs - before.atMs < LOOK_MS) return
+    const found = queue.isPaused ? [] : await queue.jobs.slots.longLines()
+    const watched = found.map((line) => watch(line, before?.lines.get(line.key), atMs))
+    const [longest, ...others] = watched
+      .filter((one) => isStuck(one, atMs))
+      .sort((a, b) => b.line.count - a.line.count)
+    const stuck = longest && (await describe(queue, longest.line))
+    this.#looks.set(workflow, {
+      atMs,
+      lines: new Map(watched.map((one) => [one.line.key, one])),
+      stuck: stuck && { ...stuck, workflow, other_keys: others.length },
+    })
+  }
+
+  facts(): StuckLineFacts {
+    this.#forgetOld()
+    const all = [...this.#looks.values()].flatMap(({ stuck }) => stuck ?? [])
+    return all.length === 0 ? {} : { stuck_lines: all }
+  }
+
+  #forgetOld(): void {
+    for (const [workflow, { atMs }] of this.#looks)
+      if (this.#clock.monotonic() - atMs > KEPT_MS) this.#looks.delete(workflow)
+  }
+}
+
+function watch(line: WaitingLine, known: Watched | undefined, nowMs: number): Watched {
+  if (known?.line.head === line.head)
+    return { ...known, line, grownMs: line.count > known.line.count ? nowMs : known.grownMs }
+  return { line, headMs: nowMs, grownMs: nowMs, turnMs: known ? nowMs - known.headMs : 0 }
+}
+
+/** The line must have grown late in its standstill, because a batch grows only at its beginning. */
+function isStuck({ grownMs, headMs, turnMs }: Watched, nowMs: number): boolean {
+  const patienceMs = Math.max(STILL_MS, STILL_TURNS * turnMs)
+  return nowMs - headMs >= patienceMs && grownMs - headMs >= patienceMs / 2
+}
+
+async function describe({ jobs }: Queue, { count, head, key }: WaitingLine) {
+  const hold = await jobs.slots.holdOf(head)
+  const [holder] = hold?.holders ?? []
+  // A head that waits for the run which it replaces holds up no other run.
+  if (hold === undefined || hold.hasRivals || holder === undefined) return undefined
+  const [first, holding] = await Promise.all([jobs.stored(head), jobs.stored(holder)])
+  if (first === undefined || holding === undefined) return undefined
+  const reason =
+    holding.state === 'suspended' ? (holding.waitReason ?? 'a signal, a job or a timer') : ON_WORKER
+  return { key, count, since: first.sinceMs / 1000, holder, reason, holders: hold.holders.length }
+}
+
+const ON_WORKER = `a worker or ${WAIT_FOR_STEP}`
+
+export const slotHeld = rule({
+  code: 'slot_held',
+  find: (exam: Examination<StuckLineFacts>) =>
+    exam.nodes.flatMap((by) => (by.stuck_lines ?? []).map((line) => ({ ...line, by }))),
+  severity: 'warning',
+  node: ({ by }) => by.node_id,
+  place: ({ by }) => by.cluster_id,
+  subject: ({ workflow }) => workflow,
+  subjects: ({ by, workflow }) => [subjects.queue(by.cluster_id, workflowQueue(workflow))],
+  since: ({ since }) => since,
+  summary: ({ by, count, holder, holders, key, other_keys, reason, since, workflow }) =>
+    [
+      `${count} runs of workflow '${workflow}' wait for a slot of key '${key}', the oldest for ${duration(Math.max(0, by.wall_clock - since))}, and their line does not move.`,
+      `Run ${holder} has ${holders === 1 ? 'the slot' : 'one of the slots'}, and waits for ${reason}.`,
+      ...(other_keys > 0 ? [`The same goes for ${counted(other_keys, 'other key')}.`] : []),
+    ].join(' '),
+  remedy: (line) =>
+    `Give that run what it waits for, or end it with ${commandFor('cancel', line)}. If such waits are normal, give them a timeoutMs, or raise maxOpenPerKey.`,
+  command: (line) => commandFor('show', line),
+  // Each waiting run loses one second in each second.
+  work: ({ count, workflow }) => ({ kind: 'run', name: workflow, harm: count }),
+  effects: ({ by, reason, workflow }) => [
+    faults.awaited(reason),
+    ...(reason === ON_WORKER || reason.startsWith('limit ')
+      ? [faults.consumersFailing(by.cluster_id, workflowQueue(workflow))]
+      : []),
+  ],
+})
+
+function commandFor(verb: string, { holder, workflow }: StuckLine): string {
+  return shellCommand(shellCommand(`mpreg workflow ${verb}`, workflow), holder)
+}

@@ -1,0 +1,176 @@
+/**
+ * The job table of one local queue, with the pruning of its ended jobs. A durable queue writes
+ * through its journal, so that a job changes in the same transaction as its message.
+ */
+
+import type { Promised } from '../../../../../core/storage/index.ts'
+import {
+  JOB_HOLD_SECONDS,
+  type JobChange,
+  type JobPart,
+  type JobRow,
+  type JobTable,
+  MemoryJobs,
+  type PrunedJobs,
+  type PruningLimits,
+} from '../../../../storage/index.ts'
+import { OUTCOME_CHARACTERS_MAX, type OutcomeLimits } from '../../../front/jobs/job-store.ts'
+import type { Journal, QueuePlace } from '../storage/journal.ts'
+
+export interface JobArchiveInit {
+  readonly name: string
+  /**
+   * Returns the retention limits. It is called for each round of pruning, because the options of a
+   * queue can change.
+   */
+  limits(): OutcomeLimits
+  nowMs(): number
+  /** `place` and `journal` are set only if the queue is durable. */
+  readonly place: QueuePlace | undefined
+  readonly journal: Journal | undefined
+}
+
+/** A durable queue may exceed its limit by this fraction, so that it prunes many jobs at a time. */
+const SLACK = 0.1
+const SLACK_MAX = 1_000
+
+export class JobArchive {
+  readonly #init: JobArchiveInit
+  readonly #memory: MemoryJobs | undefined
+  /**
+   * Synchronous access to the table. Reads from storage block the process, so only rare paths use
+   * it.
+   */
+  readonly now: JobTable
+  /** Non-blocking access to the table. It sees a change once the journal has written it. */
+  readonly table: JobTable | Promised<JobTable>
+  /** The number of ended jobs within the limits. It is exact after each round of pruning. */
+  kept = 0
+  /** The number of ended jobs that remain only because of a hold. It is exact after `tidy`. */
+  #held = 0
+  /** The number of jobs that were pruned before their time, to make room. */
+  dropped = 0
+  #isPruning = false
+  #needsCount = false
+
+  constructor(init: JobArchiveInit) {
+    const { place } = init
+    this.#init = init
+    this.#memory = place ? undefined : memoryJobs(init.limits())
+    this.now = place?.storage.now.jobs ?? (this.#memory as MemoryJobs)
+    this.table = place?.storage.jobs ?? this.now
+  }
+
+  get endedJobs(): number {
+    return this.kept + this.#held
+  }
+
+  get isDurable(): boolean {
+    return this.#memory === undefined
+  }
+
+  write(change: JobChange): void {
+    this.#memory?.change(this.#init.name, change)
+    this.#init.journal?.record(change)
+  }
+
+  writeParts(id: string, parts: readonly JobPart[]): void {
+    for (const { name, value } of parts) this.write(['jobPart', id, name, value])
+  }
+
+  /**
+   * Returns the row if it is in memory, null if there is none, and undefined if it must be read
+   * from storage.
+   */
+  peek(id: string): JobRow | null | undefined {
+    if (this.#memory !== undefined) return this.readNow(id) ?? null
+    return this.#init.journal?.unsavedJob(id)
+  }
+
+  readNow(id: string): JobRow | undefined {
+    return this.now.readJobs(this.#init.name, [id])[0]
+  }
+
+  /** Blocks the process. It misses a change that the journal has not written yet. */
+  partNow(id: string, name: string): string | undefined {
+    return this.now.jobParts(this.#init.name, id, name, '')[0]?.value
+  }
+
+  /** Reads the message of a queued job from the store of a durable queue. */
+  async messageBody(row: number): Promise<string | undefined> {
+    const { name, place } = this.#init
+    return (await place?.storage.queues.bodies(name, [row]))?.[0] ?? undefined
+  }
+
+  noteRead(id: string): void {
+    this.#memory?.noteRead(this.#init.name, id)
+  }
+
+  /** Says why a job may be unknown, if the queue has had to drop outcomes before their time. */
+  whyUnknown(): string | undefined {
+    if (this.dropped === 0) return undefined
+    const limits = `keepJobsMax${this.#memory === undefined ? '' : ' or job_unread_characters_max'}`
+    return `there never was such a job, or its outcome is no longer kept. The queue has dropped ${this.dropped} outcomes to make room; read results sooner, or raise ${limits}`
+  }
+
+  /** Notes that a job has ended. */
+  countEnded(): void {
+    const { countMax } = this.#init.limits()
+    const isFull = ++this.kept > countMax + Math.min(SLACK_MAX, countMax * SLACK)
+    if (isFull || this.#memory !== undefined) this.#prune()
+  }
+
+  /** Prunes, and also counts the held jobs, which would take too long for every round. */
+  tidy(): void {
+    this.#needsCount = this.#held > 0
+    this.#prune()
+  }
+
+  #prune(): void {
+    if (this.#memory !== undefined) this.pruneNow()
+    else if (!this.#isPruning) void this.#pruneStored()
+  }
+
+  /** Prunes one batch, and counts the jobs that remain. */
+  pruneNow(): void {
+    const { name } = this.#init
+    this.#count(this.now.pruneJobs(name, this.#limits()), 0)
+    this.#held = this.now.countHeld(name)
+  }
+
+  async #pruneStored(): Promise<void> {
+    const { name } = this.#init
+    this.#isPruning = true
+    try {
+      for (let isMore = true; isMore; ) {
+        await this.#init.journal?.flushed()
+        const before = this.kept
+        const pruned = await this.table.pruneJobs(name, this.#limits())
+        this.#count(pruned, this.kept - before)
+        isMore = pruned.isMore
+      }
+      if (this.#needsCount) this.#held = await this.table.countHeld(name)
+      this.#needsCount = false
+    } catch {
+      // The journal already reports storage failures, and the next round prunes what is left.
+    }
+    this.#isPruning = false
+  }
+
+  #limits(): PruningLimits {
+    const { countMax, seconds } = this.#init.limits()
+    const nowMs = this.#init.nowMs()
+    const holdsEndedUntilMs = nowMs - JOB_HOLD_SECONDS * 1000
+    return { endedUntilMs: nowMs - seconds * 1000, keptMax: countMax, holdsEndedUntilMs }
+  }
+
+  #count({ dropped, kept, spared }: PrunedJobs, endedSince: number): void {
+    this.kept = kept + endedSince
+    this.#held += spared
+    this.dropped += dropped
+  }
+}
+
+function memoryJobs({ unreadCharactersMax }: OutcomeLimits): MemoryJobs {
+  return new MemoryJobs(undefined, { charactersMax: OUTCOME_CHARACTERS_MAX, unreadCharactersMax })
+}

@@ -1,0 +1,158 @@
+/** The signals of jobs in a queue that one node has. */
+import { copiedText } from '../../../../../core/base/index.ts'
+import {
+  JOB_PARTS,
+  type JobPart,
+  LASTING_KEYS_KEPT,
+  type NewJobSignal,
+  numberedPart,
+  SIGNAL_KEY_AGES,
+  waitOf,
+} from '../../../../storage/index.ts'
+import { type Closing, GENERATED_SIGNAL_ID, type JobState } from '../../../../wire/index.ts'
+import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
+import { JobMovingError } from '../../../front/jobs/job-errors.ts'
+import {
+  SIGNAL_OUTCOMES,
+  SIGNALS_MAX,
+  type SignalOrigin,
+} from '../../../front/jobs/job-life-cycle.ts'
+import { keyOf, traceIdOf } from '../../../front/jobs/job-parts.ts'
+import type { BlockAnswer, BlockedJob } from '../../../front/jobs/job-store.ts'
+import type { Predecessor, Signalled, SignalStore } from '../../../front/jobs/signal-store.ts'
+import type { StepClaim } from '../../../front/jobs/step-store.ts'
+import type { LocalQueueState } from '../local-queue-state.ts'
+import type { JobArchive } from './job-archive.ts'
+import type { JobRecords } from './job-records.ts'
+import type { JobTurns } from './job-turns.ts'
+
+export class LocalSignals implements SignalStore {
+  readonly #state: LocalQueueState
+  readonly #records: JobRecords
+  readonly #turns: JobTurns
+
+  constructor(state: LocalQueueState, turns: JobTurns) {
+    this.#state = state
+    this.#records = state.jobs
+    this.#turns = turns
+  }
+
+  add(id: string, signal: NewJobSignal, origin: SignalOrigin, caller?: string): Promise<Signalled> {
+    const { journal, name, observer } = this.#state
+    const [records, turns] = [this.#records, this.#turns]
+    const runs = origin === 'sender' ? observer?.meters?.runs : undefined
+    return turns.inTurn(id, async () => {
+      const [count, [repeated], waits] = await Promise.all([
+        turns.signalCount(id),
+        turns.parts(id, keyPart(signal)),
+        runs && turns.parts(id, JOB_PARTS.wait),
+      ])
+      const job = await turns.row(id)
+      if (turns.isMoving(job)) throw new JobMovingError(name, id)
+      const stage = records.stageOf(job)
+      const state: JobState = stage === 'running' || stage === 'closed' ? 'waiting' : stage
+      if (repeated !== undefined) return { outcome: 'repeated', state }
+      const outcome = SIGNAL_OUTCOMES[stage][origin]
+      if (job === undefined || outcome !== 'stored') return { outcome, state }
+      if (signal.start !== undefined && records.slots?.isCancelling(id))
+        return { outcome: 'ending', state }
+      if (count >= SIGNALS_MAX[origin]) return { outcome: 'full', state }
+      records.archive.writeParts(id, this.#partsOf(signal, count))
+      records.wake(job)
+      records.signalled(id, count + 1)
+      await journal?.written()
+      runs?.signalled(name, signal.name, waitOf(job, waits?.[0]?.value), caller)
+      return { outcome, state }
+    })
+  }
+
+  close(claim: StepClaim, signalsSeen: number): Promise<Closing> {
+    return this.#turns.inTurn(claim.id, async () => {
+      const count = await this.#turns.signalCount(claim.id)
+      const job = this.#turns.delivered(claim) && this.#records.queued.get(claim.id)
+      if (job === undefined) return 'lost'
+      if (count > signalsSeen) return 'signalled'
+      this.#records.apply('close', job)
+      // The delivery of a remote worker outlives a restart of the node.
+      await this.#state.journal?.written()
+      return 'closed'
+    })
+  }
+
+  start(
+    id: string,
+    job: BlockedJob,
+    signal: NewJobSignal,
+    ended?: Predecessor,
+  ): Promise<BlockAnswer> {
+    const { deadLetters, journal, messages, name } = this.#state
+    const [records, turns] = [this.#records, this.#turns]
+    return turns.inTurn(id, async () => {
+      const keys = await turns.allParts(id, JOB_PARTS.signalKey)
+      const parts = await records.archive.table.jobPartSizes(name, id, '')
+      const known = await turns.row(id)
+      if (turns.isMoving(known)) throw new JobMovingError(name, id)
+      const isSame = known?.state === ended?.job.state && known?.sinceMs === ended?.job.sinceMs
+      const isRepeated = keys.some((key) => key.name === keyPart(signal))
+      if (!isSame || isRepeated || messages.get(id) !== undefined || deadLetters.isReserved(id))
+        return { isNew: false }
+      const problem = this.#state.blockProblem(records.blocked.size, job)
+      if (problem !== undefined) return { isNew: false, problem }
+      for (const part of parts)
+        if (!part.name.startsWith(JOB_PARTS.signalKey) && !part.name.startsWith(JOB_PARTS.answer))
+          records.archive.write(['jobPart', id, part.name, null])
+      ageSignalKeys(records.archive, id, keys)
+      const { options } = job
+      const inherited = (ended?.signals ?? []).map((value, place) => ({
+        name: numberedPart(JOB_PARTS.signal, place),
+        value,
+      }))
+      const fresh = newRow(id, 'blocked', records.nowMs())
+      records.apply('start', known ?? { ...fresh, state: 'unknown' }, {
+        row: { ...fresh, key: keyOf(options), traceId: traceIdOf(options), wakeMs: 0 },
+        parts: [...blockedParts(job), ...inherited, ...this.#partsOf(signal, inherited.length)],
+      })
+      await journal?.written()
+      return { isNew: true }
+    })
+  }
+
+  followEnded(listener: (id: string) => void): void {
+    this.#records.onEnded(listener)
+  }
+
+  #partsOf(signal: NewJobSignal, place: number): JobPart[] {
+    const { key, name, start, value } = signal
+    const isLasting = start !== undefined || key.startsWith(GENERATED_SIGNAL_ID)
+    const more = start === undefined ? '' : `,"start":${start}`
+    const text = `{"name":${JSON.stringify(name)},"at":${this.#state.env.clock.wall()},"value":${value}${more}}`
+    return [
+      { name: numberedPart(JOB_PARTS.signal, place), value: copiedText(text) },
+      { name: keyPart(signal), value: isLasting ? SIGNAL_KEY_AGES.lasting : SIGNAL_KEY_AGES.fresh },
+      { name: JOB_PARTS.signalCount, value: String(place + 1) },
+    ]
+  }
+}
+
+/**
+ * Called when a run starts over. `SIGNAL_KEY_AGES` has the rules.
+ * @param keys All keys of the run.
+ */
+export function ageSignalKeys(archive: JobArchive, id: string, keys: readonly JobPart[]): void {
+  const { fresh, lasting, old, round } = SIGNAL_KEY_AGES
+  const write = (name: string, value: string | null) => archive.write(['jobPart', id, name, value])
+  const rounds = keys.map(({ value }) => value).filter((value) => value.startsWith(round))
+  const latest = Number(rounds.sort().at(-1)?.slice(round.length) ?? 0)
+  const ending = numberedPart(round, latest + 1)
+  for (const { value } of keys) if (value === lasting) rounds.push(ending)
+  const oldestKept = rounds.at(-LASTING_KEYS_KEPT) ?? round
+  for (const { name, value } of keys)
+    if (value === fresh) write(name, old)
+    else if (value === lasting) write(name, ending)
+    else if (value === old || value < oldestKept) write(name, null)
+}
+
+/** The space keeps one key from being the prefix of another. */
+function keyPart({ key }: NewJobSignal): string {
+  return `${JOB_PARTS.signalKey}${key} `
+}

@@ -1,0 +1,222 @@
+/** The transfer of the messages of a queue that belongs to one node. */
+
+import { workflowOfQueue } from '../../../../core/wire/index.ts'
+import { hasEnded } from '../../../storage/index.ts'
+import { type DeadLetter, JOB_RELAY_PREFIX, type QueueMessage } from '../../../wire/index.ts'
+import type { JobEntry } from '../../front/jobs/job-entries.ts'
+import { JobMovingError } from '../../front/jobs/job-errors.ts'
+import { isJob } from '../../front/jobs/job-store.ts'
+import { messageBytes } from '../../front/message-size.ts'
+import type { LeavingMessage, MessageTransfer } from '../../front/message-transfer.ts'
+import type { StoredMessage } from '../../front/stored-message.ts'
+import type { FollowQueue } from '../../front/subscriptions.ts'
+import { inOrder, type LocalContents } from './contents.ts'
+import type { Enqueuer } from './enqueuer.ts'
+import { LeavingJobs } from './jobs/job-transfer.ts'
+import type { LocalQueueState } from './local-queue-state.ts'
+import type { MessageLifecycle } from './message-lifecycle.ts'
+import type { MessageStore } from './storage/message-store.ts'
+
+const ENDED = ['cancelled', 'completed', 'failed', 'expired', 'removed']
+
+export class LocalTransfer implements MessageTransfer {
+  readonly #state: LocalQueueState
+  readonly #contents: LocalContents
+  readonly #enqueuer: Enqueuer
+  readonly #lifecycle: MessageLifecycle
+  /** Set only if the queue is durable. */
+  readonly #store: MessageStore | undefined
+  /** The next messages to transfer, in delivery order. */
+  #found: StoredMessage[] = []
+  /**
+   * The number of dead letters taken over from other queues. An in-memory queue uses it to number
+   * them.
+   */
+  #deadLettersTaken = 0
+  /** When {@link endedJobs} was last called for all jobs. */
+  #endedJobsMs = 0
+
+  constructor(
+    state: LocalQueueState,
+    contents: LocalContents,
+    enqueuer: Enqueuer,
+    lifecycle: MessageLifecycle,
+    store: MessageStore | undefined,
+  ) {
+    this.#state = state
+    this.#contents = contents
+    this.#enqueuer = enqueuer
+    this.#lifecycle = lifecycle
+    this.#store = store
+  }
+
+  // --- outgoing messages ---
+
+  get isLeaving(): boolean {
+    return this.#state.gate.is('transferring')
+  }
+
+  get isPaused(): boolean {
+    return this.#state.gate.is('paused')
+  }
+
+  get isEmpty(): boolean {
+    return this.isEmptyBut(0) && this.#state.deadLetters.size === 0
+  }
+
+  isEmptyBut(messages: number): boolean {
+    const { limits, reserved } = this.#state
+    return limits.inFlight === 0 && reserved.size === 0 && this.#enqueuer.backlogSize <= messages
+  }
+
+  begin(): void {
+    this.#state.gate.stop('transferring')
+    // End the pending receives, so that those consumers ask the other node.
+    this.#state.receivers.answerAllEmpty()
+  }
+
+  cancel(): void {
+    this.#state.gate.lift('transferring')
+    this.#found = []
+    this.#state.rounds.schedule()
+  }
+
+  async next(max: number, bytesMax: number): Promise<readonly LeavingMessage[]> {
+    this.#found = this.#found.filter((stored) => this.#contents.isWaiting(stored))
+    if (this.#found.length === 0) await this.#find()
+    const out: LeavingMessage[] = []
+    let bytes = 0
+    for (const [stored, message] of await this.#contents.whole(this.#found.slice(0, max))) {
+      bytes += messageBytes(message)
+      if (bytes > bytesMax && out.length > 0) break
+      out.push(this.#leavingMessage(stored, message))
+    }
+    if (out.length > 0) return out
+    for (const { letter, number } of this.#state.deadLetters.first(max)) {
+      bytes += messageBytes(letter.message)
+      if (bytes > bytesMax && out.length > 0) break
+      out.push({ number, message: letter.message, letter, stored: undefined })
+    }
+    return out
+  }
+
+  async moved(batch: readonly LeavingMessage[]): Promise<void> {
+    const { deadLetters, journal } = this.#state
+    for (const { message, number, stored } of batch) {
+      if (stored === undefined) {
+        deadLetters.remove(message.message_id)
+        journal?.record(['forget', number])
+      } else if (this.#contents.isWaiting(stored)) this.#contents.remove(stored)
+    }
+    await journal?.written()
+  }
+
+  followWith(subscribe: FollowQueue): void {
+    this.#state.subscriptions.follow(subscribe)
+  }
+
+  senderKeys(): readonly string[] {
+    return this.#state.sends.keys()
+  }
+
+  runningJobs(): string[] {
+    return this.#state.jobs.attempts.ids()
+  }
+
+  endedJobs(bytesMax: number, ids?: readonly string[]): AsyncIterable<JobEntry> {
+    if (ids !== undefined) return this.#leavingJobs(bytesMax).withIds(ids, hasEnded)
+    this.#endedJobsMs = this.#state.jobs.nowMs()
+    return this.#leavingJobs(bytesMax).inStates(ENDED)
+  }
+
+  queuedJobs(bytesMax: number, batch: readonly LeavingMessage[]): AsyncIterable<JobEntry> {
+    const ids = batch.flatMap(({ message }) => (isJob(message) ? message.message_id : []))
+    return this.#leavingJobs(bytesMax).withIds(ids, ({ state }) => state === 'queued')
+  }
+
+  async *remainingJobs(bytesMax: number): AsyncIterable<JobEntry> {
+    const jobs = this.#leavingJobs(bytesMax)
+    yield* jobs.inStates(ENDED, this.#endedJobsMs)
+    // A relay signals its run as soon as it arrives, so the runs go first.
+    for (const isRelay of [false, true])
+      for await (const entry of jobs.inStates(['blocked', 'suspended']))
+        if (entry[0].startsWith(JOB_RELAY_PREFIX) === isRelay) yield entry
+  }
+
+  #leavingJobs(bytesMax: number): LeavingJobs {
+    const { jobs, journal, name } = this.#state
+    return new LeavingJobs(name, jobs.archive, journal, bytesMax)
+  }
+
+  // --- incoming messages ---
+
+  hasOpenJob(ids?: readonly string[]): boolean {
+    const { jobs } = this.#state
+    if (ids === undefined) return jobs.queued.size + jobs.blocked.size + jobs.suspended > 0
+    return ids.map((id) => jobs.getNow(id)).some((job) => job !== undefined && !hasEnded(job))
+  }
+
+  hold(isHeld: boolean): void {
+    const { gate, isClosed, rounds } = this.#state
+    if (isHeld) gate.stop('merging')
+    else gate.lift('merging')
+    if (!isHeld && !isClosed) rounds.schedule()
+  }
+
+  async takeOverJobs(entries: readonly JobEntry[]): Promise<void> {
+    const { jobs, journal, messages, name, reserved } = this.#state
+    await journal?.flushed()
+    while (entries.some(([id]) => messages.get(id)?.place === 'recording')) await journal?.written()
+    const [movingId] = entries.find(([id]) => reserved.has(id)) ?? []
+    if (movingId !== undefined) throw new JobMovingError(name, movingId)
+    jobs.takeOver(entries)
+    await journal?.written()
+  }
+
+  takeOver(messages: readonly QueueMessage[], tried?: ReadonlySet<string>): Promise<void> {
+    const admitted = messages.filter((one) => this.#state.jobs.admitsMerged(one))
+    // Messages begin their attempts anew. But a worker must know that its run was interrupted,
+    // because a step without a record may then have had its effect.
+    const isRun = workflowOfQueue(this.#state.name) !== undefined
+    return this.#enqueuer.takeOver(admitted, isRun ? tried : undefined)
+  }
+
+  async takeOverKeys(keys: readonly string[]): Promise<void> {
+    const { sends } = this.#state
+    await this.#store?.addSenderKeys(keys.filter((key) => !sends.isAcceptedHere(key)))
+    for (const key of keys) sends.acceptedElsewhere(key)
+  }
+
+  async takeOverLetter(letter: DeadLetter): Promise<void> {
+    const number = (await this.#store?.addDeadLetter(letter)) ?? -++this.#deadLettersTaken
+    this.#lifecycle.keepLetter(letter, number)
+  }
+
+  /**
+   * Finds the next messages to transfer. It selects only messages in memory that come before all
+   * those that are only in the store.
+   */
+  async #find(): Promise<void> {
+    const backlog = this.#store?.backlog
+    for (;;) {
+      const waiting = this.#contents.waiting()
+      const ready = inOrder(waiting)
+      const end = ready.findIndex((stored) => backlog?.goesBefore(stored) === true)
+      this.#found = end === -1 ? ready : ready.slice(0, end)
+      if (this.#found.length > 0) return
+      if (backlog === undefined || (backlog.size === 0 && backlog.fetching === undefined)) {
+        this.#found = waiting.sort((a, b) => a.readyMs - b.readyMs)
+        return
+      }
+      await backlog.fetchAny()
+    }
+  }
+
+  #leavingMessage(stored: StoredMessage, message: QueueMessage): LeavingMessage {
+    const { order: number, place, readyMs } = stored
+    const delay_seconds =
+      place === 'delayed' ? Math.max(0, (readyMs - this.#state.env.clock.monotonic()) / 1000) : 0
+    const options = { ...message.options, delay_seconds }
+    return { number, message: { ...message, options }, letter: undefined, stored }
+  }
+}

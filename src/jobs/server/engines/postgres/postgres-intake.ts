@@ -1,0 +1,305 @@
+/** Adds the admitted messages of a queue to PostgreSQL, which recognises repeats and duplicates. */
+
+import { encodeJson, errorLine, queueRefusal } from '../../../../core/wire/index.ts'
+import type { SharedMessage } from '../../../storage/index.ts'
+import type {
+  ConcreteQueueOptions,
+  QueueMessage,
+  QueueMessageGuarantee,
+  QueueSendOptions,
+  QueueSendResult,
+} from '../../../wire/index.ts'
+import { sendOptions } from '../../front/config.ts'
+import { fingerprintOf } from '../../front/deduplication.ts'
+import { SharedQueueError } from '../../front/errors.ts'
+import { REPEAT_WINDOW_MS } from '../../front/idempotent-sends.ts'
+import type { Admitted, Intake, LookedUp, Send } from '../../front/intake.ts'
+import { isJob } from '../../front/jobs/job-store.ts'
+import { isFair, orderKeyIn } from '../../front/key-options.ts'
+import { storedText } from '../../front/message-format.ts'
+import type { SentMessage } from '../../front/message-operations.ts'
+import type { PreparedSend, SharedView } from '../../front/queue.ts'
+import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from '../../front/room.ts'
+import { type SlotClaim, type SlotLine, slotClaimOf, slotNeedOf } from '../../front/slot-claim.ts'
+import { jobFactsOf, rivalsOf } from './job-facts.ts'
+import type { SharedDeliveries } from './postgres-deliveries.ts'
+import type { SharedRows } from './postgres-rows.ts'
+import { PUSH_GRACE_SECONDS } from './pushed-messages.ts'
+import { unstorableRefusal } from './unstorable-text.ts'
+
+export class SharedIntake implements Intake {
+  readonly recognisesSends = true
+  readonly #rows: SharedRows
+  readonly #deliveries: Pick<SharedDeliveries, 'mayDeliverOnInsert'>
+  #repeats = 0
+
+  constructor(rows: SharedRows, deliveries: Pick<SharedDeliveries, 'mayDeliverOnInsert'>) {
+    this.#rows = rows
+    this.#deliveries = deliveries
+  }
+
+  get waiting(): number {
+    return this.#rows.counts.waiting
+  }
+
+  get held(): number {
+    return this.#rows.counts.held
+  }
+
+  /**
+   * The number of repeated sends since the latest poll. Another node may have just added those
+   * messages, so they count when publications are distributed by load, but they do not count
+   * against a limit.
+   */
+  get repeats(): number {
+    return this.#repeats
+  }
+
+  polled(): void {
+    this.#repeats = 0
+  }
+
+  waitingOf(): undefined {
+    return undefined
+  }
+
+  mayReplace(): boolean {
+    return true
+  }
+
+  freeId(asked: string | undefined): string {
+    return asked ?? this.#rows.state.env.random.ulid()
+  }
+
+  checkGuarantee(guarantee: QueueMessageGuarantee): void {
+    checkSharedGuarantee(this.#rows.state.name, guarantee)
+  }
+
+  async lookUp(sends: readonly Send[]): Promise<readonly LookedUp[]> {
+    const { number, state, store } = this.#rows
+    const texts = sends.flatMap(({ fingerprint, repeatKey }) => [
+      fingerprint,
+      repeatKey && repeatText(repeatKey),
+    ])
+    const [known, waiting] = await Promise.all([
+      store.knownSends(
+        number,
+        texts.filter((text) => text !== undefined),
+      ),
+      isFair(state.config)
+        ? this.#countByKey(sends.map(({ options }) => fairKeyIn(options)))
+        : undefined,
+    ])
+    // Held runs are counted last, so that one which begins meanwhile does not count twice.
+    const lines = await this.#linesOf(sends.flatMap(({ claim }) => claim ?? []))
+    return sends.map(({ claim, fingerprint, options, repeatKey }) => {
+      const repeated = repeatKey === undefined ? undefined : known.get(repeatText(repeatKey))
+      const id = repeated ?? (fingerprint === undefined ? undefined : known.get(fingerprint))
+      return {
+        earlier: id === undefined ? undefined : { id, isRepeated: repeated !== undefined },
+        waitingOfKey: waiting?.get(fairKeyIn(options)),
+        line: claim && lines.shift(),
+      }
+    })
+  }
+
+  async add(admitted: Admitted): Promise<QueueSendResult> {
+    const { state } = this.#rows
+    state.arrivals.begin(admitted)
+    try {
+      return await this.#insert(admitted)
+    } catch (error) {
+      state.arrivals.end(admitted)
+      this.#rows.recentJobs.notAdded(admitted.message.message_id)
+      return state.refused(
+        admitted.message.message_id,
+        queueRefusal('storage_failed', errorLine(error)),
+      )
+    }
+  }
+
+  addAll(admitted: readonly Admitted[]): Promise<readonly QueueSendResult[]> {
+    return Promise.all(admitted.map((one) => this.add(one)))
+  }
+
+  /** @param firstId The id that a refusal reports, also after a try under another id. */
+  async #insert(
+    admitted: Admitted,
+    firstId = admitted.message.message_id,
+  ): Promise<QueueSendResult> {
+    const { counts, number, recentJobs, state, store, wakeUps } = this.#rows
+    const { message, noRoom } = admitted
+    const { message_id: id } = message
+    if (isJob(message)) recentJobs.adding(id)
+    this.#rows.slots.adding(message)
+    const row = this.#rowOf(admitted)
+    // A repeat key other than the id belongs to a job that has been in the queue before.
+    const isOffered =
+      this.#deliveries.mayDeliverOnInsert &&
+      (admitted.repeatKey ?? id) === id &&
+      store.mayOffer(number, row)
+    const adding = store.add(number, row, isOffered)
+    // A waiting consumer fetches now, and so takes the message along.
+    if (isOffered) wakeUps.wakeThisNode('added')
+    const added = await adding
+    if (!added.isNew) recentJobs.notAdded(id)
+    // The id is already in use, so retry with a new one. A full queue gives the same answer if
+    // there is nothing to replace, so there only an id of the sender is worth another try.
+    if (added.isTaken === true && (noRoom === undefined || id === admitted.repeatKey))
+      return this.#insert(
+        { ...admitted, message: { ...message, message_id: state.env.random.ulid() } },
+        firstId,
+      )
+    state.arrivals.end(admitted)
+    if (added.isTaken === true && noRoom !== undefined) return state.refused(firstId, noRoom)
+    if (added.isNew) {
+      counts.add(slotNeedOf(state.config, message.options) === 'held' ? 'held' : 'waiting', 1)
+      const result = state.accepted(message)
+      const { delay_seconds: delay, replace_key: replaceKey } = message.options
+      if (delay === 0 && added.isDelivered !== true)
+        wakeUps.wakeAllNodes(replaceKey === undefined ? 'added' : 'any')
+      return result
+    }
+    if (added.isRepeated !== true) return state.refused(id, queueRefusal('duplicate_message'))
+    this.#repeats++
+    return state.repeated(added.id)
+  }
+
+  /** See {@link SharedView.waitingOfKey}. */
+  async waitingOfKey(given: QueueSendOptions): Promise<number | undefined> {
+    const { config, defaults, name } = this.#rows.state
+    const options = sendOptions(name, given, defaults)
+    if (!dependsOnKey(config, options, this.#waitingBefore(options))) return undefined
+    const key = fairKeyIn(options)
+    // No message can have such a key, and `prepare` refuses it.
+    if (key.includes('\0')) return undefined
+    return (await this.#countByKey([key])).get(key)
+  }
+
+  /** See {@link SharedView.slotLine}. */
+  async slotLine(given: QueueSendOptions, id: string | undefined): Promise<SlotLine | undefined> {
+    const { config, defaults, name } = this.#rows.state
+    const claim = slotClaimOf(config, sendOptions(name, given, defaults), id)
+    if (claim === undefined || !dependsOnLine(config, this.waiting + this.held)) return undefined
+    return (await this.#linesOf([claim]))[0]
+  }
+
+  /** See {@link SharedView.prepare}. */
+  prepare(
+    ...[topic, payload, given, asked, waitingOfKey, line]: Parameters<SharedView['prepare']>
+  ): PreparedSend {
+    const { state } = this.#rows
+    const options = sendOptions(state.name, given, state.defaults)
+    const refusal =
+      state.contentRefusal({ topic, payload, options }) ??
+      unstorableRefusal(topic, options) ??
+      roomRefusal(state.config, options, this.#waitingBefore(options), waitingOfKey, line)
+    if (refusal !== undefined) {
+      state.tally.refused(refusal)
+      return { problem: refusal.text, code: refusal.code }
+    }
+    const message = state.createMessage(
+      this.freeId(asked),
+      topic,
+      payload,
+      'at_least_once',
+      options,
+    )
+    const fingerprint = this.#fingerprintOf(message)
+    this.#rows.slots.adding(message)
+    if (options.delay_seconds === 0)
+      this.#rows.store.commits.add(this.#rows.number, message.message_id)
+    return { row: encodeJson(this.#rowOf({ message, fingerprint, repeatKey: asked })) }
+  }
+
+  /**
+   * Returns the row for a dead letter that comes from another queue.
+   * @throws {QueueOptionError} If the message's options are invalid.
+   * @throws {SharedQueueError} If this queue keeps no dead letters.
+   */
+  letterRow({ guarantee, id, options, payload, topic }: SentMessage): SharedMessage {
+    const { state } = this.#rows
+    if (!state.config.enable_dead_letter_queue)
+      throw new SharedQueueError(`queue ${state.name} keeps no dead letters`)
+    const all = sendOptions(state.name, options, state.defaults)
+    return this.#rowOf({ message: state.createMessage(id, topic, payload, guarantee, all) })
+  }
+
+  /**
+   * Counts the waiting messages of each fair key. Without a per-key limit, it only matters whether
+   * a key has any.
+   */
+  #countByKey(keys: readonly string[]): Promise<ReadonlyMap<string, number>> {
+    const { number, state, store } = this.#rows
+    return store.waitingByKey(number, [...new Set(keys)], state.config.max_size_per_key ?? 1)
+  }
+
+  #linesOf(claims: readonly SlotClaim[]): Promise<SlotLine[]> {
+    const { number, state, store } = this.#rows
+    const runs = claims.map(({ fairKey, id, replaces }) => ({
+      fairKey,
+      rivals: rivalsOf(id, replaces),
+    }))
+    return store.jobs.slots.linesOf(number, runs, state.config.max_size_per_key ?? 1)
+  }
+
+  #waitingBefore(options: ConcreteQueueOptions): number {
+    return this.waiting + (slotClaimOf(this.#rows.state.config, options) ? this.held : 0)
+  }
+
+  #fingerprintOf({ options, payload, topic }: QueueMessage): Admitted['fingerprint'] {
+    const { config } = this.#rows.state
+    if (!config.enable_deduplication) return undefined
+    const text = fingerprintOf(topic, payload, options.headers)
+    return { text, forMs: config.deduplication_window_seconds * 1000 }
+  }
+
+  #rowOf({
+    fingerprint,
+    message,
+    mustReplace = false,
+    repeatKey,
+  }: Pick<Admitted, 'message'> & Partial<Admitted>): SharedMessage {
+    const { state } = this.#rows
+    const { message_id: id, options, topic } = message
+    return {
+      id,
+      topic,
+      rank: state.rankOf(message),
+      key: orderKeyIn(options) ?? null,
+      fairKey: isFair(state.config) ? fairKeyIn(options) : undefined,
+      replaceKey: options.replace_key,
+      mustReplace,
+      body: storedText(message, state.storedDefaults),
+      jobFacts: isJob(message) ? jobFactsOf(message) : undefined,
+      delaySeconds: options.delay_seconds,
+      deliveriesMax: state.deliveriesMax(message),
+      pulledSeconds: options.visibility_timeout_seconds,
+      pushedSeconds: options.acknowledgment_timeout_seconds + PUSH_GRACE_SECONDS,
+      fingerprint: fingerprint && { text: fingerprint.text, seconds: fingerprint.forMs / 1000 },
+      repeatKey:
+        repeatKey === undefined
+          ? undefined
+          : { text: repeatText(repeatKey), seconds: REPEAT_WINDOW_MS / 1000 },
+    }
+  }
+}
+
+/**
+ * Adds a prefix, because repeat keys share a table with fingerprints. A fingerprint never contains
+ * a space.
+ */
+function repeatText(repeatKey: string): string {
+  return `id ${repeatKey}`
+}
+
+/**
+ * @throws {SharedQueueError} If the guarantee is `broadcast` or `quorum`, which queues in
+ *   PostgreSQL do not support.
+ */
+export function checkSharedGuarantee(queue: string, guarantee: QueueMessageGuarantee): void {
+  if (guarantee !== 'broadcast' && guarantee !== 'quorum') return
+  throw new SharedQueueError(
+    `queue ${queue} is kept in PostgreSQL, which does not support ${guarantee} delivery, because a node does not know the subscribers of other nodes. Send with at_least_once, or keep the queue on a node with persistence mode sqlite`,
+  )
+}

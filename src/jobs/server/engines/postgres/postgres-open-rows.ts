@@ -1,0 +1,54 @@
+/** Groups the unfinished messages and jobs of a shared queue, for all nodes together. */
+
+import { workflowOfQueue } from '../../../../core/wire/index.ts'
+import type { OpenRows } from '../../../storage/index.ts'
+import type { JobsSummary } from '../../../wire/index.ts'
+import { filledUpTo, type OpenGroup, withUnexamined } from '../../front/counts/open-groups.ts'
+import type { SharedRows } from './postgres-rows.ts'
+
+export class SharedOpenRows {
+  readonly #rows: SharedRows
+  /**
+   * The first delivery that was in flight at the latest look, and when this node first saw it. A
+   * row forgets the start of its delivery when the consumer extends the deadline.
+   */
+  #longest: { readonly delivery: string | null; readonly sinceMs: number } | undefined
+
+  constructor(rows: SharedRows) {
+    this.#rows = rows
+  }
+
+  /** The counts of the latest poll are used only for what the statement has left unread. */
+  async groups({ blocked, suspended = 0 }: JobsSummary): Promise<OpenGroup[]> {
+    const { counts, number, state, store } = this.#rows
+    const found = await store.openWork.groups(number)
+    const isCut = (source: OpenRows['source']) =>
+      found.some((rows) => rows.source === source && rows.isCut)
+    const total = (source: OpenRows['source'], count: number) => (isCut(source) ? count : 0)
+    const from = (source: OpenRows['source']) =>
+      found.filter((rows) => rows.source === source).map((rows) => this.#groupOf(rows))
+    const timed = from('timed')
+    const inFlight = timed.filter((group) => group.state === 'in_flight')
+    const delayed = timed.filter((group) => group.state !== 'in_flight')
+    const mayHaveRelays = workflowOfQueue(state.name) !== undefined
+    return [
+      ...filledUpTo(total('ready', counts.waiting - counts.delayed), from('ready'), 'ready'),
+      ...filledUpTo(total('timed', counts.inFlight), inFlight, 'in_flight'),
+      ...filledUpTo(total('timed', counts.delayed), delayed, 'delayed'),
+      ...filledUpTo(total('blocked', mayHaveRelays ? 0 : blocked), from('blocked'), 'blocked'),
+      ...withUnexamined(total('suspended', suspended), from('suspended')),
+    ]
+  }
+
+  #groupOf({ count, firstDelivery, id, key, oldestMs, reason, state }: OpenRows): OpenGroup {
+    const seenMs = state === 'in_flight' ? this.#seenForMs(firstDelivery) : 0
+    const group = { state, count, id, oldestMs: Math.max(seenMs, oldestMs) }
+    return { ...group, key: key ?? undefined, reason: reason ?? undefined }
+  }
+
+  #seenForMs(delivery: string | null): number {
+    const nowMs = this.#rows.state.env.clock.monotonic()
+    if (this.#longest?.delivery !== delivery) this.#longest = { delivery, sinceMs: nowMs }
+    return nowMs - this.#longest.sinceMs
+  }
+}

@@ -1,0 +1,158 @@
+/** Operations on individual messages of a queue that nodes share in a database. */
+
+import type { SharedLetter, SharedMessage, SharedQueueStore } from '../../../storage/index.ts'
+import type {
+  ConcreteQueueOptions,
+  DeadLetter,
+  DeadLetterReason,
+  DeathRecord,
+  QueueMessage,
+} from '../../../wire/index.ts'
+import { errorOf } from '../../front/dead-letters.ts'
+import { REPEAT_WINDOW_MS } from '../../front/idempotent-sends.ts'
+import { messageIn } from '../../front/message-format.ts'
+import {
+  type ChosenMessages,
+  HELD_MAX,
+  type HeldMessage,
+  type LetterNote,
+  type MessageOperations,
+  type SentMessage,
+} from '../../front/message-operations.ts'
+
+export interface SharedOperationsDeps {
+  readonly number: number
+  readonly store: SharedQueueStore
+  /** Returns the options of a stored message that lists none. */
+  defaults(): ConcreteQueueOptions
+  /** Returns how many more waiting messages the queue can hold. */
+  room(): number
+  /** Reports by how much the numbers of waiting messages and dead letters have changed. */
+  changed(waiting: number, dead: number): void
+  /**
+   * Returns the database row for a dead letter.
+   * @throws {QueueOptionError} If an option is invalid.
+   * @throws {Error} If the queue keeps no dead letters.
+   */
+  letterRow(sent: SentMessage): SharedMessage
+}
+
+/**
+ * A reservation lasts as long as the target queue recognises repeats, because the target's node may
+ * answer only after several attempts of a minute each. If this node stops and does not restart, its
+ * reserved messages are released after this time.
+ */
+const RESERVED_SECONDS = REPEAT_WINDOW_MS / 1000
+
+export class SharedOperations implements MessageOperations {
+  readonly #deps: SharedOperationsDeps
+  /** The selections for which {@link reserve} has been called in this run of the node. */
+  readonly #begun = new WeakSet<ChosenMessages>()
+
+  constructor(deps: SharedOperationsDeps) {
+    this.#deps = deps
+  }
+
+  async letters(): Promise<readonly LetterNote[]> {
+    const { number, store } = this.#deps
+    return (await store.letterErrors(number)).map(({ detail, diedAt, id, reason }) => ({
+      id,
+      error: errorOf({ detail, reason: reason as DeadLetterReason }),
+      diedAt,
+    }))
+  }
+
+  async lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]> {
+    const { defaults, number, store } = this.#deps
+    return (await store.letters(number, null, ids)).map((row) => letterIn(row, defaults()))
+  }
+
+  async redrive(ids: readonly string[]): Promise<number> {
+    const { changed, number, room, store } = this.#deps
+    const redriven = await store.redrive(number, room(), ids)
+    changed(redriven, -redriven)
+    return redriven
+  }
+
+  async removeLetters(ids: readonly string[]): Promise<number> {
+    const { changed, number, store } = this.#deps
+    const removed = await store.removeLetters(number, ids)
+    changed(0, -removed)
+    return removed
+  }
+
+  heldBy(consumer: string): Promise<readonly HeldMessage[]> {
+    const { number, store } = this.#deps
+    return store.heldBy(number, consumer, HELD_MAX)
+  }
+
+  async removeWaiting(ids: readonly string[]): Promise<number> {
+    const { changed, number, store } = this.#deps
+    const removed = await store.removeWaiting(number, ids)
+    changed(-removed, 0)
+    return removed
+  }
+
+  async reserve(max: number, chosen: ChosenMessages): Promise<readonly QueueMessage[]> {
+    const { defaults, number, store } = this.#deps
+    let bodies: readonly string[] = []
+    if (!this.#begun.has(chosen)) {
+      this.#begun.add(chosen)
+      // Start with the messages that an earlier run reserved. The target may already have them, and
+      // accepts them only once. Left here, they would be delivered twice.
+      bodies = await store.reservedFor(number, chosen.move, RESERVED_SECONDS)
+    }
+    if (bodies.length === 0) bodies = await store.reserve(number, max, chosen, RESERVED_SECONDS)
+    return bodies.map((body) => messageIn(body, defaults()))
+  }
+
+  async settle(
+    { move }: ChosenMessages,
+    moved: readonly string[],
+    unmoved: readonly string[],
+  ): Promise<void> {
+    const { changed, number, store } = this.#deps
+    if (moved.length > 0) await store.settleReserved(number, move, moved, true)
+    if (unmoved.length > 0) await store.settleReserved(number, move, unmoved, false)
+    changed(-moved.length, 0)
+  }
+
+  async reserveLetters(move: string, ids: readonly string[]): Promise<readonly DeadLetter[]> {
+    const { defaults, number, store } = this.#deps
+    const rows = await store.reserveLetters(number, move, ids, RESERVED_SECONDS)
+    return rows.map((row) => letterIn(row, defaults()))
+  }
+
+  async settleLetters(
+    move: string,
+    moved: readonly string[],
+    unmoved: readonly string[],
+  ): Promise<void> {
+    const { changed, number, store } = this.#deps
+    if (moved.length > 0) await store.settleLetters(number, move, moved, true)
+    if (unmoved.length > 0) await store.settleLetters(number, move, unmoved, false)
+    changed(0, -moved.length)
+  }
+
+  async addLetter(sent: SentMessage, death: DeathRecord): Promise<void> {
+    const { changed, letterRow, number, store } = this.#deps
+    const { attempts, detail, died_at: diedAt, last_delivered_to, reason } = death
+    const consumers = JSON.stringify(last_delivered_to)
+    await store.addLetter(number, letterRow(sent), { attempts, consumers, detail, diedAt, reason })
+    changed(0, 1)
+  }
+}
+
+export function letterIn(
+  { attempts, body, consumers, detail, diedAt, reason }: SharedLetter,
+  defaults: ConcreteQueueOptions,
+): DeadLetter {
+  return {
+    message: messageIn(body, defaults),
+    reason: reason as DeadLetterReason,
+    detail,
+    attempts,
+    last_delivered_to: JSON.parse(consumers) as string[],
+    died_at: diedAt,
+  }
+}

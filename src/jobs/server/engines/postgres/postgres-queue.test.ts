@@ -1,0 +1,62 @@
+import { expect, it } from 'vitest'
+import { createVirtualEnv } from '../../../../core/base/index.ts'
+import type { SharedQueueStore } from '../../../storage/index.ts'
+import { QUEUES_PRESETS, queueConfig } from '../../front/config.ts'
+import { SharedQueue } from './postgres-queue.ts'
+
+it('a shared queue with a rate asks its store again when there may be more, and not before', async () => {
+  const env = createVirtualEnv({ seed: 1 })
+  const config = queueConfig('q', { max_deliveries_per_second: 0.5 }, QUEUES_PRESETS.standard.queue)
+  let takes = 0
+  const store = {
+    fetch: async () => {
+      takes++
+      return { messages: [], waitSeconds: 2 }
+    },
+    wakes: { wake() {} },
+    jobs: { signals: { followLate: () => () => {} } },
+  } as unknown as SharedQueueStore
+  const queue = new SharedQueue({
+    env,
+    name: 'q',
+    config,
+    number: 1,
+    id: 'q',
+    store,
+    onDelivered: () => {},
+  })
+  void queue.receive({ subscriberId: 'w', waitSeconds: 20 })
+  await env.advance(1_900)
+  const before = takes
+  await env.advance(200)
+  expect([before, takes]).toEqual([1, 2])
+  await env.advance(10_000)
+  expect(takes).toBe(7)
+  queue.close()
+})
+
+it('a message that returns because its subscriber has gone is no failure of consumers', async () => {
+  const env = createVirtualEnv({ seed: 1 })
+  const taken = [{ attempt: 1, body: '["m","q","at_least_once",0,null]\n1' }]
+  const failures: unknown[] = []
+  const store = {
+    fetch: async () => ({ messages: taken.splice(0), waitSeconds: 0 }),
+    fail: async (_queue: number, _claim: unknown, { detail }: { detail: string }) => {
+      failures.push(detail)
+      return { isDead: false }
+    },
+    wakes: { wake() {} },
+    jobs: { signals: { followLate: () => () => {} } },
+  } as unknown as SharedQueueStore
+  const config = queueConfig('q', {}, QUEUES_PRESETS.standard.queue)
+  const onDelivered = () => {}
+  const queue = new SharedQueue({ env, name: 'q', config, number: 1, id: 'q', store, onDelivered })
+  const subscription = { subscriberId: 's', topicPattern: '#', autoAcknowledge: false }
+  const id = queue.subscribe({ ...subscription, deliver: () => {} })
+  await env.advance(0)
+  queue.unsubscribe(id, true)
+  await env.advance(0)
+  expect(failures).toEqual(['its subscriber has gone'])
+  expect(queue.outcomes.streak(env.clock.monotonic())).toBeUndefined()
+  queue.close()
+})

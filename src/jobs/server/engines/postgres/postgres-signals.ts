@@ -1,0 +1,106 @@
+/** The signals of jobs in a queue that nodes share. The database applies the rules. */
+import type { Cancel } from '../../../../core/base/index.ts'
+import type { NewJobSignal, SharedQueueStore } from '../../../storage/index.ts'
+import type { Closing, JobState } from '../../../wire/index.ts'
+import {
+  SIGNALS_MAX,
+  type SignalOrigin,
+  type SignalOutcome,
+} from '../../front/jobs/job-life-cycle.ts'
+import { keyOf, traceIdOf } from '../../front/jobs/job-parts.ts'
+import type { BlockAnswer, BlockedJob } from '../../front/jobs/job-store.ts'
+import type { Predecessor, Signalled, SignalStore } from '../../front/jobs/signal-store.ts'
+import type { StepClaim } from '../../front/jobs/step-store.ts'
+import type { QueueState } from '../../front/queue-state.ts'
+import type { SharedStepsQueue } from './postgres-steps.ts'
+
+/** What {@link SharedSignals} needs from the jobs of its queue. */
+export interface SignalledJobs {
+  /** Returns why the queue takes no further blocked job like this one, if it does not. */
+  blockProblem(job: BlockedJob): string | undefined
+  /** A job has become blocked under an id that another job may have had. */
+  blockedAgain(id: string): void
+}
+
+export class SharedSignals implements SignalStore {
+  readonly #state: QueueState
+  readonly #store: SharedQueueStore['jobs']
+  readonly #queue: SharedStepsQueue
+  readonly #jobs: SignalledJobs
+  #onEnded: ((id: string) => void) | undefined
+  readonly stop: Cancel
+
+  constructor(
+    state: QueueState,
+    store: SharedQueueStore['jobs'],
+    queue: SharedStepsQueue,
+    jobs: SignalledJobs,
+  ) {
+    this.#state = state
+    this.#store = store
+    this.#queue = queue
+    this.#jobs = jobs
+    this.stop = store.signals.followLate(queue.number, (id) => this.ended(id))
+  }
+
+  async add(
+    id: string,
+    signal: NewJobSignal,
+    origin: SignalOrigin,
+    caller?: string,
+  ): Promise<Signalled> {
+    const { name, observer } = this.#state
+    const { outcome, state, wait } = await this.#store.signals.add(
+      { ...signal, queue: this.#queue.number, id },
+      { origin, max: SIGNALS_MAX[origin] },
+    )
+    if (outcome === 'stored' && origin === 'sender')
+      observer?.meters?.runs.signalled(
+        name,
+        signal.name,
+        wait ? JSON.parse(wait) : undefined,
+        caller,
+      )
+    // The worker of a running job watches for signals.
+    if (state === 'suspended' || state === 'queued') this.#queue.changed()
+    return {
+      outcome: outcome as SignalOutcome,
+      state: (state === 'queued' ? 'waiting' : state) as JobState,
+    }
+  }
+
+  close(claim: StepClaim, signalsSeen: number): Promise<Closing> {
+    return this.#store.steps.close({ ...claim, queue: this.#queue.number, signalsSeen })
+  }
+
+  async start(
+    id: string,
+    job: BlockedJob,
+    signal: NewJobSignal,
+    ended?: Predecessor,
+  ): Promise<BlockAnswer> {
+    const problem = this.#jobs.blockProblem(job)
+    if (problem !== undefined) return { isNew: false, problem }
+    const { after: _, ...message } = job
+    const isNew = await this.#store.signals.begin(
+      { ...signal, queue: this.#queue.number, id },
+      {
+        message: JSON.stringify(message),
+        jobKey: keyOf(job.options),
+        traceId: traceIdOf(job.options),
+        endedMs: ended?.job.sinceMs,
+        inherited: ended?.signals ?? [],
+      },
+    )
+    if (isNew) this.#jobs.blockedAgain(id)
+    return { isNew }
+  }
+
+  followEnded(listener: (id: string) => void): void {
+    this.#onEnded = listener
+  }
+
+  ended(id: string): void {
+    this.#onEnded?.(id)
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * The queue system for a client that has only the database. It has the engine and the functions of
+ * a node, but no fabric and no background work. Each call has done all its work when it returns.
+ */
+
+import type { SystemFunction } from '../../cluster/contract/index.ts'
+import type { Env } from '../../core/base/index.ts'
+import type { ClientStore } from '../storage/index.ts'
+import type { QueueSendResult } from '../wire/index.ts'
+import { checkMessageId } from './front/config.ts'
+import { roomWithin } from './front/frame-room.ts'
+import type { Queue } from './front/queue.ts'
+import { jobFunctions } from './functions/job-functions.ts'
+import { scheduleFunctions } from './functions/schedule-functions.ts'
+import { sendFunctions } from './functions/send-functions.ts'
+import { transactionFunction } from './functions/transaction-function.ts'
+import { NodeJobs } from './jobs/node-jobs.ts'
+import { ClientCatalog } from './registry/client-catalog.ts'
+import { QueueRegistry } from './registry/queue-registry.ts'
+import { FabricQueues } from './remote/fabric-queues.ts'
+import type { RemoteSendInit } from './remote/federation.ts'
+import { type JobFunctionsDeps, QueueAccess } from './serving/queue-access.ts'
+
+/** The default size limit of a node's frames. A worker could not receive a larger message. */
+const FRAME_BYTES_MAX = 20 * 1024 * 1024
+
+/** The functions that a client may call. Those that add messages must know the queue's size. */
+const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
+  ['queue_send', 'adds'],
+  ['queue_send_many', 'adds'],
+  ['queue_prepare_send', 'adds'],
+  ['queue_job_submit', 'adds'],
+  ['queue_job_submit_many', 'adds'],
+  ['queue_job_start_or_signal', 'adds'],
+  ['queue_job_retry', 'adds'],
+  ['queue_job_signal', 'other'],
+  ['queue_job_prepare_signal', 'other'],
+  ['queue_job_request', 'other'],
+  ['queue_job_status', 'other'],
+  ['queue_job_output', 'other'],
+  ['queue_job_cancel', 'other'],
+  ['queue_job_list', 'other'],
+  ['queue_job_details', 'other'],
+  ['queue_job_export', 'other'],
+  ['queue_schedule', 'other'],
+  ['queue_unschedule', 'other'],
+  ['queue_schedule_pause', 'other'],
+  ['queue_schedule_resume', 'other'],
+  ['queue_schedule_trigger', 'adds'],
+  ['queue_schedule_backfill', 'adds'],
+  ['queue_job_fork', 'adds'],
+])
+
+export class ClientQueues {
+  readonly #store: ClientStore
+  readonly #catalog: ClientCatalog
+  readonly #jobs: NodeJobs
+  readonly #functions: readonly SystemFunction[]
+  /** The releases of blocked jobs that are under way. */
+  readonly #releases = new Set<Promise<void>>()
+
+  /** @param env Its timers must not keep the process alive. */
+  constructor(env: Env, store: ClientStore) {
+    const catalog = new ClientCatalog({ env, store, messageBytesMax: roomWithin(FRAME_BYTES_MAX) })
+    const queues = new QueueRegistry(catalog)
+    const deps: JobFunctionsDeps = {
+      host: {
+        env,
+        settings: { clusterId: store.cluster, clientMessageBytesMax: FRAME_BYTES_MAX },
+        nodeId: () => 'client',
+      },
+      queues,
+      anywhere: new DatabaseQueues(queues, store.cluster),
+      joined: () => undefined,
+      claims: undefined,
+    }
+    const access = new QueueAccess(deps)
+    const jobs = new NodeJobs(env, queues, access, catalog)
+    this.#store = store
+    this.#catalog = catalog
+    this.#jobs = jobs
+    this.#functions = [
+      ...sendFunctions(deps),
+      transactionFunction(access, undefined, jobs.priorities),
+      ...jobFunctions(access, jobs, deps),
+      ...scheduleFunctions(access, queues, jobs),
+    ]
+    queues.observe({
+      created: (queue) =>
+        queue.jobs.followBlocked((id, isBlocked) => isBlocked && this.#release(queue, id)),
+      removed: (queue) => jobs.outputs.forget(queue),
+    })
+  }
+
+  /** Returns undefined for a function that needs a node. */
+  functionNamed(fun: string): SystemFunction | undefined {
+    return FUNCTIONS.has(fun) ? this.#functions.find(({ name }) => name === fun) : undefined
+  }
+
+  /** Reads a queue that a call of this function needs. Rejects with `StorageError`. */
+  lookUp(queue: string, fun?: string): Promise<void> {
+    return this.#catalog.lookUp(queue, FUNCTIONS.get(fun ?? '') === 'adds')
+  }
+
+  /** Waits for the work that the calls so far have caused. */
+  async finish(): Promise<void> {
+    await Promise.all(this.#releases)
+    await this.#jobs.holdsReleased()
+    await this.#store.wakes.sent()
+  }
+
+  close(): void {
+    this.#jobs.close()
+    this.#catalog.close()
+  }
+
+  /**
+   * `startOrSignal` and `retry` store a blocked job that waits for nothing. It is released
+   * here, because a node behind a pooler looks for blocked jobs only every ten seconds.
+   */
+  #release(queue: Queue, id: string): void {
+    const release = this.#jobs
+      .releaseIfFree(queue, id)
+      .catch(() => false)
+      .then((isReleased) => {
+        if (!isReleased) this.#catalog.leaveToNodes(queue, id)
+        this.#releases.delete(release)
+      })
+    this.#releases.add(release)
+  }
+}
+
+/** Without a fabric, a queue exists only if it is in the database. */
+class DatabaseQueues extends FabricQueues {
+  readonly #queues: QueueRegistry
+
+  constructor(queues: QueueRegistry, clusterId: string) {
+    super(queues, clusterId)
+    this.#queues = queues
+  }
+
+  override async send(
+    name: string,
+    payload: unknown,
+    { guarantee, messageId, options, topic = name }: RemoteSendInit = {},
+  ): Promise<QueueSendResult> {
+    const id = messageId === undefined ? undefined : checkMessageId(name, messageId)
+    return this.#queues.send(name, { topic, payload, guarantee, options, id })
+  }
+
+  override async isKnown(name: string): Promise<boolean> {
+    return this.#queues.get(name) !== undefined
+  }
+}

@@ -1,0 +1,291 @@
+/**
+ * Decides whether a queue accepts a message. The checks are the same for every storage, and the
+ * first one that applies determines the result:
+ *
+ * 1. A repeat of an accepted id succeeds, and adds nothing.
+ * 2. The queue is closed.
+ * 3. The content is a duplicate.
+ * 4. The message has a key that the queue does not support, or is too large.
+ * 5. The queue, or the message's key in it, is full. Runs that wait for a slot count only against
+ *    other such runs, because the runs that have their slots must be able to resume.
+ * 6. The message is `fire_and_forget`, and the queue is paused.
+ *
+ * Most sends are decided immediately. Near a limit, the result can depend on messages that are
+ * still being stored, or on data that only the storage has. Such a send waits, and later sends wait
+ * behind it, so a burst gets the same results as the same sends made one after another.
+ */
+import { isThenable } from '../../../core/base/index.ts'
+import {
+  errorLine,
+  type QueueRefusal,
+  queueRefusal,
+  type RawJson,
+} from '../../../core/wire/index.ts'
+import type { QueueSendResult } from '../../wire/index.ts'
+import { andThen } from './and-then.ts'
+import { fingerprintOf } from './deduplication.ts'
+import { deliverAtOnce } from './fire-and-forget.ts'
+import type { Admitted, Intake, LookedUp, MaybePromise, OutgoingMessage, Send } from './intake.ts'
+import { isJob } from './jobs/job-store.ts'
+import type { BlockingEngine } from './queue-engine.ts'
+import type { QueueState } from './queue-state.ts'
+import { rawOf } from './raw-payload.ts'
+import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from './room.ts'
+import { slotClaimOf } from './slot-claim.ts'
+
+type Answer = MaybePromise<QueueSendResult>
+
+interface WaitingSend {
+  readonly send: Send
+  readonly answer: (answer: Answer) => void
+}
+
+/**
+ * How long waiting sends wait for messages that are being stored. An application's open transaction
+ * can block such a message indefinitely.
+ */
+const ARRIVALS_TIMEOUT_MS = 1_000
+const LOOKED_UP_AT_ONCE = 1_000
+const NOTHING_FOUND: LookedUp = {}
+
+export class Admission {
+  readonly #state: QueueState
+  readonly #intake: Intake
+  /** The sends that could not be decided at once, oldest first. */
+  readonly #waitingSends: WaitingSend[] = []
+
+  constructor(state: QueueState, intake: Intake) {
+    this.#state = state
+    this.#intake = intake
+  }
+
+  /**
+   * Validates the options of a message, and fills in the queue's defaults.
+   * @throws {QueueOptionError} If an option is invalid.
+   * @throws {SharedQueueError} If the queue is in PostgreSQL and does not support the guarantee.
+   */
+  prepare(message: OutgoingMessage): Send {
+    const { guarantee = 'at_least_once', id, options: given, repeatKey = id, topic } = message
+    const payload = rawOf(message.payload)
+    const { config } = this.#state
+    this.#intake.checkGuarantee?.(guarantee)
+    const options = this.#state.optionsOf(given)
+    const fingerprint = config.enable_deduplication
+      ? fingerprintOf(topic, payload, options.headers)
+      : undefined
+    const wanted = slotClaimOf(config, options, id)
+    const claim = wanted && this.#intake.slots?.hasSlot(wanted.id) ? undefined : wanted
+    return { topic, payload, guarantee, options, id, repeatKey, fingerprint, claim }
+  }
+
+  send(send: Send): Answer {
+    if (
+      this.#waitingSends.length === 0 &&
+      !this.#needsLookUp(send) &&
+      !this.#dependsOnArrivals(send, NOTHING_FOUND)
+    )
+      return this.#decide(send, NOTHING_FOUND, this.#intake)
+    return new Promise((answer) => {
+      if (this.#waitingSends.push({ send, answer }) === 1) void this.#decideWaitingSends()
+    })
+  }
+
+  /**
+   * Sends a message, and blocks the process until it is stored. It therefore cannot wait for other
+   * messages that are being stored.
+   */
+  sendNow(send: Send, blocking: BlockingEngine): QueueSendResult {
+    const { repeatKey } = send
+    if (repeatKey !== undefined && this.#state.sends.arriving(repeatKey) !== undefined)
+      return this.#state.refused(this.#idOf(send), queueRefusal('id_being_stored'))
+    return this.#decide(send, NOTHING_FOUND, blocking) as QueueSendResult
+  }
+
+  /** Returns why a send would be refused for its content or for lack of room. It stores nothing. */
+  async refusalOf(send: Send): Promise<QueueRefusal | undefined> {
+    const [found = NOTHING_FOUND] = this.#needsLookUp(send) ? await this.#intake.lookUp([send]) : []
+    return this.#state.contentRefusal(send) ?? this.#roomRefusal(send, found)
+  }
+
+  /** Sends messages that have nothing but a payload. If all fit, they are added together. */
+  sendAll(payloads: readonly RawJson[]): MaybePromise<readonly QueueSendResult[]> {
+    const { arrivals, config, isClosed, name } = this.#state
+    const sends = payloads.map((payload) => this.prepare({ topic: name, payload }))
+    const allFit =
+      !isClosed &&
+      !config.enable_deduplication &&
+      (config.max_size_per_key ?? null) === null &&
+      this.#waitingSends.length === 0 &&
+      this.#intake.waiting + arrivals.size + sends.length <= config.max_size &&
+      sends.every((send) => this.#state.contentRefusal(send) === undefined)
+    if (allFit) return this.#intake.addAll(sends.map((send) => this.#admitted(send, undefined)))
+    const answers = sends.map((send) => this.send(send))
+    return answers.some(isThenable) ? Promise.all(answers) : (answers as QueueSendResult[])
+  }
+
+  #decide(send: Send, found: LookedUp, engine: Pick<Intake, 'add'>): Answer {
+    const { deduplication, gate, isClosed, sends } = this.#state
+    const { fingerprint, repeatKey } = send
+    if (found.earlier?.isRepeated === true) return this.#state.repeated(found.earlier.id)
+    if (repeatKey !== undefined && sends.has(repeatKey)) return this.#repeat(send, repeatKey)
+    if (isClosed) return this.#refuse(send, queueRefusal('queue_closed'))
+    if (
+      found.earlier !== undefined ||
+      (fingerprint !== undefined && deduplication.isDuplicate(fingerprint))
+    )
+      return this.#refuse(send, queueRefusal('duplicate_message'))
+    const refusal = this.#state.contentRefusal(send)
+    if (refusal !== undefined) return this.#refuse(send, refusal)
+    const noRoom = this.#roomRefusal(send, found)
+    if (noRoom !== undefined && !this.#mayReplace(send)) return this.#refuse(send, noRoom)
+    const isStored = send.guarantee !== 'fire_and_forget'
+    if (!isStored && gate.is('paused')) return this.#refuse(send, queueRefusal('queue_paused'))
+
+    const admitted = this.#admitted(send, noRoom)
+    const answer = isStored ? engine.add(admitted) : deliverAtOnce(this.#state, admitted.message)
+    return isStored && this.#intake.recognisesSends ? answer : this.#remember(admitted, answer)
+  }
+
+  #admitted(send: Send, noRoom: QueueRefusal | undefined): Admitted {
+    const { fingerprint: text, guarantee, options, payload, repeatKey, topic } = send
+    const id = this.#intake.freeId(send.id)
+    const forMs = this.#state.config.deduplication_window_seconds * 1000
+    return {
+      message: this.#state.createMessage(id, topic, payload, guarantee, options),
+      fingerprint: text === undefined ? undefined : { text, forMs },
+      repeatKey,
+      replaceKey: options.replace_key,
+      mustReplace: noRoom !== undefined,
+      noRoom,
+    }
+  }
+
+  /** Remembers the id and the content of a message, unless it is refused after all. */
+  #remember({ fingerprint, repeatKey }: Admitted, answer: Answer): Answer {
+    const { deduplication, sends } = this.#state
+    let final = answer
+    if (fingerprint !== undefined) {
+      deduplication.accepted(fingerprint.text, fingerprint.forMs)
+      final = andThen(answer, (result) => {
+        if (!result.success) deduplication.refused(fingerprint.text)
+        return result
+      })
+    }
+    return repeatKey === undefined ? final : sends.remember(repeatKey, final)
+  }
+
+  /**
+   * Handles a repeated send. If the original message is still being stored, the repeat waits for
+   * its result.
+   */
+  #repeat(send: Send, repeatKey: string): Answer {
+    const repeated = () => this.#state.repeated(this.#idOf(send))
+    const first = this.#state.sends.arriving(repeatKey)
+    return first?.then((answer) => (answer.success ? repeated() : answer)) ?? repeated()
+  }
+
+  #refuse(send: Send, refusal: QueueRefusal): QueueSendResult {
+    return this.#state.refused(this.#idOf(send), refusal)
+  }
+
+  #idOf({ id }: Send): string {
+    return id ?? this.#state.env.random.ulid()
+  }
+
+  #roomRefusal(send: Send, found: LookedUp): QueueRefusal | undefined {
+    const { config } = this.#state
+    const { claim, id = '', options } = send
+    const waiting = this.#waitingBefore(send)
+    const ofKey = dependsOnKey(config, options, waiting)
+      ? this.#waitingOf(fairKeyIn(options), found)
+      : undefined
+    const line = claim && (found.line ?? this.#intake.slots?.lineOf(claim))
+    const refusal = roomRefusal(config, options, waiting, ofKey, line)
+    return refusal && isJob(send) && this.#intake.slots?.isCancelling(id) ? undefined : refusal
+  }
+
+  #waitingBefore({ claim }: Send): number {
+    return this.#intake.waiting + this.#state.arrivals.size + (claim ? this.#intake.held : 0)
+  }
+
+  #waitingOf(key: string, found: LookedUp): number | undefined {
+    const stored = found.waitingOfKey ?? this.#intake.waitingOf(key)
+    return stored === undefined ? undefined : stored + this.#state.arrivals.sizeOf(key)
+  }
+
+  #mayReplace({ guarantee, options: { replace_key: key } }: Send): boolean {
+    return key !== undefined && guarantee !== 'fire_and_forget' && this.#intake.mayReplace(key)
+  }
+
+  // --- waiting sends ---
+
+  /** Whether the result of a send depends on data that only the storage has. */
+  #needsLookUp(send: Send): boolean {
+    const { config, isClosed } = this.#state
+    const { claim, options } = send
+    if (isClosed) return false
+    const waiting = this.#waitingBefore(send)
+    if (claim && this.#intake.slots === undefined && dependsOnLine(config, waiting)) return true
+    if (
+      dependsOnKey(config, options, waiting) &&
+      this.#intake.waitingOf(fairKeyIn(options)) === undefined
+    )
+      return true
+    return this.#intake.recognisesSends && this.#isNeverOffered(send, NOTHING_FOUND)
+  }
+
+  /**
+   * Whether a send could be a repeat or a duplicate, but would be decided without reaching the
+   * storage, which is what detects those.
+   */
+  #isNeverOffered(send: Send, found: LookedUp): boolean {
+    if (send.repeatKey === undefined && send.fingerprint === undefined) return false
+    return (
+      send.guarantee === 'fire_and_forget' ||
+      found.earlier?.isRepeated === false ||
+      (send.fingerprint !== undefined && this.#state.deduplication.isDuplicate(send.fingerprint)) ||
+      this.#roomRefusal(send, found) !== undefined ||
+      this.#state.contentRefusal(send) !== undefined
+    )
+  }
+
+  /**
+   * Whether the result of a send can change once the messages that are being stored are confirmed
+   * or refused. Any of them may turn out to be a duplicate, to replace a message, or to have the
+   * same id as this one.
+   */
+  #dependsOnArrivals(send: Send, found: LookedUp): boolean {
+    const { arrivals, isClosed } = this.#state
+    if (arrivals.isIdle || isClosed) return false
+    if (arrivals.hasConditional && (send.repeatKey ?? send.fingerprint) !== undefined) return true
+    if (this.#roomRefusal(send, found) !== undefined) return true
+    return this.#intake.recognisesSends && this.#isNeverOffered(send, found)
+  }
+
+  /**
+   * Decides the waiting sends in rounds. Each round queries the storage once. This method never
+   * rejects.
+   */
+  async #decideWaitingSends(): Promise<void> {
+    while (this.#waitingSends.length > 0) {
+      const mayWait = await this.#state.arrivals.idle(ARRIVALS_TIMEOUT_MS)
+      const round = this.#waitingSends.slice(0, LOOKED_UP_AT_ONCE)
+      let decided = 0
+      try {
+        const sends = round.map(({ send }) => send)
+        const found = this.#state.isClosed ? [] : await this.#intake.lookUp(sends)
+        for (const { answer, send } of round) {
+          const facts = found[decided] ?? NOTHING_FOUND
+          if (decided > 0 && mayWait && this.#dependsOnArrivals(send, facts)) break
+          answer(this.#decide(send, facts, this.#intake))
+          decided++
+        }
+      } catch (error) {
+        const refusal = queueRefusal('storage_failed', errorLine(error))
+        for (const { answer, send } of round.slice(decided)) answer(this.#refuse(send, refusal))
+        decided = round.length
+      }
+      this.#waitingSends.splice(0, decided)
+    }
+  }
+}

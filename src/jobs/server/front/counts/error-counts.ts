@@ -1,0 +1,62 @@
+/**
+ * Counts message errors by their text. Texts that differ only in an id or an address count as one
+ * error. Successful messages cost nothing.
+ */
+import { copiedText } from '../../../../core/base/index.ts'
+import { errorKind } from '../../../../core/telemetry/index.ts'
+
+export interface CountedError {
+  /** The error text of the latest message of this kind. */
+  readonly error: string
+  readonly count: number
+  /** When the error last occurred, in Unix seconds. */
+  readonly lastAt: number
+  /**
+   * The number of occurrences in the latest run, that is, with at most five minutes between one and
+   * the next.
+   */
+  readonly lately: number
+}
+
+const ERRORS_MAX = 50
+const TEXT_MAX = 200
+const LATELY_SECONDS = 300
+const OTHERS = 'other errors'
+
+export class ErrorCounts {
+  readonly #errors = new Map<string, CountedError>()
+
+  /** @param at When the error occurred, in Unix seconds. */
+  add(text: string, at: number): void {
+    const kind = errorKind(text)
+    const isListed = this.#errors.has(kind) || this.#errors.size < ERRORS_MAX
+    const key = isListed ? kind : OTHERS
+    const known = this.#errors.get(key)
+    this.#errors.set(key, {
+      error: isListed ? copiedText(text, TEXT_MAX) : OTHERS,
+      count: (known?.count ?? 0) + 1,
+      lastAt: Math.max(at, known?.lastAt ?? at),
+      lately: known === undefined || at - known.lastAt > LATELY_SECONDS ? 1 : known.lately + 1,
+    })
+  }
+
+  /** Decrements the count when a message with this error is removed. */
+  remove(text: string): void {
+    const kind = errorKind(text)
+    const key = this.#errors.has(kind) ? kind : OTHERS
+    const known = this.#errors.get(key)
+    if (known === undefined) return
+    const count = known.count - 1
+    if (count === 0) this.#errors.delete(key)
+    else this.#errors.set(key, { ...known, count, lately: Math.min(known.lately, count) })
+  }
+
+  clear(): void {
+    this.#errors.clear()
+  }
+
+  /** Returns the errors, most frequent first. */
+  list(): CountedError[] {
+    return [...this.#errors.values()].sort((a, b) => b.count - a.count || b.lastAt - a.lastAt)
+  }
+}

@@ -1,0 +1,332 @@
+/** Records the sending and handling of messages in the table of measurements, for both engines. */
+
+import {
+  type Clock,
+  callerLabel,
+  copiedText,
+  foldIds,
+  type NestedStep,
+} from '../../../../core/base/index.ts'
+import type { WorkMeter, WorkSeries, WorkTable } from '../../../../core/telemetry/index.ts'
+import {
+  attributesFrom,
+  type CaseAttribute,
+  CONSUMER_STOPPED,
+  checkedStoredError,
+  countAttributes,
+  DUPLICATE_SEND,
+  errorLine,
+  FAILED_RUN_TEXT,
+  FIRST_RELEASE,
+  frameAttributes,
+  frameOf,
+  programIn,
+  readQueueRefusal,
+  sizeOfResult,
+  type WorkLabels,
+  workflowOfQueue,
+} from '../../../../core/wire/index.ts'
+import type { QueueMessage, StepRecord } from '../../../wire/index.ts'
+import { RunMeters } from './run-meters.ts'
+
+/**
+ * A message that a consumer handles. The PostgreSQL engine knows less about it than the local
+ * engine.
+ */
+export interface HandledMessage {
+  readonly id: string
+  /** The consumer's id, or undefined if another node delivered the message. */
+  readonly consumer: string | undefined
+  readonly key: string | undefined
+}
+
+/** A consumer's report of the calls and sends that its handler made. */
+export interface HandlerNote {
+  readonly nestedMs: number
+  readonly steps: readonly NestedStep[]
+  /** For a run, only the delivery that ends it has them. */
+  readonly attributes: readonly CaseAttribute[] | undefined
+}
+
+const CONSUMERS_MAX = 2_000
+const KEYS_PER_CONSUMER_MAX = 200
+const NOTES_MAX = 1_000
+const SCHEDULES_MAX = 10_000
+const SLOW_MS = 1_000
+const NO_LABELS: WorkLabels = {}
+const NO_STEPS: readonly NestedStep[] = []
+
+interface ConsumerLabels {
+  readonly labels: WorkLabels
+  readonly byKey: Map<string, WorkLabels>
+}
+
+export class MessageMeters {
+  readonly runs: RunMeters
+  readonly #clock: Clock
+  readonly #work: WorkTable
+  readonly #send: WorkSeries
+  readonly #duplicates: WorkSeries
+  readonly #handle: WorkSeries
+  readonly #steps: WorkSeries
+  readonly #consumers = new Map<string, ConsumerLabels>()
+  /**
+   * The handler notes by queue and message id, kept until the message is acknowledged or rejected.
+   */
+  readonly #notes = new Map<string, HandlerNote>()
+  /** The stack frames of the rejections that are under way, by queue and message id. */
+  readonly #frames = new Map<string, string>()
+  /**
+   * The runs whose present delivery a limit has cut short. Its time is not recorded, because the
+   * deliveries that do the work would look slow beside it.
+   */
+  readonly #cutShort = new Set<string>()
+  /** The latest due time of each schedule of a workflow, in ISO 8601. */
+  readonly #latestTicks = new Map<string, string>()
+  #wall = 0
+  #wallReadMs = Number.NEGATIVE_INFINITY
+
+  constructor(clock: Clock, work: WorkTable) {
+    this.#clock = clock
+    this.#work = work
+    this.#send = work.series('message', { operation: 'send', entry: undefined })
+    this.#duplicates = work.series('message', {
+      operation: 'send',
+      entry: undefined,
+      reason: DUPLICATE_SEND,
+    })
+    this.#handle = work.series('message', { operation: 'handle' })
+    this.#steps = work.series('step', { operation: 'handle' })
+    this.runs = new RunMeters(clock, work, (consumer) => this.#labelsOf(consumer))
+  }
+
+  /**
+   * Records a send that got a result. A duplicate does not count as a loss, because the queue has
+   * the message.
+   */
+  sent(
+    queue: string,
+    origin: WorkLabels | undefined,
+    refusal: string | null,
+    ms?: number,
+    bytes = 0,
+    isRepeat = false,
+  ): void {
+    const isDuplicate =
+      refusal === null ? isRepeat : readQueueRefusal(refusal).code === 'duplicate_message'
+    const meter = (isDuplicate ? this.#duplicates : this.#send).meter(queue, origin ?? NO_LABELS)
+    if (refusal !== null && !isDuplicate) meter.lost('refused', 1, refusal)
+    else if (ms === undefined) meter.count(1, bytes)
+    else meter.done(ms, 0, bytes)
+  }
+
+  sendFailed(queue: string, origin: WorkLabels | undefined, error: unknown): void {
+    this.#send.meter(queue, origin ?? NO_LABELS).failed(errorLine(error))
+  }
+
+  /** Records a send that the node made on its own, for a schedule or a routed topic. */
+  sentBy(queue: string, caller: string, refusal: string | null): void {
+    this.sent(queue, this.#work.origins.of({ caller }), refusal)
+  }
+
+  /** Records the message of a schedule, unless it is that of an earlier tick's run that resumes. */
+  scheduled(queue: string, schedule: string, dueAt: string): void {
+    const key = `${queue}\n${schedule}`
+    if (workflowOfQueue(queue) !== undefined) {
+      if (dueAt <= (this.#latestTicks.get(key) ?? '')) return
+      if (this.#latestTicks.size >= SCHEDULES_MAX) this.#latestTicks.clear()
+      this.#latestTicks.set(copiedText(key), copiedText(dueAt))
+    }
+    const origin = this.#work.origins.of({
+      caller: callerLabel({ kind: 'schedule', name: schedule }),
+    })
+    this.sent(queue, origin, null)
+    this.runs.started(queue, null, origin)
+  }
+
+  /** Called when a consumer asks for messages, to record its program name and release. */
+  asked(consumer: string, origin: WorkLabels | undefined): void {
+    if (!this.#consumers.has(consumer)) this.#addConsumer(consumer, origin)
+  }
+
+  /** Records how long a message waited for its first delivery, excluding its own delay. */
+  delivered(
+    queue: string,
+    message: QueueMessage,
+    attempt: number,
+    consumer: string | undefined,
+    nowMs: number,
+  ): void {
+    if (attempt !== 1) return
+    const { delay_seconds: delay, fair_key: key } = message.options
+    const waitedMs = 1000 * (this.#wallAt(nowMs) - message.created_at - delay)
+    this.#meterOf(queue, consumer, key).waited(Math.max(0, waitedMs))
+  }
+
+  noted(queue: string, id: string, note: HandlerNote): void {
+    if (note.attributes !== undefined) this.runs.noted(queue, id, note.attributes)
+    if (this.#notes.size >= NOTES_MAX) this.#notes.clear()
+    this.#notes.set(copiedText(keyOf(queue, id)), note)
+  }
+
+  /** Notes where a handler threw while its message is being rejected. Undefined forgets that. */
+  threwAt(queue: string, id: string, frame: string | undefined): void {
+    if (this.#frames.size >= NOTES_MAX) this.#frames.clear()
+    if (frame !== undefined) this.#frames.set(keyOf(queue, id), frame)
+    else if (this.#frames.size > 0) this.#frames.delete(keyOf(queue, id))
+  }
+
+  handled(queue: string, message: HandledMessage, ms: number, nowMs: number): void {
+    const note = this.#takeNote(queue, message.id)
+    const meter = this.#meterOf(queue, message.consumer, message.key)
+    if (this.#cutShort.size > 0 && this.#cutShort.delete(message.id)) meter.count()
+    else {
+      meter.done(ms, Math.min(ms, note?.nestedMs ?? 0))
+      this.#sample(meter, message.id, ms, '', note, nowMs)
+    }
+    // Any message may be part of the trace of a request.
+    if (note !== undefined || ms >= SLOW_MS || this.#work.examples.takesOrdinary(nowMs))
+      this.#addSpan(meter, message.id, ms, '', note)
+  }
+
+  /**
+   * Records a delivery that was rejected, timed out or lost its consumer.
+   * @param ms The time since the delivery, if it is known.
+   */
+  failed(queue: string, message: HandledMessage, error: string, ms: number | undefined): void {
+    const note = this.#takeNote(queue, message.id)
+    if (error === CONSUMER_STOPPED) return
+    const meter = this.#meterOf(queue, message.consumer, message.key)
+    meter.failedOn(`message ${message.id}`, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
+    this.#addSpan(meter, message.id, ms ?? 0, error, note)
+    const frame = this.#frames.get(keyOf(queue, message.id))
+    this.#sample(meter, message.id, ms ?? 0, error, note, this.#clock.monotonic(), frame)
+  }
+
+  /** Records an attempt of a step as `WORKFLOW/STEP`. Sleeping and waiting are not work. */
+  stepEnded(queue: string, id: string, consumer: string, record: StepRecord): void {
+    const { at, attempt, error, name, started_at: startedAt } = record
+    if (this.#cutShort.size >= NOTES_MAX) this.#cutShort.clear()
+    if (record.limit !== undefined) this.#cutShort.add(copiedText(id))
+    if (attempt === undefined) return
+    const workflow = workflowOfQueue(queue) ?? queue
+    const meter = this.#steps.meter(`${workflow}/${foldIds(name)}`, this.#labelsOf(consumer))
+    const ms = Math.max(0, 1000 * (at - startedAt))
+    const nestedMs = Math.min(ms, Math.max(0, Number(record.nested_ms) || 0))
+    const failure = error === undefined ? '' : `${error?.name}: ${error?.message}`
+    if (error === undefined) meter.done(ms, nestedMs)
+    else meter.failedOn(FAILED_RUN_TEXT.write(id), failure, ms, nestedMs)
+    const { cases, examples } = this.#work
+    examples.addPart(meter, id, ms, error && 'failed')
+    if (!cases.draws('step', meter.name, ms, error !== undefined, this.#clock.monotonic())) return
+    const { labels } = meter
+    cases.keep({ id, ms, error: failure, labels, attributes: attributesOfStep(record, labels) })
+  }
+
+  /** Records messages that left their queue without being handled or kept as dead letters. */
+  lost(queue: string, reason: 'expired' | 'dropped', count: number): void {
+    if (count > 0) this.#handle.meter(queue, NO_LABELS).lost(reason, count)
+  }
+
+  /** Converts a monotonic time to Unix seconds, and reads the wall clock only once a second. */
+  #wallAt(nowMs: number): number {
+    if (nowMs - this.#wallReadMs >= 1_000) {
+      this.#wallReadMs = nowMs
+      this.#wall = this.#clock.wall()
+    }
+    return this.#wall + (nowMs - this.#wallReadMs) / 1000
+  }
+
+  #sample(
+    { labels, name }: WorkMeter,
+    id: string,
+    ms: number,
+    error: string,
+    note: HandlerNote | undefined,
+    nowMs: number,
+    frame?: string,
+  ): void {
+    const { cases } = this.#work
+    // Steps alone are reported only for the slower handlers, so those cases are no fair sample.
+    const isDetailed = note?.attributes !== undefined
+    if (!cases.draws('message', name, ms, error !== '', nowMs, isDetailed)) return
+    const steps = note !== undefined && workflowOfQueue(name) === undefined ? note.steps : NO_STEPS
+    const attributes = note?.attributes ?? [
+      ...countAttributes(steps.map((step) => step.name)),
+      ...frameAttributes(frame),
+    ]
+    cases.keep({ id, ms, error, labels, attributes })
+  }
+
+  #addSpan(
+    meter: WorkMeter,
+    id: string,
+    ms: number,
+    error: string,
+    note: HandlerNote | undefined,
+  ): void {
+    const at = this.#clock.wall() - ms / 1000
+    const name = `handle ${meter.name}`
+    const span = {
+      id: copiedText(id),
+      name,
+      at,
+      ms,
+      error: copiedText(error, 300),
+      steps: note?.steps ?? NO_STEPS,
+    }
+    if (this.#work.examples.add(span)) meter.example(span)
+  }
+
+  #takeNote(queue: string, id: string): HandlerNote | undefined {
+    if (this.#notes.size === 0) return undefined
+    const key = keyOf(queue, id)
+    const note = this.#notes.get(key)
+    this.#notes.delete(key)
+    return note
+  }
+
+  #meterOf(queue: string, consumer: string | undefined, key: string | undefined): WorkMeter {
+    const id = consumer ?? ''
+    const { byKey, labels } = this.#consumers.get(id) ?? this.#addConsumer(id, undefined)
+    if (key === undefined) return this.#handle.meter(queue, labels)
+    let keyed = byKey.get(key)
+    if (keyed === undefined) {
+      if (byKey.size >= KEYS_PER_CONSUMER_MAX) byKey.clear()
+      keyed = { ...labels, key: copiedText(key) }
+      byKey.set(keyed.key as string, keyed)
+    }
+    return this.#handle.meter(queue, keyed)
+  }
+
+  #labelsOf(consumer: string): WorkLabels {
+    return (this.#consumers.get(consumer) ?? this.#addConsumer(consumer, undefined)).labels
+  }
+
+  #addConsumer(id: string, origin: WorkLabels | undefined): ConsumerLabels {
+    if (this.#consumers.size >= CONSUMERS_MAX) this.#consumers.clear()
+    const program = programIn(id)?.program ?? origin?.program ?? (foldIds(id) || undefined)
+    const consumer = { labels: { program, release: origin?.release }, byKey: new Map() }
+    this.#consumers.set(copiedText(id), consumer)
+    return consumer
+  }
+}
+
+/** Messages of different queues may have the same id. */
+function keyOf(queue: string, id: string): string {
+  return `${queue}\n${id}`
+}
+
+/** The record comes from a worker, so its members may have any type. */
+function attributesOfStep(record: StepRecord, { release }: WorkLabels): CaseAttribute[] {
+  const { attributes, error, first_release: first = release, result } = record
+  return [
+    ...attributesFrom('work', [[FIRST_RELEASE, first]]),
+    ...attributesFrom('size', error === undefined ? [['', sizeOfResult(result)]] : []),
+    ...frameAttributes(frameOf(checkedStoredError(error))),
+    ...attributesFrom(
+      'application',
+      Object.entries(typeof attributes === 'object' ? (attributes ?? {}) : {}),
+    ),
+  ]
+}

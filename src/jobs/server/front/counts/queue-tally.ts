@@ -1,0 +1,184 @@
+/**
+ * Counts what happens to the messages of a queue, on any storage. Both engines report their events
+ * here, so every loss reaches the statistics, the table of measurements and the log alike.
+ */
+import type { Env, LogScope } from '../../../../core/base/index.ts'
+import { logOncePer } from '../../../../core/telemetry/index.ts'
+import type { Message, QueueRefusal } from '../../../../core/wire/index.ts'
+import type {
+  DeadLetterReason,
+  QueueMessage,
+  QueueSendResult,
+  QueueStatistics,
+} from '../../../wire/index.ts'
+import { isConsumerFailure } from '../dead-letters.ts'
+import { DeliveryOutcomes } from './delivery-outcomes.ts'
+import type { MessageMeters } from './message-meters.ts'
+import { newCounts, queueStatistics } from './statistics.ts'
+
+/**
+ * Notified synchronously of each message that is enqueued or finishes. Its methods must not throw.
+ */
+export interface QueueObserver {
+  /** Records messages in the table of measurements. */
+  readonly meters?: MessageMeters | undefined
+  /** A message was accepted. */
+  sent(queue: string, message: QueueMessage): void
+  /** @param processingMs The time since its delivery. */
+  acknowledged(queue: string, message: Identified, processingMs: number): void
+  /** A message became a dead letter. */
+  failed(queue: string, message: Identified, reason: DeadLetterReason): void
+  /** A publication on a topic that is routed to the queue was sent to it, or was refused. */
+  routed(queue: string, publication: Message, result: QueueSendResult): void
+}
+
+type Identified = Pick<QueueMessage, 'message_id'>
+
+const WARNING_INTERVAL_MS = 10_000
+
+export class QueueTally {
+  readonly outcomes = new DeliveryOutcomes()
+  readonly #name: string
+  readonly #clock: Env['clock']
+  readonly #log: LogScope
+  readonly #observer: QueueObserver | undefined
+  readonly #warnings: ReturnType<typeof logOncePer>
+  readonly #counts = newCounts()
+  readonly #startedAt: number
+  #lastDeliveryMs: number
+
+  constructor({ clock, log }: Env, name: string, observer: QueueObserver | undefined) {
+    this.#name = name
+    this.#clock = clock
+    this.#log = log.scope('queue')
+    this.#observer = observer
+    this.#warnings = logOncePer({ clock, intervalMs: WARNING_INTERVAL_MS })
+    this.#startedAt = clock.wall()
+    this.#lastDeliveryMs = clock.monotonic()
+  }
+
+  /** The time since the latest delivery, or since the queue was opened. */
+  get idleSeconds(): number {
+    return (this.#clock.monotonic() - this.#lastDeliveryMs) / 1000
+  }
+
+  statistics(present: Parameters<typeof queueStatistics>[1]): QueueStatistics {
+    const { acknowledged: messages, processedMs: ms } = this.outcomes
+    return queueStatistics(this.#counts, present, { messages, ms }, this.#startedAt)
+  }
+
+  accepted(message: QueueMessage): void {
+    this.#counts.messages_sent++
+    this.#observer?.sent(this.#name, message)
+    this.#logStep('accepted', message.message_id)
+  }
+
+  /** A sender has repeated a message that the queue had accepted. */
+  repeated(): void {
+    this.#counts.messages_duplicate++
+  }
+
+  /**
+   * Counts a refused message. The sender's node, not this method, records the loss in the table of
+   * measurements, under the sender's name.
+   */
+  refused({ code, text }: QueueRefusal): void {
+    if (code === 'queue_closed') return
+    this.#counts[code === 'duplicate_message' ? 'messages_duplicate' : 'messages_refused']++
+    if (code === 'queue_full' || code === 'key_full')
+      this.#warn(code, `refuses messages: ${text}; add consumers, or raise the limit`)
+  }
+
+  /** @param consumers The number of consumers that got the message. */
+  received(consumers: number, nowMs: number): void {
+    this.#counts.messages_received += consumers
+    this.#lastDeliveryMs = nowMs
+  }
+
+  /**
+   * Counts a `fire_and_forget` message, which went to the given number of subscribers and was not
+   * stored.
+   */
+  deliveredAtOnce(message: QueueMessage, subscribers: number): void {
+    this.#counts.messages_received += subscribers
+    if (subscribers > 0) this.#counts.messages_acknowledged++
+    else this.#observer?.meters?.lost(this.#name, 'dropped', 1)
+    this.#observer?.sent(this.#name, message)
+  }
+
+  acknowledged(message: Identified, processingMs: number): void {
+    this.#counts.messages_acknowledged++
+    this.outcomes.complete(processingMs)
+    this.#observer?.acknowledged(this.#name, message, processingMs)
+    this.#logStep('acknowledged', message.message_id)
+  }
+
+  attemptFailed(error: string, detail: string | null, attempt: number): void {
+    if (isConsumerFailure(detail))
+      this.outcomes.fail(error, attempt === 1, this.#clock.monotonic(), this.#clock.wall())
+  }
+
+  requeued(): void {
+    this.#counts.messages_requeued++
+  }
+
+  /** The queue gives up on a message, whether or not it keeps a dead letter. */
+  failed(message: Identified, reason: DeadLetterReason): void {
+    this.#counts.messages_failed++
+    this.#observer?.failed(this.#name, message, reason)
+  }
+
+  redriven(count: number): void {
+    this.#counts.messages_redriven += count
+  }
+
+  /** A message was removed for a newer one with its `replace_key`. */
+  replaced(messageId: string): void {
+    this.#counts.messages_replaced++
+    this.#logStep('replaced', messageId)
+  }
+
+  /** Deliveries have stopped because `max_in_flight` is reached. */
+  reachedInFlightLimit(): void {
+    this.#counts.in_flight_pauses++
+  }
+
+  expired(count: number): void {
+    if (count === 0) return
+    this.#counts.messages_expired += count
+    this.#observer?.meters?.lost(this.#name, 'expired', count)
+    this.#warn(
+      'expired',
+      `drops messages that have waited for longer than message_ttl_seconds (${this.#counts.messages_expired} so far)`,
+    )
+  }
+
+  /** Failed messages were dropped because the queue keeps no dead letters. */
+  droppedFailures(count: number): void {
+    if (count === 0) return
+    this.#observer?.meters?.lost(this.#name, 'dropped', count)
+    this.#warn(
+      'failures',
+      'drops messages that have failed, because enable_dead_letter_queue is false',
+    )
+  }
+
+  /** The oldest dead letters were dropped to make room for newer ones. */
+  droppedLetters(count: number, lettersMax: number): void {
+    if (count === 0) return
+    this.#counts.dead_letters_dropped += count
+    this.#observer?.meters?.lost(this.#name, 'dropped', count)
+    this.#warn(
+      'letters',
+      `drops its oldest dead letters (${this.#counts.dead_letters_dropped} so far), because it keeps only dead_letters_max=${lettersMax}; redrive or delete them to make room`,
+    )
+  }
+
+  #warn(kind: string, text: string): void {
+    this.#warnings.log(kind, (more) => this.#log.warn(`queue ${this.#name} ${text}${more}`))
+  }
+
+  #logStep(step: string, messageId: string): void {
+    if (this.#log.debugOn) this.#log.debug(`${step} queue=${this.#name} id=${messageId}`)
+  }
+}

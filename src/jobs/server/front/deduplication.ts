@@ -1,0 +1,71 @@
+/**
+ * Detects duplicates by their topic, payload and headers, regardless of the sender and of JSON
+ * formatting. A message is remembered only if it is accepted, so a refused message may be sent
+ * again.
+ */
+import { createHash } from 'node:crypto'
+import type { Clock } from '../../../core/base/index.ts'
+import { canonicalJson, type RawJson } from '../../../core/wire/index.ts'
+import { JOB_WAITER_HEADER } from '../../wire/index.ts'
+
+/**
+ * The maximum number of remembered fingerprints. Beyond it, the oldest are dropped before their
+ * window ends.
+ */
+const FINGERPRINTS_MAX = 100_000
+
+export class Deduplication {
+  readonly #clock: Pick<Clock, 'monotonic'>
+  /** When the window of each fingerprint ends, in the order in which they were accepted. */
+  readonly #endsMs = new Map<string, number>()
+
+  constructor(clock: Pick<Clock, 'monotonic'>) {
+    this.#clock = clock
+  }
+
+  isDuplicate(fingerprint: string): boolean {
+    this.#prune()
+    // After the window was shortened, an expired fingerprint can follow an unexpired one and escape
+    // pruning.
+    return (this.#endsMs.get(fingerprint) ?? Number.NEGATIVE_INFINITY) > this.#clock.monotonic()
+  }
+
+  /** @returns How long the fingerprint is remembered, in milliseconds. */
+  accepted(fingerprint: string, forMs: number): number {
+    this.#endsMs.delete(fingerprint)
+    this.#endsMs.set(fingerprint, this.#clock.monotonic() + forMs)
+    return forMs
+  }
+
+  /** Forgets the fingerprint of a message that was refused after all. */
+  refused(fingerprint: string): void {
+    this.#endsMs.delete(fingerprint)
+  }
+
+  #prune(): void {
+    const nowMs = this.#clock.monotonic()
+    for (const [fingerprint, endMs] of this.#endsMs) {
+      if (endMs > nowMs && this.#endsMs.size <= FINGERPRINTS_MAX) return
+      this.#endsMs.delete(fingerprint)
+    }
+  }
+}
+
+export function fingerprintOf(
+  topic: string,
+  payload: RawJson,
+  headers: Readonly<Record<string, string>>,
+): string {
+  // Trace headers are left out. They differ on every send of a traced application, but do not make
+  // it a different message. Neither does the job that will wait for it.
+  const {
+    traceparent: _parent,
+    tracestate: _state,
+    baggage: _baggage,
+    [JOB_WAITER_HEADER]: _waiter,
+    ...content
+  } = headers
+  return createHash('blake2s256')
+    .update(canonicalJson([topic, payload, content]))
+    .digest('base64')
+}

@@ -1,0 +1,244 @@
+/**
+ * The interface to the jobs of a queue. A job is a message with the header {@link JOB_HEADER}, plus
+ * a record that outlives the message. The record changes in the same transaction as the message, so
+ * a crash cannot leave an acknowledged job without its outcome.
+ *
+ * A job that waits for other jobs is only a record. The record holds the message until
+ * job-dependencies.ts sends it to the queue.
+ *
+ * local-jobs.ts and postgres-jobs.ts implement the store, by the table in job-life-cycle.ts.
+ * job-inspection.ts builds lists and details on it, and node-jobs.ts builds retries.
+ */
+import type { Cancel } from '../../../../core/base/index.ts'
+import { ownerOfJob, RawJson } from '../../../../core/wire/index.ts'
+import type { JobPart, JobPartSize, JobScan, ScannedJob } from '../../../storage/index.ts'
+import {
+  JOB_HEADER,
+  type JobReference,
+  type JobReport,
+  type JobState,
+  type JobsSummary,
+  type QueueConfig,
+  type QueueMessage,
+  type QueueSendOptions,
+} from '../../../wire/index.ts'
+import type { SignalStore } from './signal-store.ts'
+import type { SlotStore } from './slot-store.ts'
+import type { StepClaim, StepStore } from './step-store.ts'
+import type { BlockAnswer, BlockedJob, CopiedHistory, StoredJob } from './stored-job.ts'
+
+export type { BlockAnswer, BlockedJob, CopiedHistory, JobMessage, StoredJob } from './stored-job.ts'
+
+/** The asynchronous methods reject with `StorageError` if the storage fails. */
+export interface JobStore {
+  readonly steps: StepStore
+  readonly signals: SignalStore
+  readonly slots: SlotStore
+  /** Returns one report for each id, in the same order. */
+  reports(ids: readonly string[]): Promise<JobReport[]>
+  /** Notes that a caller gets a job's result. Only a store in memory makes use of that. */
+  readonly noteRead?: ((id: string) => void) | undefined
+  /**
+   * Returns true if the store can tell synchronously that no job has this id. Otherwise the caller
+   * must check with `reports`.
+   */
+  readonly isNew?: ((id: string) => boolean) | undefined
+  /**
+   * Resolves when the record of a job that has just entered is stored, and is undefined if it is
+   * stored already. A store that writes every record together with its message lacks it.
+   */
+  readonly recorded?: ((id: string) => Promise<void> | undefined) | undefined
+  /**
+   * Returns the ended ones among these jobs, if the store can tell without a read. A watcher then
+   * hears of the end of the others, also if that has just happened.
+   */
+  readonly recentlyEnded?: ((ids: readonly string[]) => JobReport[] | undefined) | undefined
+  /**
+   * Calls the listener when one of these jobs may have changed, and when the queue closes. A store
+   * that already has the new report passes it to the listener.
+   * @throws {TooManyJobWaitersError} If the queue has reached its limit of watchers.
+   */
+  watch(ids: readonly string[], listener: JobWatcher): Cancel
+  /** Acknowledges a job with its result. Returns false in the same cases as `Queue.acknowledge`. */
+  complete(
+    id: string,
+    consumer: string,
+    attempt: number | undefined,
+    result: string,
+    token?: string,
+  ): Promise<boolean>
+  /**
+   * Ends an open job. Returns false if it had ended, or is unknown.
+   * @param claim If given, the job is cancelled only while that delivery is in flight.
+   */
+  cancel(id: string, reason: string, claim?: StepClaim): Promise<boolean>
+
+  /**
+   * Adds a job that waits for others, unless one has its id.
+   * @param history It is stored in the same transaction.
+   */
+  block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer>
+  /** Returns a blocked job, or undefined if the job is not blocked. */
+  blockedJob(id: string): Promise<BlockedJob | undefined>
+  /**
+   * Records that the queue has accepted the message of a blocked job, either now or before a crash.
+   */
+  released(id: string): void
+  /**
+   * Fails a job, if it is still blocked.
+   * @param cause The dependency that caused the failure.
+   */
+  failBlocked(id: string, error: string, cause?: JobReference): Promise<void>
+  /**
+   * Makes an ended job a blocked one, so that it is released like any other, and deletes its dead
+   * letter. Returns false if the job has changed since it was read, or its handler still runs.
+   */
+  reopen(ended: StoredJob, job: BlockedJob): Promise<boolean>
+  /** Returns the jobs that have failed because of a dependency, in the order of their ids. */
+  failedParents(afterId: string, max: number): Promise<readonly FailedParent[]>
+  /**
+   * Calls the listener whenever there may be jobs that failed because of a dependency. A store has
+   * one listener.
+   */
+  followFailedParents(listener: () => void): void
+  /**
+   * Calls the listener with each job that is blocked, and from then on with each change. A store
+   * has one listener.
+   */
+  followBlocked(listener: BlockedListener): void
+
+  /**
+   * Calls the listener with each open run whose deadline has passed, and again every few seconds
+   * until it has ended or is cleaning up. A store has one listener.
+   */
+  followOverdue(listener: (id: string) => void): Cancel
+
+  /** Scans jobs. Unlike the storage, this reports a queued job as `waiting` or `running`. */
+  scan(scan: JobScan): Promise<readonly ScannedJob[]>
+  runningIds(): Promise<readonly string[]>
+  stored(id: string): Promise<StoredJob | undefined>
+
+  /**
+   * Stores named parts under jobs that exist. Each name is written once.
+   * @param claim If given, nothing is stored unless that delivery is in flight.
+   */
+  addParts(parts: readonly (JobPart & { readonly id: string })[], claim?: StepClaim): Promise<void>
+  removeParts(parts: readonly { readonly id: string; readonly name: string }[]): Promise<void>
+  /** Returns a bounded number of parts in the order of their names. An empty list marks the end. */
+  parts(
+    id: string,
+    prefix: string,
+    afterName: string,
+    charactersMax?: number,
+  ): Promise<readonly JobPart[]>
+  partSizes(id: string, prefix: string): Promise<readonly JobPartSize[]>
+
+  /**
+   * Leases a job that has ended without a result, and that no failure handler has finished with.
+   */
+  leaseFailure(): Promise<string | undefined>
+  /** Ends or renews the lease from `leaseFailure`, if the job's end time is still `endedMs`. */
+  settleFailure(id: string, endedMs: number, status: 'busy' | 'handled'): Promise<void>
+
+  /** Summarises the jobs. For a shared queue, the data is from the latest database poll. */
+  summary(): JobsSummary
+}
+
+export type BlockedListener = (id: string, isBlocked: boolean) => void
+
+export type JobWatcher = (report?: JobReport) => void
+
+/** Keeps a job from being pruned. See job-holds.ts. */
+export interface JobHold {
+  readonly job_id: string
+  readonly key: string
+}
+
+export interface FailedParent {
+  readonly id: string
+  readonly cause: JobReference
+}
+
+/** The limits on how many job outcomes each queue keeps, and for how long. */
+export interface OutcomeLimits {
+  readonly seconds: number
+  readonly countMax: number
+  /** Replaces {@link OUTCOME_CHARACTERS_MAX} while the oldest result has not been read. */
+  readonly unreadCharactersMax: number
+}
+
+const OUTCOME_LIMITS: OutcomeLimits = {
+  seconds: 86_400,
+  countMax: 10_000,
+  unreadCharactersMax: 128_000_000,
+}
+/** The limit on the total text that an in-memory queue keeps for its ended jobs. */
+export const OUTCOME_CHARACTERS_MAX = 32_000_000
+/** The maximum number of blocked jobs that a summary lists. */
+export const WAITS_LISTED = 20
+
+/** The options of a queue override the settings of its node. */
+export function outcomeLimitsOf(config: QueueConfig, ofNode = OUTCOME_LIMITS): OutcomeLimits {
+  return {
+    seconds: config.keep_jobs_seconds ?? ofNode.seconds,
+    countMax: config.keep_jobs_max ?? ofNode.countMax,
+    unreadCharactersMax: ofNode.unreadCharactersMax,
+  }
+}
+
+export function isJob({ options }: Pick<QueueMessage, 'options'>): boolean {
+  return options.headers[JOB_HEADER] !== undefined
+}
+
+/** The options of most jobs. A queue checks and encodes them only once. */
+export const PLAIN_JOB: QueueSendOptions = { headers: { [JOB_HEADER]: '[]' } }
+
+/** Returns the options of a job's message. See {@link JOB_HEADER} for the header's value. */
+export function jobOptions(given: QueueSendOptions, header = '[]'): QueueSendOptions {
+  if (header === '[]' && Object.keys(given).length === 0) return PLAIN_JOB
+  return { ...given, headers: { ...given.headers, [JOB_HEADER]: header } }
+}
+
+/** What a store knows of a job besides its state. */
+export interface JobFacts {
+  readonly attempts?: number | undefined
+  readonly progress?: readonly string[] | undefined
+  readonly progressCount?: number | undefined
+  readonly signals?: number | undefined
+  /** The job's result, as JSON text. */
+  readonly result?: string | null | undefined
+  readonly error?: string | null | undefined
+  readonly waitsFor?: readonly JobReference[] | undefined
+}
+
+const STANDARD_ERRORS: Partial<Record<JobState, string>> = {
+  expired: 'it waited longer than the message_ttl_seconds of its queue',
+  removed: 'it was purged, deleted, replaced, or moved to another queue',
+  unknown: 'there never was such a job, or its outcome is no longer kept',
+}
+
+export function errorOfJob(state: JobState, error: string | null | undefined): string | null {
+  return error ?? STANDARD_ERRORS[state] ?? null
+}
+
+function whyUnknown(id: string, error: string | null | undefined): string {
+  const advice = '. If it was submitted for a user, pass that user too, or use the id of its handle'
+  return `${errorOfJob('unknown', error)}${ownerOfJob(id) === undefined ? advice : ''}`
+}
+
+export function jobReport(id: string, state: JobState, facts: JobFacts = {}): JobReport {
+  const { attempts = 0, error, progress = [], progressCount = 0, result, waitsFor = [] } = facts
+  const signals = state === 'running' ? (facts.signals ?? 0) : 0
+  return {
+    job_id: id,
+    state,
+    version: `${state} ${attempts} ${progressCount}${signals > 0 ? ` ${signals}` : ''}`,
+    attempts,
+    progress,
+    progress_count: progressCount,
+    ...(signals > 0 && { signal_count: signals }),
+    result: state === 'completed' ? new RawJson(result ?? 'null') : null,
+    error: state === 'unknown' ? whyUnknown(id, error) : errorOfJob(state, error),
+    waits_for: waitsFor,
+  }
+}

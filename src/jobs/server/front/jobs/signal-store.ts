@@ -1,0 +1,50 @@
+/**
+ * Stores the signals of jobs, by the rules in job-life-cycle.ts. local-signals.ts and
+ * postgres-signals.ts implement the store.
+ */
+import type { NewJobSignal } from '../../../storage/index.ts'
+import type { Closing, JobState } from '../../../wire/index.ts'
+import type { SignalOrigin, SignalOutcome } from './job-life-cycle.ts'
+import type { StepClaim } from './step-store.ts'
+import type { BlockAnswer, BlockedJob, StoredJob } from './stored-job.ts'
+
+export interface Signalled {
+  readonly outcome: SignalOutcome
+  /** The state that the job had. A running job counts as waiting. */
+  readonly state: JobState
+}
+
+/** The ended job that a new run replaces. */
+export interface Predecessor {
+  readonly job: StoredJob
+  /** The stored records of the signals that the new run gets ahead of its own. */
+  readonly signals: readonly string[]
+}
+
+/** Promises reject with StorageError, and resolve once their change is durable. */
+export interface SignalStore {
+  /**
+   * Adds a signal, and resumes the job if it is suspended. A run that is being cancelled takes no
+   * signal with `start`, because that is meant for the next run.
+   * @param caller The work that sends it, for the measurements.
+   */
+  add(id: string, signal: NewJobSignal, origin: SignalOrigin, caller?: string): Promise<Signalled>
+  /** Refuses signals until the attempt ends, unless the job has more than `signalsSeen`. */
+  close(claim: StepClaim, signalsSeen: number): Promise<Closing>
+  /**
+   * Stores a new run together with its signal. Of a job that it replaces, the keys of the signals
+   * stay. It is not new if the id has changed hands, or if that job's handler still runs.
+   */
+  start(
+    id: string,
+    job: BlockedJob,
+    signal: NewJobSignal,
+    ended?: Predecessor,
+  ): Promise<BlockAnswer>
+  /** Calls the listener with each ended job that may have signals. A store has one listener. */
+  followEnded(listener: (id: string) => void): void
+}
+
+export function isAccepted({ outcome }: Signalled): boolean {
+  return outcome === 'stored' || outcome === 'repeated'
+}

@@ -1,0 +1,111 @@
+/**
+ * The operations that an operator runs on individual messages of a queue. There is one
+ * implementation for each engine of {@link Queue}.
+ */
+
+import type { RawJson } from '../../../core/wire/index.ts'
+import type {
+  DeadLetter,
+  DeathRecord,
+  QueueMessage,
+  QueueMessageGuarantee,
+  QueueSendOptions,
+} from '../../wire/index.ts'
+
+/**
+ * All methods reject with `StorageError` if the storage fails. For a shared queue, they apply to
+ * all nodes.
+ */
+export interface MessageOperations {
+  /** Lists the dead letters without their messages, oldest first. */
+  letters(): Promise<readonly LetterNote[]>
+  /** Returns the dead letters with these ids that still exist, in the same order. */
+  lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]>
+  /**
+   * Redrives dead letters as if they were newly sent, as far as the queue has room.
+   * @returns The number of redriven messages.
+   */
+  redrive(ids: readonly string[]): Promise<number>
+  /** @returns The number of removed dead letters. */
+  removeLetters(ids: readonly string[]): Promise<number>
+  /** Returns up to {@link HELD_MAX} messages that a consumer holds. */
+  heldBy(consumer: string): Promise<readonly HeldMessage[]>
+  /**
+   * Removes waiting messages.
+   * @returns The number of removed messages.
+   */
+  removeWaiting(ids: readonly string[]): Promise<number>
+  /**
+   * Reserves waiting messages for a move, in delivery order, even if the queue is paused. No
+   * consumer gets them, but they remain stored. Delayed messages are not reserved. Rejects with
+   * `Error` if the queue itself is moving to another node, or if too many other messages are ahead
+   * of the chosen ones.
+   * @param chosen The selection. Pass the same object until no messages are left.
+   */
+  reserve(max: number, chosen: ChosenMessages): Promise<readonly QueueMessage[]>
+  /**
+   * Ends the reservations made by {@link reserve}. Moved messages are removed, and the others wait
+   * again.
+   */
+  settle(
+    chosen: ChosenMessages,
+    moved: readonly string[],
+    unmoved: readonly string[],
+  ): Promise<void>
+  /**
+   * Reserves dead letters for a move. Until {@link settleLetters}, no other operation on any node
+   * moves, redrives or deletes them. Rejects with `Error` if the queue itself is moving to another
+   * node.
+   * @param move The id of the move operation.
+   * @returns The dead letters that were free, oldest first.
+   */
+  reserveLetters(move: string, ids: readonly string[]): Promise<readonly DeadLetter[]>
+  /** Removes dead letters that have moved, and releases the others. */
+  settleLetters(move: string, moved: readonly string[], unmoved: readonly string[]): Promise<void>
+  /**
+   * Adds a dead letter from another queue, unless one with its id exists. Rejects with `Error` if
+   * the queue keeps no dead letters.
+   */
+  addLetter(sent: SentMessage, death: DeathRecord): Promise<void>
+}
+
+/** A message on its way into a queue. */
+export interface SentMessage {
+  readonly id: string
+  readonly topic: string
+  readonly payload: RawJson
+  readonly guarantee: QueueMessageGuarantee
+  readonly options: QueueSendOptions
+}
+
+export interface ChosenMessages {
+  /**
+   * The id of the move operation. If it resumes after a restart, it starts with the messages that
+   * it had already reserved.
+   */
+  readonly move: string
+  /** Only messages sent up to this time are selected. It is in Unix seconds. */
+  readonly sentUntil: number
+  /** The ids to select, or undefined for any id. */
+  readonly ids: readonly string[] | undefined
+  /** The suffix that the ids must have. An empty string matches every id. */
+  readonly idEnd: string
+}
+
+/** The maximum number of messages that a consumer gets at a time. */
+export const HELD_MAX = 1_000
+
+export interface HeldMessage {
+  readonly id: string
+  readonly attempt: number
+  /** Whether this is the last attempt, so that the message becomes a dead letter if it fails. */
+  readonly isLast: boolean
+}
+
+export interface LetterNote {
+  readonly id: string
+  /** The error, as {@link errorOf} formats it. */
+  readonly error: string
+  /** When the message became a dead letter, in Unix seconds. */
+  readonly diedAt: number
+}

@@ -1,0 +1,168 @@
+/**
+ * The functions for consumers, which receive messages and then acknowledge or reject each one.
+ * Consumers with long-running work can extend their deadline and report progress.
+ */
+
+import type { SystemFunction } from '../../../cluster/contract/index.ts'
+import { type Call, originOf, RunningCall } from '../../../core/rpc/index.ts'
+import {
+  checkedStoredError,
+  frameOf,
+  type JobFailureReport,
+  programIn,
+  RawJson,
+} from '../../../core/wire/index.ts'
+import { QUEUE_RECEIVE_MAX, QUEUE_WAIT_SECONDS_MAX, type QueueInput } from '../../wire/index.ts'
+import { andThen } from '../front/and-then.ts'
+import type { Queue } from '../front/queue.ts'
+import { checkCount } from '../front/request-checks.ts'
+import type { MessageAttempt } from '../front/stored-message.ts'
+import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
+import { operation, operationAtQueue } from './queue-operation.ts'
+import { createReceivedText } from './received-text.ts'
+
+/** The part of a call's timeout that is reserved for the reply to reach the consumer. */
+const ANSWER_MS = 1_000
+
+export function consumerFunctions(access: QueueAccess, deps: QueueFunctionsDeps): SystemFunction[] {
+  return [
+    receiveFunction(access, deps),
+    operationAtQueue(access, 'queue_cancel_receive', (queue, { subscriber_id }) => ({
+      cancelled: queue.cancelReceive(subscriber_id),
+    })),
+    operationAtQueue(access, 'queue_ack', (queue, { attempt, message_id, subscriber_id, token }) =>
+      andThen(
+        queue.durably.acknowledge(
+          message_id,
+          subscriber_id,
+          attempt ?? undefined,
+          token ?? undefined,
+        ),
+        (acknowledged) => ({ acknowledged }),
+      ),
+    ),
+    operationAtQueue(access, 'queue_ack_many', (queue, { messages, subscriber_id }) =>
+      andThen(
+        queue.durably.acknowledgeMany(messages.map(withoutNullToken), subscriber_id),
+        (late) => ({
+          not_acknowledged: late,
+        }),
+      ),
+    ),
+    nackFunction(access, deps),
+    operationAtQueue(access, 'queue_job_fail', (queue, input) =>
+      reject(queue, input, deps, input.error),
+    ),
+    operationAtQueue(access, 'queue_extend', (queue, input) => {
+      const { attempt, seconds, token } = input
+      const more = {
+        attempt: attempt ?? undefined,
+        seconds: seconds ?? undefined,
+        token: token ?? undefined,
+      }
+      return andThen(queue.extend(input.message_id, input.subscriber_id, more), (extended) => ({
+        extended,
+      }))
+    }),
+    operationAtQueue(access, 'queue_progress', (queue, input) => {
+      const { attempt, message_id, progress, subscriber_id, token } = input
+      const noting = queue.noteProgress(
+        message_id,
+        subscriber_id,
+        progress,
+        attempt ?? undefined,
+        token ?? undefined,
+      )
+      return andThen(noting, (noted) => ({ noted }))
+    }),
+  ]
+}
+
+function receiveFunction(
+  access: QueueAccess,
+  { asked, meters }: QueueFunctionsDeps,
+): SystemFunction {
+  const receive = (input: QueueInput<'queue_receive'>, call: Call) => {
+    const { max_messages: max, queue_name: name, subscriber_id: subscriberId } = input
+    checkCount(name, 'max_messages', max)
+    checkCount(name, 'max_bytes', input.max_bytes)
+    const { only_cancelling: onlyCancelling } = input
+    const wait = onlyCancelling ? 0 : Math.max(0, input.wait_seconds)
+    const bytesMax = access.bytesFor(call, input.max_bytes)
+    const kwargs = () => ({
+      max_messages: max,
+      wait_seconds: wait,
+      subscriber_id: subscriberId,
+      max_bytes: bytesMax,
+      // Release 0.4.0 refuses an argument that it does not know.
+      ...(onlyCancelling && { only_cancelling: true }),
+    })
+    return access.at(name, input.local_only, call, kwargs, (queue) => {
+      const leftSeconds = Math.max(0, (call.remainingMs() - ANSWER_MS) / 1000)
+      const waitSeconds = Math.min(wait, QUEUE_WAIT_SECONDS_MAX, leftSeconds)
+      meters?.asked(subscriberId, originOf(call))
+      const request = {
+        max: Math.min(max, QUEUE_RECEIVE_MAX),
+        bytesMax,
+        waitSeconds,
+        subscriberId,
+        onlyCancelling,
+        isRemote: call.caller.connectionId !== '',
+        consumer: onlyCancelling
+          ? undefined
+          : asked(name, subscriberId, call.caller, waitSeconds > 0),
+        takesUnstored: true,
+        call: call instanceof RunningCall ? call : undefined,
+        signal: call instanceof RunningCall ? undefined : call.signal,
+      }
+      return queue.receive(request)
+    })
+  }
+  const encode = createReceivedText() as (messages: readonly object[]) => RawJson
+  return operation('queue_receive', receive, { encode })
+}
+
+/** A null token means that there is none, as it does in the other functions. */
+function withoutNullToken(message: MessageAttempt): MessageAttempt {
+  return message[2] === null ? [message[0], message[1]] : message
+}
+
+function nackFunction(access: QueueAccess, deps: QueueFunctionsDeps): SystemFunction {
+  return operation('queue_nack', (input, call) => {
+    const { frame, local_only: isLocal, queue_name: name, token, ...others } = input
+    // Earlier releases refuse an argument that they do not know.
+    const kwargs = () => ({ ...others, ...(token && { token }), ...(frame && { frame }) })
+    const answer = access.at(name, isLocal, call, kwargs, (queue) => reject(queue, input, deps))
+    // Only the node that the consumer calls can say what it takes. Other callers need not know.
+    if (isLocal || programIn(input.subscriber_id) === undefined) return answer
+    return andThen(answer, (given) => ({
+      ...((given instanceof RawJson ? given.parse() : given) as { readonly rejected: boolean }),
+      takes_frame: true as const,
+    }))
+  })
+}
+
+function reject(
+  queue: Queue,
+  input: Omit<QueueInput<'queue_nack'>, 'frame'> & { readonly frame?: string | null },
+  { meters }: QueueFunctionsDeps,
+  thrown?: unknown,
+) {
+  const { attempt, delay_seconds: delay, detail, message_id, requeue, subscriber_id } = input
+  const delaySeconds = delay === null ? undefined : Math.max(0, delay)
+  const error = checkedStoredError(thrown)
+  const rejection = {
+    attempt: attempt ?? undefined,
+    token: input.token ?? undefined,
+    requeue,
+    delaySeconds,
+    detail,
+    error,
+    isPostponed: (thrown as JobFailureReport | null | undefined)?.is_postponed === true,
+  }
+  meters?.threwAt(queue.name, message_id, input.frame ?? frameOf(error))
+  return andThen(queue.durably.reject(message_id, subscriber_id, rejection), (rejected) => {
+    meters?.threwAt(queue.name, message_id, undefined)
+    return { rejected }
+  })
+}

@@ -1,0 +1,198 @@
+/**
+ * Applies a declaration on a node that has queues. The node updates the cluster's queue if it has
+ * it, passes the declaration on if another node has it, and otherwise creates the queue.
+ *
+ * Of several nodes that create a queue at the same moment, PostgreSQL accepts one. On other
+ * storages they choose a creator (creator-choice.ts), and if that fails, their queues merge.
+ */
+
+import type { FabricHost } from '../../../../cluster/contract/index.ts'
+import { isTransientError } from '../../../../core/base/index.ts'
+import type { Call } from '../../../../core/rpc/index.ts'
+import { errorLine, MpregError, type QueueEntry } from '../../../../core/wire/index.ts'
+import type { QueueConfig, QueueDeclared } from '../../../wire/index.ts'
+import type { Queue } from '../../front/queue.ts'
+import { isUnchanged, withDeclaredDefaults } from '../../registry/option-changes.ts'
+import { claimOf, isStored, ownerAmong, targetOf } from '../../remote/merging/ownership.ts'
+import type { QueueAccess, QueueFunctionsDeps } from '../../serving/queue-access.ts'
+import type { QueueCreation } from '../creation-functions.ts'
+import type { CreatorChoice } from './creator-choice.ts'
+import { askToDeclare, declaringNodes, queueNodes } from './queue-nodes.ts'
+
+class TooManyQueuesError extends MpregError {
+  override readonly name = 'TooManyQueuesError'
+  readonly code = 'too_many_queues'
+}
+
+export interface Declaration {
+  readonly call: Call
+  readonly name: string
+  readonly given: Partial<QueueConfig>
+  /**
+   * Whether another node has forwarded the declaration to this one. If so, it is not forwarded
+   * again.
+   */
+  readonly isPassedOn: boolean
+  readonly fabric: FabricHost
+  readonly creators: CreatorChoice
+}
+
+/** How long a declaration waits for a merge to end, or for the announcement of a new queue. */
+const SETTLE_MS = 5_000
+const RETRY_MS = 100
+/** How long another node may take. A frozen node must not keep a replica from starting. */
+const ANSWER_MS = 10_000
+
+export class ClusterDeclaration {
+  readonly #access: QueueAccess
+  readonly #deps: QueueFunctionsDeps
+  readonly #creation: QueueCreation
+
+  constructor(access: QueueAccess, deps: QueueFunctionsDeps, creation: QueueCreation) {
+    this.#access = access
+    this.#deps = deps
+    this.#creation = creation
+  }
+
+  async apply(declaration: Declaration): Promise<QueueDeclared> {
+    const { host, queues } = this.#deps
+    const { clock, timers } = host.env
+    const { isPassedOn, name } = declaration
+    if (queues.get(name) === undefined && this.#reachable(name).length === 0)
+      await this.#access.joined?.catchUp()
+    let answer = await this.#applyOnce(declaration)
+    if (isPassedOn) return answer
+    // The caller sends next, so this node must know the queue. A deferral by another node means
+    // that the queue is moving.
+    const deadlineMs = clock.monotonic() + SETTLE_MS
+    while (clock.monotonic() < deadlineMs) {
+      const isDeferred = answer.status === 'deferred'
+      if (
+        isDeferred ? answer.node_id === host.nodeId() : await this.#deps.anywhere.isKnown(name, 0)
+      )
+        break
+      await new Promise<void>((resolve) => timers.after(RETRY_MS, resolve))
+      if (isDeferred) answer = await this.#applyOnce(declaration)
+    }
+    await this.#gatherSeparateQueues(declaration)
+    return answer
+  }
+
+  async #applyOnce(declaration: Declaration): Promise<QueueDeclared> {
+    const { call, creators, fabric, isPassedOn, name } = declaration
+    const own = this.#deps.queues.get(name)
+    if (own !== undefined) return this.#update(declaration, own)
+    const entries = this.#reachable(name).filter((entry) => !this.#isInOwnDatabase(entry))
+    const staying = entries.filter((entry) => targetOf(entry) === undefined)
+    const owner = ownerAmong(staying) ?? entries[0]
+    if (owner !== undefined) return this.#passOn(declaration, owner.node_id)
+    // A stored queue keeps its name reserved while its node is unreachable. An in-memory queue does
+    // not, because its node may never come back.
+    const away = this.#access.joined?.absent.of(name).find(({ entry }) => isStored(entry))
+    if (away !== undefined)
+      return this.#deferred(
+        `${away.entry.node_id} has the queue and is unreachable: ${away.problem}`,
+      )
+    if (this.#deps.claims === undefined) return this.#create(declaration)
+    const better = isPassedOn ? undefined : this.#nodeWithStorage(fabric)
+    const creator = better ?? (await creators.ask(fabric, name, call))
+    return creator === fabric.nodeId
+      ? this.#create(declaration)
+      : this.#passOn(declaration, creator)
+  }
+
+  async #create(declaration: Declaration): Promise<QueueDeclared> {
+    const { given, name } = declaration
+    const made = await this.#creation.createHere(name, withDeclaredDefaults(given))
+    const queue = this.#deps.queues.get(name)
+    if (made.created && queue !== undefined) return this.#answer(queue, 'created', {})
+    if (made.error_code === 'too_many_queues')
+      throw new TooManyQueuesError(
+        `queue ${name} was not created: ${made.error_message}. Delete queues that are no longer used, or use keys within one queue`,
+      )
+    // Another node or another call has created the queue at the same moment.
+    if (queue !== undefined) return this.#update(declaration, queue)
+    if (made.node_id === declaration.fabric.nodeId) return this.#deferred('the queue is moving')
+    return this.#passOn(declaration, made.node_id)
+  }
+
+  async #update(declaration: Declaration, queue: Queue): Promise<QueueDeclared> {
+    const { claims, queues } = this.#deps
+    const { given, name } = declaration
+    const merging = this.#access.joined?.merging
+    // A queue that was deleted while this node was unreachable waits for an operator's decision.
+    if (claims?.of(name)?.deletedMs === undefined) await merging?.claim(name)
+    const target = merging?.review(name)?.target
+    if (target !== undefined) return this.#passOn(declaration, target)
+    const changes = await queues.update(name, (now) => withDeclaredDefaults(given, now))
+    if (changes === undefined) return this.#deferred('the queue was deleted at the same moment')
+    if (isUnchanged(changes)) return this.#answer(queue, 'unchanged', changes)
+    return this.#access.onceKnown(this.#answer(queue, 'updated', changes))
+  }
+
+  async #passOn(declaration: Declaration, node: string): Promise<QueueDeclared> {
+    const { call, fabric, given, isPassedOn, name } = declaration
+    const access = this.#access
+    if (isPassedOn) return this.#deferred(`the queue is moving to ${node}`)
+    const problem = access.problemOf(node)
+    if (problem !== undefined)
+      return this.#deferred(`${node} has the queue and is unreachable: ${problem}`)
+    const peer = declaringNodes(fabric, access.clusterId).find(({ id }) => id === node)
+    if (peer === undefined)
+      return this.#deferred(`${node} has the queue, and its release cannot change options`)
+    try {
+      const kwargs = { queue_name: name, config: given, local_only: true }
+      return await access.onceKnown(await askToDeclare(fabric, peer, kwargs, call, ANSWER_MS))
+    } catch (error) {
+      if (!isTransientError(error, true) && access.problemOf(node) === undefined) throw error
+      return this.#deferred(`${node} has the queue and did not answer: ${errorLine(error)}`)
+    }
+  }
+
+  /** Lets the queues that older calls created on single nodes merge with the declared one. */
+  async #gatherSeparateQueues(declaration: Declaration): Promise<void> {
+    if (this.#deps.claims === undefined) return
+    const separate = this.#reachable(declaration.name).filter(
+      (entry) => claimOf(entry) === undefined && entry.metadata.shared_id === undefined,
+    )
+    // The doctor reports a queue that stays separate (queue_divided).
+    await Promise.allSettled(separate.map(({ node_id }) => this.#passOn(declaration, node_id)))
+  }
+
+  /** Returns the queues of this name on the other reachable nodes of the cluster. */
+  #reachable(name: string): QueueEntry[] {
+    const access = this.#access
+    return access
+      .announced(name)
+      .filter(
+        ({ cluster_id, node_id }) =>
+          cluster_id === access.clusterId &&
+          node_id !== access.here().node_id &&
+          access.problemOf(node_id) === undefined,
+      )
+  }
+
+  #isInOwnDatabase({ metadata }: QueueEntry): boolean {
+    return this.#deps.claims === undefined && metadata.shared_id !== undefined
+  }
+
+  /** A node without storage leaves a new queue to one that can store it. */
+  #nodeWithStorage(fabric: FabricHost): string | undefined {
+    const storage = this.#deps.host.storage()
+    if ((storage?.cluster ?? storage)?.isDurable === true) return undefined
+    return queueNodes(fabric, this.#access.clusterId).find(({ hasStorage }) => hasStorage)?.id
+  }
+
+  #answer(
+    queue: Queue,
+    status: QueueDeclared['status'],
+    changes: QueueDeclared['changes'],
+  ): QueueDeclared {
+    const id = this.#deps.claims?.idOf(queue.name)
+    return { status, changes, ...this.#access.here(), ...(id !== undefined && { queue_id: id }) }
+  }
+
+  #deferred(reason: string): QueueDeclared {
+    return { status: 'deferred', changes: {}, reason, ...this.#access.here() }
+  }
+}

@@ -1,0 +1,212 @@
+/**
+ * The functions for jobs: submit a job, query or await its outcome, cancel it, and complete it with
+ * a result.
+ */
+
+import type { SystemFunction } from '../../../cluster/contract/index.ts'
+import { type Call, originOf, ownCall } from '../../../core/rpc/index.ts'
+import { encodeJson } from '../../../core/wire/index.ts'
+import {
+  DEPENDENCY_FAILURE_POLICIES,
+  JOB_RESULT_CHARACTERS_MAX,
+  JOBS_PER_CALL_MAX,
+  type JobReference,
+  type QueueInput,
+} from '../../wire/index.ts'
+import { checkMessageId, isMessageId } from '../front/config.ts'
+import { measuredSend } from '../front/counts/measured-sends.ts'
+import { JobArgumentError } from '../front/jobs/job-errors.ts'
+import { jobReport } from '../front/jobs/job-store.ts'
+import { rawOf } from '../front/raw-payload.ts'
+import { checkCount, checkSeconds } from '../front/request-checks.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
+import { checkParentDelivery } from '../jobs/parent-delivery.ts'
+import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
+import { forkFunction } from './fork-function.ts'
+import { jobRepairFunctions } from './job-repair-functions.ts'
+import { APPEARING_MS, isMissing, notFound, waitMsOf, whyMissing } from './job-requests.ts'
+import { outputFunctions } from './output-functions.ts'
+import { operation, operationAtQueue, parsed } from './queue-operation.ts'
+import { signalFunctions } from './signal-functions.ts'
+import { stepFunctions } from './step-functions.ts'
+
+const REASON_CHARACTERS_MAX = 1_000
+
+/** The inputs of `queue_job_submit` that have a default may be left out. */
+type Submission = Partial<QueueInput<'queue_job_submit'>> & { readonly queue_name: string }
+
+export function jobFunctions(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  deps: JobFunctionsDeps,
+): SystemFunction[] {
+  const submit = createSubmit(access, jobs, deps)
+  return [
+    operation('queue_job_submit', submit, { raw: true }),
+    operation(
+      'queue_job_submit_many',
+      ({ payloads, queue_name }, call) => {
+        // Another node gets the jobs one by one, because its release may not know batches.
+        const single = ownCall(deps.host.env, call.caller, 'queue_job_submit', call.remainingMs())
+        return Promise.all(payloads.map((payload) => submit({ queue_name, payload }, single)))
+      },
+      { raw: true, scope: 'local' },
+    ),
+    operationAtQueue(access, 'queue_job_complete_many', async (queue, input) => {
+      const { messages, subscriber_id: by } = input
+      if (!messages.every(isCompletion)) {
+        const wanted = `a list of [job_id, attempt, result], each result as JSON text of at most ${JOB_RESULT_CHARACTERS_MAX} characters`
+        throw new JobArgumentError(queue.name, 'messages', wanted)
+      }
+      const areCompleted = await Promise.all(
+        messages.map(([id, attempt, result, token]) =>
+          queue.jobs.complete(id, by, attempt, result, token ?? undefined),
+        ),
+      )
+      return { not_acknowledged: messages.filter((_, at) => !areCompleted[at]).map(([id]) => id) }
+    }),
+    statusFunction(access, jobs, deps),
+    forkFunction(access, jobs, deps),
+    ...outputFunctions(access, jobs, deps),
+    ...jobRepairFunctions(access, jobs, deps.host.env),
+    ...stepFunctions(access, jobs, deps.meters),
+    ...signalFunctions(access, jobs, deps),
+    operation('queue_job_cancel', async (input, call) => {
+      await checkParentDelivery(deps.host.env, access, input)
+      const reason = (input.reason || 'no reason was given').slice(0, REASON_CHARACTERS_MAX)
+      return jobs.cancel(input, call, reason, input.force)
+    }),
+    operationAtQueue(
+      access,
+      'queue_job_complete',
+      async (queue, { attempt, job_id: id, result, subscriber_id: by, token }) => {
+        const text = encodeJson(result)
+        if (text.length > JOB_RESULT_CHARACTERS_MAX) {
+          const wanted = `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON, and has ${text.length}; return a reference to the data instead`
+          throw new JobArgumentError(queue.name, 'result', wanted)
+        }
+        return {
+          acknowledged: await queue.jobs.complete(
+            id,
+            by,
+            attempt ?? undefined,
+            text,
+            token ?? undefined,
+          ),
+        }
+      },
+      { raw: true },
+    ),
+  ]
+}
+
+function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobFunctionsDeps) {
+  const { host, meters, queues } = deps
+  /** It tells a client of this node that it may use `queue_job_submit_many`. */
+  const invitation = { frame_bytes_max: host.settings.clientMessageBytesMax }
+
+  return async (input: Submission, call: Call): Promise<unknown> => {
+    const { after = null, job_id: id = null, options = null, topic = null } = input
+    const { local_only: isLocal = false, must_exist: mustExist, queue_name: queueName } = input
+    const policy = input.on_dependency_failure ?? null
+    access.checkSender(call)
+    if (policy !== null && !DEPENDENCY_FAILURE_POLICIES.includes(policy))
+      throw new JobArgumentError(queueName, 'on_dependency_failure', 'fail, run or wait')
+    const job = {
+      id: id === null ? null : checkMessageId(queueName, id),
+      topic: topic ?? queueName,
+      payload: rawOf(input.payload),
+      options: parsed(options) ?? {},
+      after: referencesIn(queueName, parsed(after) ?? []),
+      onDependencyFailure: policy ?? undefined,
+    }
+    // Nothing is awaited for a known queue, or a later message would overtake this job.
+    const isKnown = queues.get(queueName) !== undefined || access.announced(queueName).length > 0
+    if (queues.autoCreates && !isLocal && !isKnown && !mustExist)
+      await createIfMissing(access, deps, queueName)
+    if (mustExist && !isKnown && (await isMissing(access, deps, queueName, APPEARING_MS)))
+      return notFound(queueName)
+    // Release 0.3.0 refuses an argument that it does not know.
+    const more = policy === null ? {} : { on_dependency_failure: policy }
+    const kwargs = () => ({ payload: job.payload, topic, options, job_id: id, after, ...more })
+    return access.at(queueName, isLocal, call, kwargs, (queue) =>
+      measuredSend(
+        meters,
+        host.env.clock,
+        { queue: queueName, origin: originOf(call), bytes: job.payload.text.length },
+        () => jobs.submit(queue, call, job),
+      ).then((answer) => {
+        if (answer.is_new) meters?.runs.started(queueName, id, originOf(call))
+        return isLocal || id !== null ? answer : { ...answer, ...invitation }
+      }),
+    )
+  }
+}
+
+/**
+ * If the preset enables `autoCreate`, submitting a job creates its queue, just as sending a message
+ * does.
+ */
+async function createIfMissing(
+  access: QueueAccess,
+  deps: JobFunctionsDeps,
+  queueName: string,
+): Promise<void> {
+  if (!(await isMissing(access, deps, queueName, 0))) return
+  if (await deps.queues.create(queueName)) await deps.claims?.claim(queueName)
+}
+
+function statusFunction(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  { anywhere }: JobFunctionsDeps,
+): SystemFunction {
+  return operation('queue_job_status', async (input, call) => {
+    const { job_ids: ids, local_only: isLocal, max_bytes: bytes, queue_name: queueName } = input
+    const { versions, wait_seconds: waitSeconds } = input
+    if (ids.length === 0 || ids.length > JOBS_PER_CALL_MAX || !ids.every(isMessageId))
+      throw new JobArgumentError(
+        queueName,
+        'job_ids',
+        `a list of 1 to ${JOBS_PER_CALL_MAX} ids of jobs`,
+      )
+    checkSeconds(queueName, 'wait_seconds', waitSeconds)
+    checkCount(queueName, 'max_bytes', bytes)
+    const request = {
+      ids,
+      waitMs: waitMsOf(call, waitSeconds),
+      versions: versions ?? {},
+      bytesMax: access.bytesFor(call, bytes),
+    }
+    try {
+      return await jobs.search.status(queueName, isLocal, call, request)
+    } catch (error) {
+      const why = await whyMissing(error, { anywhere, jobs }, input, call)
+      return why === undefined ? [] : ids.map((id) => jobReport(id, 'unknown', { error: why }))
+    }
+  })
+}
+
+function isCompletion(given: unknown): boolean {
+  const [id, attempt, result] = Array.isArray(given) ? given : []
+  if (!isMessageId(id) || !Number.isInteger(attempt) || typeof result !== 'string') return false
+  try {
+    // The text is later copied into answers as it is.
+    JSON.parse(result)
+    return result.length <= JOB_RESULT_CHARACTERS_MAX
+  } catch {
+    return false
+  }
+}
+
+/** @throws {JobArgumentError} If `given` is not a valid list of job references. */
+function referencesIn(queue: string, given: readonly unknown[]): JobReference[] {
+  const wanted = `a list of at most ${JOBS_PER_CALL_MAX} jobs, each as {"queue_name": …, "job_id": …}`
+  if (given.length > JOBS_PER_CALL_MAX) throw new JobArgumentError(queue, 'after', wanted)
+  return given.map((one) => {
+    const { job_id: id, queue_name: queueName } = (one ?? {}) as Partial<JobReference>
+    if (typeof queueName !== 'string' || !isMessageId(id))
+      throw new JobArgumentError(queue, 'after', wanted)
+    return { queue_name: queueName, job_id: id }
+  })
+}

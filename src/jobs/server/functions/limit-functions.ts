@@ -1,0 +1,92 @@
+/** The functions with which workers use the limits of steps, and operators manage them. */
+
+import type { SystemFunction, SystemHost } from '../../../cluster/contract/index.ts'
+import { optionProblem } from '../../../core/base/index.ts'
+import { LIMITS_QUEUE, type LimitRequest, STEP_LIMIT_RULES } from '../../wire/index.ts'
+import { isMessageId } from '../front/config.ts'
+import { JobArgumentError } from '../front/jobs/job-errors.ts'
+import type { NodeLimits } from '../limits/node-limits.ts'
+import {
+  type QueueAccess,
+  QueueNotFoundError,
+  QueueUnreachableError,
+} from '../serving/queue-access.ts'
+import { operation } from './queue-operation.ts'
+
+export function limitFunctions(
+  access: QueueAccess,
+  host: SystemHost,
+  limits: NodeLimits,
+): SystemFunction[] {
+  const cluster = access.clusterId
+  let declaring: Promise<unknown> | undefined
+  return [
+    operation('queue_limit', async ({ limit, local_only: isLocal, request }, call) => {
+      const problem = optionProblem('limit', { name: null, ...(limit as object) }, STEP_LIMIT_RULES)
+      if (problem !== undefined)
+        throw new JobArgumentError(LIMITS_QUEUE, 'limit', `valid, but ${problem}`)
+      if (!isRequest(request))
+        throw new JobArgumentError(LIMITS_QUEUE, 'request', 'a take, renew, release or leave')
+      const kwargs = () => ({ limit, request })
+      const ask = () =>
+        access.at(LIMITS_QUEUE, isLocal, call, kwargs, () => limits.ask(limit, request), cluster)
+      try {
+        return await ask()
+      } catch (error) {
+        if (error instanceof QueueUnreachableError) limits.takeOverSoon()
+        if (isLocal || !(error instanceof QueueNotFoundError)) throw error
+      }
+      // The node declares the queue, because a worker may lack the right to.
+      declaring ??= host.call('queue_declare', { queue_name: LIMITS_QUEUE }).finally(() => {
+        declaring = undefined
+      })
+      return declaring.then(ask)
+    }),
+    operation('queue_limit_list', ({ local_only: isLocal }, call) =>
+      unlessUnused([], () =>
+        access.at(
+          LIMITS_QUEUE,
+          isLocal,
+          call,
+          () => ({}),
+          () => limits.list(),
+          cluster,
+        ),
+      ),
+    ),
+    operation('queue_limit_resume', ({ local_only: isLocal, name }, call) => {
+      const resume = async () => ((await limits.resume(name)) ? {} : { unchanged: true })
+      return unlessUnused({ unchanged: true }, () =>
+        access.at(LIMITS_QUEUE, isLocal, call, () => ({ name }), resume, cluster),
+      )
+    }),
+  ]
+}
+
+/** Resolves with `otherwise` if no step of the cluster has used a limit yet. */
+async function unlessUnused(otherwise: unknown, ask: () => unknown): Promise<unknown> {
+  try {
+    return await ask()
+  } catch (error) {
+    if (error instanceof QueueNotFoundError) return otherwise
+    throw error
+  }
+}
+
+function isRequest(request: LimitRequest): boolean {
+  switch (request.to) {
+    case 'take': {
+      const { permit, queue, run, ticket } = request
+      const isQueue = typeof queue === 'string' && queue.length <= 255
+      return isQueue && [permit, run, ticket].every(isMessageId)
+    }
+    case 'renew':
+      return isMessageId(request.permit)
+    case 'release':
+      return isMessageId(request.permit) && Number.isFinite(request.pauseMs)
+    case 'leave':
+      return isMessageId(request.ticket)
+    default:
+      return false
+  }
+}

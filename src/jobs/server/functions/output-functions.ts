@@ -1,0 +1,98 @@
+/** The functions with which workers write the output of a job, and readers follow it. */
+
+import type { SystemFunction } from '../../../cluster/contract/index.ts'
+import {
+  OUTPUT_BATCH_CHARACTERS,
+  OUTPUT_CHUNK_CHARACTERS_MAX,
+  type OutputChange,
+  unknownOutput,
+} from '../../wire/index.ts'
+import { isMessageId } from '../front/config.ts'
+import { JobArgumentError } from '../front/jobs/job-errors.ts'
+import type { Queue } from '../front/queue.ts'
+import { checkCount, checkSeconds } from '../front/request-checks.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
+import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
+import { checkPlaces, claimOf, waitMsOf, whyMissing } from './job-requests.ts'
+import { operation, operationAtQueue } from './queue-operation.ts'
+
+const PAGE_CHARACTERS = 100_000
+/** Escapes and UTF-8 make a page several times as large as its characters. */
+const BYTES_PER_CHARACTER = 4
+const LINES_CHARACTERS_MAX = OUTPUT_CHUNK_CHARACTERS_MAX + OUTPUT_BATCH_CHARACTERS
+const BATCH = `[job_id, after, lines], with 1 to ${LINES_CHARACTERS_MAX} characters in its lines`
+
+export function outputFunctions(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  deps: JobFunctionsDeps,
+): SystemFunction[] {
+  const { outputs } = jobs
+  return [
+    readFunction(access, jobs, deps),
+    operationAtQueue(access, 'queue_job_output_mark', (queue, input) => {
+      checkPlaces(queue.name, input.job_id, { attempt: input.attempt })
+      return outputs.change(queue, claimOf(input), changeIn(queue.name, input.job_id, input.change))
+    }),
+    operationAtQueue(access, 'queue_job_output_store', async (queue, input) => {
+      const { after, attempt, job_id: id, lines } = input
+      checkPlaces(queue.name, id, { attempt })
+      if (!isBatch([id, after, lines])) throw new JobArgumentError(queue.name, 'a batch', BATCH)
+      return { stored: await outputs.store(queue, claimOf(input), after, lines) }
+    }),
+    operationAtQueue(access, 'queue_job_output_publish', (queue, { batches }) => {
+      if (!batches.every(isBatch)) throw new JobArgumentError(queue.name, 'each batch', BATCH)
+      outputs.publish(queue, batches)
+      return {}
+    }),
+  ]
+}
+
+function readFunction(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  { anywhere, queues }: JobFunctionsDeps,
+): SystemFunction {
+  return operation('queue_job_output', async (input, call) => {
+    const { after, job_id: id, max_bytes: bytes, queue_name: name, revision } = input
+    if (!isOffset(after)) throw new JobArgumentError(name, 'after', '0 or the offset of an event')
+    checkPlaces(name, id, { revision })
+    checkSeconds(name, 'wait_seconds', input.wait_seconds)
+    checkCount(name, 'max_bytes', bytes)
+    const waitMs = waitMsOf(call, input.wait_seconds)
+    const bytesMax = access.bytesFor(call, bytes)
+    const charactersMax = Math.min(PAGE_CHARACTERS, Math.ceil(bytesMax / BYTES_PER_CHARACTER))
+    const read = (queue: Queue) =>
+      jobs.outputs.read(queue, id, { after, revision, waitMs, charactersMax })
+    const own = queues.get(name)
+    if (own !== undefined && jobs.outputs.isRunning(own, id)) return read(own)
+    try {
+      const kwargs = { after, revision, wait_seconds: waitMs / 1000, max_bytes: bytesMax }
+      return await jobs.at(input, call, kwargs, read)
+    } catch (error) {
+      const why = await whyMissing(error, { anywhere, jobs }, input, call)
+      if (why !== undefined) return unknownOutput(why)
+      return { rewind: null, chunks: [], after, revision, end: null }
+    }
+  })
+}
+
+/** @throws JobArgumentError */
+function changeIn(queue: string, id: string, given: OutputChange): OutputChange {
+  const { begin, discard, key, offset } = given
+  if (!isMessageId(key) || !isOffset(offset))
+    throw new JobArgumentError(queue, 'change', '{key, offset, begin, discard}')
+  const steps = begin?.steps ?? undefined
+  checkPlaces(queue, id, { discard: discard ?? 0, steps: steps ?? 0 })
+  return { key, offset, begin: begin ? { steps } : undefined, discard: discard ?? undefined }
+}
+
+function isBatch(given: unknown): boolean {
+  const [id, after, lines] = Array.isArray(given) ? given : []
+  const fits = typeof lines === 'string' && lines !== '' && lines.length <= LINES_CHARACTERS_MAX
+  return fits && !lines.includes('\0') && isMessageId(id) && isOffset(after)
+}
+
+function isOffset(given: unknown): boolean {
+  return Number.isSafeInteger(given) && (given as number) >= 0
+}

@@ -1,0 +1,205 @@
+/** The functions with which runs are signalled. */
+
+import type { SystemFunction } from '../../../cluster/contract/index.ts'
+import { backoffMs, type Env, KeyedMutex } from '../../../core/base/index.ts'
+import { originOf } from '../../../core/rpc/index.ts'
+import { encodeJson, RawJson } from '../../../core/wire/index.ts'
+import { JOB_PARTS } from '../../storage/index.ts'
+import {
+  CANCEL_SIGNAL,
+  JOB_RESULT_CHARACTERS_MAX,
+  JOB_STEPS_MAX,
+  type JobState,
+  LENDERS_SIGNAL,
+  type QueueInput,
+  REQUEST_SIGNAL_PREFIX,
+} from '../../wire/index.ts'
+import { isMessageId } from '../front/config.ts'
+import { JobArgumentError, JobMovingError, RunClosingError } from '../front/jobs/job-errors.ts'
+import type { SignalOutcome } from '../front/jobs/job-life-cycle.ts'
+import type { Queue } from '../front/queue.ts'
+import { rawOf } from '../front/raw-payload.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
+import { startOrSignal } from '../jobs/start-or-signal.ts'
+import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
+import { APPEARING_MS, checkPlaces, isMissing, notFound } from './job-requests.ts'
+import { operation, operationAtQueue, parsed } from './queue-operation.ts'
+import { requestFunction } from './request-function.ts'
+
+const NAME_CHARACTERS_MAX = 255
+/** How long a signal waits for the delivery of a closed run to end. */
+const CLOSED_MS_MAX = 10_000
+const CLOSED_POLLS = { initialMs: 5, maxMs: 250 }
+
+export function signalFunctions(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  deps: JobFunctionsDeps,
+): SystemFunction[] {
+  return [
+    signalFunction(access, jobs, deps.host.env),
+    startOrSignalFunction(access, jobs, deps),
+    requestFunction(access, jobs),
+    operationAtQueue(
+      access,
+      'queue_job_prepare_signal',
+      (queue, input) => {
+        const { job_id: id, name } = input
+        checkPlaces(queue.name, id, {})
+        const row = encodeJson({
+          id,
+          key: JOB_PARTS.signalKey + (input.signal_id ?? jobs.newId()),
+          name: JSON.stringify(name.toWellFormed()),
+          value: checkedSignal(input),
+          max: JOB_STEPS_MAX,
+        })
+        // The node does not learn whether the transaction commits.
+        if (queue.shared !== undefined) deps.meters?.runs.signalled(queue.name, name, undefined)
+        return { queue_id: queue.shared?.id ?? null, row }
+      },
+      { raw: true },
+    ),
+  ]
+}
+
+/**
+ * A closed run usually completes. But it goes on if its worker then finds a signal that it wants,
+ * or if that worker is lost. So the sender gets its answer only once that delivery has ended.
+ */
+function signalFunction(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  { clock, random, timers }: Pick<Env, 'clock' | 'random' | 'timers'>,
+): SystemFunction {
+  // The signals that wait for one run keep their order.
+  const lines = new KeyedMutex()
+  return operation(
+    'queue_job_signal',
+    async (input, call) => {
+      const { job_id: id, name, queue_name: queueName, signal_id: key } = input
+      const value = checkedSignal(input)
+      const kwargs = { name, value: new RawJson(value), signal_id: key }
+      const add = async (queue: Queue) => {
+        const signal = { key: key ?? jobs.newId(), name: name.toWellFormed(), value }
+        const { outcome, state } = await queue.jobs.signals.add(
+          id,
+          signal,
+          'sender',
+          originOf(call)?.caller,
+        )
+        if (state === 'unknown' && access.isMerging(queue)) throw new JobMovingError(queueName, id)
+        return outcome === 'ending' ? outcome : { state: stateForSender(queueName, outcome, state) }
+      }
+      const endMs = Math.min(clock.monotonic() + CLOSED_MS_MAX, call.deadlineMs)
+      const run = `${queueName}\n${id}`
+      // The run is looked up each time, because its queue may move meanwhile.
+      const attempt = () => jobs.at(input, call, kwargs, add)
+      const first = lines.latest(run) === undefined ? await attempt() : 'ending'
+      if (first !== 'ending') return first
+      return lines.run(run, async () => {
+        for (let tries = 1; ; tries++) {
+          call.signal.throwIfAborted()
+          const answer = await attempt()
+          if (answer !== 'ending') return answer
+          const delayMs = backoffMs(CLOSED_POLLS, tries, random.next())
+          if (clock.monotonic() + delayMs >= endMs) throw new RunClosingError(queueName, id)
+          await new Promise<void>((resolve) => timers.after(delayMs, resolve))
+        }
+      })
+    },
+    { raw: true },
+  )
+}
+
+function startOrSignalFunction(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  deps: JobFunctionsDeps,
+): SystemFunction {
+  return operation(
+    'queue_job_start_or_signal',
+    async (input, call) => {
+      const { job_id: id, name, options, queue_name: queueName, signal_id: key } = input
+      access.checkSender(call)
+      const payload = rawOf(input.payload)
+      const value = checkedSignal(input, payload.text.length)
+      const isKnown = deps.queues.get(queueName) !== undefined
+      if (!isKnown && (await isMissing(access, deps, queueName, APPEARING_MS)))
+        return notFound(queueName)
+      const kwargs = {
+        name,
+        value: new RawJson(value),
+        signal_id: key,
+        payload,
+        options,
+        is_from_hook: input.is_from_hook,
+      }
+      return jobs.at(input, call, kwargs, async (queue) => {
+        if (access.isMerging(queue)) throw new JobMovingError(queueName, id)
+        const ofRun = parsed(options) ?? {}
+        jobs.priorities.check(queue, ofRun)
+        const answer = await startOrSignal(deps.host.env, queue, id, {
+          signal: { key: key ?? jobs.newId(), name: name.toWellFormed(), value },
+          payload,
+          options: ofRun,
+          isFromHook: input.is_from_hook,
+        })
+        if (answer.is_new) deps.meters?.runs.started(queueName, id, originOf(call))
+        return answer
+      })
+    },
+    { raw: true },
+  )
+}
+
+/**
+ * Clients of all releases take a signal for refused if the state is `completed`, `cancelled` or
+ * `removed`, so every refusal is reported as one of those.
+ * @throws JobArgumentError
+ */
+function stateForSender(
+  queue: string,
+  outcome: Exclude<SignalOutcome, 'ending'>,
+  state: JobState,
+): JobState {
+  switch (outcome) {
+    case 'stored':
+      return state
+    case 'repeated':
+      return 'waiting'
+    case 'refused':
+      return state === 'failed' || state === 'expired' ? 'removed' : state
+    case 'full':
+      throw new JobArgumentError(queue, 'the signals of one job', `at most ${JOB_STEPS_MAX}`)
+  }
+}
+
+/**
+ * Returns the value of the signal as JSON.
+ * @param inputCharacters The size of an input that is stored with the signal.
+ * @throws JobArgumentError
+ */
+function checkedSignal(input: QueueInput<'queue_job_signal'>, inputCharacters = 0): string {
+  const { name: signalName, queue_name: queueName, signal_id: key } = input
+  const value = encodeJson(input.value)
+  const refuse = (argument: string, wanted: string) =>
+    new JobArgumentError(queueName, argument, wanted)
+  if (signalName === '' || signalName.length > NAME_CHARACTERS_MAX)
+    throw refuse('the name of a signal', `a string of 1 to ${NAME_CHARACTERS_MAX} characters`)
+  if (
+    signalName === CANCEL_SIGNAL ||
+    signalName === LENDERS_SIGNAL ||
+    signalName.startsWith(REQUEST_SIGNAL_PREFIX)
+  )
+    throw refuse('the name of a signal', 'one that is not reserved')
+  if (value.length > JOB_RESULT_CHARACTERS_MAX)
+    throw refuse('a signal', `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`)
+  if (inputCharacters > JOB_RESULT_CHARACTERS_MAX)
+    throw refuse(
+      'the input of startOrSignal',
+      `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`,
+    )
+  if (key !== null && !isMessageId(key))
+    throw refuse('signal_id', '1 to 128 visible ASCII characters')
+  return value
+}

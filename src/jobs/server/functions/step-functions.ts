@@ -1,0 +1,211 @@
+/** The functions with which workers store the steps of jobs. */
+
+import type { SystemFunction } from '../../../cluster/contract/index.ts'
+import { encodeJson, RpcError } from '../../../core/wire/index.ts'
+import {
+  CANCEL_SIGNAL,
+  CHECKPOINT_CHARACTERS_MAX,
+  type JobHistoryPage,
+  type StepRecord,
+} from '../../wire/index.ts'
+import type { MessageMeters } from '../front/counts/message-meters.ts'
+import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
+import { LATEST_SECONDS, storedWaitOf } from '../front/jobs/run-waits.ts'
+import { checkCount } from '../front/request-checks.ts'
+import { deleteCheckpoint, readCheckpoint, writeCheckpoint } from '../jobs/checkpoints.ts'
+import { checkedLenders, lendSlots } from '../jobs/lend-slots.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
+import { answersIn, pruneAnswers } from '../jobs/run-answers.ts'
+import { beginExport } from '../jobs/run-export.ts'
+import type { QueueAccess } from '../serving/queue-access.ts'
+import { checkPlaces, claimOf } from './job-requests.ts'
+import { operation, operationAtQueue } from './queue-operation.ts'
+
+/** The code of HTTP for a conflict. A worker of release 0.4.0 gives its run back on it. */
+const CONFLICT = 409
+
+export function stepFunctions(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  meters: MessageMeters | undefined,
+): SystemFunction[] {
+  return [
+    historyFunction(access, jobs),
+    exportFunction(access, jobs),
+    operationAtQueue(access, 'queue_job_read', async (queue, input) => {
+      const { attempt, job_id: id, signals, steps } = input
+      checkPlaces(queue.name, id, { attempt, steps, signals })
+      const page = await queue.jobs.steps.history(id, steps, signals, claimOf(input))
+      return fitting(page, input.max_bytes as number)
+    }),
+    appendFunction(access, 'queue_job_step', meters),
+    appendFunction(access, 'queue_job_answer', meters),
+    checkpointFunction(access),
+    suspendFunction(access),
+    operationAtQueue(access, 'queue_job_restart', async (queue, input) => {
+      const { attempt, dropped, job_id: id, records } = input
+      checkPlaces(queue.name, id, { attempt })
+      for (const place of dropped) checkPlaces(queue.name, id, { dropped: place })
+      const [start] = recordsIn(queue.name, records)
+      await jobs.outputs.settleBeforeRestart(queue, claimOf(input))
+      if (start?.answered) await pruneAnswers(queue.jobs, id, Number(start.answered))
+      const stored = await queue.jobs.steps.restart(claimOf(input), records, dropped)
+      return stored && input.token !== null ? { stored, is_over: true } : { stored }
+    }),
+    closeFunction(access),
+    operationAtQueue(access, 'queue_job_unwound', async (queue, input) => {
+      const { attempt, job_id: id, reason } = input
+      checkPlaces(queue.name, id, { attempt })
+      return { cancelled: await queue.jobs.cancel(id, reason, claimOf(input)) }
+    }),
+    operation('queue_job_admit', (input, call) => {
+      checkPlaces(input.queue_name, input.job_id, {})
+      return jobs.at(input, call, {}, async (queue) => {
+        await queue.jobs.slots.admit(input.job_id)
+        return {}
+      })
+    }),
+    operation('queue_job_lend', (input, call) => {
+      const { job_id: id, queue_name: name, relay } = input
+      const lenders = checkedLenders(name, relay, input.lenders)
+      return jobs.at(input, call, { relay, lenders }, async (queue) => {
+        await lendSlots(queue, id, { relay, lenders }, jobs.newId())
+        return {}
+      })
+    }),
+    operation('queue_job_obstacles', (input, call) => jobs.obstacles(input, call)),
+  ]
+}
+
+function appendFunction(
+  access: QueueAccess,
+  fun: 'queue_job_answer' | 'queue_job_step',
+  meters: MessageMeters | undefined,
+): SystemFunction {
+  return operationAtQueue(access, fun, async ({ jobs, name }, input) => {
+    const { attempt, job_id: id, place, records: text, subscriber_id: by } = input
+    checkPlaces(name, id, { place, attempt })
+    const records = recordsIn(name, text)
+    const answers = fun === 'queue_job_answer' ? answersIn(text) : undefined
+    const added = await jobs.steps.append(claimOf(input), place, text, answers)
+    if (added === undefined) return { stored: false }
+    for (const { generation = 0, has_checkpoint, name: step, state } of records)
+      if (has_checkpoint && state === 'completed')
+        await deleteCheckpoint(jobs, id, { generation, step })
+    for (const record of records) meters?.stepEnded(name, id, by, record)
+    return { stored: true, ...added }
+  })
+}
+
+function checkpointFunction(access: QueueAccess): SystemFunction {
+  return operationAtQueue(access, 'queue_job_checkpoint', ({ jobs, name }, input) => {
+    const { attempt, generation, job_id: id, text, version } = input
+    checkPlaces(name, id, { attempt, generation })
+    if (version === null) return readCheckpoint(jobs, claimOf(input), input)
+    if (!Number.isSafeInteger(version) || version < 0)
+      throw new JobArgumentError(name, 'version', 'a whole number, 0 or more')
+    if (text.length > CHECKPOINT_CHARACTERS_MAX)
+      throw new JobArgumentError(name, 'text', `at most ${CHECKPOINT_CHARACTERS_MAX} characters`)
+    return writeCheckpoint(jobs, claimOf(input), input, { text, version })
+  })
+}
+
+function closeFunction(access: QueueAccess): SystemFunction {
+  return operationAtQueue(access, 'queue_job_close', async ({ jobs, name }, input) => {
+    const { attempt, job_id: id, signals } = input
+    checkPlaces(name, id, { attempt, signals })
+    return { outcome: await jobs.signals.close(claimOf(input), signals) }
+  })
+}
+
+function suspendFunction(access: QueueAccess): SystemFunction {
+  return operation('queue_job_suspend', (input, call) => {
+    const { local_only: isLocal, queue_name: name, token, wait: given, ...others } = input
+    const { attempt, job_id: id, signals, wake_at: at } = input
+    // Earlier releases refuse an argument that they do not know.
+    const kwargs = () => ({
+      ...others,
+      ...(given !== null && { wait: given }),
+      ...(token !== null && { token }),
+    })
+    return access.at(name, isLocal, call, kwargs, async ({ jobs }) => {
+      checkPlaces(name, id, { signals, attempt })
+      const wakeAt = at === null || at > LATEST_SECONDS ? null : Math.max(0, at)
+      const wait = given === null ? undefined : storedWaitOf(name, given)
+      return { outcome: await jobs.steps.suspend(claimOf(input), signals, wakeAt, wait) }
+    })
+  })
+}
+
+/** It names no attempt, so during a merge it has to search for the queue that has the job. */
+function historyFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
+  return operation('queue_job_history', (input, call) => {
+    const { job_id: id, max_bytes: bytes, queue_name: queueName, signals, steps } = input
+    checkPlaces(queueName, id, { steps, signals })
+    checkCount(queueName, 'max_bytes', bytes)
+    const kwargs = { steps, signals, max_bytes: access.bytesFor(call, bytes) }
+    return jobs.at(input, call, kwargs, async (queue) => {
+      const page = await queue.jobs.steps.history(id, steps, signals)
+      const isCancelling = page.signals.some((text) =>
+        text.startsWith(`{"name":"${CANCEL_SIGNAL}"`),
+      )
+      if (!isCancelling && !access.isMerging(queue)) return fitting(page, kwargs.max_bytes)
+      const [report] = await queue.jobs.reports([id])
+      if (report?.state === 'unknown') throw new JobMovingError(queueName, id)
+      if (isCancelling && report?.state === 'running') throw cannotUnwind(queueName, id)
+      return fitting(page, kwargs.max_bytes)
+    })
+  })
+}
+
+function exportFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
+  return operation('queue_job_export', (input, call) => {
+    const { job_id: id, max_bytes: bytes, queue_name: queueName, signals, steps } = input
+    checkPlaces(queueName, id, { steps, signals })
+    checkCount(queueName, 'max_bytes', bytes)
+    const kwargs = { steps, signals, max_bytes: access.bytesFor(call, bytes) }
+    return jobs.at(input, call, kwargs, async (queue) => {
+      if (steps + signals > 0)
+        return fitting(await queue.jobs.steps.history(id, steps, signals), kwargs.max_bytes)
+      const { head, page } = (await beginExport(queue, id)) ?? {}
+      if (head === undefined || page === undefined) return null
+      const room = kwargs.max_bytes - Buffer.byteLength(encodeJson(head))
+      return { ...fitting(page, room), head }
+    })
+  })
+}
+
+/** Workers of release 0.4.0 read with `queue_job_history`, and would ignore the cancellation. */
+function cannotUnwind(queue: string, id: string): RpcError {
+  const message = `run ${id} of queue ${queue} is being cancelled, and only a worker of release 0.5.0 or later can run its cleanup; upgrade the worker, or cancel the run with force`
+  return new RpcError({ code: CONFLICT, message })
+}
+
+/** @throws JobArgumentError */
+function recordsIn(queue: string, text: string): StepRecord[] {
+  try {
+    const records = JSON.parse(text) as StepRecord[]
+    const isValid = ({ at, name: step, started_at }: StepRecord) =>
+      typeof step === 'string' && Number.isFinite(at) && Number.isFinite(started_at)
+    if (records.every(isValid)) return records
+  } catch {
+    // Text that is not a list of objects gets the same error as a list of wrong ones.
+  }
+  throw new JobArgumentError(
+    queue,
+    'records',
+    'a JSON list of objects with name, started_at and at',
+  )
+}
+
+/** Keeps the signals, then the steps, that fit in an answer, and at least one of them. */
+function fitting(page: JobHistoryPage, bytesMax: number): JobHistoryPage {
+  let bytes = 0
+  const end = [...page.signals, ...page.steps].findIndex((text, at) => {
+    bytes += Buffer.byteLength(JSON.stringify(text)) + 1
+    return bytes > bytesMax && at > 0
+  })
+  if (end === -1) return page
+  const steps = page.steps.slice(0, Math.max(0, end - page.signals.length))
+  return { ...page, signals: page.signals.slice(0, end), steps, is_complete: false }
+}

@@ -1,0 +1,46 @@
+/** The functions that route topics to queues, so that publications on them are enqueued. */
+import type { SystemFunction } from '../../../cluster/contract/index.ts'
+import { andThen } from '../front/and-then.ts'
+import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
+import { operation } from './queue-operation.ts'
+
+export function topicFunctions(
+  access: QueueAccess,
+  { host, queues }: Pick<QueueFunctionsDeps, 'host' | 'queues'>,
+): SystemFunction[] {
+  const { rights } = host.visibility
+  return [
+    operation('queue_route_topic', (input, call) => {
+      const { delivery_guarantee, local_only, queue_name, topic_pattern, ...share } = input
+      rights?.demandRoute(call.caller, topic_pattern)
+      const kwargs = () => ({
+        topic_pattern,
+        delivery_guarantee,
+        // Nodes of older releases know only the default strategy.
+        ...(share.strategy !== 'fanout_all' && share),
+      })
+      return access.at(queue_name, local_only, call, kwargs, () =>
+        andThen(
+          queues.route(queue_name, {
+            pattern: topic_pattern,
+            guarantee: delivery_guarantee,
+            share,
+          }),
+          (routed) => access.onceKnown({ routed }),
+        ),
+      )
+    }),
+    operation('queue_unroute_topic', ({ local_only, queue_name, topic_pattern }, call) =>
+      access.at(
+        queue_name,
+        local_only,
+        call,
+        () => ({ topic_pattern }),
+        () =>
+          andThen(queues.unroute(queue_name, topic_pattern), (unrouted) =>
+            access.onceKnown({ unrouted }),
+          ),
+      ),
+    ),
+  ]
+}

@@ -1,0 +1,45 @@
+/**
+ * Cancels a job. In a queue with `unwind_cancelled_jobs`, a job that has begun is only asked to
+ * end: it gets a signal, cleans up, and its worker then calls `queue_job_unwound`.
+ */
+import { JOB_PARTS } from '../../storage/index.ts'
+import {
+  CANCEL_SIGNAL,
+  type CancelRequest,
+  isOpenJob,
+  JOB_RETRY_HEADER,
+  type JobState,
+  RUN_INSTANCE_HEADER,
+} from '../../wire/index.ts'
+import { isAccepted } from '../front/jobs/signal-store.ts'
+import type { Queue } from '../front/queue.ts'
+
+/**
+ * @param options.force Ends the job at once, without its cleanup.
+ * @returns False if the job had ended, or is unknown.
+ */
+export async function cancelJob(
+  { config, jobs }: Queue,
+  id: string,
+  reason: string,
+  { force = false }: { readonly force?: boolean | undefined } = {},
+): Promise<boolean> {
+  if (force || config.unwind_cancelled_jobs !== true) return jobs.cancel(id, reason)
+  const job = await jobs.stored(id)
+  if (job === undefined || !isOpenJob(job.state as JobState)) return false
+  const { [JOB_RETRY_HEADER]: retry, [RUN_INSTANCE_HEADER]: instance } =
+    job.message?.options.headers ?? {}
+  const request: CancelRequest = { reason, retry }
+  // The keys of signals outlive a run that `startOrSignal` replaces.
+  const key = `${CANCEL_SIGNAL} ${retry ?? instance ?? ''}`
+  const signal = { key, name: CANCEL_SIGNAL, value: JSON.stringify(request) }
+  const signalled = await jobs.signals.add(id, signal, 'node')
+  if (!isAccepted(signalled) || !isOpenJob(signalled.state)) return false
+  // A worker that takes the job from now on reads the signal first. One that took it earlier still
+  // has it, or has stored a record before its first step.
+  const [report] = await jobs.reports([id])
+  if (report?.state !== 'running' && (await jobs.partSizes(id, JOB_PARTS.step)).length === 0)
+    await jobs.cancel(id, reason)
+  else await jobs.slots.expedite(id)
+  return true
+}

@@ -1,0 +1,170 @@
+/** Jobs of a durable queue whose node is killed. */
+
+import { describe, expect, it } from 'vitest'
+import { createQueue } from '../../../../test/support/queues.ts'
+import { createVirtualEnv } from '../../../core/base/index.ts'
+import { RawJson } from '../../../core/wire/index.ts'
+import { createMemoryData, openMemoryStorage } from '../../storage/index.ts'
+import { isOpenJob, JOB_HEADER, type QueueConfig } from '../../wire/index.ts'
+import { QUEUES_PRESETS } from '../front/config.ts'
+import { jobOptions } from '../front/jobs/job-store.ts'
+import { JobDependencies } from './job-dependencies.ts'
+import { JobHolds } from './job-holds.ts'
+
+const ONE = new RawJson('1')
+const after = [{ queue_name: 'q', job_id: 'a' }]
+const blocked = { repeatKey: 'k', topic: 'q', payload: '1', options: {}, after }
+
+/**
+ * A run of a node with one queue.
+ * @param writesLeft the storage loses all writes after so many, as if the node had been killed
+ */
+function start(data = createMemoryData(), writesLeft = Number.POSITIVE_INFINITY, more = {}) {
+  const env = createVirtualEnv({ seed: 1 })
+  let left = writesLeft
+  const storage = openMemoryStorage(data, ([, method]) => {
+    if ((method === 'add' || method === 'change') && --left < 0) throw new Error('killed')
+  })
+  storage.now.queues.define('q', '{}')
+  const [{ messages = 0 } = {}] = storage.now.queues.queues()
+  const place = { storage, messages, nowMs: () => env.clock.wall() * 1000 }
+  const config: QueueConfig = { ...QUEUES_PRESETS.reliable.queue, ...more }
+  const queue = createQueue({ env, name: 'q', config, place })
+  new JobDependencies(env, new JobHolds(env, { repeatsReleases: true, async setHolds() {} }), {
+    isDivided: () => false,
+    resume: async () => {},
+    async awaitJobs(_name, ids) {
+      await new Promise<void>((resolve) => env.timers.after(10, resolve))
+      return (await queue.jobs.reports(ids)).filter(({ state }) => !isOpenJob(state))
+    },
+  }).add(queue)
+  const submit = (id: string, options = {}) =>
+    queue.durably.send('q', ONE, 'at_least_once', jobOptions(options), id)
+  /** Completes each job with the results that it got, for a second. */
+  async function work(onCompleted: (id: string) => void): Promise<void> {
+    for (let round = 0; round < 10; round++) {
+      await env.advance(100)
+      for (const { message_id: id, options } of await queue.receive({ subscriberId: 'c' })) {
+        await queue.jobs.complete(id, 'c', undefined, `${options.headers[JOB_HEADER]}`)
+        onCompleted(id)
+      }
+    }
+  }
+  const states = async (...ids: string[]) =>
+    (await queue.jobs.reports(ids)).map(({ result, state }) => result?.text ?? state)
+  const allowWrites = (count: number) => (left = count)
+  return { allowWrites, data, env, isKilled: () => left < 0, queue, states, submit, work }
+}
+
+describe('jobs of a durable queue', () => {
+  it('all complete, and none again that was answered, at whichever write the node is killed', async () => {
+    let writes = 0
+    for (let isKilled = true; isKilled; writes++) {
+      const first = start(undefined, writes)
+      const answered: string[] = []
+      async function live(): Promise<void> {
+        if (!(await first.submit('a')).success) return
+        await first.queue.jobs.block('b', blocked)
+        answered.push('b submitted')
+        await first.work((id) => answered.push(id))
+      }
+      await live().catch(() => {})
+      isKilled = first.isKilled()
+      if (!answered.includes('b submitted')) continue
+      const second = start(first.data)
+      await second.work((id) => answered.push(id))
+      expect(answered, `killed after ${writes} writes`).toEqual(['b submitted', 'a', 'b'])
+      expect(await second.states('a', 'b')).toEqual(['[]', '[[]]'])
+    }
+    expect(writes).toBeGreaterThan(6)
+  })
+
+  it('report no outcome and keep no blocked job that the storage has refused', async () => {
+    const { allowWrites, env, queue, states, submit } = start()
+    await submit('a')
+    await env.advance(0)
+    allowWrites(0)
+    await expect(queue.jobs.block('b', blocked)).rejects.toThrow()
+    await expect(queue.jobs.cancel('a', 'no')).rejects.toThrow()
+    await expect(states('a')).rejects.toThrow()
+    allowWrites(Number.POSITIVE_INFINITY)
+    await env.advance(1_000)
+    expect(await states('a', 'b')).toEqual(['cancelled', 'unknown'])
+  })
+
+  it('keep their outcome when an earlier write that had failed is retried', async () => {
+    const { allowWrites, data, env, queue, submit } = start(undefined, 1)
+    await submit('a')
+    await env.advance(0)
+    allowWrites(Number.POSITIVE_INFINITY)
+    await queue.jobs.cancel('a', 'no')
+    await env.advance(1_000)
+    expect(await start(data).states('a')).toEqual(['cancelled'])
+  })
+
+  it('are taken over from the keys in which release 0.3.0 stored them', async () => {
+    const { data, env } = start()
+    const sinceMs = env.clock.wall() * 1000 + 0.5
+    const { keys } = openMemoryStorage(data).now
+    const put = (id: string, record: object) =>
+      keys.put('queue.jobs', `q\n${id}`, JSON.stringify({ sinceMs, ...record }), null)
+    put('done', { state: 'completed', attempts: 1, result: '5' })
+    put('b', { state: 'blocked', blocked: { ...blocked, results: { 0: '7' } } })
+    const { states, work } = start(data)
+    await work(() => {})
+    expect(await states('done', 'b')).toEqual(['5', '[7]'])
+    expect(keys.list('queue.jobs', '', 0)).toEqual([])
+  })
+
+  it('hand out a failure again until it is handled, also after a restart', async () => {
+    const first = start()
+    await first.submit('a')
+    await first.queue.receive({ subscriberId: 'c' })
+    await first.queue.durably.reject('a', 'c', { requeue: false })
+    const { jobs } = first.queue
+    expect([await jobs.leaseFailure(), await jobs.leaseFailure()]).toEqual(['a', undefined])
+    await first.env.advance(30_000)
+    expect(await jobs.leaseFailure()).toBe('a')
+    const second = start(first.data).queue.jobs
+    expect(await second.leaseFailure()).toBe('a')
+    await second.settleFailure('a', (await second.stored('a'))?.sinceMs ?? 0, 'handled')
+    expect(await start(first.data).queue.jobs.leaseFailure()).toBeUndefined()
+  })
+
+  it('are pruned by the options of their queue', async () => {
+    const limits = { keep_jobs_max: 1, keep_jobs_seconds: 60 }
+    const { env, states, submit, work } = start(undefined, undefined, limits)
+    for (const id of ['a', 'b']) await submit(id)
+    await work(() => {})
+    await env.advance(10_000)
+    expect(await states('a', 'b')).toEqual(['unknown', '[]'])
+    await env.advance(60_000)
+    expect(await states('b')).toEqual(['unknown'])
+  })
+
+  it('stay cancelled when their queue is merged with one that has the same ids', async () => {
+    const [older, younger] = [start(), start()]
+    await older.submit('a')
+    await younger.submit('a')
+    await younger.queue.jobs.cancel('a', 'no')
+    for await (const entry of younger.queue.moves.endedJobs(10_000))
+      await older.queue.moves.takeOverJobs(JSON.parse(JSON.stringify([entry])))
+    expect(await older.states('a')).toEqual(['cancelled'])
+    expect(await older.queue.receive({ subscriberId: 'c' })).toEqual([])
+  })
+
+  it('are cancelled, purged and expire while their messages are in the store only', async () => {
+    const first = start()
+    for (const id of ['cancelled', 'purged']) await first.submit(id, { delay_seconds: 600 })
+    await first.submit('expired')
+    await first.env.advance(0)
+    const { data, env, queue, states } = start(first.data, undefined, { message_ttl_seconds: 5 })
+    expect(await queue.jobs.cancel('cancelled', 'no')).toBe(true)
+    expect(queue.statistics().current_queue_size).toBe(2)
+    const purging = start(structuredClone(data))
+    await purging.queue.purge()
+    expect(await purging.states('cancelled', 'purged')).toEqual(['cancelled', 'removed'])
+    await env.advance(6_000)
+    expect(await states('cancelled', 'expired')).toEqual(['cancelled', 'expired'])
+  })
+})

@@ -1,0 +1,171 @@
+/**
+ * Reports the status of the jobs in a queue on this node, either immediately or as soon as one
+ * changes.
+ */
+import type { Env } from '../../../core/base/index.ts'
+import { encodeJson, withoutStacks } from '../../../core/wire/index.ts'
+import { isOpenJob, type JobReport } from '../../wire/index.ts'
+import { type JobStore, jobReport } from '../front/jobs/job-store.ts'
+import type { Queue } from '../front/queue.ts'
+import type { QueueRegistry } from '../registry/queue-registry.ts'
+import type { QueueAccess } from '../serving/queue-access.ts'
+import { errorDetailsOf } from './job-inspection.ts'
+
+export interface StatusRequest {
+  readonly ids: readonly string[]
+  /**
+   * If 0, all jobs are reported immediately. Otherwise the request waits until a job has ended or
+   * has a new version, and reports only such jobs.
+   */
+  readonly waitMs: number
+  /**
+   * The versions that the caller has seen, by job id. For other jobs, the caller only waits for the
+   * end.
+   */
+  readonly versions: Readonly<Record<string, string>>
+  /** The size limit of the reply. Reports that do not fit are left out. */
+  readonly bytesMax: number
+  /**
+   * Whether to ignore a queue whose node is unreachable, if another queue has been created in its
+   * place.
+   */
+  readonly skipsReplaced?: boolean
+  /** Whether the report of a failed job includes what its handler threw. */
+  readonly withErrors?: boolean
+}
+
+/** The fixed size of a report, besides its variable-length fields. */
+const REPORT_BYTES = 512
+/** The number of errors that one request reads at a time, so that it leaves room for other work. */
+const ERROR_READS_MAX = 8
+
+export class JobReports {
+  readonly #timers: Env['timers']
+  readonly #queues: QueueRegistry
+  readonly #access: QueueAccess
+  /**
+   * Set while the node is stopping. Its queues close then, but their jobs must not be reported as
+   * removed.
+   */
+  isStopping = false
+
+  constructor(timers: Env['timers'], queues: QueueRegistry, access: QueueAccess) {
+    this.#timers = timers
+    this.#queues = queues
+    this.#access = access
+  }
+
+  /**
+   * Answers a status request. Rejects with `StorageError` or `TooManyJobWaitersError`.
+   * @param signal Ends the wait.
+   */
+  async status(queue: Queue, request: StatusRequest, signal: AbortSignal): Promise<JobReport[]> {
+    const reports =
+      request.waitMs === 0
+        ? await this.now(queue, request.ids)
+        : await this.#awaitChange(queue, request, signal)
+    let sent = fitting(reports, request.bytesMax)
+    if (request.withErrors === true && sent.some(({ state }) => state === 'failed'))
+      sent = fitting(await withErrorDetails(queue.jobs, sent), request.bytesMax)
+    for (const { job_id: id, state } of sent) if (state === 'completed') queue.jobs.noteRead?.(id)
+    return sent
+  }
+
+  /** Returns the current report for each id. Rejects with `StorageError` if the storage fails. */
+  async now(queue: Queue, ids: readonly string[]): Promise<JobReport[]> {
+    const reports = await queue.jobs.reports(ids)
+    if (!reports.some(({ state }) => state === 'unknown') || !this.#access.isMerging(queue))
+      return reports
+    // During a merge, an unknown job may be in transit between the two nodes.
+    return reports.map((report) =>
+      report.state === 'unknown' ? jobReport(report.job_id, 'waiting') : report,
+    )
+  }
+
+  async #awaitChange(
+    queue: Queue,
+    request: StatusRequest,
+    signal: AbortSignal,
+  ): Promise<JobReport[]> {
+    let changed = Promise.withResolvers<void>()
+    let isOver = signal.aborted
+    const end = (): void => {
+      isOver = true
+      changed.resolve()
+    }
+    /** Reports that the store passed to the watcher, which need not be read again. */
+    const passed = new Map<string, JobReport>()
+    const unwatch = queue.jobs.watch(request.ids, (report) => {
+      if (report !== undefined && !endsWait(report, request)) return
+      if (report !== undefined) passed.set(report.job_id, report)
+      changed.resolve()
+    })
+    const cancelTimer = this.#timers.after(request.waitMs, end)
+    signal.addEventListener('abort', end)
+    const wantsChanges = Object.keys(request.versions).length > 0
+    let known = wantsChanges ? undefined : queue.jobs.recentlyEnded?.(request.ids)
+    try {
+      while (!this.isStopping) {
+        changed = Promise.withResolvers()
+        const reports = known ?? (await this.now(queue, request.ids))
+        known = undefined
+        const isGone = this.#queues.get(queue.name) !== queue
+        if (isGone && (this.isStopping || queue.moves?.isLeaving === true)) break
+        if (isGone) return reports.map(withoutQueue)
+        const awaited = reports.filter((report) => endsWait(report, request))
+        if (awaited.length > 0 || isOver) return awaited
+        await changed.promise
+        if (passed.size > 0) return [...passed.values()]
+      }
+      return []
+    } finally {
+      unwatch()
+      cancelTimer()
+      signal.removeEventListener('abort', end)
+    }
+  }
+}
+
+/** Whether a report ends the wait of a request. */
+export function endsWait(
+  { job_id: id, state, version }: JobReport,
+  request: StatusRequest,
+): boolean {
+  const { versions } = request
+  return !isOpenJob(state) || (Object.hasOwn(versions, id) && versions[id] !== version)
+}
+
+/** Returns as many of the first reports as fit in `bytesMax` bytes, but at least one. */
+export function fitting(reports: JobReport[], bytesMax: number): JobReport[] {
+  let bytes = 0
+  const end = reports.findIndex(({ error, error_details, progress, result, waits_for }) => {
+    bytes += REPORT_BYTES + Buffer.byteLength(encodeJson([error, progress, waits_for]))
+    if (error_details !== undefined) bytes += Buffer.byteLength(encodeJson(error_details))
+    bytes += Buffer.byteLength(result?.text ?? '')
+    return bytes > bytesMax
+  })
+  return end === -1 ? reports : reports.slice(0, Math.max(1, end))
+}
+
+async function withErrorDetails(
+  store: JobStore,
+  given: readonly JobReport[],
+): Promise<JobReport[]> {
+  const reports = [...given]
+  const failed = given.entries().filter(([, { state }]) => state === 'failed')
+  const read = async (): Promise<void> => {
+    for (const [at, report] of failed) {
+      const job = await store.stored(report.job_id)
+      const { error_details: thrown } = job === undefined ? {} : await errorDetailsOf(store, job)
+      if (thrown !== undefined) reports[at] = { ...report, error_details: withoutStacks(thrown) }
+    }
+  }
+  await Promise.all(Array.from({ length: ERROR_READS_MAX }, read))
+  return reports
+}
+
+/** The report of a job whose queue was deleted while a caller waited for it. */
+function withoutQueue(report: JobReport): JobReport {
+  if (report.state !== 'unknown' && !isOpenJob(report.state)) return report
+  return jobReport(report.job_id, 'removed', { error: 'its queue was deleted' })
+}

@@ -1,0 +1,275 @@
+/**
+ * Finds jobs in the fabric. Usually only one queue has the given name, and that queue is asked.
+ * There can be several, for example with one queue per machine or before a merge. A job may then be
+ * in any of them, so all are asked, and a job is unknown only if all of them say so.
+ */
+import { copiedText, type Env } from '../../../core/base/index.ts'
+import { type Call, knownUser, ownCall } from '../../../core/rpc/index.ts'
+import {
+  encodeJson,
+  type QueueEntry,
+  RawJson,
+  RPC_CODES,
+  RpcError,
+  scanArray,
+  sliceAt,
+} from '../../../core/wire/index.ts'
+import { isOpenJob, type JobReport } from '../../wire/index.ts'
+import type { Queue } from '../front/queue.ts'
+import type { QueueRegistry } from '../registry/queue-registry.ts'
+import { queueOf } from '../remote/listing.ts'
+import { claimOf } from '../remote/merging/ownership.ts'
+import {
+  type QueueAccess,
+  QueueFunctionMissingError,
+  QueueUnreachableError,
+} from '../serving/queue-access.ts'
+import { endsWait, fitting, type JobReports, type StatusRequest } from './job-reports.ts'
+
+const STATUS = 'queue_job_status'
+/**
+ * The timeout for each of several nodes to say whether it has a job. A node may have failed without
+ * this node knowing yet.
+ */
+const FIND_MS = 5_000
+/**
+ * If there are several reports for a job, the one with the highest weight wins. During a merge, a
+ * queue reports jobs that it does not know as waiting.
+ */
+const WEIGHTS = { none: 0, unknown: 1, waiting: 2, open: 3, ended: 4 }
+
+/** A queue that may have a job, on this node or on another one. */
+export type Holder = { readonly queue: Queue } | { readonly entry: QueueEntry }
+
+interface Found {
+  /** The report with the highest weight for each job, by id. */
+  readonly jobs: ReadonlyMap<string, { readonly holder: Holder; readonly report: JobReport }>
+  /** The error of a holder that did not answer, or undefined if all of them answered. */
+  readonly failure: unknown
+}
+
+export class JobSearch {
+  readonly #env: Env
+  readonly #queues: QueueRegistry
+  readonly #access: QueueAccess
+  readonly #reports: JobReports
+
+  constructor(env: Env, queues: QueueRegistry, access: QueueAccess, reports: JobReports) {
+    this.#env = env
+    this.#queues = queues
+    this.#access = access
+    this.#reports = reports
+  }
+
+  /**
+   * Reports the status of jobs, wherever they are. Errors from other nodes are passed on.
+   * @param isLocal If true, only a queue on this node is considered.
+   * @throws {QueueNotFoundError} If no node has the queue.
+   * @throws {QueueUnreachableError} If the queue's node cannot be reached.
+   */
+  async status(
+    name: string,
+    isLocal: boolean,
+    call: Call,
+    request: StatusRequest,
+  ): Promise<JobReport[]> {
+    const holders = await this.#holders(name, isLocal, call, request)
+    const reports = await this.#askAll(holders, call, request)
+    if (isLocal || !reports.some(({ state }) => state === 'unknown')) return reports
+    // A linked node may have a queue with this name whose announcement has not arrived yet.
+    await this.#access.joined?.fabric.synced()
+    const now = await this.#holders(name, isLocal, call, request)
+    return now.length > holders.length ? this.#askAll(now, call, request) : reports
+  }
+
+  /**
+   * Returns the queue that has a job, or any of the queues if none has it. It throws in the same
+   * cases as {@link status}.
+   */
+  async holderOf(name: string, isLocal: boolean, call: Call, id: string): Promise<Holder> {
+    const holders = await this.#holders(name, isLocal, call)
+    if (holders.length === 1) return holders[0] as Holder
+    const request = { ids: [id], waitMs: 0, versions: {}, bytesMax: 1 }
+    const { failure, jobs } = await this.#find(holders, call, request, WEIGHTS.open)
+    const found = jobs.get(id)
+    if (found === undefined || (found.report.state === 'unknown' && failure !== undefined))
+      throw failure
+    return found.holder
+  }
+
+  /**
+   * Makes a change in every queue of this name. It rejects with the first failure that is worth a
+   * retry, after all queues have answered.
+   * @param run Makes the change on this node. Other nodes get `call` with `kwargs`.
+   */
+  async changeAll(
+    name: string,
+    call: Call,
+    kwargs: Readonly<Record<string, unknown>>,
+    run: (queue: Queue) => Promise<void>,
+  ): Promise<void> {
+    const holders = await this.#holders(name, false, call, { skipsReplaced: true })
+    const changes = holders.map(async (holder) =>
+      'queue' in holder ? run(holder.queue) : this.askNode(holder.entry, call, kwargs),
+    )
+    for (const change of await Promise.allSettled(changes))
+      if (change.status === 'rejected' && mayHideJobs(change.reason)) throw change.reason
+  }
+
+  /**
+   * Forwards `call` to the node that has a queue.
+   * @throws {QueueUnreachableError} If that node cannot be reached.
+   */
+  askNode(entry: QueueEntry, call: Call, kwargs: Readonly<Record<string, unknown>>) {
+    const { cluster_id: cluster, node_id: node, queue_name: name } = entry
+    const away = this.#access.joined?.absent.lately(name).find((one) => one.entry.node_id === node)
+    const problem = this.#access.problemOf(node) ?? away?.problem
+    if (problem !== undefined) throw new QueueUnreachableError(name, node, problem)
+    const all = { queue_name: name, ...kwargs, local_only: true }
+    return this.#access.askNode(node, call, all, cluster)
+  }
+
+  /**
+   * Returns a holder for each queue with this name, including those whose node has recently become
+   * unreachable. The list is never empty.
+   */
+  async #holders(
+    name: string,
+    isLocal: boolean,
+    call: Call,
+    { skipsReplaced }: Pick<StatusRequest, 'skipsReplaced'> = {},
+  ): Promise<Holder[]> {
+    const access = this.#access
+    // The queue may have been created a moment ago, so wait for the catalog to catch up.
+    if (!isLocal && this.#queues.get(name) === undefined && access.announced(name).length === 0)
+      await access.joined?.synced(name)
+    const queue = this.#queues.get(name)
+    const absent = access.joined?.absent.lately(name) ?? []
+    const entries = isLocal ? [] : [...access.announced(name), ...absent.map(({ entry }) => entry)]
+    // If several nodes share a queue, one reachable node represents them all.
+    const others = [...Map.groupBy(entries, queueOf)]
+      .filter(([identity]) => identity !== queue?.shared?.id)
+      .map(([, all]) => all.find((one) => access.problemOf(one.node_id) === undefined) ?? all[0])
+      .map((entry) => ({ entry: entry as QueueEntry }))
+    const all: Holder[] = queue === undefined ? others : [{ queue }, ...others]
+    if (all.length === 0) throw access.missing(name, undefined, call)
+    if (skipsReplaced !== true) return all
+    // A newer queue with this name is active while an older one is unreachable only if its creation
+    // was forced.
+    const isAway = (entry: QueueEntry): boolean =>
+      access.problemOf(entry.node_id) !== undefined || absent.some((one) => one.entry === entry)
+    const claims = [access.claimId(name), ...entries.filter((one) => !isAway(one)).map(claimOf)]
+    const isReplaced = (entry: QueueEntry): boolean =>
+      isAway(entry) && claims.some((claim = '') => claim > (claimOf(entry) ?? claim))
+    return all.filter((one) => 'queue' in one || !isReplaced(one.entry))
+  }
+
+  async #askAll(
+    holders: readonly Holder[],
+    call: Call,
+    request: StatusRequest,
+  ): Promise<JobReport[]> {
+    if (holders.length === 1) return this.#ask(holders[0] as Holder, call, request)
+    const { failure, jobs } = await this.#find(holders, call, request, WEIGHTS.waiting)
+    const all = [...jobs.values()]
+    const certain = all.filter(({ report }) => failure === undefined || report.state !== 'unknown')
+    if (certain.length < (request.waitMs === 0 ? all.length : 1)) throw failure
+    const reports = certain.map(({ report }) => report)
+    const awaited = request.waitMs === 0 ? reports : reports.filter((one) => endsWait(one, request))
+    if (awaited.length > 0) return fitting(awaited, request.bytesMax)
+    const waits = Map.groupBy(certain, ({ holder }) => holder)
+    const over = new AbortController()
+    const each = this.#subcall(call, AbortSignal.any([call.signal, over.signal]))
+    try {
+      const asked = [...waits].map(([holder, its]) =>
+        this.#ask(holder, each, { ...request, ids: its.map(({ report }) => report.job_id) }),
+      )
+      // If a job has left its holder in the meantime, the next call searches for it again.
+      return (await Promise.race(asked)).filter(({ state }) => state !== 'unknown')
+    } finally {
+      over.abort(new Error('another node has answered'))
+    }
+  }
+
+  /**
+   * Asks all holders for the status of the jobs.
+   * @param enough Once every job has a report of this weight, the remaining holders are not
+   *   awaited.
+   */
+  async #find(
+    holders: readonly Holder[],
+    call: Call,
+    request: StatusRequest,
+    enough: number,
+  ): Promise<Found> {
+    const jobs = new Map<string, { holder: Holder; report: JobReport }>()
+    const failures: unknown[] = []
+    const allFound = Promise.withResolvers<void>()
+    const each = this.#subcall(call, call.signal, Math.min(call.remainingMs(), FIND_MS))
+    let answeredByAll = request.ids.length
+    const ask = async (holder: Holder): Promise<void> => {
+      const reports = await this.#ask(holder, each, { ...request, waitMs: 0 })
+      answeredByAll = Math.min(answeredByAll, reports.length)
+      for (const report of reports)
+        if (weightOf(report) > weightOf(jobs.get(report.job_id)?.report))
+          jobs.set(report.job_id, { holder, report })
+      if (request.ids.every((id) => weightOf(jobs.get(id)?.report) >= enough)) allFound.resolve()
+    }
+    const asked = holders.map((holder) => ask(holder).catch((error) => failures.push(error)))
+    await Promise.race([allFound.promise, Promise.all(asked)])
+    if (failures.length === holders.length) throw failures[0]
+    // A reply that hit its size limit omitted the last jobs, so those cannot be reported as
+    // unknown.
+    for (const id of request.ids.slice(answeredByAll))
+      if (jobs.get(id)?.report.state === 'unknown') jobs.delete(id)
+    return { jobs, failure: failures.find(mayHideJobs) }
+  }
+
+  async #ask(holder: Holder, call: Call, request: StatusRequest): Promise<JobReport[]> {
+    if ('queue' in holder) {
+      // A user's node may be of an earlier release, which would pass the errors on.
+      const withErrors = knownUser(call.caller) === undefined
+      return this.#reports.status(holder.queue, { ...request, withErrors }, call.signal)
+    }
+    const { bytesMax, ids, versions, waitMs } = request
+    const kwargs = { job_ids: ids, wait_seconds: waitMs / 1000, versions, max_bytes: bytesMax }
+    const asked = call.fun === STATUS ? call : this.#subcall(call, call.signal)
+    return reportsIn(encodeJson(await this.askNode(holder.entry, asked, kwargs)))
+  }
+
+  /** Creates a status call on behalf of the original caller. */
+  #subcall(call: Call, signal: AbortSignal, limitMs = call.remainingMs()): Call {
+    return ownCall(this.#env, call.caller, STATUS, limitMs, signal)
+  }
+}
+
+function weightOf(report: JobReport | undefined): number {
+  if (report === undefined) return WEIGHTS.none
+  const { state } = report
+  if (state === 'unknown' || state === 'waiting') return WEIGHTS[state]
+  return isOpenJob(state) ? WEIGHTS.open : WEIGHTS.ended
+}
+
+/**
+ * Whether a holder that failed may have the caller's jobs. It cannot if its release does not
+ * support jobs, or if it refuses the caller's cluster.
+ */
+function mayHideJobs(error: unknown): boolean {
+  if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) return false
+  return !(error instanceof QueueFunctionMissingError)
+}
+
+/**
+ * Parses the reply of another node. Results stay as JSON text, so that their numbers are passed on
+ * unchanged.
+ */
+function reportsIn(text: string): JobReport[] {
+  const reports: JobReport[] = []
+  scanArray(text, 0, (start, end) => {
+    const one = text.slice(start, end)
+    const report = JSON.parse(one) as JobReport
+    const result = copiedText(sliceAt(one, ['result']) ?? 'null')
+    reports.push({ ...report, result: report.state === 'completed' ? new RawJson(result) : null })
+  })
+  return reports
+}

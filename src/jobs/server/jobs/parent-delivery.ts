@@ -1,0 +1,60 @@
+/**
+ * Refuses the request of a parent run to cancel or retry its job, if the delivery that sent it is
+ * over. Such a request was delayed, and the parent may since have been retried and need the job.
+ */
+import type { Env } from '../../../core/base/index.ts'
+import { ownCall, ownCaller } from '../../../core/rpc/index.ts'
+import { MpregError, RawJson } from '../../../core/wire/index.ts'
+import { JOB_PLACE_MAX, type JobHistoryPage } from '../../wire/index.ts'
+import { JobArgumentError } from '../front/jobs/job-errors.ts'
+import type { QueueAccess } from '../serving/queue-access.ts'
+
+type ParentDelivery = [queue: string, id: string, consumer: string, attempt: number, token: string]
+
+const TYPES = 'string,string,string,number,string'
+const ANSWER_MS = 5_000
+
+/** A worker that still has the run, as it may during a merge, repeats its request. */
+class ParentDeliveryEndedError extends MpregError {
+  override readonly name = 'ParentDeliveryEndedError'
+  readonly code = 'parent_delivery_ended'
+}
+
+/**
+ * The request goes ahead if the parent's queue cannot be asked, as that of an earlier release does.
+ * Otherwise a node without a route to that queue could never cancel the job.
+ */
+export async function checkParentDelivery(
+  env: Env,
+  access: QueueAccess,
+  request: { readonly queue_name: string; readonly job_id: string; readonly token: string | null },
+): Promise<void> {
+  if (request.token === null) return
+  const [queue, id, consumer, attempt, token] = deliveryIn(request.queue_name, request.token)
+  const { signal } = new AbortController()
+  const call = ownCall(env, ownCaller(access.clusterId), 'queue_job_read', ANSWER_MS, signal)
+  const claim = { job_id: id, subscriber_id: consumer, attempt, token }
+  const kwargs = () => ({ ...claim, steps: JOB_PLACE_MAX, signals: JOB_PLACE_MAX })
+  const read = async () => {
+    const answer = await access.at(queue, false, call, kwargs, ({ jobs }) =>
+      jobs.steps.history(id, JOB_PLACE_MAX, JOB_PLACE_MAX, { id, consumer, attempt, token }),
+    )
+    return (answer instanceof RawJson ? answer.parse() : answer) as JobHistoryPage
+  }
+  if ((await read().catch(() => undefined))?.is_held === false)
+    throw new ParentDeliveryEndedError(
+      `job ${request.job_id} of queue ${request.queue_name} was not changed, because the request comes from a delivery of run ${id} that has ended`,
+    )
+}
+
+/** @throws JobArgumentError */
+function deliveryIn(queue: string, text: string): ParentDelivery {
+  try {
+    const delivery = JSON.parse(text) as ParentDelivery
+    if (delivery.map((one) => typeof one).join() === TYPES) return delivery
+  } catch {
+    // Text that is not a list gets the same error as a wrong list.
+  }
+  const wanted = 'the JSON of [queue_name, job_id, subscriber_id, attempt, token] of the parent'
+  throw new JobArgumentError(queue, 'token', wanted)
+}

@@ -1,0 +1,172 @@
+/** Signals the open run of an id, or begins a new run under that id with the signal. */
+import type { Env } from '../../../core/base/index.ts'
+import type { QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
+import { JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
+import {
+  isOpenJob,
+  JOB_FAILURE_LEASE_SECONDS,
+  JOB_STEPS_MAX,
+  type JobState,
+  type QueueSendOptions,
+  RUN_INSTANCE_HEADER,
+  type StepRecord,
+} from '../../wire/index.ts'
+import { JobArgumentError } from '../front/jobs/job-errors.ts'
+import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-store.ts'
+import { numberedParts } from '../front/jobs/numbered-parts.ts'
+import { isAccepted } from '../front/jobs/signal-store.ts'
+import type { Queue } from '../front/queue.ts'
+import { pruneAnswers } from './run-answers.ts'
+import { type UnusedSignal, unusedSignalsOf, withoutUsing } from './unused-signals.ts'
+
+export interface StartingSignal {
+  readonly signal: NewJobSignal
+  /** The input and the options of a new run. */
+  readonly payload: RawJson
+  readonly options: QueueSendOptions
+  /** Whether the caller is the hook of the ended run, which must not wait for itself. */
+  readonly isFromHook: boolean
+}
+
+export interface StartOrSignalAnswer {
+  readonly job_id: string
+  readonly error_message: string | null
+  readonly error_code?: QueueRefusalCode
+  readonly is_new: boolean
+  /** Set if nothing was stored because the earlier run is still ending. The caller asks again. */
+  readonly is_ending?: true
+}
+
+interface Inheritance {
+  readonly signals: string[]
+  readonly dropped: readonly UnusedSignal[]
+  /** Whether the run has failed or expired without having been cancelled. */
+  readonly hasFailed: boolean
+}
+
+/** A hook that is going to take a failure does so within this time, if a worker is running. */
+const HOOK_POLL_MS = 3_000
+/**
+ * These are half of the limits of a run. A new run that reached those limits with its inheritance
+ * alone would fail, and so would each run after it.
+ */
+const INHERITED_MAX = { count: JOB_STEPS_MAX / 2, characters: 16_000_000 }
+
+/** Rejects with `JobArgumentError`, `QueueOptionError` or `StorageError`. */
+export async function startOrSignal(
+  env: Pick<Env, 'clock' | 'log' | 'random'>,
+  queue: Queue,
+  id: string,
+  { isFromHook, options, payload, signal: given }: StartingSignal,
+): Promise<StartOrSignalAnswer> {
+  const { jobs, name } = queue
+  const signal = { ...given, start: `{"input":${payload.text}}` }
+  const answer = { job_id: id, error_message: null, is_new: false }
+  const signalled = await jobs.signals.add(id, signal, 'sender')
+  if (isAccepted(signalled)) return answer
+  if (signalled.outcome === 'full')
+    throw new JobArgumentError(name, 'the signals of one job', `at most ${JOB_STEPS_MAX}`)
+  if (signalled.outcome === 'ending') return { ...answer, is_ending: true }
+
+  const ended = signalled.state === 'unknown' ? undefined : await jobs.stored(id)
+  if (
+    ended &&
+    (isOpenJob(ended.state as JobState) || awaitsHook(env, queue, ended, { isFromHook }))
+  )
+    return { ...answer, is_ending: true }
+  const repeatKey = env.random.ulid()
+  const headers = { ...options.headers, [RUN_INSTANCE_HEADER]: repeatKey }
+  const all = jobOptions({ ...options, headers })
+  const refusal = await queue.refusalOf({ topic: name, payload, options: all, id, repeatKey })
+  if (refusal !== undefined) {
+    // The key may be full because another sender has just begun this very run.
+    const again = await jobs.signals.add(id, signal, 'sender')
+    if (isAccepted(again)) return answer
+    if (again.outcome === 'ending') return { ...answer, is_ending: true }
+    return { ...answer, error_message: refusal.text, error_code: refusal.code }
+  }
+  const inheritance = await inheritanceFrom(jobs, ended)
+  if (ended !== undefined) await pruneAnswers(jobs, id)
+  const job = { topic: name, payload: payload.text, options: all, repeatKey, after: [] }
+  const { isNew, problem } = await jobs.signals.start(
+    id,
+    job,
+    signal,
+    ended && { job: ended, signals: inheritance.signals },
+  )
+  if (problem !== undefined) return { ...answer, error_message: problem }
+  if (isNew && ended !== undefined) logReplaced(env, name, ended, inheritance)
+  if (isNew) return { ...answer, is_new: true }
+  // Most often, another sender has just begun the run.
+  return isAccepted(await jobs.signals.add(id, signal, 'sender'))
+    ? answer
+    : { ...answer, is_ending: true }
+}
+
+function logReplaced(
+  env: Pick<Env, 'log'>,
+  queue: string,
+  { id, state }: StoredJob,
+  { dropped, hasFailed }: Inheritance,
+): void {
+  const log = env.log.scope('queue')
+  if (dropped.length > 0)
+    log.warn(
+      `run ${id} of queue ${queue} had ended as ${state} ${withoutUsing(dropped)}. startOrSignal has replaced it, so these signals are dropped`,
+    )
+  if (state !== 'failed') return
+  log.warn(
+    hasFailed
+      ? `startOrSignal has replaced the failed run ${id} of queue ${queue}, which can no longer be retried. The signals that its waits had received are not sent again, so give its steps more retries if their work must not be lost`
+      : `startOrSignal has replaced the cancelled run ${id} of queue ${queue}, whose cleanup had failed and can no longer be retried`,
+  )
+}
+
+/**
+ * Divides the unused signals of an ended run. Those of `startOrSignal` go to the next run, unless
+ * the run was cancelled or removed, which discards its work on purpose. A signal that has made the
+ * run fail was taken by a step, so it does not come back.
+ */
+async function inheritanceFrom(jobs: JobStore, ended: StoredJob | undefined): Promise<Inheritance> {
+  if (ended === undefined || ended.state === 'completed')
+    return { signals: [], dropped: [], hasFailed: false }
+  const unused = await unusedSignalsOf(jobs, ended.id)
+  const hasFailed =
+    (ended.state === 'failed' || ended.state === 'expired') && !(await wasCancelled(jobs, ended.id))
+  const kept = new Set<number>()
+  let characters = 0
+  for (const one of unused.filter(({ isStarting }) => hasFailed && isStarting).reverse()) {
+    characters += one.characters
+    if (kept.size === INHERITED_MAX.count || characters > INHERITED_MAX.characters) break
+    kept.add(one.place)
+  }
+  const signals: string[] = []
+  let place = 0
+  if (kept.size > 0)
+    for await (const text of numberedParts(jobs, ended.id, JOB_PARTS.signal, 0))
+      if (kept.has(place++)) signals.push(text)
+  return { signals, hasFailed, dropped: unused.filter((one) => !kept.has(one.place)) }
+}
+
+/** A cancelled run ends as failed if its cleanup throws. */
+async function wasCancelled(jobs: JobStore, id: string): Promise<boolean> {
+  for await (const list of numberedParts(jobs, id, JOB_PARTS.step, 0))
+    if ((JSON.parse(list) as StepRecord[]).some(({ note }) => note === 'cancellation')) return true
+  return false
+}
+
+/**
+ * The new run replaces the ended one, whose `onFailed` or `onCancelled` must come first. The queue
+ * cannot tell whether there is such a hook, so the wait for one is bounded.
+ */
+function awaitsHook(
+  { clock }: Pick<Env, 'clock'>,
+  { config }: Queue,
+  job: StoredJob,
+  { isFromHook }: Pick<StartingSignal, 'isFromHook'>,
+): boolean {
+  if (job.failure === undefined) return false
+  if (job.failure.isLeased) return !isFromHook
+  const waitMs = config.report_cancelled_jobs ? 1000 * JOB_FAILURE_LEASE_SECONDS : HOOK_POLL_MS
+  return clock.wall() * 1000 < job.sinceMs + waitMs
+}

@@ -1,0 +1,77 @@
+/** Reports the signals that a run has accepted and has not used by its end. */
+import type { Env } from '../../../core/base/index.ts'
+import { logOncePer } from '../../../core/telemetry/index.ts'
+import { errorLine, workflowOfQueue } from '../../../core/wire/index.ts'
+import { JOB_PARTS } from '../../storage/index.ts'
+import {
+  isOpenJob,
+  JOB_RELAY_PREFIX,
+  type JobState,
+  type SignalRecord,
+  type StepRecord,
+} from '../../wire/index.ts'
+import type { JobStore } from '../front/jobs/job-store.ts'
+import { numberedParts } from '../front/jobs/numbered-parts.ts'
+import type { Queue } from '../front/queue.ts'
+
+export interface UnusedSignal {
+  readonly name: string
+  readonly place: number
+  /** Whether `startOrSignal` has sent it, so that any run with this id may take it. */
+  readonly isStarting: boolean
+  readonly characters: number
+}
+
+const LOG_INTERVAL_MS = 10_000
+const NAMES_LISTED = 5
+const REMEDIES: Partial<Record<JobState, string>> = {
+  completed:
+    '. Check their names, and let the function look for signals as the last thing that it does',
+  failed: '. A retry of the run would get them',
+}
+
+export function reportUnusedSignals(env: Pick<Env, 'clock' | 'log'>, { jobs, name }: Queue): void {
+  const workflow = workflowOfQueue(name)
+  if (workflow === undefined) return
+  const log = env.log.scope('queue')
+  const warnings = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
+  const report = async (id: string): Promise<void> => {
+    const unused = await unusedSignalsOf(jobs, id)
+    const [{ state } = { state: 'unknown' as const }] =
+      unused.length > 0 ? await jobs.reports([id]) : []
+    // A retry or a new run under the same id may have begun meanwhile.
+    if (state === 'unknown' || isOpenJob(state)) return
+    const remedy = REMEDIES[state] ?? ''
+    warnings.log(name, (more) =>
+      log.warn(
+        `run ${id} of workflow ${workflow} has ended as ${state} ${withoutUsing(unused)}${remedy}${more}`,
+      ),
+    )
+  }
+  jobs.signals.followEnded((id) =>
+    report(id).catch((error: unknown) =>
+      log.debug(`signals not checked queue=${name} id=${id} ${errorLine(error)}`),
+    ),
+  )
+}
+
+export function withoutUsing(unused: readonly UnusedSignal[]): string {
+  const names = [...new Set(unused.map(({ name }) => JSON.stringify(name)))].slice(0, NAMES_LISTED)
+  return `without using ${unused.length} of its signals (${names.join(', ')})`
+}
+
+/** Returns the signals of senders that no step has used, oldest first. */
+export async function unusedSignalsOf(jobs: JobStore, id: string): Promise<UnusedSignal[]> {
+  const unused = new Map<number | undefined, UnusedSignal>()
+  let place = 0
+  for await (const text of numberedParts(jobs, id, JOB_PARTS.signal, 0)) {
+    const { name, start } = JSON.parse(text) as SignalRecord
+    if (!name.startsWith(JOB_RELAY_PREFIX))
+      unused.set(place, { name, place, isStarting: start !== undefined, characters: text.length })
+    place++
+  }
+  if (unused.size > 0)
+    for await (const list of numberedParts(jobs, id, JOB_PARTS.step, 0))
+      for (const { signal } of JSON.parse(list) as StepRecord[]) unused.delete(signal)
+  return [...unused.values()]
+}

@@ -1,0 +1,62 @@
+/** Works out what a declaration or an update changes in the options of a queue. */
+import type { QueueConfig, QueueOptionChanges } from '../../wire/index.ts'
+import { queueConfig } from '../front/config.ts'
+
+/**
+ * The pause before the first retry in a declared queue. It doubles with each retry, so the three
+ * default retries outlast an outage of at least 17 seconds even with the least jitter.
+ */
+const DECLARED_BACKOFF_SECONDS = 5
+
+/** Returns the options of a declaration, with back-off for a queue that has none. */
+export function withDeclaredDefaults(
+  given: Partial<QueueConfig>,
+  current?: QueueConfig,
+): Partial<QueueConfig> {
+  if (given.retry_backoff_seconds != null || (current?.retry_backoff_seconds ?? 0) > 0) return given
+  return { ...given, retry_backoff_seconds: DECLARED_BACKOFF_SECONDS }
+}
+
+/**
+ * Returns `current` with the given options applied. The others keep their values, so an older
+ * release that does not name an option cannot reset it during a rolling deploy.
+ * @throws {QueueOptionError} If a value is invalid.
+ * @throws {UnknownQueueOptionError} If there is no such option.
+ */
+export function updatedConfig(
+  name: string,
+  given: Partial<QueueConfig>,
+  current: QueueConfig,
+): QueueConfig {
+  // A dead letter limit below the queue's size was chosen on purpose. Any other limit grows with
+  // the size, as it does in a new queue.
+  const isChosen = current.dead_letters_max < current.max_size
+  const follows = !isChosen && given.max_size != null && given.max_size > current.max_size
+  const lettersMax = given.dead_letters_max ?? (follows ? undefined : current.dead_letters_max)
+  const config = queueConfig(name, { ...given, dead_letters_max: lettersMax }, current)
+  // `changesBetween` reports null as the earlier value of this flag, so null must undo the change.
+  return (given.fair_share as unknown) === null && config.fair_share
+    ? { ...config, fair_share: false }
+    : config
+}
+
+export function changesBetween(before: QueueConfig, after: QueueConfig): QueueOptionChanges {
+  const options = Object.keys(after) as (keyof QueueConfig)[]
+  const changed = options.filter((option) => (before[option] ?? null) !== (after[option] ?? null))
+  // An option that is off is either absent, null or false.
+  const real = changed.filter((option) => before[option] !== undefined || after[option] !== false)
+  return Object.fromEntries(
+    real.map((option) => [option, { from: before[option] ?? null, to: after[option] }]),
+  )
+}
+
+export function isUnchanged(changes: QueueOptionChanges): boolean {
+  return Object.keys(changes).length === 0
+}
+
+/** Returns a text such as `max_size from 100 to 5000, max_retries from 3 to 8`. */
+export function changesText(changes: QueueOptionChanges): string {
+  return Object.entries(changes)
+    .map(([option, { from, to }]) => `${option} from ${from} to ${to}`)
+    .join(', ')
+}

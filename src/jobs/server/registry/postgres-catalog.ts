@@ -1,0 +1,440 @@
+/**
+ * The queues that the nodes of a cluster serve together. Each node polls the database for the list
+ * of queues, and keeps one object for each. It sees its own changes immediately.
+ */
+
+import { type Cancel, DutyCycle, type LogScope } from '../../../core/base/index.ts'
+import { logOncePer } from '../../../core/telemetry/index.ts'
+import { errorLine } from '../../../core/wire/index.ts'
+import type { PostgresQueueStorage, SharedQueueState } from '../../storage/index.ts'
+import type {
+  QueueConfig,
+  QueueMessageGuarantee,
+  QueueOptionChanges,
+  QueueSchedule,
+  RouteShare,
+} from '../../wire/index.ts'
+import { checkSharedGuarantee } from '../engines/postgres/postgres-intake.ts'
+import { SharedQueue } from '../engines/postgres/postgres-queue.ts'
+import { checkGuarantee, type QueuesConfig, storedConfig } from '../front/config.ts'
+import { SharedQueueError } from '../front/errors.ts'
+import type { Queue } from '../front/queue.ts'
+import { OpenQueues, type QueuesDeps } from './open-queues.ts'
+import { changesBetween, isUnchanged, updatedConfig } from './option-changes.ts'
+import { SharedSchedules } from './postgres-schedules.ts'
+import { publicationId } from './publication-key.ts'
+import type { FoundSchedule, OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
+import type { ScheduleInit } from './schedules.ts'
+import { SoughtQueues } from './sought-queues.ts'
+
+export interface PostgresCatalogDeps extends QueuesDeps {
+  storage(): PostgresQueueStorage
+  /** Returns the node's id, which is available once the node starts. */
+  nodeId(): string
+}
+
+/** The interval at which delivery counts are reported and read. */
+const SERVED_MS = 3_000
+const PRUNE_MS = 10_000
+/** The maximum number of consumers per queue that are counted by name in one reporting interval. */
+const CONSUMERS_COUNTED = 100
+const POLL_MS = 500
+/** The maximum fraction of its time that a node spends counting messages. */
+const COUNT_MESSAGES_SHARE = 0.1
+const COUNT_MESSAGES_PAUSE_MS_MAX = 5_000
+/** The maximum fraction of time for which a node may keep the database busy counting jobs. */
+const COUNT_JOBS_SHARE = 0.01
+const LOG_INTERVAL_MS = 10_000
+
+export class PostgresCatalog implements QueueCatalog {
+  readonly open: OpenQueues
+  readonly #deps: PostgresCatalogDeps
+  readonly #log: LogScope
+  readonly #warnings: ReturnType<typeof logOncePer>
+  /** The open queues again, with the members that only queues in PostgreSQL have. */
+  readonly #queues = new Map<string, SharedQueue>()
+  readonly #schedules: SharedSchedules
+  /**
+   * This map and the next hold the stored text of the options and routes that were last applied, by
+   * queue name.
+   */
+  readonly #appliedConfigs = new Map<string, string>()
+  readonly #appliedRoutes = new Map<string, string>()
+  /**
+   * The number of messages that this node has delivered since its last report, by queue number and
+   * consumer.
+   */
+  #delivered = new Map<number, Map<string, number>>()
+  /** The numbers of the queues to which clients have added blocked jobs since the last poll. */
+  readonly #withNewBlocked = new Set<number>()
+  readonly #cancels = new Set<Cancel>()
+  #reloading = Promise.resolve()
+  /** The look that has not begun yet. It serves every caller that asks until then. */
+  #nextLook: Promise<void> | undefined
+  readonly #sought = new SoughtQueues((name) => this.#queues.has(name))
+  /** Counting a million messages or jobs takes a while. */
+  readonly #messageCounts: DutyCycle
+  readonly #jobCounts: DutyCycle
+  readonly #surveys: DutyCycle
+
+  constructor(deps: PostgresCatalogDeps, config: QueuesConfig) {
+    const { clock, log } = deps.env
+    this.#deps = deps
+    this.#messageCounts = new DutyCycle(clock, COUNT_MESSAGES_SHARE, COUNT_MESSAGES_PAUSE_MS_MAX)
+    this.#surveys = new DutyCycle(clock, COUNT_MESSAGES_SHARE, COUNT_MESSAGES_PAUSE_MS_MAX)
+    this.#jobCounts = new DutyCycle(clock, COUNT_JOBS_SHARE, 6 * PRUNE_MS)
+    this.#log = log.scope('queue.manager')
+    this.#warnings = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
+    const choose = (...args: Parameters<PostgresQueueStorage['shared']['choose']>) =>
+      this.#store.choose(...args)
+    this.open = new OpenQueues(deps, config, { publicationId, choose })
+    this.#schedules = new SharedSchedules({
+      env: deps.env,
+      queues: this.#queues,
+      store: () => this.#store,
+    })
+  }
+
+  get #store(): PostgresQueueStorage['shared'] {
+    return this.#deps.storage().shared
+  }
+
+  get(name: string): Queue | undefined {
+    return this.#queues.get(name)
+  }
+
+  // --- create and delete queues, routes and schedules ---
+
+  async create(name: string, given: Partial<QueueConfig> = {}): Promise<boolean> {
+    const config = this.open.configOf(name, given)
+    checkSharedConfig(name, config)
+    if (!this.open.hasRoomFor(name)) return false
+    const isNew = await this.#store.define(name, JSON.stringify(config))
+    await this.#reload()
+    if (isNew) this.open.logCreated(name, config)
+    return isNew
+  }
+
+  async update(name: string, given: OptionsToSet): Promise<QueueOptionChanges | undefined> {
+    for (;;) {
+      await this.#reload()
+      const [queue, stored] = [this.#queues.get(name), this.#appliedConfigs.get(name)]
+      if (queue === undefined || stored === undefined || this.open.isClosed) return undefined
+      const config = updatedConfig(name, given(queue.config), queue.config)
+      checkSharedConfig(name, config)
+      const changes = changesBetween(queue.config, config)
+      if (isUnchanged(changes)) return changes
+      // Options of a newer release, which this node does not know, stay in the database.
+      const set = Object.entries(changes).map(([option, { to }]) => [option, to])
+      const text = JSON.stringify({ ...JSON.parse(stored), ...Object.fromEntries(set) })
+      // This fails only if another node has just changed the options, so the loop makes progress.
+      if (!(await this.#store.redefine(queue.number, stored, text))) continue
+      await this.#reload()
+      return changes
+    }
+  }
+
+  async remove(name: string): Promise<boolean> {
+    const wasThere = await this.#store.drop(name)
+    await this.#reload()
+    return wasThere
+  }
+
+  async route(name: string, route: RouteInit): Promise<boolean> {
+    const { guarantee = 'at_least_once', pattern, share } = route
+    checkSharedGuarantee(name, guarantee)
+    const queue = this.#queues.get(name)
+    if (queue === undefined) return false
+    this.#routeHere(name, route)
+    const stored =
+      share === undefined || share.strategy === 'fanout_all' ? null : JSON.stringify(share)
+    try {
+      return await this.#store.route(queue.number, pattern, guarantee, stored)
+    } catch (error) {
+      this.open.routes.remove(pattern, name)
+      throw error
+    }
+  }
+
+  async unroute(name: string, pattern: string): Promise<boolean> {
+    const queue = this.#queues.get(name)
+    const wasThere =
+      queue !== undefined && (await this.#store.route(queue.number, pattern, null, null))
+    await this.#reload()
+    return wasThere
+  }
+
+  async schedule(name: string, init: ScheduleInit): Promise<QueueSchedule | undefined> {
+    if (!(await this.#schedules.add(name, init))) return undefined
+    await this.#reload()
+    return this.#schedules.of(name).find((one) => one.name === init.name)
+  }
+
+  async unschedule(name: string, schedule: string): Promise<boolean> {
+    const queue = this.#queues.get(name)
+    const wasThere = queue !== undefined && (await this.#store.unschedule(queue.number, schedule))
+    await this.#reload()
+    return wasThere
+  }
+
+  async setSchedulePaused(
+    name: string,
+    schedule: string,
+    isPaused: boolean,
+  ): Promise<boolean | undefined> {
+    await this.#reload()
+    const isChanged = await this.#schedules.setPaused(name, schedule, isPaused)
+    await this.#reload()
+    return isChanged
+  }
+
+  async findSchedule(name: string, schedule: string): Promise<FoundSchedule | undefined> {
+    await this.#reload()
+    return this.#schedules.find(name, schedule)
+  }
+
+  schedulesOf(name: string): QueueSchedule[] {
+    return this.#schedules.of(name)
+  }
+
+  // --- start and stop ---
+
+  restore(): void {
+    const { env, nodeId, storage } = this.#deps
+    const { found, identify, shared } = storage()
+    identify(nodeId())
+    this.#apply(found)
+    shared.wakes.listen({
+      woken: (number, cause) => this.#numbered(number)?.engine.wakeUps.wakeThisNode(cause),
+      completed: (job) => this.#numbered(job[0])?.engine.jobs.completedElsewhere(job),
+      blocked: (number) => this.#numbered(number) && this.#withNewBlocked.add(number),
+    })
+    shared.wakes.shares.awaitedQueues = this.#awaitedQueues
+    shared.commits.onReady((number) => this.#numbered(number)?.engine.wakeUps.wakeAllNodes())
+    shared.onReplaced((replaced) => {
+      for (const one of replaced) this.#numbered(one.queue)?.engine.replaced(one)
+    })
+    this.#cancels.add(env.timers.every(SERVED_MS, () => void this.#reportDeliveries()))
+    this.#cancels.add(env.timers.every(PRUNE_MS, () => void shared.prune().catch(() => {})))
+    this.#cancels.add(env.timers.every(PRUNE_MS, () => void this.#reviewJobs()))
+    void this.#reviewJobs()
+    void this.#poll()
+    void this.#advanceCursors()
+  }
+
+  close(): void {
+    void this.#reportDeliveries()
+    for (const cancel of this.#cancels) cancel()
+    this.#schedules.close()
+    this.open.close()
+  }
+
+  // --- changes made by other nodes ---
+
+  /**
+   * Starts due work, reads the state of all queues unless that has become too costly, and schedules
+   * the next poll.
+   */
+  async #poll(): Promise<void> {
+    try {
+      const { failed, ready } = await this.#store.sweep()
+      for (const outcome of failed)
+        void this.#numbered(outcome.queue)?.engine.settlements.timedOut(outcome)
+      for (const queue of ready) this.#numbered(queue)?.engine.wakeUps.wakeAllNodes()
+      for (const number of [...this.#withNewBlocked]) {
+        this.#withNewBlocked.delete(number)
+        await this.#numbered(number)?.jobs.findBlocked()
+      }
+      if (this.#messageCounts.isDue) await this.#messageCounts.run(() => this.#reload())
+    } catch (error) {
+      this.#store.cursors.forget()
+      for (const queue of this.#queues.values()) queue.engine.pollFailed(errorLine(error))
+      this.#warnings.log('', (more) =>
+        this.#log.warn(
+          `polling the database for queues failed, and will be retried: ${errorLine(error)}${more}`,
+        ),
+      )
+    }
+    this.#afterPause(() => this.#poll())
+  }
+
+  /**
+   * Without cursors, statements are only slower. A first survey can take long, so no poll waits.
+   */
+  async #advanceCursors(): Promise<void> {
+    try {
+      if (this.#surveys.isDue) await this.#surveys.run(() => this.#store.cursors.advance())
+    } catch (error) {
+      if (!this.open.isClosed) this.#log.debug(`cursors not advanced: ${errorLine(error)}`)
+    }
+    this.#afterPause(() => this.#advanceCursors())
+  }
+
+  #afterPause(work: () => Promise<void>): void {
+    if (this.open.isClosed) return
+    const cancel = this.#deps.env.timers.after(POLL_MS, () => {
+      this.#cancels.delete(cancel)
+      void work()
+    })
+    this.#cancels.add(cancel)
+  }
+
+  /**
+   * Prunes old job outcomes, and finds the blocked jobs that other nodes have added. If this fails,
+   * the next review does the work.
+   */
+  async #reviewJobs(): Promise<void> {
+    if (!this.#jobCounts.isDue) return
+    try {
+      const found = await this.#jobCounts.run(() => this.#store.jobs.count())
+      for (const counts of found) {
+        const jobs = this.#numbered(counts.queue)?.jobs
+        await jobs?.review(await jobs.prune(counts, this.open.config.outcomes))
+      }
+    } catch (error) {
+      if (!this.open.isClosed) this.#log.debug(`jobs not reviewed: ${errorLine(error)}`)
+    }
+  }
+
+  /**
+   * Reloads the queues from the database. Reloads run one at a time, so that an older result cannot
+   * overwrite a newer one.
+   */
+  #reload(): Promise<void> {
+    if (this.#nextLook !== undefined) return this.#nextLook
+    this.#nextLook = this.#reloading.then(async () => {
+      this.#nextLook = undefined
+      const before = new Map([...this.#queues.values()].map((one) => [one, one.engine.delivered]))
+      this.#apply(await this.#store.list(), before)
+    })
+    this.#reloading = this.#nextLook.catch(() => {})
+    return this.#nextLook
+  }
+
+  lookFor(name: string, isElsewhere?: () => boolean): Promise<void> | undefined {
+    return this.#queues.has(name) || this.open.isClosed || isElsewhere?.() === true
+      ? this.#sought.behindOthers(name)
+      : this.#sought.waitFor(name, this.#reload())
+  }
+
+  #apply(
+    found: readonly SharedQueueState[],
+    deliveredBefore?: ReadonlyMap<SharedQueue, number>,
+  ): void {
+    if (this.open.isClosed) return
+    // After a restore of the database, a number may mean another queue.
+    const ids = new Set(found.map(({ id }) => id))
+    for (const queue of [...this.#queues.values()]) if (!ids.has(queue.id)) this.#removeHere(queue)
+    for (const state of found) {
+      const { name, routes, shares } = state
+      const queue = this.#queues.get(name) ?? this.#openQueue(state)
+      if (this.#appliedConfigs.get(name) !== state.config)
+        this.open.reconfigure(queue, this.#configOf(state))
+      this.#appliedConfigs.set(name, state.config)
+      void queue.engine.polled(state, deliveredBefore?.get(queue))
+      if (this.#appliedRoutes.get(name) !== routes + shares) this.#applyRoutes(state)
+      this.#schedules.polled(state)
+    }
+  }
+
+  #removeHere(queue: SharedQueue): void {
+    const { name } = queue
+    this.#queues.delete(name)
+    this.#appliedConfigs.delete(name)
+    this.#appliedRoutes.delete(name)
+    this.#schedules.forget(name)
+    this.open.remove(queue, () => this.open.end(queue))
+  }
+
+  #configOf({ config, name }: SharedQueueState): QueueConfig {
+    const stored = JSON.parse(config) as Record<string, unknown>
+    return storedConfig(name, stored, this.open.config.queue, (problem) => this.#log.warn(problem))
+  }
+
+  #openQueue(state: SharedQueueState): SharedQueue {
+    const { clusterId, env, messageBytesMax, observer } = this.#deps
+    const { id, name, number } = state
+    this.#appliedConfigs.set(name, state.config)
+    const queue = new SharedQueue({
+      env,
+      name,
+      number,
+      id,
+      config: this.#configOf(state),
+      clusterId,
+      messageBytesMax,
+      observer,
+      store: this.#store,
+      onDelivered: (consumer, messages) => this.#countDelivered(number, consumer, messages),
+    })
+    this.#queues.set(name, queue)
+    this.open.add(queue)
+    return queue
+  }
+
+  #applyRoutes({ name, routes, shares: shared }: SharedQueueState): void {
+    const guarantees = JSON.parse(routes) as Record<string, QueueMessageGuarantee>
+    const shares = new Map(Object.entries(JSON.parse(shared) as Record<string, RouteShare>))
+    this.#appliedRoutes.set(name, routes + shared)
+    for (const { pattern } of this.open.routes.of(name))
+      if (!Object.hasOwn(guarantees, pattern)) this.open.routes.remove(pattern, name)
+    for (const [pattern, guarantee] of Object.entries(guarantees)) {
+      try {
+        this.#routeHere(name, { pattern, guarantee, share: shares.get(pattern) })
+      } catch (error) {
+        this.#log.warn(
+          `topic not routed here pattern=${pattern} queue=${name}: ${errorLine(error)}`,
+        )
+      }
+    }
+  }
+
+  #routeHere(name: string, { guarantee: given, pattern, share }: RouteInit): void {
+    const guarantee = checkGuarantee(name, given ?? 'at_least_once')
+    this.open.routes.add(name, { pattern, guarantee, share })
+  }
+
+  readonly #awaitedQueues = (): number[] =>
+    [...this.#queues.values()].filter(({ engine }) => engine.isAwaited).map(({ number }) => number)
+
+  #numbered(number: number): SharedQueue | undefined {
+    for (const queue of this.#queues.values()) if (queue.number === number) return queue
+    return undefined
+  }
+
+  // --- delivery counts ---
+
+  #countDelivered(number: number, consumer: string, messages: number): void {
+    const counts = this.#delivered.get(number) ?? new Map<string, number>()
+    const name = counts.has(consumer) || counts.size < CONSUMERS_COUNTED ? consumer : 'others'
+    this.#delivered.set(number, counts.set(name, (counts.get(name) ?? 0) + messages))
+  }
+
+  /** Writes this node's delivery counts to the store, and reads those of the other nodes. */
+  async #reportDeliveries(): Promise<void> {
+    const counted = this.#delivered
+    this.#delivered = new Map()
+    const deliveries = [...counted].flatMap(([queue, counts]) =>
+      [...counts].map(([consumer, taken]) => ({ queue, consumer, taken })),
+    )
+    try {
+      const services = Map.groupBy(
+        await this.#store.recordDeliveries(deliveries),
+        ({ queue }) => queue,
+      )
+      for (const queue of this.#queues.values())
+        queue.engine.noteServices(services.get(queue.number) ?? [])
+    } catch {
+      for (const { consumer, queue, taken } of deliveries)
+        this.#countDelivered(queue, consumer, taken)
+    }
+  }
+}
+
+/** @throws {SharedQueueError} If the options are not possible in PostgreSQL. */
+function checkSharedConfig(name: string, config: QueueConfig): void {
+  if (config.hold_without_subscribers) return
+  throw new SharedQueueError(
+    `queue ${name}: hold_without_subscribers cannot be false in PostgreSQL, where subscribers of other nodes may want a message`,
+  )
+}

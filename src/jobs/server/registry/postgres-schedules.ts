@@ -1,0 +1,172 @@
+/**
+ * The recurring messages of the queues in PostgreSQL. Every node has a timer for every schedule, so
+ * no tick depends on one node. The database records which tick is due next.
+ */
+import type { Clock, Env } from '../../../core/base/index.ts'
+import { queueRefusal, RawJson } from '../../../core/wire/index.ts'
+import type { SharedQueueState, SharedQueueStore, SharedSchedule } from '../../storage/index.ts'
+import type { QueueSchedule, QueueSendResult } from '../../wire/index.ts'
+import { checkSharedGuarantee } from '../engines/postgres/postgres-intake.ts'
+import type { SharedQueue } from '../engines/postgres/postgres-queue.ts'
+import { checkGuarantee, defaultOptions, sendOptions } from '../front/config.ts'
+import { checkFairKey } from '../front/key-options.ts'
+import { sendResult } from '../front/send-result.ts'
+import type { FoundSchedule } from './queue-catalog.ts'
+import { joinUser, splitUser, tickId } from './scheduled-owner.ts'
+import {
+  endsTick,
+  hasSameTimes,
+  movesOnFirst,
+  type ScheduleInit,
+  Schedules,
+  type SchedulesDeps,
+  type StoredSchedule,
+} from './schedules.ts'
+
+export interface SharedSchedulesDeps {
+  readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
+  /** The open queues of this node, by name. */
+  readonly queues: ReadonlyMap<string, SharedQueue>
+  store(): SharedQueueStore
+}
+
+export class SharedSchedules {
+  readonly #deps: SharedSchedulesDeps
+  readonly #schedules: Schedules
+  /** The stored text of the schedules that were last applied, by queue name. */
+  readonly #applied = new Map<string, string>()
+  /**
+   * The database server's Unix time minus this node's monotonic time, in milliseconds. The server's
+   * clock decides when recurring messages are due, so a wrong clock on a node does no harm.
+   */
+  #serverOffsetMs: number
+
+  constructor(deps: SharedSchedulesDeps) {
+    const { clock, log, timers } = deps.env
+    this.#deps = deps
+    this.#serverOffsetMs = clock.wall() * 1000 - clock.monotonic()
+    const serverClock: Clock = {
+      wall: () => (clock.monotonic() + this.#serverOffsetMs) / 1000,
+      monotonic: clock.monotonic,
+    }
+    this.#schedules = new Schedules({
+      env: { clock: serverClock, log, timers },
+      send: (...args) => this.#send(...args),
+      store() {},
+      onSetBack: (...args) => this.#setBack(...args),
+    })
+  }
+
+  /** Stores a schedule. Resolves with false if there is no such queue. */
+  async add(name: string, init: ScheduleInit): Promise<boolean> {
+    checkSharedGuarantee(name, checkGuarantee(name, init.delivery_guarantee))
+    const queue = this.#deps.queues.get(name)
+    if (queue === undefined) return false
+    sendOptions(name, init.options, defaultOptions(queue.config))
+    checkFairKey(name, queue.config, init.options)
+    const stored = () => this.#schedules.find(name, init.name)
+    const before = stored()
+    this.#schedules.add(name, init)
+    const { dueMs, isPaused: _, ...added } = stored() as StoredSchedule
+    this.#applied.delete(name)
+    await this.#deps.store().schedule(queue.number, {
+      name: init.name,
+      dueMs: Math.round(dueMs),
+      body: JSON.stringify({ ...added, options: joinUser(added), user: undefined }),
+      keepsDue: hasSameTimes(added, before),
+    })
+    return true
+  }
+
+  /** Resolves with whether that has changed the schedule, or with undefined if there is none. */
+  async setPaused(
+    name: string,
+    scheduleName: string,
+    isPaused: boolean,
+  ): Promise<boolean | undefined> {
+    const queue = this.#deps.queues.get(name)
+    const schedule = this.#schedules.find(name, scheduleName)
+    if (queue === undefined || schedule === undefined) return undefined
+    const dueMs = isPaused ? schedule.dueMs : this.#schedules.dueOnResuming(schedule)
+    return this.#deps.store().pauseSchedule(queue.number, scheduleName, { isPaused, dueMs })
+  }
+
+  find(name: string, scheduleName: string): FoundSchedule | undefined {
+    const schedule = this.#schedules.find(name, scheduleName)
+    if (schedule === undefined) return undefined
+    const idsAt = (dueMs: number) => [sharedTickId(name, { ...schedule, dueMs })]
+    return { schedule, nowMs: this.#schedules.nowMs(), idsAt }
+  }
+
+  of(name: string): QueueSchedule[] {
+    return this.#schedules.of(name)
+  }
+
+  /** Takes over the schedules of a queue, and the server's time, from a poll. */
+  polled({ isPaused, name, nowMs, schedules }: SharedQueueState): void {
+    this.#serverOffsetMs = nowMs - this.#deps.env.clock.monotonic()
+    // A copied queue skips its ticks while it is paused, so resuming it reads them again.
+    if (this.#applied.get(name) === isPaused + schedules) return
+    const known = JSON.parse(schedules) as readonly SharedSchedule[]
+    this.#applied.set(name, isPaused + schedules)
+    this.#schedules.removeAll(name)
+    this.#schedules.restore(
+      name,
+      known.map(({ body, dueMs, isPaused }) => {
+        const init = JSON.parse(body) as ScheduleInit
+        return { ...init, ...splitUser(init.options), dueMs, isPaused: isPaused || undefined }
+      }),
+    )
+  }
+
+  /** Stops the schedules of a queue that has been deleted. */
+  forget(name: string): void {
+    this.#applied.delete(name)
+    this.#schedules.removeAll(name)
+  }
+
+  close(): void {
+    this.#schedules.close()
+  }
+
+  /**
+   * Sends the message of a tick. Every node sends it with the same id, unless the database shows
+   * that another node has already done so.
+   */
+  async #send(
+    ...[name, schedule, options, nextMs]: Parameters<SchedulesDeps['send']>
+  ): Promise<QueueSendResult> {
+    const { clock } = this.#deps.env
+    const { delivery_guarantee: guarantee, dueMs, payload, topic } = schedule
+    const id = sharedTickId(name, schedule)
+    const store = this.#deps.store()
+    const queue = this.#deps.queues.get(name)
+    if (queue === undefined) return sendResult(clock, id, queueRefusal('queue_not_found', name))
+    if (!(await store.isDue(queue.number, schedule.name, dueMs))) return sendResult(clock, id, null)
+    const advance = () => store.advance(queue.number, schedule.name, dueMs, nextMs)
+    if (movesOnFirst(schedule) && !(await advance())) return sendResult(clock, id, null)
+    const result = await queue.enqueue({
+      topic,
+      payload: new RawJson(payload),
+      guarantee,
+      options,
+      id,
+    })
+    // Otherwise the tick stays due. If it was stored after all, its id makes the next try a repeat.
+    if (endsTick(result) && !movesOnFirst(schedule)) await advance()
+    return result
+  }
+
+  #setBack(name: string, { dueMs, name: schedule }: StoredSchedule, nextMs: number): void {
+    const queue = this.#deps.queues.get(name)
+    if (queue === undefined) return
+    const stored = this.#deps.store().advance(queue.number, schedule, dueMs, nextMs)
+    // If the write fails, the next poll restores the due time from the database.
+    void stored.catch(() => this.#applied.delete(name))
+  }
+}
+
+/** Replicas of release 0.5.0 compute this id too. */
+function sharedTickId(queue: string, schedule: StoredSchedule): string {
+  return tickId(schedule, [queue, schedule.name, schedule.dueMs])
+}

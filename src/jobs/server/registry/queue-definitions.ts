@@ -1,0 +1,107 @@
+/**
+ * Stores the definitions of a node's queues: their options, topic routes and schedules. All calls
+ * block the process until the change is stored, and throw `StorageError` if that fails.
+ */
+
+import type { LogScope } from '../../../core/base/index.ts'
+import { readIntact } from '../../../core/storage/index.ts'
+import type { LocalQueueStorage, StoredQueue } from '../../storage/index.ts'
+import type { QueueConfig, QueueMessageGuarantee, RouteShare } from '../../wire/index.ts'
+import { JOBS } from '../engines/local/jobs/job-records.ts'
+import { FIRST_CONFIG, lastRepeatKeys, PAUSED } from '../engines/local/storage/message-store.ts'
+import type { StoredSchedule } from './schedules.ts'
+import { afterSentTicks } from './sent-ticks.ts'
+import type { TopicRoute } from './topic-routes.ts'
+
+/** The storage namespace for topic routes, keyed by queue name. */
+const ROUTES = 'queue.routes'
+/** The storage namespace for the sharing options of shared routes, keyed by queue name. */
+const SHARES = 'queue.shared_routes'
+/** The storage namespace for schedules, keyed by queue name. */
+const SCHEDULES = 'queue.schedules'
+
+/** The topic routes and schedules that feed a queue. */
+export interface QueueSources {
+  readonly routes: readonly TopicRoute[]
+  readonly schedules: readonly StoredSchedule[]
+}
+
+export class QueueDefinitions {
+  readonly #store: LocalQueueStorage['now']
+  readonly #log: LogScope
+
+  constructor(store: LocalQueueStorage['now'], log: LogScope) {
+    this.#store = store
+    this.#log = log
+  }
+
+  add(name: string, config: QueueConfig): void {
+    this.#store.queues.define(name, JSON.stringify(config))
+  }
+
+  /** Removes a queue with its messages and jobs. */
+  remove(name: string): void {
+    const jobs = this.#store.keys.list(JOBS, `${name}\n`, 0)
+    const removals = jobs.map(({ key }) => ['pair', JOBS, key, null] as const)
+    if (removals.length > 0) this.#store.queues.change(name, removals)
+    this.#store.queues.drop(name)
+    for (const namespace of [ROUTES, SHARES, SCHEDULES, PAUSED, FIRST_CONFIG])
+      this.#store.keys.remove(namespace, name)
+  }
+
+  /** Returns the options as they are stored, possibly by another release. */
+  optionsOf({ config, name }: StoredQueue): Readonly<Record<string, unknown>> {
+    return this.#parsed(`the options of queue ${name}`, config) ?? {}
+  }
+
+  routesOf(name: string): QueueSources['routes'] {
+    const stored = this.#read<Record<string, RouteShare>>(SHARES, name, 'the shared topics of')
+    const shares = new Map(Object.entries(stored ?? {}))
+    const guarantees = this.#read<Record<string, QueueMessageGuarantee>>(
+      ROUTES,
+      name,
+      'the topics of',
+    )
+    return Object.entries(guarantees ?? {}).map(([pattern, guarantee]) => ({
+      pattern,
+      guarantee,
+      share: shares.get(pattern),
+    }))
+  }
+
+  setRoutes(name: string, routes: readonly TopicRoute[]): void {
+    const guarantees = routes.map(({ guarantee, pattern }) => [pattern, guarantee])
+    const shares = routes.flatMap(({ pattern, share }) => (share ? [[pattern, share]] : []))
+    this.#write(ROUTES, name, Object.fromEntries(guarantees), routes.length > 0)
+    this.#write(SHARES, name, Object.fromEntries(shares), shares.length > 0)
+  }
+
+  schedulesOf(name: string): readonly StoredSchedule[] {
+    return this.#read(SCHEDULES, name, 'the schedules of') ?? []
+  }
+
+  /** Completes the ticks that the node's end has interrupted. Call it before opening the queue. */
+  completeTicks(name: string): void {
+    const stored = this.schedulesOf(name)
+    if (stored.length === 0) return
+    const schedules = afterSentTicks(name, stored, lastRepeatKeys(this.#store.queues, name))
+    if (schedules !== stored) this.setSchedules(name, schedules)
+  }
+
+  setSchedules(name: string, schedules: readonly StoredSchedule[]): void {
+    this.#write(SCHEDULES, name, schedules, schedules.length > 0)
+  }
+
+  #read<T>(namespace: string, name: string, what: string): T | undefined {
+    return this.#parsed(`${what} queue ${name}`, this.#store.keys.get(namespace, name, 0))
+  }
+
+  #parsed<T>(what: string, text: string | undefined): T | undefined {
+    return text === undefined ? undefined : readIntact(this.#log, what, () => JSON.parse(text) as T)
+  }
+
+  #write(namespace: string, name: string, value: unknown, isKept: boolean): void {
+    if (isKept) this.#store.keys.put(namespace, name, JSON.stringify(value), null)
+    else this.#store.keys.remove(namespace, name)
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * Records the claims that this node's queues have on their names, and where their messages are
+ * being moved. The claims survive a restart if the node has storage.
+ */
+import type { Env } from '../../../../core/base/index.ts'
+import { intactEntries, type NodeStorage } from '../../../../core/storage/index.ts'
+import { APART, type OwnershipMetadata } from './ownership.ts'
+
+/** A claim in its stored form. */
+interface OwnClaim {
+  /** The claim's id, or {@link APART}. */
+  readonly id: string
+  /** The node to which the queue's messages are being moved. */
+  readonly to?: string | undefined
+  /** The nodes whose queues are being moved here, by their claims. */
+  readonly from?: Readonly<Record<string, string>> | undefined
+  /**
+   * Set if the queue delivers even though the node of an older queue with its name is unreachable.
+   */
+  readonly isForced?: true
+  /** See {@link OwnershipMetadata.replaces}. */
+  readonly replaces?: string
+  /** When the queue was deleted while its node was unreachable, in Unix milliseconds. */
+  readonly deletedMs?: number
+}
+
+/** The storage namespace for claims, keyed by queue name. */
+const CLAIMS = 'queue.claims'
+/** The namespace and key under which the storage keeps its own id. */
+const STORAGE_ID = ['queue.storage', 'id'] as const
+/** This key exists if the node has been linked to other nodes of its cluster. */
+const HAD_SIBLINGS = ['queue.storage', 'had_siblings'] as const
+
+export class Claims {
+  readonly #env: Pick<Env, 'clock' | 'log' | 'random'>
+  /** Returns undefined if queues are kept only in memory. */
+  readonly #storage: () => NodeStorage | undefined
+  readonly #claims = new Map<string, OwnClaim>()
+  #storageId: string | undefined
+  #hadSiblings = false
+
+  constructor(env: Pick<Env, 'clock' | 'log' | 'random'>, storage: () => NodeStorage | undefined) {
+    this.#env = env
+    this.#storage = storage
+  }
+
+  async restore(): Promise<void> {
+    const keys = this.#storage()?.keys
+    if (keys === undefined) return
+    const { clock, log } = this.#env
+    const entries = await intactEntries<OwnClaim>(
+      keys,
+      CLAIMS,
+      clock.wall() * 1000,
+      log.scope('queue.manager'),
+    )
+    for (const { key, value } of entries) this.#claims.set(key, value)
+    this.#hadSiblings = (await keys.get(...HAD_SIBLINGS, clock.wall() * 1000)) !== undefined
+    // A node whose disk is full still starts. It is then recognised by its claims alone.
+    this.#storageId = await this.#storageIdIn(keys).catch(() => undefined)
+  }
+
+  async #storageIdIn(keys: NodeStorage['keys']): Promise<string> {
+    const { clock, random } = this.#env
+    const stored = await keys.get(...STORAGE_ID, clock.wall() * 1000)
+    if (stored !== undefined) return JSON.parse(stored) as string
+    const id = random.ulid()
+    await keys.put(...STORAGE_ID, JSON.stringify(id), null)
+    return id
+  }
+
+  /** Whether another node may have stood in for this one while it was down. */
+  get hadSiblings(): boolean {
+    return this.#hadSiblings
+  }
+
+  noteSiblings(hasSiblings: boolean): void {
+    if (hasSiblings === this.#hadSiblings) return
+    this.#hadSiblings = hasSiblings
+    const keys = this.#storage()?.keys
+    const writing = hasSiblings
+      ? keys?.put(...HAD_SIBLINGS, 'true', null)
+      : keys?.remove(...HAD_SIBLINGS)
+    // A failure only changes whether the next run waits for other nodes.
+    writing?.catch(() => {})
+  }
+
+  /** The id of the node's storage, or null if it has none. */
+  get storageId(): string | null | undefined {
+    return this.#storage() === undefined ? null : this.#storageId
+  }
+
+  /**
+   * Returns the id of a queue's claim, or undefined if the queue is separate or was created by an
+   * older release.
+   */
+  idOf(queue: string): string | undefined {
+    const id = this.#claims.get(queue)?.id
+    return id === APART ? undefined : id
+  }
+
+  /** Whether the queue belongs to this node alone, regardless of what other nodes have. */
+  isApart(queue: string): boolean {
+    return this.#claims.get(queue)?.id === APART
+  }
+
+  /** Returns the stored claim of a queue, or undefined if an older release created the queue. */
+  of(queue: string): OwnClaim | undefined {
+    return this.#claims.get(queue)
+  }
+
+  /**
+   * Claims the name for the cluster. The queue becomes the cluster's queue unless another one is
+   * older.
+   */
+  async claim(queue: string): Promise<void> {
+    await this.#set(queue, { id: this.#env.random.ulid() })
+  }
+
+  /** Marks a new queue that has no claim as intentionally separate from those of other nodes. */
+  noteMade(queue: string): void {
+    // If this write fails, the queue counts as being of unknown origin after a restart.
+    if (!this.#claims.has(queue)) this.#set(queue, { id: APART }).catch(() => {})
+  }
+
+  /** @param to The node to which the messages move, or undefined if they stay here. */
+  async setTarget(queue: string, to: string | undefined): Promise<void> {
+    const claim = this.#claims.get(queue)
+    if (claim !== undefined) await this.#set(queue, { ...claim, to })
+  }
+
+  async setSources(queue: string, sources: ReadonlyMap<string, string>): Promise<void> {
+    const claim = this.#claims.get(queue)
+    const from = sources.size === 0 ? undefined : Object.fromEntries(sources)
+    if (claim !== undefined) await this.#set(queue, { ...claim, from })
+  }
+
+  /**
+   * Makes a queue ignore the queues of unreachable nodes, until one of those nodes returns.
+   * @param replaced The absent queues that an operator has given up. Their jobs count as unknown.
+   */
+  async force(queue: string, replaced: readonly string[] = []): Promise<void> {
+    const claim = this.#claims.get(queue)
+    if (claim === undefined) return
+    const replaces = replaced.length > 0 && { replaces: replaced.join(' ') }
+    await this.#set(queue, { ...claim, isForced: true, ...replaces })
+  }
+
+  /**
+   * Records that the queue was deleted while this node was unreachable. It stays separate until an
+   * operator deletes or merges it.
+   */
+  async noteDeleted(queue: string, deletedMs: number): Promise<void> {
+    await this.#set(queue, { id: APART, deletedMs })
+  }
+
+  /** Removes the claim of a queue that no longer exists. */
+  async drop(queue: string): Promise<void> {
+    if (this.#claims.delete(queue)) await this.#storage()?.keys.remove(CLAIMS, queue)
+  }
+
+  announced(queue: string): OwnershipMetadata {
+    const claim = this.#claims.get(queue)
+    return {
+      ...(claim && { claim: claim.id }),
+      ...(claim?.to !== undefined && { moves_to: claim.to }),
+      ...(claim?.replaces !== undefined && { replaces: claim.replaces }),
+      ...(this.#storage() && { stored: 'yes' as const }),
+      ...(this.#storageId !== undefined && { storage_id: this.#storageId }),
+    }
+  }
+
+  async #set(queue: string, claim: OwnClaim): Promise<void> {
+    this.#claims.set(queue, claim)
+    await this.#storage()?.keys.put(CLAIMS, queue, JSON.stringify(claim), null)
+  }
+}

@@ -1,0 +1,474 @@
+/**
+ * Merges queues that were created separately under one name because their nodes did not know about
+ * each other. All nodes agree on which queue stays (see ownership.ts). The node of any other queue
+ * moves everything there (see queue-transfer.ts).
+ *
+ * The receiving node stores the number of each message in the same transaction as the message.
+ * After a crash of either node, messages are therefore sent again but accepted only once.
+ */
+
+import type { FabricHost } from '../../../../cluster/contract/index.ts'
+import type { CatalogChange } from '../../../../cluster/fabric/index.ts'
+import type { Cancel, LogScope } from '../../../../core/base/index.ts'
+import { encodeJson, type QueueEntry, RawJson } from '../../../../core/wire/index.ts'
+import type { DividedQueue, HeldQueue } from '../../diagnosis/division-doctor.ts'
+import type { MessageTransfer } from '../../front/message-transfer.ts'
+import type { Queue } from '../../front/queue.ts'
+import type { UnavailableQueues } from '../unavailable-queues.ts'
+import { MergeHolds } from './merge-holds.ts'
+import { EXCHANGE_FUNCTION } from './node-questions.ts'
+import {
+  claimOf,
+  compareClaims,
+  identityOf,
+  isOfUnknownOrigin,
+  isStored,
+  ownerAmong,
+  targetOf,
+} from './ownership.ts'
+import {
+  type MoveAnswer,
+  type MovedMessage,
+  type MoveRequest,
+  QueueTransfer,
+  type QueueTransferDeps,
+} from './queue-transfer.ts'
+import type { TransferredMessages } from './transferred-messages.ts'
+
+type MergingDeps = QueueTransferDeps & {
+  readonly fabric: Pick<FabricHost, 'catalog' | 'siblings' | 'synced'>
+}
+
+/**
+ * The interval between reviews of all queues. Most duplicates are found earlier, when they are
+ * announced.
+ */
+const REVIEW_MS = 10_000
+/** How long other nodes may still believe that a queue is here after it has moved. */
+const FORWARDED_MS = 30_000
+
+export class QueueMerging {
+  readonly #deps: MergingDeps
+  readonly #clusterId: string
+  readonly #taken: TransferredMessages
+  readonly #absent: Pick<UnavailableQueues, 'isDeleted' | 'of'>
+  readonly #log: LogScope
+  readonly #holds: MergeHolds
+  readonly #stopping = new AbortController()
+  readonly #moves = new Map<string, QueueTransfer>()
+  /**
+   * For each queue of this node, the nodes whose consumers still hold messages of it, keyed by
+   * claim.
+   */
+  readonly #parts = new Map<string, Map<string, string>>()
+  /** Each ends the wait for a source from before this node's restart, by its claim. */
+  readonly #restored = new Map<string, Cancel>()
+  /** The request that is being handled for each source queue, keyed by its claim. */
+  readonly #turns = new Map<string, Promise<unknown>>()
+  /**
+   * For each queue of this node, since when other nodes have had a queue with its name, in
+   * monotonic milliseconds.
+   */
+  readonly #dividedMs = new Map<string, number>()
+  /**
+   * For each queue that has recently moved, the target node and the time of the move in monotonic
+   * milliseconds.
+   */
+  readonly #moved = new Map<string, { readonly target: string; readonly atMs: number }>()
+  readonly #stopObserving: () => void
+  readonly #cancelReviews: Cancel
+
+  constructor(
+    deps: MergingDeps,
+    clusterId: string,
+    taken: TransferredMessages,
+    absent: Pick<UnavailableQueues, 'isDeleted' | 'of'>,
+  ) {
+    this.#deps = deps
+    this.#clusterId = clusterId
+    this.#taken = taken
+    this.#absent = absent
+    this.#log = deps.env.log.scope('queue.manager')
+    this.#holds = new MergeHolds(deps)
+    this.#stopObserving = deps.fabric.catalog.observe((change) => this.#changed(change))
+    // Also review periodically. A returning node may have stayed in the catalog with its queues,
+    // and then causes no change.
+    this.#cancelReviews = deps.env.timers.every(REVIEW_MS, () => this.reviewAll())
+    for (const queue of deps.queues.open.list()) {
+      const target = deps.claims.of(queue.name)?.to
+      if (target !== undefined) this.#start(queue, target, true, true)
+      this.#restoreParts(queue.name)
+    }
+    const claimed = deps.queues.open
+      .list()
+      .filter(({ name }) => deps.claims.idOf(name) !== undefined)
+    void this.#holds.restarted(claimed, () => this.reviewAll())
+    this.#noteSiblings()
+  }
+
+  /**
+   * Whether any queue is being moved, in which case acknowledgements may belong to another node.
+   */
+  get isActive(): boolean {
+    return this.#moves.size > 0 || this.#parts.size > 0
+  }
+
+  /** Returns the node to which a queue of this node is moving. */
+  targetOf(queue: string): string | undefined {
+    return this.#moves.get(queue)?.target
+  }
+
+  /** Returns the node that has taken over a queue which this node had until a moment ago. */
+  successorOf(queue: string): string | undefined {
+    return this.targetOf(queue) ?? this.#moved.get(queue)?.target
+  }
+
+  /** Returns the other nodes whose consumers may hold messages of a queue on this node. */
+  partsOf(queue: string): readonly string[] {
+    return [...(this.#parts.get(queue)?.values() ?? [])]
+  }
+
+  /**
+   * Starts moving a queue's messages if another node has the cluster's queue of that name.
+   * @returns The running transfer, which names the target node and has a promise for its
+   *   completion.
+   */
+  review(name: string): QueueTransfer | undefined {
+    const { claims, fabric, queues } = this.#deps
+    const running = this.#moves.get(name)
+    const queue = queues.get(name)
+    running?.followTarget(this.#reached(name))
+    if (running !== undefined || queue === undefined || claims.idOf(name) === undefined)
+      return running
+    const away = claims.of(name)?.isForced
+      ? []
+      : this.#absent.of(name).flatMap(({ entry }) => (isStored(entry) ? entry : []))
+    const own = {
+      metadata: { ...claims.announced(name) },
+      node_id: fabric.nodeId,
+      cluster_id: this.#clusterId,
+    }
+    // An entry with this queue's own claim is from an earlier address of this node.
+    const owner = ownerAmong(
+      [...this.#reached(name), ...away].filter(
+        (entry) =>
+          targetOf(entry) === undefined &&
+          !this.#absent.isDeleted(entry) &&
+          claimOf(entry) !== claimOf(own),
+      ),
+    )
+    if (owner === undefined || compareClaims(own, owner) < 0) {
+      for (const source of this.#reached(name).map(claimOf))
+        if (source !== undefined && source !== claimOf(own)) this.#holds.expect(queue, source)
+      return undefined
+    }
+    const move = this.#start(queue, owner.node_id, isStored(owner), false)
+    move.followTarget([owner])
+    return move
+  }
+
+  /**
+   * Makes this node's queue deliver from now on, even while the node of an older queue is
+   * unreachable.
+   */
+  async force(name: string): Promise<void> {
+    const { announce, claims, queues } = this.#deps
+    const replaced = this.#absent.of(name).map(({ entry }) => identityOf(entry))
+    await claims.force(name, replaced)
+    const queue = queues.get(name)
+    if (queue !== undefined) announce(queue)
+    const move = this.#moves.get(name)
+    if (move === undefined) return
+    const isAway =
+      move.held !== undefined || this.#deps.fabric.nodeProblem(move.target) !== undefined
+    if (!isAway) return
+    move.force()
+    await move.done
+  }
+
+  /** Runs {@link review} for all queues of this node. */
+  reviewAll(): void {
+    const { env, queues } = this.#deps
+    const names = new Set(queues.open.list().map(({ name }) => name))
+    for (const [name, { atMs }] of this.#moved)
+      if (env.clock.monotonic() - atMs > FORWARDED_MS) this.#moved.delete(name)
+    for (const name of this.#dividedMs.keys()) if (!names.has(name)) this.#dividedMs.delete(name)
+    this.#noteSiblings()
+    this.#holds.retain(new Set([...names].flatMap((name) => this.#reached(name).map(claimOf))))
+    for (const name of names) {
+      this.review(name)
+      if (this.#rivalsOf(name).length === 0) this.#dividedMs.delete(name)
+      else if (!this.#dividedMs.has(name)) this.#dividedMs.set(name, env.clock.monotonic())
+    }
+  }
+
+  /**
+   * Returns the queues of this node that deliver nothing because the node of an older queue does
+   * not answer.
+   */
+  held(): HeldQueue[] {
+    return [...this.#moves.values()].flatMap(({ held }) => held ?? [])
+  }
+
+  /** Returns the queues of this node that unintentionally have a duplicate in the cluster. */
+  divided(): DividedQueue[] {
+    const { env, fabric } = this.#deps
+    return [...this.#dividedMs].flatMap(([name, sinceMs]) => {
+      const rivals = this.#rivalsOf(name)
+      if (rivals.length === 0) return []
+      return [
+        {
+          name,
+          nodes: [fabric.nodeId, ...rivals.map(({ node_id }) => node_id)],
+          foreign: rivals
+            .filter(({ node_id }) => !this.#canMerge(node_id))
+            .map((one) => one.node_id),
+          seconds: (env.clock.monotonic() - sinceMs) / 1000,
+        },
+      ]
+    })
+  }
+
+  /** Marks this node's queue for merging with those of other nodes, however it was created. */
+  async claim(name: string): Promise<void> {
+    const { announce, claims, queues } = this.#deps
+    const queue = queues.get(name)
+    if (queue === undefined || claims.idOf(name) !== undefined) return
+    await claims.claim(name)
+    announce(queue)
+  }
+
+  /**
+   * Returns the other queues with this name that conflict with this node's. Queues conflict if one
+   * of them is meant for the whole cluster and the others may be.
+   */
+  #rivalsOf(name: string): QueueEntry[] {
+    const { claims } = this.#deps
+    const own = { metadata: { ...claims.announced(name) } }
+    const reached = this.#reached(name)
+    // A separate queue conflicts only with queues that are meant for the whole cluster. A deleted
+    // queue is reported as deleted instead.
+    if (claimOf(own) === undefined && !isOfUnknownOrigin(own))
+      return claims.of(name)?.deletedMs === undefined
+        ? reached.filter((entry) => claimOf(entry) !== undefined)
+        : []
+    const others = reached.filter(
+      (entry) => claimOf(entry) !== undefined || isOfUnknownOrigin(entry),
+    )
+    return [own, ...others].some((one) => claimOf(one) !== undefined) ? others : []
+  }
+
+  /** Returns the queues with this name on the other reachable nodes of this cluster. */
+  #reached(name: string): QueueEntry[] {
+    const { fabric } = this.#deps
+    return fabric.catalog
+      .queues(name, this.#clusterId)
+      .filter(
+        ({ node_id }) => node_id !== fabric.nodeId && fabric.nodeProblem(node_id) === undefined,
+      )
+  }
+
+  #noteSiblings(): void {
+    const { claims, fabric } = this.#deps
+    if (!claims.hadSiblings && fabric.siblings().length > 0) claims.noteSiblings(true)
+  }
+
+  #canMerge(node: string): boolean {
+    return this.#deps.fabric.catalog
+      .functionsNamed(EXCHANGE_FUNCTION)
+      .some(({ node_id }) => node_id === node)
+  }
+
+  /**
+   * Handles a request from the node of another queue with the same name. Requests from one source
+   * queue are handled one at a time.
+   */
+  serve(request: MoveRequest, payloads: readonly unknown[]): Promise<MoveAnswer> {
+    const { source } = request
+    const before = this.#turns.get(source) ?? Promise.resolve()
+    const answer = before.then(() => this.#answer(request, payloads))
+    const turn = Promise.allSettled([answer])
+    this.#turns.set(source, turn)
+    void turn.then(() => {
+      if (this.#turns.get(source) === turn) this.#turns.delete(source)
+    })
+    return answer
+  }
+
+  async #answer(request: MoveRequest, payloads: readonly unknown[]): Promise<MoveAnswer> {
+    const { claims, queues } = this.#deps
+    const { queue: name, source } = request
+    const queue = queues.get(name)
+    if (request.kind === 'end') {
+      if (queue !== undefined) this.#holds.release(queue, source)
+      this.#endPart(name, source)
+      await this.#taken.forget(source)
+      return 'done'
+    }
+    if (request.kind === 'messages') {
+      const known = await this.#taken.of(source)
+      // Confirm known messages even if they have since left this node, so that they are not
+      // transferred twice.
+      if (request.messages.every(({ number }) => known.has(number))) return 'done'
+    }
+    const moves = queues.get(name)?.moves
+    if (queue === undefined || moves === undefined) return 'no_queue'
+    if (moves.isLeaving || claims.idOf(name) === undefined) return 'not_here'
+    if (request.kind === 'messages') {
+      await this.#take(moves, source, request.messages, payloads)
+      return 'done'
+    }
+    if (request.kind === 'keys') {
+      await moves.takeOverKeys(request.keys)
+      return 'done'
+    }
+    if (request.kind === 'jobs') {
+      const { jobs, running, staged = [] } = request
+      this.#holds.renew(queue, source)
+      await moves.takeOverJobs([...staged, ...jobs])
+      if (running !== undefined) this.#holds.outcomesArrived(queue, source, running)
+      return 'done'
+    }
+    return this.#begin(queue, request)
+  }
+
+  async #begin(queue: Queue, request: MoveRequest & { readonly kind: 'begin' }): Promise<'done'> {
+    const { fabric, queues } = this.#deps
+    const { queue: name, source } = request
+    this.#holds.expect(queue, source)
+    const parts = this.#parts.get(name) ?? new Map<string, string>()
+    this.#parts.set(name, parts.set(source, request.node))
+    this.#restored.get(source)?.()
+    // A full disk must not hold up a merge that would otherwise succeed.
+    await this.#deps.claims.setSources(name, parts).catch(() => {})
+    if (request.is_update) {
+      for (const { pattern } of request.sources.routes) queues.unroute(name, pattern)
+      for (const schedule of request.sources.schedules) queues.unschedule(name, schedule.name)
+    }
+    queues.addSources(name, request.sources)
+    // The other queue drops its topic routes after this reply, so publishers must know by then that
+    // this queue has them.
+    await fabric.synced()
+    if (request.is_paused) await queue.pause()
+    if (!request.is_update) this.#log.info(`queue merged name=${name} from=${request.node}`)
+    return 'done'
+  }
+
+  /**
+   * Called when a queue of this node has been deleted, or released until its last messages have
+   * moved.
+   */
+  removed(queue: Queue): void {
+    const target = this.#deps.queues.has(queue) ? this.targetOf(queue.name) : undefined
+    if (target === undefined) this.#moved.delete(queue.name)
+    else this.#moved.set(queue.name, { target, atMs: this.#deps.env.clock.monotonic() })
+    this.#parts.delete(queue.name)
+    if (!this.#deps.queues.has(queue)) this.#moves.delete(queue.name)
+  }
+
+  close(): void {
+    this.#stopObserving()
+    this.#cancelReviews()
+    this.#holds.close()
+    for (const cancel of this.#restored.values()) cancel()
+    this.#stopping.abort()
+  }
+
+  #changed({ delta, isNoticeable }: CatalogChange): void {
+    if (!isNoticeable) return
+    this.#noteSiblings()
+    const { fabric, queues } = this.#deps
+    for (const { cluster_id, node_id, queue_name } of delta.queues) {
+      if (
+        cluster_id === this.#clusterId &&
+        node_id !== fabric.nodeId &&
+        queues.get(queue_name) !== undefined
+      )
+        this.review(queue_name)
+    }
+    for (const { node_id } of delta.node_removals) {
+      for (const [name, parts] of this.#parts)
+        for (const [source, node] of parts) if (node === node_id) this.#endPart(name, source)
+    }
+  }
+
+  #endPart(name: string, source: string): void {
+    const parts = this.#parts.get(name)
+    if (parts?.delete(source) !== true) return
+    if (parts.size === 0) this.#parts.delete(name)
+    // If this write fails, the next start waits for that source in vain, for a limited time.
+    this.#deps.claims.setSources(name, parts).catch(() => {})
+  }
+
+  /**
+   * A source hides its queue before its last jobs leave. After a restart, only the stored
+   * note says that a job which is unknown here may yet arrive.
+   */
+  #restoreParts(name: string): void {
+    const { claims, env } = this.#deps
+    const { from } = claims.of(name) ?? {}
+    if (from === undefined) return
+    this.#parts.set(name, new Map(Object.entries(from)))
+    // The source may have ended meanwhile, and does not say so twice.
+    for (const source of Object.keys(from))
+      this.#restored.set(
+        source,
+        env.timers.after(FORWARDED_MS, () => this.#endPart(name, source)),
+      )
+  }
+
+  async #take(
+    moves: MessageTransfer,
+    source: string,
+    messages: readonly MovedMessage[],
+    payloads: readonly unknown[],
+  ): Promise<void> {
+    const taken = this.#taken
+    const known = await taken.of(source)
+    const arriving = messages.flatMap(({ letter, message, number, was_tried: wasTried }, index) => {
+      if (known.has(number)) return []
+      const payload = payloads[index]
+      const json = payload instanceof RawJson ? payload : new RawJson(encodeJson(payload))
+      return [{ letter, message: { ...message, payload: json }, number, wasTried }]
+    })
+    const alive = arriving.filter(({ letter }) => letter === undefined)
+    const numbers = alive.map(({ number }) => number)
+    // Start both writes in the same tick, so that they share a transaction.
+    const storing = moves.takeOver(
+      alive.map(({ message }) => message),
+      new Set(alive.flatMap(({ message, wasTried }) => (wasTried ? message.message_id : []))),
+    )
+    const noting = taken.note(source, numbers)
+    try {
+      await Promise.all([storing, noting])
+    } catch (error) {
+      // Messages stored despite the error are deduplicated by id on the retry.
+      await Promise.allSettled([storing, noting])
+      await taken.remove(source, numbers)
+      throw error
+    }
+    for (const { letter, message, number } of arriving) {
+      if (letter === undefined) continue
+      const storing = moves.takeOverLetter({ ...letter, message })
+      await taken.note(source, [number])
+      await storing
+    }
+  }
+
+  #start(queue: Queue, target: string, isLasting: boolean, isResumed: boolean): QueueTransfer {
+    const { name } = queue
+    const move = new QueueTransfer(
+      this.#deps,
+      queue,
+      target,
+      isLasting,
+      isResumed,
+      this.#stopping.signal,
+    )
+    this.#moves.set(name, move)
+    void move.done.then(() => {
+      if (this.#moves.get(name) === move) this.#moves.delete(name)
+    })
+    return move
+  }
+}

@@ -1,0 +1,304 @@
+/**
+ * The components that a node has once its queues are turned on. This module and its imports are
+ * loaded only for the first such node of a process, so that other nodes start faster.
+ */
+
+import type { SystemFunction, SystemHost, SystemMeter } from '../../cluster/contract/index.ts'
+import type { Caller } from '../../core/rpc/index.ts'
+import { PolledLevels } from '../../core/telemetry/index.ts'
+import type { ResourceReading } from '../../core/wire/index.ts'
+import type { LocalQueueStorage, PostgresQueueStorage, QueueStorage } from '../storage/index.ts'
+import type { QueueConfig, QueueSendResult } from '../wire/index.ts'
+import { BlockedRuns } from './diagnosis/blocked-runs.ts'
+import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
+import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
+import { queueLevels } from './diagnosis/open-levels.ts'
+import { StuckLines } from './diagnosis/stuck-lines.ts'
+import { QUEUES_PRESETS } from './front/config.ts'
+import type { KnownConsumer } from './front/counts/known-consumer.ts'
+import { measuredSend } from './front/counts/measured-sends.ts'
+import { createQueueMeter } from './front/counts/observer.ts'
+import { roomWithin } from './front/frame-room.ts'
+import type { MaybePromise } from './front/intake.ts'
+import type { Queue } from './front/queue.ts'
+import type { QueueObserver } from './front/queue-state.ts'
+import { queueStorageOf } from './front/queue-storage.ts'
+import type { ClusterDeclaration } from './functions/declarations/cluster-declaration.ts'
+import { CreationWarnings } from './functions/declarations/creation-warnings.ts'
+import type { QueuePort } from './functions/port.ts'
+import { queueFunctions } from './functions/queue-functions.ts'
+import type { NodeJobs } from './jobs/node-jobs.ts'
+import type { NodeLimits } from './limits/node-limits.ts'
+import { LocalCatalog } from './registry/local-catalog.ts'
+import { PostgresCatalog } from './registry/postgres-catalog.ts'
+import type { QueueCatalog } from './registry/queue-catalog.ts'
+import { QueueRegistry } from './registry/queue-registry.ts'
+import { FabricQueues } from './remote/fabric-queues.ts'
+import { Claims } from './remote/merging/claims.ts'
+import { QueueMerging } from './remote/merging/merging.ts'
+import { TransferredMessages } from './remote/merging/transferred-messages.ts'
+import { followingQueue } from './remote/moved-subscriptions.ts'
+import { factsOfQueue, queueFacts, returnedQueues } from './serving/facts.ts'
+import type { JoinedQueues } from './serving/joined-queues.ts'
+import type { QueueApi } from './serving/queue-api.ts'
+import { QueueOffers } from './serving/queue-offers.ts'
+
+/** The size limit of one batch in a merge, so that the link stays free for other traffic. */
+const MOVED_BYTES_MAX = 256 * 1024
+
+export class ServedQueues implements QueueApi {
+  readonly #host: SystemHost
+  readonly registry: QueueRegistry
+  readonly local: LocalCatalog | undefined
+  readonly anywhere: FabricQueues
+  /** Undefined if the node takes no measurements. */
+  readonly meter: (QueueObserver & SystemMeter) | undefined
+  readonly functions: readonly SystemFunction[]
+  readonly port: QueuePort
+  readonly declaration: ClusterDeclaration
+  readonly offers: QueueOffers
+  /** Undefined if the queues are in PostgreSQL, where no two can have the same name. */
+  readonly claims: Claims | undefined
+  readonly #jobs: NodeJobs
+  readonly #limits: NodeLimits
+  readonly #blockedRuns: BlockedRuns
+  readonly #stuckLines: StuckLines
+  readonly #warnings: CreationWarnings
+  /** Set by `join`. */
+  #joined: JoinedQueues | undefined
+  /** Set by `join`, unless the queues are in PostgreSQL. */
+  merging: QueueMerging | undefined
+  /** Set by `start`, if the node takes measurements. */
+  #watch: ConsumerWatch | undefined
+  #levels: PolledLevels | undefined
+
+  constructor(host: SystemHost) {
+    const { env, events, settings, work } = host
+    const isShared = settings.persistenceConfig?.mode === 'postgres'
+    const claims = isShared ? undefined : new Claims(env, () => this.storage())
+    this.#host = host
+    this.claims = claims
+    this.#blockedRuns = new BlockedRuns(env.clock)
+    this.#stuckLines = new StuckLines(env.clock)
+    this.#warnings = new CreationWarnings(env.log.scope('queue.manager'))
+    this.meter =
+      events &&
+      work &&
+      createQueueMeter({
+        clock: env.clock,
+        events,
+        work,
+        systemName: settings.name,
+        subscriptions: () => this.registry.totals().active_subscriptions,
+        waiting: () => this.registry.depth(),
+      })
+    const catalog = createCatalog(host, this.meter)
+    const queues = new QueueRegistry(catalog)
+    this.registry = queues
+    this.local = catalog instanceof LocalCatalog ? catalog : undefined
+    this.anywhere = new FabricQueues(queues, settings.clusterId)
+    work?.addResources(() => queues.list().flatMap(capacityOf))
+    this.offers = new QueueOffers(settings, this, claims)
+    const { declaration, functions, jobs, limits, port } = queueFunctions({
+      host,
+      queues,
+      anywhere: this.anywhere,
+      meters: this.meter?.meters,
+      joined: () => this.#joined,
+      claims,
+      asked: (...consumer) => this.#watch?.asked(...consumer),
+    })
+    this.functions = functions
+    this.port = port
+    this.declaration = declaration
+    this.#jobs = jobs
+    this.#limits = limits
+  }
+
+  get(name: string): Queue | undefined {
+    return this.registry.get(name)
+  }
+
+  list(): readonly Queue[] {
+    return this.registry.list()
+  }
+
+  asked(queue: string): readonly KnownConsumer[] {
+    return this.#watch?.consumers(queue) ?? []
+  }
+
+  faultsOf(queue: Queue): readonly QueueFault[] {
+    return faultsOf(factsOfQueue(queue, this.#watch))
+  }
+
+  get outputs(): NodeJobs['outputs'] {
+    return this.#jobs.outputs
+  }
+
+  async retryJob(queue: Queue, id: string): Promise<boolean> {
+    return (await this.#jobs.retry(queue, id)).retried
+  }
+
+  measured<T extends MaybePromise<QueueSendResult>>(queue: string, send: () => T): T {
+    const meters = this.meter?.meters
+    if (meters === undefined) return send()
+    const about = { queue: String(queue), origin: this.#host.ownOrigin?.() }
+    return measuredSend(meters, this.#host.env.clock, about, send)
+  }
+
+  noteCreation(name: string, given: Partial<QueueConfig> | undefined, isNew: boolean): void {
+    if (isNew) this.claims?.noteMade(name)
+    else this.#warnings.notCreated(this.get(name), given)
+    this.#warnings.created(name)
+  }
+
+  /** Returns the node's storage if its queues survive a restart. */
+  storage(): QueueStorage | undefined {
+    const storage = queueStorageOf(this.#host)
+    return (storage?.cluster ?? storage)?.isDurable === true ? storage : undefined
+  }
+
+  /** Connects the queues to the fabric. The stored queues must already have been restored. */
+  join(joined: JoinedQueues): void {
+    const { claims, offers } = this
+    this.#joined = joined
+    this.anywhere.connect(joined)
+    offers.connect(joined.fabric.announcer)
+    this.merging = this.#createMerging(joined)
+    this.#warnings.watch(
+      joined.fabric,
+      this.#host.settings.clusterId,
+      (name) => claims?.isApart(name) === true,
+    )
+    this.registry.observe({
+      created: (queue) => offers.created(queue),
+      updated: (queue) => offers.announce(queue),
+      removed: (queue) => {
+        this.merging?.removed(queue)
+        const isMerged = this.local?.has(queue) === true
+        joined.absent.noteWithdrawal(queue.name, isMerged)
+        // A queue that is being merged needs its claim until its last message has left.
+        if (!isMerged) claims?.drop(queue.name).catch(() => {})
+        offers.withdraw(queue)
+      },
+    })
+  }
+
+  start(): void {
+    const { env, events, nodeId, storage, work } = this.#host
+    this.#jobs.start()
+    this.#limits.start(this.registry)
+    if (events === undefined) return
+    const claims = this.local
+      ? undefined
+      : (storage() as PostgresQueueStorage).shared.openWork.claims
+    this.#levels =
+      work &&
+      new PolledLevels(
+        env,
+        work,
+        queueLevels(this.registry, claims, this.#blockedRuns, this.#stuckLines),
+      )
+    this.#watch = new ConsumerWatch({
+      clock: env.clock,
+      timers: env.timers,
+      queues: () => this.list(),
+      nodeId,
+      placeOf: (caller) => this.#placeOf(caller),
+      looked: (queue) => this.offers.review(queue),
+    })
+  }
+
+  drain(): void {
+    this.#levels?.close()
+    this.#jobs.close()
+    this.#limits.close()
+    this.registry.close()
+  }
+
+  stop(): void {
+    this.#watch?.stop()
+    this.merging?.close()
+    this.#warnings.close()
+  }
+
+  facts(): Readonly<Record<string, unknown>> {
+    const queues = this.registry.list()
+    return {
+      queues: queueFacts(queues, this.#watch),
+      divided_queues: this.merging?.divided() ?? [],
+      held_queues: this.merging?.held() ?? [],
+      returned_queues: returnedQueues(queues, this.claims),
+      ...this.#limits.facts,
+      ...this.#blockedRuns.facts(),
+      ...this.#stuckLines.facts(),
+      ...this.#jobs.failingHooks.facts(),
+    }
+  }
+
+  #createMerging(joined: JoinedQueues): QueueMerging | undefined {
+    const { claims, local } = this
+    if (local === undefined || claims === undefined) return undefined
+    const { env, settings } = this.#host
+    const { clusterId } = settings
+    const log = env.log.scope('queue.manager')
+    const deps = {
+      env,
+      fabric: joined.fabric,
+      queues: local,
+      claims,
+      ask: joined.ask,
+      announce: (queue: Queue) => this.offers.announce(queue),
+      follow: (queue: string) =>
+        followingQueue(queue, clusterId, joined.federation.subscriptions, log),
+      bytesMax: Math.min(MOVED_BYTES_MAX, roomWithin(settings.peerMessageBytesMax)),
+    }
+    const taken = new TransferredMessages(env.clock, () => this.storage())
+    return new QueueMerging(deps, clusterId, taken, joined.absent)
+  }
+
+  /** Returns the node to which a consumer is connected, and the address of the consumer's host. */
+  #placeOf({ connectionId: id, remote }: Caller): { node: string; address: string } {
+    if (this.#joined?.fabric.links.isConnected(id) === true) return { node: id, address: '' }
+    return { node: this.#host.nodeId(), address: id === '' ? '' : remote.replace(/:\d+$/, '') }
+  }
+}
+
+function createCatalog(host: SystemHost, observer: QueueObserver | undefined): QueueCatalog {
+  const { claimOnMachine, coordination, env, exchange, nodeId, settings, storage } = host
+  const outcomes = {
+    seconds: settings.jobOutcomeSeconds,
+    countMax: settings.jobOutcomesMax,
+    unreadCharactersMax: settings.jobUnreadCharactersMax,
+  }
+  const preset = { ...QUEUES_PRESETS[settings.queuePreset], outcomes }
+  const messageBytesMax = roomWithin(
+    Math.min(settings.clientMessageBytesMax, settings.peerMessageBytesMax),
+  )
+  const { clusterId } = settings
+  const deps = { clusterId, env, exchange, observer, messageBytesMax }
+  if (settings.persistenceConfig?.mode === 'postgres')
+    return new PostgresCatalog(
+      { ...deps, nodeId, storage: () => storage() as PostgresQueueStorage },
+      preset,
+    )
+  const durable = (): LocalQueueStorage | undefined => {
+    const found = storage() as LocalQueueStorage | undefined
+    return found?.isDurable === true ? found : undefined
+  }
+  const arbiter = { claimOnMachine, coordination }
+  return new LocalCatalog({ ...deps, arbiter, storage: durable }, preset)
+}
+
+function capacityOf(queue: Queue): ResourceReading[] {
+  const { config, name } = queue
+  const used = queue.statistics().current_queue_size
+  const reading = {
+    resource: 'queue_capacity',
+    name,
+    used,
+    limit: config.max_size,
+    setting: 'max_size',
+  }
+  return used === 0 ? [] : [reading]
+}

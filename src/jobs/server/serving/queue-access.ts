@@ -1,0 +1,423 @@
+/**
+ * Finds the queue that a function is called for. If this node has it, the function runs here;
+ * otherwise the call goes to the node that has it.
+ */
+
+import type { SystemHost } from '../../../cluster/contract/index.ts'
+import type { Call, Caller } from '../../../core/rpc/index.ts'
+import { JUDGES_ROUTES_LABEL, nearestName } from '../../../core/telemetry/index.ts'
+import {
+  MISSING_FUNCTION_TEXT,
+  MpregError,
+  type QueueEntry,
+  RawJson,
+  REPORT_FUNCTION,
+  workflowOfQueue,
+} from '../../../core/wire/index.ts'
+import type { KnownConsumer } from '../front/counts/known-consumer.ts'
+import type { MessageMeters } from '../front/counts/message-meters.ts'
+import { QueueSenderError } from '../front/errors.ts'
+import { roomWithin } from '../front/frame-room.ts'
+import type { Queue } from '../front/queue.ts'
+import type { QueueRegistry } from '../registry/queue-registry.ts'
+import type { FabricQueues } from '../remote/fabric-queues.ts'
+import type { Claims } from '../remote/merging/claims.ts'
+import type { QueueMerging } from '../remote/merging/merging.ts'
+import { targetOf } from '../remote/merging/ownership.ts'
+import type { JoinedQueues } from './joined-queues.ts'
+import { SETTLING, settleAnywhere } from './merging-calls.ts'
+import { ReplacedProcess } from './replaced-process.ts'
+
+/** No node has a queue of this name. */
+export class QueueNotFoundError extends MpregError {
+  override readonly name = 'QueueNotFoundError'
+  readonly code = 'queue_not_found'
+}
+
+/** The nodes that have the queue cannot be reached. */
+export class QueueUnreachableError extends MpregError {
+  override readonly name = 'QueueUnreachableError'
+  readonly code = 'queue_unreachable'
+  /** The doctor links failing calls to the loss of these nodes. */
+  readonly unreachedNodes: readonly string[]
+
+  constructor(queue: string, node: string, why: string) {
+    super(
+      `queue ${queue} is on ${node}, which cannot be asked: ${why}; mpreg explain queue ${queue} shows every node that has it`,
+    )
+    this.unreachedNodes = [node]
+  }
+}
+
+/** The node that has the queue runs a release or an implementation that lacks the function. */
+export class QueueFunctionMissingError extends QueueUnreachableError {
+  /** It is sent to the caller with the error. */
+  readonly explanation: { readonly missing_function: string }
+
+  constructor(queue: string, node: string, fun: string) {
+    const remedy =
+      'A Python node only accepts sends; upgrade any other node to this release, and start it with --enable-queue'
+    super(queue, node, `${MISSING_FUNCTION_TEXT.write(fun)}. ${remedy}`)
+    this.explanation = { missing_function: fun }
+  }
+}
+
+/** What the functions for senders and jobs need. A client that has only the database has it too. */
+export interface JobFunctionsDeps {
+  readonly host: Pick<SystemHost, 'env' | 'nodeId'> &
+    Partial<Pick<SystemHost, 'events' | 'foreign' | 'replacedNode' | 'visibility'>> & {
+      readonly settings: Pick<SystemHost['settings'], 'clientMessageBytesMax' | 'clusterId'>
+    }
+  readonly queues: QueueRegistry
+  readonly anywhere: FabricQueues
+  /** Undefined if the node takes no measurements. */
+  readonly meters?: MessageMeters | undefined
+  /** Returns undefined until the node has started. */
+  joined(): JoinedQueues | undefined
+  /** Undefined if the queues are stored in PostgreSQL, where names are already unique. */
+  readonly claims: Claims | undefined
+}
+
+export interface QueueFunctionsDeps extends JobFunctionsDeps {
+  readonly host: SystemHost
+  /**
+   * Called when a consumer asks for messages.
+   * @param waits Whether the consumer also waits for messages that arrive later.
+   * @returns Undefined if the node does not monitor its consumers.
+   */
+  asked(queue: string, consumer: string, caller: Caller, waits: boolean): KnownConsumer | undefined
+}
+
+type Arguments = Readonly<Record<string, unknown>>
+/** The arguments of a call that is forwarded to another node. */
+export type QueueArguments = Arguments & { readonly queue_name: string }
+
+export class QueueAccess {
+  readonly #deps: JobFunctionsDeps
+  /** Set only if the node is one of several processes, which a reload replaces. */
+  readonly #replaced: ReplacedProcess | undefined
+
+  constructor(deps: JobFunctionsDeps) {
+    this.#deps = deps
+    this.#replaced = deps.host.replacedNode && new ReplacedProcess(deps.host, this)
+  }
+
+  get joined(): JoinedQueues | undefined {
+    return this.#deps.joined()
+  }
+
+  get clusterId(): string {
+    return this.#deps.host.settings.clusterId
+  }
+
+  /** Identifies this node, for results that name the node that has the queue. */
+  here(): { readonly node_id: string; readonly cluster_id: string } {
+    return { node_id: this.#deps.host.nodeId(), cluster_id: this.clusterId }
+  }
+
+  /**
+   * Returns the named cluster, or else the caller's, so that the queues of another cluster are not
+   * changed by mistake.
+   */
+  clusterFor(call: Call, named: string | null): string {
+    return named ?? call.caller.viewerCluster
+  }
+
+  /** Returns the maximum size of the reply in bytes. */
+  bytesFor(call: Call, asked: number | null): number {
+    const { settings } = this.#deps.host
+    const bytesMax = this.joined?.fabric.answerBytesMax(call) ?? settings.clientMessageBytesMax
+    return Math.min(asked ?? Number.POSITIVE_INFINITY, roomWithin(bytesMax))
+  }
+
+  /**
+   * Applies the rules for `queue_send` to other functions that send messages.
+   * @throws {QueueSenderError} If the caller's cluster may not use `queue_send`.
+   */
+  checkSender({ caller: { viewerCluster }, fun }: Call): void {
+    const refusal = this.joined?.fabric.refusalOf(viewerCluster, 'queue_send')
+    if (refusal !== undefined) throw new QueueSenderError(fun, viewerCluster, refusal)
+  }
+
+  /**
+   * Delays the result of a change until linked nodes know about it, because the caller's next
+   * request may go to one of them.
+   */
+  onceKnown<T>(result: T): T | Promise<T> {
+    return this.joined?.synced()?.then(() => result) ?? result
+  }
+
+  /**
+   * Calls `run` once {@link at} can tell where a queue is, which is usually at once. Otherwise the
+   * call waits for the process that replaces the queue's own, or for a look into the database.
+   * Calls keep their order.
+   */
+  whenFound(name: string, call: Call, run: () => unknown): unknown {
+    const replaced = this.#replaced?.waitFor(name)
+    if (replaced === undefined) return this.#afterLookUp(name, call, run)
+    return replaced.then(() => {
+      call.signal.throwIfAborted()
+      return this.#afterLookUp(name, call, run)
+    })
+  }
+
+  #afterLookUp(name: string, call: Call, run: () => unknown): unknown {
+    const lookUp = this.#deps.queues.lookFor(name, () => this.#isOutsideDatabase(name))
+    if (lookUp === undefined) return run()
+    return lookUp.then(() => {
+      call.signal.throwIfAborted()
+      return run()
+    })
+  }
+
+  /**
+   * Calls `run` if this node has the queue, and otherwise forwards the call to the node that has
+   * it.
+   * @param kwargs Builds the arguments of a forwarded call, apart from the queue's name.
+   * @param cluster The cluster of the queue, or undefined for any cluster.
+   */
+  at<T>(
+    queueName: string,
+    isLocal: boolean,
+    call: Call,
+    kwargs: () => Arguments,
+    run: (queue: Queue) => T,
+    cluster?: string,
+  ): T | Promise<unknown> {
+    const isHere = cluster === undefined || cluster === this.clusterId
+    const queue = isHere ? this.#deps.queues.get(queueName) : undefined
+    if (queue !== undefined) {
+      // A queue in PostgreSQL never moves.
+      const merging = queue.moves && this.joined?.merging
+      return merging?.isActive === true
+        ? this.#atMoving(merging, queue, isLocal, call, kwargs, run)
+        : run(queue)
+    }
+    const find = () => this.joined?.federation.directory.find(queueName, cluster)
+    const ask = (): Promise<unknown> => {
+      const entry = isLocal ? this.#successorOf(queueName, call) : find()
+      if (entry === undefined) throw this.missing(queueName, cluster, call)
+      const all = { queue_name: queueName, ...kwargs(), local_only: true }
+      return this.askNode(entry.node_id, call, all, entry.cluster_id)
+    }
+    // The queue may have been created a moment ago, so wait for the catalog to catch up.
+    const known = isLocal || find() !== undefined ? undefined : this.joined?.synced(queueName)
+    return known === undefined ? ask() : known.then(ask)
+  }
+
+  /**
+   * Returns where to send a call from a node that has not yet heard that the queue has moved. The
+   * queue's new node itself asks for settlements and deletions, so those must not go back to it.
+   */
+  #successorOf(queue: string, { fun }: Call): QueueEntry | undefined {
+    if (SETTLING.has(fun) || fun === 'queue_delete') return undefined
+    const node = this.joined?.merging?.successorOf(queue)
+    return this.announced(queue).find(({ node_id }) => node_id === node)
+  }
+
+  /**
+   * Routes a call while some queue is being moved between nodes. Calls for that queue go to the
+   * node that receives its messages. Only acknowledgements go to the node that delivered the
+   * message.
+   */
+  #atMoving<T>(
+    merging: QueueMerging,
+    queue: Queue,
+    isLocal: boolean,
+    call: Call,
+    kwargs: () => Arguments,
+    run: (queue: Queue) => T,
+  ): T | Promise<unknown> {
+    const { name } = queue
+    const target = merging.targetOf(name)
+    const ask = (node: string, more = kwargs()): Promise<unknown> =>
+      this.askNode(node, call, { queue_name: name, ...more, local_only: true })
+    if (call.fun === 'queue_delete') {
+      if (isLocal) return run(queue)
+      // The target node knows which nodes have parts of the queue.
+      if (target !== undefined) return this.askNode(target, call, { queue_name: name, ...kwargs() })
+      // A node that cannot be reached keeps its part.
+      const parts = merging.partsOf(name).map((node) => ask(node))
+      return Promise.allSettled(parts).then(() => run(queue))
+    }
+    if (!SETTLING.has(call.fun)) return target === undefined ? run(queue) : ask(target)
+    let others = merging.partsOf(name)
+    if (target !== undefined) others = isLocal ? [] : [target]
+    return others.length === 0 ? run(queue) : settleAnywhere(run(queue), kwargs(), others, ask)
+  }
+
+  /**
+   * Calls the function on another node.
+   * @param cluster The node's cluster, needed if only hubs know the node. It is then assumed to
+   *   offer the same functions as this node.
+   */
+  async askNode(
+    node: string,
+    call: Call,
+    kwargs: QueueArguments,
+    cluster?: string,
+  ): Promise<unknown> {
+    const { queue_name: queue } = kwargs
+    const fabric = this.joined?.fabric
+    const offered = fabric?.catalog.functionsNamed(call.fun) ?? []
+    const isKnownToHubs = fabric?.hubs?.ask !== undefined && fabric.catalog.node(node) === undefined
+    const [own] = isKnownToHubs ? offered : []
+    const entry =
+      offered.find(({ node_id }) => node_id === node) ??
+      (own && cluster && { ...own, node_id: node, cluster_id: cluster })
+    if (fabric === undefined || !entry) throw new QueueFunctionMissingError(queue, node, call.fun)
+    const known = 'frame' in kwargs && !this.#takesFrames(node) ? withoutFrame(kwargs) : kwargs
+    const answer = await fabric.callNode(entry, { kwargs: known }, call)
+    const why = routeFailure(answer)
+    if (why !== undefined)
+      throw new QueueUnreachableError(queue, node, `there is no route to it (${why})`)
+    return answer
+  }
+
+  /**
+   * Returns the entries that other nodes, reachable or not, announce for a queue. Entries that have
+   * been given up are left out.
+   */
+  announced(queue: string): readonly QueueEntry[] {
+    const all = this.joined?.federation.directory.announced(queue) ?? []
+    return all.filter((entry) => this.joined?.absent.isGivenUp(entry) !== true)
+  }
+
+  /** Returns the entries of a queue whose nodes have become unreachable. */
+  absent(queue: string): readonly QueueEntry[] {
+    return this.joined?.absent.of(queue).map(({ entry }) => entry) ?? []
+  }
+
+  /** Returns whether a job that this queue does not know may be on its way to or from it. */
+  isMerging({ moves, name }: Queue): boolean {
+    if (moves === undefined) return false
+    if (moves.isLeaving || (this.joined?.merging?.partsOf(name).length ?? 0) > 0) return true
+    // This node may have restarted since the other one began to move its queue here.
+    return this.announced(name).some((entry) => targetOf(entry) !== undefined)
+  }
+
+  /** Returns whether another queue of this name exists, so that a merge may still bring jobs. */
+  isDivided(queue: Queue): boolean {
+    if (queue.moves === undefined) return false
+    const others = [...this.announced(queue.name), ...(this.joined?.absent.of(queue.name) ?? [])]
+    return others.length > 0 || this.isMerging(queue)
+  }
+
+  /** Returns whether another cluster, or a node with a storage of its own, announces the queue. */
+  #isOutsideDatabase(queue: string): boolean {
+    return this.announced(queue).some(
+      ({ cluster_id, metadata }) =>
+        cluster_id !== this.clusterId || metadata.shared_id === undefined,
+    )
+  }
+
+  /** Returns the claim of this node's queue, if it has one. */
+  claimId(queue: string): string | undefined {
+    return this.#deps.claims?.idOf(queue)
+  }
+
+  /** Returns why a node cannot be reached, or undefined if it can. */
+  problemOf(nodeId: string): string | undefined {
+    return nodeId === this.#deps.host.nodeId()
+      ? undefined
+      : this.joined?.fabric.nodeProblem(nodeId)?.text
+  }
+
+  /** Returns a reachable node of another cluster that offers a function. */
+  nodeWith(fun: string, cluster: string): string | undefined {
+    const entries = this.joined?.fabric.catalog.functionsNamed(fun) ?? []
+    return entries.find(
+      ({ cluster_id, node_id }) => cluster_id === cluster && this.problemOf(node_id) === undefined,
+    )?.node_id
+  }
+
+  /** Returns the error for a queue that no reachable node has. */
+  missing(queueName: string, cluster: string | undefined, call: Call): MpregError {
+    const known = this.announced(queueName)
+    const unreachable = this.#unreachable(queueName, cluster, known)
+    if (unreachable !== undefined) return unreachable
+    const [elsewhere] = known
+    if (elsewhere === undefined) return this.#notFound(queueName, call)
+    // The queue has moved since the caller looked it up.
+    if (cluster === undefined)
+      return new QueueNotFoundError(
+        `Queue ${queueName} has moved to ${elsewhere.node_id}; try again`,
+      )
+    return new QueueNotFoundError(
+      `Queue ${queueName} does not exist in cluster ${cluster}, but in cluster ${elsewhere.cluster_id}: to use that queue, set target_cluster`,
+    )
+  }
+
+  /** The argument `frame` of `queue_nack` came with the release that judges routes. */
+  #takesFrames(node: string): boolean {
+    const reports = this.joined?.fabric.catalog.functionsNamed(REPORT_FUNCTION) ?? []
+    return reports.some(
+      ({ node_id, tags }) => node_id === node && tags.includes(JUDGES_ROUTES_LABEL),
+    )
+  }
+
+  #unreachable(
+    queueName: string,
+    cluster: string | undefined,
+    known: readonly QueueEntry[],
+  ): MpregError | undefined {
+    const entry = known.find(({ cluster_id }) => cluster === undefined || cluster_id === cluster)
+    const problem = entry && this.problemOf(entry.node_id)
+    if (entry !== undefined && problem !== undefined)
+      return new QueueUnreachableError(queueName, entry.node_id, problem)
+    if (cluster !== undefined && cluster !== this.clusterId) return undefined
+    const [away] = this.joined?.absent.of(queueName) ?? []
+    return away && new QueueUnreachableError(queueName, away.entry.node_id, away.problem)
+  }
+
+  #notFound(queueName: string, { caller }: Call): MpregError {
+    const { anywhere, host } = this.#deps
+    const { foreign, visibility } = host
+    const [hidden] = foreign?.of('queues', queueName) ?? []
+    if (foreign !== undefined && hidden !== undefined) {
+      return new QueueNotFoundError(
+        `Queue ${queueName} is offered by cluster '${hidden.cluster_id}', ${foreign.remedy(hidden.cluster_id)}`,
+      )
+    }
+    const names = anywhere.discover().map(({ queue_name }) => queue_name)
+    const nearest = nearestName(
+      queueName,
+      names,
+      (other) => visibility?.shows(other, caller) === true,
+    )
+    const workflow = workflowOfQueue(queueName)
+    if (workflow !== undefined) {
+      const similar = nearest && workflowOfQueue(nearest)
+      const guess = similar === undefined ? '.' : `; did you mean '${similar}'?`
+      return new QueueNotFoundError(
+        `Queue ${queueName} does not exist, because no worker has declared workflow '${workflow}'${guess} If a worker defines it, look in its log for an option that was refused`,
+      )
+    }
+    const hint =
+      nearest === undefined
+        ? 'create it with declareQueue() or mpreg queue declare'
+        : `did you mean '${nearest}'?`
+    return new QueueNotFoundError(`Queue ${queueName} does not exist; ${hint}`)
+  }
+}
+
+function withoutFrame({ frame: _, ...others }: Arguments): Arguments {
+  return others
+}
+
+/** A longer reply cannot be a routing failure, so it is not parsed. */
+const FAILURE_CHARACTERS_MAX = 1_000
+
+/**
+ * Returns the error code if the reply says that there is no route to the node, and undefined for
+ * any other reply.
+ */
+function routeFailure(answer: unknown): string | undefined {
+  const value =
+    answer instanceof RawJson && answer.text.length < FAILURE_CHARACTERS_MAX
+      ? answer.parse()
+      : answer
+  if (typeof value !== 'object' || value === null) return undefined
+  const { error } = value as { error?: unknown }
+  return error === 'fabric_route_not_found' || error === 'fabric_forward_failed' ? error : undefined
+}

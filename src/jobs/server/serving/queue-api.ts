@@ -1,0 +1,42 @@
+/** What the queue system offers to the other parts of its node. `ServedQueues` implements it. */
+import type {
+  OutputNews,
+  OutputPage,
+  OutputRequest,
+  QueueConfig,
+  QueueSendResult,
+} from '../../wire/index.ts'
+import type { QueueFault } from '../diagnosis/faults.ts'
+import type { KnownConsumer } from '../front/counts/known-consumer.ts'
+import type { MaybePromise } from '../front/intake.ts'
+import type { Queue } from '../front/queue.ts'
+import type { LocalCatalog } from '../registry/local-catalog.ts'
+import type { QueueRegistry } from '../registry/queue-registry.ts'
+import type { FabricQueues } from '../remote/fabric-queues.ts'
+import type { Port } from './port-call.ts'
+
+export interface QueueApi extends Pick<QueueRegistry, 'get' | 'list'> {
+  readonly registry: QueueRegistry
+  /** The catalog of the registry, unless the queues are in PostgreSQL. */
+  readonly local: LocalCatalog | undefined
+  readonly anywhere: FabricQueues
+  readonly port: Port
+  readonly outputs: {
+    read(queue: Queue, id: string, request: OutputRequest): Promise<OutputPage>
+    /** Takes a `fabric-output` frame. */
+    receive(from: string, news: OutputNews): void
+  }
+  /** Returns the consumers that asked for messages within the last hour, most recent first. */
+  asked(queue: string): readonly KnownConsumer[]
+  /** Returns the problems of a queue, with the root cause first. */
+  faultsOf(queue: Queue): readonly QueueFault[]
+  /** Retries a job. Resolves with false unless it had failed, expired or been cancelled. */
+  retryJob(queue: Queue, id: string): Promise<boolean>
+  /** Runs a send that is not part of a call, and records it as this process's own. */
+  measured<T extends MaybePromise<QueueSendResult>>(queue: string, send: () => T): T
+  /**
+   * Records that this process has asked for a queue of its own. Such a queue does not claim its
+   * name for the cluster.
+   */
+  noteCreation(name: string, given: Partial<QueueConfig> | undefined, isNew: boolean): void
+}

@@ -1,0 +1,65 @@
+/**
+ * The tables of queues and jobs in memory, SQLite and PostgreSQL. Start reading at
+ * queue-storage.ts.
+ */
+export {
+  hasEnded,
+  INTERRUPTED_NOTE,
+  JOB_HOLD_SECONDS,
+  JOB_PARTS,
+  JOB_POSTPONED_SECONDS,
+  type JobChange,
+  type JobPart,
+  type JobPartSize,
+  type JobRow,
+  type JobScan,
+  type JobTable,
+  LASTING_KEYS_KEPT,
+  needsNoInput,
+  numberedPart,
+  OVERDUE_AGAIN_MS,
+  OVERDUE_AT_ONCE,
+  PART_CHARACTERS_MAX,
+  type PrunedJobs,
+  type PruningLimits,
+  type ScannedJob,
+  SIGNAL_KEY_AGES,
+  type StoredWait,
+  type WaitPart,
+  waitOf,
+} from './job-table.ts'
+export { type LimitTable, LocalLimitTable } from './limit-table.ts'
+export { MemoryJobs } from './memory/jobs.ts'
+export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
+export type { PostgresPool } from './postgres/client/borrowed-connection.ts'
+export type { ClientStore, FoundQueue } from './postgres/client/client-store.ts'
+export type { NewJobSignal } from './postgres/job-signals.ts'
+export type { SharedJob, SharedJobCounts } from './postgres/job-statements.ts'
+export { JOB_BODY_START } from './postgres/jobs.ts'
+export type { OpenRows } from './postgres/open-work.ts'
+export type { SharedQueueStore } from './postgres/queues.ts'
+export type {
+  Claim,
+  SharedJobFacts,
+  SharedKeyLimits,
+  SharedLetter,
+  SharedMessage,
+  SharedOutcome,
+  SharedQueueDefinition,
+  SharedQueueState,
+  SharedRemoved,
+  SharedReplaced,
+  SharedSchedule,
+  SharedService,
+} from './postgres/shared-queue-store.ts'
+export type { Completion, WakeCause, WakeLinks } from './postgres/wakes.ts'
+export type { LocalQueueStorage, PostgresQueueStorage, QueueStorage } from './queue-storage.ts'
+export type {
+  Added,
+  NewMessage,
+  QueueChange,
+  QueueStore,
+  StoredQueue,
+  Taken,
+  TakenMessage,
+} from './queue-store.ts'

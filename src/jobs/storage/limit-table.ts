@@ -1,0 +1,68 @@
+/** Stores the limits of steps as key-value pairs: one for each limit, and one for each waiter. */
+import type { KeyValue, KeyValueStore } from '../../core/storage/key-value-store.ts'
+import type { Promised } from '../../core/storage/promised.ts'
+
+export interface LimitTable {
+  /** Reads a limit, and the first `max` of its waiters whose tickets are greater than `after`. */
+  read(name: string, after: string, max: number): Promise<StoredLimit>
+  /** Returns false, and changes nothing, if another node has changed the limit meanwhile. */
+  write(name: string, change: LimitChange): Promise<boolean>
+  /** Deletes the limits that have expired, and returns the states of the others. */
+  list(): Promise<{ readonly nowMs: number; readonly states: readonly string[] }>
+}
+
+export interface StoredLimit {
+  /** The time of the storage, in Unix milliseconds. */
+  readonly nowMs: number
+  readonly state: string | null
+  readonly waiters: readonly string[]
+}
+
+export interface LimitChange {
+  /** The state that was read. */
+  readonly before: string | null
+  readonly state: string
+  readonly expiresMs: number | null
+  /** The new waiters, by their tickets. */
+  readonly joined: readonly KeyValue[]
+  /** The tickets to delete. None of them is in `joined`. */
+  readonly left: readonly string[]
+}
+
+const STATES = 'queue.limits'
+const WAITERS = 'queue.limit-waiters'
+
+/** For a storage that belongs to one node, which makes one change of a limit at a time. */
+export class LocalLimitTable implements LimitTable {
+  readonly #keys: Promised<KeyValueStore>
+  readonly #nowMs: () => number
+
+  constructor(keys: Promised<KeyValueStore>, nowMs: () => number) {
+    this.#keys = keys
+    this.#nowMs = nowMs
+  }
+
+  async read(name: string, after: string, max: number): Promise<StoredLimit> {
+    const [state = null, page] = await Promise.all([
+      this.#keys.get(STATES, name, 0),
+      this.#keys.page(WAITERS, `${name} ${after}`, max, 0),
+    ])
+    const waiters = page.filter(({ key }) => key.startsWith(`${name} `)).map(({ value }) => value)
+    return { nowMs: this.#nowMs(), state, waiters }
+  }
+
+  /** The writes keep their order. After a crash between them, a waiter is only called in vain. */
+  async write(name: string, { expiresMs, joined, left, state }: LimitChange): Promise<boolean> {
+    await Promise.all([
+      this.#keys.put(STATES, name, state, expiresMs),
+      ...joined.map(({ key, value }) => this.#keys.put(WAITERS, `${name} ${key}`, value, null)),
+      ...left.map((ticket) => this.#keys.remove(WAITERS, `${name} ${ticket}`)),
+    ])
+    return true
+  }
+
+  async list(): ReturnType<LimitTable['list']> {
+    const nowMs = this.#nowMs()
+    return { nowMs, states: (await this.#keys.list(STATES, '', nowMs)).map(({ value }) => value) }
+  }
+}

@@ -1,0 +1,249 @@
+import { nothingToReplace, queueEnded } from '../../../core/storage/errors.ts'
+import type { KeyValueStore } from '../../../core/storage/key-value-store.ts'
+import { JOB_PARTS } from '../job-table.ts'
+import { firstIdOf, idAfter, sentMsOf } from '../message-id.ts'
+import type {
+  Added,
+  Fingerprint,
+  NewMessage,
+  PreviousMessage,
+  QueueChange,
+  QueueStore,
+  Replaceable,
+  StoredLetter,
+  StoredQueue,
+  Taken,
+  TakenMessage,
+} from '../queue-store.ts'
+import type { MemoryJobs } from './jobs.ts'
+
+interface Message {
+  readonly id: number
+  readonly rank: number
+  readonly body: string
+  attempt: number
+  dueMs: number | null
+  isTaken: boolean
+  /** Set only on the latest message with a given replace key. */
+  replaceable: Replaceable | undefined
+}
+interface QueueState {
+  config: string
+  readonly messages: Map<number, Message>
+  readonly letters: Map<number, StoredLetter>
+  fingerprints: Fingerprint[]
+}
+export type QueueData = Map<string, QueueState>
+
+export class MemoryQueues implements QueueStore {
+  readonly #data: QueueData
+  readonly #keys: KeyValueStore
+  readonly #jobs: MemoryJobs
+  #lastId = 0
+
+  constructor(data: QueueData, keys: KeyValueStore, jobs: MemoryJobs) {
+    this.#jobs = jobs
+    this.#data = data
+    this.#keys = keys
+    for (const { letters, messages } of data.values()) {
+      for (const message of messages.values()) message.isTaken = false
+      for (const part of [messages, letters])
+        for (const id of part.keys()) this.#lastId = Math.max(this.#lastId, id)
+    }
+  }
+
+  queues(): readonly StoredQueue[] {
+    return [...this.#data].map(([name, { config, messages }]) => ({
+      name,
+      config,
+      messages: messages.size,
+    }))
+  }
+
+  latestMs(): number {
+    return sentMsOf(this.#lastId)
+  }
+
+  define(queue: string, config: string): void {
+    const known = this.#data.get(queue)
+    if (known !== undefined) known.config = config
+    else
+      this.#data.set(queue, { config, messages: new Map(), letters: new Map(), fingerprints: [] })
+  }
+
+  drop(queue: string): void {
+    this.#find(queue)
+    this.#data.delete(queue)
+    this.#jobs.drop(queue)
+  }
+
+  add(queue: string, message: NewMessage): Added {
+    const added = this.#add(queue, message.body, message)
+    const { job } = message
+    if (job !== undefined) this.#jobs.change(queue, ['job', job.id, '', { ...job, row: added.id }])
+    return added
+  }
+
+  take(queue: string, max: number, nowMs: number): Taken {
+    const of = this.#data.get(queue)
+    if (of === undefined) return { messages: [], next: null, dueMs: null }
+    const isDue = ({ dueMs }: Message): boolean => dueMs === null || dueMs <= nowMs
+    const messages = this.#untaken(of, isDue).slice(0, max)
+    for (const message of messages) message.isTaken = true
+    const [next] = this.#untaken(of, ({ dueMs }) => dueMs === null)
+    const later = this.#untaken(of, ({ dueMs }) => dueMs !== null).map(
+      ({ dueMs }) => dueMs as number,
+    )
+    return {
+      messages: messages.map(
+        ({ attempt, body, dueMs, id, rank }): TakenMessage => ({
+          id,
+          rank,
+          attempt,
+          body,
+          sentMs: sentMsOf(id),
+          ...(dueMs !== null && { dueMs }),
+        }),
+      ),
+      next: next === undefined ? null : { rank: next.rank, id: next.id },
+      dueMs: later.length === 0 ? null : Math.min(...later),
+    }
+  }
+
+  countDelayed(queue: string, nowMs: number, max: number): number {
+    const of = this.#data.get(queue)
+    const isDelayed = ({ dueMs }: Message): boolean => dueMs !== null && dueMs > nowMs
+    return of === undefined ? 0 : Math.min(max, this.#untaken(of, isDelayed).length)
+  }
+
+  bodies(queue: string, ids: readonly number[]): readonly (string | null)[] {
+    return ids.map((id) => this.#data.get(queue)?.messages.get(id)?.body ?? null)
+  }
+
+  change(queue: string, changes: readonly QueueChange[]): void {
+    const of = this.#data.get(queue)
+    if (of === undefined) return
+    const { letters, messages } = of
+    for (const change of changes) {
+      if (change[0] === 'pair') this.#setPair(change[1], change[2], change[3])
+      else if (change[0] === 'job' || change[0] === 'jobPart') this.#jobs.change(queue, change)
+      else if (change[0] === 'keepForJob') this.#keepForJob(queue, messages.get(change[1]))
+      else if (change[0] === 'forget') letters.delete(change[1])
+      else changeMessage(of, change)
+    }
+  }
+
+  #keepForJob(queue: string, message: Message | undefined): void {
+    if (message?.body.startsWith('[ ') !== true) return
+    const { body } = message
+    const [id] = JSON.parse(body.slice(0, body.indexOf('\n'))) as [string]
+    this.#jobs.change(queue, ['jobPart', id, JOB_PARTS.message, body])
+  }
+
+  removeSentBefore(queue: string, ms: number): number {
+    const of = this.#find(queue)
+    const old = this.#untaken(of, ({ dueMs, id }) => dueMs === null && id < firstIdOf(ms)).slice(
+      0,
+      1_000,
+    )
+    for (const message of old) {
+      this.#keepForJob(queue, message)
+      of.messages.delete(message.id)
+    }
+    return old.length
+  }
+
+  letters(queue: string): readonly StoredLetter[] {
+    return [...this.#find(queue).letters.values()]
+  }
+
+  revive(queue: string, id: number, message: Omit<NewMessage, 'body'>): Added | undefined {
+    const { letters } = this.#find(queue)
+    const letter = letters.get(id)
+    letters.delete(id)
+    return letter && this.#add(queue, letter.body, message)
+  }
+
+  fingerprints(queue: string, nowMs: number): readonly Fingerprint[] {
+    const of = this.#find(queue)
+    of.fingerprints = of.fingerprints.filter(({ endsMs }) => endsMs > nowMs)
+    return of.fingerprints
+  }
+
+  removeFingerprints(queue: string, nowMs: number): number {
+    const of = this.#find(queue)
+    const left = of.fingerprints.filter(({ endsMs }) => endsMs > nowMs)
+    const removed = of.fingerprints.length - left.length
+    of.fingerprints = left
+    return removed
+  }
+
+  #setPair(namespace: string, key: string, value: string | null): void {
+    if (value === null) this.#keys.remove(namespace, key)
+    else this.#keys.put(namespace, key, value, null)
+  }
+
+  #find(queue: string): QueueState {
+    const known = this.#data.get(queue)
+    if (known === undefined) throw queueEnded(queue)
+    return known
+  }
+
+  /** Returns the matching messages that the node has not taken, in delivery order. */
+  #untaken({ messages }: QueueState, isWanted: (message: Message) => boolean): Message[] {
+    return [...messages.values()]
+      .filter((message) => !message.isTaken && isWanted(message))
+      .sort((a, b) => b.rank - a.rank || a.id - b.id)
+  }
+
+  #add(
+    queue: string,
+    body: string,
+    { dueMs, fingerprint, keep, rank, repeatKey, replaceable, sentMs }: Omit<NewMessage, 'body'>,
+  ): Added {
+    const of = this.#find(queue)
+    const isKept =
+      keep &&
+      (dueMs !== null ||
+        this.#untaken(of, (message) => message.rank === rank && message.dueMs === null).length ===
+          0)
+    const id = idAfter(this.#lastId, sentMs)
+    this.#lastId = id
+    const before =
+      replaceable && of.messages.values().find((one) => one.replaceable?.key === replaceable.key)
+    if (replaceable?.mustReplace === true && before?.attempt !== 0) throw nothingToReplace()
+    const takesKey = before === undefined || replaceable?.replacesNone !== true
+    const previous = takesKey && before !== undefined ? this.#replace(of, before) : undefined
+    of.messages.set(id, {
+      id,
+      rank,
+      body,
+      attempt: 0,
+      dueMs,
+      isTaken: isKept,
+      replaceable: takesKey ? replaceable : undefined,
+    })
+    for (const one of [fingerprint, repeatKey]) if (one !== undefined) of.fingerprints.push(one)
+    return previous === undefined ? { id, isKept } : { id, isKept, previous }
+  }
+
+  #replace({ messages }: QueueState, before: Message): PreviousMessage {
+    const { id, isTaken } = before
+    const { name } = before.replaceable as Replaceable
+    before.replaceable = undefined
+    if (!isTaken) messages.delete(id)
+    return { id, name, isRemoved: !isTaken }
+  }
+}
+
+function changeMessage(
+  { letters, messages }: QueueState,
+  change: Extract<QueueChange, { 0: 'bury' | 'note' | 'remove' }>,
+): void {
+  const message = messages.get(change[1])
+  if (message === undefined) return
+  if (change[0] === 'note') Object.assign(message, { attempt: change[2], dueMs: change[3] })
+  else messages.delete(message.id)
+  if (change[0] === 'bury')
+    letters.set(message.id, { id: message.id, letter: change[2], body: message.body })
+}

@@ -1,0 +1,298 @@
+/**
+ * Fetches messages for consumers. A node skips the rows that another node is fetching (`SKIP
+ * LOCKED`), so no node waits for another. Consumers that ask at the same time share one statement.
+ *
+ * The messages of an order key are delivered one at a time. If two nodes begin two of them at the
+ * same moment, the index `message_turn` refuses the second, and that node fetches again.
+ */
+
+import { afterMicrotasks } from '../../../core/storage/after-microtasks.ts'
+import { gathered, isOfOneCall } from '../../../core/storage/postgres/gather.ts'
+import { wasRolledBack } from '../../../core/storage/postgres/postgres-error.ts'
+import type { Query } from '../../../core/storage/postgres/query.ts'
+import type { Statement } from '../../../core/storage/postgres/statement.ts'
+import type { Acknowledgements } from './acknowledgements.ts'
+import type { Cursors } from './cursors.ts'
+import { LostFetches } from './lost-fetches.ts'
+import { type Offer, Offers } from './offers.ts'
+import type {
+  SharedAdded,
+  SharedMessage,
+  SharedRequest,
+  SharedTakes,
+} from './shared-queue-store.ts'
+import type { Claims, Settling } from './statements/acknowledge.ts'
+import { column } from './statements/batches.ts'
+import {
+  type Fetch,
+  type Fetched,
+  fetchAtRate,
+  fetchCancelling,
+  fetchFairly,
+  fetchKeyedAtRate,
+  fetchKeyedMessages,
+  fetchMessages,
+  settleAndFetch,
+} from './statements/fetch.ts'
+import { fetchAndInsert, fetchAndInsertWithIds } from './statements/fetch-and-insert.ts'
+import { columnsOf } from './statements/insert.ts'
+import type { Wakes } from './wakes.ts'
+
+/** The most messages that one statement fetches. */
+const FETCHED_MAX = 1_000
+/** Other nodes may begin the same keys again and again. */
+const TRIES = 5
+
+interface Batch {
+  readonly found: readonly Fetched[]
+  readonly mark: string
+}
+
+/** The requests of the consumers of one queue, and the new messages that may join them. */
+interface Line {
+  fetch(request: SharedRequest): Promise<SharedTakes>
+  readonly offers: Offers
+}
+
+export interface FetchesDeps {
+  readonly query: Query
+  readonly wakes: Pick<Wakes, 'mayKeep' | 'shares'>
+  /** The id of this run of this node. */
+  readonly owner: string
+  readonly cursors: Cursors
+  readonly acknowledgements: Acknowledgements
+  /** Adds a message as a waiting one. */
+  insert(queue: number, message: SharedMessage): Promise<SharedAdded>
+}
+
+export class Fetches {
+  readonly lost = new LostFetches()
+  readonly #deps: FetchesDeps
+  readonly #lines = new Map<number, Line>()
+  /** Queues in which messages had a key. */
+  readonly #keyed = new Set<number>()
+
+  constructor(deps: FetchesDeps) {
+    this.#deps = deps
+  }
+
+  async fetch(queue: number, request: SharedRequest): Promise<SharedTakes> {
+    const { consumer, max, onlyCancelling } = request
+    if (consumer !== undefined && onlyCancelling !== true) {
+      const { fetch, offers } = this.#lineOf(queue)
+      return offers.during(fetch(request))
+    }
+    const consumers = consumer === undefined ? max : new Array<string>(max).fill(consumer)
+    return partOf(await this.#run(queue, request, consumers), 0, max)
+  }
+
+  /** Whether a fetch of this node may insert a new message of this queue as delivered. */
+  takesOffers(queue: number): boolean {
+    const { offers } = this.#lineOf(queue)
+    return offers.isOpen && !this.#keyed.has(queue) && this.#deps.wakes.mayKeep(queue)
+  }
+
+  /** Adds a message. See offers.ts for one that is offered. */
+  add(queue: number, message: SharedMessage, isOffered: boolean): Promise<SharedAdded> {
+    return this.#lineOf(queue).offers.add(message, isOffered)
+  }
+
+  /** Forgets all queues but these. */
+  retain(queues: ReadonlySet<number>): void {
+    for (const queue of this.#lines.keys()) if (!queues.has(queue)) this.#lines.delete(queue)
+    for (const queue of this.#keyed) if (!queues.has(queue)) this.#keyed.delete(queue)
+  }
+
+  #lineOf(queue: number): Line {
+    const known = this.#lines.get(queue)
+    if (known !== undefined) return known
+    const offers = new Offers((message) => this.#deps.insert(queue, message))
+    const fetch = gathered<SharedRequest, SharedTakes>({
+      weightMax: FETCHED_MAX,
+      weightOf: ({ max }) => max,
+      defer: afterMicrotasks,
+      run: async (requests) => {
+        const consumers = requests.flatMap(({ consumer = '', max }) =>
+          new Array<string>(max).fill(consumer),
+        )
+        const batch = await this.#run(queue, requests[0] as SharedRequest, consumers, offers)
+        let end = 0
+        return requests.map(({ max }) => {
+          const start = end
+          end += max
+          return partOf(batch, start, end)
+        })
+      },
+    })
+    this.#lines.set(queue, { fetch, offers })
+    return { fetch, offers }
+  }
+
+  /** @param consumers The consumer of each message, or only their number for subscribers. */
+  async #run(
+    queue: number,
+    request: SharedRequest,
+    consumers: readonly string[] | number,
+    offers?: Offers,
+  ): Promise<Batch> {
+    const { cursors, owner, wakes } = this.#deps
+    const { keyLimits, lifetimeSeconds, perSecond, topics } = request
+    const isPushed = typeof consumers === 'number'
+    const parameters = {
+      queue,
+      spans: cursors.spansOf(queue),
+      max: isPushed ? consumers : consumers.length,
+      consumers: isPushed ? null : consumersFor(request, consumers),
+      topics: topics?.map(topicExpression) ?? null,
+      lifetimeSeconds,
+      owner,
+      perSecond,
+      keyPerSecond: keyLimits?.perSecond,
+      keyInFlight: keyLimits?.inFlight,
+    }
+    for (let tries = 0; tries < TRIES; tries++) {
+      try {
+        const fetch = statementFor(request, this.#keyed.has(queue))
+        return await this.lost.marking(async (mark) => {
+          const marked = { ...parameters, mark }
+          const found = await (fetch === fetchMessages
+            ? this.#fetchPlainly(marked, offers)
+            : fetch(this.#deps.query, marked))
+          if (found.some(({ hasKey }) => hasKey)) this.#keyed.add(queue)
+          if (typeof found[0]?.place === 'number') wakes.shares.delivered(queue, found.length)
+          return { found, mark }
+        })
+      } catch (error) {
+        if ((error as { readonly constraint?: unknown }).constraint !== 'message_turn') throw error
+      }
+    }
+    return { found: [], mark: '' }
+  }
+
+  /**
+   * Only the plain fetch takes acknowledgements and new messages along. It cannot see their effect,
+   * which the others need in order to pass a key on.
+   */
+  async #fetchPlainly(parameters: Fetch, offers: Offers | undefined): Promise<Fetched[]> {
+    const { query } = this.#deps
+    const taken = offers?.take(parameters.max) ?? []
+    if (offers !== undefined && taken.length > 0) {
+      try {
+        return await this.#fetchAndInsert(parameters, offers, taken)
+      } catch (error) {
+        if (!wasRolledBack(error)) {
+          offers.fail(taken, error)
+          throw error
+        }
+        // The server may have rejected a message, which must not fail the fetch.
+        offers.giveBack(taken)
+      }
+    }
+    const found = await this.#withAcknowledgements(
+      (settling, claims) => settleAndFetch[settling](query, { ...parameters, ...claims }),
+      () => fetchMessages(query, parameters),
+    )
+    offers?.fetched(found.length, parameters.max)
+    return found
+  }
+
+  async #fetchAndInsert(
+    parameters: Fetch,
+    offers: Offers,
+    taken: readonly Offer[],
+  ): Promise<Fetched[]> {
+    const { query } = this.#deps
+    const inTurn = taken.toSorted((a, b) => b.message.rank - a.message.rank)
+    const messages = taken.map(({ message }) => message)
+    const ids = messages.some(({ repeatKey }) => repeatKey !== undefined) && {
+      repeatKey: column(messages, ({ repeatKey }) => repeatKey?.text),
+      repeatSeconds: column(messages, ({ repeatKey }) => repeatKey?.seconds),
+    }
+    const all = { ...parameters, ...columnsOf(messages), ...ids, turns: turnsOf(taken, inTurn) }
+    const statements = ids ? fetchAndInsertWithIds : fetchAndInsert
+    const [room, ...found] = (await this.#withAcknowledgements(
+      (settling, claims) => statements[settling](query, { ...all, ...claims }),
+      () => statements.alone(query, all),
+    )) as [Fetched, ...Fetched[]]
+    offers.fetched(found.length, parameters.max)
+    if (room.attempt < 0) {
+      offers.giveBack(taken)
+      return found
+    }
+    const delivered = inTurn.slice(0, room.attempt)
+    offers.stored(taken, new Set(delivered))
+    for (const { message } of delivered) {
+      const place = found.length + 1
+      const { body } = message
+      found.push({ place, attempt: 1, body, hasKey: false, wait: 0, insertedAt: room.wait })
+    }
+    // As with an ordinary insert, the senders go on before the handlers begin.
+    await new Promise<void>(afterMicrotasks)
+    return found
+  }
+
+  /** Runs `together` if acknowledgements are waiting, and `alone` if not. */
+  async #withAcknowledgements(
+    together: (settling: Settling, claims: Claims) => Promise<Fetched[]>,
+    alone: () => Promise<Fetched[]>,
+  ): Promise<Fetched[]> {
+    let found: Fetched[] = []
+    const settled = this.#deps.acknowledgements.takeAlong(async (settling, claims) => {
+      found = await together(settling, claims)
+      return (found.shift() as Fetched).body
+    })
+    if (settled === undefined) return alone()
+    try {
+      await settled
+      return found
+    } catch (error) {
+      if (!isOfOneCall(error)) throw error
+      // The server may have rejected an acknowledgement, which must not fail the fetch.
+      return alone()
+    }
+  }
+}
+
+/** A single consumer is named only once, except to the function that serves a fair queue. */
+function consumersFor({ keyLimits }: SharedRequest, all: readonly string[]): readonly string[] {
+  const isSingle = keyLimits === undefined && all.every((consumer) => consumer === all[0])
+  return isSingle ? all.slice(0, 1) : all
+}
+
+/** @param inTurn The same offers, in the order of delivery. */
+function turnsOf(offers: readonly Offer[], inTurn: readonly Offer[]): number[] | undefined {
+  if (offers.every((offer, at) => offer === inTurn[at])) return undefined
+  const turns = new Map(inTurn.map((offer, at) => [offer, at + 1]))
+  return offers.map((offer) => turns.get(offer) as number)
+}
+
+function statementFor(
+  { keyLimits, onlyCancelling, perSecond }: SharedRequest,
+  hasKeys: boolean,
+): Statement<Fetch, Fetched> {
+  if (onlyCancelling === true) return fetchCancelling
+  if (keyLimits !== undefined) return fetchFairly
+  if (perSecond !== null) return hasKeys ? fetchKeyedAtRate : fetchAtRate
+  return hasKeys ? fetchKeyedMessages : fetchMessages
+}
+
+/** Returns the part of a batch that belongs to one request. */
+function partOf({ found, mark }: Batch, start: number, end: number): SharedTakes {
+  const messages = found.slice(start, end).filter(({ place }) => place !== null)
+  return { messages, mark, waitSeconds: found[0]?.wait ?? 0 }
+}
+
+/**
+ * A pattern of topics as a regular expression over topics with a dot at the end; `matchesTopicGlob`
+ * says what patterns mean.
+ */
+function topicExpression(pattern: string): string {
+  const exactly = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, String.raw`\$&`)
+  if (!pattern.includes('.') && pattern !== '#')
+    return String.raw`^${pattern.split(/[*#]/).map(exactly).join('[^.]*')}\.$`
+  const words = pattern.split('.').map((word) => {
+    if (word === '#') return String.raw`([^.]*\.)*`
+    return word === '*' ? String.raw`[^.]*\.` : String.raw`${exactly(word)}\.`
+  })
+  return `^${words.join('')}$`
+}

@@ -1,0 +1,88 @@
+/** The statements that signal jobs. Their functions are in `functions/signals.ts`. */
+import type { Cancel } from '../../../core/base/index.ts'
+import type { Query } from '../../../core/storage/postgres/query.ts'
+import { statement } from '../../../core/storage/postgres/statement.ts'
+import { storableText } from '../../../core/storage/postgres/storable-text.ts'
+import { JOB_PARTS } from '../job-table.ts'
+import { type SharedBlockedJob, timeAt } from './job-statements.ts'
+
+export interface NewJobSignal {
+  /** A job takes one signal under each key, so a sender can repeat it. */
+  readonly key: string
+  readonly name: string
+  /** JSON text. */
+  readonly value: string
+  /** The member `start` of the signal's record, as JSON text. */
+  readonly start?: string | undefined
+}
+
+interface Signalling extends NewJobSignal {
+  readonly queue: number
+  readonly id: string
+}
+
+interface Rules {
+  readonly origin: string
+  /** The job takes no signal once it has this many. */
+  readonly max: number
+}
+
+interface Signalled {
+  readonly outcome: string
+  /** The stored state that the job had, or `unknown`. */
+  readonly state: string
+  /** The `StoredWait` of a suspended job, as JSON text. */
+  readonly wait: string | null
+}
+
+interface NewRun extends Pick<SharedBlockedJob, 'message'> {
+  readonly jobKey: string | null
+  readonly traceId: string | null
+  /** When the job ended that the run replaces, if there is one. */
+  readonly endedMs: number | undefined
+  /** The records of the signals that it takes over from that job. */
+  readonly inherited: readonly string[]
+}
+
+const addSignal = statement<Signalling & Rules, Signalled>(`
+  SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)`)
+
+const beginJob = statement<Signalling & NewRun, { isBegun: boolean }>(`
+  SELECT mpreg.begin_job(@queue, @id, ${timeAt('@endedMs')}, @message, @jobKey, @traceId,
+    @key, @name, @value, @start, @inherited::text[]) AS "isBegun"`)
+
+export class PostgresJobSignals {
+  readonly #query: Query
+  readonly #lateListeners = new Map<number, (id: string) => void>()
+
+  constructor(query: Query) {
+    this.#query = query
+  }
+
+  async add(signal: Signalling, rules: Rules): Promise<Signalled> {
+    return (await addSignal(this.#query, { ...stored(signal), ...rules }))[0] as Signalled
+  }
+
+  /** Returns false unless the id is free, or still belongs to the job that the run replaces. */
+  async begin(signal: Signalling, run: NewRun): Promise<boolean> {
+    const jobKey = storableText(run.jobKey)
+    const [row] = await beginJob(this.#query, { ...stored(signal), ...run, jobKey })
+    return row?.isBegun === true
+  }
+
+  /** Calls the listener with each job that has ended before a committed signal reached it. */
+  followLate(queue: number, listener: (id: string) => void): Cancel {
+    this.#lateListeners.set(queue, listener)
+    return () => {
+      if (this.#lateListeners.get(queue) === listener) this.#lateListeners.delete(queue)
+    }
+  }
+
+  cameLate(queue: number, id: string): void {
+    this.#lateListeners.get(queue)?.(id)
+  }
+}
+
+function stored(signal: Signalling): Signalling {
+  return { ...signal, key: JOB_PARTS.signalKey + signal.key, name: JSON.stringify(signal.name) }
+}

@@ -1,0 +1,428 @@
+/** The statements that read and change jobs. Their triggers are in `functions/jobs.ts`. */
+
+import { statement } from '../../../core/storage/postgres/statement.ts'
+import { JOB_HOLD_SECONDS, type JobPart, type JobPartSize, type ScannedJob } from '../job-table.ts'
+import { isClaimed } from './functions/fragments.ts'
+import type { Claim } from './shared-queue-store.ts'
+
+export interface SharedJob {
+  readonly id: string
+  /** `blocked`, `waiting`, `running`, or the state in which the job ended. */
+  readonly state: string
+  /** A value that changes whenever the state, the attempts, the progress or the signals change. */
+  readonly version: string
+  readonly attempts: number
+  /** A JSON list of strings. */
+  readonly progress: string
+  readonly progressCount: number
+  readonly signals: number
+  /** The job's result, as JSON text. */
+  readonly result: string | null
+  /** For a job that became a dead letter, the `detail` of the letter. */
+  readonly error: string | null
+  /** Why the job became a dead letter. */
+  readonly reason: string | null
+  /** For a blocked job, its dependencies as JSON. */
+  readonly after: string | null
+  /**
+   * For a blocked job, a JSON list of the names of the parts that hold outcomes of dependencies.
+   */
+  readonly outcomes: string | null
+}
+
+export interface SharedScannedJob extends ScannedJob, Pick<SharedJob, 'reason'> {}
+
+export interface SharedStoredJob extends SharedScannedJob {
+  /** A JSON list of `[attempt, worker, started, ended, error]`, including a running attempt. */
+  readonly attemptLog: string
+  /** The job's children, as JSON text. */
+  readonly children: string | null
+  /** The body of the job's message, or the JSON from which a blocked job's message is made. */
+  readonly message: string | null
+  /** The token of the running delivery. */
+  readonly token: string | null
+  /** Null unless a failure handler has yet to finish with the job. */
+  readonly isFailureLeased: boolean | null
+  /** What a suspended job waits for, if its worker has said so. */
+  readonly waitReason: string | null
+}
+
+export interface SharedJobCounts {
+  readonly queue: number
+  readonly blocked: number
+  readonly suspended: number
+  /** The number of ended jobs. */
+  readonly kept: number
+  /** The age of the job that ended first. */
+  readonly oldestSeconds: number | null
+  readonly hasFailedParents: boolean
+}
+
+export interface JobEnding {
+  readonly state: 'cancelled' | 'failed'
+  readonly error: string
+  readonly cause: string | null
+  /** Whether a failure handler gets the job. */
+  readonly isReported: boolean
+}
+
+interface OneJob {
+  readonly queue: number
+  readonly id: string
+}
+
+type Name = { readonly name: string }
+
+const WITH_MESSAGE = `LEFT JOIN LATERAL (
+    SELECT * FROM mpreg.message
+    WHERE j.state = 'queued' AND queue = j.queue AND name = j.name LIMIT 1) m ON true`
+const STATE = `CASE WHEN j.state <> 'queued' THEN j.state
+  WHEN m.consumers IS NULL THEN 'waiting' ELSE 'running' END`
+const ATTEMPTS = 'coalesce(m.attempt, j.attempts)'
+/** The time tells an end from an equal one before a retry, or of an earlier run with this id. */
+const VERSION = `concat_ws(' ', ${STATE}, ${ATTEMPTS}, j.progress_count, j.signals, j.ended)`
+const STARTED = `coalesce(j.started,
+  mpreg.delivered_at(m.due, m.consumers, m.pulled_for, m.pushed_for))`
+/**
+ * A time is compared for equality later, so it travels as exact decimal text, and not as a float.
+ */
+const milliseconds = (time: string) =>
+  `(round(extract(epoch FROM ${time}) * 1000000)::bigint * 0.001)`
+export const timeAt = (ms: string) =>
+  `'epoch'::timestamptz + round(${ms}::numeric * 1000)::bigint * interval '1 us'`
+const SCANNED = `j.name AS id, ${STATE} AS state, j.key, j.trace AS "traceId", j.cause, j.error,
+  j.reason, ${ATTEMPTS} AS attempts, ${milliseconds('j.submitted')} AS "submittedMs",
+  ${milliseconds('coalesce(j.ended, j.submitted)')} AS "sinceMs"`
+
+/** Release 0.3.0 keeps the results of dependencies in the column `results` instead of in parts. */
+const partsOf = (queue: string, id: string) => `(
+    SELECT name, value FROM mpreg.job_part WHERE queue = ${queue} AND job = ${id}
+    UNION ALL
+    SELECT 'input/dependency/' || lpad(old.key, 4, '0') COLLATE "C", old.value
+    FROM mpreg.job o, jsonb_each_text(o.results) old
+    WHERE o.queue = ${queue} AND o.name = ${id} AND NOT EXISTS (
+      SELECT FROM mpreg.job_part
+      WHERE queue = o.queue AND job = o.name AND name = 'input/dependency/' || lpad(old.key, 4, '0'))
+  ) part`
+
+/**
+ * Reads jobs. A job is omitted if its version equals the version passed for it. The row for a
+ * missing job has a null id.
+ */
+export const readJobs = statement<
+  { queues: number[]; ids: string[]; versions: (string | null)[] },
+  SharedJob & { readonly place: number }
+>(`
+  SELECT place, ${STATE} AS state, ${VERSION} AS version, j.name AS id,
+         ${ATTEMPTS} AS attempts, to_json(j.progress)::text AS progress,
+         j.progress_count AS "progressCount", j.signals, j.result, j.error, j.reason, j.after,
+         CASE WHEN j.after IS NOT NULL THEN (
+           SELECT json_agg(name)::text FROM ${partsOf('j.queue', 'j.name')}
+           WHERE starts_with(name, 'input/dependency/')) END AS outcomes
+  FROM unnest(@queues::integer[], @ids::text[], @versions::text[])
+    WITH ORDINALITY AS wanted (queue, name, version, place)
+  LEFT JOIN LATERAL (
+    SELECT * FROM mpreg.job WHERE queue = wanted.queue AND name = wanted.name LIMIT 1) j ON true
+  ${WITH_MESSAGE}
+  WHERE wanted.version IS DISTINCT FROM ${VERSION}`)
+
+export const readStoredJob = statement<OneJob, SharedStoredJob>(`
+  SELECT ${SCANNED}, coalesce(j.after, j.children) AS children, m.token,
+         j.failure_due > now() AS "isFailureLeased",
+         CASE WHEN j.state = 'suspended' THEN j.envelope->'wait'->>'reason' END AS "waitReason",
+         coalesce(j.message, (
+           SELECT body FROM mpreg.message
+           WHERE queue = j.queue AND name = j.name AND j.state IN ('queued', 'failed'))) AS message,
+         (j.attempt_log || CASE WHEN mpreg.is_delivered(m.consumers)
+           THEN jsonb_build_array(jsonb_build_array(
+             m.attempt, m.consumers[1], date_part('epoch', ${STARTED}), NULL, NULL))
+           ELSE '[]' END)::text AS "attemptLog"
+  FROM mpreg.job j ${WITH_MESSAGE}
+  WHERE j.queue = @queue AND j.name = @id`)
+
+export interface ScanParameters {
+  readonly queue: number
+  readonly values: readonly string[]
+  readonly beforeMs: number
+  readonly beforeId: string
+  readonly sinceMs: number
+  readonly max: number
+}
+
+/** Reads the newest jobs for each of the values, and merges them. */
+const scanBy = (condition: string) =>
+  statement<ScanParameters, SharedScannedJob>(`
+    SELECT ${SCANNED}
+    FROM (
+      SELECT one.* FROM unnest(@values::text[]) AS wanted (value), LATERAL (
+        SELECT queue, name, state, key, trace, cause, error, reason, attempts, submitted, ended
+        FROM mpreg.job
+        WHERE ${condition} AND submitted >= ${timeAt('@sinceMs')}
+          AND (submitted, name) < (${timeAt('@beforeMs')}, @beforeId::text)
+        ORDER BY submitted DESC, name DESC LIMIT @max) one
+      ORDER BY submitted DESC, name DESC LIMIT @max) j
+    ${WITH_MESSAGE}
+    ORDER BY j.submitted DESC, j.name DESC`)
+
+export const scanByIds = scanBy('queue = @queue AND name = wanted.value')
+export const scanByKeys = scanBy('queue + 0 = @queue AND key = wanted.value')
+export const scanByStates = scanBy('queue + 0 = @queue AND state = wanted.value')
+
+export const runningJobs = statement<{ queue: number }, Name>(`
+  SELECT name FROM mpreg.message
+  WHERE queue = @queue AND due IS NOT NULL AND consumers IS NOT NULL AND starts_with(body, '[ ')`)
+
+export const failedParents = statement<
+  { queue: number; afterId: string; max: number },
+  { readonly id: string; readonly cause: string }
+>(`
+  SELECT name AS id, cause FROM mpreg.job
+  WHERE queue + 0 = @queue AND cause IS NOT NULL AND name > @afterId
+  ORDER BY name LIMIT @max`)
+
+// --- parts ---
+
+/** The bounds let the index skip the other parts. Every name continues in printable ASCII. */
+const HAS_PREFIX = 'name >= @prefix::text AND name < @prefix::text || chr(127)'
+
+export const readParts = statement<
+  OneJob & { prefix: string; afterName: string; bytesMax: number; max: number },
+  JobPart
+>(`
+  SELECT name, value FROM (
+    SELECT name, value, sum(octet_length(value)) OVER (ORDER BY name) - octet_length(value) AS before
+    FROM ${partsOf('@queue', '@id')}
+    WHERE ${HAS_PREFIX} AND name > @afterName ORDER BY name LIMIT @max) parts
+  WHERE before < @bytesMax::integer ORDER BY name`)
+
+export const readPartSizes = statement<OneJob & { prefix: string }, JobPartSize>(`
+  SELECT name, octet_length(value) AS size FROM ${partsOf('@queue', '@id')}
+  WHERE ${HAS_PREFIX} ORDER BY name`)
+
+/**
+ * Writes parts of jobs. Input parts are skipped for jobs that have completed or were removed, since
+ * those no longer need input. A part with a consumer is skipped unless that delivery is in flight.
+ */
+export const writeParts = statement<{
+  queues: readonly number[]
+  ids: readonly string[]
+  names: readonly string[]
+  values: readonly string[]
+  consumers: readonly (string | null)[]
+  attempts: readonly (number | null)[]
+  tokens: readonly (string | null)[]
+}>(`
+  INSERT INTO mpreg.job_part (queue, job, name, value)
+  SELECT p.queue, p.job, p.name, p.value
+  FROM unnest(@queues::integer[], @ids::text[], @names::text[], @values::text[],
+    @consumers::text[], @attempts::integer[], @tokens::text[])
+    AS p (queue, job, name, value, consumer, attempt, token), LATERAL (
+    SELECT state FROM mpreg.job WHERE queue = p.queue AND name = p.job LIMIT 1 FOR KEY SHARE) j
+  WHERE NOT (starts_with(p.name, 'input/') AND j.state IN ('completed', 'removed'))
+    AND (p.consumer IS NULL OR EXISTS (
+      SELECT FROM mpreg.message m
+      WHERE m.queue = p.queue AND m.name = p.job AND ${isClaimed('p.consumer', 'p.attempt', 'p.token')}
+      OFFSET 0))
+  ORDER BY p.queue, p.job, p.name
+  ON CONFLICT DO NOTHING`)
+
+/** A part that is locked is being deleted by another node, so skipping it avoids a deadlock. */
+export const deleteParts = statement<{
+  queue: number
+  ids: readonly string[]
+  names: readonly string[]
+}>(`
+  DELETE FROM mpreg.job_part WHERE ctid = ANY (ARRAY(
+    SELECT part.ctid
+    FROM unnest(@ids::text[], @names::text[]) AS p (job, name), LATERAL (
+      SELECT ctid FROM mpreg.job_part WHERE queue = @queue AND job = p.job AND name = p.name
+      LIMIT 1 FOR UPDATE SKIP LOCKED) part))`)
+
+// --- attempts ---
+
+/**
+ * Stores a provisional result. It becomes the job's outcome if a subscriber of a node acknowledges
+ * the same attempt.
+ */
+export const offerResult = statement<OneJob & { attempt: number | undefined; result: string }>(`
+  UPDATE mpreg.job j SET result = @result, attempts = m.attempt
+  FROM mpreg.message m
+  WHERE j.queue = @queue AND j.name = @id AND j.state = 'queued'
+    AND m.queue = @queue AND m.name = @id AND m.died IS NULL AND m.consumers = '{}'
+    AND (@attempt::integer IS NULL OR m.attempt = @attempt)
+  RETURNING j.name`)
+
+/**
+ * Cancels a queued job. The statement locks the message before the job, as the triggers do. A
+ * running message with a key is kept but not delivered again, so that it holds the key until its
+ * handler has finished. With a consumer, it cancels the job only while that delivery is in flight.
+ */
+export const cancelQueued = statement<
+  OneJob & Partial<Claim> & { reason: string; isReported: boolean }
+>(`
+  WITH m AS MATERIALIZED (
+    SELECT *, mpreg.is_delivered(consumers)
+      AND (key IS NOT NULL OR coalesce(fair_key, '') <> '') AS holds_key
+    FROM mpreg.message m
+    WHERE queue = @queue AND name = @id AND died IS NULL AND deliveries_max > 0
+      AND (@consumer::text IS NULL OR ${isClaimed('@consumer', '@attempt::integer', '@token::text')})
+      AND EXISTS (SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'queued')
+    FOR UPDATE),
+  deleted AS (DELETE FROM mpreg.message WHERE id = (SELECT id FROM m WHERE NOT holds_key)),
+  held AS (UPDATE mpreg.message SET deliveries_max = 0 WHERE id = (SELECT id FROM m WHERE holds_key))
+  UPDATE mpreg.job j
+  SET state = 'cancelled', ended = now(), attempts = m.attempt, result = NULL, error = @reason,
+      message = m.body, started = NULL, failure_due = CASE WHEN @isReported::boolean THEN now() END,
+      attempt_log = CASE WHEN mpreg.is_delivered(m.consumers)
+        THEN mpreg.with_attempt(j.attempt_log, m.attempt, m.consumers, ${STARTED}, @reason)
+        ELSE j.attempt_log END
+  FROM m
+  WHERE j.queue = @queue AND j.name = @id
+  RETURNING j.name`)
+
+// --- blocked jobs ---
+
+export interface SharedBlockedJob {
+  /** The job's dependencies, as JSON text. */
+  readonly after: string
+  /** The JSON text from which the job's message is made. */
+  readonly message: string
+}
+
+export const insertBlocked = statement<
+  OneJob & SharedBlockedJob & Pick<ScannedJob, 'key' | 'traceId'>
+>(`
+  INSERT INTO mpreg.job (queue, name, state, message, after, key, trace)
+  VALUES (@queue, @id, 'blocked', @message, @after, @key, @traceId)
+  ON CONFLICT DO NOTHING
+  RETURNING name`)
+
+/** Like `begin_job`, it draws the run's place in the line for a slot. */
+export const insertFork = statement<
+  OneJob &
+    SharedBlockedJob &
+    Pick<ScannedJob, 'key' | 'traceId'> & { signalCount: number; names: string[]; values: string[] }
+>(`
+  WITH job AS (
+    INSERT INTO mpreg.job (queue, name, state, message, after, key, trace, signals, slot_order)
+    VALUES (@queue, @id, 'blocked', @message, @after, @key, @traceId, @signalCount,
+      nextval('mpreg.message_id_seq'))
+    ON CONFLICT DO NOTHING
+    RETURNING queue, name
+  ), parts AS (
+    INSERT INTO mpreg.job_part (queue, job, name, value)
+    SELECT job.queue, job.name, part.name, part.value
+    FROM job, unnest(@names::text[], @values::text[]) AS part (name, value)
+  )
+  SELECT name FROM job`)
+
+export const readBlocked = statement<OneJob, SharedBlockedJob>(`
+  SELECT message, after FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
+
+export const blockedIds = statement<{ queue: number }, Name>(`
+  SELECT name FROM mpreg.job WHERE queue = @queue AND state = 'blocked' ORDER BY submitted`)
+
+/** A suspended job can be cancelled, but it no longer depends on other jobs. */
+export const endBlocked = statement<OneJob & JobEnding>(`
+  UPDATE mpreg.job
+  SET state = @state, error = @error, cause = @cause, ended = now(),
+      children = coalesce(after, children), after = NULL,
+      failure_due = CASE WHEN @isReported::boolean THEN now() END
+  WHERE queue = @queue AND name = @id
+    AND (state = 'blocked' OR state = 'suspended' AND @state = 'cancelled')
+  RETURNING name`)
+
+export const removeBlocked = statement<{ queue: number }>(`
+  UPDATE mpreg.job
+  SET state = 'removed', ended = now(), children = coalesce(after, children), after = NULL,
+      message = NULL, results = '{}'
+  WHERE queue + 0 = @queue AND state IN ('blocked', 'suspended')
+  RETURNING name`)
+
+/** Deletes the dead letter first, because a redrive locks it before it locks the job. */
+export const reopenJob = statement<OneJob & SharedBlockedJob & { endedMs: number }>(`
+  WITH letter AS (
+    DELETE FROM mpreg.message
+    WHERE queue = @queue AND name = @id AND died IS NOT NULL AND EXISTS (
+      SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')})
+    RETURNING id)
+  UPDATE mpreg.job
+  SET state = 'blocked', message = @message, after = @after, ended = NULL, attempts = 0,
+      error = NULL, reason = NULL, cause = NULL, failure_due = NULL, progress = '{}',
+      progress_count = 0, slot_stage = NULL
+  WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')}
+    AND state IN ('failed', 'cancelled', 'expired')
+    AND NOT EXISTS (
+      SELECT FROM mpreg.message
+      WHERE queue = @queue AND name = @id AND id IS DISTINCT FROM (SELECT id FROM letter))
+  RETURNING name`)
+
+// --- failure handlers ---
+
+export const leaseFailure = statement<{ queue: number; seconds: number }, Name>(`
+  UPDATE mpreg.job SET failure_due = now() + @seconds::float8 * interval '1 s'
+  WHERE queue = @queue AND name = (
+    SELECT name FROM mpreg.job WHERE queue + 0 = @queue AND failure_due <= now()
+    ORDER BY failure_due LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
+    AND NOT mpreg.is_paused_copy(@queue)
+  RETURNING name`)
+
+/**
+ * Extends the lease on a failure. If `seconds` is null, it marks the failure as handled instead.
+ */
+export const settleFailure = statement<OneJob & { endedMs: number; seconds: number | null }>(`
+  UPDATE mpreg.job SET failure_due = now() + @seconds::float8 * interval '1 s'
+  WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')}
+    AND failure_due IS NOT NULL`)
+
+// --- pruning ---
+
+export const countJobs = statement<
+  { cluster: string; queue: number | undefined },
+  SharedJobCounts
+>(`
+  SELECT number AS queue, kept, date_part('epoch', now() - oldest) AS "oldestSeconds",
+         (SELECT count(*) FROM mpreg.job WHERE queue = number AND state = 'blocked') AS blocked,
+         (SELECT count(*) FROM mpreg.job WHERE queue + 0 = number AND state = 'suspended')
+           AS suspended,
+         EXISTS (SELECT FROM mpreg.job WHERE queue + 0 = number AND cause IS NOT NULL)
+           AS "hasFailedParents"
+  FROM mpreg.queue, LATERAL (
+    SELECT count(*) AS kept, min(ended) AS oldest FROM mpreg.job
+    WHERE queue = number AND ended IS NOT NULL) ended
+  WHERE cluster = @cluster AND (@queue::integer IS NULL OR number = @queue)`)
+
+/**
+ * Returns the end time of the oldest job to keep. Jobs that ended earlier exceed the count limit.
+ * Nodes that prune concurrently get the same cutoff.
+ */
+export const oldestKept = statement<{ queue: number; keptMax: number }, { ms: number }>(`
+  SELECT ${milliseconds('ended')} AS ms FROM (
+    SELECT ended FROM mpreg.job WHERE queue = @queue AND ended IS NOT NULL
+    ORDER BY ended DESC OFFSET @keptMax::integer - 1 LIMIT 1) oldest`)
+
+/**
+ * Deletes a batch of ended jobs, except those with a hold. The next batch starts at `lastMs`, so
+ * that one round examines each held job only once.
+ */
+export const pruneJobs = statement<
+  { queue: number; seconds: number; fromMs: number; beforeMs: number; max: number },
+  { readonly deleted: number; readonly dropped: number; readonly lastMs: number | null }
+>(`
+  WITH gone AS (
+    DELETE FROM mpreg.job WHERE ctid = ANY (ARRAY(
+      SELECT ctid FROM mpreg.job j
+      WHERE queue = @queue AND ended >= ${timeAt('@fromMs')}
+        AND ended < greatest(now() - @seconds::float8 * interval '1 s', ${timeAt('@beforeMs')})
+        AND (ended <= now() - interval '${JOB_HOLD_SECONDS} s' OR NOT EXISTS (
+          SELECT FROM mpreg.job_part hold
+          WHERE queue = j.queue AND job = j.name AND name >= 'hold/' AND name < 'hold0'
+            AND NOT EXISTS (
+              SELECT FROM mpreg.job_part
+              WHERE queue = j.queue AND job = j.name AND name = hold.value COLLATE "C" OFFSET 0)
+          OFFSET 0))
+      ORDER BY ended LIMIT @max FOR UPDATE SKIP LOCKED))
+    RETURNING ended)
+  SELECT count(*) AS deleted, ${milliseconds('max(ended)')} AS "lastMs",
+         count(*) FILTER (WHERE ended >= now() - @seconds * interval '1 s') AS dropped
+  FROM gone`)

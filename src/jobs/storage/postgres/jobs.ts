@@ -1,0 +1,265 @@
+/**
+ * Reads and updates jobs in PostgreSQL. Changes that follow from a job's message are made by
+ * triggers, in the transaction that changes the message.
+ */
+
+import { gathered } from '../../../core/storage/postgres/gather.ts'
+import type { Query } from '../../../core/storage/postgres/query.ts'
+import { storableText } from '../../../core/storage/postgres/storable-text.ts'
+import {
+  JOBS_PRUNED_AT_ONCE,
+  type JobPart,
+  type JobPartSize,
+  type JobScan,
+  PART_CHARACTERS_MAX,
+  type ScannedJob,
+} from '../job-table.ts'
+import type { Cursors } from './cursors.ts'
+import { PostgresJobSignals } from './job-signals.ts'
+import { PostgresJobSlots } from './job-slots.ts'
+import * as sql from './job-statements.ts'
+import { PostgresJobSteps } from './job-steps.ts'
+import type { Claim } from './shared-queue-store.ts'
+
+/**
+ * The prefix that marks a stored message body as a job. A JSON parser treats it like the plain `[`
+ * with which other messages begin.
+ */
+export const JOB_BODY_START = '[ '
+
+/** `unchanged` means that the job still has the version that the caller named. */
+export type SharedJobReading = sql.SharedJob | 'unchanged' | undefined
+
+type NewPart = JobPart & Partial<Claim> & { readonly queue: number; readonly id: string }
+
+interface Reading {
+  readonly queue: number
+  readonly ids: readonly string[]
+  readonly versions: ReadonlyMap<string, string> | undefined
+}
+
+const READ_AT_ONCE = 2_000
+/** A part counts as at least this large, which bounds the rows of one statement. */
+const PART_BYTES = 100
+
+export class PostgresJobTables {
+  readonly #query: Query
+  readonly #cluster: string
+  readonly steps: PostgresJobSteps
+  readonly signals: PostgresJobSignals
+  readonly slots: PostgresJobSlots
+  /** Callers that ask at the same time share one statement. */
+  readonly #read = gathered<Reading, SharedJobReading[]>({
+    weightMax: READ_AT_ONCE,
+    weightOf: ({ ids }) => ids.length,
+    run: (readings) => this.#readAll(readings),
+  })
+  readonly #addParts = gathered<readonly NewPart[], undefined>({
+    weightMax: PART_CHARACTERS_MAX,
+    weightOf: (parts) => parts.reduce((sum, { value }) => sum + PART_BYTES + value.length, 0),
+    run: async (calls) => {
+      const parts = calls.flat()
+      await sql.writeParts(this.#query, {
+        queues: parts.map(({ queue }) => queue),
+        ids: parts.map(({ id }) => id),
+        names: parts.map(({ name }) => name),
+        values: parts.map(({ value }) => value),
+        consumers: parts.map(({ consumer }) => consumer ?? null),
+        attempts: parts.map(({ attempt }) => attempt ?? null),
+        tokens: parts.map(({ token }) => token ?? null),
+      })
+      return calls.map(() => undefined)
+    },
+  })
+
+  constructor(query: Query, cluster: string, cursors: Cursors) {
+    this.#query = query
+    this.#cluster = cluster
+    this.slots = new PostgresJobSlots(query)
+    this.signals = new PostgresJobSignals(query)
+    this.steps = new PostgresJobSteps(query, cursors, this.signals)
+  }
+
+  /** Returns one reading for each id, which is undefined if there is no such job. */
+  read(
+    queue: number,
+    ids: readonly string[],
+    versions?: ReadonlyMap<string, string>,
+  ): Promise<SharedJobReading[]> {
+    return this.#read({ queue, ids, versions })
+  }
+
+  async stored(queue: number, id: string): Promise<sql.SharedStoredJob | undefined> {
+    return (await sql.readStoredJob(this.#query, { queue, id }))[0]
+  }
+
+  scan(queue: number, scan: JobScan): Promise<readonly sql.SharedScannedJob[]> {
+    const { before, ids, key, max, sinceMs, states } = scan
+    const bounds = { queue, beforeMs: before.submittedMs, beforeId: before.id, sinceMs, max }
+    if (ids !== undefined) return sql.scanByIds(this.#query, { ...bounds, values: ids })
+    if (key === undefined) return sql.scanByStates(this.#query, { ...bounds, values: states })
+    return sql.scanByKeys(this.#query, { ...bounds, values: [storableText(key)] })
+  }
+
+  async runningIds(queue: number): Promise<string[]> {
+    return (await sql.runningJobs(this.#query, { queue })).map(({ name }) => name)
+  }
+
+  failedParents(queue: number, afterId: string, max: number) {
+    return sql.failedParents(this.#query, { queue, afterId, max })
+  }
+
+  // --- parts ---
+
+  parts(
+    queue: number,
+    id: string,
+    prefix: string,
+    afterName: string,
+    bytesMax = PART_CHARACTERS_MAX,
+  ): Promise<JobPart[]> {
+    const max = Math.ceil(bytesMax / PART_BYTES)
+    return sql.readParts(this.#query, { queue, id, prefix, afterName, bytesMax, max })
+  }
+
+  partSizes(queue: number, id: string, prefix: string): Promise<JobPartSize[]> {
+    return sql.readPartSizes(this.#query, { queue, id, prefix })
+  }
+
+  /** A part that exists keeps its value. Parts of unknown jobs are ignored. */
+  async addParts(
+    queue: number,
+    parts: readonly (JobPart & { id: string })[],
+    claim?: Claim,
+  ): Promise<void> {
+    await this.#addParts(parts.map((part) => ({ ...claim, ...part, queue })))
+  }
+
+  async removeParts(queue: number, parts: readonly { id: string; name: string }[]): Promise<void> {
+    const ids = parts.map(({ id }) => id)
+    await sql.deleteParts(this.#query, { queue, ids, names: parts.map(({ name }) => name) })
+  }
+
+  // --- attempts ---
+
+  /**
+   * Stores a provisional result. Returns false unless the message was pushed to subscribers of a
+   * node.
+   */
+  async offerResult(queue: number, { attempt, id }: Claim, result: string): Promise<boolean> {
+    return isOne(await sql.offerResult(this.#query, { queue, id, attempt, result }))
+  }
+
+  /** Returns false if the job has no message. */
+  async cancelQueued(
+    queue: number,
+    id: string,
+    { error, isReported }: sql.JobEnding,
+    claim?: Claim,
+  ): Promise<boolean> {
+    const reason = storableText(error)
+    return isOne(await sql.cancelQueued(this.#query, { ...claim, queue, id, reason, isReported }))
+  }
+
+  // --- blocked jobs ---
+
+  /** Stores a blocked job. Returns false if a job with that id already exists. */
+  async block(
+    queue: number,
+    id: string,
+    job: sql.SharedBlockedJob & Pick<ScannedJob, 'key' | 'traceId'>,
+    history?: { readonly parts: readonly JobPart[]; readonly signalCount: number },
+  ): Promise<boolean> {
+    const row = { ...job, queue, id, key: storableText(job.key) }
+    if (history === undefined) return isOne(await sql.insertBlocked(this.#query, row))
+    const { parts, signalCount } = history
+    const [names, values] = [parts.map(({ name }) => name), parts.map(({ value }) => value)]
+    return isOne(await sql.insertFork(this.#query, { ...row, signalCount, names, values }))
+  }
+
+  async blocked(queue: number, id: string): Promise<sql.SharedBlockedJob | undefined> {
+    return (await sql.readBlocked(this.#query, { queue, id }))[0]
+  }
+
+  /** Returns the ids of the blocked jobs, oldest first. */
+  async blockedIds(queue: number): Promise<string[]> {
+    return (await sql.blockedIds(this.#query, { queue })).map(({ name }) => name)
+  }
+
+  /** Returns false if the job is neither blocked nor suspended. */
+  async endBlocked(queue: number, id: string, ending: sql.JobEnding): Promise<boolean> {
+    const error = storableText(ending.error)
+    return isOne(await sql.endBlocked(this.#query, { ...ending, queue, id, error }))
+  }
+
+  async removeBlocked(queue: number): Promise<number> {
+    return (await sql.removeBlocked(this.#query, { queue })).length
+  }
+
+  /**
+   * Makes an ended job blocked again. Returns false if the job's end time is no longer `endedMs`,
+   * or if the job still has a message.
+   */
+  async reopen(queue: number, id: string, endedMs: number, job: sql.SharedBlockedJob) {
+    return isOne(await sql.reopenJob(this.#query, { ...job, queue, id, endedMs }))
+  }
+
+  // --- failure handlers ---
+
+  async leaseFailure(queue: number, seconds: number): Promise<string | undefined> {
+    return (await sql.leaseFailure(this.#query, { queue, seconds }))[0]?.name
+  }
+
+  /** @param seconds The new length of the lease, or null if the failure is handled. */
+  async settleFailure(queue: number, id: string, endedMs: number, seconds: number | null) {
+    await sql.settleFailure(this.#query, { queue, id, endedMs, seconds })
+  }
+
+  // --- pruning ---
+
+  /** Counts the jobs of one queue, or of every queue of the cluster. */
+  count(queue?: number): Promise<readonly sql.SharedJobCounts[]> {
+    return sql.countJobs(this.#query, { cluster: this.#cluster, queue })
+  }
+
+  /** Deletes the ended jobs beyond the limits that have no hold, in bounded batches. */
+  async prune(
+    { kept, oldestSeconds, queue }: sql.SharedJobCounts,
+    { countMax, seconds }: { readonly seconds: number; readonly countMax: number },
+  ): Promise<{ readonly kept: number; readonly dropped: number }> {
+    const total = { kept, dropped: 0 }
+    if (kept <= countMax && (oldestSeconds ?? 0) < seconds) return total
+    const [oldest] =
+      kept > countMax ? await sql.oldestKept(this.#query, { queue, keptMax: countMax }) : []
+    const limits = { queue, seconds, beforeMs: oldest?.ms ?? 0, max: JOBS_PRUNED_AT_ONCE }
+    for (let fromMs = 0; ; ) {
+      const [batch] = await sql.pruneJobs(this.#query, { ...limits, fromMs })
+      const { deleted = 0, dropped = 0, lastMs } = batch ?? {}
+      fromMs = lastMs ?? fromMs
+      total.kept = Math.max(0, total.kept - deleted)
+      total.dropped += dropped
+      if (deleted < JOBS_PRUNED_AT_ONCE) return total
+    }
+  }
+
+  async #readAll(readings: readonly Reading[]): Promise<SharedJobReading[][]> {
+    const rows = await sql.readJobs(this.#query, {
+      queues: readings.flatMap(({ ids, queue }) => ids.map(() => queue)),
+      ids: readings.flatMap(({ ids }) => ids),
+      versions: readings.flatMap(({ ids, versions }) => ids.map((id) => versions?.get(id) ?? null)),
+    })
+    const byPlace = new Map(rows.map((row) => [row.place, row]))
+    let place = 0
+    return readings.map(({ ids }) =>
+      ids.map(() => {
+        const row = byPlace.get(++place)
+        if (row === undefined) return 'unchanged'
+        return row.id === null ? undefined : row
+      }),
+    )
+  }
+}
+
+function isOne(rows: readonly unknown[]): boolean {
+  return rows.length > 0
+}

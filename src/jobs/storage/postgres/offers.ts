@@ -1,0 +1,191 @@
+/**
+ * Delivery on insert. The new messages of a queue wait here until the end of the present callback.
+ * If a consumer of this node is fetching by then, its statement inserts them, and those for which
+ * it has room are inserted as delivered. That saves each of them a statement and a write.
+ *
+ * The statement first takes the messages that were waiting, so it has the effect of a fetch, an
+ * insert and a second fetch. Messages keep their order, because those of one queue are never in a
+ * fetch and in an ordinary insert at the same time. Messages that are sent together take the same
+ * way, so that the one with the highest priority comes first.
+ */
+import { afterMicrotasks } from '../../../core/storage/after-microtasks.ts'
+import type { SharedAdded, SharedMessage } from './shared-queue-store.ts'
+
+export interface Offer {
+  readonly message: SharedMessage
+  readonly resolve: (added: SharedAdded | Promise<SharedAdded>) => void
+  readonly reject: (error: unknown) => void
+}
+
+/**
+ * After this many fetches in a row that were filled with waiting messages, a backlog is assumed.
+ */
+const FULL_FETCHES_MAX = 8
+/** Messages wait no longer than this for a statement that is stuck, for example on a lock. */
+const HOLD_MS_MAX = 100
+/** After that has happened, no message is offered for this long. */
+const PAUSE_MS = 1_000
+const TAKEN_MAX = 1_000
+const TAKEN_CHARACTERS_MAX = 1_000_000
+
+export class Offers {
+  readonly #insert: (message: SharedMessage) => Promise<SharedAdded>
+  readonly #waiting: Offer[] = []
+  #characters = 0
+  /** Whether one of the waiting messages was not offered, and only stays behind the others. */
+  #isMixed = false
+  /** Whether the next ordinary insert has a message of this queue, and can still take more. */
+  #isBurstInserted = false
+  /** The number of messages in ordinary inserts that have not ended. */
+  #inserting = 0
+  /** The number of requests of consumers that have not been answered. */
+  #requests = 0
+  /** Whether a fetch is inserting messages. */
+  #isTaken = false
+  /** The messages that this node has left waiting since it last found the queue empty. */
+  #left = 0
+  #fullFetches = 0
+  /** Whether a fetch has already gone ahead of the waiting offers. */
+  #wasPassed = false
+  #isReviewDue = false
+  #holdTimer: NodeJS.Timeout | undefined
+  #pausedUntilMs = 0
+
+  /** @param insert Adds a message as a waiting one. It must keep the order of its calls. */
+  constructor(insert: (message: SharedMessage) => Promise<SharedAdded>) {
+    this.#insert = insert
+  }
+
+  /** Whether an offer has a chance. Behind a backlog, it would only delay its sender. */
+  get isOpen(): boolean {
+    return this.#fullFetches < FULL_FETCHES_MAX && performance.now() >= this.#pausedUntilMs
+  }
+
+  add(message: SharedMessage, isOffered: boolean): Promise<SharedAdded> {
+    const isAlone = !this.#isTaken && this.#waiting.length === 0
+    if (isAlone && (!isOffered || this.#isBurstInserted)) return this.#insertNow(message)
+    this.#isMixed ||= !isOffered
+    this.#characters += message.body.length
+    this.#reviewSoon()
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ message, resolve, reject })
+    })
+  }
+
+  /** Keeps the offers waiting for a consumer's request, until that has been answered. */
+  async during<T>(request: Promise<T>): Promise<T> {
+    this.#requests++
+    try {
+      return await request
+    } finally {
+      this.#requests--
+      if (this.#waiting.length > 0) this.#reviewSoon()
+    }
+  }
+
+  /**
+   * Returns the messages that a fetch is to insert. Unless there are none, one of {@link stored},
+   * {@link giveBack} and {@link fail} must follow.
+   */
+  take(max: number): readonly Offer[] {
+    const count = this.#waiting.length
+    if (this.#inserting > 0 || count === 0 || !this.#areFit) return []
+    // A fetch that adds as many messages as it takes would never work off those that were left.
+    if (this.#left > 0 && this.#left + count > max && !this.#wasPassed) {
+      this.#wasPassed = true
+      return []
+    }
+    this.#isTaken = true
+    return this.#removeAll()
+  }
+
+  /** Notes how many waiting messages a fetch has found, of the `max` that it wanted. */
+  fetched(found: number, max: number): void {
+    this.#left = found < max ? 0 : Math.max(0, this.#left - found)
+    this.#fullFetches = found < max ? 0 : this.#fullFetches + 1
+  }
+
+  /** @param delivered The offers that were inserted as delivered. */
+  stored(taken: readonly Offer[], delivered: ReadonlySet<Offer>): void {
+    this.#left += taken.length - delivered.size
+    for (const offer of taken)
+      offer.resolve({ id: offer.message.id, isNew: true, isDelivered: delivered.has(offer) })
+    this.#endTaking()
+  }
+
+  /** The fetch has inserted nothing, so each message gets the answer of its own insert. */
+  giveBack(taken: readonly Offer[]): void {
+    for (const { message, resolve } of taken) resolve(this.#insertNow(message))
+    this.#endTaking()
+  }
+
+  /** The statement may or may not have taken effect. */
+  fail(taken: readonly Offer[], error: unknown): void {
+    for (const { reject } of taken) reject(error)
+    this.#endTaking()
+  }
+
+  #endTaking(): void {
+    this.#isTaken = false
+    if (this.#waiting.length > 0) this.#reviewSoon()
+  }
+
+  #insertNow(message: SharedMessage): Promise<SharedAdded> {
+    const added = this.#insert(message)
+    if (!this.#isBurstInserted) queueMicrotask(this.#endBurst)
+    this.#isBurstInserted = true
+    this.#inserting++
+    this.#left++
+    added.then(this.#inserted, this.#inserted)
+    return added
+  }
+
+  readonly #endBurst = (): void => {
+    this.#isBurstInserted = false
+  }
+
+  readonly #inserted = (): void => {
+    if (--this.#inserting === 0 && this.#waiting.length > 0) this.#reviewSoon()
+  }
+
+  #reviewSoon(): void {
+    if (this.#isReviewDue) return
+    this.#isReviewDue = true
+    afterMicrotasks(() => {
+      this.#isReviewDue = false
+      this.#review()
+    })
+  }
+
+  /** An insert that is under way would delay the offers anyway, and its end wakes the consumers. */
+  #review(): void {
+    if (this.#isTaken || this.#waiting.length === 0) return
+    if (!this.isOpen || !this.#areFit || this.#requests + this.#inserting === 0) {
+      for (const { message, resolve } of this.#removeAll()) resolve(this.#insertNow(message))
+      return
+    }
+    this.#holdTimer ??= setTimeout(() => {
+      this.#holdTimer = undefined
+      this.#pausedUntilMs = performance.now() + PAUSE_MS
+      this.#review()
+    }, HOLD_MS_MAX)
+  }
+
+  /** Whether one fetch can insert all waiting messages. */
+  get #areFit(): boolean {
+    const waiting = this.#waiting
+    if (this.#isMixed || waiting.length > TAKEN_MAX) return false
+    if (this.#characters > TAKEN_CHARACTERS_MAX) return false
+    const chosen = waiting.flatMap(({ message }) => message.repeatKey?.text ?? [])
+    return new Set(chosen).size === chosen.length
+  }
+
+  #removeAll(): Offer[] {
+    clearTimeout(this.#holdTimer)
+    this.#holdTimer = undefined
+    this.#wasPassed = false
+    this.#isMixed = false
+    this.#characters = 0
+    return this.#waiting.splice(0)
+  }
+}

@@ -1,0 +1,538 @@
+/**
+ * Stores queues in PostgreSQL, where several nodes serve them. Only the database knows which
+ * consumer has a message, until when, and how often it was delivered. Any node can therefore accept
+ * an acknowledgement, and the messages of a dead node go to the others. The SQL is in the
+ * `statements` folder.
+ */
+
+import type { Query } from '../../../core/storage/postgres/query.ts'
+import { storableText } from '../../../core/storage/postgres/storable-text.ts'
+import { Acknowledgements } from './acknowledgements.ts'
+import { createAdds } from './adds.ts'
+import { AwaitedCommits } from './awaited-commits.ts'
+import { createChoices } from './choices.ts'
+import { type CursorLimits, Cursors } from './cursors.ts'
+import { Fetches } from './fetches.ts'
+import { PostgresJobTables } from './jobs.ts'
+import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.ts'
+import { PostgresLimitTable } from './limits.ts'
+import { PostgresOpenWork } from './open-work.ts'
+import type {
+  Claim,
+  SharedAdded,
+  SharedChanges,
+  SharedChoice,
+  SharedDeliveries,
+  SharedFailure,
+  SharedHeld,
+  SharedHeldKey,
+  SharedKeyLimits,
+  SharedLetter,
+  SharedLetterNote,
+  SharedMessage,
+  SharedNote,
+  SharedOutcome,
+  SharedQueueState,
+  SharedRemoved,
+  SharedReplaced,
+  SharedRequest,
+  SharedSchedule,
+  SharedService,
+  SharedTakes,
+  SharedWaiting,
+} from './shared-queue-store.ts'
+import * as backlog from './statements/backlog.ts'
+import * as deadLetters from './statements/dead-letters.ts'
+import * as deliveries from './statements/deliveries.ts'
+import { findFingerprints } from './statements/insert.ts'
+import * as queues from './statements/queues.ts'
+import type { Bounds } from './statements/spans.ts'
+import type { Wakes } from './wakes.ts'
+
+/** Returns the name under which an operator's move reserves messages. */
+const moverOf = (move: string): string => `(operator) ${move}`
+
+export interface QueueTablesDeps {
+  readonly query: Query
+  readonly cluster: string
+  /** The id of this run of this node. */
+  readonly owner: string
+  /** Returns the id by which other nodes know this node. */
+  node(): string
+  readonly wakes: Wakes
+  /** Wakes the nodes for messages in transactions. By default, the tables are polled for them. */
+  readonly commits?: Pick<AwaitedCommits, 'add' | 'onReady'>
+  readonly cursorLimits?: CursorLimits
+}
+
+export type SharedQueueStore = Pick<PostgresQueueTables, keyof PostgresQueueTables>
+
+export class PostgresQueueTables {
+  /**
+   * Makes a decision once for all nodes. The first node that is asked about a key decides, and for
+   * a minute the others get the same answer. The decisions of one group depend on one another.
+   */
+  readonly choose: ReturnType<typeof createChoices>
+  readonly jobs: PostgresJobTables
+  readonly limits: PostgresLimitTable
+  readonly openWork: PostgresOpenWork
+  readonly wakes: Wakes
+  readonly commits: Pick<AwaitedCommits, 'add' | 'onReady'>
+  readonly cursors: Cursors
+  readonly #deps: QueueTablesDeps
+  readonly #query: Query
+  readonly #fetches: Fetches
+  #onReplaced: (replaced: readonly SharedReplaced[]) => void = () => {}
+  readonly #acknowledgements: Acknowledgements
+
+  constructor(deps: QueueTablesDeps) {
+    const { cluster, owner, query, wakes } = deps
+    this.#deps = deps
+    this.#query = query
+    this.wakes = wakes
+    this.commits = deps.commits ?? new AwaitedCommits(query)
+    this.cursors = new Cursors(query, cluster, deps.cursorLimits)
+    this.#acknowledgements = new Acknowledgements(query, owner)
+    this.#fetches = new Fetches({
+      query,
+      owner,
+      wakes,
+      cursors: this.cursors,
+      acknowledgements: this.#acknowledgements,
+      insert: createAdds(query, (replaced) => this.#onReplaced(replaced)),
+    })
+    this.jobs = new PostgresJobTables(query, cluster, this.cursors)
+    this.limits = new PostgresLimitTable(query, cluster)
+    this.openWork = new PostgresOpenWork(query, cluster, this.cursors)
+    this.choose = createChoices(query, `${encodeURIComponent(cluster)} `)
+  }
+
+  get #scope(): Bounds & { readonly cluster: string } {
+    return { ...this.cursors.bounds, cluster: this.#deps.cluster }
+  }
+
+  // --- queues, routes and schedules ---
+
+  /** Lists the queues of the cluster in the order of their creation, or only the given one. */
+  async list(queue?: number): Promise<readonly SharedQueueState[]> {
+    const found = await queues.listQueues(this.#query, { ...this.#scope, queue })
+    if (queue === undefined) this.#fetches.retain(new Set(found.map(({ number }) => number)))
+    return found
+  }
+
+  /** Creates a queue. Resolves with false if the name is taken. */
+  define(name: string, config: string): Promise<boolean> {
+    return isOne(queues.createQueue(this.#query, { cluster: this.#deps.cluster, name, config }))
+  }
+
+  /** Replaces the options of a queue. Resolves with false if they are no longer `expected`. */
+  redefine(queue: number, expected: string, config: string): Promise<boolean> {
+    return isOne(queues.reconfigureQueue(this.#query, { queue, expected, config }))
+  }
+
+  /** Deletes a queue with all its contents. Resolves with false if there is no such queue. */
+  drop(name: string): Promise<boolean> {
+    return isOne(queues.deleteQueue(this.#query, { cluster: this.#deps.cluster, name }))
+  }
+
+  /** Pauses or resumes a queue. No node gets messages from a paused queue. */
+  async pause(queue: number, isPaused: boolean): Promise<void> {
+    await queues.pauseQueue(this.#query, { queue, isPaused })
+  }
+
+  /**
+   * Routes topics to a queue. Resolves with false if the queue, or the route to remove, does not
+   * exist.
+   * @param guarantee The delivery guarantee, or null to remove the route.
+   * @param share JSON that describes how the queue shares the topics with other queues, or null.
+   */
+  route(
+    queue: number,
+    pattern: string,
+    guarantee: string | null,
+    share: string | null,
+  ): Promise<boolean> {
+    return isOne(queues.setRoute(this.#query, { queue, pattern, guarantee, share }))
+  }
+
+  /** Stores a schedule, replacing any schedule with the same name. */
+  async schedule(queue: number, schedule: SharedSchedule): Promise<void> {
+    await queues.upsertSchedule(this.#query, { ...schedule, queue })
+  }
+
+  /** Resolves with false if there is no such schedule. */
+  unschedule(queue: number, name: string): Promise<boolean> {
+    return isOne(queues.deleteSchedule(this.#query, { queue, name }))
+  }
+
+  /**
+   * Resolves with whether that has changed the schedule.
+   * @param change.dueMs The next tick of a schedule that is resumed.
+   */
+  pauseSchedule(
+    queue: number,
+    name: string,
+    change: { readonly isPaused: boolean; readonly dueMs: number },
+  ): Promise<boolean> {
+    return isOne(queues.pauseSchedule(this.#query, { queue, name, ...change }))
+  }
+
+  isDue(queue: number, name: string, dueMs: number): Promise<boolean> {
+    return isOne(queues.findTick(this.#query, { queue, name, dueMs }))
+  }
+
+  /**
+   * Records that the message of a tick was sent. Resolves with false if another node has already
+   * done so.
+   * @param nextMs The time of the next tick, or undefined if this was the last one.
+   */
+  async advance(
+    queue: number,
+    name: string,
+    dueMs: number,
+    nextMs: number | undefined,
+  ): Promise<boolean> {
+    const rows = await (nextMs === undefined
+      ? queues.finishSchedule(this.#query, { queue, name, dueMs })
+      : queues.advanceSchedule(this.#query, { queue, name, dueMs, nextMs }))
+    return rows.length > 0
+  }
+
+  /**
+   * Records the deliveries that this node has made since its last call.
+   * @returns The consumers that any node served in the last hour, or that currently hold messages.
+   */
+  async recordDeliveries(
+    delivered: readonly SharedDeliveries[],
+  ): Promise<readonly SharedService[]> {
+    if (delivered.length > 0) {
+      await queues.countDeliveries(this.#query, {
+        node: this.#deps.node(),
+        queues: delivered.map(({ queue }) => queue),
+        consumers: delivered.map(({ consumer }) => consumer),
+        counts: delivered.map(({ taken }) => taken),
+      })
+    }
+    return queues.listConsumers(this.#query, this.#scope)
+  }
+
+  /** Deletes expired fingerprints, delivery counts and per-key rate records. */
+  async prune(): Promise<void> {
+    await queues.pruneDeliveryCounts(this.#query, {})
+    await queues.pruneKeyRates(this.#query, {})
+    await queues.pruneFingerprints(this.#query, {})
+  }
+
+  // --- keys ---
+
+  /**
+   * Sets the listener for messages that this node removed because a newer message with the same key
+   * replaced them.
+   */
+  onReplaced(listener: (replaced: readonly SharedReplaced[]) => void): void {
+    this.#onReplaced = listener
+  }
+
+  /** See {@link adoptKeyless}. */
+  adoptKeyless(queue: number): Promise<void> {
+    return adoptKeyless(this.#query, queue)
+  }
+
+  /** See {@link waitingByKey}. */
+  waitingByKey(
+    queue: number,
+    keys: readonly string[],
+    max: number,
+  ): Promise<ReadonlyMap<string, number>> {
+    return waitingByKey(this.#query, queue, keys, max)
+  }
+
+  /** See {@link heldKeys}. */
+  heldKeys(queue: number, limits: SharedKeyLimits, max: number): Promise<readonly SharedHeldKey[]> {
+    return heldKeys(this.#query, queue, limits, max)
+  }
+
+  /** Returns the ids of the recent messages that have these fingerprints or repeat keys. */
+  async knownSends(queue: number, texts: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    if (texts.length === 0) return new Map()
+    const rows = await findFingerprints(this.#query, { queue, texts })
+    return new Map(rows.map(({ message, text }) => [text, message]))
+  }
+
+  // --- adding and fetching ---
+
+  /** @param isOffered Whether a fetch may insert it as delivered. Ask {@link mayOffer} first. */
+  add(queue: number, message: SharedMessage, isOffered = false): Promise<SharedAdded> {
+    return this.#fetches.add(queue, message, isOffered)
+  }
+
+  /**
+   * Whether a message may be inserted as delivered. It must be ready at once, and its fate must not
+   * depend on other messages, as that of one with a key or a fingerprint does.
+   */
+  mayOffer(queue: number, message: SharedMessage): boolean {
+    const { delaySeconds, fairKey, fingerprint, jobFacts, key, replaceKey } = message
+    const ties = key ?? fairKey ?? replaceKey ?? fingerprint ?? jobFacts?.rivals
+    return ties === undefined && delaySeconds === 0 && this.#fetches.takesOffers(queue)
+  }
+
+  fetch(queue: number, request: SharedRequest): Promise<SharedTakes> {
+    return this.#fetches.fetch(queue, request)
+  }
+
+  // --- messages in flight ---
+
+  /** Makes fetched messages ready again, without counting an attempt. */
+  async giveBack(queue: number, mark: string, ids: readonly string[]): Promise<void> {
+    const taken = { queue, ids, owner: this.#deps.owner, marks: [mark] }
+    await this.#removeReplaced(await deliveries.returnUndelivered(this.#query, taken))
+  }
+
+  /**
+   * Like {@link giveBack}, but on behalf of a consumer. Returns false if the consumer no longer has
+   * the message.
+   */
+  async release(queue: number, claim: Claim): Promise<boolean> {
+    const released = await deliveries.releaseMessage(this.#query, this.#claimed(queue, claim))
+    await this.#removeReplaced(released)
+    return released.length === 1
+  }
+
+  /** Acknowledges a message. Resolves with undefined if the consumer no longer has it. */
+  remove(queue: number, claim: Claim): Promise<SharedRemoved | undefined> {
+    return this.#acknowledgements.add(queue, claim)
+  }
+
+  /**
+   * Extends the consumer's deadline, and never shortens it. Resolves with false if the consumer no
+   * longer has the message.
+   * @param seconds The new timeout, counted from now. The default is the timeout of the delivery.
+   */
+  extend(queue: number, claim: Claim, seconds: number | undefined): Promise<boolean> {
+    return isOne(
+      deliveries.extendDeadline(this.#query, { ...this.#claimed(queue, claim), seconds }),
+    )
+  }
+
+  heldBy(queue: number, consumer: string, max: number): Promise<readonly SharedHeld[]> {
+    return deliveries.listHeld(this.#query, { queue, consumer, max })
+  }
+
+  /** Records the progress of a delivery. Resolves with undefined if that delivery has ended. */
+  async recordProgress(
+    queue: number,
+    claim: Claim,
+    consumer: string,
+    progress: string,
+  ): Promise<{ readonly isJob: boolean } | undefined> {
+    const report = { reporter: consumer, progress: storableText(progress) }
+    const claimed = this.#claimed(queue, claim)
+    return (await deliveries.recordProgress(this.#query, { ...claimed, ...report }))[0]
+  }
+
+  /** Returns the latest progress reports, newest last. */
+  async listProgress(queue: number, max: number): Promise<readonly SharedNote[]> {
+    return (await deliveries.listProgress(this.#query, { queue, max })).reverse()
+  }
+
+  /** Fails a delivery. Resolves with undefined if the consumer no longer has the message. */
+  async fail(
+    queue: number,
+    claim: Claim,
+    failure: SharedFailure,
+  ): Promise<SharedOutcome | undefined> {
+    const failed = await deliveries.failDelivery(this.#query, {
+      ...this.#claimed(queue, claim),
+      ...failure,
+      detail: storableText(failure.detail),
+    })
+    await this.#removeReplaced(failed)
+    return failed.map(({ replaceKey: _, ...outcome }) => outcome)[0]
+  }
+
+  /**
+   * Promotes the messages whose delay is over, and reclaims the deliveries that timed out or that
+   * never reached a consumer.
+   */
+  async sweep(): Promise<SharedChanges> {
+    // Superseded messages are removed first, so that none of them becomes ready.
+    this.#onReplaced(await removeSuperseded(this.#query))
+    const { owner } = this.#deps
+    const returned = await this.#fetches.lost.recover((marks) =>
+      deliveries.returnLost(this.#query, { ...this.#scope, owner, marks }),
+    )
+    const failed = await deliveries.reclaimOverdue(this.#query, this.#scope)
+    const promoted = await deliveries.promoteDelayed(this.#query, this.#scope)
+    const resumed = await this.jobs.steps.wakeDue()
+    await this.#removeReplaced([...returned, ...failed])
+    const ready = [...returned, ...promoted].map(({ queue }) => queue)
+    return { failed, ready: [...new Set([...ready, ...resumed])] }
+  }
+
+  /**
+   * Removes any of these messages that were replaced while in flight. If this fails, a later poll
+   * removes them.
+   */
+  async #removeReplaced(left: readonly deliveries.LeftFlight[]): Promise<void> {
+    const keyed = left.filter(({ replaceKey }) => replaceKey !== null)
+    if (keyed.length === 0) return
+    const sent = {
+      queues: keyed.map(({ queue }) => queue),
+      keys: keyed.map(({ replaceKey }) => replaceKey as string),
+    }
+    this.#onReplaced(await removeSuperseded(this.#query, sent).catch(() => []))
+  }
+
+  #claimed(queue: number, claim: Claim): deliveries.Claimed {
+    return { ...claim, queue, owner: this.#deps.owner }
+  }
+
+  // --- waiting messages ---
+
+  /** Removes messages that have waited longer than their lifetime, and returns their number. */
+  async expire(queue: number, lifetimeSeconds: number): Promise<number> {
+    return (await backlog.expireMessages(this.#query, { ...this.#scope, queue, lifetimeSeconds }))
+      .length
+  }
+
+  /** Lists the waiting messages in the order of delivery, with the delayed ones last. */
+  peek(queue: number, max: number): Promise<readonly SharedWaiting[]> {
+    return backlog.peekMessages(this.#query, { ...this.#scope, queue, max })
+  }
+
+  /**
+   * Removes the waiting messages, delayed or not, and returns their number.
+   * @param sentUntil A time in Unix seconds. Messages that were sent later are kept.
+   */
+  async purge(queue: number, sentUntil?: number): Promise<number> {
+    let purged = 0
+    for (const purge of [backlog.purgeReady, backlog.purgeDelayed]) {
+      let count: number
+      do {
+        count = (await purge(this.#query, { queue, sentUntil }))[0]?.count ?? 0
+        purged += count
+      } while (count === backlog.PURGED_AT_ONCE)
+    }
+    return purged
+  }
+
+  /**
+   * Removes the messages with these ids that are waiting, delayed or not, and returns their number.
+   */
+  async removeWaiting(queue: number, ids: readonly string[]): Promise<number> {
+    return (await backlog.deleteWaiting(this.#query, { queue, ids })).length
+  }
+
+  /**
+   * Reserves ready messages for a move, even in a paused queue.
+   * @returns Their bodies, in the order of delivery.
+   */
+  async reserve(
+    queue: number,
+    max: number,
+    choice: SharedChoice,
+    seconds: number,
+  ): Promise<readonly string[]> {
+    const parameters = { ...choice, queue, max, seconds, mover: moverOf(choice.move) }
+    return (await backlog.reserveMessages(this.#query, parameters)).map(({ body }) => body)
+  }
+
+  /**
+   * Renews the reservations that {@link reserve} made for an unfinished move, and returns the
+   * reserved messages again.
+   */
+  async reservedFor(queue: number, move: string, seconds: number): Promise<readonly string[]> {
+    const parameters = { queue, seconds, mover: moverOf(move) }
+    return (await backlog.renewReservation(this.#query, parameters)).map(({ body }) => body)
+  }
+
+  /**
+   * Ends the reservations made by {@link reserve}. Messages that are not removed become ready
+   * again.
+   */
+  async settleReserved(
+    queue: number,
+    move: string,
+    ids: readonly string[],
+    isRemoved: boolean,
+  ): Promise<void> {
+    const settle = isRemoved ? backlog.deleteReserved : backlog.releaseReserved
+    await settle(this.#query, { queue, ids, mover: moverOf(move) })
+  }
+
+  // --- dead letters ---
+
+  /** Lists dead letters, oldest first. A `max` of null means all of them. */
+  letters(
+    queue: number,
+    max: number | null,
+    ids?: readonly string[],
+  ): Promise<readonly SharedLetter[]> {
+    return deadLetters.listLetters(this.#query, { queue, max, ids })
+  }
+
+  /** Lists all dead letters without their bodies. */
+  letterErrors(queue: number): Promise<readonly SharedLetterNote[]> {
+    return deadLetters.listLetterErrors(this.#query, { queue })
+  }
+
+  /** Removes dead letters that no move has reserved, and returns their number. */
+  async removeLetters(queue: number, ids: readonly string[]): Promise<number> {
+    return (await deadLetters.deleteLetters(this.#query, { queue, ids })).length
+  }
+
+  /**
+   * Reserves dead letters for a move, so that no other move on any node gets them.
+   * @returns The dead letters that were free, or were already reserved for the same move.
+   */
+  reserveLetters(
+    queue: number,
+    move: string,
+    ids: readonly string[],
+    seconds: number,
+  ): Promise<readonly SharedLetter[]> {
+    return deadLetters.reserveLetters(this.#query, { queue, ids, seconds, mover: moverOf(move) })
+  }
+
+  /**
+   * Ends the reservations made by {@link reserveLetters}. Dead letters that are not removed stay in
+   * the queue.
+   */
+  async settleLetters(
+    queue: number,
+    move: string,
+    ids: readonly string[],
+    isRemoved: boolean,
+  ): Promise<void> {
+    const settle = isRemoved ? deadLetters.deleteReservedLetters : deadLetters.releaseLetters
+    await settle(this.#query, { queue, ids, mover: moverOf(move) })
+  }
+
+  /** Adds a dead letter that comes from another queue. Does nothing if it already exists. */
+  async addLetter(
+    queue: number,
+    message: SharedMessage,
+    letter: Omit<SharedLetter, 'body'>,
+  ): Promise<void> {
+    const detail = storableText(letter.detail)
+    await deadLetters.insertLetter(this.#query, { ...letter, ...message, queue, detail })
+  }
+
+  /** Drops all but the newest dead letters, and returns how many it dropped. */
+  async trimLetters(queue: number, kept: number): Promise<number> {
+    return (await deadLetters.pruneLetters(this.#query, { queue, kept })).length
+  }
+
+  /**
+   * Turns dead letters back into messages, and returns their number. They never replace another
+   * message.
+   * @param ids The dead letters to redrive, or undefined for all of them.
+   */
+  async redrive(queue: number, max: number, ids: readonly string[] | undefined): Promise<number> {
+    return (await deadLetters.redriveLetters(this.#query, { queue, max, ids })).length
+  }
+}
+
+async function isOne(rows: Promise<readonly unknown[]>): Promise<boolean> {
+  return (await rows).length === 1
+}

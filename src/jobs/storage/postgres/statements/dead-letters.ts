@@ -1,0 +1,111 @@
+/**
+ * Statements about dead letters. A move reserves a dead letter by writing its name to `reporter`,
+ * and the end of the reservation to `reported`.
+ */
+
+import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
+import { statement } from '../../../../core/storage/postgres/statement.ts'
+import { OWN_DELIVERIES_MAX } from '../functions/fragments.ts'
+import type { SharedLetter, SharedLetterNote, SharedMessage } from '../shared-queue-store.ts'
+import type { MovedIds } from './backlog.ts'
+import { DEAD } from './message-states.ts'
+
+interface Selection {
+  readonly queue: number
+  /** Null means no limit. */
+  readonly max: number | null
+  /** Undefined selects every id. */
+  readonly ids: readonly string[] | undefined
+}
+
+const LETTER_COLUMNS = `body, reason, detail, attempt AS attempts,
+    to_json(consumers)::text AS consumers,
+    extract(epoch FROM died)::float8 AS "diedAt"`
+const UNRESERVED =
+  "NOT (coalesce(starts_with(reporter, '(operator) '), false) AND reported > now())"
+
+export const listLetters = statement<Selection, SharedLetter>(`
+  SELECT ${LETTER_COLUMNS}
+  FROM mpreg.message
+  WHERE queue = @queue AND ${DEAD} AND (@ids::text[] IS NULL OR name = ANY (@ids))
+  ORDER BY died, id
+  LIMIT @max`)
+
+export const listLetterErrors = statement<{ queue: number }, SharedLetterNote>(`
+  SELECT name AS id, reason, detail, extract(epoch FROM died)::float8 AS "diedAt"
+  FROM mpreg.message
+  WHERE queue = @queue AND ${DEAD}
+  ORDER BY died, id`)
+
+export const deleteLetters = statement<{ queue: number; ids: readonly string[] }>(`
+  DELETE FROM mpreg.message
+  WHERE queue = @queue AND name = ANY (@ids::text[]) AND ${DEAD}
+    AND ${UNRESERVED}
+  RETURNING id`)
+
+export const reserveLetters = statement<MovedIds & { seconds: number }, SharedLetter>(`
+  WITH reserved AS (
+    UPDATE mpreg.message
+    SET reporter = @mover::text, reported = now() + @seconds::float8 * interval '1 s'
+    WHERE queue = @queue AND name = ANY (@ids::text[]) AND ${DEAD}
+      AND (reporter = @mover::text OR ${UNRESERVED})
+    RETURNING ${LETTER_COLUMNS}, died, id)
+  SELECT * FROM reserved
+  ORDER BY died, id`)
+
+const RESERVED = `queue = @queue AND name = ANY (@ids::text[]) AND ${DEAD} AND reporter = @mover::text`
+
+export const deleteReservedLetters = statement<MovedIds>(`
+  DELETE FROM mpreg.message
+  WHERE ${RESERVED}`)
+
+export const releaseLetters = statement<MovedIds>(`
+  UPDATE mpreg.message SET reporter = NULL, reported = NULL
+  WHERE ${RESERVED}`)
+
+export const insertLetter = statement<SharedMessage & SharedLetter & { queue: number }>(`
+  INSERT INTO mpreg.message (
+    queue, name, topic, rank, key, fair_key, body, job_facts,
+    deliveries_max, pulled_for, pushed_for, attempt, reason, detail,
+    consumers, died)
+  VALUES (
+    @queue, @id, @topic, @rank, @key, @fairKey, @body, @jobFacts::jsonb,
+    @deliveriesMax, @pulledSeconds, @pushedSeconds, @attempts, @reason, @detail,
+    ARRAY(SELECT json_array_elements_text(@consumers::json)), to_timestamp(@diedAt::float8))
+  ON CONFLICT (queue, name) DO NOTHING`)
+
+export const pruneLetters = statement<{ queue: number; kept: number }>(`
+  DELETE FROM mpreg.message
+  WHERE id = ANY (ARRAY(
+    SELECT id FROM mpreg.message
+    WHERE queue = @queue AND ${DEAD}
+    ORDER BY died DESC, id DESC
+    OFFSET @kept
+    FOR UPDATE SKIP LOCKED))
+  RETURNING id`)
+
+/**
+ * Redrives dead letters. Each gets a new `id`, which puts it at the end of its queue. A job loses
+ * the deliveries that it has got by being told to wait.
+ */
+export const redriveLetters = statement<Selection>(`
+  WITH chosen AS MATERIALIZED (
+    SELECT id FROM mpreg.message
+    WHERE queue = @queue AND ${DEAD} AND NOT is_replaced
+      AND ${UNRESERVED}
+      AND (@ids::text[] IS NULL OR name = ANY (@ids))
+    ORDER BY died, id
+    LIMIT @max
+    FOR UPDATE SKIP LOCKED),
+  back AS MATERIALIZED (SELECT id, nextval('mpreg.message_id_seq') AS new_id FROM chosen)
+  UPDATE mpreg.message m
+  SET id = back.new_id, first_id = coalesce(m.first_id, m.id), sent = now(), attempt = 0,
+      died = NULL, reason = NULL, detail = NULL, consumers = NULL, postponed = NULL,
+      rank = CASE (SELECT config::json->>'queue_type' FROM mpreg.queue WHERE number = @queue)
+        WHEN 'priority' THEN coalesce(mpreg.message_option(m.body, 'priority'), 0)
+        ELSE 0
+      END,
+      deliveries_max = CASE WHEN NOT starts_with(m.body, '[ ') THEN m.deliveries_max ELSE ${OWN_DELIVERIES_MAX} END
+  FROM back
+  WHERE ${lookedUp('m.id', 'back.id')}
+  RETURNING m.id`)

@@ -1,0 +1,236 @@
+/** Statements about messages that are in flight, and about deadlines that have passed. */
+
+import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
+import { statement } from '../../../../core/storage/postgres/statement.ts'
+import { JOB_PROGRESS_KEPT } from '../../../wire/index.ts'
+import { JOB_PARTS, JOB_POSTPONED_SECONDS } from '../../job-table.ts'
+import { REPLACED_GRACE } from '../key-schema.ts'
+import type {
+  Claim,
+  SharedFailure,
+  SharedHeld,
+  SharedNote,
+  SharedOutcome,
+} from '../shared-queue-store.ts'
+import { IN_FLIGHT } from './message-states.ts'
+import { type Bounds, locked, TIMED } from './spans.ts'
+
+/** One statement changes at most this many overdue messages of each queue. */
+const OVERDUE_AT_ONCE = 1_000
+
+export interface Claimed extends Claim {
+  readonly queue: number
+  /** The id of this run of this node. */
+  readonly owner: string
+}
+
+/** A message whose delivery has ended without an acknowledgement. */
+export interface LeftFlight {
+  readonly queue: number
+  readonly replaceKey: string | null
+}
+
+/**
+ * Matches a message whose consumer still has time, even if no poll has ended a late delivery yet.
+ * `coalesce` keeps the planner from searching by deadline instead of by name.
+ */
+const CLAIMED = `m.queue = @queue AND m.name = @id
+    AND m.consumers IS NOT NULL AND coalesce(m.due > now(), false)
+    AND (@attempt::integer IS NULL OR m.attempt = @attempt)
+    AND (@token::text IS NULL OR m.token = @token)
+    AND CASE
+      WHEN @consumer::text IS NULL THEN m.consumers = '{}' AND m.owner = @owner::text
+      ELSE @consumer = ANY (m.consumers)
+    END`
+
+export const TIMEOUT_SECONDS =
+  "CASE WHEN m.consumers = '{}' THEN m.pushed_for ELSE m.pulled_for END"
+
+/** Exponential back-off. Half of it is jitter, so that messages that failed together spread out. */
+const BACKOFF_SECONDS = `CASE
+      WHEN (q.config::json->>'retry_backoff_seconds')::float8 > 0
+      THEN (0.5 + random() / 2) * least(
+        (q.config::json->>'retry_backoff_max_seconds')::float8,
+        (q.config::json->>'retry_backoff_seconds')::float8 * 2 ^ least(m.attempt - 1, 30))
+      ELSE 0
+    END`
+
+/**
+ * A message that was replaced in flight must not become ready when its delivery ends. It is delayed
+ * instead, and the node that ended the delivery deletes it next.
+ */
+const DUE_IF_REPLACED = `CASE WHEN m.is_replaced THEN now() + ${REPLACED_GRACE} END`
+
+/** The mark keeps a late or repeated statement from touching a later delivery of a message. */
+const MARKED = 'owner = @owner::text AND reporter = ANY (@marks::text[])'
+
+interface Marked {
+  readonly owner: string
+  readonly marks: readonly string[]
+}
+
+/** Returns messages that these fetches of this node have taken, and that no handler got. */
+const returnMarked = (condition: string): string => `
+  UPDATE mpreg.message m
+  SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = ${DUE_IF_REPLACED}
+  WHERE ${condition}
+    AND ${MARKED} AND consumers IS NOT NULL AND died IS NULL AND deliveries_max > 0
+  RETURNING queue, replace_key AS "replaceKey"`
+
+export const returnUndelivered = statement<
+  Marked & { queue: number; ids: readonly string[] },
+  LeftFlight
+>(returnMarked('queue = @queue AND name = ANY (@ids::text[])'))
+
+export const returnLost = statement<Marked & Sweep, LeftFlight>(
+  returnMarked(`id = ANY (ARRAY(
+      SELECT lost.id
+      FROM mpreg.queue q, LATERAL (
+        SELECT id FROM mpreg.message
+        WHERE queue = q.number AND ${TIMED} AND ${MARKED}
+        OFFSET 0) lost
+      WHERE q.cluster = @cluster))`),
+)
+
+export const releaseMessage = statement<Claimed, LeftFlight>(`
+  UPDATE mpreg.message m
+  SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = ${DUE_IF_REPLACED}
+  WHERE ${CLAIMED}
+    AND m.deliveries_max > 0
+  RETURNING m.queue, m.replace_key AS "replaceKey"`)
+
+export const extendDeadline = statement<Claimed & { seconds: number | undefined }>(`
+  UPDATE mpreg.message m
+  SET due = greatest(
+    m.due,
+    now() + coalesce(@seconds::float8, ${TIMEOUT_SECONDS}) * interval '1 s')
+  WHERE ${CLAIMED}
+  RETURNING m.id`)
+
+export const listHeld = statement<{ queue: number; consumer: string; max: number }, SharedHeld>(`
+  SELECT name AS id, attempt, attempt >= deliveries_max AS "isLast"
+  FROM mpreg.message
+  WHERE queue = @queue AND due IS NOT NULL AND @consumer::text = ANY (consumers) AND died IS NULL
+  ORDER BY due
+  LIMIT @max`)
+
+/** A job keeps its latest reports. The statement returns whether the message is a job. */
+export const recordProgress = statement<
+  Claimed & { reporter: string; progress: string },
+  { isJob: boolean }
+>(`
+  WITH noted AS (
+    UPDATE mpreg.message m
+    SET progress = @progress::text, reporter = @reporter::text, reported = clock_timestamp()
+    WHERE ${CLAIMED}
+    RETURNING m.id),
+  kept AS (
+    UPDATE mpreg.job
+    SET progress = progress[greatest(1, cardinality(progress) + 2 - ${JOB_PROGRESS_KEPT}):] || @progress::text,
+        progress_count = progress_count + 1
+    WHERE queue = @queue AND name = @id AND state = 'queued' AND EXISTS (SELECT FROM noted)
+    RETURNING name)
+  SELECT EXISTS (SELECT FROM kept) AS "isJob" FROM noted`)
+
+export const listProgress = statement<{ queue: number; max: number }, SharedNote>(`
+  SELECT name AS id, reporter AS consumer, attempt, progress,
+    extract(epoch FROM reported)::float8 AS "reportedAt"
+  FROM mpreg.message
+  WHERE queue = @queue AND ${IN_FLIGHT} AND progress IS NOT NULL
+  ORDER BY reported DESC
+  LIMIT @max`)
+
+/**
+ * Continues a statement whose table `failure` has a row for each failed delivery. The message
+ * becomes a dead letter if it `dies`, and otherwise is delivered again after `wait` seconds.
+ */
+const APPLY_FAILURES = `
+  cancelled AS (
+    DELETE FROM mpreg.message m
+    USING failure f
+    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max = 0
+    RETURNING m.queue, m.name),
+  failed AS (
+    UPDATE mpreg.message m
+    SET owner = NULL,
+        deliveries_max = f.deliveries_max,
+        postponed = coalesce(m.postponed, CASE WHEN f.deliveries_max > m.deliveries_max THEN now() END),
+        died = CASE WHEN f.dies THEN now() END,
+        reason = CASE WHEN f.dies THEN f.reason END,
+        detail = coalesce(f.detail, CASE WHEN NOT f.dies THEN f.reason END),
+        consumers = CASE WHEN f.dies THEN f.consumers END,
+        due = CASE WHEN NOT f.dies THEN coalesce(
+          ${DUE_IF_REPLACED},
+          CASE WHEN f.wait > 0 THEN now() + f.wait * interval '1 s' END)
+        END
+    FROM failure f
+    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max > 0
+    RETURNING m.queue, m.name, f.dies, m.replace_key)
+  SELECT queue, name AS id, dies AS "isDead", false AS "isCancelled", replace_key AS "replaceKey"
+  FROM failed
+  UNION ALL
+  SELECT queue, name, false, true, NULL
+  FROM cancelled`
+
+/** The stored error gets the same time as the entry that a trigger adds to the log of attempts. */
+export const failDelivery = statement<Claimed & SharedFailure, SharedOutcome & LeftFlight>(`
+  WITH failure AS MATERIALIZED (
+    SELECT m.id, allowed AS deliveries_max, m.attempt,
+      NOT @requeue::boolean OR m.attempt >= allowed AS dies,
+      @reason::text AS reason,
+      @detail::text AS detail,
+      coalesce(@consumers::text[], m.consumers) AS consumers,
+      coalesce(@delaySeconds::float8, ${BACKOFF_SECONDS}) AS wait
+    FROM mpreg.message m
+    JOIN mpreg.queue q ON q.number = m.queue,
+    LATERAL (SELECT m.deliveries_max + (@isPostponed::boolean IS TRUE
+      AND coalesce(m.postponed, now()) > now() - interval '${JOB_POSTPONED_SECONDS} s'
+      AND m.deliveries_max > 1 AND starts_with(m.body, '[ '))::integer AS allowed) postponement
+    WHERE ${CLAIMED}
+    FOR UPDATE OF m),
+  thrown AS (
+    INSERT INTO mpreg.job_part (queue, job, name, value)
+    SELECT j.queue, j.name, '${JOB_PARTS.error}', format('{"attempt":%s,"ended_at":%s,"error":%s}',
+      f.attempt, to_jsonb(date_part('epoch', now())), @errorJson::text)
+    FROM failure f, mpreg.job j
+    WHERE @errorJson IS NOT NULL AND f.deliveries_max > 0 AND j.queue = @queue AND j.name = @id
+    ON CONFLICT (queue, job, name) DO UPDATE SET value = excluded.value),
+  ${APPLY_FAILURES}`)
+
+type Sweep = Bounds & { readonly cluster: string }
+
+/** Locks the overdue messages of the queue `q` that meet the condition, as the table `m`. */
+const lockOverdue = (condition: string, columns: string): string => `LATERAL (
+      SELECT locked.*
+      FROM (
+          SELECT ctid AS tid FROM mpreg.message
+          WHERE queue = q.number AND ${TIMED} AND due <= now() AND ${condition}) overdue,
+        ${locked('overdue.tid', `due <= now() AND ${condition}`, columns)}
+      LIMIT ${OVERDUE_AT_ONCE}) m`
+
+/**
+ * Fails the deliveries that no consumer acknowledged in time. Deliveries of a dead replica have no
+ * owner, and are retried without back-off because they have already waited.
+ */
+export const reclaimOverdue = statement<Sweep, SharedOutcome & LeftFlight>(`
+  WITH failure AS MATERIALIZED (
+    SELECT m.id, m.deliveries_max,
+      m.attempt >= m.deliveries_max AS dies,
+      'Max retries exceeded' AS reason,
+      'nobody acknowledged it in time' AS detail,
+      m.consumers,
+      CASE WHEN m.owner IS NULL THEN 0 ELSE ${BACKOFF_SECONDS} END AS wait
+    FROM mpreg.queue q
+    CROSS JOIN ${lockOverdue('consumers IS NOT NULL', 'id, attempt, deliveries_max, consumers, owner')}
+    WHERE q.cluster = @cluster),
+  ${APPLY_FAILURES}`)
+
+/** Marks delayed messages as ready once their delay is over. */
+export const promoteDelayed = statement<Sweep, { queue: number }>(`
+  UPDATE mpreg.message SET due = NULL
+  WHERE id = ANY (ARRAY(
+    SELECT m.id
+    FROM mpreg.queue q
+    CROSS JOIN ${lockOverdue('consumers IS NULL AND NOT is_replaced', 'id')}
+    WHERE q.cluster = @cluster))
+  RETURNING queue`)

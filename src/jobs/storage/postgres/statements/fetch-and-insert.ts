@@ -1,0 +1,87 @@
+/** The fetch that also inserts new messages, and delivers those for which it still has room. */
+import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
+import { SETTLING, type Settling } from './acknowledge.ts'
+import { batchOf } from './batches.ts'
+import { consumerAt, DELIVER, type Fetch, type Fetched, lockNext, SETTLED_ROW } from './fetch.ts'
+import { NEW_MESSAGES, type NewMessages } from './insert.ts'
+
+export interface Offered extends NewMessages {
+  /** The places of the messages in the order of delivery, from 1, unless that is their order. */
+  readonly turns: readonly number[] | undefined
+  /** These two columns are only for messages whose senders have chosen their ids. */
+  readonly repeatKey?: readonly (string | null)[]
+  readonly repeatSeconds?: readonly (number | null)[]
+}
+
+const NAMES = Object.keys(NEW_MESSAGES).join(', ')
+const WITH_KEYS = {
+  ...NEW_MESSAGES,
+  repeat_key: '@repeatKey text',
+  repeat_seconds: '@repeatSeconds float8',
+}
+
+/**
+ * The senders must not wait for a lock on an acknowledged message. Nor must the consumers wait for
+ * an application's open transaction that has sent the same id.
+ */
+const LIMIT_WAITS = "(SELECT set_config('lock_timeout', '20ms', true)) IS NOT NULL"
+
+const ARE_IDS_FREE = `${LIMIT_WAITS} AND NOT EXISTS (
+      SELECT FROM sent
+      WHERE repeat_key IS NOT NULL AND coalesce(
+        (SELECT true FROM mpreg.fingerprint WHERE queue = @queue AND text = sent.repeat_key),
+        (SELECT true FROM mpreg.message WHERE queue = @queue AND name = sent.name),
+        (SELECT true FROM mpreg.job WHERE queue = @queue AND name = sent.name)))`
+
+const REMEMBER_IDS = `
+  remembered AS (
+    INSERT INTO mpreg.fingerprint (queue, text, message, ends)
+    SELECT @queue, repeat_key, name, now() + repeat_seconds * interval '1 s'
+    FROM room, sent
+    WHERE is_free AND repeat_key IS NOT NULL),`
+
+/**
+ * The row with the place -1 has the number of delivered messages as `attempt`, and the time in Unix
+ * seconds as `wait`. The number is -1 if nothing was inserted, because a chosen id is known.
+ */
+const build = (hasIds: boolean, settling?: Settling): Statement<Fetch & Offered, Fetched> =>
+  statement(`
+  WITH ${settling === undefined ? '' : `${SETTLING[settling]},`}
+  next AS (${lockNext('@max::bigint', false)}),
+  ${DELIVER},
+  sent AS (
+    SELECT *, coalesce((@turns::integer[])[place], place) AS turn
+    FROM ${batchOf(hasIds ? WITH_KEYS : NEW_MESSAGES)} batch),
+  room AS MATERIALIZED (
+    SELECT count(*) AS found, ${hasIds ? ARE_IDS_FREE : 'true'} AS is_free,
+      CASE WHEN (SELECT paused FROM mpreg.queue WHERE number = @queue) THEN 0
+        ELSE @max - count(*) END AS places
+    FROM next),${hasIds ? REMEMBER_IDS : ''}
+  added AS (
+    INSERT INTO mpreg.message (queue, ${NAMES}, attempt, owner, reporter, token, consumers, due)
+    SELECT @queue, ${NAMES}, (turn <= places)::integer,
+      CASE WHEN turn <= places THEN @owner::text END,
+      CASE WHEN turn <= places THEN @mark::text END,
+      CASE WHEN turn <= places THEN @mark::text END,
+      CASE WHEN turn <= places THEN ${consumerAt('found + turn')} END,
+      CASE WHEN turn <= places THEN now() + pulled_for * interval '1 s' END
+    FROM room, sent
+    WHERE is_free
+    ORDER BY place)
+  ${settling === undefined ? '' : `${SETTLED_ROW} WHERE ${LIMIT_WAITS} UNION ALL`}
+  SELECT -1 AS place,
+    CASE WHEN is_free THEN least(places, cardinality(@newIds))::integer ELSE -1 END AS attempt,
+    '' AS body, false AS "hasKey", date_part('epoch', now()) AS wait
+  FROM room
+  UNION ALL
+  SELECT place, attempt, body, "hasKey", 0 FROM taken
+  ORDER BY place`)
+
+const variantsFor = (hasIds: boolean) => ({
+  alone: build(hasIds),
+  acknowledge: build(hasIds, 'acknowledge'),
+  complete: build(hasIds, 'complete'),
+})
+
+export const fetchAndInsert = variantsFor(false)
+export const fetchAndInsertWithIds = variantsFor(true)

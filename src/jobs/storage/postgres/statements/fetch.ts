@@ -1,0 +1,189 @@
+/** Statements that hand ready messages to consumers. */
+
+import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
+import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
+import { inSlotStages } from '../job-slots.ts'
+import type { SharedTaken } from '../shared-queue-store.ts'
+import { type Claims, SETTLING, type Settling } from './acknowledge.ts'
+import { READY } from './message-states.ts'
+import { locked, readyIn } from './spans.ts'
+
+/**
+ * If the first messages are blocked by their order key, a fetch examines this many further
+ * messages.
+ */
+const LOOK_AHEAD = 1_000
+
+export interface Fetch {
+  readonly queue: number
+  /** The spans that may have ready messages, as JSON text. */
+  readonly spans: string
+  readonly max: number
+  /**
+   * The consumer of each message, or null if subscribers of this node get them all. Except in a
+   * fair queue, the last one also gets all further messages.
+   */
+  readonly consumers: readonly string[] | null
+  /** Regular expressions, one of which the topic must match. Null means any topic. */
+  readonly topics: readonly string[] | null
+  readonly lifetimeSeconds: number | null
+  readonly owner: string
+  /** Identifies this fetch. It stays in the column `reporter` until the first progress report. */
+  readonly mark: string
+  readonly perSecond: number | null
+  readonly keyPerSecond: number | null | undefined
+  readonly keyInFlight: number | null | undefined
+}
+
+/**
+ * A fetched message. A rate-limited fetch that finds no message returns one row in which only
+ * `wait` is set.
+ */
+export interface Fetched extends SharedTaken {
+  readonly place: number | null
+  readonly hasKey: boolean | null
+  /** The seconds until the rate allows another delivery. */
+  readonly wait: number
+}
+
+const WANTED = `(@topics::text[] IS NULL OR topic || '.' ~ ANY (@topics))
+      AND (@lifetimeSeconds::float8 IS NULL OR sent > now() - @lifetimeSeconds * interval '1 s')`
+
+/**
+ * The condition that no other message with the order key of candidate `c` has started or comes
+ * before it.
+ */
+const FIRST_OF_KEY = `(
+      c.key IS NULL
+      OR c.attempt > 0
+      OR NOT EXISTS (
+        SELECT FROM mpreg.message
+        WHERE queue = @queue AND key = c.key AND attempt > 0 AND died IS NULL)
+      AND NOT EXISTS (
+        SELECT FROM mpreg.message e
+        WHERE queue = @queue AND ${READY} AND ${WANTED}
+          AND e.key = c.key
+          AND (e.rank > c.rank OR e.rank = c.rank AND e.id < c.id)))`
+
+/**
+ * Locks the next messages. An entire backlog may be blocked by one order key, so a queue with keys
+ * examines only its front.
+ */
+export const lockNext = (limit: string, hasKeys: boolean): string => `
+    SELECT locked.id
+    FROM (
+      SELECT ready.*
+      FROM ${readyIn('@queue', '@spans::jsonb', 'ctid AS tid, id, rank, key, attempt, topic, sent')}
+      WHERE NOT (SELECT paused FROM mpreg.queue WHERE number = @queue) AND ${WANTED}
+      ${hasKeys ? `LIMIT @max::bigint + ${LOOK_AHEAD}` : ''}) c,
+    ${locked('c.tid', `${READY} AND ${FIRST_OF_KEY}`)}
+    LIMIT ${limit}`
+
+export const consumerAt = (place: string): string =>
+  `ARRAY[(@consumers::text[])[least(${place}, cardinality(@consumers))]]`
+
+/** Continues a statement whose table `next` has the ids of the locked messages. */
+export const DELIVER = `
+  placed AS (SELECT id, row_number() OVER () AS place FROM next),
+  taken AS (
+    UPDATE mpreg.message m
+    SET attempt = m.attempt + 1,
+        owner = @owner::text,
+        progress = NULL,
+        reporter = @mark::text,
+        token = @mark::text,
+        consumers = CASE
+          WHEN @consumers::text[] IS NULL THEN '{}'::text[]
+          ELSE ${consumerAt('place')}
+        END,
+        due = now() + interval '1 s' * CASE
+          WHEN @consumers::text[] IS NULL THEN m.pushed_for
+          ELSE m.pulled_for
+        END
+    FROM placed
+    WHERE ${lookedUp('m.id', 'placed.id')}
+    RETURNING place, m.attempt, m.body, m.key IS NOT NULL AS "hasKey")`
+
+const unlimited = (hasKeys: boolean): Statement<Fetch, Fetched> =>
+  statement(`
+  WITH next AS (${lockNext('@max::bigint', hasKeys)}),
+  ${DELIVER}
+  SELECT place, attempt, body, "hasKey", 0::float8 AS wait
+  FROM taken
+  ORDER BY place`)
+
+/**
+ * Locks the queue's row, so that nodes fetch one after another. Timers fire late, so the rate may
+ * catch up by 20 ms.
+ */
+const rateLimited = (hasKeys: boolean): Statement<Fetch, Fetched> =>
+  statement(`
+  WITH pace AS MATERIALIZED (
+    SELECT start,
+      CASE
+        WHEN start > clock THEN 0
+        ELSE floor(extract(epoch FROM clock - start) * @perSecond::float8)::bigint + 1
+      END AS allowed
+    FROM (
+      SELECT greatest(paced, clock_timestamp() - interval '20 ms') AS start,
+        clock_timestamp() AS clock
+      FROM mpreg.queue
+      WHERE number = @queue
+      FOR NO KEY UPDATE) q),
+  next AS (${lockNext('(SELECT least(@max::bigint, allowed) FROM pace)', hasKeys)}),
+  ${DELIVER},
+  moved AS (
+    UPDATE mpreg.queue
+    SET paced = pace.start + (SELECT count(*) FROM taken) * (interval '1 s' / @perSecond)
+    FROM pace
+    WHERE number = @queue AND EXISTS (SELECT FROM taken)
+    RETURNING paced)
+  SELECT place, attempt, body, "hasKey",
+    greatest(0, extract(epoch FROM coalesce((SELECT paced FROM moved), start) - clock_timestamp()))
+      ::float8 AS wait
+  FROM pace
+  LEFT JOIN taken ON true
+  ORDER BY place`)
+
+/** This row comes first. Its `body` is the value of the table `settled`. */
+export const SETTLED_ROW = `
+  SELECT -2 AS place, 0 AS attempt, body, false AS "hasKey", 0::float8 AS wait FROM settled`
+
+const afterSettling = (settling: Settling): Statement<Fetch & Claims, Fetched> =>
+  statement(`
+  WITH ${SETTLING[settling]},
+  next AS (${lockNext('@max::bigint', false)}),
+  ${DELIVER}
+  ${SETTLED_ROW}
+  UNION ALL
+  SELECT place, attempt, body, "hasKey", 0 FROM taken
+  ORDER BY place`)
+
+export const settleAndFetch = {
+  acknowledge: afterSettling('acknowledge'),
+  complete: afterSettling('complete'),
+} as const
+export const fetchMessages = unlimited(false)
+export const fetchKeyedMessages = unlimited(true)
+export const fetchAtRate = rateLimited(false)
+export const fetchKeyedAtRate = rateLimited(true)
+
+export const fetchCancelling = statement<Fetch, Fetched>(`
+  WITH next AS (
+    SELECT locked.id
+    FROM (SELECT name FROM ${inSlotStages('@queue', "'cancelling'")} OFFSET 0) j,
+    LATERAL (SELECT ctid AS tid FROM mpreg.message WHERE queue = @queue AND name = j.name LIMIT 1) c,
+    ${locked('c.tid', `${READY} AND key IS NULL AND ${WANTED}`)}
+    WHERE NOT (SELECT paused FROM mpreg.queue WHERE number = @queue)
+    LIMIT @max::bigint),
+  ${DELIVER}
+  SELECT place, attempt, body, "hasKey", 0::float8 AS wait
+  FROM taken
+  ORDER BY place`)
+
+/** The function serves the keys of a fair queue in turn. */
+export const fetchFairly = statement<Fetch, Fetched>(`
+  SELECT * FROM mpreg.take_in_turn(
+    @queue, @max, @consumers, @topics, @lifetimeSeconds, @owner::text || ' ' || @mark::text,
+    @perSecond, @keyPerSecond, @keyInFlight)
+  ORDER BY place`)

@@ -1,0 +1,156 @@
+/** Statements that add messages in bulk. */
+
+import { statement } from '../../../../core/storage/postgres/statement.ts'
+import { REPLACEABLE, UNDELIVERED } from '../key-schema.ts'
+import type { SharedAdded, SharedMessage } from '../shared-queue-store.ts'
+import { batchOf, column, jsonTexts } from './batches.ts'
+
+type Columns = Readonly<Record<string, unknown>>
+
+export interface Inserted {
+  readonly queue: number
+  readonly name: string
+  /**
+   * If true, this row is not an added message, but one that was removed because an added message
+   * replaced it.
+   */
+  readonly isReplaced?: boolean
+}
+
+/** The columns that every new message has, and that {@link columnsOf} gives. */
+export const NEW_MESSAGES = {
+  name: '@newIds text',
+  topic: '@newTopics text',
+  rank: '@ranks bigint',
+  body: '@bodies json text',
+  deliveries_max: '@deliveriesMax integer',
+  pulled_for: '@pulledSeconds float8',
+  pushed_for: '@pushedSeconds float8',
+  job_facts: '@jobFacts jsonb',
+} as const
+
+export type NewMessages = ReturnType<typeof columnsOf>
+
+export function columnsOf(messages: readonly SharedMessage[]) {
+  return {
+    newIds: messages.map(({ id }) => id),
+    newTopics: column(messages, ({ topic }) => topic),
+    ranks: column(messages, ({ rank }) => rank),
+    bodies: jsonTexts(messages.map(({ body }) => body)),
+    deliveriesMax: column(messages, ({ deliveriesMax }) => deliveriesMax),
+    pulledSeconds: column(messages, ({ pulledSeconds }) => pulledSeconds),
+    pushedSeconds: column(messages, ({ pushedSeconds }) => pushedSeconds),
+    jobFacts: column(messages, ({ jobFacts }) => jobFacts && JSON.stringify(jobFacts)),
+  }
+}
+
+const STORED = { ...NEW_MESSAGES, queue: '@queue integer', key: '@key text' }
+const SENT = { ...STORED, delay: '@delaySeconds float8' }
+const NAMES = Object.keys(STORED).join(', ')
+const DUE = "CASE WHEN delay > 0 THEN now() + delay * interval '1 s' END"
+
+/**
+ * Adds messages that have no fingerprint, repeat key, fair key or replace key. Their ids have just
+ * been generated, so it saves the check for a conflict, and fails as a whole if there is one.
+ */
+export const insertPlain = statement<Columns>(`
+  INSERT INTO mpreg.message (${NAMES}, due)
+  SELECT ${NAMES}, ${DUE}
+  FROM ${batchOf(SENT)} s
+  ORDER BY place`)
+
+/**
+ * Adds each message whose fingerprint and repeat key are new, and removes the messages that it
+ * replaces. A message that is not added leaves no fingerprint, because otherwise a retry would be
+ * told that it is already stored.
+ */
+export const insertChecked = statement<Columns, Inserted>(`
+  WITH s AS (
+    SELECT *
+    FROM ${batchOf({
+      ...SENT,
+      fingerprint: '@fingerprint text',
+      fingerprint_seconds: '@fingerprintSeconds float8',
+      repeat_key: '@repeatKey text',
+      repeat_seconds: '@repeatSeconds float8',
+      fair_key: '@fairKey text',
+      replace_key: '@replaceKey text',
+      must_replace: '@mustReplace boolean',
+    })} s
+    WHERE NOT EXISTS (
+        SELECT FROM mpreg.fingerprint f
+        WHERE f.queue = s.queue AND f.text IN (s.fingerprint, s.repeat_key)
+          AND coalesce(f.ends > now(), false)
+        OFFSET 0)
+      AND NOT EXISTS (
+        SELECT FROM mpreg.message m WHERE m.queue = s.queue AND m.name = s.name OFFSET 0)
+      AND (NOT must_replace OR EXISTS (
+        SELECT FROM mpreg.message m
+        WHERE m.queue + 0 = s.queue AND m.replace_key = s.replace_key AND ${REPLACEABLE}))
+      AND (SELECT set_config('lock_timeout', @lockTimeout::text, true)) IS NOT NULL),
+  fresh AS (
+    INSERT INTO mpreg.fingerprint AS f (queue, text, message, ends)
+    SELECT queue, text, name, now() + seconds * interval '1 s'
+    FROM s,
+      LATERAL (VALUES (fingerprint, fingerprint_seconds), (repeat_key, repeat_seconds))
+        AS v (text, seconds)
+    WHERE text IS NOT NULL
+    ON CONFLICT (queue, text) DO UPDATE SET message = excluded.message, ends = excluded.ends
+    WHERE f.ends <= now()
+    RETURNING f.queue, f.text),
+  added AS (
+    INSERT INTO mpreg.message (${NAMES}, fair_key, replace_key, due)
+    SELECT ${NAMES}, fair_key, replace_key, ${DUE}
+    FROM s
+    WHERE CASE (
+        SELECT count(*) FROM fresh WHERE fresh.queue = s.queue AND text IN (fingerprint, repeat_key))
+      WHEN num_nonnulls(fingerprint, repeat_key) THEN true
+      WHEN 0 THEN false
+      -- Another node was faster with one of the two. Dividing by zero undoes the whole statement,
+      -- and the caller runs it again.
+      ELSE 1 / (num_nonnulls(fingerprint, repeat_key) - 2) = 1
+    END
+    ORDER BY place
+    ON CONFLICT (queue, name) DO NOTHING
+    RETURNING queue, name, replace_key),
+  -- This waits for no lock, so an open transaction that replaces a message delays no node. A locked
+  -- message is being delivered, or being replaced by another sender.
+  replaced AS (
+    DELETE FROM mpreg.message
+    WHERE id = ANY (ARRAY(
+      SELECT id FROM mpreg.message
+      WHERE id = ANY (ARRAY(
+          SELECT m.id
+          FROM added a,
+            LATERAL (
+              SELECT id FROM mpreg.message
+              WHERE queue + 0 = a.queue AND replace_key = a.replace_key AND ${REPLACEABLE}
+              ORDER BY -id
+              OFFSET 0) m
+          WHERE a.replace_key IS NOT NULL))
+        AND ${UNDELIVERED}
+      FOR UPDATE SKIP LOCKED))
+    RETURNING queue, name)
+  SELECT queue, name, false AS "isReplaced" FROM added
+  UNION ALL
+  SELECT queue, name, true FROM replaced`)
+
+/** Finds the existing message that caused a new one to be rejected as a duplicate or a repeat. */
+export const findOriginal = statement<
+  { queue: number; fingerprint: string | undefined; repeatKey: string | undefined },
+  SharedAdded
+>(`
+  SELECT message AS id, false AS "isNew", text IS NOT DISTINCT FROM @repeatKey::text AS "isRepeated"
+  FROM mpreg.fingerprint
+  WHERE queue = @queue AND text IN (@fingerprint::text, @repeatKey) AND ends > now()
+  ORDER BY text = @repeatKey DESC NULLS LAST
+  LIMIT 1`)
+
+export const findFingerprints = statement<
+  { queue: number; texts: readonly string[] },
+  { text: string; message: string }
+>(`
+  SELECT f.text, f.message
+  FROM unnest(@texts::text[]) AS k (text),
+    LATERAL (SELECT * FROM mpreg.fingerprint WHERE queue = @queue AND text = k.text LIMIT 1) f
+  WHERE f.ends > now()`)

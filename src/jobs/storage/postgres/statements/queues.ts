@@ -1,0 +1,221 @@
+/** Statements about queues as a whole: their definitions, routes, schedules and statistics. */
+
+import { statement } from '../../../../core/storage/postgres/statement.ts'
+import { HELD, inSlotStages } from '../job-slots.ts'
+import type {
+  SharedQueueDefinition,
+  SharedQueueState,
+  SharedSchedule,
+  SharedService,
+} from '../shared-queue-store.ts'
+import { DEAD } from './message-states.ts'
+import { type Bounds, readyIn, spansOf, TIMED } from './spans.ts'
+
+const PRUNED_AT_ONCE = 100_000
+/** Deliveries are counted in periods of this length, and the last hour is shown. */
+const PERIOD_SECONDS = 600
+
+interface Named {
+  readonly cluster: string
+  readonly name: string
+}
+interface Tick {
+  readonly queue: number
+  readonly name: string
+  readonly dueMs: number
+}
+
+const DEFINITION = `number, id::text AS id, name, config,
+    first_config AS "firstConfig",
+    paused AS "isPaused"`
+
+const STATES = `
+  SELECT ${DEFINITION},
+    routes::text AS routes,
+    shares::text AS shares,
+    in_flight AS "inFlight",
+    delayed,
+    delayed + (SELECT count(*) FROM ${readyIn('q.number', spansOf('q.number'), 'id')}) AS waiting,
+    (SELECT count(*) FROM mpreg.message WHERE queue = q.number AND ${DEAD}) AS dead,
+    (SELECT count(*) FROM ${inSlotStages('q.number', HELD)}) AS held,
+    EXISTS (SELECT FROM ${inSlotStages('q.number', "'cancelling'")}) AS "hasCancelling",
+    (
+      SELECT coalesce(
+        json_agg(
+          json_build_object('name', s.name, 'dueMs', due, 'body', body, 'isPaused', s.paused)
+          ORDER BY s.name),
+        '[]')::text
+      FROM mpreg.schedule s
+      WHERE queue = q.number
+    ) AS schedules,
+    extract(epoch FROM clock_timestamp())::float8 * 1000 AS "nowMs"
+  FROM mpreg.queue q,
+    LATERAL (
+      SELECT count(consumers) AS in_flight, count(*) - count(consumers) AS delayed
+      FROM mpreg.message
+      WHERE queue = q.number AND ${TIMED}
+    ) timed`
+
+export const listQueues = statement<
+  Bounds & { cluster: string; queue: number | undefined },
+  SharedQueueState
+>(`${STATES}
+  WHERE cluster = @cluster AND (@queue::integer IS NULL OR number = @queue)
+  ORDER BY number`)
+
+export const findQueue = statement<Bounds & Named, SharedQueueState & { blocked: number }>(`
+  SELECT *, (SELECT count(*) FROM mpreg.job WHERE queue = number AND state = 'blocked') AS blocked
+  FROM (${STATES}
+    WHERE cluster = @cluster AND name = @name) named`)
+
+export const findDefinition = statement<Named, SharedQueueDefinition>(`
+  SELECT ${DEFINITION}
+  FROM mpreg.queue
+  WHERE cluster = @cluster AND name = @name`)
+
+export const listQueueNames = statement<{ cluster: string }, { name: string }>(`
+  SELECT name FROM mpreg.queue
+  WHERE cluster = @cluster
+  ORDER BY name`)
+
+/** Lists a few of the clusters that have queues, beginning with the given one. */
+export const listClusters = statement<{ cluster: string }, { cluster: string }>(`
+  SELECT cluster FROM mpreg.queue
+  GROUP BY cluster
+  ORDER BY cluster <> @cluster, cluster
+  LIMIT 5`)
+
+/** After a restore, entering the epoch keeps the queue from getting the number of a lost one. */
+export const createQueue = statement<Named & { config: string }>(`
+  INSERT INTO mpreg.queue (cluster, name, config)
+  SELECT @cluster::text, @name::text, @config::text FROM mpreg.enter_epoch(@cluster, NULL)
+  ON CONFLICT DO NOTHING
+  RETURNING number`)
+
+export const reconfigureQueue = statement<{ queue: number; expected: string; config: string }>(`
+  UPDATE mpreg.queue SET config = @config
+  WHERE number = @queue AND config = @expected
+  RETURNING number`)
+
+export const deleteQueue = statement<Named>(`
+  DELETE FROM mpreg.queue
+  WHERE cluster = @cluster AND name = @name
+  RETURNING number`)
+
+/** A copied queue becomes an ordinary one when it is first resumed. */
+export const pauseQueue = statement<{ queue: number; isPaused: boolean }>(`
+  WITH resumed AS (
+    DELETE FROM mpreg.copied_queue
+    WHERE NOT @isPaused AND id = (SELECT id FROM mpreg.queue WHERE number = @queue))
+  UPDATE mpreg.queue SET paused = @isPaused
+  WHERE number = @queue`)
+
+export const setRoute = statement<{
+  queue: number
+  pattern: string
+  guarantee: string | null
+  share: string | null
+}>(`
+  UPDATE mpreg.queue
+  SET routes = CASE
+        WHEN @guarantee::text IS NULL THEN routes - @pattern::text
+        ELSE routes || jsonb_build_object(@pattern::text, @guarantee::text)
+      END,
+      shares = CASE
+        WHEN @share::text IS NULL THEN shares - @pattern::text
+        ELSE shares || jsonb_build_object(@pattern::text, @share::jsonb)
+      END
+  WHERE number = @queue AND (@guarantee::text IS NOT NULL OR routes ? @pattern::text)
+  RETURNING number`)
+
+/**
+ * An unchanged schedule keeps its due time, because every replica that starts declares it again,
+ * and must neither skip nor repeat a tick.
+ */
+export const upsertSchedule = statement<SharedSchedule & { queue: number }>(`
+  INSERT INTO mpreg.schedule AS s (queue, name, due, body)
+  VALUES (@queue, @name, @dueMs, @body)
+  ON CONFLICT (queue, name) DO UPDATE
+  SET due = CASE WHEN @keepsDue::boolean THEN s.due ELSE excluded.due END, body = excluded.body
+  WHERE s.body <> excluded.body`)
+
+export const deleteSchedule = statement<{ queue: number; name: string }>(`
+  DELETE FROM mpreg.schedule
+  WHERE queue = @queue AND name = @name
+  RETURNING name`)
+
+/** While a schedule is paused, the trigger `schedule_held` overrides its due time. */
+export const pauseSchedule = statement<Tick & { isPaused: boolean }>(`
+  UPDATE mpreg.schedule SET paused = @isPaused::boolean, due = @dueMs
+  WHERE queue = @queue AND name = @name AND paused <> @isPaused::boolean
+  RETURNING name`)
+
+export const findTick = statement<Tick>(`
+  SELECT name FROM mpreg.schedule
+  WHERE queue = @queue AND name = @name AND due = @dueMs AND NOT mpreg.is_paused_copy(@queue)`)
+
+export const advanceSchedule = statement<Tick & { nextMs: number }, { name: string }>(`
+  UPDATE mpreg.schedule SET due = @nextMs
+  WHERE queue = @queue AND name = @name AND due = @dueMs
+  RETURNING name`)
+
+export const finishSchedule = statement<Tick, { name: string }>(`
+  DELETE FROM mpreg.schedule
+  WHERE queue = @queue AND name = @name AND due = @dueMs
+  RETURNING name`)
+
+export const countDeliveries = statement<{
+  node: string
+  queues: number[]
+  consumers: string[]
+  counts: number[]
+}>(`
+  INSERT INTO mpreg.served AS s (queue, node, consumer, since, taken)
+  SELECT number, @node, consumer,
+    to_timestamp(floor(extract(epoch FROM now()) / ${PERIOD_SECONDS}) * ${PERIOD_SECONDS}), taken
+  FROM unnest(@queues::integer[], @consumers::text[], @counts::bigint[])
+    AS d (queue, consumer, taken)
+  JOIN mpreg.queue ON number = d.queue
+  ON CONFLICT (queue, node, consumer, since) DO UPDATE SET taken = s.taken + excluded.taken`)
+
+export const listConsumers = statement<Bounds & { cluster: string }, SharedService>(`
+  SELECT queue, node, consumer, sum(taken)::bigint AS taken, sum(held)::bigint AS "inFlight"
+  FROM (
+    SELECT s.queue, node, consumer, taken, 0 AS held
+    FROM mpreg.served s
+    JOIN mpreg.queue ON number = s.queue
+    WHERE cluster = @cluster
+    UNION ALL
+    SELECT m.queue, coalesce(node, ''), coalesce(consumers[1], ''), 0, 1
+    FROM mpreg.queue
+    CROSS JOIN LATERAL (
+      SELECT queue, owner, consumers FROM mpreg.message
+      WHERE queue = number AND ${TIMED} AND consumers IS NOT NULL
+      OFFSET 0) m
+    LEFT JOIN mpreg.owner ON owner.id = m.owner
+    WHERE cluster = @cluster
+  ) service
+  GROUP BY queue, node, consumer
+  ORDER BY queue, taken DESC, node, consumer`)
+
+export const pruneDeliveryCounts = statement(`
+  DELETE FROM mpreg.served
+  WHERE since < now() - interval '1 hour'`)
+
+export const pruneKeyRates = statement(`
+  DELETE FROM mpreg.key_pace
+  WHERE (queue, key) IN (
+    SELECT p.queue, key
+    FROM mpreg.queue q
+    JOIN mpreg.key_pace p ON p.queue + 0 = q.number
+    WHERE p.paced < now() - interval '1 s'
+    LIMIT ${PRUNED_AT_ONCE}
+    FOR UPDATE OF p SKIP LOCKED)`)
+
+export const pruneFingerprints = statement(`
+  DELETE FROM mpreg.fingerprint
+  WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM mpreg.fingerprint
+    WHERE ends <= now()
+    LIMIT ${PRUNED_AT_ONCE}
+    FOR UPDATE SKIP LOCKED))`)

@@ -1,0 +1,45 @@
+/** The storage of a node together with its queues and jobs. */
+
+import type { KeyValueStore } from '../../core/storage/key-value-store.ts'
+import type { LogStore } from '../../core/storage/log-store.ts'
+import type { Outcome, Promised, SharedStorage, Storage } from '../../core/storage/storage.ts'
+import type { JobTable } from './job-table.ts'
+import type { SharedQueueStore } from './postgres/queues.ts'
+import type { SharedQueueState } from './postgres/shared-queue-store.ts'
+import type { Added, NewMessage, QueueStore } from './queue-store.ts'
+
+/**
+ * The four stores. Once a call returns or resolves, its effect is as durable as the storage
+ * itself. A call that fails changes nothing.
+ */
+export interface Stores {
+  readonly keys: KeyValueStore
+  readonly queues: QueueStore
+  readonly jobs: JobTable
+  readonly logs: LogStore
+}
+
+export interface PromisedQueues extends Promised<QueueStore> {
+  /**
+   * Adds several messages in one batch, which is much cheaper than adding them separately. Each
+   * message is stored or refused independently, so the promise never rejects.
+   */
+  addAll(queue: string, messages: readonly NewMessage[]): Promise<readonly Outcome<Added>[]>
+}
+
+export interface LocalQueueStorage extends Storage {
+  readonly queues: PromisedQueues
+  readonly jobs: Promised<JobTable>
+  /**
+   * Synchronous versions of the same stores. Each call blocks the current thread until it finishes.
+   */
+  readonly now: Stores
+}
+
+export interface PostgresQueueStorage extends SharedStorage {
+  readonly shared: SharedQueueStore
+  /** The queues that existed when the storage was opened. */
+  readonly found: readonly SharedQueueState[]
+}
+
+export type QueueStorage = LocalQueueStorage | PostgresQueueStorage

@@ -1,0 +1,336 @@
+/**
+ * Stores jobs in SQLite. The tables are not part of the versioned file format, so that the previous
+ * release can still open the file. That release ignores them.
+ */
+import type { DatabaseSync } from 'node:sqlite'
+import { prepared } from '../../../core/storage/sqlite/database.ts'
+import { JOB_ATTEMPTS_KEPT } from '../../wire/index.ts'
+import {
+  type DueJobs,
+  dueAmong,
+  firstParts,
+  hasEnded,
+  type IndexedPart,
+  JOB_PARTS,
+  JOBS_PRUNED_AT_ONCE,
+  type JobChange,
+  type JobFlag,
+  type JobPart,
+  type JobPartSize,
+  type JobRow,
+  type JobScan,
+  type JobTable,
+  LAST_NAME,
+  mayEndHold,
+  needsNoInput,
+  type OpenPart,
+  type PrunedJobs,
+  type PruningLimits,
+  type ScannedJob,
+  type SuspendedGroup,
+  scanned,
+} from '../job-table.ts'
+
+/**
+ * Matches a job that pruning has set aside because of a hold. It is out of the count and of the
+ * index of ended jobs.
+ */
+const SET_ASIDE = "has_ended = 0 AND state NOT IN ('blocked', 'queued', 'suspended')"
+
+/**
+ * With a plain `name =`, SQLite would prepare other statements anew for each name that they bind.
+ */
+const IS_TICKET = `+name = '${JOB_PARTS.ticket}'`
+const IS_DEADLINE = `+name = '${JOB_PARTS.deadline}'`
+const IS_OPEN_OR_ARRIVING = "+state IN ('blocked', 'queued', 'suspended', 'arriving')"
+
+/**
+ * The key and the error are stored as JSON strings, because they may contain U+0000. The large
+ * columns come last, so that a scan does not read their overflow pages.
+ */
+export const JOB_TABLES = `
+  CREATE TABLE IF NOT EXISTS job (
+    queue INTEGER NOT NULL, id TEXT NOT NULL, state TEXT NOT NULL, has_ended INTEGER NOT NULL,
+    submitted INTEGER NOT NULL, since INTEGER NOT NULL, key TEXT, trace TEXT,
+    attempts INTEGER NOT NULL, message INTEGER, wake INTEGER, is_unhandled INTEGER NOT NULL,
+    cause TEXT, error TEXT, progress_count INTEGER NOT NULL, progress TEXT, result TEXT,
+    UNIQUE (queue, id)
+  ) STRICT;
+  CREATE INDEX IF NOT EXISTS job_state ON job (queue, state, submitted, id);
+  CREATE INDEX IF NOT EXISTS job_key ON job (queue, key, submitted, id) WHERE key IS NOT NULL;
+  CREATE INDEX IF NOT EXISTS job_ended ON job (queue, since) WHERE has_ended = 1;
+  CREATE INDEX IF NOT EXISTS job_unhandled ON job (queue, id) WHERE is_unhandled = 1;
+  CREATE INDEX IF NOT EXISTS job_caused ON job (queue, id) WHERE cause IS NOT NULL;
+  CREATE INDEX IF NOT EXISTS job_wake ON job (queue, wake) WHERE state = 'suspended';
+  CREATE INDEX IF NOT EXISTS job_held ON job (queue, since) WHERE ${SET_ASIDE};
+  CREATE TABLE IF NOT EXISTS job_part (
+    queue INTEGER NOT NULL, id TEXT NOT NULL, name TEXT NOT NULL, value TEXT NOT NULL,
+    UNIQUE (queue, id, name)
+  ) STRICT;
+  CREATE INDEX IF NOT EXISTS job_ticket ON job_part (queue) WHERE ${IS_TICKET};
+  CREATE INDEX IF NOT EXISTS job_deadline ON job_part (queue) WHERE ${IS_DEADLINE};
+
+  -- Counting a million rows for each round of pruning would take too long.
+  CREATE TABLE IF NOT EXISTS job_count (queue INTEGER PRIMARY KEY, ended INTEGER NOT NULL) STRICT;
+  CREATE TRIGGER IF NOT EXISTS job_inserted AFTER INSERT ON job WHEN NEW.has_ended = 1 BEGIN
+    INSERT INTO job_count VALUES (NEW.queue, 1) ON CONFLICT DO UPDATE SET ended = ended + 1;
+  END;
+  CREATE TRIGGER IF NOT EXISTS job_updated AFTER UPDATE ON job
+  WHEN NEW.has_ended <> OLD.has_ended BEGIN
+    INSERT INTO job_count VALUES (NEW.queue, NEW.has_ended)
+      ON CONFLICT DO UPDATE SET ended = ended + NEW.has_ended - OLD.has_ended;
+  END;
+  CREATE TRIGGER IF NOT EXISTS job_deleted AFTER DELETE ON job BEGIN
+    UPDATE job_count SET ended = ended - OLD.has_ended WHERE queue = OLD.queue;
+    DELETE FROM job_part WHERE queue = OLD.queue AND id = OLD.id;
+  END;
+  -- The number of a queue can be used again, also by a release that does not know these tables.
+  CREATE TRIGGER IF NOT EXISTS job_queue_deleted AFTER DELETE ON queue BEGIN
+    DELETE FROM job WHERE queue = OLD.number;
+    DELETE FROM job_part WHERE queue = OLD.number;
+    DELETE FROM job_count WHERE queue = OLD.number;
+  END`
+
+const SCANNED = `id, state, key, trace AS traceId, submitted AS submittedMs, since AS sinceMs,
+  attempts, error, cause`
+const WHOLE = `${SCANNED}, message AS row, is_unhandled AS isUnhandled, progress,
+  wake AS wakeMs, progress_count AS progressCount, result`
+const BACKWARDS = `submitted >= ? AND (submitted, id) < (?, ?)
+  ORDER BY submitted DESC, id DESC LIMIT ?`
+const PARTS = 'job_part WHERE queue = ? AND id = ? AND name >= ? AND name < ?'
+const OLDEST = `SELECT rowid FROM job INDEXED BY job_ended
+  WHERE queue = ? AND has_ended = 1 AND since <= ? ORDER BY since LIMIT ?`
+const HELD = `job INDEXED BY job_held WHERE queue = ? AND ${SET_ASIDE}`
+const someSuspended = (order: string) => `SELECT * FROM (
+  SELECT queue, id, since FROM job INDEXED BY job_state
+  WHERE queue = ? AND state = 'suspended' ORDER BY submitted ${order}, id ${order} LIMIT ?)`
+
+const STATEMENTS = {
+  read: `SELECT ${WHOLE} FROM job WHERE queue = ? AND id = ?`,
+  open: `SELECT ${WHOLE} FROM job INDEXED BY job_state
+    WHERE queue = ? AND state IN ('blocked', 'queued') ORDER BY state, submitted`,
+  due: `SELECT id, wake AS wakeMs FROM job INDEXED BY job_wake
+    WHERE queue = ? AND state = 'suspended' AND wake IS NOT NULL ORDER BY wake LIMIT ?`,
+  suspended: `SELECT count(*) AS jobs FROM job INDEXED BY job_wake
+    WHERE queue = ? AND state = 'suspended'`,
+  tickets: `SELECT state, value FROM job_part INDEXED BY job_ticket CROSS JOIN job USING (queue, id)
+    WHERE queue = ? AND ${IS_TICKET} AND ${IS_OPEN_OR_ARRIVING}`,
+  deadlines: `SELECT state, value FROM job_part INDEXED BY job_deadline CROSS JOIN job USING (queue, id)
+    WHERE queue = ? AND ${IS_DEADLINE} AND ${IS_OPEN_OR_ARRIVING}`,
+  // Beside min(), SQLite takes the plain column `id` from the row that has the minimum.
+  byWait: `SELECT value ->> 'reason' AS reason, count(*) AS count, job.id,
+      min(ifnull(value ->> 'sinceMs', since)) AS sinceMs
+    FROM (${someSuspended('ASC')} UNION ${someSuspended('DESC')}) job
+    LEFT JOIN job_part part
+      ON part.queue = job.queue AND part.id = job.id AND name = '${JOB_PARTS.wait}'
+      AND CASE WHEN json_valid(value) THEN value ->> 'suspendedMs' = since END
+    GROUP BY reason`,
+  byId: `SELECT ${SCANNED} FROM job WHERE queue = ? AND id = ?`,
+  byKey: `SELECT ${SCANNED} FROM job INDEXED BY job_key WHERE queue = ? AND key = ? AND ${BACKWARDS}`,
+  byState: `SELECT ${SCANNED} FROM job INDEXED BY job_state
+    WHERE queue = ? AND state = ? AND ${BACKWARDS}`,
+  cause: `SELECT ${SCANNED} FROM job INDEXED BY job_caused
+    WHERE queue = ? AND cause IS NOT NULL AND id > ? ORDER BY id LIMIT ?`,
+  isUnhandled: `SELECT ${SCANNED} FROM job INDEXED BY job_unhandled
+    WHERE queue = ? AND is_unhandled = 1 AND id > ? ORDER BY id LIMIT ?`,
+  write: `INSERT INTO job VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+    ON CONFLICT (queue, id) DO UPDATE SET
+      state = excluded.state, has_ended = excluded.has_ended,
+      submitted = min(submitted, excluded.submitted), since = excluded.since, key = excluded.key,
+      trace = excluded.trace, attempts = excluded.attempts, message = excluded.message,
+      is_unhandled = excluded.is_unhandled, cause = excluded.cause, error = excluded.error,
+      progress_count = excluded.progress_count, progress = excluded.progress,
+      result = excluded.result, wake = excluded.wake`,
+  remove: 'DELETE FROM job WHERE queue = ? AND id = ?',
+  removeSome: `DELETE FROM job
+    WHERE rowid IN (SELECT rowid FROM job WHERE queue = ? LIMIT ${JOBS_PRUNED_AT_ONCE})`,
+  count: 'SELECT ended FROM job_count WHERE queue = ?',
+  prune: `DELETE FROM job WHERE rowid IN (${OLDEST})`,
+  setAside: `UPDATE job SET has_ended = 0 WHERE rowid IN (${OLDEST}) AND since > ? AND EXISTS (
+    SELECT 1 FROM job_part hold
+    WHERE queue = job.queue AND id = job.id
+      AND name >= '${JOB_PARTS.hold}' AND name < '${JOB_PARTS.hold}${LAST_NAME}'
+      AND NOT EXISTS (
+        SELECT 1 FROM job_part WHERE queue = job.queue AND id = job.id AND name = hold.value))`,
+  takeBack: `UPDATE job SET has_ended = 1 WHERE queue = ? AND id = ? AND ${SET_ASIDE}`,
+  takeBackOld: `UPDATE job SET has_ended = 1
+    WHERE rowid IN (SELECT rowid FROM ${HELD} AND since <= ? LIMIT ${JOBS_PRUNED_AT_ONCE})`,
+  held: `SELECT count(*) AS jobs FROM ${HELD}`,
+  parts: `SELECT name, value FROM ${PARTS} AND name <> ? ORDER BY name`,
+  partSizes: `SELECT name, octet_length(value) AS size FROM ${PARTS} ORDER BY name`,
+  removeParts: `DELETE FROM ${PARTS}`,
+  firstDropped: `SELECT name FROM ${PARTS} ORDER BY name DESC LIMIT 1 OFFSET ${JOB_ATTEMPTS_KEPT}`,
+  writePart: `INSERT OR REPLACE INTO job_part
+    SELECT queue, id, ?, ? FROM job WHERE queue = ? AND id = ?`,
+  removePart: 'DELETE FROM job_part WHERE queue = ? AND id = ? AND name = ?',
+  // The body of a job starts with "[ ", then its id as a JSON string, and a line break ends its
+  // head.
+  keepMessage: `INSERT OR REPLACE INTO job_part
+    SELECT job.queue, job.id, '${JOB_PARTS.message}', body FROM message CROSS JOIN job
+    WHERE message.id = ? AND job.queue = message.queue AND job.id = (
+      CASE WHEN substr(body, 1, 2) = '[ ' AND json_valid(substr(body, 1, instr(body, char(10))))
+      THEN substr(body, 1, instr(body, char(10))) ->> 0 END)`,
+}
+
+type Columns = Record<string, unknown>
+
+export class SqliteJobTables implements JobTable {
+  readonly #sql
+  readonly #numberOf: (queue: string) => number | null
+
+  /** @param numberOf Returns null for a queue that does not exist, which then has no jobs. */
+  constructor(db: DatabaseSync, numberOf: (queue: string) => number | null) {
+    db.exec(JOB_TABLES)
+    this.#sql = prepared(db, STATEMENTS)
+    this.#numberOf = numberOf
+  }
+
+  readJobs(queue: string, ids: readonly string[]): JobRow[] {
+    const number = this.#numberOf(queue)
+    return ids.flatMap((id) => this.#sql.read.all(number, id)).map(rowOf)
+  }
+
+  openJobs(queue: string): JobRow[] {
+    return this.#sql.open.all(this.#numberOf(queue)).map(rowOf)
+  }
+
+  dueJobs(queue: string, untilMs: number, max: number): DueJobs {
+    const first = this.#sql.due.all(this.#numberOf(queue), max + 1)
+    return dueAmong(first as unknown as JobRow[], untilMs, max)
+  }
+
+  countSuspended(queue: string): number {
+    return Number(this.#sql.suspended.get(this.#numberOf(queue))?.jobs)
+  }
+
+  openParts(queue: string, part: IndexedPart): OpenPart[] {
+    const statement = part === JOB_PARTS.ticket ? this.#sql.tickets : this.#sql.deadlines
+    return statement.all(this.#numberOf(queue)) as unknown as OpenPart[]
+  }
+
+  groupSuspended(queue: string, max: number): SuspendedGroup[] {
+    const number = this.#numberOf(queue)
+    const groups = this.#sql.byWait.all(number, max, number, max)
+    return groups.map((group) => ({ ...group })) as unknown as SuspendedGroup[]
+  }
+
+  scanJobs(queue: string, scan: JobScan): ScannedJob[] {
+    const { before, ids, key, max, sinceMs, states } = scan
+    const { byId, byKey, byState } = this.#sql
+    const number = this.#numberOf(queue)
+    const bounds = [sinceMs, before.submittedMs, before.id, max]
+    let rows: Columns[]
+    if (ids !== undefined) rows = ids.flatMap((id) => byId.all(number, id))
+    else if (key !== undefined) rows = byKey.all(number, JSON.stringify(key), ...bounds)
+    else rows = states.flatMap((state) => byState.all(number, state, ...bounds))
+    const first = scanned(rows as unknown as ScannedJob[], scan)
+    return (first as unknown as Columns[]).map(scannedOf)
+  }
+
+  flaggedJobs(queue: string, flag: JobFlag, afterId: string, max: number): ScannedJob[] {
+    return this.#sql[flag].all(this.#numberOf(queue), afterId, max).map(scannedOf)
+  }
+
+  jobParts(
+    queue: string,
+    id: string,
+    prefix: string,
+    afterName: string,
+    charactersMax?: number,
+  ): JobPart[] {
+    const from = afterName > prefix ? afterName : prefix
+    const number = this.#numberOf(queue)
+    const parts = this.#sql.parts.iterate(number, id, from, prefix + LAST_NAME, afterName)
+    return firstParts(parts as Iterable<unknown> as Iterable<JobPart>, charactersMax)
+  }
+
+  jobPartSizes(queue: string, id: string, prefix: string): JobPartSize[] {
+    const sizes = this.#sql.partSizes.all(this.#numberOf(queue), id, prefix, prefix + LAST_NAME)
+    return sizes as unknown as JobPartSize[]
+  }
+
+  pruneJobs(queue: string, limits: PruningLimits): PrunedJobs {
+    const { endedUntilMs, holdsEndedUntilMs, keptMax } = limits
+    const { count, prune, setAside, takeBackOld } = this.#sql
+    const number = this.#numberOf(queue)
+    let spared = 0
+    /** Returns the number of jobs that it has deleted. */
+    function pruneOldest(untilMs: number, max: number): number {
+      const held = Number(setAside.run(number, untilMs, max, holdsEndedUntilMs).changes)
+      spared += held
+      return Number(prune.run(number, untilMs, max - held).changes)
+    }
+    takeBackOld.run(number, holdsEndedUntilMs)
+    const old = pruneOldest(endedUntilMs, JOBS_PRUNED_AT_ONCE)
+    const left = Number(count.get(number)?.ended ?? 0)
+    const extra = Math.max(0, Math.min(left - keptMax, JOBS_PRUNED_AT_ONCE - old - spared))
+    const dropped = extra > 0 ? pruneOldest(Number.MAX_VALUE, extra) : 0
+    const isMore = old + spared + dropped === JOBS_PRUNED_AT_ONCE
+    return { kept: left - extra, spared, dropped, isMore }
+  }
+
+  countHeld(queue: string): number {
+    return Number(this.#sql.held.get(this.#numberOf(queue))?.jobs)
+  }
+
+  change(queue: number, change: JobChange): void {
+    const [, id] = change
+    if (change[0] === 'jobPart') this.#setPart(queue, id, change[2], change[3])
+    else if (change[3] === null) this.#sql.remove.run(queue, id)
+    else this.#setRow(queue, change[3])
+  }
+
+  /** Copies a message that is about to be removed to its job, if it has one. */
+  keepMessage(messageId: number): void {
+    this.#sql.keepMessage.run(messageId)
+  }
+
+  /** Deletes one batch of the jobs of a deleted queue, and returns their number. */
+  removeSome(queue: number): number {
+    return Number(this.#sql.removeSome.run(queue).changes)
+  }
+
+  #setRow(queue: number, job: JobRow): void {
+    const { error, id, key, progress } = job
+    this.#sql.write.run(
+      ...[queue, id, job.state, Number(hasEnded(job)), job.submittedMs, job.sinceMs],
+      ...[key === null ? null : JSON.stringify(key), job.traceId, job.attempts, job.row],
+      job.wakeMs,
+      ...[Number(job.isUnhandled), job.cause, error === null ? null : JSON.stringify(error)],
+      ...[job.progressCount, progress.length === 0 ? null : JSON.stringify(progress), job.result],
+    )
+    if (needsNoInput(job))
+      this.#sql.removeParts.run(queue, id, JOB_PARTS.input, JOB_PARTS.input + LAST_NAME)
+  }
+
+  #setPart(queue: number, id: string, name: string, value: string | null): void {
+    const { firstDropped, removePart, removeParts, takeBack, writePart } = this.#sql
+    // Pruning sets the job aside again if it has another hold.
+    if (mayEndHold(name, value)) takeBack.run(queue, id)
+    if (value === null) return void removePart.run(queue, id, name)
+    writePart.run(name, value, queue, id)
+    const { attempt } = JOB_PARTS
+    if (!name.startsWith(attempt)) return
+    const dropped = firstDropped.get(queue, id, attempt, attempt + LAST_NAME)
+    if (dropped !== undefined) removeParts.run(queue, id, attempt, `${dropped.name} `)
+  }
+}
+
+function scannedOf(columns: Columns): ScannedJob {
+  const job = { ...columns, key: parsed(columns.key), error: parsed(columns.error) }
+  return job as unknown as ScannedJob
+}
+
+function rowOf(columns: Columns): JobRow {
+  const progress = parsed(columns.progress) ?? []
+  return { ...scannedOf(columns), isUnhandled: columns.isUnhandled === 1, progress } as JobRow
+}
+
+/** A damaged text must not keep the other jobs from being read, so it counts as absent. */
+function parsed(text: unknown): unknown {
+  try {
+    return text === null ? null : JSON.parse(text as string)
+  } catch {
+    return null
+  }
+}

@@ -1,0 +1,96 @@
+/** The part of this module that also runs in browsers, because it needs no validators. */
+export {
+  OUTPUT_BATCH_CHARACTERS,
+  OUTPUT_BYTES_MAX,
+  OUTPUT_CHUNK_CHARACTERS_MAX,
+  type OutputChange,
+  type OutputPage,
+  type OutputPosition,
+} from './job-output.ts'
+
+export {
+  CANCEL_SIGNAL,
+  type CancelRequest,
+  CHECKPOINT_CHARACTERS_MAX,
+  type CheckpointAnswer,
+  type Closing,
+  GENERATED_SIGNAL_ID,
+  JOB_PLACE_MAX,
+  JOB_RELAY_HEADER,
+  JOB_RELAY_PREFIX,
+  JOB_STEPS_MAX,
+  type JobHistoryPage,
+  type JobSignal,
+  type JobStep,
+  RETRY_LATER,
+  RUN_INPUT_KEPT,
+  RUN_INSTANCE_HEADER,
+  RUN_TIMED_OUT,
+  RUN_WAIT_NAMES_MAX,
+  type RunNote,
+  type RunStart,
+  type RunWait,
+  type SignalRecord,
+  type StepKind,
+  type StepRecord,
+  type Suspension,
+} from './job-steps.ts'
+export {
+  type DependencyFailurePolicy,
+  type DependencyOutcome,
+  isOpenJob,
+  JOB_FAILURE_LEASE_SECONDS,
+  JOB_HEADER,
+  JOB_PROGRESS_KEPT,
+  JOB_RESULT_CHARACTERS_MAX,
+  JOB_RETRY_HEADER,
+  JOB_WAITER_HEADER,
+  type JobAttempt,
+  type JobDetails,
+  type JobFailure,
+  type JobPage,
+  type JobQuery,
+  type JobReference,
+  type JobReport,
+  type JobState,
+  jobWaiterHeaders,
+  type ListedJob,
+} from './jobs.ts'
+
+export type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from './queue.ts'
+export type {
+  ListedQueueMessage,
+  QueueDeclared,
+  QueueKwargs,
+  QueueOperationName,
+  QueueOutput,
+} from './queue-operations.ts'
+export {
+  REQUEST_NAME_CHARACTERS_MAX,
+  REQUEST_SIGNAL_PREFIX,
+  type RequestReport,
+  type RequestSignal,
+} from './run-answers.ts'
+export type { ForkAnswer, ForkPlan } from './run-forks.ts'
+
+export {
+  LENDERS_MAX,
+  LENDERS_SIGNAL,
+  type Lender,
+  type LendersSignal,
+  RUN_ANCESTORS_HEADER,
+  RUN_LENT_HEADER,
+} from './run-slots.ts'
+
+export type { ScheduledJob } from './schedule-operations.ts'
+export {
+  CLEANUP_LANE,
+  LANE_CHARACTERS,
+  type LimitAnswer,
+  type LimitRequest,
+  type LimitWaiter,
+  PERMIT_LEASE_MS,
+  STEP_LIMIT_RULES,
+  type StepLimit,
+} from './step-limits.ts'
+export { storedOriginOf } from './stored-origin.ts'

@@ -1,0 +1,59 @@
+/** The warnings with which a worker tells the author of a workflow what to change. */
+import { IS_BROWSER_BUILD } from '../../core/base/index.ts'
+
+/** What a warning is about. Each topic uses some of these. */
+export interface AdviceFacts {
+  readonly run?: string
+  readonly step?: string
+  /** The name of a stored step to which the code has not come. */
+  readonly stored?: string
+  readonly change?: string
+  readonly reason?: string
+  readonly seconds?: number
+}
+
+const TEXTS = {
+  'awaited no step': ({ run }) =>
+    `run ${run} has awaited something that is not a step, and was suspended meanwhile. It is resumed, but each replay repeats that work, and a crash can leave the run suspended. Move the work into run.step`,
+  'cancelled before a stored step': ({ run, stored }) =>
+    `run ${run} was cancelled before its new code had come to the stored step '${stored}', so its cleanup may be incomplete. Put new steps behind run.patched`,
+  'cancelled while stuck': ({ run, seconds }) =>
+    `run ${run} is cancelled without the rest of its cleanup, because its function has awaited something that is not a step for ${seconds} s. Move that work into run.step`,
+  'cancelled without cleanup': () =>
+    "a run was cancelled, and its catch and finally blocks did not run. Pass cancellation: 'unwind' to workflow() if it must clean up",
+  'child is not cancelled': ({ step }) =>
+    `cancelling a run does not reach its child '${step}'. Pass cancellation: 'unwind' to workflow()`,
+  'code does not fit': ({ change, reason, run }) =>
+    `this worker hands run ${run} back, because the run depends on the change '${change}' and ${reason}. The run waits for a worker whose code has that step. After a rollback, that is the code that calls run.patched('${change}')`,
+  'code may not fit': ({ change, reason, run }) =>
+    `run ${run} depends on the change '${change}', and goes on here although ${reason}. If this code is on the other side of that change, it may repeat an effect, or run the steps and the cleanup of the wrong path`,
+  'inner step is too late': ({ run, step }) =>
+    `run ${run} has asked for a step inside step '${step}' after that was aborted, so the inner step does not run. If it is a cleanup, begin it outside of '${step}'`,
+  'late branch': ({ run }) =>
+    `a branch of run ${run} has asked for a step after its race or shield had ended, so that step does not run. A branch should await only the steps that it has begun itself`,
+  'left step': ({ run, step }) =>
+    `run ${run} ends only when step '${step}' has, although its function no longer awaits that step. Use run.race to abort the losers of a race`,
+  'limit is unavailable': ({ reason }) => `${reason}`,
+  'lost wait': ({ run, step }) =>
+    `the wait '${step}' of run ${run} has used a signal, although the function did not seem to await it. A wait that loses a Promise.race stays open, and uses up the next signal. Use run.race, a list of signals or timeoutMs instead`,
+  'old node': () =>
+    'its queue is on a node of an earlier release, which cancels runs without their cleanup and without onCancelled. Upgrade that node, and then restart a worker',
+  'open runs are not limited': () =>
+    'maxInFlightPerKey counts only the runs that are on a worker, so any number of runs of one key can be open while they sleep or wait. Set maxOpenPerKey to limit the open runs, or set it to null if that is intended',
+  'patched inside a step': ({ change, step }) =>
+    `run.patched('${change}') is first called inside step '${step}'. A replay does not enter a step that has ended, so a later call may give a run that has passed that step on other code the cleanup of the wrong path. Call it before the step too`,
+  'replaced step': ({ run, step, stored }) =>
+    `run ${run} has executed step '${step}' in place of the stored step '${stored}', which may have repeated an effect. Put such a change behind run.patched`,
+  'returned a generator': ({ step }) =>
+    `step '${step}' returned a generator, whose code never runs. To stream, use an async function that calls output.write(chunk)`,
+  'shield ignores its argument': () =>
+    'a shield protects only the steps that begin through its own argument, as in run.shield((run) => run.step(…))',
+} satisfies Record<string, (facts: AdviceFacts) => string>
+
+export type AdviceTopic = keyof typeof TEXTS
+
+/** Few web pages run workflows, so the others are spared the download of these texts. */
+export function adviceText(topic: AdviceTopic, facts: AdviceFacts): string {
+  if (!IS_BROWSER_BUILD) return TEXTS[topic](facts)
+  return `${topic} ${JSON.stringify(facts)}. A worker on Node.js explains this warning in full`
+}

@@ -1,0 +1,102 @@
+/** Validates the options of workflows and of their steps. */
+import { optionRules as is, type OptionRules } from '../../core/base/index.ts'
+import { checkByRules, type Rules, requireOption } from '../../core/client/check-options.ts'
+import { NEEDS_CRON, SUBMIT, transaction } from '../client/check-job-options.ts'
+import type { ScheduleOptions } from '../client/management-api.ts'
+import { STEP_LIMIT_RULES } from '../wire/browser.ts'
+import type {
+  RunRequestOptions,
+  StartOptions,
+  StartOrSignalOptions,
+  WorkflowScheduleOptions,
+} from './start-api.ts'
+import type { ChildOptions, StepOptions, WaitOptions, WorkflowOptions } from './workflow-api.ts'
+
+const EACH_RUN = {
+  user: is.text,
+  priority: is.anything,
+  delaySeconds: is.finiteSeconds,
+  fairKey: is.text,
+  headers: is.object,
+  timeoutMs: is.positiveMilliseconds,
+}
+const START = { id: is.text, ...EACH_RUN }
+
+const RULES = {
+  job: { ...SUBMIT, detached: is.flag },
+  workflow: {
+    concurrency: is.count,
+    steps: is.object,
+    queue: is.object,
+    cancellation: is.wordOf('stop', 'unwind'),
+    exactTypes: is.flag,
+    onError: is.callback,
+    onFailed: is.callback,
+    onCancelled: is.callback,
+  } satisfies OptionRules<WorkflowOptions>,
+  start: { ...START, replaceKey: is.text, transaction } satisfies OptionRules<StartOptions>,
+  startOrSignal: {
+    ...START,
+    replaceKey: is.text,
+    signal: is.text,
+    value: is.anything,
+    signalId: is.text,
+  } satisfies OptionRules<StartOrSignalOptions>,
+  'workflows.schedule': {
+    cron: is.text,
+    timeZone: is.text,
+    input: is.anything,
+    ...EACH_RUN,
+    replaceKey: is.text,
+    // Release 0.5.0 took these too, although its types lacked them.
+    topic: is.text,
+    orderKey: is.text,
+  } satisfies OptionRules<WorkflowScheduleOptions & Omit<ScheduleOptions, 'payload'>>,
+  child: { ...START, detached: is.flag } satisfies OptionRules<ChildOptions>,
+  step: {
+    retries: {
+      holds: (value) => value === 0 || value === Number.POSITIVE_INFINITY || is.count.holds(value),
+      wanted: 'a whole number, 0 or more',
+    },
+    retryDelayMs: {
+      holds: (value) => typeof value === 'function' || Number.isFinite(value),
+      wanted: 'a number of milliseconds or a function',
+    },
+    timeoutMs: is.positiveMilliseconds,
+    abortGraceMs: is.milliseconds,
+    limit: is.object,
+  } satisfies OptionRules<StepOptions>,
+  limit: STEP_LIMIT_RULES,
+  waitFor: { timeoutMs: is.milliseconds, step: is.text } satisfies OptionRules<WaitOptions>,
+  signal: { id: is.text, transaction },
+  'run.request': {
+    id: is.text,
+    timeoutMs: is.positiveMilliseconds,
+    signal: is.abortSignal,
+  } satisfies OptionRules<RunRequestOptions>,
+} as const satisfies Record<string, Rules>
+
+/**
+ * The required option of each method that has one: its name, and a description for the error
+ * message.
+ */
+const REQUIRED_OPTIONS: Partial<
+  Record<keyof typeof RULES, readonly [name: string, wanted: string]>
+> = {
+  limit: ['name', "a name, as in { name: 'model', perSecond: 5 }"],
+  'workflows.schedule': NEEDS_CRON,
+  startOrSignal: ['id', "the id of the run, such as { id: 'ada', signal: 'event', value }"],
+}
+
+/** @throws {InvalidOptionError} If an option is missing, unknown or invalid. */
+export function checkWorkflowOptions(where: keyof typeof RULES, given: object): void {
+  const needed = REQUIRED_OPTIONS[where]
+  if (needed !== undefined) requireOption(where, given, ...needed)
+  checkByRules(where, given, RULES[where])
+}
+
+/** @throws {InvalidOptionError} If an option of the step or of its limit is wrong. */
+export function checkStepOptions(given: StepOptions): void {
+  checkWorkflowOptions('step', given)
+  if (given.limit !== undefined) checkWorkflowOptions('limit', given.limit)
+}

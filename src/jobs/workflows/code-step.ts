@@ -1,0 +1,317 @@
+/** A step that runs code: the function of `run.step`, or the call of `run.call`. */
+
+import {
+  currentContext,
+  type InContext,
+  IS_BROWSER_BUILD,
+  runOwningRejections,
+} from '../../core/base/index.ts'
+import { DeliveryEndedError } from '../../core/client/errors.ts'
+import { isNonRetryable } from '../../core/client/non-retryable.ts'
+import {
+  type RawJson,
+  type StoredError,
+  storedError,
+  storedErrorText,
+  workflowQueue,
+} from '../../core/wire/browser.ts'
+import { AttemptOutput } from '../client/output/attempt-output.ts'
+import { runHandler } from '../client/run-handler.ts'
+import { RUN_INSTANCE_HEADER, type StepLimit, type StepRecord } from '../wire/browser.ts'
+import type { Cancellation } from './branches.ts'
+import { type GateOptions, LimitGate } from './limit-gate.ts'
+import {
+  type Move,
+  OpenStep,
+  type StepChange,
+  type StepHost,
+  type StepInit,
+  type StepWait,
+} from './open-step.ts'
+import { OuterAttempt } from './outer-attempt.ts'
+import type { Permit } from './permit.ts'
+import { attributesOfAttempt } from './run-attributes.ts'
+import type { RunningAttempt } from './running-attempts.ts'
+import { type FailedAttempt, retryAfterFailure } from './step-retries.ts'
+import { StepScope } from './step-scope.ts'
+import { storedResult } from './stored-result.ts'
+import type { Step, StepOptions } from './workflow-api.ts'
+import { WorkflowDefinitionError } from './workflow-errors.ts'
+
+/** Later attempts, apart from the last one, are stored without a stack trace and not logged. */
+const TRACED_ATTEMPTS = 3
+
+export class CodeStep extends OpenStep {
+  readonly #work: (step: Step) => unknown
+  readonly #options: StepOptions
+  readonly #gate: LimitGate | undefined
+  /** The names of the limits of this step, and of the steps inside which it has begun. */
+  readonly #heldLimits: readonly string[]
+  /** The work runs in the async context in which the function asked for it. */
+  #inContext: InContext | undefined
+  /** This step's own attempt, or the one of an earlier delivery for which it waits. */
+  #attempt: RunningAttempt | undefined
+
+  constructor(init: StepInit, work: (step: Step) => unknown, options: StepOptions & GateOptions) {
+    super(init)
+    this.#work = work
+    if (!IS_BROWSER_BUILD) this.work = work
+    this.#options = options
+    this.#heldLimits = IS_BROWSER_BUILD ? [] : limitsHeldIn(this, options.limit)
+    this.#gate = LimitGate.of(init.host, options)
+  }
+
+  override get awaited(): StepWait {
+    const limit = this.latest?.record.limit
+    if (limit === undefined) return { kind: 'retry', names: [this.name] }
+    return { kind: 'limit', names: [limit.name, limit.trouble ?? ''] }
+  }
+
+  override get graceMs(): number {
+    return this.#options.abortGraceMs ?? super.graceMs
+  }
+
+  override open(): Promise<unknown> {
+    if (!IS_BROWSER_BUILD && this.latest?.record.state !== 'completed')
+      this.#inContext = currentContext()
+    return super.open()
+  }
+
+  nextMove(waiting: StepRecord | undefined): Move {
+    const earlier = this.host.deps.attempts.get(this.#key)
+    if (earlier !== undefined && !this.isLeft)
+      return { to: 'act', act: () => this.#outwait(earlier) }
+    const isUntried = waiting === undefined || waiting.is_begun === true
+    const isFirst = isUntried && earlier === undefined && this.#gate === undefined
+    const withdrawal = this.withdrawal(waiting)
+    if (withdrawal !== undefined && !(isFirst && this.cancellation?.isEnd !== false)) {
+      this.#gate?.leave(waiting)
+      return withdrawal
+    }
+    if (waiting === undefined && this.storesBeginning)
+      return {
+        to: 'record',
+        change: { state: 'waiting', started_at: this.host.store.now(), is_begun: true },
+      }
+    const { attempt: failures = waiting?.limit?.failures ?? 0, wake_at: until = 0 } = waiting ?? {}
+    if (this.host.store.readAt < until) return { to: 'pause', until }
+    const act = (permit?: Permit) => this.#try(failures + 1, waiting?.postponed, permit)
+    return this.#gate?.nextMove(waiting, act) ?? { to: 'act', act }
+  }
+
+  override cancel(cancellation: Cancellation): void {
+    super.cancel(cancellation)
+    this.#gate?.abort()
+    this.#attempt?.abort(cancellation.error, this.graceMs)
+  }
+
+  override abort(reason: unknown, isForced: boolean): void {
+    this.#gate?.abort()
+    this.#attempt?.abort(reason, isForced ? this.graceMs : undefined)
+  }
+
+  resultOf({ result }: StepRecord): unknown {
+    const { client, workflow } = this.host.deps
+    return client.checks === undefined
+      ? result
+      : client.checks.decodeFor(workflowQueue(workflow), result)
+  }
+
+  get #key(): string {
+    const { history, message } = this.host.store
+    const generation = history.start?.generation
+    const instance = message.headers[RUN_INSTANCE_HEADER]
+    // No id of a run has a space.
+    const run = [message.messageId, instance, generation && `#${generation}`]
+      .filter(Boolean)
+      .join(' ')
+    return `${this.host.deps.workflow}/${run}/${this.name}`
+  }
+
+  /** After a retry of the run, an attempt that ignores its signal is not waited for any longer. */
+  async #outwait(earlier: RunningAttempt): Promise<undefined> {
+    const isUnwanted = this.cancellation || earlier.retryKey !== this.host.store.history.retryKey
+    if (isUnwanted) earlier.abort(new DeliveryEndedError('the run has gone on'), this.graceMs)
+    this.#attempt = earlier
+    await earlier.over
+    return undefined
+  }
+
+  async #try(
+    attempt: number,
+    postponed: StepRecord['postponed'],
+    permit: Permit | undefined,
+  ): Promise<StepChange | undefined> {
+    const { deps, store } = this.host
+    const delivery = IS_BROWSER_BUILD ? undefined : deps.scopes.get(store.message)
+    const scope = delivery && new StepScope(delivery)
+    const started_at = store.now()
+    const output = new AttemptOutput(store.message, store.storedLists)
+    // A step that was cancelled has kept its chunks, and runs again after a retry of the run.
+    output.replace(store.history.outputs.get(this.name))
+    let value: unknown
+    try {
+      value = await this.#run(attempt, scope, output, permit)
+      if (output.complete()) await output.keep()
+    } catch (error) {
+      const isCancelled = this.cancellation !== undefined
+      if (output.end()) await (isCancelled ? output.keep().catch(() => {}) : output.discard())
+      const nested_ms = scope?.close()
+      // The error of an aborted attempt says nothing about the step.
+      if (this.host.hasHalted) return undefined
+      if (this.cancellation !== undefined)
+        return { ...this.cancelled({ started_at }), output: output.id }
+      const failure = await this.#failed(
+        { step: this.name, attempt, error, postponed },
+        permit,
+        output,
+      )
+      // A compensation must not run beside an attempt that has timed out.
+      if (failure.state === 'failed') await this.#attempt?.over
+      const change = { ...failure, started_at, attempt, nested_ms }
+      return IS_BROWSER_BUILD ? change : described(change, this.host, scope)
+    }
+    const nested_ms = scope?.close(true)
+    const result = this.#encoded(value)
+    const change: StepChange = {
+      state: 'completed',
+      started_at,
+      attempt,
+      nested_ms,
+      result,
+      output: output.id,
+    }
+    return IS_BROWSER_BUILD ? change : described(change, this.host, scope)
+  }
+
+  /**
+   * Rejects if the work does, if it times out, or if it outlasts its grace after a cancellation.
+   */
+  #run(
+    number: number,
+    scope: StepScope | undefined,
+    output: AttemptOutput,
+    permit: Permit | undefined,
+  ): Promise<unknown> {
+    const { host } = this
+    const { deps, store } = host
+    const idempotencyKey = this.#key
+    const attempt = deps.attempts.begin(idempotencyKey, store.history.retryKey)
+    this.#attempt = attempt
+    const step: Step = {
+      idempotencyKey,
+      attempt: number,
+      output: output.writer,
+      get signal() {
+        host.watchRun()
+        return attempt.signal
+      },
+    }
+    const owner = IS_BROWSER_BUILD
+      ? undefined
+      : new OuterAttempt(host, {
+          step: this,
+          running: attempt,
+          heldLimits: this.#heldLimits,
+        })
+    const owned = async () => runOwningRejections(owner, callStepWork.bind(null, this.#work, step))
+    const work = () => scope?.run(deps.workflow, this.name, owned) ?? owned()
+    const { promise, reject, resolve } = Promise.withResolvers()
+    const handle = () => {
+      const working = work()
+      permit?.hold(working, attempt.over)
+      void working.then(resolve, reject).then(attempt.end)
+      return promise
+    }
+    void attempt.over.then(() => reject(this.cancellation?.error))
+    const onGiveUp = (error: Error) => attempt.abort(error, this.graceMs)
+    const start = () =>
+      runHandler(deps.env, { timeoutMs: this.#options.timeoutMs, handle, onGiveUp })
+    const outcome = this.#inContext?.(start) ?? start()
+    if (this.cancellation !== undefined) attempt.abort(this.cancellation.error, this.graceMs)
+    return outcome as Promise<unknown>
+  }
+
+  async #failed(
+    failed: FailedAttempt,
+    permit: Permit | undefined,
+    output: AttemptOutput,
+  ): Promise<Pick<StepChange, 'error' | 'postponed' | 'state' | 'wake_at'>> {
+    const { deps, store } = this.host
+    const { attempt, error: thrown } = failed
+    // A limit does the waiting for all its steps, so that an operator can end the pause.
+    const limitPauseMs = await permit?.reportPause()
+    const retry = output.isRefusedForGood
+      ? undefined
+      : retryAfterFailure(deps.env, this.#options, failed)
+    const { cause: _, stack: __, ...brief } = storedError(thrown, 1)
+    const isTraced = retry === undefined || attempt <= TRACED_ATTEMPTS
+    const error = isTraced ? withoutOwnFrames(storedError(thrown)) : brief
+    if (isTraced) {
+      const next = retry === undefined ? 'for good' : 'and is tried again'
+      const run = `run ${store.message.messageId} of workflow ${deps.workflow}`
+      deps.env.log
+        .scope('client.api')
+        .warn(
+          `step '${this.name}' of ${run} failed in attempt ${attempt} ${next}: ${storedErrorText(error)}`,
+        )
+    }
+    // The code tells an outer step not to retry either. The error of a call does not have it yet.
+    if (isNonRetryable(thrown))
+      return { state: 'failed', error: { ...error, code: 'non_retryable' } }
+    if (retry === undefined) return { state: 'failed', error }
+    const pauseMs = this.#gate?.skipsPause ? retry.pauseMs : (limitPauseMs ?? retry.pauseMs)
+    const waitMs = Math.max(retry.delayMs, pauseMs)
+    const wake_at = waitMs > 0 ? (await store.readTime()) + waitMs / 1000 : store.readAt
+    return { state: 'waiting', error, wake_at, postponed: retry.postponed }
+  }
+
+  /** @throws {WorkflowDefinitionError} If the value cannot be stored. */
+  #encoded(value: unknown): RawJson | undefined {
+    if (value === undefined) return undefined
+    const { client, hasExactTypes, workflow } = this.host.deps
+    if (Object.prototype.toString.call(value).endsWith('Generator]'))
+      this.host.deps.adviseOnce('returned a generator', { step: this.name })
+    else if (!IS_BROWSER_BUILD && !hasExactTypes)
+      client.valueWarnings?.sample('a step result of workflow', workflow, value)
+    return storedResult(
+      this.name,
+      () => client.checks?.encodeFor(workflowQueue(workflow), value) ?? value,
+    )
+  }
+}
+
+/**
+ * @throws {WorkflowDefinitionError} If the caller is an attempt that has a permit of this limit.
+ */
+function limitsHeldIn(
+  { name: step, outer }: OpenStep,
+  limit: StepLimit | undefined,
+): readonly string[] {
+  const heldLimits = outer?.heldLimits ?? []
+  if (limit === undefined) return heldLimits
+  const { concurrency, name } = limit
+  if (concurrency !== undefined && heldLimits.includes(name))
+    throw new WorkflowDefinitionError(
+      `step '${step}' begins inside another step with limit '${name}', and could wait forever for that step's permit: begin it outside that step`,
+    )
+  return [...heldLimits, name]
+}
+
+function described(change: StepChange, { deps, store }: StepHost, scope?: StepScope): StepChange {
+  return { ...change, ...attributesOfAttempt(store.history, deps.client.release, scope) }
+}
+
+function callStepWork(work: (step: Step) => unknown, step: Step): unknown {
+  return work(step)
+}
+
+/** The frames from {@link callStepWork} on are the same for every step. */
+function withoutOwnFrames({ cause, stack = '', ...rest }: StoredError): StoredError {
+  const [own = ''] = `\n${stack}`.split(`\n    at ${callStepWork.name} `, 1)
+  return {
+    ...rest,
+    ...(own.length > 1 && { stack: own.slice(1) }),
+    ...(cause && { cause: withoutOwnFrames(cause) }),
+  }
+}

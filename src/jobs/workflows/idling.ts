@@ -1,0 +1,174 @@
+/**
+ * What an execution does when nothing is left to do at once: it waits for its steps, its storage or
+ * a timer, or it suspends the run.
+ */
+
+import { describeThrown, macroTurn } from '../../core/base/index.ts'
+import { problemText } from '../client/problem-texts.ts'
+import type { Agenda } from './agenda.ts'
+import { BUSY_SIGNAL } from './history.ts'
+import { NEVER, type RunDeps } from './open-step.ts'
+import type { RunStore } from './run-store.ts'
+import { waitAmong } from './run-wait.ts'
+
+/** A shorter wait keeps its worker, because a suspension would take about as long. */
+const SUSPENDED_MS_MIN = 100
+/** Watching a run costs a request, so a delivery that is over within this time does without. */
+const WATCHED_AFTER_MS = 100
+/** A node of release 0.4.0 does not announce signals, so a run that wants one also asks. */
+const SIGNAL_POLL_SECONDS = 1
+
+const { nextTick } = (globalThis as { process?: { nextTick?(fn: () => void): void } }).process ?? {}
+
+/**
+ * Resolves when no promise continuation is pending, however long their chain is. Node.js runs a
+ * tick that a microtask has requested only once all microtasks have run. That is as certain as a
+ * turn of the event loop, and much cheaper.
+ */
+export async function microtasksDone(): Promise<void> {
+  await undefined
+  await (nextTick === undefined ? macroTurn() : new Promise<void>((resolve) => nextTick(resolve)))
+}
+
+export class Idling {
+  readonly #deps: RunDeps
+  readonly #store: RunStore
+  #state: 'running' | 'suspending' | 'suspended' | 'resuming' | 'finished' = 'running'
+  /** Whether something has happened since the execution last began to wait. */
+  #isWoken = false
+  #endWait: (() => void) | undefined
+  /** When the delivery began, and when the function last did something, in monotonic ms. */
+  #begunMs = 0
+  #activeMs = 0
+  #wantsWatching: boolean
+
+  constructor(deps: RunDeps, store: RunStore) {
+    this.#deps = deps
+    this.#store = store
+    this.#wantsWatching = deps.unwinds
+  }
+
+  /** It is false from the request for a suspension on. */
+  get isRunning(): boolean {
+    return this.#state === 'running'
+  }
+
+  /** For how long the function has done nothing in this delivery. */
+  get idleMs(): number {
+    return this.#deps.env.clock.monotonic() - this.#activeMs
+  }
+
+  begin(): void {
+    this.#state = 'running'
+    this.#begunMs = this.#deps.env.clock.monotonic()
+    this.#activeMs = this.#begunMs
+  }
+
+  finish(): void {
+    this.#state = 'finished'
+  }
+
+  readonly wake = (): void => {
+    this.#isWoken = true
+    this.#endWait?.()
+  }
+
+  watchRun(): void {
+    if (this.#wantsWatching) return
+    this.#wantsWatching = true
+    this.wake()
+  }
+
+  /** The function has been given something, or has done something. */
+  noteActivity(): void {
+    const nowMs = this.#deps.env.clock.monotonic()
+    if (this.#state === 'suspended') this.#resume(nowMs - this.#activeMs)
+    this.#activeMs = nowMs
+    this.wake()
+  }
+
+  /**
+   * Waits for the next reason to act, but at most `limitMs`. Resolves with true if the run has been
+   * suspended instead.
+   */
+  async wait(agenda: Agenda, limitMs: number): Promise<boolean> {
+    const store = this.#store
+    // Whatever woke the execution may have come after it had looked.
+    if (this.#isWoken) return this.changed()
+    const { isConsumerStopping: isStopping } = store.message
+    const pauses = agenda.pauses()
+    const until = agenda.planned.size > 0 && isStopping ? 0 : pauses.until
+    const nowMs = this.#deps.env.clock.monotonic()
+    const lingerMs = this.#activeMs + store.history.lingerMs - nowMs
+    const isBusy = agenda.acting.size > 0 || agenda.nextOutcome !== undefined || store.isReading
+    const onlyPauses = agenda.size > 0 && !isBusy && (agenda.planned.size === 0 || isStopping)
+    const isLong = 1000 * (until - store.now()) >= SUSPENDED_MS_MIN
+    if (onlyPauses && (isStopping || (isLong && lingerMs <= 0))) return this.#suspend(until, agenda)
+
+    const pollAt = pauses.wantsSignal ? store.readAt + SIGNAL_POLL_SECONDS : NEVER
+    const readMs = 1000 * (Math.min(pauses.until, pollAt) - store.now())
+    if (readMs <= 0) void store.read()
+    const watchMs =
+      this.#wantsWatching || pauses.wantsSignal ? this.#begunMs + WATCHED_AFTER_MS - nowMs : NEVER
+    if (watchMs <= 0) store.message.watch()
+    return this.changed(Math.min(limitMs, ...[readMs, watchMs, lingerMs].filter((ms) => ms > 0)))
+  }
+
+  async changed(limitMs: number = NEVER): Promise<false> {
+    if (!this.#isWoken) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const { timers } = this.#deps.env
+      const cancel = limitMs === NEVER ? undefined : timers.after(Math.ceil(limitMs), resolve)
+      this.#endWait = resolve
+      await promise
+      cancel?.()
+    }
+    this.#isWoken = false
+    return false
+  }
+
+  /** Resolves in the next turn of the event loop. Unhandled rejections are known by then. */
+  nextTurn(): Promise<void> {
+    const { timers } = this.#deps.env
+    return timers.nextTurn?.() ?? new Promise((resolve) => timers.after(0, resolve))
+  }
+
+  async #suspend(until: number, agenda: Agenda): Promise<boolean> {
+    const store = this.#store
+    const activeMs = this.#activeMs
+    await Promise.all([store.flush(), this.nextTurn()])
+    if (!this.#isWoken && until === NEVER)
+      for (const step of [...agenda.pausedSteps]) step.beforeEndlessWait()
+    // The writes have woken the execution, so it looks again before it comes back here.
+    if (this.#isWoken || store.isReading) return false
+    this.#state = 'suspending'
+    if (!(await store.suspend(until === NEVER ? null : until, waitAmong(agenda.pausedSteps)))) {
+      await store.read()
+      this.#state = 'running'
+      return false
+    }
+    this.#state = 'suspended'
+    this.#wantsWatching = this.#deps.unwinds
+    if (this.#activeMs !== activeMs) this.#resume(this.#activeMs - activeMs)
+    return true
+  }
+
+  /**
+   * The function has gone on after its run was suspended, so it had awaited something that is not a
+   * step. The run wakes itself, and from then on it waits that long before each suspension.
+   */
+  #resume(idleMs: number): void {
+    const { adviseOnce, env } = this.#deps
+    const { message } = this.#store
+    const id = message.messageId
+    this.#state = 'resuming'
+    adviseOnce('awaited no step', { run: id })
+    const value = Math.ceil(2 * idleMs + SUSPENDED_MS_MIN)
+    message
+      .ask('queue_job_signal', { job_id: id, name: BUSY_SIGNAL, value })
+      .catch((error: unknown) => {
+        const why = describeThrown(error).message
+        env.log.scope('client.api').error(problemText('run stays suspended', id, why))
+      })
+  }
+}

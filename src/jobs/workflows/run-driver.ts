@@ -1,0 +1,192 @@
+/** Gives each delivery of one worker to an {@link Execution}, and stores how it has ended. */
+
+import { currentScope, IS_BROWSER_BUILD } from '../../core/base/index.ts'
+import { DeliveryEndedError } from '../../core/client/errors.ts'
+import { InvalidOptionError, SchemaError } from '../../core/wire/browser.ts'
+import type { HandlerScope } from '../client/handler-reports.ts'
+import type { FailedJob } from '../client/job-api.ts'
+import { JobCancelledError } from '../client/job-errors.ts'
+import { JobMessage } from '../client/job-message.ts'
+import { problemText } from '../client/problem-texts.ts'
+import type { QueuedMessage } from '../client/queued-message.ts'
+import { conclude } from './conclusion.ts'
+import { handleEndedRun } from './ended-runs.ts'
+import type { Execution, Verdict } from './execution.ts'
+import type { HandBack } from './execution-state.ts'
+import { handBack } from './hand-back.ts'
+import { HISTORY_CHARACTERS_MAX } from './history.ts'
+import type { Misfit } from './misfit.ts'
+import type { RunDeps } from './open-step.ts'
+import type { Reading } from './patch-answers.ts'
+import { NextGeneration, Run, type RunState, UNRETURNED } from './run.ts'
+import { attributesOfRun } from './run-attributes.ts'
+import { inputOf } from './run-input.ts'
+import { RunStore } from './run-store.ts'
+import { RunningAttempts } from './running-attempts.ts'
+import type { Trials } from './trials.ts'
+import type { WorkflowOptions } from './workflow-api.ts'
+import { WorkflowCrashError, WorkflowDefinitionError } from './workflow-errors.ts'
+
+export interface DriverDeps
+  extends Pick<RunDeps, 'adviseOnce' | 'client' | 'env' | 'report' | 'workflow'> {
+  readonly trials: Trials
+  /** A replay has its own kind of execution. */
+  createExecution(deps: RunDeps, store: RunStore, reading: Reading): Execution
+}
+
+export type Definition = (run: Run, input: unknown) => unknown
+
+/**
+ * A suspended run with this many steps stays in memory, and continues without a replay if it comes
+ * back to this worker. Otherwise a run that sleeps after each step would take quadratic time.
+ */
+const KEPT_STEPS_MIN = 32
+const KEPT_RUNS_MAX = 100
+/** Another delivery would end with the same error. */
+const FINAL_ERRORS = [SchemaError, WorkflowCrashError, WorkflowDefinitionError]
+
+export class RunDriver {
+  readonly #deps: RunDeps & DriverDeps
+  readonly #define: Definition
+  readonly #options: WorkflowOptions
+  /** The suspended executions by the id of their run, oldest first. */
+  readonly #kept = new Map<string, Execution>()
+
+  constructor(deps: DriverDeps, define: Definition, options: WorkflowOptions) {
+    this.#deps = {
+      ...deps,
+      defaults: options.steps,
+      unwinds: options.cancellation === 'unwind',
+      hasExactTypes: Boolean(options.exactTypes),
+      attempts: new RunningAttempts(deps.env.timers),
+      scopes: new WeakMap(),
+      knownChanges: new Set(),
+      missedInside: new Set(),
+    }
+    this.#define = define
+    this.#options = options
+  }
+
+  /** Call it when no delivery is being handled any more. */
+  close(): void {
+    this.#kept.clear()
+  }
+
+  handleEnded(job: FailedJob): Promise<void> {
+    const ask = (fun: string, kwargs: Readonly<Record<string, unknown>>) =>
+      this.#deps.client.callWith({ kwargs }, fun)
+    return handleEndedRun(this.#deps, this.#options, ask, job)
+  }
+
+  async handle(message: QueuedMessage): Promise<unknown> {
+    if (!(message instanceof JobMessage))
+      throw new InvalidOptionError(problemText('message is not a run'))
+    if (!IS_BROWSER_BUILD) this.#deps.scopes.set(message, currentScope())
+    let verdict: Verdict
+    try {
+      verdict = await this.#execute(message)
+    } catch (error) {
+      if (error instanceof DeliveryEndedError) message.seal('withdrawn')
+      if (FINAL_ERRORS.some((kind) => error instanceof kind)) message.seal('hopeless')
+      if (error instanceof JobCancelledError && !this.#deps.unwinds)
+        this.#deps.adviseOnce('cancelled without cleanup')
+      throw error
+    }
+    if (verdict === 'suspended') message.seal('settled')
+    else if ('cancelled' in verdict) message.seal('withdrawn')
+    else if ('result' in verdict) return verdict.result
+    else {
+      // A replay would fail in the same way.
+      message.seal('hopeless')
+      throw verdict.error
+    }
+    return undefined
+  }
+
+  async #execute(message: JobMessage<unknown>): Promise<Verdict> {
+    const { messageId: id } = message
+    const candidate = IS_BROWSER_BUILD ? undefined : this.#kept.get(id)
+    this.#kept.delete(id)
+    const kept = (await candidate?.store.continueWith(message)) ? candidate : undefined
+    const store = kept?.store ?? (await this.#load(message))
+    const { cancelRequest, length } = store.history
+    // The node may cancel a run without records at any moment, which would cut a cleanup short.
+    if (length === 0 && cancelRequest !== undefined) {
+      await store.endAsCancelled(cancelRequest.reason)
+      return { cancelled: cancelRequest.reason }
+    }
+    return this.#deps.trials.run(store, async () => {
+      const execution = kept ?? (await this.#start(store, { is: 'first' }))
+      const end = await execution.proceed()
+      if (end === 'suspended' && !IS_BROWSER_BUILD) this.#keep(id, execution)
+      const misfit = misfitIn(end)
+      if (misfit === undefined || misfit.kind === 'blind') return this.#finish(execution, end)
+      return this.#reread(execution, misfit)
+    })
+  }
+
+  /** Replays the run with other answers of `patched`, and hands it back if none of them fits. */
+  async #reread(first: Execution, misfit: Misfit): Promise<Verdict> {
+    const last: Reading[] = misfit.kind === 'reading' ? [{ is: 'final' }] : []
+    let execution = first
+    for (const reading of [...first.trials(), ...last]) {
+      // The function may have changed the stored results in the previous copy of the history.
+      execution = await this.#start(await this.#load(first.store.message), reading)
+      const end = await execution.proceed()
+      if (reading.is === 'final' || misfitIn(end) === undefined) return this.#finish(execution, end)
+    }
+    return this.#finish(execution, { handBack: misfit })
+  }
+
+  async #finish(execution: Execution, end: Verdict | HandBack): Promise<Verdict> {
+    if (end === 'suspended') return end
+    if (!IS_BROWSER_BUILD) describeRun(this.#deps, execution.store, end)
+    if (!('handBack' in end)) return conclude(execution, end)
+    await handBack(this.#deps, execution.store, end)
+    return 'suspended'
+  }
+
+  async #load(message: JobMessage<unknown>): Promise<RunStore> {
+    const store = new RunStore(this.#deps.env, message, this.#deps.client.release)
+    await store.load()
+    return store
+  }
+
+  async #start(store: RunStore, reading: Reading): Promise<Execution> {
+    const input = await inputOf(this.#deps, store)
+    const execution = this.#deps.createExecution(this.#deps, store, reading)
+    const state: RunState = {}
+    execution.start(async () => {
+      const result = await this.#define(new Run(execution, execution.root, state), input)
+      if (state.continuation !== undefined && result !== state.continuation)
+        execution.halt(UNRETURNED)
+      return result
+    })
+    return execution
+  }
+
+  #keep(id: string, execution: Execution): void {
+    if (execution.store.history.size < KEPT_STEPS_MIN) return
+    this.#kept.set(id, execution)
+    let characters = 0
+    for (const [other, { store }] of [...this.#kept].reverse()) {
+      characters += store.history.characters
+      if (characters > HISTORY_CHARACTERS_MAX) this.#kept.delete(other)
+    }
+    const [oldest] = this.#kept.keys()
+    if (this.#kept.size > KEPT_RUNS_MAX) this.#kept.delete(oldest as string)
+  }
+}
+
+function describeRun({ client, scopes }: RunDeps, store: RunStore, end: Verdict | HandBack): void {
+  const scope: HandlerScope | undefined = scopes.get(store.message)
+  if (scope === undefined || end === 'suspended') return
+  const hasEnded = 'error' in end || ('result' in end && !(end.result instanceof NextGeneration))
+  const describe = () => attributesOfRun(store, client.release, scope)
+  if (hasEnded) scope.describeRun = describe
+}
+
+function misfitIn(end: Verdict | HandBack): Misfit | undefined {
+  const why = end !== 'suspended' && 'handBack' in end ? end.handBack : undefined
+  return why === 'stopping' ? undefined : why
+}

@@ -1,0 +1,79 @@
+/** The input of a run, which its contract may refuse only when the run starts. */
+
+import { encodeJson } from '../../core/wire/browser.ts'
+import { problemText } from '../client/problem-texts.ts'
+import { JOB_RESULT_CHARACTERS_MAX, type RunStart } from '../wire/browser.ts'
+import type { History } from './history.ts'
+import type { RunDeps } from './open-step.ts'
+import type { RunStore } from './run-store.ts'
+import { WorkflowDefinitionError } from './workflow-errors.ts'
+
+export type NextInput = { readonly input: unknown } | { readonly json: unknown }
+
+type InputDeps = Pick<RunDeps, 'client' | 'unwinds' | 'workflow'>
+
+/**
+ * Returns the input for the function, and notes the start of a new run where that is needed.
+ * @throws {SchemaError} If the run has not begun, and its input does not fit the contract.
+ */
+export async function inputOf(deps: InputDeps, store: RunStore): Promise<unknown> {
+  const { client, unwinds, workflow } = deps
+  const { history, message } = store
+  const hasBegun = history.size > 0 || history.start !== undefined
+  // The function may change its input, and may be called again with other answers of `patched`.
+  if (hasBegun) return storedInputOf(deps, history, copyOf(message.payload))
+  store.keepInput()
+  const { validated, value } = (await client.checks?.startInput(workflow, message.payload)) ?? {
+    value: message.payload,
+  }
+  // A node cancels a run that has no records without a cleanup, so this precedes the first step.
+  if (unwinds || validated !== undefined) store.note('start', { result: fitting({ validated }) })
+  await store.flush()
+  return value
+}
+
+/** Returns the input of a run that has begun. */
+export async function storedInputOf(
+  { client, workflow }: InputDeps,
+  { start }: History,
+  payload: unknown,
+): Promise<unknown> {
+  const json = start?.generation === undefined ? payload : start.input
+  return client.checks === undefined
+    ? json
+    : client.checks.replayInput(workflow, json, start?.validated)
+}
+
+/**
+ * Returns how the next generation of a run starts.
+ * @param next What `continueAsNew` was given, or the input that `startOrSignal` has stored.
+ * @throws {SchemaError} If the input does not fit the contract.
+ * @throws {WorkflowDefinitionError} If it is too large.
+ */
+export async function nextStart(
+  { client: { checks }, workflow }: InputDeps,
+  history: History,
+  next: NextInput,
+): Promise<RunStart> {
+  const generation = (history.start?.generation ?? 0) + 1
+  const { json: input, validated } =
+    'json' in next
+      ? { json: next.json, validated: (await checks?.startInput(workflow, next.json))?.validated }
+      : ((await checks?.nextInput(workflow, next.input)) ?? { json: next.input })
+  const { length } = encodeJson(input)
+  if (length <= JOB_RESULT_CHARACTERS_MAX)
+    return fitting({ generation, input: input ?? null, validated })
+  throw new WorkflowDefinitionError(problemText('next input is too large', length))
+}
+
+function copyOf(json: unknown): unknown {
+  return typeof json === 'object' ? structuredClone(json) : json
+}
+
+/** A run can do without the validated form of a large input. */
+function fitting(start: RunStart): RunStart {
+  const { validated: _, ...rest } = start
+  return start.validated !== undefined && encodeJson(start).length <= JOB_RESULT_CHARACTERS_MAX
+    ? start
+    : rest
+}

@@ -1,0 +1,267 @@
+/** The object that the function of a workflow or of a branch receives. It checks their calls. */
+
+import { defined, IS_BROWSER_BUILD, type User } from '../../core/base/index.ts'
+import type { CallTarget } from '../../core/client/call-frame.ts'
+import { checkCallback, checkName, checkOptions } from '../../core/client/check-options.ts'
+import { InvalidOptionError, ownerOfJob, workflowQueue } from '../../core/wire/browser.ts'
+import { MUST_EXIST } from '../client/job-handle.ts'
+import { problemText } from '../client/problem-texts.ts'
+import { withRunTimeout } from '../client/queue-sender.ts'
+import type { StepKind } from '../wire/browser.ts'
+import { answerRequest } from './answer-request.ts'
+import type { Branch } from './branches.ts'
+import { checkStepOptions, checkWorkflowOptions } from './check-workflow-options.ts'
+import { CodeStep } from './code-step.ts'
+import type { Execution } from './execution.ts'
+import { JobStep } from './job-step.ts'
+import { laneHeaders } from './lanes.ts'
+import type { GateOptions } from './limit-gate.ts'
+import { NEVER, type OpenStep, type StepInit } from './open-step.ts'
+import { outerAttemptOf } from './outer-attempt.ts'
+import { ResumableStep } from './resumable-step.ts'
+import { NowStep, SleepStep, UuidStep } from './time-steps.ts'
+import { WaitStep } from './wait-step.ts'
+import type {
+  ChildOptions,
+  Continuation,
+  Step,
+  StepJobOptions,
+  StepOptions,
+  WaitOptions,
+} from './workflow-api.ts'
+
+const NAME_CHARACTERS_MAX = 255
+
+type Define = (branch: Run) => unknown
+
+/** What the objects of all branches of one execution share. */
+export interface RunState {
+  continuation?: NextGeneration
+}
+
+export class NextGeneration implements Continuation {
+  readonly isContinuation = true
+  readonly input: unknown
+
+  constructor(input: unknown) {
+    this.input = input
+  }
+}
+
+/** Implements `RunContext`. Its methods are properties, so that a workflow can take them out. */
+export class Run {
+  readonly id: string
+  readonly user: User | undefined
+  readonly #execution: Execution
+  readonly #branch: Branch
+  readonly #state: RunState
+
+  constructor(execution: Execution, branch: Branch, state: RunState) {
+    this.#execution = execution
+    this.#branch = branch
+    this.#state = state
+    this.id = execution.store.message.messageId
+    this.user = ownerOfJob(this.id)
+  }
+
+  get scheduledFor(): Date | undefined {
+    const { due_at: dueAt, schedule } = this.#execution.store.message.headers
+    return schedule === undefined || dueAt === undefined ? undefined : new Date(dueAt)
+  }
+
+  get isCancelled(): boolean {
+    return this.#branch.cancellation !== undefined
+  }
+
+  readonly step = (name: string, work: (step: Step) => unknown, options: StepOptions = {}) => {
+    checkCallback('the second argument of step', work)
+    if (
+      !IS_BROWSER_BUILD &&
+      typeof options === 'object' &&
+      options !== null &&
+      'checkpoint' in options
+    ) {
+      const { checkpoint, ...others } = options
+      checkStepOptions(others)
+      const all = this.#withDefaults(others)
+      return this.#begin(name, 'step', (init) => new ResumableStep(init, work, all, checkpoint))
+    }
+    if (IS_BROWSER_BUILD && (options as { checkpoint?: unknown })?.checkpoint !== undefined)
+      needsNode('a checkpoint')
+    checkStepOptions(options)
+    return this.#begin(
+      name,
+      'step',
+      (init) => new CodeStep(init, work, this.#withDefaults(options)),
+    )
+  }
+
+  readonly call = (name: string, fun: string, ...args: unknown[]) =>
+    this.callWith({}, name, fun, ...args)
+
+  readonly callWith = (
+    given: StepOptions & CallTarget,
+    name: string,
+    fun: string,
+    ...args: unknown[]
+  ) => {
+    const { abortGraceMs, limit, retries, retryDelayMs, timeoutMs, ...target } = given
+    const own = { abortGraceMs, limit, retries, retryDelayMs, timeoutMs }
+    checkName('the function of a step, which follows the name of the step,', fun)
+    checkStepOptions(own)
+    checkOptions('call', target)
+    const options = this.#withDefaults(own)
+    const { client } = this.#execution.deps
+    const call = ({ signal }: Step) =>
+      client.callFunction({ signal, ...target, timeoutMs: options.timeoutMs }, fun, ...args)
+    return this.#begin(name, 'call', (init) =>
+      IS_BROWSER_BUILD
+        ? new CodeStep(init, call, options)
+        : Object.assign(new CodeStep(init, call, options), { work: fun }),
+    )
+  }
+
+  readonly sleep = (name: string, until: number | Date) => {
+    if (!Number.isFinite(until instanceof Date ? until.getTime() : until))
+      throw new InvalidOptionError(problemText('sleep needs a time', String(until)))
+    return this.#begin(name, 'sleep', (init) => new SleepStep(init, until))
+  }
+
+  readonly waitFor = (signals: string | readonly string[], options: WaitOptions = {}) => {
+    const names = Array.isArray(signals) && signals.length > 0 ? signals : [signals]
+    for (const name of names) checkSignalName(name)
+    checkWorkflowOptions('waitFor', options)
+    const { step = names.join(' or '), timeoutMs = NEVER } = options
+    const { waits } = this.#execution
+    if (
+      !IS_BROWSER_BUILD &&
+      !this.#branch.isClosed &&
+      haltsForSignals(this.#execution, step, names)
+    )
+      return new Promise(() => {})
+    return this.#begin(step, 'wait', (init) => new WaitStep(init, { signals, timeoutMs, waits }))
+  }
+
+  readonly answer = (...given: Parameters<typeof answerRequest>[2]) =>
+    IS_BROWSER_BUILD
+      ? needsNode('answer')
+      : answerRequest(this.#execution, (...step) => this.#begin(...step), given)
+
+  readonly job = (name: string, queue: string, payload: unknown, given: StepJobOptions = {}) => {
+    checkName('the queue of a step, which follows the name of the step,', queue)
+    checkWorkflowOptions('job', given)
+    const { detached: isDetached = false, ...others } = given
+    const options = { ...others, messageId: undefined }
+    const job = { queue, payload, options, isDetached, isChild: false }
+    return this.#begin(name, 'job', (init) => new JobStep(init, job))
+  }
+
+  readonly child = (name: string, workflow: string, payload: unknown, given: ChildOptions = {}) => {
+    checkName('the workflow of a child, which follows the name of the step,', workflow)
+    checkWorkflowOptions('child', given)
+    const { detached: isDetached = false, id: messageId, ...others } = given
+    const { adviseOnce, unwinds } = this.#execution.deps
+    if (!unwinds && !isDetached) adviseOnce('child is not cancelled', { step: name })
+    const headers = { ...others.headers, ...laneHeaders(this.#execution.store) }
+    const options = { ...withRunTimeout(others), headers, messageId, [MUST_EXIST]: true }
+    const job = { queue: workflowQueue(workflow), payload, options, isDetached, isChild: true }
+    return this.#begin(name, 'job', (init) => new JobStep(init, job))
+  }
+
+  readonly race = (branches: Readonly<Record<string, Define>>) => {
+    const defines = Array.isArray(branches) ? [] : Object.entries(branches ?? {})
+    if (defines.length === 0)
+      throw new InvalidOptionError(problemText('race needs an object of functions'))
+    for (const [name, define] of defines) checkCallback(`branch '${name}' of race`, define)
+    return this.#beginGroup(defines, false)
+  }
+
+  readonly shield = (define: Define) => {
+    checkCallback('the argument of shield', define)
+    if (define.length === 0) this.#execution.deps.adviseOnce('shield ignores its argument')
+    return this.#beginGroup([['shield', define]], true)
+  }
+
+  readonly now = (name: string) => this.#begin(name, 'step', (init) => new NowStep(init))
+
+  readonly uuid = (name: string) => this.#begin(name, 'step', (init) => new UuidStep(init))
+
+  readonly patched = (change: string): boolean => {
+    checkName('the name of a change', change)
+    return this.#execution.patched(change.toWellFormed())
+  }
+
+  readonly continueAsNew = (input: unknown): Continuation => {
+    if (this.#state.continuation !== undefined) this.#execution.halt(UNRETURNED)
+    this.#state.continuation = new NextGeneration(input)
+    return this.#state.continuation
+  }
+
+  readonly reportProgress = (progress: unknown): void => {
+    const { isReplaying, store } = this.#execution
+    if (!isReplaying) store.message.reportProgress(progress)
+  }
+
+  #begin(name: string, kind: StepKind, create: (init: StepInit) => OpenStep): Promise<unknown> {
+    const host = this.#execution
+    const outer = outerAttemptOf(host)
+    const begin = () => {
+      if (typeof name === 'string' && name !== '' && name.length <= NAME_CHARACTERS_MAX)
+        return host.begin(create({ host, branch: this.#branch, name, kind, outer }))
+      host.halt(problemText('step needs a name', NAME_CHARACTERS_MAX))
+      return new Promise(() => {})
+    }
+    return outer?.guard(begin) ?? begin()
+  }
+
+  #beginGroup(given: readonly (readonly [string, Define])[], isShield: boolean): Promise<unknown> {
+    const defines = given.map(
+      ([name, define]) =>
+        [name, (branch: Branch) => define(new Run(this.#execution, branch, this.#state))] as const,
+    )
+    const outer = outerAttemptOf(this.#execution)
+    const init = { parent: this.#branch, inside: outer?.step.name, defines, isShield }
+    const begin = () => this.#execution.beginGroup(init)
+    return outer?.guard(begin) ?? begin()
+  }
+
+  #withDefaults(given: StepOptions): StepOptions & GateOptions {
+    // A cleanup must not wait for a provider that it may not even call. If it does call it, it is
+    // told to wait by itself.
+    const skipsPause = given.limit === undefined && this.#branch.isCleaningUp
+    return { ...this.#execution.deps.defaults, ...defined(given), skipsPause }
+  }
+}
+
+function needsNode(what: string): never {
+  throw new InvalidOptionError(`${what} needs a worker on Node.js`)
+}
+
+export const UNRETURNED = problemText('continueAsNew is not returned')
+
+/**
+ * With the new defaults, nobody can send a signal that the contract lacks, so a wait for only such
+ * signals is a mistake. A wait or a signal that older code has stored is left as it is, and so is
+ * a wait in an attempt that has been aborted.
+ */
+function haltsForSignals(execution: Execution, step: string, names: readonly string[]): boolean {
+  const { client, workflow } = execution.deps
+  const { history } = execution.store
+  if (!client.hasNewDefaults || history.lastRecord(step) !== undefined) return false
+  if (outerAttemptOf(execution)?.running.signal.aborted) return false
+  const problems = names.map((name) => client.checks?.signalProblem(workflow, name))
+  if (!problems.every(Boolean) || names.some((name) => history.unusedSignal(name))) return false
+  execution.halt(problems.join('; '))
+  return true
+}
+
+/**
+ * @throws {InvalidOptionError} If no signal can have this name, so that the wait would never end.
+ */
+function checkSignalName(name: string): void {
+  checkName('the name of a signal', name)
+  if (name.length > NAME_CHARACTERS_MAX)
+    throw new InvalidOptionError(
+      problemText('name of a signal is too long', name.length, NAME_CHARACTERS_MAX),
+    )
+}

@@ -1,0 +1,162 @@
+/** Declares and consumes the queue of one workflow. A {@link RunDriver} handles the deliveries. */
+
+import {
+  backOff,
+  describeThrown,
+  IS_BROWSER_BUILD,
+  isTransientError,
+} from '../../core/base/index.ts'
+import { CHECKS_OWN_PAYLOAD } from '../../core/client/contract/own-payload.ts'
+import { ClientClosedError } from '../../core/client/errors.ts'
+import { thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
+import type { ConsumeOptions, Consumer } from '../client/consumer-api.ts'
+import type { QueueOptions } from '../client/management-api.ts'
+import { problemText } from '../client/problem-texts.ts'
+import type { QueuedMessage } from '../client/queued-message.ts'
+import { SPARE_RECEIVES, SpareReceives } from '../client/spare-receives.ts'
+import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
+import { Execution } from './execution.ts'
+import type { RunClient } from './open-step.ts'
+import { type Definition, type DriverDeps, RunDriver } from './run-driver.ts'
+import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
+
+export interface WorkerClient extends RunClient {
+  declareQueue(queue: string, options: QueueOptions): Promise<unknown>
+  consume(
+    queue: string,
+    handle: (message: QueuedMessage) => unknown,
+    options: ConsumeOptions,
+  ): Consumer
+}
+
+export interface WorkerDeps extends Pick<DriverDeps, 'env' | 'trials' | 'workflow'> {
+  readonly client: WorkerClient
+}
+
+const CONCURRENCY = 10
+/** A delivery fails only if its worker or the storage does, so a run gets many of them. */
+const QUEUE: QueueOptions = { maxRetries: 20, maxSize: 100_000, deadLettersMax: 1_000 }
+const REDELIVERY_SECONDS_MAX = 30
+
+export class Worker implements WorkflowWorker {
+  readonly ready: Promise<void>
+  readonly #deps: WorkerDeps
+  readonly #options: WorkflowOptions
+  readonly #stopping = new AbortController()
+  readonly #driver: RunDriver
+  #consumer: Consumer | undefined
+  /** It takes cancelled runs while the consumer is full. */
+  #spare: Consumer | undefined
+  /** The topics on which this worker has given advice. */
+  readonly #advised = new Set<string>()
+
+  constructor(deps: WorkerDeps, define: Definition, options: WorkflowOptions) {
+    this.#deps = deps
+    this.#options = options
+    const driverDeps: DriverDeps = {
+      ...deps,
+      createExecution: (...given) => new Execution(...given),
+      report: (error, runId) => this.#report(error, runId),
+      adviseOnce: (topic, facts) => this.#adviseOnce(topic, facts),
+    }
+    this.#driver = new RunDriver(driverDeps, define, options)
+    if (options.queue?.maxInFlightPerKey && options.queue.maxOpenPerKey === undefined)
+      this.#adviseOnce('open runs are not limited')
+    this.ready = this.#declare().finally(() => this.#consume())
+    this.ready.catch((error: unknown) => {
+      if (!(error instanceof ClientClosedError || this.#stopping.signal.aborted))
+        this.#report(error)
+    })
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    await Promise.all([this.#consumer?.stop(), this.#spare?.stop()])
+    this.#driver.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
+  }
+
+  get #unwinds(): boolean {
+    return this.#options.cancellation === 'unwind'
+  }
+
+  async #declare(): Promise<void> {
+    const { client, env, workflow } = this.#deps
+    const unwinds = this.#unwinds
+    const reports = unwinds || this.#options.onCancelled !== undefined
+    let cancellation: QueueOptions | undefined = reports
+      ? { reportCancelledJobs: true, unwindCancelledJobs: unwinds }
+      : undefined
+    for (let failures = 1; ; failures++) {
+      try {
+        const options = { ...QUEUE, ...cancellation, ...this.#options.queue }
+        await client.declareQueue(workflowQueue(workflow), options)
+        return
+      } catch (error) {
+        if (cancellation !== undefined && lacksCancellation(error)) {
+          cancellation = undefined
+          this.#adviseOnce('old node')
+        } else if (!isTransientError(error, false)) throw error
+        else await backOff(env, failures, this.#stopping.signal)
+      }
+    }
+  }
+
+  /** A worker that may not declare the queue may still be allowed to consume it. */
+  #consume(): void {
+    if (this.#stopping.signal.aborted) return
+    const driver = this.#driver
+    const { client, workflow } = this.#deps
+    const { concurrency = CONCURRENCY, onCancelled, onFailed } = this.#options
+    const unwinds = this.#unwinds
+    const options: ConsumeOptions = {
+      concurrency,
+      backoff: (attempt) => Math.min(REDELIVERY_SECONDS_MAX, 2 ** (attempt - 1)),
+      onError: (error, message) => this.#report(error, message?.messageId),
+      onFailed: unwinds || (onCancelled ?? onFailed) ? (job) => driver.handleEnded(job) : undefined,
+      ...CHECKS_OWN_PAYLOAD,
+    }
+    const isFull = () => (this.#consumer?.running ?? 0) >= concurrency
+    const spare = IS_BROWSER_BUILD ? undefined : new SpareReceives(this.#deps.env.timers, isFull)
+    const handle = (message: QueuedMessage) => {
+      spare?.check()
+      return driver.handle(message)
+    }
+    const consume = (more: object) =>
+      client.consume(workflowQueue(workflow), handle, { ...options, ...more })
+    this.#consumer = consume({})
+    if (spare && unwinds && !this.#advised.has('old node'))
+      this.#spare = consume({ onFailed: undefined, [SPARE_RECEIVES]: spare })
+  }
+
+  #adviseOnce(topic: AdviceTopic, facts: AdviceFacts = {}): void {
+    const { env, workflow } = this.#deps
+    const subject = topic + (facts.change ?? '')
+    if (this.#advised.has(subject)) return
+    this.#advised.add(subject)
+    env.log.scope('client.api').warn(problemText('workflow', workflow, adviceText(topic, facts)))
+  }
+
+  /** Never throws, because it is also called for a rejection that no code has handled. */
+  #report(error: unknown, runId?: string): void {
+    const { env, workflow } = this.#deps
+    const { onError } = this.#options
+    const log = env.log.scope('client.api')
+    if (onError !== undefined)
+      (async () => onError(error, runId))().catch((other: unknown) =>
+        log.error('onError failed', other),
+      )
+    else if (runId !== undefined) log.error(`workflow ${workflow} failed on run ${runId}`, error)
+    else log.error(`workflow ${workflow}: ${describeThrown(error).message}`)
+  }
+}
+
+function lacksCancellation(error: unknown): boolean {
+  return (
+    thrownClassOf(error) === 'UnknownQueueOptionError' &&
+    /option (?:report|unwind)_cancelled_jobs\b/.test((error as Error).message)
+  )
+}

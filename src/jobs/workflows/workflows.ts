@@ -1,0 +1,221 @@
+/** Starts the runs of workflows, and creates their handles. */
+
+import { type Env, IS_BROWSER_BUILD } from '../../core/base/index.ts'
+import { checkName } from '../../core/client/check-options.ts'
+import { OperationRefusedError } from '../../core/client/errors.ts'
+import { InvalidOptionError, thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
+import type { Job, JobOwner, SubmitOptions } from '../client/job-api.ts'
+import { jobErrorOf } from '../client/job-errors.ts'
+import { FIRST_SIGNAL, MUST_EXIST, onceMoved } from '../client/job-handle.ts'
+import type { QueueManagement, ScheduleOptions } from '../client/management-api.ts'
+import { problemText } from '../client/problem-texts.ts'
+import { IS_RUN, messageOptionsOf, withRunTimeout } from '../client/queue-sender.ts'
+import {
+  insertPrepared,
+  PREPARED_FOR,
+  withPinnedTransaction,
+} from '../client/transactional-send.ts'
+import { GENERATED_SIGNAL_ID, JOB_HEADER, type JobState } from '../wire/browser.ts'
+import { askRun } from './ask-run.ts'
+import { checkWorkflowOptions } from './check-workflow-options.ts'
+import { controlOf } from './control.ts'
+import type {
+  RunHandle,
+  StartOptions,
+  StartOrSignalOptions,
+  WorkflowClient,
+  WorkflowControl,
+  WorkflowHandle,
+  WorkflowScheduleOptions,
+} from './start-api.ts'
+import type { WorkerClient } from './worker.ts'
+import { WorkflowNotFoundError } from './workflow-errors.ts'
+
+export interface WorkflowsClient extends Pick<WorkerClient, 'callWith' | 'checks' | 'submit'> {
+  readonly queues: QueueManagement
+  readonly hasNewDefaults: boolean
+  job(queue: string, id: string, owner?: JobOwner): Job
+}
+
+export class ClientWorkflows implements WorkflowClient {
+  readonly #env: Env
+  readonly #client: WorkflowsClient
+  /** The declarations that are under way, so that `start` can follow `workflow` at once. */
+  readonly #declaring = new Map<string, Promise<unknown>>()
+  readonly fork: WorkflowControl['fork'] = needsNodeJs
+  readonly previewFork: WorkflowControl['previewFork'] = needsNodeJs
+  readonly pauseSchedule: WorkflowControl['pauseSchedule'] = needsNodeJs
+  readonly resumeSchedule: WorkflowControl['resumeSchedule'] = needsNodeJs
+  readonly triggerSchedule: WorkflowControl['triggerSchedule'] = needsNodeJs
+  readonly backfillSchedule: WorkflowControl['backfillSchedule'] = needsNodeJs
+
+  constructor(env: Env, client: WorkflowsClient) {
+    this.#env = env
+    this.#client = client
+    if (IS_BROWSER_BUILD) return
+    const ask = async (name: string, fun: string, more: object) => {
+      const kwargs = { queue_name: await this.#queue(name), ...more }
+      return ofWorkflow(name, client.callWith({ kwargs }, fun))
+    }
+    Object.assign(this, controlOf({ ask, get: (...given) => this.get(...given) }))
+  }
+
+  /** Lets requests for a workflow wait until its worker has declared the queue. */
+  declaring(workflow: string, ready: Promise<void>): void {
+    const forget = () => this.#declaring.delete(workflow)
+    this.#declaring.set(workflow, ready.then(forget, forget))
+  }
+
+  async start(name: string, input: unknown, options: StartOptions = {}): Promise<RunHandle> {
+    checkWorkflowOptions('start', options)
+    const { id: messageId, ...others } = withPinnedTransaction(options)
+    return this.#submit(name, input, { ...others, messageId })
+  }
+
+  async startOrSignal(
+    name: string,
+    input: unknown,
+    options: StartOrSignalOptions,
+  ): Promise<RunHandle> {
+    checkWorkflowOptions('startOrSignal', options)
+    const {
+      id: messageId,
+      signal,
+      signalId = this.#newSignalId(),
+      value: given,
+      ...others
+    } = options
+    const { checks } = this.#client
+    checkName('the option signal of startOrSignal', signal)
+    const value = await (checks
+      ? checks.signalling(name, signal, given, (kept) => kept, 'refuse')
+      : given)
+    const first = { name: signal, value: value ?? null, signal_id: signalId }
+    return this.#submit(name, input, {
+      ...others,
+      messageId,
+      [FIRST_SIGNAL]: first,
+    } as SubmitOptions)
+  }
+
+  async #submit(
+    name: string,
+    input: unknown,
+    options: SubmitOptions & Pick<StartOptions, 'timeoutMs'>,
+  ): Promise<RunHandle> {
+    const submission = { ...withRunTimeout(options), [MUST_EXIST]: true }
+    const submitting = this.#client.submit(await this.#queue(name), input, submission)
+    return this.#handle(name, await ofWorkflow(name, submitting))
+  }
+
+  get(name: string, id: string, owner?: JobOwner): RunHandle {
+    checkName('the name of a workflow', name)
+    return this.#handle(name, this.#client.job(workflowQueue(name), id, owner))
+  }
+
+  async schedule(name: string, schedule: string, options: WorkflowScheduleOptions) {
+    checkName('the name of a schedule', schedule)
+    checkWorkflowOptions('workflows.schedule', options)
+    const { cron, input = null, timeZone = 'UTC', user, ...others } = options
+    const { checks } = this.#client
+    const queue = await this.#queue(name)
+    const ofRun = { ...others, headers: { ...others.headers, [JOB_HEADER]: '[]' }, [IS_RUN]: true }
+    const kwargs = {
+      queue_name: queue,
+      schedule_name: schedule,
+      cron,
+      time_zone: timeZone,
+      topic: (options as ScheduleOptions).topic,
+      payload: checks ? await checks.stripScheduled(queue, schedule, input) : input,
+      options: { ...messageOptionsOf(withRunTimeout(ofRun)), ...(user !== undefined && { user }) },
+    }
+    const answer = await ofWorkflow(name, this.#client.callWith({ kwargs }, 'queue_schedule'))
+    return { dueAt: (answer as { readonly due_at: number }).due_at }
+  }
+
+  async unschedule(name: string, schedule: string): Promise<boolean> {
+    const request = this.#client.queues.unschedule(await this.#queue(name), schedule)
+    return this.#client.hasNewDefaults ? ofWorkflow(name, request) : request
+  }
+
+  /** The id lets a client repeat its request, and makes one harmless that arrives late. */
+  #newSignalId(): string {
+    return GENERATED_SIGNAL_ID + this.#env.random.ulid()
+  }
+
+  async #queue(name: string): Promise<string> {
+    checkName('the name of a workflow', name)
+    await this.#declaring.get(name)
+    return workflowQueue(name)
+  }
+
+  #handle(workflow: string, job: Job): RunHandle {
+    const client = this.#client
+    const signal: WorkflowHandle['signal'] = async (name, given, options = {}) => {
+      checkName('the name of a signal', name)
+      checkWorkflowOptions('signal', options)
+      const { transaction } = withPinnedTransaction(options)
+      const ids = { job_id: job.id, signal_id: options.id ?? this.#newSignalId() }
+      const send = async (value: unknown) => {
+        const kwargs = { queue_name: job.queue, ...ids, name, value: value ?? null }
+        const request = { kwargs, idempotent: true, [PREPARED_FOR]: transaction }
+        if (transaction === undefined)
+          return onceMoved(this.#env, () => client.callWith(request, 'queue_job_signal'))
+        const prepared = await client.callWith(request, 'queue_job_prepare_signal')
+        return { state: await insertPrepared(transaction, 'signal_prepared', job.queue, prepared) }
+      }
+      const undeclared = client.hasNewDefaults ? 'refuse' : 'warn'
+      const answer = await (client.checks?.signalling(workflow, name, given, send, undeclared) ??
+        send(given))
+      const { state } = answer as { state: JobState | 'full' }
+      if (state === 'full')
+        throw new OperationRefusedError(problemText('run has too many signals', job.id))
+      const error = `signal '${name}' was not delivered; start the run first, or pass the user`
+      if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
+      return state !== 'completed' && state !== 'cancelled' && state !== 'removed'
+    }
+    const request: RunHandle['request'] = (name, input, options = {}) =>
+      ofWorkflow(workflow, askRun(this.#env, client, { workflow, job, name, input }, options))
+    const handle = Object.assign(job, { signal, request })
+    if (!client.hasNewDefaults) return handle
+    const cancel = strictCancel(job)
+    const retry = job.retry.bind(job)
+    return Object.assign(handle, {
+      signal: (...given) => ofWorkflow(workflow, signal(...given)),
+      cancel: (...given) => ofWorkflow(workflow, cancel(...given)),
+      retry: () => ofWorkflow(workflow, retry()),
+    } satisfies Partial<WorkflowHandle>)
+  }
+}
+
+/** Outside of browsers, control.ts replaces the methods that are this function. */
+async function needsNodeJs(): Promise<never> {
+  throw new InvalidOptionError('this method of workflows needs Node.js: call it on your server')
+}
+
+/**
+ * A node reports a missing queue as a refusal or as an error, depending on the request. It uses the
+ * same class for a queue that has moved or is in another cluster, so only the text tells them
+ * apart.
+ */
+export function ofWorkflow<T>(name: string, request: Promise<T>): Promise<T> {
+  return request.catch((error: unknown) => {
+    const isMissing =
+      (error instanceof OperationRefusedError && error.errorCode === 'queue_not_found') ||
+      thrownClassOf(error) === 'QueueNotFoundError'
+    throw isMissing && /does not exist(?! in)/.test((error as Error).message)
+      ? new WorkflowNotFoundError(name, { cause: error })
+      : error
+  })
+}
+
+/** The answer `false` would hide a wrong id, while the run that was meant goes on. */
+function strictCancel(job: Job): Job['cancel'] {
+  const cancel = job.cancel.bind(job)
+  return async (...given) => {
+    if (await cancel(...given)) return true
+    const { error = null, state } = await job.status()
+    if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
+    return false
+  }
+}

@@ -1,0 +1,92 @@
+/** The clients that are connected through one web server. */
+import type { IncomingMessage } from 'node:http'
+import type { Duplex } from 'node:stream'
+import {
+  type AccessPolicy,
+  CLOSE_GOING_AWAY,
+  SHUTDOWN_REASON,
+  type SocketNetwork,
+  type Upgrades,
+} from '../../../core/transport/index.ts'
+import type { NodeHost, RunningFabric } from '../../host/index.ts'
+import { connectionLimits } from '../../host/index.ts'
+
+/** How long a closing server waits for the calls of a client. */
+const CALLS_END_MS = 5_000
+const POLL_INTERVAL_MS = 20
+/** These long polls change nothing, and a client repeats them at its next node. */
+const FOLLOWING: readonly string[] = ['queue_job_output', 'queue_job_status']
+
+export class LiveClients {
+  readonly #host: NodeHost
+  readonly #upgrades: Upgrades
+  #isClosed = false
+
+  constructor(
+    running: RunningFabric,
+    network: SocketNetwork,
+    options: { readonly protocol: 'ws' | 'wss'; readonly access: AccessPolicy },
+  ) {
+    this.#host = running.host
+    this.#upgrades = network.upgrades(
+      { ...connectionLimits(running.host.settings), ...options },
+      (connection) => {
+        running.accept(connection, 'web')
+        // The server may have closed while this connection's token was being verified.
+        if (this.#isClosed) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
+      },
+    )
+  }
+
+  get total(): number {
+    return this.#upgrades.connections.total
+  }
+
+  has(connectionId: string): boolean {
+    return this.#upgrades.connections.has(connectionId)
+  }
+
+  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    this.#upgrades.upgrade(request, socket, head)
+  }
+
+  /**
+   * Closes each connection as soon as it has no running call. Resolves when all are closed, or
+   * after {@link reopen}.
+   */
+  close(): Promise<void> {
+    const { clock, timers } = this.#host.env
+    const deadlineMs = clock.monotonic() + CALLS_END_MS
+    this.#isClosed = true
+    return new Promise((resolve) => {
+      const look = (): void => {
+        if (!this.#isClosed || this.#upgrades.connections.size === 0) {
+          resolve()
+          return
+        }
+        this.#closeIdle(clock.monotonic() >= deadlineMs)
+        timers.after(POLL_INTERVAL_MS, look)
+      }
+      // The first check is deferred, because a call that closes the server counts as running only
+      // after its first turn.
+      timers.after(0, look)
+    })
+  }
+
+  reopen(): void {
+    this.#isClosed = false
+  }
+
+  #closeIdle(isOverdue: boolean): void {
+    for (const { connection, inFlight, machineCalls } of this.#host.sessions) {
+      if (!this.has(connection.id)) continue
+      const calls = this.#host.executor.requests(inFlight).flatMap(({ cmds }) => cmds)
+      const isIdle =
+        calls.every(({ fun }) => FOLLOWING.includes(fun)) && machineCalls?.hasDeferred !== true
+      // This close reason tells a client that its unanswered calls have not run, so it may send
+      // them elsewhere.
+      if (isIdle) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
+      else if (isOverdue) connection.close(CLOSE_GOING_AWAY, 'the web server stops')
+    }
+  }
+}

@@ -1,0 +1,262 @@
+/**
+ * The client through which an application uses the node that it embeds. It has the senders and
+ * consumers of any other client, so they behave as they do over a connection. Their frequent calls
+ * pass values through the port of the node's queues. All other calls are frames, which the node
+ * runs directly, without a socket or credentials.
+ */
+
+import { createClientCoordination } from '../../coordination/client/coordination.ts'
+import {
+  type Coordination,
+  type DeadlineHandle,
+  DeadlineQueue,
+  type Env,
+} from '../../core/base/index.ts'
+import { outcomeOf, type ResponseFrame } from '../../core/client/answer.ts'
+import { callerOf, encodeCall } from '../../core/client/call-frame.ts'
+import {
+  ClientClosedError,
+  NotConnectedError,
+  RequestTimeoutError,
+  TooManyPendingError,
+} from '../../core/client/errors.ts'
+import type { CallOptions } from '../../core/client/options.ts'
+import type { ValueWarnings } from '../../core/client/value-warnings.ts'
+import { parseJson } from '../../core/wire/browser.ts'
+import { QueueClient } from '../../jobs/api/queue-client.ts'
+import type { ProgramOptions } from '../../jobs/api/sending-client.ts'
+import type { Consumer } from '../../jobs/client/consumer-api.ts'
+
+/** An answer is a frame, or a value that has come through the port. */
+export type OwnAnswer = string | { readonly value: unknown }
+
+/** Starts a request, and returns a function that abandons it. */
+type Start = (respond: (answer: OwnAnswer) => void, caller: string | undefined) => () => void
+
+/** The node, as its own client sees it. Both methods copy the arguments, and start nothing yet. */
+export interface OwnNode {
+  request(frame: string): Start
+  /** Returns undefined if the port does not take this call. */
+  portRequest(
+    id: string,
+    fun: string,
+    args: readonly unknown[],
+    kwargs: CallOptions['kwargs'],
+  ): Start | undefined
+}
+
+interface OpenCall {
+  readonly fun: string
+  readonly start: Start
+  /** The function or handler that makes the call. */
+  readonly caller: string | undefined
+  readonly resolve: (answer: OwnAnswer) => void
+  readonly reject: (error: unknown) => void
+  /** Abandons the request. It is undefined until the request has started. */
+  abandon: (() => void) | undefined
+  deadline: DeadlineHandle<OpenCall> | undefined
+}
+
+const RECEIVE = 'queue_receive'
+/** The calls with which consumers ask for work. They wait until the node has started. */
+const isPoll = (fun: string) => fun === RECEIVE || fun === 'queue_job_take_failure'
+const CANCEL_RECEIVE = 'queue_cancel_receive'
+const OPEN_CALLS_MAX = 10_000
+/**
+ * The node answers many calls without I/O, so a busy consumer would never yield to the event loop.
+ * After this much time, or after `TURN_CALLS` calls under a virtual clock, further calls wait for
+ * the next turn.
+ */
+const TURN_MS = 4
+const TURN_CALLS = 1_000
+
+export class InProcessClient extends QueueClient {
+  /** Only browsers lack them. */
+  declare readonly valueWarnings: ValueWarnings
+  readonly #env: Env
+  readonly #node: OwnNode
+  readonly #open = new Set<OpenCall>()
+  readonly #deadlines: DeadlineQueue<OpenCall>
+  readonly #consumers = new Set<Consumer>()
+  /** Consumers do not ask for messages until the node has started. */
+  #hasStarted = false
+  /**
+   * Tracks the calls made since the event loop last ran its timers. It is undefined if there were
+   * none.
+   */
+  #turn: { readonly startedMs: number; calls: number; readonly deferred: OpenCall[] } | undefined
+  #coordination: Coordination | undefined
+  #state: 'open' | 'stopping' | 'closed' = 'open'
+
+  constructor(env: Env, options: ProgramOptions, node: OwnNode) {
+    super(env, options)
+    this.#env = env
+    this.#node = node
+    this.#deadlines = new DeadlineQueue<OpenCall>({
+      clock: env.clock,
+      timers: env.timers,
+      onExpire: (call) =>
+        this.#fail(call, new RequestTimeoutError(`no answer to ${call.fun} in time`)),
+    })
+  }
+
+  get coordination(): Coordination {
+    this.#coordination ??= createClientCoordination(this.#env, (options, fun) =>
+      this.callWith(options, fun),
+    )
+    return this.#coordination
+  }
+
+  /** The consumers that have not stopped yet. */
+  get consumers(): readonly Consumer[] {
+    return [...this.#consumers]
+  }
+
+  /** Lets the consumers begin receiving. Called when the node has started. */
+  start(): void {
+    this.#hasStarted = true
+    for (const call of [...this.#open]) if (isPoll(call.fun)) this.#submit(call)
+  }
+
+  /**
+   * Stops all consumers, including any created later. Resolves when their running handlers have
+   * finished and the messages are settled.
+   */
+  async stopConsumers(): Promise<void> {
+    if (this.#state === 'open') this.#state = 'stopping'
+    await Promise.all(this.consumers.map((consumer) => consumer.stop()))
+  }
+
+  /**
+   * Fails the receive requests that stopped consumers left open, so that the node does not have to
+   * wait for them.
+   */
+  drain(): void {
+    this.flushSends()
+    if (this.#state === 'open') this.#state = 'stopping'
+    for (const call of this.#open) if (call.fun === RECEIVE) this.#fail(call, stopped())
+    // The node refuses new requests from here on, so those that wait for their turn run now.
+    for (const call of this.#turn?.deferred.splice(0) ?? [])
+      if (this.#open.has(call)) this.#execute(call)
+  }
+
+  /** Rejects all open calls and all future ones. */
+  close(): void {
+    this.#state = 'closed'
+    for (const call of this.#open) this.#fail(call, stopped())
+    this.#deadlines.close()
+  }
+
+  callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    return this.#call(options, fun, (id) => this.#node.request(encodeCall(id, fun, args, options)))
+  }
+
+  override callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    const call: typeof this.callWith = (...given) => this.callWith(...given)
+    return (this.checks?.richCalls?.calling(call) ?? call)(options, fun, ...args)
+  }
+
+  protected override callQueue(
+    options: CallOptions,
+    fun: string,
+    ...args: unknown[]
+  ): Promise<unknown> {
+    return this.#call(
+      options,
+      fun,
+      (id) =>
+        this.#node.portRequest(id, fun, args, options.kwargs) ??
+        this.#node.request(encodeCall(id, fun, args, options)),
+    )
+  }
+
+  async #call(options: CallOptions, fun: string, prepare: (id: string) => Start): Promise<unknown> {
+    const { signal, timeoutMs } = options
+    if (this.#state === 'closed') throw stopped()
+    if (fun === CANCEL_RECEIVE && !this.#hasStarted)
+      throw new NotConnectedError('the node has not started, so it has no waiting consumers')
+    signal?.throwIfAborted()
+    this.flushSends()
+    if (this.#open.size >= OPEN_CALLS_MAX)
+      throw new TooManyPendingError(
+        `${OPEN_CALLS_MAX} requests are already pending; await some of them first`,
+      )
+    const { clock, random } = this.#env
+    const start = prepare(random.ulid())
+    const { promise, reject, resolve } = Promise.withResolvers<OwnAnswer>()
+    const call: OpenCall = {
+      fun,
+      start,
+      caller: callerOf(options, fun),
+      resolve,
+      reject,
+      abandon: undefined,
+      deadline: undefined,
+    }
+    const abort = (): void => this.#fail(call, signal?.reason)
+    signal?.addEventListener('abort', abort)
+    this.#open.add(call)
+    if (timeoutMs !== undefined)
+      call.deadline = this.#deadlines.add(call, clock.monotonic() + timeoutMs)
+    this.#submit(call)
+    try {
+      const answer = await promise
+      if (typeof answer !== 'string') return answer.value
+      return outcomeOf('value', parseJson(answer) as ResponseFrame, answer, true)
+    } finally {
+      signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  protected override adopt(consumer: Consumer, ended: Promise<void>): Consumer {
+    this.#consumers.add(consumer)
+    void ended.then(() => this.#consumers.delete(consumer))
+    if (this.#state !== 'open') void consumer.stop()
+    return consumer
+  }
+
+  #submit(call: OpenCall): void {
+    if (!this.#open.has(call) || (!this.#hasStarted && isPoll(call.fun))) return
+    const { clock, timers } = this.#env
+    const nowMs = clock.monotonic()
+    if (this.#turn === undefined) {
+      this.#turn = { startedMs: nowMs, calls: 0, deferred: [] }
+      timers.after(0, () => this.#nextTurn())
+    }
+    const turn = this.#turn
+    if (++turn.calls > TURN_CALLS || nowMs - turn.startedMs > TURN_MS) turn.deferred.push(call)
+    else this.#execute(call)
+  }
+
+  #nextTurn(): void {
+    const deferred = this.#turn?.deferred ?? []
+    this.#turn = undefined
+    for (const call of deferred) this.#submit(call)
+  }
+
+  #execute(call: OpenCall): void {
+    try {
+      call.abandon = call.start((answer) => {
+        this.#unregister(call)
+        call.resolve(answer)
+      }, call.caller)
+    } catch (error) {
+      this.#fail(call, error)
+    }
+  }
+
+  #fail(call: OpenCall, error: unknown): void {
+    this.#unregister(call)
+    call.abandon?.()
+    call.reject(error)
+  }
+
+  #unregister(call: OpenCall): void {
+    if (this.#open.delete(call) && call.deadline !== undefined)
+      this.#deadlines.remove(call.deadline)
+  }
+}
+
+function stopped(): ClientClosedError {
+  return new ClientClosedError('the node has stopped')
+}

@@ -1,0 +1,134 @@
+/**
+ * Keeps baselines alive while nodes come and go. An owner sends a copy of each baseline to its
+ * successor now and then. When the judges change, every holder passes what it has to the new owner.
+ */
+
+import { isOriginalWork, isRoute, type WorkSubject } from '../../../core/wire/index.ts'
+import type { SavedWatch } from '../../../observe/diagnosis/index.ts'
+import { seriesKey, type WorkJudge } from '../../../observe/diagnosis/index.ts'
+import type { Judges } from './judges.ts'
+import { changesAt, type Handover } from './messages.ts'
+
+const COPIES_MAX = 4_000
+/** A handover is split, so that each message stays well below the size limit. */
+const HANDOVER_CHARACTERS_MAX = 200_000
+const CHANGES_MAX = 100
+
+export type Parcel = readonly [receiver: string, handover: Handover]
+
+export class Handovers {
+  readonly #nodeId: string
+  readonly #judge: WorkJudge
+  /**
+   * Copies of baselines, which record the usual behaviour of a function, queue or other subject.
+   * Another node judges these subjects, and the copies let their baselines outlive that node.
+   */
+  readonly #copies = new Map<string, SavedWatch>()
+
+  constructor(nodeId: string, judge: WorkJudge) {
+    this.#nodeId = nodeId
+    this.#judge = judge
+  }
+
+  get isEmpty(): boolean {
+    return this.#copies.size === 0
+  }
+
+  receive(handover: Handover, now: number): void {
+    this.#judge.succeed(handover.watched_since + now - handover.sent_at)
+    for (const change of changesAt(now, handover)) this.#judge.changed(change)
+    for (const saved of handover.watches) this.#keep(saved)
+  }
+
+  /** Gives the judge the copies of the subjects that this node now owns. */
+  adoptOwn(judges: Judges, now: number): void {
+    for (const [key, saved] of this.#copies) {
+      if (!this.owns(judges, saved.series)) continue
+      this.#copies.delete(key)
+      this.#judge.adopt(saved, now)
+    }
+  }
+
+  /**
+   * Stops judging the subjects that other nodes now own, and returns all copies for their owners.
+   */
+  release(judges: Judges, now: number): Parcel[] {
+    for (const saved of this.#judge.save((series) => !this.owns(judges, series))) {
+      this.#judge.forget(saved.series)
+      this.#keep(saved)
+    }
+    return this.#parcels([...this.#copies.values()], (series) => judges.of(series)[0], now)
+  }
+
+  /** Returns, for their successors, the baselines that have learned since a time. */
+  backUp(judges: Judges, since: number, now: number): Parcel[] {
+    if (judges.size < 2) return []
+    const watches = this.#judge.save((_, lastAt) => lastAt >= since)
+    return this.#parcels(
+      watches,
+      (series) => judges.of(series).find((id) => id !== this.#nodeId),
+      now,
+    )
+  }
+
+  /** Returns everything that this node holds, for its own next run. */
+  all(now: number): Handover[] {
+    const watches = [...this.#judge.save(() => true), ...this.#copies.values()]
+    return this.#packed(watches, now)
+  }
+
+  owns(judges: Judges, subject: WorkSubject): boolean {
+    return isJudgedLocally(subject) || judges.of(subject)[0] === this.#nodeId
+  }
+
+  #keep(saved: SavedWatch): void {
+    const key = seriesKey(saved.series)
+    if ((this.#copies.get(key)?.intervals ?? 0) > saved.intervals) return
+    this.#copies.delete(key)
+    this.#copies.set(key, saved)
+    if (this.#copies.size > COPIES_MAX) this.#copies.delete(this.#copies.keys().next().value ?? '')
+  }
+
+  #parcels(
+    watches: readonly SavedWatch[],
+    receiverOf: (subject: WorkSubject) => string | undefined,
+    now: number,
+  ): Parcel[] {
+    const shared = watches.filter(({ series }) => !isJudgedLocally(series))
+    return [...Map.groupBy(shared, ({ series }) => receiverOf(series))].flatMap(
+      ([receiver, own]) =>
+        receiver === undefined || receiver === this.#nodeId
+          ? []
+          : this.#packed(own, now).map((handover): Parcel => [receiver, handover]),
+    )
+  }
+
+  #packed(watches: readonly SavedWatch[], now: number): Handover[] {
+    const parts: SavedWatch[][] = []
+    // An older release refuses a handover with a kind that it does not know, so those travel apart.
+    const ageOf = ({ series }: SavedWatch) =>
+      Number(!isOriginalWork(series.kind, series.operation)) + Number(isRoute(series))
+    for (const alike of [0, 1, 2].map((age) => watches.filter((one) => ageOf(one) === age))) {
+      let characters = Number.POSITIVE_INFINITY
+      for (const saved of alike) {
+        if (characters > HANDOVER_CHARACTERS_MAX) {
+          parts.push([])
+          characters = 0
+        }
+        parts.at(-1)?.push(saved)
+        characters += JSON.stringify(saved).length
+      }
+    }
+    return parts.map((part, index) => ({
+      sent_at: now,
+      watched_since: this.#judge.watchedSince,
+      watches: part,
+      changes: index === 0 ? this.#judge.changes.slice(-CHANGES_MAX) : [],
+    }))
+  }
+}
+
+/** Each node has its own disk, and uses it even when it has no work, so it judges that itself. */
+export function isJudgedLocally({ kind }: WorkSubject): boolean {
+  return kind === 'storage'
+}

@@ -1,0 +1,151 @@
+/** What nodes send to the judges of their work. Both messages are checked when they arrive. */
+import { factsOf } from '../../../core/telemetry/index.ts'
+import {
+  WORK_KINDS,
+  type WorkChange,
+  type WorkKind,
+  type WorkRow,
+} from '../../../core/wire/index.ts'
+import type { SavedLedger, SavedWatch } from '../../../observe/diagnosis/index.ts'
+import { type Entry, NOTHING } from '../../../observe/diagnosis/index.ts'
+
+/** One node's rows of one interval, for the subjects that the receiver owns. */
+export interface RowBatch {
+  readonly node_name: string
+  /** Release 0.4.0 does not send it. */
+  readonly node_id?: string
+  /** The sender's clock, in Unix seconds. */
+  readonly sent_at: number
+  /** The digest of the judges that the sender has chosen. */
+  readonly judges: number
+  /** Empty if the sender's work has ended. It then sends nothing until there is more. */
+  readonly rows: readonly WorkRow[]
+  /** What the children of those subjects have done there. Release 0.5.0 does not send it. */
+  readonly children?: readonly Entry[]
+  readonly changes: readonly WorkChange[]
+}
+
+/** Baselines for the next owner of their subjects. */
+export interface Handover {
+  /** The sender's clock, in Unix seconds. */
+  readonly sent_at: number
+  readonly watched_since: number
+  readonly watches: readonly SavedWatch[]
+  readonly changes: readonly WorkChange[]
+}
+
+const { listOf, mapOf, number, optional, record, text, time } = factsOf
+const wrongUnless = (isRight: boolean): string | undefined => (isRight ? undefined : '')
+const amount = (value: unknown) => wrongUnless(Number.isFinite(value) && (value as number) >= 0)
+const kind = (value: unknown) => wrongUnless(WORK_KINDS.includes(value as WorkKind))
+/** A bucket's index determines the size of an array, so it is bounded. */
+const BUCKET_MAX = 200
+const bucket = (value: unknown) =>
+  wrongUnless(
+    Array.isArray(value) &&
+      Number.isInteger(value[0]) &&
+      value[0] >= 0 &&
+      value[0] <= BUCKET_MAX &&
+      amount(value[1]) === undefined,
+  )
+const durations = optional(record({ sum_ms: amount, buckets: listOf(bucket) }))
+const labels = mapOf(text)
+const cell = record({
+  count: amount,
+  failures: optional(amount),
+  tolerated: optional(amount),
+  errors: optional(mapOf(record({ count: amount, example: text }))),
+  wait: durations,
+  total: durations,
+  own: durations,
+  bytes: optional(amount),
+  losses: optional(mapOf(amount)),
+  ...Object.fromEntries(
+    [
+      'loads',
+      'level',
+      'limit',
+      'oldest_ms',
+      'amount',
+      'megabytes',
+      'age_ms',
+      'turnover_ms',
+      'fullness',
+      'earlier_level',
+      'key_level',
+    ].map((field) => [field, optional(amount)]),
+  ),
+})
+const change = record({
+  at: time,
+  kind: text,
+  summary: text,
+  subjects: optional(listOf(record({ kind: text, name: text }))),
+  labels,
+})
+const intervals = listOf(record({ at: time, rows: listOf(record({ labels, cell })) }))
+const flood = record({ label: text, value: text, count: amount })
+const baselines = mapOf(listOf(amount))
+
+// A child may be of a kind that only a later release knows.
+const line = record({ kind: text, name: text, operation: optional(text), part: optional(text) })
+const sums = record(Object.fromEntries(Object.keys(NOTHING).map((field) => [field, amount])))
+const sheet = record({ seconds: amount, lines: listOf(record({ line, sums })) })
+const ledger = record<SavedLedger>({
+  intervals: amount,
+  usual: sheet,
+  latest: listOf(record({ at: time, sheet })),
+  onsets: listOf(record({ since: time, before: sheet, lately: sheet })),
+})
+
+const batch = record<RowBatch>({
+  node_name: text,
+  node_id: optional(text),
+  sent_at: time,
+  judges: number,
+  rows: listOf(record({ kind, name: text, labels, cell })),
+  children: optional(listOf(record({ of: text, line, sums }))),
+  changes: listOf(change),
+})
+
+const handover = record<Handover>({
+  sent_at: time,
+  watched_since: time,
+  watches: listOf(
+    record<SavedWatch>({
+      series: record({ kind, name: text, operation: optional(text), reason: optional(text) }),
+      intervals: amount,
+      whole: baselines,
+      values: listOf(record({ label: text, value: text, baselines: optional(baselines) })),
+      episodes: listOf(
+        record({
+          symptom: text,
+          since: time,
+          foundAt: optional(time),
+          until: optional(time),
+          change: optional(change),
+          harmless: optional(listOf(text)),
+          flood: optional(flood),
+        }),
+      ),
+      accepted: listOf(text),
+      recent: intervals,
+      workers: optional(intervals),
+      ledger: optional(ledger),
+    }),
+  ),
+  changes: listOf(change),
+})
+
+export function isRowBatch(value: unknown): value is RowBatch {
+  return batch(value) === undefined
+}
+
+export function isHandover(value: unknown): value is Handover {
+  return handover(value) === undefined
+}
+
+/** Converts the times of changes from the sender's clock to the receiver's. */
+export function changesAt(now: number, { changes, sent_at }: Handover | RowBatch): WorkChange[] {
+  return changes.map((one) => ({ ...one, at: one.at + now - sent_at }))
+}

@@ -1,0 +1,94 @@
+import { expect, it } from 'vitest'
+import type { WorkRow } from '../../../core/wire/index.ts'
+import { Judges } from './judges.ts'
+import { isHandover, isRowBatch, type RowBatch } from './messages.ts'
+import { RowInbox } from './row-inbox.ts'
+import { RowSender } from './row-sender.ts'
+import { SharedRows } from './shared-rows.ts'
+
+const nodes = Array.from({ length: 100 }, (_, index) => `ws://n${index}`)
+const judges = new Judges(nodes)
+const rowOf = (name: string): WorkRow => ({ kind: 'call', name, labels: {}, cell: { count: 1 } })
+const batch: RowBatch = { node_name: 'n1', sent_at: 0, judges: 7, rows: [rowOf('f')], changes: [] }
+
+it('sends the rows of any number of subjects to a few owners, on which all nodes agree', () => {
+  const rows = nodes.map(rowOf)
+  const sent = new RowSender().divide(rows, judges, 0)
+  expect(sent.size).toBe(8)
+  expect(new RowSender().divide(rows, new Judges(nodes.toReversed()), 0)).toEqual(sent)
+})
+
+it('says once that its work has ended, and then sends nothing', () => {
+  const sender = new RowSender()
+  sender.divide([rowOf('f')], judges, 0)
+  expect([...sender.divide([], judges, 10).values()]).toEqual([{ rows: [], changes: [] }])
+  expect(sender.divide([], judges, 20).size).toBe(0)
+})
+
+it('tells every judge of a change once, even if it has no work itself', () => {
+  const sender = new RowSender()
+  sender.changed({ at: 0, kind: 'start', summary: 'n1 started', labels: {} })
+  expect(sender.isQuiet).toBe(true)
+  sender.changed({ at: 0, kind: 'release', summary: 'web 2 started', labels: { program: 'web' } })
+  expect(sender.isQuiet).toBe(false)
+  expect([...sender.divide([], judges, 0).values()].map((one) => one.changes.length)).toEqual(
+    Array(8).fill(2),
+  )
+  expect(sender.isQuiet).toBe(true)
+  expect(sender.divide([], judges, 10).size).toBe(0)
+})
+
+it('counts a silent node as missing, unless it has said that its work ended or has left', () => {
+  const inbox = new RowInbox()
+  const missingAfter = (...batches: RowBatch[]): string[] => {
+    for (const one of batches) inbox.add(one)
+    return [...inbox.take(7, (id) => id === 'ws://left').missingNodes]
+  }
+  expect(missingAfter(batch)).toEqual([])
+  expect(missingAfter()).toEqual(['n1'])
+  expect(missingAfter({ ...batch, judges: 8 })).toEqual(['n1'])
+  expect(missingAfter({ ...batch, rows: [] })).toEqual([])
+  expect(missingAfter()).toEqual([])
+  missingAfter({ ...batch, node_id: 'ws://left' })
+  expect([missingAfter(), missingAfter()]).toEqual([['n1'], []])
+})
+
+it('sends the resources of an idle node only when they change, and its open work if there is any', () => {
+  const chooser = new SharedRows()
+  const level = (kind: WorkRow['kind'], name: string, amount: number, labels = {}): WorkRow => ({
+    ...{ kind, name, labels },
+    cell: { count: 0, level: amount },
+  })
+  const sent = (heap: number, open: number, ...work: WorkRow[]) =>
+    chooser
+      .among([
+        level('resource', 'heap', heap),
+        level('run', 'w', open, { operation: 'open' }),
+        ...work,
+      ])
+      .map(({ name }) => name)
+  sent(100e6, 0)
+  expect(sent(100.1e6, 0)).toEqual([])
+  expect(sent(110e6, 0)).toEqual(['heap'])
+  expect(sent(110e6, 1)).toEqual(['heap', 'w'])
+  expect(sent(110e6, 0, rowOf('f'))).toEqual(['heap', 'f'])
+})
+
+it('refuses malformed messages', () => {
+  const cell = { count: 1, total: { sum_ms: 1, buckets: [[1e9, 1]] } }
+  expect(isRowBatch(batch)).toBe(true)
+  expect(isRowBatch({ ...batch, rows: [{ ...rowOf('f'), cell }] })).toBe(false)
+  expect(isRowBatch(null)).toBe(false)
+  expect(isHandover(batch)).toBe(false)
+})
+
+it('gives routes only to nodes that know them, and leaves all other subjects where they are', () => {
+  const upgraded = nodes.filter((id) => !judges.has(id)).slice(0, 2)
+  const mixed = new Judges(nodes, (id) => upgraded.includes(id))
+  const routes = nodes.map((name): WorkRow => ({ ...rowOf(name), kind: 'route' }))
+  expect([...new RowSender().divide(routes, mixed, 0).keys()].sort()).toEqual(upgraded.sort())
+  expect(nodes.map((name) => mixed.of(rowOf(name)))).toEqual(
+    nodes.map((name) => judges.of(rowOf(name))),
+  )
+  expect([mixed.digest, mixed.equals(judges)]).toEqual([judges.digest, false])
+})

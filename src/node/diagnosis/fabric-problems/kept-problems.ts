@@ -1,0 +1,50 @@
+/**
+ * Persists problems across node restarts. Each problem is stored when it begins, changes or ends,
+ * and is kept for the length of the history.
+ */
+import { type Cancel, type Env, maskCredentials } from '../../../core/base/index.ts'
+import { intactEntries, type StateStorage } from '../../../core/storage/index.ts'
+import { errorLine, type Problem } from '../../../core/wire/index.ts'
+import { PROBLEMS_KEPT_SECONDS, type ProblemBook } from '../../../observe/diagnosis/index.ts'
+
+const NAMESPACE = 'problems'
+/** How often ongoing problems are stored again, to record that they lasted at least until then. */
+const CONFIRM_MS = 60_000
+const CONFIRMED_MAX = 100
+
+/**
+ * Resolves with a stop function, which stores the latest state. Rejects with `StorageError` if the
+ * stored problems cannot be read.
+ */
+export async function keepProblems(
+  env: Env,
+  book: ProblemBook,
+  { keys }: Pick<StateStorage, 'keys'>,
+): Promise<() => Promise<void>> {
+  const { clock, log: root, timers } = env
+  const log = root.scope('core.persistence')
+  const found = await intactEntries<Problem>(keys, NAMESPACE, clock.wall() * 1000, log)
+  book.restore(found.map(({ value }) => value))
+
+  async function store(problem: Problem): Promise<void> {
+    const expiresMs = ((problem.until ?? problem.last_at) + PROBLEMS_KEPT_SECONDS) * 1000
+    try {
+      await keys.put(NAMESPACE, problem.id, maskCredentials(JSON.stringify(problem)), expiresMs)
+    } catch (error) {
+      // The problem is stored with its next change. Failing that, it is missing from the history
+      // after a restart.
+      if (log.debugOn) log.debug(`a problem was not stored id=${problem.id}: ${errorLine(error)}`)
+    }
+  }
+
+  const confirm = (): Promise<unknown> =>
+    Promise.all(book.present().slice(0, CONFIRMED_MAX).map(store))
+  const stops: readonly Cancel[] = [
+    book.observe((problem) => void store(problem)),
+    timers.every(CONFIRM_MS, () => void confirm()),
+  ]
+  return async () => {
+    for (const stop of stops) stop()
+    await confirm()
+  }
+}

@@ -1,0 +1,355 @@
+/**
+ * The problems of the fabric as this node knows them. Findings from its own facts are merged with
+ * those of other nodes, so that a cause is listed above its effects, whichever nodes saw them.
+ */
+
+import type { Cancel, Env } from '../../../core/base/index.ts'
+import type { CallNode } from '../../../core/rpc/index.ts'
+import type { StateStorage } from '../../../core/storage/index.ts'
+import {
+  type AcknowledgementTerms,
+  type Finding,
+  problemOfAlert,
+  UNDER_WAY_SECONDS,
+  type Verdict,
+} from '../../../core/telemetry/index.ts'
+import {
+  type FabricHealth,
+  type ManagedStatus,
+  type Problem,
+  REPORT_FUNCTION,
+  reportedProblems,
+  SEVERITIES,
+  type Silence,
+} from '../../../core/wire/index.ts'
+import type { Audit } from '../../../observe/audit/index.ts'
+import type { ThresholdWatch } from '../../../observe/diagnosis/index.ts'
+import { findingId, ProblemBook } from '../../../observe/diagnosis/index.ts'
+import type { Fabric } from '../../host/index.ts'
+import { troubledNodes } from '../../host/index.ts'
+import type { CaseSupplier } from './case-exchange.ts'
+import { keepProblems } from './kept-problems.ts'
+import { withLastWords } from './last-words.ts'
+import { createOtherNodes, type OtherNodes } from './other-nodes.ts'
+import { watchReports } from './report-watch.ts'
+import type { SelfExamination } from './self-examination.ts'
+
+interface NodePlace {
+  readonly nodeId: string
+  readonly clusterId: string
+}
+
+export interface NodeProblemsDeps {
+  readonly env: Env
+  readonly fabric: Pick<Fabric, 'catalog' | 'membership' | 'peers'>
+  readonly callNode: CallNode
+  readonly thresholds: Pick<ThresholdWatch, 'acknowledge' | 'withdraw'>
+  readonly examine: SelfExamination
+  cases?(): CaseSupplier
+  /** Returns the status of every known node. */
+  statuses(): readonly ManagedStatus[]
+  /** Silences for planned work, whose problems trigger no notifications. */
+  readonly silences: ProblemSilences
+  /** Observed because a change made through this node may fix a problem. */
+  readonly audit: Pick<Audit, 'observe'>
+}
+
+export interface ProblemSilences {
+  of(problem: Problem): Silence | undefined
+  observe(observer: () => void): Cancel
+}
+
+const LOOK_MS = 5_000
+/** The interval between checks of the neighbours' reports. */
+const HEAR_MS = 1_000
+/**
+ * The minimum interval between queries triggered by those reports, per node in the fabric. It grows
+ * with the fabric because every node sends such queries.
+ */
+const ASK_AGAIN_EACH_MS = 25
+/**
+ * Callers get a current result, but their requests trigger at most one examination per this
+ * interval.
+ */
+const FRESH_MS = 1_000
+/**
+ * Within this time, all nodes have learned of an acknowledgement, and this node has received their
+ * updated findings.
+ */
+const HEARD_SECONDS = 30
+/**
+ * The delay after a failure detection verdict, so that verdicts that arrive together are handled
+ * together.
+ */
+const SOON_MS = 200
+
+export class NodeProblems {
+  readonly #deps: NodeProblemsDeps
+  readonly #nodeId: string
+  readonly #clock: Env['clock']
+  readonly #book: ProblemBook
+  readonly #others: OtherNodes
+  /** Whether the problems that neighbours report have changed. */
+  readonly #hasNews: () => boolean
+  readonly #stops: Cancel[] = []
+  #askedMs = Number.NEGATIVE_INFINITY
+  #own: readonly Finding[] = []
+  #lookedAtMs: number | undefined
+  #stopKeeping: (() => Promise<void>) | undefined
+  #cancelSoon: Cancel | undefined
+
+  constructor(deps: NodeProblemsDeps, { clusterId, nodeId }: NodePlace) {
+    const { callNode, env, fabric, silences } = deps
+    const { clock, random } = env
+    const { catalog, membership, peers } = fabric
+    this.#deps = deps
+    this.#nodeId = nodeId
+    this.#clock = clock
+    this.#book = new ProblemBook(env, (problem) => silences.of(problem))
+    this.#others = createOtherNodes({
+      clock,
+      random,
+      clusterId,
+      catalog,
+      callNode,
+      sources() {
+        // Nodes that report no problems need not be queried. Linked nodes without any report are
+        // queried, because they may not have sent one yet.
+        const silent = peers.sender
+          .connectedWith('sync/1')
+          .filter((id) => catalog.reportOf(id) === undefined)
+        return [...troubledNodes(catalog), ...silent].filter(
+          (id) => id !== nodeId && membership.stateOf(id) !== 'failed',
+        )
+      },
+      cases: () => deps.cases?.(),
+      onNews: () => this.#join(),
+    })
+    this.#hasNews = watchReports(catalog, () => peers.sender.connectedWith('sync/1'))
+  }
+
+  /** Examines the node now, unless that was done within the last second. */
+  refresh(): void {
+    if (this.#lookedAtMs !== undefined && this.#clock.monotonic() - this.#lookedAtMs >= FRESH_MS)
+      this.#look()
+  }
+
+  health(): FabricHealth {
+    const nodes = this.#deps.statuses()
+    return {
+      ...this.#book.health(),
+      nodes: nodes.length,
+      nodes_healthy: nodes.filter((status) => status === 'healthy').length,
+      nodes_pending: this.#pendingNodes(),
+    }
+  }
+
+  /** The status of {@link health}, which is cheaper to read alone. */
+  get verdict(): Verdict {
+    return this.#book.health().status
+  }
+
+  /** Returns the ongoing problems, ordered by severity and then by start time. */
+  present(): readonly Problem[] {
+    return this.#book.present()
+  }
+
+  /** Returns the problems that have ended, newest first. */
+  past(): readonly Problem[] {
+    return this.#book.past()
+  }
+
+  find(id: string): Problem | undefined {
+    return this.#book.find(id)
+  }
+
+  /**
+   * Acknowledges a problem and its crossed thresholds, which may outlast it. Returns undefined if
+   * the problem is not ongoing.
+   * @param by Who acknowledged it.
+   */
+  acknowledge(id: string, by: string, terms?: AcknowledgementTerms): Problem | undefined {
+    const problem = this.#book.acknowledge(id, by, terms)
+    for (const alert of problem === undefined ? [] : this.#book.alertsOf(id))
+      this.#deps.thresholds.acknowledge(alert, by, terms?.note)
+    return problem
+  }
+
+  /** Withdraws an acknowledgement. Returns undefined if the problem is not ongoing. */
+  withdraw(id: string): Problem | undefined {
+    const problem = this.#book.withdraw(id)
+    for (const alert of problem === undefined ? [] : this.#book.alertsOf(id))
+      this.#deps.thresholds.withdraw(alert)
+    return problem
+  }
+
+  /** Returns the finding with the acknowledgement of its problem, if there is one. */
+  marked(finding: Finding): Finding {
+    return this.#book.marked(finding)
+  }
+
+  /** Calls the observer when a problem begins, changes or ends. */
+  observe(observer: (problem: Problem, health: FabricHealth) => void): Cancel {
+    return this.#book.observe((problem) => observer(problem, this.health()))
+  }
+
+  /** Like {@link observe}, for observers that do not need the health of the fabric. */
+  observeProblems(observer: (problem: Problem) => void): Cancel {
+    return this.#book.observe(observer)
+  }
+
+  /** Whether one of this node's own findings is the problem, or a part of it. */
+  isSeenHere(id: string): boolean {
+    const findingIds = this.#book.findingIdsOf(id)
+    return this.#own.some((one) => findingIds.includes(findingId(one)))
+  }
+
+  /** Returns this node's own findings from its last examination, with their acknowledgements. */
+  own(): readonly Finding[] {
+    return this.#own
+  }
+
+  /**
+   * Returns the id of the problem that one of this node's alerts currently belongs to, or null if
+   * there is none.
+   */
+  problemOf(alertId: string): string | null {
+    this.refresh()
+    return problemOfAlert(alertId) ?? this.#book.problemOf(alertId)
+  }
+
+  /** Returns the other nodes that see a problem. */
+  witnessesOf(id: string): readonly string[] {
+    return this.#others.witnessesOf(this.#book.findingIdsOf(id))
+  }
+
+  /**
+   * Returns the nodes that see an acknowledged problem but have lost the acknowledgement, because
+   * they restarted without storage. A node that rates the problem as more severe than this node
+   * does is excluded, since it is right to report it again.
+   */
+  forgetfulWitnesses(): readonly { readonly id: string; readonly nodeId: string }[] {
+    const now = this.#clock.wall()
+    return this.#book.present().flatMap(({ acknowledged, id, severity }) => {
+      if (acknowledged === null || now - acknowledged.at < HEARD_SECONDS) return []
+      return this.#others
+        .saidOf(this.#book.findingIdsOf(id))
+        .filter(
+          ({ finding: said }) =>
+            said.acknowledged === undefined &&
+            said.withdrawnAt === undefined &&
+            SEVERITIES.indexOf(said.severity) >= SEVERITIES.indexOf(severity),
+        )
+        .map(({ nodeId }) => ({ id, nodeId }))
+    })
+  }
+
+  /** Rejects with `StorageError` if the stored problems cannot be read. */
+  async start(storage: StateStorage | undefined): Promise<void> {
+    if (storage !== undefined)
+      this.#stopKeeping = await keepProblems(this.#deps.env, this.#book, storage)
+    this.#stops.push(
+      this.#deps.env.timers.every(LOOK_MS, () => this.#look()),
+      this.#deps.audit.observe(() => this.#lookSoon()),
+      this.#deps.silences.observe(() => this.#book.markSilenced()),
+      this.#deps.env.timers.every(HEAR_MS, () => this.#askForNews()),
+      this.#deps.fabric.membership.observe(({ event, state }) => {
+        // A node that comes back resolves the problem that lists it.
+        if (state === 'failed' || this.#isListed(event.node_id)) this.#lookSoon()
+      }),
+    )
+  }
+
+  async stop(): Promise<void> {
+    for (const stop of this.#stops.splice(0)) stop()
+    this.#cancelSoon?.()
+    this.#others.stop()
+    await this.#stopKeeping?.()
+  }
+
+  /** Whether this node has newer information that contradicts another node's finding. */
+  #isRefuted({ refutedBy = [], since = this.#clock.wall() }: Finding): boolean {
+    return refutedBy.some(
+      (id) =>
+        id === this.#nodeId ||
+        (this.#deps.fabric.membership.stateOf(id) !== 'failed' && this.#lastSignOf(id) > since),
+    )
+  }
+
+  #lastSignOf(id: string): number {
+    const { catalog, membership, peers } = this.#deps.fabric
+    if (peers.sender.isConnected(id) && membership.stateOf(id) === 'alive')
+      return this.#clock.wall()
+    const ageMs = catalog.beatAgeMs(id)
+    return ageMs === undefined ? 0 : this.#clock.wall() - ageMs / 1000 - UNDER_WAY_SECONDS
+  }
+
+  #join(): void {
+    this.#book.update([
+      ...this.#own,
+      ...this.#others.findings().filter((one) => !this.#isRefuted(one)),
+    ])
+    for (const id of this.#book.unattended()) this.withdraw(id)
+  }
+
+  #look(): void {
+    this.#own = this.#deps
+      .examine()
+      .map((one) => withLastWords(one, this.#others.lastAnswerOf, this.#clock.wall()))
+    this.#lookedAtMs = this.#clock.monotonic()
+    this.#join()
+    this.#own = this.#own.map((one) => this.#book.marked(one))
+    this.#ask()
+  }
+
+  #ask(): void {
+    this.#askedMs = this.#clock.monotonic()
+    this.#others.ask()
+  }
+
+  #askForNews(): void {
+    const pauseMs = ASK_AGAIN_EACH_MS * this.#deps.fabric.peers.views.targetHint()
+    if (this.#clock.monotonic() - this.#askedMs >= pauseMs && this.#hasNews()) this.#ask()
+  }
+
+  #isListed(id: string): boolean {
+    return this.#book.present().some(({ nodes }) => nodes.includes(id))
+  }
+
+  #lookSoon(): void {
+    this.#cancelSoon ??= this.#deps.env.timers.after(SOON_MS, () => {
+      this.#cancelSoon = undefined
+      this.#look()
+    })
+  }
+
+  /**
+   * Whether this node is still waiting for another node's findings. That is the case if the node is
+   * up, has not answered a query, and has not reported that it has no problems.
+   */
+  #isPending(id: string): boolean {
+    const state = this.#deps.fabric.membership.stateOf(id)
+    if (
+      id === this.#nodeId ||
+      state === 'failed' ||
+      state === 'left' ||
+      this.#others.hasAnswered(id)
+    )
+      return false
+    const report = this.#deps.fabric.catalog.reportOf(id)?.report
+    return report === undefined || reportedProblems(report).length > 0
+  }
+
+  /**
+   * Counts only nodes that can report. Nodes without monitoring and nodes of other implementations
+   * cannot.
+   */
+  #pendingNodes(): number {
+    const ids = new Set(
+      this.#deps.fabric.catalog.functionsNamed(REPORT_FUNCTION).map(({ node_id }) => node_id),
+    )
+    return (
+      [...ids].filter((id) => this.#isPending(id)).length + (this.#lookedAtMs === undefined ? 1 : 0)
+    )
+  }
+}

@@ -1,0 +1,275 @@
+/**
+ * Nodes query each other for problems. The function `node_problems` returns a node's findings, but
+ * omits them if the caller already has the current ones.
+ *
+ * An answer may come from another version or from a faulty node, and its content is shown to
+ * people. It is therefore validated, and suggested commands are dropped unless they run `mpreg`.
+ */
+
+import type { SystemFunction } from '../../../cluster/contract/index.ts'
+import type { Clock } from '../../../core/base/index.ts'
+import type { Call, FunctionOptions } from '../../../core/rpc/index.ts'
+import {
+  asSuspicion,
+  type Finding,
+  factsOf,
+  isKnownCommand,
+  readSuspicion,
+  type Suspicion,
+} from '../../../core/telemetry/index.ts'
+import {
+  type Acknowledgement,
+  PROBLEMS_FUNCTION,
+  RawJson,
+  SEVERITIES,
+} from '../../../core/wire/index.ts'
+import type { CaseCollector } from './case-exchange.ts'
+
+export interface ProblemsAnswer {
+  /** A version tag for the findings. A caller that presents this tag already has them. */
+  readonly state: string
+  /** The time of the answer, in Unix seconds on the answering node's clock. */
+  readonly observed_at: number
+  /** Absent if the calling node already has the current findings. */
+  readonly suspicions?: readonly Suspicion[]
+  /** The cases that the next poll should bring. See case-exchange.ts. */
+  readonly wanted_cases?: readonly unknown[]
+}
+
+/** An answer after validation, with its times on this node's clock. */
+export interface HeardProblems {
+  readonly state: string
+  readonly findings?: readonly Finding[]
+  readonly wantedCases?: unknown
+}
+
+const FINDINGS_MAX = 100
+/** Answers are cached for this long. */
+const ANSWERS_STAND_MS = 1_000
+/** How stale the numbers in the findings' text may become: a minimum, and a time per finding. */
+const FIGURES_STAND_MS = 15_000
+const FIGURES_STAND_EACH_MS = 1_000
+
+export interface ProblemsFunctionDeps {
+  readonly clock: Clock
+  /**
+   * Returns the findings, which may be a few seconds old, or undefined before the node has started.
+   */
+  examined(): readonly Finding[] | undefined
+  /** Returns undefined if the node has no monitoring. */
+  cases?(): CaseCollector | undefined
+  readonly authorize: NonNullable<FunctionOptions['authorize']>
+}
+
+export function problemsFunction({
+  authorize,
+  cases,
+  clock,
+  examined,
+}: ProblemsFunctionDeps): SystemFunction {
+  let findings: readonly Finding[] = []
+  let untilMs = Number.NEGATIVE_INFINITY
+  let state = 0
+  let text = ''
+  let figures = ''
+  let figuresUntilMs = Number.NEGATIVE_INFINITY
+  const instance = clock.wall().toString(36)
+
+  /**
+   * A change in the set of findings is published immediately. The numbers in their text change
+   * constantly, so they are resent only after a delay that grows with the number of findings.
+   */
+  function refresh(nowMs: number): void {
+    findings = (examined() ?? []).slice(0, FINDINGS_MAX)
+    untilMs = nowMs + ANSWERS_STAND_MS
+    const now = JSON.stringify(
+      findings.map(({ acknowledged, code, minor, profile, severity, subject, withdrawnAt }) => [
+        code,
+        severity,
+        subject,
+        acknowledged?.at,
+        withdrawnAt,
+        minor,
+        profile,
+      ]),
+    )
+    const said = findings.flatMap(({ evidence, summary }) => [summary, ...evidence]).join('\n')
+    if (now === text && (said === figures || nowMs < figuresUntilMs)) return
+    state++
+    text = now
+    figures = said
+    figuresUntilMs = nowMs + Math.max(FIGURES_STAND_MS, findings.length * FIGURES_STAND_EACH_MS)
+  }
+
+  return {
+    name: PROBLEMS_FUNCTION,
+    run({ caller }: Call, known: string | null, delivery: unknown = null): ProblemsAnswer {
+      if (delivery !== null)
+        cases?.()?.receive(
+          delivery instanceof RawJson ? delivery.parse() : delivery,
+          caller.viewerCluster,
+        )
+      const nowMs = clock.monotonic()
+      if (nowMs >= untilMs) refresh(nowMs)
+      const wanted = cases?.()?.wanted() ?? []
+      const answer = {
+        state: `${instance}.${state}`,
+        observed_at: clock.wall(),
+        ...(wanted.length > 0 && { wanted_cases: wanted }),
+      }
+      return known === answer.state ? answer : { ...answer, suspicions: findings.map(asSuspicion) }
+    },
+    options: {
+      authorize,
+      params: {
+        known: { type: 'str | None', default: null },
+        cases: { type: 'dict | None', default: null },
+      },
+      withCall: true,
+      returns: 'dict',
+      doc: {
+        summary:
+          'What is wrong by the facts of this node. For other nodes: mpreg doctor shows it to people.',
+      },
+    },
+  }
+}
+
+const { flag, listOf, number, optional, record, text, time } = factsOf
+const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
+  state: text,
+  observed_at: time,
+  suspicions: optional(
+    listOf(
+      record<Suspicion>({
+        severity: text,
+        code: text,
+        node: text,
+        subject: text,
+        summary: text,
+        subjects: listOf(record({ kind: text, id: text, text })),
+        evidence: listOf(text),
+        remedy: text,
+        command: text,
+        work: optional(
+          record({
+            kind: text,
+            name: text,
+            operation: optional(text),
+            by: optional(text),
+            delay_ms: optional(number),
+            harm: optional(number),
+          }),
+        ),
+        wantsProfile: optional(text),
+        badCases: optional(record({ kind: text, name: text, symptom: text })),
+        profile: optional(text),
+        machine: optional(text),
+        place: optional(text),
+        nodes: optional(listOf(text)),
+        many: optional(text),
+        minor: optional(flag),
+        isCompletion: optional(flag),
+        unexplained: optional(text),
+        detail: optional(text),
+        afterChange: optional(text),
+        since: optional(number),
+        refutedBy: optional(listOf(text)),
+        alerts: optional(listOf(text)),
+        acknowledged: optional(
+          record({ at: time, by: text, note: optional(text), until: optional(time) }),
+        ),
+        withdrawnAt: optional(time),
+        causes: optional(listOf(text)),
+        effects: optional(listOf(text)),
+        parts: optional(
+          listOf(
+            record({
+              effect: text,
+              share: number,
+              of: optional(text),
+              isJoint: optional(flag),
+              delayMs: optional(number),
+            }),
+          ),
+        ),
+        delayMs: optional(number),
+        explainsMs: optional(number),
+        acted: optional(listOf(record({ from: time, until: time }))),
+        seenAt: optional(listOf(time)),
+      }),
+    ),
+  ),
+})
+
+const CODE = /^[a-z][a-z0-9_]{0,63}$/
+const SUBJECT_KINDS: ReadonlySet<string> = new Set([
+  'node',
+  'cluster',
+  'function',
+  'topic',
+  'queue',
+  'call',
+])
+const LINES_MAX = 12
+const NAMES_MAX = 200
+
+/**
+ * Validates an answer and converts its times to this node's clock. Returns undefined if the value
+ * is not a valid answer.
+ */
+export function readProblemsAnswer(value: unknown, now: number): HeardProblems | undefined {
+  if (check(value) !== undefined) return undefined
+  const answer = value as ProblemsAnswer
+  const ahead = answer.observed_at - now
+  return {
+    state: answer.state,
+    ...(answer.wanted_cases && { wantedCases: answer.wanted_cases }),
+    ...(answer.suspicions && {
+      findings: answer.suspicions
+        .slice(0, FINDINGS_MAX)
+        .filter(({ code, severity }) => CODE.test(code) && SEVERITIES.includes(severity))
+        .map(readSuspicion)
+        .map((one) => ({
+          ...one,
+          ...(one.since !== undefined && { since: one.since - ahead }),
+          ...(one.acknowledged && { acknowledged: atOwnTime(one.acknowledged, ahead) }),
+          ...(one.withdrawnAt !== undefined && { withdrawnAt: one.withdrawnAt - ahead }),
+          command: isKnownCommand(one.command) ? one.command : '',
+          subjects: one.subjects.filter(({ kind }) => SUBJECT_KINDS.has(kind)).slice(0, LINES_MAX),
+          evidence: one.evidence.slice(0, LINES_MAX),
+          causes: isStallWithoutTimes(one) ? [] : (one.causes?.slice(0, NAMES_MAX) ?? []),
+          effects: one.effects?.slice(0, NAMES_MAX) ?? [],
+          ...(one.parts && { parts: one.parts.slice(0, NAMES_MAX) }),
+          ...(isStallWithoutTimes(one) && one.code === 'cpu_starved' && { minor: true }),
+          ...(one.acted && {
+            acted: one.acted
+              .slice(-NAMES_MAX)
+              .map(({ from, until }) => ({ from: from - ahead, until: until - ahead })),
+          }),
+          ...(one.seenAt && { seenAt: one.seenAt.slice(-NAMES_MAX).map((at) => at - ahead) }),
+          // Alert ids are dropped, because they are meaningful only on the node that raised them.
+          alerts: [],
+        })),
+    }),
+  }
+}
+
+/** @param ahead How many seconds the clock that produced the times is ahead of this node's. */
+function atOwnTime({ at, until, ...said }: Acknowledgement, ahead: number): Acknowledgement {
+  return { ...said, at: at - ahead, ...(until !== undefined && { until: until - ahead }) }
+}
+
+/**
+ * Detects stall findings from version 0.2.0. Such nodes do not report when they stalled, name the
+ * stall as the cause of every other fault, and report a busy host from the first second.
+ */
+function isStallWithoutTimes({ acted, causes = [], code }: Finding): boolean {
+  return (
+    acted === undefined &&
+    (code === 'event_loop_stalled' || code === 'cpu_starved') &&
+    // A node that is frozen right now is a different case, because other nodes report that about
+    // it.
+    !causes.some(({ fault }) => fault === 'frozen')
+  )
+}

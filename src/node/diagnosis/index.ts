@@ -1,0 +1,19 @@
+/**
+ * Collects the facts and measurements of this node for the diagnosis, and exchanges findings with
+ * other nodes. Start reading at fabric-problems/node-problems.ts.
+ */
+export { NodeDegradations } from './degradations/node-degradations.ts'
+export { createExplainer, type Explainer } from './explain/explainer.ts'
+export type { CaseCollector, CaseSupplier } from './fabric-problems/case-exchange.ts'
+export { NodeProblems } from './fabric-problems/node-problems.ts'
+export { problemsFunction } from './fabric-problems/problem-exchange.ts'
+export { createSelfExamination, type SelfExamination } from './fabric-problems/self-examination.ts'
+export {
+  type FactSources,
+  type FactsWanted,
+  type NodeFacts,
+  nodeFacts,
+} from './facts/node-facts.ts'
+export { keepAcknowledgements, keepIncidents } from './thresholds/kept-alerts.ts'
+export { QuietAlerts } from './thresholds/quiet-alerts.ts'
+export { NodeTelemetry } from './thresholds/telemetry.ts'

@@ -1,0 +1,49 @@
+/** Finds the functions whose requests failed most in the last five minutes, and why they failed. */
+import { type FailureSource, mergeCells, type RecentRows } from '../../../core/telemetry/index.ts'
+import { OTHER_WORK } from '../../../core/wire/index.ts'
+
+export interface MostFailures {
+  readonly function: string
+  /** Its most frequent error, or the latest if no two are alike. */
+  readonly reason: string
+  /** What its latest failed request was missing. */
+  readonly source?: FailureSource | undefined
+  readonly failed: number
+  /** The number of failures of all functions. */
+  readonly total: number
+  /** The few functions with the most failures, in descending order. */
+  readonly functions: readonly (readonly [fun: string, failed: number])[]
+  /** When the function last failed, in Unix seconds. */
+  readonly last_at: number
+  /** When any function last failed, in Unix seconds. */
+  readonly any_last_at: number
+}
+
+/** Further functions have too few failures to matter. */
+const FUNCTIONS_MAX = 20
+
+export function mostFailedRequests(requests: RecentRows): MostFailures | undefined {
+  const intervals = requests.intervals()
+  const rows = intervals.flatMap(({ rows }) => rows).filter(({ cell }) => cell.failures)
+  const functions = [...Map.groupBy(rows, ({ name }) => name)]
+    .filter(([name]) => name !== OTHER_WORK)
+    .map(([name, group]) => ({ name, failures: 0, ...mergeCells(group.map(({ cell }) => cell)) }))
+    .sort((a, b) => b.failures - a.failures)
+  const [most] = functions
+  if (most === undefined) return undefined
+  const noted = intervals
+    .flatMap(({ failed }) => failed.map(({ last, name }) => ({ name, ...last })))
+    .sort((a, b) => b.atMs - a.atMs)
+  const last = noted.find(({ name }) => name === most.name)
+  const [frequent] = Object.values(most.errors ?? {})
+  return {
+    function: most.name,
+    reason: (frequent?.count === 1 ? last?.error : frequent?.example) ?? '',
+    source: last?.source,
+    failed: most.failures,
+    total: rows.reduce((sum, { cell }) => sum + (cell.failures ?? 0), 0),
+    functions: functions.slice(0, FUNCTIONS_MAX).map(({ failures, name }) => [name, failures]),
+    last_at: last?.at ?? 0,
+    any_last_at: noted[0]?.at ?? 0,
+  }
+}

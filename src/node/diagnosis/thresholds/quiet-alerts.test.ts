@@ -1,0 +1,65 @@
+import { expect, it } from 'vitest'
+import { createVirtualEnv } from '../../../core/base/index.ts'
+import { Alerts } from '../../../observe/diagnosis/alerts/alerts.ts'
+import { QuietAlerts } from './quiet-alerts.ts'
+
+function createNode() {
+  const env = createVirtualEnv({ seed: 1 })
+  const alerts = new Alerts(env)
+  const silenced = new Set<string>()
+  const sent: string[] = []
+  const quiet = new QuietAlerts({
+    clock: env.clock,
+    alerts,
+    notifier: { handle: ({ alert, type }) => void sent.push(`${type} ${alert.node_id}`) },
+    isAnySilenced: () => silenced.size > 0,
+    isSilenced: ({ node_id: id }) => silenced.has(id ?? ''),
+  })
+  alerts.subscribe('notifier', (event) => quiet.handle(event))
+  env.timers.every(5_000, () => quiet.review())
+  function raise(id: string): string {
+    alerts.show(id, {
+      ...{ alert_id: id, severity: 'critical', metric: 'peer', cluster_id: 'oak', node_id: id },
+      ...{ current_value: 1, threshold_value: 1, message: `${id} is gone`, since: 0 },
+    })
+    return id
+  }
+  return { env, alerts, silenced, sent, quiet, raise }
+}
+
+it('an alert about planned work sends no notification, unless it outlasts the silence', async () => {
+  const { alerts, env, raise, sent, silenced } = createNode()
+  silenced.add('a')
+  const over = raise('a')
+  await env.advance(60_000)
+  alerts.show(over, undefined)
+  const lasting = raise('a')
+  await env.advance(60_000)
+  expect(sent).toEqual(['resolved a'])
+  silenced.clear()
+  await env.advance(5_000)
+  expect(sent).toEqual(['resolved a', 'fired a'])
+  alerts.show(lasting, undefined)
+  await env.advance(1_000)
+  expect(sent).toEqual(['resolved a', 'fired a', 'resolved a'])
+})
+
+it('an unrelated alert is delayed by a few seconds during a silence', async () => {
+  const { env, raise, sent, silenced } = createNode()
+  silenced.add('a')
+  raise('b')
+  await env.advance(4_000)
+  expect(sent).toEqual([])
+  await env.advance(11_000)
+  expect(sent).toEqual(['fired b'])
+})
+
+it('an alert that is silenced after it fired is not escalated further', async () => {
+  const { env, quiet, raise, sent, silenced } = createNode()
+  raise('a')
+  await env.advance(1_000)
+  silenced.add('a')
+  quiet.review()
+  await env.advance(20_000)
+  expect(sent).toEqual(['fired a', 'acknowledged a'])
+})

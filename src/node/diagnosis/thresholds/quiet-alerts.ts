@@ -1,0 +1,71 @@
+/**
+ * Suppresses notifications for alerts that planned work causes. If an alert is still firing when
+ * its silence ends, the notification is sent then.
+ *
+ * While any silence is active, new alerts are held for a few seconds, because their cause is known
+ * only after the next checks of the fabric. The alert of a problem is always held that long,
+ * because the problem may turn out to be the consequence of another one.
+ */
+import type { Clock } from '../../../core/base/index.ts'
+import {
+  type AlertEvent,
+  type AlertHistoryRecord,
+  problemOfAlert,
+} from '../../../core/telemetry/index.ts'
+import type { Alerts, Notifier } from '../../../observe/diagnosis/index.ts'
+
+export interface QuietAlertsDeps {
+  readonly clock: Pick<Clock, 'monotonic'>
+  readonly alerts: Pick<Alerts, 'live'>
+  readonly notifier: Pick<Notifier, 'handle'>
+  /** Whether any silence is active. */
+  isAnySilenced(): boolean
+  isSilenced(alert: AlertHistoryRecord): boolean
+}
+
+/** Long enough for the node to check its problems twice. */
+const WAIT_MS = 10_000
+
+export class QuietAlerts {
+  readonly #deps: QuietAlertsDeps
+  /**
+   * The alerts that the notifier has not seen or believes to be acknowledged. Maps each alert's id
+   * to the monotonic time at which it was held back, in ms.
+   */
+  readonly #held = new Map<string, number>()
+
+  constructor(deps: QuietAlertsDeps) {
+    this.#deps = deps
+  }
+
+  handle(event: AlertEvent): void {
+    const { clock, isAnySilenced, notifier } = this.#deps
+    const { alert, type } = event
+    if (type === 'fired' && (isAnySilenced() || problemOfAlert(alert.alert_id) !== undefined)) {
+      this.#held.set(alert.alert_id, clock.monotonic())
+      return
+    }
+    this.#held.delete(alert.alert_id)
+    notifier.handle(event)
+  }
+
+  /** Called every few seconds, and whenever a silence starts or ends. */
+  review(): void {
+    const { alerts, clock, isAnySilenced, isSilenced, notifier } = this.#deps
+    if (this.#held.size === 0 && !isAnySilenced()) return
+    for (const alert of alerts.live()) {
+      const { alert_id: id, state } = alert
+      if (state !== 'firing') continue
+      const heldAtMs = this.#held.get(id)
+      if (isSilenced(alert)) {
+        if (heldAtMs !== undefined) continue
+        // The alert has already been sent. Acknowledging it prevents further escalation.
+        notifier.handle({ type: 'acknowledged', alert })
+        this.#held.set(id, clock.monotonic())
+      } else if (heldAtMs !== undefined && clock.monotonic() - heldAtMs >= WAIT_MS) {
+        this.#held.delete(id)
+        notifier.handle({ type: 'fired', alert })
+      }
+    }
+  }
+}

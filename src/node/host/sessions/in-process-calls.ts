@@ -1,0 +1,110 @@
+/**
+ * Calls that a node makes itself, in-process. They take the same path as a client's calls, but
+ * without a connection.
+ */
+import {
+  asStep,
+  currentScope,
+  LinkedList,
+  type OptionRules,
+  optionProblem,
+  optionRules,
+  type Random,
+  type WorkScope,
+} from '../../../core/base/index.ts'
+import { type Executor, ownCaller, resultIn } from '../../../core/rpc/index.ts'
+import type { WorkOrigin } from '../../../core/telemetry/index.ts'
+import { bareRequest, type Command, InvalidOptionError } from '../../../core/wire/index.ts'
+
+/** Options for a call, including requirements on the function other than its name. */
+export interface CallOptions {
+  readonly kwargs?: Readonly<Record<string, unknown>> | undefined
+  /** Resources that the function must offer. */
+  readonly locs?: readonly string[] | undefined
+  readonly functionId?: string | undefined
+  readonly versionConstraint?: string | undefined
+  readonly targetCluster?: string | undefined
+  /**
+   * If false, a call whose function failed on another node resolves with `{ error, command, … }`
+   * instead of rejecting. Default: true.
+   */
+  readonly raiseRemoteFailures?: boolean | undefined
+}
+
+export type OwnCall = (
+  options: CallOptions,
+  fun: string,
+  ...args: readonly unknown[]
+) => Promise<unknown>
+
+const COMMAND = 'call'
+const { flag, object, text, texts } = optionRules
+const OPTIONS: OptionRules<CallOptions> = {
+  kwargs: object,
+  locs: texts,
+  functionId: text,
+  versionConstraint: text,
+  targetCluster: text,
+  raiseRemoteFailures: flag,
+}
+
+/**
+ * A failed call rejects with the same `RpcError` that a client would get.
+ * @param originWithin Returns the origin of a call that is made inside other work.
+ */
+export function createOwnCalls(
+  executor: Executor,
+  random: Random,
+  clusterId: string,
+  originWithin: (caller: string | undefined) => WorkOrigin,
+): OwnCall {
+  const own = { caller: ownCaller(clusterId), inFlight: new LinkedList<object>() }
+
+  function call(
+    u: string,
+    options: CallOptions,
+    fun: string,
+    args: readonly unknown[],
+    scope?: WorkScope,
+  ): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const problem = optionProblem('a call', options, OPTIONS)
+      if (problem !== undefined) throw new InvalidOptionError(problem)
+      const source =
+        scope === undefined
+          ? own
+          : { caller: own.caller, inFlight: own.inFlight, origin: originWithin(scope.site?.label) }
+      // A call that asks for the report of each hop also gets those of its nested calls.
+      const parent = scope?.span?.context.hops === undefined ? undefined : scope.span
+      const respond = (text: string): void => {
+        try {
+          resolve(resultIn(text, COMMAND, options.raiseRemoteFailures !== false))
+        } catch (error) {
+          reject(error)
+        }
+      }
+      executor.execute(bareRequest(u, commandOf(options, fun, args)), source, respond, parent)
+    })
+  }
+
+  return (options, fun, ...args) => {
+    const u = random.ulid()
+    const scope = currentScope()
+    if (scope === undefined) return call(u, options, fun, args)
+    return asStep(scope, String(fun), u, () => call(u, options, fun, args, scope))
+  }
+}
+
+function commandOf(options: CallOptions, fun: string, args: readonly unknown[]): Command {
+  return {
+    name: COMMAND,
+    fun,
+    args,
+    kwargs: options.kwargs ?? {},
+    locs: options.locs ?? [],
+    function_id: options.functionId ?? null,
+    version_constraint: options.versionConstraint ?? null,
+    target_cluster: options.targetCluster ?? null,
+    routing_topic: null,
+  }
+}

@@ -1,0 +1,238 @@
+/**
+ * Handles everything that is published on a node, whether by clients, by the node itself or by
+ * running requests. It decides which messages are admitted and who receives them.
+ */
+
+import type { Rights } from '../../../cluster/authorization/index.ts'
+import type { Env, Tracer } from '../../../core/base/index.ts'
+import {
+  deliverTraced,
+  type Exchange,
+  type PubsubForwarding,
+  publicationSpan,
+  topicProblem,
+} from '../../../core/pubsub/index.ts'
+import type { Caller, RequestSource } from '../../../core/rpc/index.ts'
+import type { Settings } from '../../../core/settings/index.ts'
+import type { RefusalLedger, WorkOrigin, WorkTable } from '../../../core/telemetry/index.ts'
+import {
+  encodeMessage,
+  encodeValidated,
+  errorLine,
+  FrameError,
+  type Message,
+  MpregError,
+  type PublishBatch,
+  RawJson,
+  tracedMessage,
+} from '../../../core/wire/index.ts'
+import type { Meters } from '../../../observe/recording/index.ts'
+import { TopicMeters } from '../../../observe/recording/index.ts'
+import { type PublishMiddleware, runAfter, runBefore } from './publish-middleware.ts'
+
+type Forwarding = Pick<PubsubForwarding, 'published' | 'batched' | 'reachesUnlisted'>
+
+type Publisher = Pick<RequestSource, 'caller' | 'origin'>
+
+export interface PublicationsDeps {
+  readonly env: Env
+  readonly settings: Pick<Settings, 'name' | 'pubsubReservedTopicsProtected'>
+  readonly exchange: Pick<Exchange, 'publish'>
+  readonly tracer: Tracer
+  readonly middleware: readonly PublishMiddleware[]
+  /** Undefined if monitoring is disabled. */
+  readonly meters: Pick<Meters, 'published' | 'publishedByRequest'> | undefined
+  /** Undefined if monitoring is disabled. */
+  readonly work?: WorkTable | undefined
+  /** Returns the origin of what the node's own application publishes. */
+  ownOrigin?(): WorkOrigin
+  readonly refusals: Pick<RefusalLedger, 'record'>
+  readonly rights: Pick<Rights, 'demandPublish'> | undefined
+}
+
+/** The caller is not allowed to publish on the topic. */
+class TopicRefusedError extends MpregError {
+  override readonly name = 'TopicRefusedError'
+  readonly code = 'topic_refused'
+}
+
+export class Publications {
+  /** Undefined if monitoring is disabled. */
+  readonly meters: TopicMeters | undefined
+  readonly #deps: PublicationsDeps
+  /** Undefined until the node has joined the fabric. */
+  #forwarding: Forwarding | undefined
+
+  constructor(deps: PublicationsDeps) {
+    this.#deps = deps
+    this.meters = deps.work && new TopicMeters(deps.work)
+  }
+
+  /** From now on, messages are also forwarded to subscribers on other nodes. */
+  join(forwarding: Forwarding): void {
+    this.#forwarding = forwarding
+  }
+
+  /**
+   * Publishes for a client, unless the topic rules or a hook forbid it. `accepted` runs after the
+   * deliveries and before the `after` hooks. An error that a `before` hook throws is rethrown.
+   * @throws {TopicRefusedError} If the topic is invalid or reserved.
+   * @throws {RpcError} With code 403 if the caller may not publish on the topic.
+   */
+  publish(
+    message: Message,
+    { caller, origin }: Publisher,
+    accepted?: (deliveries: number) => void,
+  ): void {
+    const { middleware } = this.#deps
+    try {
+      this.#demandTopic(message.topic, caller)
+      runBefore(middleware, message, { caller })
+    } catch (error) {
+      this.meters?.refused(message, origin, error)
+      throw error
+    }
+    const deliveries = this.#deliver(message, origin)
+    accepted?.(deliveries)
+    runAfter(middleware, message, { caller, deliveries })
+  }
+
+  /**
+   * Publishes the messages of a batch, applying the rules of {@link publish} to each.
+   * @param refused Called for each message that is not published.
+   */
+  publishBatch(
+    messages: PublishBatch['messages'],
+    publisher: Publisher,
+    refused: (index: number, error: unknown) => void,
+  ): void {
+    const publishAll = (): void =>
+      messages.forEach((message, index) => {
+        try {
+          if (message instanceof FrameError) throw message
+          this.publish(message, publisher)
+        } catch (error) {
+          refused(index, error)
+        }
+      })
+    if (this.#forwarding === undefined) publishAll()
+    else this.#forwarding.batched(publishAll)
+  }
+
+  /**
+   * Publishes for the node itself. Returns the number of local subscriptions that received the
+   * message.
+   */
+  own(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number {
+    const message = this.#encoded(topic, payload, this.#deps.env.random.ulid(), headers)
+    return this.#deliver(tracedMessage(message, headers), this.meters && this.#deps.ownOrigin?.())
+  }
+
+  /**
+   * Publishes a notice that the node generates on its own. It is not counted as an operation,
+   * because that would dilute the error rate.
+   */
+  notice(message: Message): number {
+    const deliveries = this.#deps.exchange.publish(message)
+    this.#forwarding?.published(message)
+    return deliveries
+  }
+
+  /**
+   * Publishes an intermediate result of a running request with its caller's rights. A result that
+   * the caller may not publish is skipped.
+   */
+  record(
+    requestId: string,
+    topic: string,
+    messageId: string,
+    payloadText: string,
+    caller: Caller,
+  ): void {
+    const { env, meters } = this.#deps
+    const { clock } = env
+    const startedMs = clock.monotonic()
+    const headers = { event: 'rpc.intermediate_result' }
+    try {
+      const message = this.#encoded(topic, new RawJson(payloadText), messageId, headers)
+      this.publish(message, { caller }, (deliveries) =>
+        meters?.publishedByRequest(requestId, topic, deliveries, clock.monotonic() - startedMs),
+      )
+    } catch (error) {
+      env.log
+        .scope('server')
+        .warn(`intermediate result ${messageId} not published: ${errorLine(error)}`)
+    }
+  }
+
+  #encoded(
+    topic: string,
+    payload: unknown,
+    messageId: string,
+    headers: Readonly<Record<string, unknown>> | undefined,
+  ): Message {
+    const { env, settings } = this.#deps
+    const timestamp = env.clock.wall()
+    const publisher = settings.name
+    const text = encodeValidated(encodeMessage, {
+      topic,
+      payload,
+      timestamp,
+      messageId,
+      publisher,
+      ...(headers && { headers }),
+    })
+    return { topic, timestamp, messageId, publisher, text }
+  }
+
+  /**
+   * @throws {TopicRefusedError} If the topic is invalid or reserved.
+   * @throws {RpcError} With code 403 if the caller may not publish on the topic.
+   */
+  #demandTopic(topic: string, caller: Caller): void {
+    const { refusals, rights, settings } = this.#deps
+    const isReserved = settings.pubsubReservedTopicsProtected && topic.startsWith('mpreg.')
+    const problem =
+      topicProblem(topic) ??
+      (isReserved
+        ? `topic '${topic}' is reserved for the fabric; publish outside 'mpreg.'`
+        : undefined)
+    try {
+      if (problem !== undefined) throw new TopicRefusedError(problem)
+      rights?.demandPublish(caller, topic)
+    } catch (error) {
+      refusals.record('publication', topic, 'topic_refused', (error as Error).message)
+      throw error
+    }
+  }
+
+  /**
+   * Delivers a message to local subscribers, then forwards it to those on other nodes. Returns the
+   * number of local deliveries.
+   */
+  #deliver(message: Message, origin: WorkOrigin | undefined): number {
+    const { env, exchange, meters, tracer } = this.#deps
+    const startedMs = meters === undefined ? 0 : env.clock.monotonic()
+    const span = publicationSpan(tracer, message)
+    const deliveries =
+      span === undefined
+        ? exchange.publish(message)
+        : deliverTraced(
+            (init) => span.child(init),
+            () => exchange.publish(message),
+            message,
+          )
+    const plan = this.#forwarding?.published(message, span) ?? 'no_subscribers'
+    const isUnheard =
+      deliveries === 0 &&
+      plan === 'no_subscribers' &&
+      !this.#forwarding?.reachesUnlisted(message.topic)
+    this.meters?.published(message, origin, isUnheard)
+    span?.end()
+    if (meters !== undefined) {
+      const nowMs = env.clock.monotonic()
+      meters.published(message.topic, message.messageId, deliveries, nowMs - startedMs, nowMs)
+    }
+    return deliveries
+  }
+}

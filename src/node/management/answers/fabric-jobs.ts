@@ -1,0 +1,123 @@
+/**
+ * Finds the jobs of any queue of the fabric, by asking the nodes that have the queue. One node
+ * answers for a queue in PostgreSQL. If nodes have separate queues of one name, all are asked.
+ */
+
+import { nearestName } from '../../../core/telemetry/index.ts'
+import { isJobCursor, isMessageId, mergedPages } from '../../../jobs/server/index.ts'
+import {
+  type JobViews,
+  type QueueAddress,
+  RequestRefusal,
+} from '../../../observe/http-api/index.ts'
+import { mergedCounts } from '../jobs/job-counts.ts'
+import type { JobAnswer } from '../jobs/own-jobs.ts'
+import type { FabricSources } from './fabric-sources.ts'
+
+interface Gathered<T> {
+  /** The answer of each separate queue. There is at least one. */
+  readonly found: readonly T[]
+  /** Names the nodes whose jobs are missing and says why, or is null if all have answered. */
+  readonly missing: string | null
+}
+
+type Ask<T> = (nodeId: string) => Promise<JobAnswer<T> | undefined>
+
+export function jobViews(sources: FabricSources): JobViews {
+  const { asking, details, self } = sources
+  return {
+    async list(queue, query) {
+      if (query.cursor !== undefined && !isJobCursor(query.cursor))
+        throw new RequestRefusal(400, 'cursor must be the next_cursor of a page')
+      const question = { queue: queue.name, query }
+      const { found, missing } = await gather(sources, queue, (id) =>
+        id === details.nodeId ? self.jobs(question) : asking.ask(id, 'jobs', question),
+      )
+      return { ...mergedPages(found, query), missing }
+    },
+
+    async counts(queue) {
+      const { found, missing } = await gather(sources, queue, (id) =>
+        id === details.nodeId
+          ? self.jobCounts(queue.name)
+          : asking.ask(id, 'jobCounts', queue.name),
+      )
+      return { ...mergedCounts(found), missing }
+    },
+
+    detail(queue, jobId, withheld) {
+      const question = { queue: queue.name, id: jobId, withheld }
+      return findJob(sources, queue, jobId, (id) =>
+        id === details.nodeId ? self.job(question) : asking.ask(id, 'job', question),
+      )
+    },
+
+    output(queue, jobId, from) {
+      const question = { queue: queue.name, id: jobId, ...from }
+      return findJob(sources, queue, jobId, (id) =>
+        id === details.nodeId ? self.jobOutput(question) : asking.ask(id, 'jobOutput', question),
+      )
+    },
+  }
+}
+
+/** Returns the answer of the queue that has the job. The others answer null. */
+async function findJob<T>(
+  sources: FabricSources,
+  queue: QueueAddress,
+  jobId: string,
+  ask: Ask<T | null>,
+): Promise<T> {
+  if (!isMessageId(jobId))
+    throw new RequestRefusal(400, 'the id of a job has 1 to 128 visible ASCII characters')
+  const { found, missing } = await gather(sources, queue, ask)
+  const job = found.find((one) => one !== null)
+  if (job !== undefined) return job
+  if (missing !== null) throw new RequestRefusal(503, `job ${jobId} was not found. ${missing}`)
+  throw new RequestRefusal(
+    404,
+    `queue ${queue.name} has no job ${jobId}. It never existed, or it ended so long ago that the queue no longer keeps it`,
+  )
+}
+
+/** @throws {RequestRefusal} If no node answers for the queue. */
+async function gather<T>(
+  { details }: FabricSources,
+  { cluster, name }: QueueAddress,
+  ask: Ask<T>,
+): Promise<Gathered<T>> {
+  const { clusterId, fabric, nameOf, nodeId } = details
+  const own = cluster === clusterId ? await ask(nodeId) : undefined
+  if (own !== undefined && 'found' in own && own.isShared)
+    return { found: [own.found], missing: null }
+  const announced = fabric.catalog.queues(name, cluster).map(({ node_id }) => node_id)
+  const answers = own === undefined ? [] : [{ id: nodeId, answer: own as JobAnswer<T> | undefined }]
+  const others = [...new Set(announced)].filter((id) => id !== nodeId)
+  const shared = Promise.withResolvers<void>()
+  const asked = others.map(async (id) => {
+    const answer = await ask(id)
+    answers.push({ id, answer })
+    if (answer !== undefined && 'found' in answer && answer.isShared) shared.resolve()
+  })
+  await Promise.race([shared.promise, Promise.all(asked)])
+  if (answers.length === 0) {
+    const known = fabric.catalog.list('queues').filter((one) => one.cluster_id === cluster)
+    const near = nearestName(name, [...new Set(known.map(({ queue_name }) => queue_name))])
+    const advice = near === undefined ? ', or its node is down' : `. Did you mean ${near}?`
+    throw new RequestRefusal(404, `cluster ${cluster} has no queue ${name}${advice}`)
+  }
+  const found: T[] = []
+  const problems: string[] = []
+  let status = 503
+  for (const { answer = SILENCE, id } of answers) {
+    if ('problem' in answer) {
+      problems.push(`The jobs on ${nameOf(id)} cannot be read: ${answer.problem}.`)
+      status = answer.status
+    } else if (answer.isShared) return { found: [answer.found], missing: null }
+    else found.push(answer.found)
+  }
+  if (found.length === 0) throw new RequestRefusal(status, problems.join(' '))
+  return { found, missing: problems.join(' ') || null }
+}
+
+const SILENCE = { problem: 'it does not answer, or runs an older version', status: 503 } as const

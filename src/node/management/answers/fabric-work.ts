@@ -1,0 +1,333 @@
+/**
+ * Answers questions about the work of the whole fabric. Each node keeps only its own history, so
+ * this class asks the others and adds up their answers.
+ */
+import type { Clock } from '../../../core/base/index.ts'
+import { groupRows, mergeCells, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import type {
+  CaseComparison,
+  NodeRow,
+  Problem,
+  Subject,
+  WorkRow,
+  WorkSplit,
+  WorkSubject,
+  WorkSummary,
+} from '../../../core/wire/index.ts'
+import { FIRST_BYTE } from '../../../core/wire/index.ts'
+import type {
+  NewerWork,
+  TimeRange,
+  WorkFilter,
+  WorkViews,
+} from '../../../observe/http-api/index.ts'
+import { type Asking, askingInBatches } from '../../host/index.ts'
+import { atOwnTime, compareReports, isCaseReport } from '../work/case-reports.ts'
+import { isPrivateChange, type OwnWork, type WorkAnswers } from '../work/own-work.ts'
+import { alignedRange, floorTo, resolutionAt } from '../work/work-history.ts'
+import { knownSeconds, operationsOf, type SteppedWork, timesOf } from '../work/work-lines.ts'
+import { movesBetween } from '../work/work-moves.ts'
+import { numbersOf } from '../work/work-numbers.ts'
+import { inBatches, labelOf, mergeSteps, rowsOf, type WorkQuery } from '../work/work-query.ts'
+import { idsOf } from './fabric-sources.ts'
+
+export interface FabricWorkDeps {
+  readonly clock: Clock
+  /** Of this node. */
+  readonly details: { readonly clusterId: string; readonly name: string }
+  readonly history: OwnWork
+  readonly asking: Asking<WorkAnswers>
+  readonly problems: { present(): readonly Problem[]; past(): readonly Problem[] }
+  /** Returns the other nodes that can be asked. */
+  others(): readonly NodeRow[]
+}
+
+const STEPS = [10, 20, 30, 60, 120, 300, 600, 1_800, 3_600, 7_200, 14_400]
+const POINTS_MAX = 200
+/** A moment is compared with this much time before it. */
+const BASELINE_SECONDS = 3_600
+/** A change this long before a moment may still explain it. */
+const CHANGES_BEFORE_SECONDS = 900
+const EVERY_KIND = { all: true, routes: true }
+const CHANGES_MAX = 1_000
+/** In these operations a program receives work. In all others it starts the work. */
+const RECEIVING: ReadonlySet<string | undefined> = new Set(['handle', 'deliver'])
+/** Requests of these kinds come from the processes of the nodes, unless they have a caller. */
+const OUTGOING_KINDS: ReadonlySet<string> = new Set(['dependency', 'database'])
+const GRAPH_KINDS: ReadonlySet<string> = new Set([
+  'call',
+  'message',
+  'publication',
+  'route',
+  ...OUTGOING_KINDS,
+])
+
+export class FabricWork implements WorkViews {
+  readonly #deps: FabricWorkDeps
+
+  constructor(deps: FabricWorkDeps) {
+    this.#deps = deps
+  }
+
+  /** Returns a view that asks every node of a large fabric, and takes longer to do so. */
+  ofEveryNode(): FabricWork {
+    return new FabricWork({ ...this.#deps, asking: askingInBatches(this.#deps.asking) })
+  }
+
+  async summaries(filter: WorkFilter, range: TimeRange, by?: WorkSplit) {
+    const labels = by === undefined || by === 'name' ? [] : [by]
+    const { rows, seconds, ...coverage } = await this.#totals({
+      ...filter,
+      ...this.#aligned(range),
+      labels: by === 'caller' ? ['caller', 'program'] : labels,
+    })
+    const groups = Map.groupBy(rows, (row) =>
+      JSON.stringify([row.kind, row.name, row.labels.operation, labelOf(row, by)]),
+    )
+    const work = [...groups.values()].map((group): WorkSummary => {
+      const row = group[0] as WorkRow
+      const { kind, labels, name } = row
+      const numbers = numbersOf(mergeCells(group.map(({ cell }) => cell)), seconds)
+      const label = labelOf(row, by) ?? null
+      return { kind, name, operation: labels.operation ?? '', label, ...numbers }
+    })
+    return { ...coverage, work: work.sort((a, b) => b.count - a.count) }
+  }
+
+  async series(filter: WorkFilter, range: TimeRange, by?: WorkSplit) {
+    const { since, until } = this.#aligned(range)
+    const before = await this.#steps(filter, { since: 2 * since - until, until: since })
+    // A short history is shown in detail, instead of at the end of hours that are not known.
+    const known = before.knownSince < until ? Math.max(since, before.knownSince) : since
+    const work = await this.#steps(filter, { since: known, until }, by)
+    return {
+      since: work.since,
+      until: work.until,
+      known_since: work.knownSince,
+      asked: work.asked,
+      answered: work.answered,
+      step_seconds: work.step,
+      times: timesOf(work),
+      operations: operationsOf(work, before),
+    }
+  }
+
+  /** Returns the calls of the fabric, or those of the node with this name, step by step. */
+  calls(range: TimeRange, node?: string): Promise<SteppedWork> {
+    return this.#steps({ kind: 'call', node }, range)
+  }
+
+  /** Returns the rows of all kinds that pass a filter, added up by these labels. */
+  rows(filter: WorkFilter, range: TimeRange, labels: WorkQuery['labels']) {
+    return this.#totals({ ...filter, ...EVERY_KIND, ...this.#aligned(range), labels })
+  }
+
+  /** Returns one subject step by step. The `name` of each row is its label `reason`. */
+  stepsByReason({ kind, name }: WorkFilter, range: TimeRange) {
+    return this.#steps({ kind, name, ...EVERY_KIND }, range, 'reason')
+  }
+
+  /** Returns all work step by step. The `name` of each row is its label `release`. */
+  stepsByRelease(range: TimeRange) {
+    return this.#steps(EVERY_KIND, range, 'release')
+  }
+
+  /**
+   * Returns the rows of each interval with all their labels. A long range would not fit a reply.
+   */
+  async intervals(range: TimeRange) {
+    const { answers, ...coverage } = await this.#askAll('workIntervals', range)
+    const periods = answers.flatMap(({ answer }) => answer).sort((a, b) => a.start - b.start)
+    const rows = await inBatches(periods, (batch) =>
+      batch.flatMap((one) => rowsOf(one, EVERY_KIND).map((row) => ({ ...row, at: one.start }))),
+    )
+    return { ...coverage, rows }
+  }
+
+  async graph(range: TimeRange, newer: NewerWork = {}) {
+    const query = { ...this.#aligned(range), ...newer, labels: ['caller', 'program'] as const }
+    const { rows, seconds, ...coverage } = await this.#totals(query)
+    const linked = rows.flatMap((row) => {
+      const ends = endsOf(row)
+      return ends === undefined ? [] : [{ ...ends, cell: row.cell }]
+    })
+    const groups = Map.groupBy(linked, ({ from, to }) => JSON.stringify([from, to]))
+    const edges = [...groups.values()].map((group) => {
+      const { from, to } = group[0] as (typeof linked)[number]
+      return { from, to, ...numbersOf(mergeCells(group.map(({ cell }) => cell)), seconds) }
+    })
+    return { ...coverage, edges: edges.sort((a, b) => b.count - a.count) }
+  }
+
+  async changes({ since, until }: TimeRange, withPrivate: boolean, { withStops = false } = {}) {
+    // Whole intervals let readers who ask at about the same time share one answer.
+    const range = {
+      since: floorTo(since, WORK_INTERVAL_SECONDS),
+      until: floorTo(until, WORK_INTERVAL_SECONDS) + WORK_INTERVAL_SECONDS,
+      ...(withStops && { withStops }),
+    }
+    const { answers, ...coverage } = await this.#askAll('workChanges', range)
+    const changes = answers
+      .flatMap(({ answer }) => answer)
+      .filter((change) => change.at >= since && change.at <= until)
+      .filter((change) => withPrivate || !isPrivateChange(change))
+      .sort((a, b) => b.at - a.at)
+    return { ...coverage, changes: changes.slice(0, CHANGES_MAX) }
+  }
+
+  async cases(
+    { kind, name }: WorkSubject,
+    range: TimeRange,
+    mayReadPayloads: boolean,
+    symptom?: 'failed' | 'slow',
+  ): Promise<CaseComparison> {
+    const query = { kind, name, ...range, symptom }
+    const { answers, ...coverage } = await this.#askAll('workCases', query)
+    const now = this.#deps.clock.wall()
+    const reports = answers.flatMap(({ answer }) =>
+      isCaseReport(answer) ? atOwnTime(answer, now) : [],
+    )
+    return { ...coverage, ...compareReports(reports, query, { now, mayReadPayloads }) }
+  }
+
+  async resources() {
+    const { answers, ...coverage } = await this.#askAll('workResources', undefined)
+    const resources = answers.flatMap(({ answer, node }) =>
+      answer.map((reading) => ({ node, ...reading })),
+    )
+    return { ...coverage, resources: resources.sort((a, b) => b.used / b.limit - a.used / a.limit) }
+  }
+
+  async moment(range: TimeRange, withPrivate: boolean, newer: NewerWork = {}) {
+    const { problems } = this.#deps
+    const { since, until } = this.#aligned(range)
+    const [{ work, ...coverage }, before, { changes }] = await Promise.all([
+      this.summaries(newer, { since, until }),
+      this.summaries(newer, { since: since - BASELINE_SECONDS, until: since }),
+      this.changes({ since: since - CHANGES_BEFORE_SECONDS, until: range.until }, withPrivate),
+    ])
+    return {
+      ...coverage,
+      problems: [...problems.present(), ...problems.past()].filter(
+        (one) => one.since <= range.until && (one.until === null || one.until >= since),
+      ),
+      changes,
+      // Without an earlier time to compare with, all work would seem to have begun.
+      moves: coverage.known_since < since ? movesBetween(before.work, work, until - since) : [],
+    }
+  }
+
+  /** Gives the history that would be lost to the node of the cluster that started last. */
+  async handOver(): Promise<void> {
+    const { asking, details, history, others } = this.#deps
+    history.finish()
+    const [heir] = others()
+      .filter(({ cluster_id, status }) => cluster_id === details.clusterId && status !== 'drained')
+      .sort((a, b) => (b.started_at ?? 0) - (a.started_at ?? 0))
+    const handover = heir && history.handover()
+    if (heir !== undefined && handover !== undefined)
+      await asking.ask(heir.node_id, 'inheritWork', handover)
+  }
+
+  #aligned(range: TimeRange): TimeRange {
+    return alignedRange(range, this.#deps.clock.wall())
+  }
+
+  async #totals(query: WorkQuery) {
+    const { since, until } = query
+    const { answers, ...coverage } = await this.#askAll('workTotals', query)
+    const knownSince = Math.min(
+      this.#deps.clock.wall(),
+      ...answers.map(({ answer }) => answer.knownSince),
+    )
+    const rows = answers.flatMap(({ answer }) => answer.rows)
+    return {
+      ...coverage,
+      since,
+      until,
+      known_since: knownSince,
+      seconds: knownSeconds(since, until, knownSince),
+      rows: groupRows(rows, query.labels),
+    }
+  }
+
+  async #steps(filter: WorkFilter, range: TimeRange, by?: WorkSplit) {
+    const aligned = this.#aligned(range)
+    const resolution = resolutionAt(this.#deps.clock.wall() - aligned.since)
+    const shortest = Math.max(resolution, (aligned.until - aligned.since) / POINTS_MAX)
+    const step = STEPS.find((seconds) => seconds >= shortest) ?? Math.max(...STEPS)
+    const grid = { since: floorTo(aligned.since, step), until: aligned.until, step }
+    const { answers, ...coverage } = await this.#askAll('workSteps', { ...filter, ...grid, by })
+    const work: SteppedWork = {
+      ...grid,
+      troubled: this.#troubledTimes(filter),
+      knownSince: Math.min(
+        this.#deps.clock.wall(),
+        ...answers.map(({ answer }) => answer.knownSince),
+      ),
+      steps: mergeSteps(answers.flatMap(({ answer }) => answer.steps)),
+    }
+    return { ...work, ...coverage }
+  }
+
+  /** Returns when a problem, or one of its consequences, named the function, queue or topic. */
+  #troubledTimes({ name }: WorkFilter): TimeRange[] {
+    const { problems } = this.#deps
+    const isMeant = ({ id, kind }: Subject): boolean =>
+      kind !== 'node' &&
+      kind !== 'cluster' &&
+      (name === undefined || id === name || id.endsWith(`/${name}`))
+    return [...problems.present(), ...problems.past()]
+      .filter(({ severity }) => severity !== 'info')
+      .filter(
+        (one) =>
+          (name !== undefined && one.work?.name === name) ||
+          [one, ...one.consequences].some(({ subjects }) => subjects.some(isMeant)),
+      )
+      .map(({ since, until }) => ({ since, until: until ?? Number.POSITIVE_INFINITY }))
+  }
+
+  /** Only a limited number of nodes is asked at once, so the busiest come first. */
+  async #askAll<K extends Exclude<keyof WorkAnswers, 'inheritWork'>>(
+    name: K,
+    question: Parameters<WorkAnswers[K]>[0],
+  ) {
+    type Answer = Awaited<ReturnType<WorkAnswers[K]>>
+    const { asking, details, history, others } = this.#deps
+    const { cluster, node } = (question ?? {}) as WorkFilter
+    const isWanted = (id: string): boolean => cluster === undefined || id === cluster
+    const asksItself = isWanted(details.clusterId)
+    const rows = others()
+      .filter((row) => isWanted(row.cluster_id))
+      .toSorted(
+        (a, b) =>
+          Number(b.name === node) - Number(a.name === node) ||
+          (b.calls_per_second ?? 0) - (a.calls_per_second ?? 0),
+      )
+    const names = new Map(rows.map((row) => [row.node_id, row.name]))
+    const [own, given] = await Promise.all([
+      asksItself && history.answers[name](question as never, details.clusterId),
+      asking.askAll(idsOf(rows), name, ...([question] as never)),
+    ])
+    const answers = [
+      ...(asksItself ? [{ node: details.name, answer: own as Answer }] : []),
+      ...given.map(({ answer, nodeId }) => ({
+        node: names.get(nodeId) ?? nodeId,
+        answer: answer as Answer,
+      })),
+    ]
+    return { answers, asked: rows.length + Number(asksItself), answered: answers.length }
+  }
+}
+
+/** Returns the edge of the call graph that a row belongs to, if it belongs to one. */
+function endsOf({ cell, kind, labels, name }: WorkRow): { from: string; to: string } | undefined {
+  const isTurnedAway = kind === 'admission' && cell.losses !== undefined
+  if (!(GRAPH_KINDS.has(kind) || isTurnedAway) || cell.level !== undefined) return undefined
+  if (labels.operation === FIRST_BYTE) return undefined
+  const subject = `${kind}:${name}`
+  if (kind === 'route') return { from: 'program:(HTTP clients)', to: subject }
+  const program = `program:${labels.program ?? (OUTGOING_KINDS.has(kind) ? '(nodes)' : '(unnamed)')}`
+  if (RECEIVING.has(labels.operation)) return { from: subject, to: program }
+  return { from: labels.caller ?? program, to: subject }
+}

@@ -1,0 +1,57 @@
+import type { AuditRecord, NodeRow } from '../../../core/wire/index.ts'
+import type { Audit } from '../../../observe/audit/index.ts'
+import { withTakenBack } from '../../../observe/audit/index.ts'
+import type { Asking } from '../../host/index.ts'
+
+type Range = { readonly since: number; readonly until: number }
+
+/**
+ * The query between nodes for audit records. This is a type and not an interface, because its
+ * members are looked up by query name.
+ */
+export type AuditAnswers = {
+  audit(range: Range, askingCluster?: string): Promise<readonly AuditRecord[] | undefined>
+}
+
+export interface FabricAuditDeps {
+  readonly clusterId: string
+  readonly nodeId: string
+  readonly audit: Pick<Audit, 'list'>
+  readonly asking: Asking<AuditAnswers>
+  others(isWanted: (row: NodeRow) => boolean): readonly NodeRow[]
+}
+
+/** Maximum number of records from one node. */
+const RECORDS_MAX = 1_000
+
+export function createFabricAudit({ asking, audit, clusterId, nodeId, others }: FabricAuditDeps) {
+  const answers: AuditAnswers = {
+    // Nodes of other clusters get no answer: the records name people and their machines.
+    audit: async ({ since, until }, askingCluster) =>
+      askingCluster === clusterId ? audit.list(since, until, RECORDS_MAX) : undefined,
+  }
+  return {
+    answers,
+    async view(since: number, until: number) {
+      const asked = others(({ cluster_id }) => cluster_id === clusterId).map(
+        ({ node_id }) => node_id,
+      )
+      const [own, answers] = await Promise.all([
+        audit.list(since, until, RECORDS_MAX),
+        asking.askAll(asked, 'audit', { since, until }),
+      ])
+      const answered = new Set([nodeId, ...answers.map((one) => one.nodeId)])
+      const all = [...own, ...answers.flatMap(({ answer }) => answer)]
+      const ordered = new Set(all.flatMap(({ id, through }) => (through === null ? id : [])))
+      const rows = all
+        // An order for another node is recorded on both nodes, so drop the duplicate. Nodes of
+        // release 0.2.0 record it under different ids.
+        .filter(
+          ({ action, id, through }) =>
+            through === null || !(action === undefined ? answered.has(through) : ordered.has(id)),
+        )
+        .sort((a, b) => b.at - a.at || (a.id < b.id ? 1 : -1))
+      return { rows: withTakenBack(rows), asked: asked.length + 1, answered: answered.size }
+    },
+  }
+}

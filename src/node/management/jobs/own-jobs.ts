@@ -1,0 +1,119 @@
+/** What a node answers about the jobs of its own queues, to itself and to other nodes. */
+
+import { commands } from '../../../core/telemetry/index.ts'
+import { errorLine, type JobDetail, type JobOutput } from '../../../core/wire/index.ts'
+import {
+  describeJob,
+  hasOutput,
+  listJobs,
+  type Queue,
+  queueSystem,
+} from '../../../jobs/server/index.ts'
+import type { JobPage, JobQuery } from '../../../jobs/wire/index.ts'
+import { shownJob, shownRow } from '../../../jobs/wire/index.ts'
+import type { RunningFabric } from '../../host/index.ts'
+import { countJobs } from './job-counts.ts'
+
+/** The answer of a node that has the queue. A node without the queue answers undefined. */
+export type JobAnswer<T> =
+  | { readonly found: T; readonly isShared: boolean }
+  | { readonly problem: string; readonly status: 403 | 503 }
+
+export interface ListQuestion {
+  readonly queue: string
+  readonly query: JobQuery
+}
+
+export interface JobQuestion {
+  readonly queue: string
+  readonly id: string
+  /** Why the caller may not see payloads, results and stack traces, or null if the caller may. */
+  readonly withheld: string | null
+}
+
+export type OutputQuestion = Pick<JobQuestion, 'id' | 'queue'> &
+  Pick<JobOutput, 'after' | 'revision'>
+
+const OUTPUT_PAGE = { waitMs: 0, charactersMax: 100_000 }
+
+export type JobAnswers = ReturnType<typeof ownJobAnswers>
+
+export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 'remote'>) {
+  const { settings, systems } = host
+
+  /** Another cluster gets an answer only if it may call `fun`, which would give the same data. */
+  async function answer<T>(
+    name: string,
+    { cluster, fun }: { readonly cluster: string; readonly fun: string },
+    read: (queue: Queue) => Promise<T>,
+  ): Promise<JobAnswer<T> | undefined> {
+    if (remote.admission.requestRefusal(cluster, fun) !== undefined) {
+      const problem = `its federation_config does not let cluster ${cluster} call ${fun}`
+      return { problem, status: 403 }
+    }
+    const queue = systems.of(queueSystem).api?.get(name)
+    if (queue === undefined) return undefined
+    try {
+      return { found: await read(queue), isShared: queue.shared !== undefined }
+    } catch (error) {
+      return { problem: errorLine(error), status: 503 }
+    }
+  }
+
+  async function readOutput(
+    queue: Queue,
+    { after, id, revision }: OutputQuestion,
+  ): Promise<JobOutput | null> {
+    const request = { after, revision, ...OUTPUT_PAGE }
+    const page = await systems.of(queueSystem).api?.outputs.read(queue, id, request)
+    if (page === undefined || page.end?.state === 'unknown') return null
+    return { ...page, chunks: page.chunks.map(([offset, json]) => ({ offset, json })) }
+  }
+
+  return {
+    async jobOutput(
+      question: OutputQuestion,
+      cluster = settings.clusterId,
+    ): Promise<JobAnswer<JobOutput | null> | undefined> {
+      if (!settings.mgmtEnabled)
+        return { problem: 'it shows output only with the setting mgmt_enabled', status: 403 }
+      return answer(question.queue, { cluster, fun: 'queue_job_output' }, (queue) =>
+        readOutput(queue, question),
+      )
+    },
+    jobs: ({ query, queue }: ListQuestion, cluster = settings.clusterId) =>
+      answer(queue, { cluster, fun: 'queue_job_list' }, async ({ jobs }): Promise<JobPage> => {
+        const page = await listJobs(jobs, query)
+        return { ...page, jobs: page.jobs.map(shownRow) }
+      }),
+    jobCounts: (name: string, cluster = settings.clusterId) =>
+      answer(name, { cluster, fun: 'queue_job_list' }, (queue) =>
+        countJobs(queue, host.env.clock.wall()),
+      ),
+    job: ({ id, queue, withheld: ofCaller }: JobQuestion, cluster = settings.clusterId) =>
+      answer(
+        queue,
+        { cluster, fun: 'queue_job_details' },
+        async ({ jobs }): Promise<JobDetail | null> => {
+          const ofNode = settings.mgmtEnabled
+            ? null
+            : `Payloads, results and stack traces are not shown, because the queue's node ${settings.name} does not have the setting mgmt_enabled.`
+          const withheld = ofCaller ?? ofNode
+          const withData = withheld === null
+          const job = await describeJob(jobs, id, { withData })
+          if (job === null) return null
+          const address = [`${settings.clusterId}/${queue}`, id] as const
+          const isWritten = await hasOutput(jobs, id)
+          return {
+            ...shownJob(job),
+            withheld,
+            ...(isWritten && { has_output: true }),
+            commands: [
+              commands.jobShow(...address),
+              ...(isWritten ? [commands.jobTail(...address)] : []),
+            ],
+          }
+        },
+      ),
+  }
+}

@@ -1,0 +1,141 @@
+/**
+ * The monitoring server of a running node. The node takes measurements from start to stop, and
+ * serves them over HTTP if it has real sockets.
+ */
+import type { TLSSocket } from 'node:tls'
+import { hostForUrl } from '../../../core/base/index.ts'
+import {
+  clientCertificateName,
+  isWildcardHost,
+  loadHttpsTls,
+  TrustedProxies,
+} from '../../../core/transport/index.ts'
+import { errorLine } from '../../../core/wire/index.ts'
+import {
+  createMonitorService,
+  type FindHolder,
+  type ManagementViews,
+  type MonitorService,
+  type MonitorViews,
+  type MountedDashboard,
+  type MountPlace,
+  mountDashboard,
+} from '../../../observe/http-api/index.ts'
+import { claimPort, machineViews, type NodeHost, releasePort, tlsFiles } from '../../host/index.ts'
+import { pageFolder } from '../common/page-folder.ts'
+import { sessionsInDatabase, sessionsInFiles } from '../common/session-stores.ts'
+import { createSharedSessions } from '../common/shared-sessions.ts'
+
+export type MonitoringServer = ReturnType<typeof createMonitoringServer>
+
+/**
+ * @param nodeId The node's id. Its host replaces a wildcard address in the server's URL, because
+ *   others cannot connect to a wildcard.
+ */
+export function createMonitoringServer(
+  node: NodeHost,
+  nodeId: string,
+  views: () => MonitorViews,
+  management: ManagementViews,
+  findHolder: FindHolder | undefined,
+) {
+  const { env, settings } = node
+  const host = settings.monitoringHost ?? settings.host
+  let claimed: number | undefined
+  let service: MonitorService | undefined
+
+  function release(): void {
+    if (claimed !== undefined) releasePort(env.log, claimed)
+    claimed = undefined
+  }
+
+  return {
+    /** The server's URL, or null while it is not listening. */
+    get url() {
+      if (service === undefined) return null
+      const reachable = isWildcardHost(host) ? new URL(nodeId).hostname : hostForUrl(host)
+      return `${settings.monitoringTls ? 'https' : 'http'}://${reachable}:${service.port}`
+    },
+
+    /** Mounts another instance of the dashboard and its API on the application's web server. */
+    mount(place: MountPlace): Promise<MountedDashboard> {
+      return mountDashboard(place, {
+        sharedSessions: sessionsOf(node, machineViews.get(settings)?.directory),
+        env,
+        views: management,
+        pageFolder,
+        identity: views().identity,
+        token: settings.monitoringToken,
+        readToken: settings.monitoringReadToken,
+        findHolder,
+        proxies: new TrustedProxies(settings.trustedProxies),
+        allowedOrigins: settings.allowedOrigins,
+        changesEnabled: settings.mgmtEnabled,
+        allowInsecure: settings.mgmtAllowInsecure,
+      })
+    },
+
+    /** Rejects with `MonitorListenError` if the server cannot listen. */
+    async start() {
+      if (settings.monitoringPort === null) claimed = await claimPort(env.log, 'monitoring')
+      const tls = settings.monitoringTls ? await loadHttpsTls(env, tlsFiles(settings)) : undefined
+      const opening = createMonitorService(views(), {
+        env,
+        host,
+        port: settings.monitoringPort ?? claimed ?? 0,
+        isPortFree: claimed !== undefined,
+        cors: settings.monitoringEnableCors,
+        token: settings.monitoringToken,
+        readToken: settings.monitoringReadToken,
+        tokenRequired: settings.monitoringRequireToken,
+        allowedOrigins: settings.allowedOrigins,
+        localAccess: settings.monitoringLocalAccess,
+        findHolder,
+        proxies: new TrustedProxies(settings.trustedProxies),
+        tls,
+        ...(tls && { certificateName: (socket) => clientCertificateName(socket as TLSSocket) }),
+        management: {
+          sharedSessions: sessionsOf(node),
+          views: management,
+          pageFolder,
+          changesEnabled: settings.mgmtEnabled,
+          allowInsecure: settings.mgmtAllowInsecure,
+          trustsLocal: settings.development,
+        },
+      })
+      try {
+        await opening.start()
+      } catch (error) {
+        release()
+        throw error
+      }
+      service = opening
+      if (claimed === undefined) return
+      // The port is reported only once it is bound, because another process may have taken the port
+      // that was claimed.
+      if (opening.port !== claimed) release()
+      try {
+        await settings.onMonitoringPortAssigned?.(opening.port)
+      } catch (error) {
+        env.log
+          .scope('fabric.monitoring')
+          .error(`on_monitoring_port_assigned failed: ${errorLine(error)}`, error)
+      }
+    },
+
+    async stop() {
+      const closing = service
+      service = undefined
+      await closing?.stop()
+      release()
+    },
+  }
+}
+
+/** @param machineDirectory Set if several processes of this machine serve the port. */
+function sessionsOf({ env, storage }: NodeHost, machineDirectory?: string) {
+  const keys = storage.open()?.cluster?.keys
+  if (keys) return createSharedSessions(env.timers, sessionsInDatabase(env.clock, keys))
+  if (machineDirectory) return createSharedSessions(env.timers, sessionsInFiles(machineDirectory))
+  return undefined
+}

@@ -1,0 +1,244 @@
+/**
+ * The monitoring of a running node: the evaluation of its measurements, and the service that shows
+ * the results.
+ */
+
+import { replicasSystem } from '../../../cluster/replicas/index.ts'
+import type { Cancel } from '../../../core/base/index.ts'
+import type { Log } from '../../../core/telemetry/index.ts'
+import { type AlertHistoryRecord, problemOfAlert } from '../../../core/telemetry/index.ts'
+import type { Silence } from '../../../core/wire/index.ts'
+import type { Audit } from '../../../observe/audit/index.ts'
+import { auditSystem } from '../../../observe/audit/system.ts'
+import { type SilencedThing, silenceOf } from '../../../observe/diagnosis/index.ts'
+import type { ManagementViews, MonitorViews } from '../../../observe/http-api/index.ts'
+import type { Meters } from '../../../observe/recording/index.ts'
+import type { Silences } from '../../../observe/silences/index.ts'
+import { silencesSystem } from '../../../observe/silences/system.ts'
+import type { SelfExamination } from '../../diagnosis/index.ts'
+import {
+  keepAcknowledgements,
+  keepIncidents,
+  NodeDegradations,
+  NodeProblems,
+  NodeTelemetry,
+  QuietAlerts,
+} from '../../diagnosis/index.ts'
+import type { RunningFabric } from '../../host/index.ts'
+import { createProcessProbe, standardOutput } from '../../host/index.ts'
+import type { SelfAnswers } from '../answers/own-answers.ts'
+import { LogSwitches } from '../common/log-switches.ts'
+import type { MonitoredNode } from '../common/monitored-node.ts'
+import { ProfiledFindings } from '../profiles/profiled-findings.ts'
+import { CaseDeliveries } from '../work/case-deliveries.ts'
+import { CaseFindings } from '../work/case-findings.ts'
+import { NodeWork } from '../work/node-work.ts'
+import { type ClusterLookup, clustersOf } from './cluster-verdicts.ts'
+import { NodeManagement } from './management.ts'
+import { createMonitoringServer, type MonitoringServer } from './monitoring.ts'
+import { nodeViews } from './views.ts'
+
+/**
+ * How long a stopping node without storage waits for external services to close the incidents that
+ * it opened there.
+ */
+const RESOLVING_MS = 3_000
+/** The same interval at which a node checks its problems. */
+const REVIEW_MS = 5_000
+
+export interface NodeMonitoringDeps {
+  readonly node: MonitoredNode
+  readonly running: RunningFabric
+  readonly meters: Meters
+  readonly log: Log
+  readonly examine: SelfExamination
+}
+
+export class NodeMonitoring {
+  readonly telemetry: NodeTelemetry
+  readonly problems: NodeProblems
+  readonly degradations: NodeDegradations
+  /** What the monitoring routes serve. */
+  readonly views: () => MonitorViews
+  readonly managementViews: ManagementViews
+  readonly compared: CaseFindings
+  readonly #running: RunningFabric
+  readonly #management: NodeManagement
+  readonly #work: NodeWork
+  readonly #profiled: ProfiledFindings
+  readonly #deliveries: CaseDeliveries
+  readonly #log: LogSwitches
+  readonly #silences: Silences
+  readonly #quietAlerts: QuietAlerts
+  /** Undefined on a simulated machine, which has no HTTP service. */
+  readonly #server: MonitoringServer | undefined
+  #stops: readonly Cancel[] = []
+  #isStored = false
+
+  constructor({ examine, log, meters, node, running }: NodeMonitoringDeps) {
+    const { fabric, host, nodeId, remote } = running
+    const { env, machine, settings, systems } = host
+    this.#running = running
+    const probe = machine?.probe ?? createProcessProbe()
+    this.telemetry = new NodeTelemetry({ running, meters, probe, print: standardOutput })
+    const { telemetry } = this
+    this.#work = new NodeWork(running, node, probe)
+    this.degradations = new NodeDegradations(running)
+    this.#silences = systems.of(silencesSystem).api as Silences
+    this.problems = new NodeProblems(
+      {
+        env,
+        fabric,
+        callNode: remote.callNode,
+        thresholds: telemetry.thresholds,
+        examine: () =>
+          this.compared.attach(
+            this.#profiled.attach([...examine(), ...this.degradations.findings()]),
+          ),
+        cases: () => this.#deliveries,
+        statuses: () => this.#management.views.nodes().map(({ status }) => status),
+        silences: {
+          of: (problem) => this.#silenceOf(problem),
+          observe: (observer) => this.#silences.observe(observer),
+        },
+        audit: systems.of(auditSystem).api as Audit,
+      },
+      { nodeId, clusterId: settings.clusterId },
+    )
+    this.#quietAlerts = new QuietAlerts({
+      clock: env.clock,
+      alerts: telemetry.alerts,
+      notifier: telemetry.notifier,
+      isAnySilenced: () => this.#silences.running().length > 0,
+      isSilenced: (alert) => this.#isLeftToOthers(alert) || this.#isSilenced(alert),
+    })
+    const { problems } = this
+    telemetry.monitor.attachVerdict(() => problems.verdict)
+    this.#log = new LogSwitches(log, env)
+    const given = { node, running, meters, telemetry, problems, log: this.#log }
+    this.#management = new NodeManagement(given)
+    const management = this.#management
+    this.#profiled = new ProfiledFindings(env.clock, management.profiles)
+    const ofCases = { clock: env.clock, clusterId: settings.clusterId, history: management.history }
+    this.compared = new CaseFindings({ ...ofCases, siblingCount: () => management.siblingCount() })
+    this.#deliveries = new CaseDeliveries({ ...ofCases, nodeId })
+    this.views = () => nodeViews({ ...given, management })
+    this.managementViews = management.views
+    if (machine === undefined)
+      this.#server = createMonitoringServer(
+        running.host,
+        nodeId,
+        this.views,
+        this.managementViews,
+        node.findHolder,
+      )
+  }
+
+  /** The handlers for the queries that other nodes can send to this node. */
+  get answers(): SelfAnswers {
+    return { ...this.#management.answers, ...this.#work.answers, ...this.degradations.answers }
+  }
+
+  /** The monitoring URL, or null while the server is not listening. */
+  get url(): string | null {
+    return this.#server?.url ?? null
+  }
+
+  /** Undefined on a simulated machine. */
+  get server(): Pick<MonitoringServer, 'mount'> | undefined {
+    return this.#server
+  }
+
+  /** Rejects with `MonitorListenError` if the server cannot listen. */
+  async start(): Promise<void> {
+    const { env, storage } = this.#running.host
+    this.telemetry.start((event) => this.#quietAlerts.handle(event))
+    const opened = storage.open()
+    this.#isStored = opened?.isDurable === true
+    const path = opened !== undefined && 'path' in opened ? opened.path : undefined
+    if (path !== undefined && this.#running.host.machine === undefined)
+      this.degradations.noteCrashes(path)
+    if (opened !== undefined) {
+      await keepAcknowledgements(env, this.telemetry.thresholds, opened.keys)
+      await keepIncidents(env, this.telemetry.notifier, opened.keys)
+    }
+    const lookup: ClusterLookup = {
+      ownCluster: this.#running.host.settings.clusterId,
+      clusterOf: (id) => this.#management.clusterOf(id),
+    }
+    this.#stops = [
+      this.problems.observeProblems((problem) => {
+        const [cluster = lookup.ownCluster] = clustersOf(problem, lookup)
+        this.telemetry.alerts.showProblem(problem, cluster)
+      }),
+    ]
+    await this.problems.start(opened)
+    // This observer is added after that of the problems, so they already know what is silenced when
+    // it runs.
+    const review = () => this.#quietAlerts.review()
+    this.#stops = [
+      ...this.#stops,
+      this.#silences.observe(review),
+      env.timers.every(REVIEW_MS, review),
+    ]
+    await this.#management.start(opened)
+    const replicas = this.#running.host.systems.of(replicasSystem).api
+    if (replicas !== undefined) replicas.ended.work = this.#management.history
+    await this.#work.start(this.#isStored ? opened?.keys : undefined)
+    await this.degradations.start(this.problems, opened)
+    await this.#server?.start()
+  }
+
+  /** Gives another node what would be lost with this one. It needs the node's links. */
+  handOver(): Promise<void> {
+    return this.#management.handOver()
+  }
+
+  async stop(): Promise<void> {
+    // The server would wait for a request that is taking a profile.
+    this.#management.profiles.stop()
+    await this.#server?.stop()
+    this.degradations.stop()
+    this.#work.stop()
+    this.#management.stop()
+    await this.problems.stop()
+    for (const stop of this.#stops) stop()
+    if (!this.#isStored) await this.#resolveIncidents()
+    this.telemetry.stop()
+    this.#log.stop()
+  }
+
+  #silenceOf(thing: SilencedThing): Silence | undefined {
+    return silenceOf(thing, this.#silences.running(), (id) => this.#management.clusterOf(id))
+  }
+
+  /** Whether the alert stands for a problem that `alerting.problems` keeps from the channels. */
+  #isLeftToOthers({ alert_id: alertId }: AlertHistoryRecord): boolean {
+    const id = problemOfAlert(alertId)
+    const { problems = 'own' } = this.#running.host.settings.alerting ?? {}
+    if (id === undefined || problems === 'all') return false
+    return problems === 'none' || !this.problems.isSeenHere(id)
+  }
+
+  /**
+   * An alert that belongs to a problem is silenced along with that problem. Any other alert is
+   * matched by its own cluster and node.
+   */
+  #isSilenced({ alert_id: id, cluster_id: cluster, node_id: node }: AlertHistoryRecord): boolean {
+    const problem = this.problems.find(problemOfAlert(id) ?? this.problems.problemOf(id) ?? '')
+    if (problem !== undefined) return problem.silenced !== undefined
+    const subjects = [{ kind: 'cluster', id: cluster, text: cluster }] as const
+    return (
+      this.#silenceOf({ code: 'alert_active', nodes: node === null ? [] : [node], subjects }) !==
+      undefined
+    )
+  }
+
+  /** Resolves all open incidents. Without storage, no later run would know about them. */
+  async #resolveIncidents(): Promise<void> {
+    const over = Promise.withResolvers<void>()
+    const cancel = this.#running.host.env.timers.after(RESOLVING_MS, over.resolve)
+    await Promise.race([this.telemetry.notifier.resolveAll(), over.promise])
+    cancel()
+  }
+}

@@ -1,0 +1,128 @@
+/** Lists the individual messages in this node's queues, for operators. */
+
+import { errorKind } from '../../../core/telemetry/index.ts'
+import {
+  type DeadLetterGroup,
+  type MessageRow,
+  PAYLOAD_SHOWN_MAX,
+} from '../../../core/wire/index.ts'
+import { errorOf, type Queue, queueSystem } from '../../../jobs/server/index.ts'
+import type { QueueMessage } from '../../../jobs/wire/index.ts'
+import type { DeadLetterPage } from '../../../observe/http-api/index.ts'
+import type { RunningFabric } from '../../host/index.ts'
+
+/** A query for messages. It is also sent between nodes, so it must be JSON-serialisable. */
+export interface MessagesQuestion {
+  readonly queue: string
+  /** Selects the dead letters with this error. Null selects all. */
+  readonly error: string | null
+  /**
+   * The {@link letterKey} of the last dead letter shown, or an empty string to start at the
+   * beginning.
+   */
+  readonly after: string
+  readonly limit: number
+}
+
+export interface MessagePage {
+  readonly rows: readonly MessageRow[]
+  readonly total: number
+}
+
+/**
+ * Returns the handlers that show a queue's messages. They require `mgmt_enabled`, and another
+ * cluster must also be allowed to call the corresponding function.
+ */
+export function messageAnswers({ host, remote }: Pick<RunningFabric, 'host' | 'remote'>) {
+  const { settings, systems } = host
+  function queueOf(
+    { queue }: MessagesQuestion,
+    fun: string,
+    askingCluster = settings.clusterId,
+  ): Queue | undefined {
+    if (!settings.mgmtEnabled) return undefined
+    const refusal = remote.admission.requestRefusal(askingCluster, fun)
+    return refusal === undefined ? systems.of(queueSystem).api?.get(queue) : undefined
+  }
+
+  return {
+    async messages(asked: MessagesQuestion, cluster?: string): Promise<MessagePage | undefined> {
+      const queue = queueOf(asked, 'queue_peek', cluster)
+      return queue && messagePage(queue, asked)
+    },
+    async deadLetters(
+      asked: MessagesQuestion,
+      cluster?: string,
+    ): Promise<DeadLetterPage | undefined> {
+      const queue = queueOf(asked, 'queue_dead_letters', cluster)
+      return queue && deadLetterPage(queue, asked)
+    },
+  }
+}
+
+async function deadLetterPage(
+  queue: Queue,
+  { after, error, limit }: MessagesQuestion,
+): Promise<DeadLetterPage> {
+  const all = await queue.operations.letters()
+  const kinds = Map.groupBy(all, (letter) => errorKind(letter.error))
+  const wanted = (error === null ? all : (kinds.get(errorKind(error)) ?? []))
+    .map(({ diedAt, id }) => ({ id, key: letterKey(diedAt, id) }))
+    .sort((a, b) => (a.key < b.key ? -1 : 1))
+  const start = wanted.findIndex(({ key }) => key > after)
+  const shown = start < 0 ? [] : wanted.slice(start, start + limit)
+  const letters = await queue.operations.lettersOf(shown.map(({ id }) => id))
+  return {
+    rows: letters.map((letter) => ({
+      ...messageRow(letter.message, letter.attempts),
+      error: errorOf(letter),
+      reason: letter.reason,
+      died_at: letter.died_at,
+      consumers: letter.last_delivered_to,
+    })),
+    errors: groupsOf(kinds.values()),
+    total: wanted.length,
+    next: start + shown.length < wanted.length ? (shown.at(-1)?.key ?? null) : null,
+  }
+}
+
+/** Returns the first messages of a queue, in delivery order. */
+async function messagePage(
+  queue: Queue,
+  { limit }: Pick<MessagesQuestion, 'limit'>,
+): Promise<MessagePage> {
+  const found = await queue.peek(limit)
+  return {
+    rows: found.map((message) => messageRow(message, message.attempts)),
+    total: queue.statistics().current_queue_size,
+  }
+}
+
+function messageRow(message: QueueMessage, attempts: number): MessageRow {
+  const { created_at, message_id, options, payload, topic } = message
+  return {
+    message_id,
+    topic,
+    sent_at: created_at,
+    attempts,
+    payload: payload.text.slice(0, PAYLOAD_SHOWN_MAX),
+    is_cut: payload.text.length > PAYLOAD_SHOWN_MAX,
+    headers: (options.headers ?? {}) as MessageRow['headers'],
+  }
+}
+
+function letterKey(diedAt: number, id: string): string {
+  return `${diedAt.toFixed(3).padStart(16, '0')} ${id}`
+}
+
+function groupsOf(
+  kinds: Iterable<readonly { readonly error: string; readonly diedAt: number }[]>,
+): DeadLetterGroup[] {
+  return [...kinds]
+    .map((alike) => ({
+      error: alike.at(-1)?.error ?? '',
+      count: alike.length,
+      last_at: alike.at(-1)?.diedAt ?? null,
+    }))
+    .sort((a, b) => b.count - a.count)
+}

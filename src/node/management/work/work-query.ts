@@ -1,0 +1,136 @@
+/** The one question that nodes ask each other about their history, and how a node answers it. */
+import { setImmediate } from 'node:timers/promises'
+import { groupRows } from '../../../core/telemetry/index.ts'
+import {
+  isOriginalWork,
+  isRoute,
+  OTHER_WORK,
+  type WorkRow,
+  type WorkSplit,
+} from '../../../core/wire/index.ts'
+import type { WorkFilter } from '../../../observe/http-api/index.ts'
+import { unpackRows } from './packed-rows.ts'
+import { topKeys, topRows } from './top-rows.ts'
+import { floorTo, type Period } from './work-history.ts'
+
+export interface WorkQuery extends WorkFilter {
+  readonly since: number
+  readonly until: number
+  /** The labels to keep. */
+  readonly labels: readonly Exclude<WorkSplit, 'name'>[]
+}
+
+export interface SeriesQuery extends WorkFilter {
+  readonly since: number
+  readonly until: number
+  readonly step: number
+  readonly by?: WorkSplit | undefined
+}
+
+/** The work of one step. The `name` of each row is the value of the label that was asked for. */
+export type Step = readonly [start: number, rows: readonly WorkRow[]]
+
+const PERIODS_PER_BATCH = 20
+const TOTAL_ROWS_MAX = 1_000
+/** A chart with more lines cannot be read. */
+const PARTS_MAX = 7
+
+/** Adds up the periods into one row for each subject, operation and combination of labels. */
+export async function totalsOf(
+  periods: readonly Period[],
+  query: WorkQuery,
+): Promise<readonly WorkRow[]> {
+  const rows = await inBatches(periods, (batch) =>
+    groupRows(
+      batch.flatMap((period) => rowsOf(period, query)),
+      query.labels,
+    ),
+  )
+  return topRows(groupRows(rows, query.labels), TOTAL_ROWS_MAX)
+}
+
+/** Adds up the periods step by step, into one row for each operation and value of a label. */
+export async function stepsOf(periods: readonly Period[], query: SeriesQuery): Promise<Step[]> {
+  const labelled = (period: Period): WorkRow[] =>
+    rowsOf(period, query).map((row) => ({ ...row, name: labelOf(row, query.by) ?? '' }))
+  const steps = await inBatches(periods, (batch) =>
+    [...Map.groupBy(batch, ({ start }) => floorTo(start, query.step))].map(
+      ([start, same]): Step => [start, groupRows(same.flatMap(labelled), [])],
+    ),
+  )
+  return mergeSteps(steps)
+}
+
+/** A day has 1,440 periods to decompress. The node's own work goes on between the batches. */
+export async function inBatches<T>(
+  periods: readonly Period[],
+  read: (batch: readonly Period[]) => T[],
+): Promise<T[]> {
+  const results: T[][] = []
+  for (let first = 0; first < periods.length; first += PERIODS_PER_BATCH) {
+    if (first > 0) await setImmediate()
+    results.push(read(periods.slice(first, first + PERIODS_PER_BATCH)))
+  }
+  return results.flat()
+}
+
+/** Merges steps with the same start, and folds all but the top parts of each operation. */
+export function mergeSteps(steps: readonly Step[]): Step[] {
+  const all = steps.flatMap(([, rows]) => rows)
+  const tops = new Map(
+    [...Map.groupBy(all, ({ labels }) => labels.operation)].map(([operation, rows]) => [
+      operation,
+      topKeys(
+        Map.groupBy(rows, ({ name }) => name),
+        PARTS_MAX,
+      ),
+    ]),
+  )
+  const folded = (row: WorkRow): WorkRow =>
+    tops.get(row.labels.operation)?.has(row.name) ? row : { ...row, name: OTHER_WORK }
+  return [...Map.groupBy(steps, ([start]) => start)].map(([start, same]) => [
+    start,
+    groupRows(same.flatMap(([, rows]) => rows).map(folded), []),
+  ])
+}
+
+export function labelOf(
+  { cell, labels, name }: WorkRow,
+  by: WorkSplit | undefined,
+): string | undefined {
+  if (by === undefined) return undefined
+  if (by === 'name') return name
+  const label = by === 'caller' ? (labels.caller ?? labels.program) : labels[by]
+  // A level that lacks the label is split by what it has, so that one view shows all the evidence.
+  return cell.level === undefined ? label : (label ?? labels.reason ?? labels.key ?? labels.program)
+}
+
+export function rowsOf({ packed }: Period, filter: WorkFilter): WorkRow[] {
+  const { all, kind, name, node, program, routes } = filter
+  return unpackRows(packed, kind, name)
+    .filter((row) =>
+      isRoute(row)
+        ? routes === true
+        : all === true || isOriginalWork(row.kind, row.labels.operation),
+    )
+    .filter((row) => name === undefined || row.name === name)
+    .filter(({ labels }) => node === undefined || labels.node === node)
+    .filter((row) => program === undefined || programOf(row) === program)
+    .map(withRequestsAsLosses)
+}
+
+function programOf({ kind, labels, name }: WorkRow): string | undefined {
+  return kind === 'connection' ? name : labels.program
+}
+
+/** Calls that never ran are shown as the losses of their function, not as a step of their own. */
+function withRequestsAsLosses(row: WorkRow): WorkRow {
+  const { operation, ...labels } = row.labels
+  if (row.kind !== 'call' || operation !== 'request') return row
+  const { errors, losses } = row.cell
+  return {
+    ...row,
+    labels,
+    cell: { count: 0, ...(errors && { errors }), ...(losses && { losses }) },
+  }
+}

@@ -1,0 +1,23 @@
+/**
+ * Opens the storage of a node, in SQLite or PostgreSQL, with the tables of all features. Start
+ * reading at sqlite/storage.ts or postgres/storage.ts.
+ */
+export type { CopyContents, RestoredDatabase } from './postgres/restored-database.ts'
+export { openPostgresStorage } from './postgres/storage.ts'
+export type { StorageReport } from './sqlite/maintenance.ts'
+export { openSqliteStorage, type SqliteOptions } from './sqlite/storage.ts'
+
+/**
+ * Loads the database maintenance operations for operators. They are loaded on demand because they
+ * pull SQLite into the calling thread.
+ */
+export const loadMaintenance = () => import('./sqlite/maintenance.ts')
+/** Loads the operations on a restored PostgreSQL database, which only the command line uses. */
+export const loadRestoredDatabase = () => import('./postgres/restored-database.ts')
+/** Loads the search for running replicas, which only the command line uses. */
+export const loadLiveReplicas = () => import('./postgres/live-replicas.ts')
+/**
+ * Loads the directory lock, which also tells which node has a directory open. It is loaded on
+ * demand for the same reason as the maintenance operations.
+ */
+export const loadDirectoryLock = () => import('../../core/storage/sqlite/directory-lock.ts')

@@ -1,0 +1,29 @@
+/**
+ * The present definition of every function and trigger of the schema. The released migrations still
+ * contain earlier bodies, which these replace in the same transaction.
+ *
+ * Nodes of earlier releases keep calling the functions that they know, so those keep their
+ * parameters and their results. A function must not have the row type of `mpreg.job` or
+ * `mpreg.message` in its signature unless release 0.4.0 had it, because that release's dumps could
+ * not drop the table.
+ */
+
+import { JOB_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/jobs.ts'
+import { MESSAGE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/messages.ts'
+import { SCHEDULE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/schedules.ts'
+import { SIGNAL_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/signals.ts'
+import { SLOT_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/slots.ts'
+import { STEP_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/steps.ts'
+import { COORDINATION_FUNCTIONS } from './coordination.ts'
+import { EPOCH_FUNCTIONS } from './epochs.ts'
+
+export const FUNCTIONS: string = [
+  MESSAGE_FUNCTIONS,
+  JOB_FUNCTIONS,
+  STEP_FUNCTIONS,
+  SIGNAL_FUNCTIONS,
+  SLOT_FUNCTIONS,
+  SCHEDULE_FUNCTIONS,
+  COORDINATION_FUNCTIONS,
+  EPOCH_FUNCTIONS,
+].join('')

@@ -1,0 +1,212 @@
+/**
+ * PostgreSQL storage for nodes on several machines. Each node has its own keys and logs in the
+ * database, and the nodes of a cluster share its queues.
+ */
+import { randomUUID } from 'node:crypto'
+import { Blockers } from '../../../core/storage/postgres/blockers.ts'
+import type { Connection } from '../../../core/storage/postgres/connection.ts'
+import type { Lane } from '../../../core/storage/postgres/connection-pool.ts'
+import { Database } from '../../../core/storage/postgres/database.ts'
+import { Epochs } from '../../../core/storage/postgres/epochs.ts'
+import { IntervalClaims } from '../../../core/storage/postgres/interval-claims.ts'
+import { LeaseTable } from '../../../core/storage/postgres/leases.ts'
+import { createLogTables } from '../../../core/storage/postgres/logs.ts'
+import { createPairTables } from '../../../core/storage/postgres/pairs.ts'
+import { sharedError } from '../../../core/storage/postgres/postgres-error.ts'
+import type { Query } from '../../../core/storage/postgres/query.ts'
+import { clusterHome, ReplicaTable, replicaHome } from '../../../core/storage/postgres/replicas.ts'
+import { SettingTable } from '../../../core/storage/postgres/shared-settings.ts'
+import { DatabaseStatistics } from '../../../core/storage/postgres/statistics.ts'
+import type { StorageRemark } from '../../../core/storage/storage.ts'
+import { PostgresQueueTables } from '../../../jobs/storage/postgres/queues.ts'
+import type { SharedQueueState } from '../../../jobs/storage/postgres/shared-queue-store.ts'
+import { Wakes } from '../../../jobs/storage/postgres/wakes.ts'
+import type { PostgresQueueStorage } from '../../../jobs/storage/queue-storage.ts'
+import { Heartbeats } from './heartbeats.ts'
+import { MIGRATIONS } from './migrations/all.ts'
+import { migrate } from './schema.ts'
+
+export interface PostgresOptions {
+  /** `postgres://user:password@host:port/database` */
+  readonly url: string
+  readonly cluster: string
+  /** The node's name, by which it finds its state again after a restart. */
+  readonly node: string
+  /** If true, the node's own keys and logs last for this run only, whatever its name is. */
+  readonly isEphemeral?: boolean
+  /** If true, the storage also has the keys and logs that the replicas of a cluster share. */
+  readonly isReplica?: boolean
+  /** If omitted, the node takes its share of the connections that the server admits. */
+  readonly connectionsMax?: number | undefined
+}
+
+export function openPostgresStorage(options: PostgresOptions): PostgresQueueStorage {
+  const { cluster, connectionsMax, isEphemeral = false, node, url } = options
+  const onListening = ({ client }: Connection): void => wakes.listenOn(client)
+  const database = new Database({ url, node, connectionsMax, onListening })
+  const { place } = database
+  const owner = randomUUID()
+  let found: readonly SharedQueueState[] = []
+  let isOpen = false
+  let isClosed = false
+  let nodeId = node
+  const remarks: StorageRemark[] = []
+  const blockers = new Blockers(database)
+  const askIn = (lane: Lane): Query => queryIn(lane, database, blockers)
+
+  const whenOpen =
+    (ask: Query): Query =>
+    (sql, values) =>
+      isOpen ? ask(sql, values) : opened.then(() => ask(sql, values))
+  const ask = askIn('work')
+  const query = whenOpen(ask)
+
+  async function open(): Promise<void> {
+    try {
+      await database.open()
+      remarks.push(...(await database.withConnection((one) => prepareDatabase(one, place))))
+      for (const text of database.warnings) remarks.push({ level: 'warn', text })
+      await epochs.start()
+      await heartbeats.beat()
+      found = await new PostgresQueueTables({ ...tables, query: ask }).list()
+    } catch (error) {
+      isClosed = true
+      epochs.stop()
+      wakes.close()
+      await database.close()
+      throw sharedError(error, place)
+    }
+    isOpen = true
+    heartbeats.start()
+  }
+
+  const wakes = new Wakes(owner, ask)
+  const heartbeats = heartbeatsOf(database, wakes, askIn, () => nodeId)
+  const migrateAgain = () => database.withConnection(({ client }) => migrate(client, place))
+  const migrations = MIGRATIONS.map(({ number }) => number)
+  const epochs = new Epochs({ query: ask, cluster, migrations, migrate: migrateAgain })
+  const tables = { query, cluster, owner, wakes, node: () => nodeId }
+  const shared = new PostgresQueueTables(tables)
+  epochs.onRestored(() => shared.cursors.forget())
+  const opened = open()
+  opened.catch(() => {})
+
+  return {
+    ...stateIn(isEphemeral ? replicaHome(cluster, owner) : namedHome(options), query),
+    isDurable: !isEphemeral,
+    shared,
+    replicas: new ReplicaTable(tables),
+    leases: new LeaseTable(whenOpen(askIn('lease')), cluster, epochs),
+    settings: new SettingTable(query, cluster, epochs),
+    statistics: new DatabaseStatistics(database, new IntervalClaims(query, 'statistics', cluster)),
+    identify(id) {
+      nodeId = id
+    },
+    get found() {
+      return found
+    },
+    get outage() {
+      return heartbeats.outage
+    },
+    lastingLock: () => (isClosed ? undefined : blockers.lastingLock()),
+    pool: () => poolReading(database),
+    place,
+    remarks,
+    ...(options.isReplica === true && { cluster: stateIn(clusterHome(cluster), query) }),
+    onRestored: (listener) => epochs.onRestored(listener),
+    opened,
+    async close() {
+      await opened.catch(() => {})
+      if (isClosed) return
+      epochs.stop()
+      heartbeats.stop()
+      wakes.close()
+      await heartbeats.leave()
+      isClosed = true
+      await database.close()
+    },
+  }
+}
+
+function heartbeatsOf(
+  database: Database,
+  wakes: Wakes,
+  askIn: (lane: Lane) => Query,
+  node: () => string,
+): Heartbeats {
+  const heartbeats = new Heartbeats(askIn('work'), {
+    owner: wakes.owner,
+    place: database.place,
+    node,
+    reserved: askIn('heartbeat'),
+    onOthers(owners, isSteady) {
+      // Nodes that start together do not know of each other yet, so each begins with the least.
+      if (isSteady || database.nodes !== undefined) database.nodes = 1 + owners.length
+      wakes.setOthers(owners)
+    },
+    onCutOff: () => wakes.sayCutOff(),
+  })
+  wakes.onCutOff = (owner) => heartbeats.relay(owner)
+  return heartbeats
+}
+
+function namedHome({ cluster, node }: PostgresOptions): string {
+  return `${encodeURIComponent(cluster)}/${encodeURIComponent(node)}/`
+}
+
+/** Returns the keys and logs whose names begin with `home`. */
+function stateIn(home: string, query: Query): NonNullable<PostgresQueueStorage['cluster']> {
+  const [keys, logs] = [createPairTables(query, home), createLogTables(query, home)]
+  return { keys, logs, isDurable: true }
+}
+
+function poolReading(database: Database): ReturnType<PostgresQueueStorage['pool']> {
+  const { connectionsMax: limit, connectionsUsed: used } = database
+  return { resource: 'database_pool', used, limit, setting: 'database_connections_max' }
+}
+
+/** Returns a function that runs statements, and turns their errors into those of the storage. */
+function queryIn(lane: Lane, database: Database, blockers: Blockers): Query {
+  return async <Row>(sql: string, values: readonly unknown[] = []) => {
+    try {
+      return await database.query<Row>(sql, values, lane)
+    } catch (error) {
+      throw (await blockers.explain(error)) ?? sharedError(error, database.place)
+    }
+  }
+}
+
+const READ_ODDITIES = `
+  SELECT current_setting('server_encoding') AS encoding,
+    current_setting('session_replication_role') AS role`
+
+interface Oddities {
+  readonly encoding: string
+  readonly role: string
+}
+
+/**
+ * Creates the tables, or migrates those of an earlier release.
+ * @returns The remarks that the node should log.
+ */
+async function prepareDatabase(
+  { client, isDirect }: Connection,
+  place: string,
+): Promise<StorageRemark[]> {
+  await migrate(client, place)
+  const remarks: StorageRemark[] = []
+  const [found] = (await client.query<Oddities>(READ_ODDITIES)).rows
+  if (found !== undefined && !['UTF8', 'SQL_ASCII'].includes(found.encoding)) {
+    const text = `${place} has the encoding ${found.encoding}, so messages and results with other characters cannot be stored, and their jobs run again: use a database with the encoding UTF8`
+    remarks.push({ level: 'warn', text })
+  }
+  if (found?.role === 'replica') {
+    const text = `${place} has session_replication_role=replica for this user, which turns off the triggers that jobs and workflows need: reset that setting`
+    remarks.push({ level: 'warn', text })
+  }
+  if (!isDirect) {
+    const text = `${place} is behind a pooler or proxy, so this node keeps no state in its sessions, and polls for the messages of nodes to which it has no link`
+    remarks.push({ level: 'info', text })
+  }
+  return remarks
+}

@@ -1,0 +1,360 @@
+/**
+ * Implements the stores on one SQLite file. This code runs in the thread that has the file open,
+ * and executes each group of calls as one transaction.
+ */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { networkOf } from '../../../core/storage/disk-space.ts'
+import { isNothingToReplace, StorageError } from '../../../core/storage/errors.ts'
+import { isEmptyFile } from '../../../core/storage/sqlite/database.ts'
+import { lockDirectory, makeDirectory } from '../../../core/storage/sqlite/directory-lock.ts'
+import { bringUpToDate, readIndexes } from '../../../core/storage/sqlite/format.ts'
+import { createKeyValueTable } from '../../../core/storage/sqlite/key-value-table.ts'
+import { createLogTable } from '../../../core/storage/sqlite/log-table.ts'
+import { DatabaseSync } from '../../../core/storage/sqlite/node-sqlite.ts'
+import { createSizeLimit } from '../../../core/storage/sqlite/size-limit.ts'
+import { CORRUPT, primaryCode, storageError } from '../../../core/storage/sqlite/sqlite-error.ts'
+import { keepWal, walDamage } from '../../../core/storage/sqlite/wal-damage.ts'
+import { syncLog, WriteBack } from '../../../core/storage/sqlite/write-back.ts'
+import type {
+  Outcome,
+  StorageRemark,
+  StorageStatus,
+  Synchronous,
+} from '../../../core/storage/storage.ts'
+import { answerOf, type Call } from '../../../jobs/storage/calls.ts'
+import type { Stores } from '../../../jobs/storage/queue-storage.ts'
+import type { NewMessage, QueueChange } from '../../../jobs/storage/queue-store.ts'
+import { SqliteQueueTables } from '../../../jobs/storage/sqlite/queue-tables.ts'
+import { importedBeside } from './python-import.ts'
+import { hasNotedDamage, noteDamage, repairDatabase, repairedText } from './repair.ts'
+import { placeRestored, restoredCopy } from './restored.ts'
+
+export interface SqliteOptions {
+  readonly directory: string
+  readonly filename: string
+  /**
+   * The name of the node that owns the directory. It appears in the error that another node gets if
+   * it tries to use the same directory.
+   */
+  readonly node: string
+  /**
+   * The durability level. With `OFF` and `NORMAL`, data survives a killed process. With `FULL` and
+   * `EXTRA`, it also survives a power failure.
+   */
+  readonly synchronous: Synchronous
+  /**
+   * Whether to use a write-ahead log. If false, SQLite uses a rollback journal, which is slower.
+   */
+  readonly writeAheadLog: boolean
+  /**
+   * The maximum file size. The file is always limited by the free disk space, and by default that
+   * is the only limit.
+   */
+  readonly bytesMax?: number | undefined
+}
+
+/**
+ * How long to wait for a lock, which a backup or another tool with the file open may hold. See
+ * https://www.sqlite.org/c3ref/busy_timeout.html
+ */
+const BUSY_TIMEOUT_MS = 5_000
+/** The `synchronous` levels, indexed by their number in SQLite. */
+const LEVELS: readonly Synchronous[] = ['OFF', 'NORMAL', 'FULL', 'EXTRA']
+
+export interface OpenedFile {
+  /**
+   * The file actually in use. It differs from the requested path if that file belongs to a Python
+   * node.
+   */
+  readonly path: string
+  readonly remarks: readonly StorageRemark[]
+}
+
+export type Engine = ReturnType<typeof openEngine>
+export type Answer = Outcome<unknown>
+
+/**
+ * Methods whose transactions need not wait for the disk. They only read or hand out messages, and a
+ * handout does not have to survive a power failure.
+ */
+const LIGHT: ReadonlySet<string> = new Set([
+  'take',
+  'bodies',
+  'get',
+  'list',
+  'page',
+  'letters',
+  'fingerprints',
+  'queues',
+  'bounds',
+  'read',
+  'readJobs',
+  'openJobs',
+  'scanJobs',
+  'flaggedJobs',
+  'jobParts',
+  'jobPartSizes',
+  'countHeld',
+  'countDelayed',
+  'groupSuspended',
+  'openParts',
+])
+
+function isFull(answer: Answer): boolean {
+  const error = 'error' in answer ? answer.error : undefined
+  return error instanceof StorageError && error.code === 'storage_full'
+}
+
+function isNew([, method]: Call): boolean {
+  return method === 'add'
+}
+
+function isPlainlyNew(call: Call): boolean {
+  return isNew(call) && (call[3] as NewMessage).replaceable?.mustReplace !== true
+}
+
+/**
+ * Runs one call inside a transaction. A call that finds no message to replace has written nothing,
+ * so its error does not abort the other calls.
+ */
+function answerWithin(stores: Stores, call: Call): Answer {
+  try {
+    return { value: answerOf(stores, call) }
+  } catch (error) {
+    if (isNothingToReplace(error)) return { error }
+    throw error
+  }
+}
+
+function isLight([, method, , changes]: Call): boolean {
+  return (
+    LIGHT.has(method) ||
+    (method === 'change' && (changes as readonly QueueChange[]).every(([what]) => what === 'note'))
+  )
+}
+
+/**
+ * Opens the database, and returns the engine that runs calls against it.
+ * @throws {StorageError} If the database cannot be opened.
+ */
+export function openEngine(options: SqliteOptions) {
+  const { synchronous, writeAheadLog } = options
+  const { close, path, remarks, tables, undo } = openFile(options)
+  const { begin, commit, db, limit, queues, stores, writeBack } = tables
+  const isWaiting = synchronous === 'FULL' || synchronous === 'EXTRA'
+
+  /**
+   * Runs `work` atomically. On failure, both the database and the in-memory state are rolled back.
+   */
+  function transact<T>(work: () => T): T {
+    try {
+      begin.run()
+      const result = work()
+      commit.run()
+      return result
+    } catch (error) {
+      if (db.isTransaction) db.exec('ROLLBACK')
+      for (const step of undo.reverse()) step()
+      throw error
+    } finally {
+      undo.length = 0
+    }
+  }
+
+  /**
+   * Retries a failed group so that one failing call does not undo the others. New messages are
+   * stored one at a time. Once one of them finds the file full, the rest fail without being tried,
+   * so that consumers, which free space, wait for as few transactions as possible.
+   */
+  function apart(calls: readonly Call[]): Answer[] {
+    const others = calls.filter((call) => !isNew(call))
+    let answers: Answer[] = []
+    if (others.length === calls.length) answers = calls.flatMap((call) => run([call]))
+    else if (others.length > 0) answers = run(others)
+    let full: Answer | undefined
+    return calls.map((call) => {
+      if (!isNew(call)) return answers.shift() as Answer
+      if (full !== undefined) return full
+      const [answer] = run([call]) as [Answer]
+      if (isFull(answer)) full = answer
+      return answer
+    })
+  }
+
+  /** Runs the calls in order. Consecutive new messages for the same queue are inserted together. */
+  function answersOf(calls: readonly Call[]): Answer[] {
+    const answers: Answer[] = []
+    for (let at = 0; at < calls.length; ) {
+      const first = calls[at] as Call
+      const [, , queue] = first
+      let end = at + 1
+      if (isPlainlyNew(first))
+        while (calls[end]?.[2] === queue && isPlainlyNew(calls[end] as Call)) end++
+      if (end - at === 1) answers.push(answerWithin(stores, first))
+      else {
+        const messages = calls.slice(at, end).map(([, , , message]) => message as NewMessage)
+        for (const value of queues.addAll(queue as string, messages)) answers.push({ value })
+      }
+      at = end
+    }
+    return answers
+  }
+
+  /**
+   * Runs a group of calls as one transaction. The result for a failed call is the error that it
+   * threw.
+   */
+  function run(calls: readonly Call[]): Answer[] {
+    const mayWait = isWaiting && writeAheadLog && calls.every(isLight)
+    if (mayWait) db.exec('PRAGMA synchronous = NORMAL')
+    try {
+      limit.refresh()
+      const answers = transact(() => answersOf(calls))
+      writeBack?.committed(calls)
+      return answers
+    } catch (error) {
+      if (calls.length > 1) return apart(calls)
+      if (primaryCode(error) === CORRUPT) noteDamage(path)
+      return [{ error: storageError(error, path) }]
+    } finally {
+      if (mayWait) db.exec(`PRAGMA synchronous = ${synchronous}`)
+    }
+  }
+
+  return {
+    path,
+    remarks,
+    run,
+    status(): StorageStatus {
+      // Other programs can use or free disk space even while this storage writes nothing.
+      limit.refresh()
+      const row = db.prepare('PRAGMA synchronous').get() as { synchronous: number }
+      return {
+        ...limit.read(),
+        synchronous: LEVELS[row.synchronous],
+        isDamaged: hasNotedDamage(path),
+      }
+    },
+    /** Does one batch of background cleanup. Returns true if there is more to do. */
+    tidy(): boolean {
+      try {
+        return queues.hasEnded && transact(() => queues.tidy())
+      } catch {
+        // No caller is waiting for the cleanup, so it can be retried later.
+        return false
+      }
+    },
+    close,
+  }
+}
+
+/**
+ * Locks the directory, repairs the file if it is damaged, and prepares its tables.
+ * @throws {StorageError} If any of these steps fails.
+ */
+function openFile(options: SqliteOptions) {
+  const { directory, filename, node } = options
+  let path = join(directory, filename)
+  let unlock = (): void => {}
+  const remarks: StorageRemark[] = []
+  const undo: (() => void)[] = []
+
+  function repair(): void {
+    const repaired = repairDatabase(path, false)
+    const level = repaired.losses.length === 0 ? 'warn' : 'error'
+    remarks.push({ level, text: repairedText(path, repaired) })
+  }
+
+  function opened(): ReturnType<typeof openTables> {
+    try {
+      return openTables(path, options, undo)
+    } catch (error) {
+      if (primaryCode(error) !== CORRUPT) throw error
+      repair()
+      return openTables(path, options, undo)
+    }
+  }
+
+  try {
+    makeDirectory(directory, 'name another one with --persistence-dir')
+    const network = networkOf(directory)
+    if (network !== undefined)
+      remarks.push({
+        level: 'warn',
+        text: `${directory} is on a network file system (${network}), whose locks may fail: two nodes could use it at once and damage it. Name a directory on a disk of this machine with --persistence-dir`,
+      })
+    unlock = lockDirectory(directory, node)
+    path = importedBeside(path)
+    if (existsSync(restoredCopy(path))) placeRestored(path)
+    const loss = silentLoss(path)
+    if (loss !== undefined) remarks.push(loss)
+    if (hasNotedDamage(path)) repair()
+    const tables = opened()
+    // Truncate the write-ahead log. Otherwise the frames after the gap would be reported again the
+    // next time the process is killed.
+    if (loss !== undefined) tables.db.exec('PRAGMA wal_checkpoint(TRUNCATE)')
+    const close = (): void => {
+      tables.db.close()
+      unlock()
+    }
+    return { path, remarks, tables, undo, close }
+  } catch (error) {
+    unlock()
+    throw storageError(error, path)
+  }
+}
+
+/** Detects possible data loss that SQLite does not report when it opens the file. */
+function silentLoss(path: string): StorageRemark | undefined {
+  const remedy = 'stop the node and restore a backup with mpreg storage restore'
+  if (isEmptyFile(path)) {
+    // A node that is killed during its first start also leaves an empty file, so this is only a
+    // warning.
+    const text = `${path} was empty, so the node starts without data. If it has stored data before, ${remedy}`
+    return { level: 'warn', text }
+  }
+  const damage = walDamage(path)
+  if (damage === undefined) return undefined
+  const kept = keepWal(path)
+  const copy = kept === undefined ? '' : ` A copy of the log is ${kept}.`
+  return {
+    level: 'error',
+    text: `${damage}. A power cut or a failing disk can cause this.${copy} The node continues without them; send them again, or ${remedy}`,
+  }
+}
+
+/**
+ * Opens the database, migrates it, and creates the stores.
+ * @param undo Collects the steps that roll back in-memory state if a transaction fails.
+ */
+function openTables(path: string, options: SqliteOptions, undo: (() => void)[]) {
+  const { bytesMax = Number.POSITIVE_INFINITY, synchronous, writeAheadLog } = options
+  const db = new DatabaseSync(path, { timeout: BUSY_TIMEOUT_MS })
+  try {
+    bringUpToDate(db, path)
+    const journal = writeAheadLog ? 'WAL' : 'DELETE'
+    db.exec(`PRAGMA journal_mode = ${journal}; PRAGMA synchronous = ${synchronous}`)
+    const writesBack = writeAheadLog && synchronous === 'NORMAL'
+    readIndexes(db)
+    const queues = new SqliteQueueTables(db, (step) => undo.push(step))
+    const stores: Stores = {
+      keys: createKeyValueTable(db),
+      logs: createLogTable(db),
+      queues,
+      jobs: queues.jobs,
+    }
+    return {
+      db,
+      limit: createSizeLimit(db, path, bytesMax, writesBack),
+      queues,
+      stores,
+      writeBack: writesBack ? new WriteBack(() => syncLog(path)) : undefined,
+      begin: db.prepare('BEGIN IMMEDIATE'),
+      commit: db.prepare('COMMIT'),
+    }
+  } catch (error) {
+    db.close()
+    throw error
+  }
+}

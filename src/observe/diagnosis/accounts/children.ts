@@ -1,0 +1,118 @@
+/** Accounts for failures, sizes and unfinished work by the children of that work. */
+import { OPEN_WORK, WAIT_FOR_HANDLER, WAIT_FOR_STEP } from '../../../core/wire/index.ts'
+import { endedLineOf, type Line, lineKey, type Sums } from './entries.ts'
+import { type Books, linesIn, per, type Sheet, unitsOf } from './sheet.ts'
+import { type Change, changeOf, growthOf, hasChildren } from './time.ts'
+
+export interface ChildAccount {
+  /** The amount in one unit of the work. */
+  readonly amount: Change
+  /**
+   * The largest comes first. Their shares add up to at most 1, and the work itself has the rest.
+   */
+  readonly terms: readonly {
+    readonly line: Line
+    readonly amount: Change
+    readonly share: number
+  }[]
+}
+
+/** These reasons say that open work is being executed. Work without a reason is too. */
+const RUNNING: ReadonlySet<string | undefined> = new Set([
+  undefined,
+  WAIT_FOR_HANDLER,
+  WAIT_FOR_STEP,
+])
+
+export function isRunning(reason: string | undefined): boolean {
+  return RUNNING.has(reason)
+}
+
+/** Fewer units that succeed do not show which failures of a child they can bear. */
+const GOOD_UNITS_MIN = 5
+
+/**
+ * The amount is the share of the units that fail. A child counts for the failures that it has in
+ * those units, beyond the ones that it also has in the units that succeed.
+ */
+export function accountOfFailures(books: Books, operation: string | undefined): ChildAccount {
+  const goodUnits = (sheet: Sheet) => sheet.own(operation).count - sheet.own(operation).failures
+  return byChildren(books, operation, 'failures', (sheet, line) => {
+    const witness = goodUnits(sheet) < GOOD_UNITS_MIN ? (books.lately ?? books.before) : sheet
+    const harmless = per(toleratedIn(witness, line, operation), goodUnits(witness))
+    const fatal = sheet.sumsOf(line).failures - toleratedIn(sheet, line, operation)
+    return Math.max(0, fatal - harmless * sheet.own(operation).failures)
+  })
+}
+
+/**
+ * Only a dependency counts the failures that its callers have survived. For a nested call, these
+ * are at least the failures for which the failing units have no room.
+ */
+function toleratedIn(sheet: Sheet, line: Line, operation: string | undefined): number {
+  const [child, own] = [sheet.sumsOf(line), sheet.own(operation)]
+  if (line.kind !== 'call') return child.tolerated
+  return Math.max(0, child.failures - own.failures * Math.max(1, per(child.count, own.count)))
+}
+
+export function accountOfSize(books: Books, operation: string | undefined): ChildAccount {
+  return byChildren(books, operation, 'bytes', (sheet, line) => sheet.sumsOf(line).bytes)
+}
+
+/**
+ * Says where the running work is now, which also counts the work that never ends. The amount is how
+ * many units are running on average.
+ */
+export function accountOfRunning(books: Books, operation: string | undefined): ChildAccount {
+  const running = (sheet: Sheet, ended: Sums, isOpen: (line: Line) => boolean): number => {
+    const open = sheet.lines.filter(({ line }) => line.operation === OPEN_WORK && isOpen(line))
+    const openMs = open.reduce((sum, { sums }) => sum + sums.openMs, 0)
+    // Work that has been seen open is counted again when it ends.
+    return per(Math.max(ended.ms, openMs), 1000 * sheet.seconds)
+  }
+  const own = changeOf(books, (sheet) =>
+    running(sheet, sheet.own(operation), ({ isChild, part }) => !isChild && RUNNING.has(part)),
+  )
+  const all = hasChildren(operation) ? linesIn(books, ({ isChild }) => isChild === true) : []
+  const children = [...new Map(all.map(endedLineOf).map((line) => [lineKey(line), line]))].map(
+    ([key, line]) => {
+      const isOpen = (other: Line) => lineKey(endedLineOf(other)) === key
+      return {
+        line,
+        amount: changeOf(books, (sheet) => running(sheet, sheet.sumsOf(line), isOpen)),
+      }
+    },
+  )
+  // Steps and subscribers have no open rows, but an open child shows that they are running.
+  const most = (time: keyof Change) =>
+    Math.max(own[time], ...children.map((one) => one.amount[time]))
+  const amount = { before: most('before'), now: most('now') }
+  const terms = children.map((child) => ({ ...child, share: per(child.amount.now, amount.now) }))
+  return { amount, terms: bounded(terms) }
+}
+
+function byChildren(
+  books: Books,
+  operation: string | undefined,
+  field: 'bytes' | 'failures',
+  inChild: (sheet: Sheet, line: Line) => number,
+): ChildAccount {
+  const each = (amount: (sheet: Sheet) => number) =>
+    changeOf(books, (sheet) => per(amount(sheet), unitsOf(sheet.own(operation))))
+  const amount = each((sheet) => sheet.own(operation)[field])
+  const isChild = (line: Line) => line.isChild === true && hasChildren(operation)
+  const terms = linesIn(books, isChild).map((line) => {
+    const part = each((sheet) => inChild(sheet, line))
+    return { line, amount: part, share: per(Math.max(0, growthOf(part)), growthOf(amount)) }
+  })
+  return { amount, terms: bounded(terms) }
+}
+
+/** Several children can fail in one unit, or run in it at the same time. */
+function bounded(terms: ChildAccount['terms']): ChildAccount['terms'] {
+  const sum = terms.reduce((all, { share }) => all + share, 0)
+  return terms
+    .filter(({ share }) => share > 0)
+    .map((term) => ({ ...term, share: term.share / Math.max(1, sum) }))
+    .sort((a, b) => b.share - a.share)
+}

@@ -1,0 +1,274 @@
+/**
+ * Dispatches notifications to channels: checks whether the channel accepts the notification,
+ * formats it, and records the outcome.
+ *
+ * Deliveries are independent, so a channel that hangs or fails does not affect the others.
+ */
+
+import type { Env, LogScope } from '../../../core/base/index.ts'
+import {
+  type AlertAggregate,
+  type AlertBackend,
+  type AlertBackendName,
+  type AlertChannel,
+  type AlertNotification,
+  type AlertTemplate,
+  DEFAULT_TEMPLATES,
+  type DeliveryOutcome,
+  logOncePer,
+  type NotifierConfig,
+  type OncePer,
+  plainWording,
+  refused,
+  render,
+  severityRank,
+} from '../../../core/telemetry/index.ts'
+import type { Alert, AlertSeverity } from '../../../core/wire/index.ts'
+import { deliver } from './delivery.ts'
+import { Incidents } from './incidents.ts'
+import { createRateLimit, type RateLimit } from './rate-limit.ts'
+import { createRedactor } from './redaction.ts'
+import { Redelivery } from './redelivery.ts'
+
+/** Maximum number of concurrent deliveries, including those waiting to retry. */
+const UNDER_WAY_MAX = 1_000
+/** Minimum interval between log messages about a failing channel. */
+const FAILURE_LOG_MS = 60_000
+const MESSAGE_CHARACTERS_MAX = 500
+
+interface Outlet {
+  readonly channel: AlertChannel
+  readonly limit: RateLimit
+  readonly redact: (text: string) => string
+}
+
+export class Dispatcher {
+  readonly incidents = new Incidents()
+  /** Notification counts by outcome. */
+  readonly outcomes = { sent: 0, failed: 0, rate_limited: 0 }
+  readonly #env: Env
+  readonly #backends: Readonly<Partial<Record<AlertBackendName, AlertBackend>>>
+  readonly #node: string
+  readonly #undelivered: (channelId: string, reason: string) => void
+  readonly #log: LogScope
+  readonly #outlets: Map<string, Outlet>
+  readonly #templates: ReadonlyMap<string, AlertTemplate>
+  readonly #failures: OncePer
+  readonly #stopping = new AbortController()
+  readonly #redelivery: Redelivery
+  #underWay = 0
+
+  constructor(
+    env: Env,
+    backends: Readonly<Partial<Record<AlertBackendName, AlertBackend>>>,
+    config: NotifierConfig,
+    node: string,
+    undelivered: (channelId: string, reason: string) => void = () => {},
+  ) {
+    this.#env = env
+    this.#backends = backends
+    this.#node = node
+    this.#undelivered = undelivered
+    this.#log = env.log.scope('fabric.alerting')
+    this.#outlets = new Map<string, Outlet>(
+      config.channels.map((channel) => {
+        const limit = createRateLimit(
+          env.clock,
+          channel.rate_limit_per_minute,
+          config.rate_window_seconds * 1000,
+        )
+        return [channel.channel_id, { channel, limit, redact: createRedactor(channel.config) }]
+      }),
+    )
+    this.#templates = new Map(
+      [...DEFAULT_TEMPLATES, ...config.templates].map((template) => [
+        template.template_id,
+        template,
+      ]),
+    )
+    this.#failures = logOncePer({ clock: env.clock, intervalMs: FAILURE_LOG_MS })
+    this.#redelivery = new Redelivery(env)
+  }
+
+  /** Sends a notification for an alert, if the channel accepts it. */
+  trigger(channelId: string, alert: Alert, aggregate: AlertAggregate | null): void {
+    const outlet = this.#admit(channelId, alert)
+    if (outlet === undefined) return
+    const notification = this.#format(outlet, 'trigger', alert, aggregate)
+    if (this.#backends[outlet.channel.backend]?.keepsIncidents !== true) {
+      void this.#send(outlet, notification)
+      return
+    }
+    const opens = (arrived: Promise<boolean>) => this.incidents.add(channelId, alert, arrived)
+    opens(this.#send(outlet, notification, opens))
+  }
+
+  /**
+   * Sends the closing notification of an aggregate. Backends that keep incidents are skipped, so
+   * that no incident is opened.
+   */
+  conclude(channelId: string, alert: Alert, aggregate: AlertAggregate): void {
+    const known = this.#outlets.get(channelId)
+    if (known !== undefined && this.#backends[known.channel.backend]?.keepsIncidents === true)
+      return
+    const outlet = this.#admit(channelId, alert)
+    if (outlet !== undefined)
+      void this.#send(outlet, this.#format(outlet, 'trigger', alert, aggregate))
+  }
+
+  /**
+   * Resolves the incidents that were opened for an alert. The promise resolves after the first
+   * delivery round and never rejects.
+   */
+  async resolve(alert: Alert, aggregate: AlertAggregate | null): Promise<void> {
+    const end = async (channelId: string, opened: Promise<boolean>): Promise<void> => {
+      // Wait until the incident is open, or it would stay open forever. Resolving bypasses the rate
+      // limit, because it only closes incidents that the limit let through.
+      const isOpen = await opened
+      const outlet = this.#outlets.get(channelId)
+      if (!isOpen || outlet === undefined) return
+      const ends = async (arrived: Promise<boolean>): Promise<void> => {
+        if (await arrived) this.incidents.resolved(channelId, alert)
+      }
+      await ends(this.#send(outlet, this.#format(outlet, 'resolve', alert, aggregate), ends))
+    }
+    const opened = [...this.incidents.take(alert.alert_id)]
+    await Promise.all(opened.map(([channelId, isOpen]) => end(channelId, isOpen)))
+  }
+
+  /** Cancels pending redeliveries of an alert that was acknowledged or resolved. */
+  attend(alertId: string): void {
+    this.#redelivery.forget(alertId)
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+    this.#redelivery.stop()
+  }
+
+  /**
+   * Returns why a channel rejects a notification now, or null if it accepts it. An accepted
+   * notification counts against the rate limit.
+   */
+  #refusal(outlet: Outlet | undefined, severity: AlertSeverity): string | null {
+    if (outlet === undefined) return 'there is no such channel'
+    const { enabled, min_severity } = outlet.channel
+    if (!enabled) return 'the channel is disabled'
+    if (severityRank(severity) < severityRank(min_severity))
+      return `${severity} is below ${min_severity}`
+    if (this.#underWay >= UNDER_WAY_MAX) return `${UNDER_WAY_MAX} deliveries are under way`
+    return outlet.limit.tryPass() ? null : RATE_LIMITED
+  }
+
+  #admit(channelId: string, alert: Alert): Outlet | undefined {
+    const outlet = this.#outlets.get(channelId)
+    const reason = this.#refusal(outlet, alert.severity)
+    if (reason === null) return outlet
+    if (reason === RATE_LIMITED) this.outcomes.rate_limited++
+    if (this.#log.debugOn)
+      this.#log.debug(`Alert ${alert.alert_id} is not sent to channel ${channelId}: ${reason}`)
+    return undefined
+  }
+
+  #format(
+    outlet: Outlet,
+    action: AlertNotification['action'],
+    alert: Alert,
+    aggregate: AlertAggregate | null,
+  ): AlertNotification {
+    const { channel_id, backend, template_name } = outlet.channel
+    const template = this.#templates.get(template_name ?? `default_${backend}`)
+    const wording =
+      template === undefined
+        ? plainWording(backend, alert, this.#node)
+        : render(template, alert, this.#node)
+    return {
+      channel_id,
+      node: this.#node,
+      action,
+      alert,
+      aggregate,
+      ...wording,
+      templated: template !== undefined,
+    }
+  }
+
+  /**
+   * Sends a notification and schedules redelivery after a transient failure. Resolves with whether
+   * it was delivered in the first round, and never rejects.
+   * @param onLaterRound Called at the start of each later round, with a promise of whether that
+   *   round succeeds.
+   */
+  async #send(
+    outlet: Outlet,
+    notification: AlertNotification,
+    onLaterRound: (arrived: Promise<boolean>) => void = () => {},
+  ): Promise<boolean> {
+    const attempted = this.#redelivery.begin(notification.alert.alert_id, outlet.channel.channel_id)
+    const followUp = (outcome: DeliveryOutcome): void => {
+      if (outcome.success || !outcome.retriable || this.#stopping.signal.aborted) {
+        this.#redelivery.end(attempted)
+        return
+      }
+      this.#redelivery.postpone(attempted, async () => {
+        if (this.#underWay >= UNDER_WAY_MAX) return followUp(outcome)
+        const later = this.#attempt(outlet, notification)
+        onLaterRound(later.then(({ success }) => success))
+        followUp(await later)
+      })
+    }
+    const outcome = await this.#attempt(outlet, notification)
+    followUp(outcome)
+    return outcome.success
+  }
+
+  /** Runs one delivery round, which consists of several attempts within seconds. */
+  async #attempt(outlet: Outlet, notification: AlertNotification): Promise<DeliveryOutcome> {
+    const { channel } = outlet
+    this.#underWay++
+    const backend = this.#backends[channel.backend] ?? absent(channel.backend)
+    const { outcome, retryCount } = await deliver(
+      this.#env,
+      backend,
+      notification,
+      channel.config,
+      this.#stopping.signal,
+    )
+    this.#underWay--
+    this.outcomes[outcome.success ? 'sent' : 'failed']++
+    this.#report(outlet, notification.alert.alert_id, outcome, retryCount)
+    return outcome
+  }
+
+  #report(
+    { channel, redact }: Outlet,
+    alertId: string,
+    outcome: DeliveryOutcome,
+    retries: number,
+  ): void {
+    const { code, message, success } = outcome
+    const { channel_id } = channel
+    if (success) {
+      if (this.#log.debugOn)
+        this.#log.debug(
+          `Alert ${alertId} was sent to channel ${channel_id} after ${retries} retries`,
+        )
+      return
+    }
+    const answered = code === null ? '' : ` (${code})`
+    const reason =
+      message === null ? 'no reason given' : redact(message).slice(0, MESSAGE_CHARACTERS_MAX)
+    this.#undelivered(channel_id, `${reason}${answered}`)
+    this.#failures.log(channel_id, (more) =>
+      this.#log.error(
+        `Alert ${alertId} could not be sent to channel ${channel_id}${answered}: ${reason}${more}`,
+      ),
+    )
+  }
+}
+
+const RATE_LIMITED = 'the channel is over its rate limit'
+
+function absent(name: AlertBackendName): AlertBackend {
+  return { send: () => Promise.resolve(refused(`there is no ${name} backend in this process`)) }
+}

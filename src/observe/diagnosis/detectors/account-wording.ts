@@ -1,0 +1,132 @@
+/** States the account of a degradation: where the time has gone, or which child has failed. */
+import { OPEN_WORK, rounded } from '../../../core/wire/index.ts'
+import { accountOfFailures, accountOfRunning } from '../accounts/children.ts'
+import type { Line } from '../accounts/entries.ts'
+import { accountOfLoad, type Holder, rateOf, stagesOf } from '../accounts/load.ts'
+import type { Books } from '../accounts/sheet.ts'
+import { accountOfTime, type Change, growthOf, type TimeTerm } from '../accounts/time.ts'
+import { listed, timeText } from './amounts.ts'
+import { type Degradation, effectOf, endedWorkOf } from './degradation.ts'
+import { ACCEPT } from './next-steps.ts'
+import { callerText, isHandler, operationsOf } from './wording.ts'
+
+export interface AccountWords {
+  /** A sentence for the summary, if one term has most of the effect. */
+  readonly cause?: string | undefined
+  /** A sentence for a summary that names no cause. */
+  readonly ruledOut?: string | undefined
+  /** Replaces the advice for the symptom. */
+  readonly remedy?: string | undefined
+  readonly evidence: readonly string[]
+}
+
+const LISTED_SHARE_MIN = 0.05
+const TERMS_LISTED = 3
+const REPEATED = `Find the loop or the list that now repeats that work. ${ACCEPT}`
+const NO_WORDS: AccountWords = { evidence: [] }
+
+export function accountWords(
+  degradation: Degradation,
+  { hasLosses }: { readonly hasLosses: boolean },
+): AccountWords {
+  const { books, isStanding, symptom } = degradation
+  if (books === undefined || isStanding || symptom === 'own_time') return NO_WORDS
+  const { kind, operation } = endedWorkOf(degradation)
+  const effect = effectOf(degradation)
+  if (operation === 'acquire' && effect !== 'stopped' && effect !== 'surged') {
+    const { holder } = accountOfLoad(books, stagesOf(kind, operation))
+    const { cause } = timeWords(accountOfTime(books, operation)?.terms ?? [])
+    return { cause: cause ?? (holder && holderText(holder, kind === 'lock')), evidence: [] }
+  }
+  if (effect === 'slow') return timeWords(accountOfTime(books, operation)?.terms ?? [])
+  if (effect === 'stopped' && !hasLosses && isNeverDue(degradation, books))
+    return {
+      cause: 'Sends continue, and no waiting message has been seen, so check their delay.',
+      evidence: [],
+    }
+  if (effect !== 'failing' && effect !== 'waiting') return NO_WORDS
+  const isFailing = effect === 'failing'
+  const { terms } = (isFailing ? accountOfFailures : accountOfRunning)(books, operation)
+  const evidence = terms
+    .filter(({ share }) => share >= LISTED_SHARE_MIN)
+    .slice(0, TERMS_LISTED)
+    .map(({ line, share }) =>
+      isFailing
+        ? `${percent(share)} of the added failures come with failed ${childText(line)}`
+        : `${percent(share)} of the running time is spent in ${childText(line)}`,
+    )
+  return { evidence }
+}
+
+/** Whether a queue gets as many messages as before, but neither delivers them nor has any due. */
+function isNeverDue({ reason, series }: Degradation, books: Books): boolean {
+  const sent = rateOf(books, 'send')
+  const isSent = sent.now > sent.before / 2 && books.now.own('send').failures === 0
+  return (
+    isHandler(series) && reason === undefined && isSent && books.now.own(OPEN_WORK).openMs === 0
+  )
+}
+
+function timeWords(terms: readonly TimeTerm[]): AccountWords {
+  const [largest] = terms
+  if (largest === undefined || largest.share <= 0 || terms.length === 1) return NO_WORDS
+  const evidence = terms
+    .filter(({ share }) => share >= LISTED_SHARE_MIN)
+    .slice(0, TERMS_LISTED)
+    .map((term) => `${timeText(growthOf(term.ms))} of the added time is ${termText(term)}`)
+  if (largest.share >= 0.5 && largest.is !== 'rest') {
+    const cause = `Most of the added time is ${termText(largest)}.`
+    const remedy = largest.is === 'child' && largest.grewBy === 'count' ? REPEATED : undefined
+    return { cause, remedy, evidence: evidence.slice(1) }
+  }
+  const innocent = terms.flatMap((term) =>
+    term.is === 'child' && term.share < LISTED_SHARE_MIN && term.count.now > 0
+      ? childText(term.line)
+      : [],
+  )
+  const ruledOut = innocent.length === 0 ? undefined : `It is not in ${listed(innocent)}.`
+  return { ruledOut, evidence }
+}
+
+/** Returns the words that follow "the added time is". */
+export function termText(term: TimeTerm): string {
+  switch (term.is) {
+    case 'child': {
+      if (term.grewBy === 'unfinished') return `in ${childText(term.line)} that have not ended`
+      const each = fromText(term.eachMs, timeText)
+      if (term.grewBy === 'duration') return `in ${childText(term.line)}, which take ${each}`
+      const count = fromText(term.count, (amount) => String(rounded(amount)))
+      const why = term.grewBy === 'retries' ? ', because failed ones are repeated' : ''
+      return `in more ${childText(term.line)}: each has ${count}${why}`
+    }
+    case 'wait':
+      return `in waiting for ${term.reason}`
+    case 'transit':
+      return 'on the way to its nested calls and back, or in nested work that has no measurements'
+    case 'sequence':
+      return 'in nested work that used to overlap, and now runs in sequence'
+    case 'rest':
+      return 'in its own code, or in a wait that is not measured'
+  }
+}
+
+export function holderText({ eachMs, name, perSecond, share }: Holder, isLock: boolean): string {
+  const what = `${callerText(name)} accounts for ${percent(share)} of the time for which ${isLock ? 'it is' : 'they are'} held`
+  const isLonger = eachMs.now * perSecond.before >= eachMs.before * perSecond.now
+  const how = isLonger
+    ? `${isLock ? 'it' : 'one'} for ${fromText(eachMs, timeText)}`
+    : `${isLock ? 'it' : 'one'} more often: ${fromText(perSecond, (rate) => `${rounded(rate)} times a second`)}`
+  return `${what.charAt(0).toUpperCase()}${what.slice(1)}, and keeps ${how}.`
+}
+
+function childText({ kind, name, operation }: Line): string {
+  return operationsOf({ kind, name, operation })
+}
+
+function fromText({ before, now }: Change, text: (amount: number) => string): string {
+  return before === 0 ? text(now) : `${text(now)}, up from ${text(before)}`
+}
+
+export function percent(share: number): string {
+  return `${Math.round(100 * share)} %`
+}

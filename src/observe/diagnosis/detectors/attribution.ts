@@ -1,0 +1,288 @@
+/**
+ * Turns a deviation into a degradation: finds the label value that accounts for the excess, and the
+ * numbers that describe it. Like Honeycomb's BubbleUp and Adtributor (Bhagwan et al., NSDI 2014),
+ * it looks for a value that explains most of the excess while the rest differs clearly.
+ */
+import {
+  bucketStartMs,
+  mergeCells,
+  mergeDurations,
+  quantileMs,
+  WORK_INTERVAL_SECONDS,
+} from '../../../core/telemetry/index.ts'
+import { CONSUMER_SILENT } from '../../../core/wire/index.ts'
+import {
+  type Contribution,
+  type Degradation,
+  dominantValue,
+  type Levels,
+  type Spared,
+  TIMED_OUT,
+} from './degradation.ts'
+import {
+  attemptsIn,
+  type Criterion,
+  isSized,
+  type JudgedRow,
+  type Measure,
+  meanIn,
+  OWN_TIME,
+  proportionIn,
+  TIME,
+} from './measures.ts'
+import type { Deviation, IntervalRows } from './own-past.ts'
+import { evidenceOfRise, shareOf } from './significance.ts'
+import type { SlicedSeries } from './sliced-series.ts'
+import {
+  isRequester,
+  rowsIn,
+  SCOPE_LABELS,
+  type Scope,
+  type ScopeLabel,
+  type Slice,
+} from './slices.ts'
+import type { TrafficDeviation } from './traffic.ts'
+
+/**
+ * A deviation, and the slice that showed it. A deviation from a comparison of siblings has no past.
+ */
+export interface SliceDeviation {
+  readonly measure: Measure
+  readonly deviation: Deviation
+  readonly scope: Scope | undefined
+  readonly past: Slice | undefined
+}
+
+/** A scope must account for this share of the excess. */
+const EXCESS_SHARE_MIN = 0.8
+/** The scope must differ from the rest by this much evidence, about three standard deviations. */
+const CONTRAST_MIN = 5
+/** A label that comes later in the order of preference must be clearer by this factor. */
+const CLEARER_FACTOR = 1.1
+/** The numbers in a sentence come from this many intervals. */
+const SHOWN_INTERVALS = 6
+const SEEN_INTERVALS = 4
+const PROMPT_MS = 500
+const SENDERS_FIRST = [...new Set(['program', 'caller', ...SCOPE_LABELS] as const)]
+
+export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation): Degradation {
+  const { deviation, measure } = inSlice
+  const { criterion, since } = deviation
+  const affected = sliced.recent.filter(({ at }) => at >= since)
+  // The first interval is usually affected only in part, which would blur levels and contrasts.
+  const measured = affected.length > 2 && affected[0]?.at === since ? affected.slice(1) : affected
+  const rows = measured.flatMap((interval) => interval.rows)
+  // The size of a message is chosen by its sender, whichever node that is connected to.
+  const isOfSenders = measure.name === 'bytes' && sliced.series.kind !== 'call'
+  const labels = isOfSenders ? SENDERS_FIRST : SCOPE_LABELS
+  const scope = scopeOf(rows, labels, measure, criterion) ?? scopeOfSlice(rows, inSlice)
+  const count = (some: readonly JudgedRow[]) => proportionIn(some, measure, criterion.fromBucket)
+
+  const scoped = measured
+    .map(({ at, rows }) => ({ at, rows: rowsIn(rows, scope) }))
+    .filter((interval) => interval.rows.length > 0)
+  const shown = scoped.slice(-SHOWN_INTERVALS).flatMap((interval) => interval.rows)
+  const others = scope && rows.filter(({ labels }) => labels[scope.label] !== scope.value)
+  const past = inSlice.past && ((scope && sliced.sliceOf(scope)) ?? inSlice.past)
+  const { bad, total } = count(shown)
+  const excessOf = (row: JudgedRow): number => {
+    const seen = count([row])
+    return seen.bad - seen.total * shareOf(criterion.usual)
+  }
+  const error = isSized(measure) ? undefined : commonestError(shown, measure)
+  // A failure that takes no time ends in the interval in which its fault began.
+  const isPrompt =
+    measure.name === 'failures' &&
+    meanIn(shown, TIME) < PROMPT_MS &&
+    !TIMED_OUT.test(error?.example ?? '')
+  const raised = scoped.filter((interval) => shareOf(count(interval.rows)) >= criterion.shareMin)
+  return {
+    series: sliced.series,
+    symptom: measure.name,
+    since,
+    seenAt: raised.slice(-SEEN_INTERVALS).map(({ at }) => at + WORK_INTERVAL_SECONDS),
+    scope,
+    contributions: contributionsOf(rowsIn(rows, scope), excessOf),
+    spared: sparedIn(sliced.recent, isPrompt ? since + WORK_INTERVAL_SECONDS : since, (row) => {
+      const seen = count(
+        scope && isRequester(scope.label, sliced.series) ? rowsIn([row], scope) : [row],
+      )
+      return seen.total * deviation.share - 2 * seen.bad
+    }),
+    levels: levelsOf(shown, others ?? [], inSlice, past),
+    affected: bad,
+    operations: total,
+    error: error?.example,
+    isConsumerSilent: error?.fingerprint === CONSUMER_SILENT,
+    reason: measure.name === 'loads' ? commonestReason(shown) : undefined,
+    isStanding: inSlice.past === undefined,
+    isNested: measure === TIME && past !== undefined ? isNested(shown, past) : undefined,
+  }
+}
+
+export function explainTraffic(
+  sliced: SlicedSeries,
+  { scope }: Slice,
+  { direction, rate, since, usualRate }: TrafficDeviation,
+  now: number,
+): Degradation {
+  const measured = sliced.recent
+    .filter(({ at }) => direction === 'stopped' || at >= since)
+    .map(({ at, rows }) => ({ at, rows: rowsIn(rows, scope) }))
+  const { contributions, spared } = describedByPast(measured, since)
+  const ends = Array.from({ length: SEEN_INTERVALS }, (_, age) => now - age * WORK_INTERVAL_SECONDS)
+  return {
+    series: sliced.series,
+    symptom: direction,
+    since,
+    seenAt: ends.reverse(),
+    scope,
+    contributions:
+      contributions.length === 0 && scope !== undefined
+        ? [{ labels: { [scope.label]: scope.value }, weight: 1 }]
+        : contributions,
+    spared,
+    levels: { now: rate, usual: usualRate },
+    affected: 0,
+    operations: 0,
+  }
+}
+
+/** Work that has stopped or is stuck has no rows, so it is described by those that it had. */
+export function describedByPast(
+  recent: readonly IntervalRows[],
+  since: number,
+): Pick<Degradation, 'contributions' | 'spared'> {
+  const attempts = ({ cell }: JudgedRow): number => attemptsIn(cell)
+  return {
+    contributions: contributionsOf(
+      recent.flatMap(({ rows }) => rows),
+      attempts,
+    ),
+    spared: sparedIn(recent, since, attempts),
+  }
+}
+
+/** Leaves out the interval before the onset, in which the fault may have begun already. */
+export function sparedIn(
+  recent: readonly IntervalRows[],
+  since: number,
+  weightOf: (row: JudgedRow) => number,
+): Spared[] {
+  return recent
+    .filter(({ at }) => at < since - WORK_INTERVAL_SECONDS)
+    .flatMap(({ at, rows }) =>
+      rows.map((row) => ({ at, labels: row.labels, weight: weightOf(row) })),
+    )
+}
+
+function scopeOf(
+  rows: readonly JudgedRow[],
+  labels: readonly ScopeLabel[],
+  measure: Measure,
+  { fromBucket, usual }: Criterion,
+): Scope | undefined {
+  const all = proportionIn(rows, measure, fromBucket)
+  const usualShare = shareOf(usual)
+  let best: Scope | undefined
+  let clearest = CONTRAST_MIN
+  for (const label of labels) {
+    for (const [value, own] of Map.groupBy(rows, (row) => row.labels[label])) {
+      if (value === undefined) continue
+      const inside = proportionIn(own, measure, fromBucket)
+      const outside = { bad: all.bad - inside.bad, total: all.total - inside.total }
+      const excess = inside.bad - inside.total * usualShare
+      const excessOutside = Math.max(0, outside.bad - outside.total * usualShare)
+      if (excess < (excess + excessOutside) * EXCESS_SHARE_MIN) continue
+      // A value with most of the traffic has most of any excess. The rest must be much better off.
+      if (shareOf(outside) - usualShare > (shareOf(inside) - usualShare) / 3) continue
+      const contrast = evidenceOfRise(inside, outside)
+      if (contrast <= clearest) continue
+      best = { label, value }
+      clearest = contrast * CLEARER_FACTOR
+    }
+  }
+  return best
+}
+
+/** The slice that showed the deviation is the scope, unless the rest is nearly as bad. */
+function scopeOfSlice(
+  rows: readonly JudgedRow[],
+  { deviation, measure, scope }: SliceDeviation,
+): Scope | undefined {
+  if (scope === undefined) return undefined
+  const others = rows.filter(({ labels }) => labels[scope.label] !== scope.value)
+  const outside = proportionIn(others, measure, deviation.criterion.fromBucket)
+  const usualShare = shareOf(deviation.criterion.usual)
+  return shareOf(outside) - usualShare > (deviation.share - usualShare) / 3 ? undefined : scope
+}
+
+function contributionsOf(
+  rows: readonly JudgedRow[],
+  excessOf: (row: JudgedRow) => number,
+): Contribution[] {
+  const alike = Map.groupBy(rows, ({ labels }) => SCOPE_LABELS.map((one) => labels[one]).join('\n'))
+  const parts = [...alike.values()]
+    .map((group) => ({
+      labels: (group[0] as JudgedRow).labels,
+      weight: group.reduce((sum, row) => sum + excessOf(row), 0),
+    }))
+    .filter(({ weight }) => weight > 0)
+  const total = parts.reduce((sum, { weight }) => sum + weight, 0)
+  return parts.map(({ labels, weight }) => ({ labels, weight: weight / total }))
+}
+
+function levelsOf(
+  rows: readonly JudgedRow[],
+  others: readonly JudgedRow[],
+  { deviation: { criterion }, measure, past: leading }: SliceDeviation,
+  past: Slice | undefined,
+): Levels {
+  const shareIn = (some: readonly JudgedRow[]): number | undefined => {
+    const seen = proportionIn(some, measure, criterion.fromBucket)
+    return seen.total === 0 ? undefined : shareOf(seen)
+  }
+  const shares = {
+    now: shareIn(rows) ?? 0,
+    usual: past === undefined || criterion.isAssumed ? undefined : shareOf(criterion.usual),
+    others: shareIn(others),
+  }
+  if (!isSized(measure)) return shares
+  const medianOf = (some: readonly JudgedRow[]): number | undefined =>
+    quantileMs(mergeDurations(some.flatMap(({ cell }) => measure.histogram(cell) ?? [])), 0.5)
+  const now = medianOf(rows) ?? 0
+  const usual = [past, leading]
+    .map((slice) => slice?.detectorOf(measure)?.baseline)
+    .find((baseline) => baseline !== undefined && baseline.criteria().length > 0)?.typical
+  const beyond = bucketStartMs(criterion.fromBucket)
+  // A median that has moved by a millisecond says nothing about a minority that takes a second.
+  return usual === undefined || (now >= 1.5 * usual && now - usual >= beyond / 4)
+    ? { now, usual, others: medianOf(others) }
+    : { ...shares, beyond }
+}
+
+/** Whether own time accounts for less than half of the additional time. */
+function isNested(rows: readonly JudgedRow[], past: Slice): boolean | undefined {
+  const [total, own] = [TIME, OWN_TIME].map((measure) => {
+    const baseline = past.detectorOf(measure)?.baseline
+    return baseline && meanIn(rows, measure) - baseline.mean
+  })
+  return total === undefined || own === undefined ? undefined : own < total / 2
+}
+
+function commonestError(
+  rows: readonly JudgedRow[],
+  measure: Measure,
+): { readonly fingerprint: string; readonly example: string } | undefined {
+  const cells = rows
+    .filter((row) => proportionIn([row], measure, 0).bad > 0)
+    .map(({ cell }) => cell)
+  const [commonest] = Object.entries(mergeCells(cells).errors ?? {})
+  return commonest && { fingerprint: commonest[0], example: commonest[1].example }
+}
+
+function commonestReason(rows: readonly JudgedRow[]): string | undefined {
+  const loads = rows.reduce((sum, { cell }) => sum + (cell.loads ?? 0), 0)
+  const parts = rows.map(({ cell, labels }) => ({ labels, weight: (cell.loads ?? 0) / loads }))
+  return dominantValue(parts, 'reason')
+}

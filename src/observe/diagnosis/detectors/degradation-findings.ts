@@ -1,0 +1,273 @@
+/** Turns degradations into the findings from which the list of problems is made. */
+
+import { callerLabel, callingWork } from '../../../core/base/index.ts'
+import type { Finding } from '../../../core/telemetry/index.ts'
+import { commands, subjects } from '../../../core/telemetry/index.ts'
+import { queueOfStep, type Subject, workflowQueue } from '../../../core/wire/index.ts'
+import { accountOfLoad, stagesOf } from '../accounts/load.ts'
+import { accountWords } from './account-wording.ts'
+import {
+  affectedValues,
+  type Degradation,
+  effectOf,
+  isRouteRefusal,
+  type Symptom,
+} from './degradation.ts'
+import { type Harm, harmOf, isCompletion, isUnconfirmed, mayLevelOff } from './harm.ts'
+import { adviceFor, evidenceWork, profileFor } from './next-steps.ts'
+import { similarTopic } from './similar-topic.ts'
+import { isRequester } from './slices.ts'
+import { statedFaults } from './stated-faults.ts'
+import {
+  changeText,
+  coincidenceOf,
+  evidenceOf,
+  growthOf,
+  namedScopes,
+  resultOf,
+  summaryOf,
+} from './wording.ts'
+
+export interface FabricNames {
+  readonly clusterId: string
+  /** The id of the node that judges. */
+  readonly nodeId: string
+  /** The servers of the nodes' database, under the names that their queries are measured by. */
+  readonly databaseServers?: readonly string[]
+  nodeIdOf(name: string): string | undefined
+  /** Returns the patterns to which any program subscribes. */
+  subscribedPatterns(): Iterable<string>
+}
+
+const UNDO = 'Undo that change, if you can. Otherwise:'
+const RETRIES =
+  'If the additional traffic consists of retries, delay or limit them, because they can keep an overload going.'
+
+/** The symptoms that can both cause a surge, through retries, and come of one. */
+const OVERLOAD: readonly Symptom[] = ['failures', 'time', 'wait', 'refused', 'abandoned']
+
+const KINDS_WITH_CASES: ReadonlySet<string> = new Set(['route', 'call', 'message', 'step', 'run'])
+
+/** What else was found about the subject of a degradation. */
+interface Related {
+  /** The subscribed topic that an unheard one resembles. */
+  readonly similar: string | undefined
+  readonly harm: Harm
+  readonly hasLosses: boolean
+  /** A loss that slowness has led to, or work that has piled up behind slow or failing work. */
+  readonly loss: Degradation | undefined
+  /** The surge that comes with a symptom of overload, or the symptom that comes with a surge. */
+  readonly coinciding: Degradation | undefined
+}
+
+/** Returns the findings, each with the degradation that it reports. */
+export function findingsAbout(
+  degradations: readonly Degradation[],
+  names: FabricNames,
+): Map<Finding, Degradation> {
+  const findings = new Map<Finding, Degradation>()
+  const bySubject = Map.groupBy(degradations, ({ series }) => callerLabel(series))
+  let patterns: readonly string[] | undefined
+  for (const degradation of degradations) {
+    const { isNew, series, symptom } = degradation
+    const alike = bySubject.get(callerLabel(series)) ?? []
+    const harm = harmOf(degradation, alike)
+    if (harm === 'none') continue
+    let similar: string | undefined
+    if (adviceFor(degradation).code === 'topic_unheard') {
+      patterns ??= [...names.subscribedPatterns()]
+      similar = similarTopic(series.name, patterns)
+    }
+    // Publishing what no program needs yet is normal.
+    if (symptom === 'unheard' && similar === undefined && !isNew) continue
+    const listed = alike.filter((one) => harmOf(one, alike) !== 'none')
+    const loss = resultAmong(listed, degradation)
+    const coinciding = coincidingWith(degradation, listed)
+    const hasLosses = alike.some((one) => effectOf(one) === 'losing')
+    const related = { similar, harm, hasLosses, loss, coinciding }
+    findings.set(findingAbout(degradation, names, related), degradation)
+  }
+  return findings
+}
+
+function resultAmong(
+  alike: readonly Degradation[],
+  { series, symptom }: Degradation,
+): Degradation | undefined {
+  const coded = (code: string) =>
+    alike.find((one) => adviceFor(one).code === code && !isRouteRefusal(one))
+  if (series.operation === 'transactions')
+    return alike.find((one) => one.series.operation === 'dead_rows')
+  const line = coded('work_stuck')
+  const stuck = line === undefined || comesOfArrivals(line) ? undefined : line
+  if (symptom === 'time') return coded('work_lost') ?? stuck
+  // A failed message waits for its retry, but a failed call has ended.
+  const isRetried = series.kind === 'message' || series.kind === 'run'
+  return symptom === 'failures' && isRetried ? stuck : undefined
+}
+
+function comesOfArrivals({ books, series }: Degradation): boolean {
+  const [factor] = books ? accountOfLoad(books, stagesOf(series.kind, undefined)).factors : []
+  return factor?.is === 'arrivals'
+}
+
+function coincidingWith(
+  { symptom }: Degradation,
+  alike: readonly Degradation[],
+): Degradation | undefined {
+  if (symptom === 'surged')
+    return OVERLOAD.flatMap((harm) => alike.filter((one) => one.symptom === harm))[0]
+  if (!OVERLOAD.includes(symptom)) return undefined
+  const surges = alike.filter((one) => one.symptom === 'surged')
+  // For a queue or a topic, the sending side shows where the traffic comes from.
+  return surges.find(({ series }) => isRequester('program', series)) ?? surges[0]
+}
+
+function findingAbout(degradation: Degradation, names: FabricNames, related: Related): Finding {
+  const { coinciding, harm, similar } = related
+  const { change, scope, seenAt, series, since, symptom } = degradation
+  const { clusterId, databaseServers = [], nodeId } = names
+  const { code } = adviceFor(degradation)
+  const work = evidenceWork(degradation)
+  const wantsProfile = profileFor(degradation)
+  const idsOf = (label: 'entry' | 'node'): string[] =>
+    affectedValues(degradation, label).flatMap((name) => names.nodeIdOf(name) ?? [])
+  const [nodes, entries] = [idsOf('node'), idsOf('entry')]
+  const isAtNode = scope?.label === 'node' || scope?.label === 'entry'
+  const blamed = isAtNode ? names.nodeIdOf(scope.value) : undefined
+  const node = blamed ?? nodes[0] ?? entries[0] ?? nodeId
+  const account = accountWords(degradation, related)
+  const unexplained = ['The cause is unknown.', account.ruledOut].filter(Boolean).join(' ')
+  const surge = [degradation, coinciding].find((one) => one?.symptom === 'surged')
+  return {
+    code,
+    severity:
+      harm !== 'warning' ||
+      mayLevelOff(degradation) ||
+      (symptom === 'unheard' && similar === undefined)
+        ? 'info'
+        : 'warning',
+    node,
+    nodes: series.kind === 'resource' ? nodes : [blamed ?? []].flat(),
+    subject: series.name,
+    place: [
+      series.kind === 'storage' ? nodeId : clusterId,
+      series.kind,
+      ...(series.operation === undefined ? [] : [series.operation]),
+      ...(code === 'work_lost' ? [symptom] : []),
+    ].join(' '),
+    ...((harm === 'minor' || isUnconfirmed(degradation)) && { minor: true }),
+    since,
+    seenAt,
+    ...(isCompletion(degradation) && { isCompletion: true }),
+    summary: [fullSummaryOf(degradation, related), account.cause].filter(Boolean).join(' '),
+    ...(change && { afterChange: changeText(change) }),
+    ...(!isExplained(degradation) && !account.cause && { unexplained }),
+    subjects: subjectsOf(degradation, names, related),
+    evidence: [...evidenceOf(degradation), ...account.evidence, ...(surge ? growthOf(surge) : [])],
+    remedy: remedyOf(degradation, related, account.remedy),
+    command:
+      code === 'topic_unheard' ? commands.explainTopic(series.name) : commands.workShow(work),
+    work,
+    ...(wantsProfile && { wantsProfile }),
+    ...badCasesOf(degradation),
+    ...statedFaults(degradation, {
+      clusterId,
+      nodeIdOf: (name) => names.nodeIdOf(name),
+      nodes,
+      isOwnDatabase: series.kind === 'dependency' && databaseServers.includes(series.name),
+      similarTopic: similar,
+      hasSurged: coinciding?.symptom === 'surged',
+    }),
+  }
+}
+
+function badCasesOf({ series, symptom }: Degradation): Pick<Finding, 'badCases'> {
+  const { kind, name, operation = 'handle' } = series
+  const hasCases = KINDS_WITH_CASES.has(kind) && operation === 'handle'
+  if (!hasCases || (symptom !== 'failures' && symptom !== 'time')) return {}
+  return { badCases: { kind, name, symptom: symptom === 'time' ? 'slow' : 'failed' } }
+}
+
+function fullSummaryOf(degradation: Degradation, related: Related): string {
+  const { coinciding, harm, loss, similar } = related
+  const isHarmlessSurge = degradation.symptom === 'surged' && harm !== 'warning'
+  return [
+    // More traffic blames its change only once it explains some harm.
+    summaryOf(isHarmlessSurge ? { ...degradation, change: undefined } : degradation, similar),
+    ...(loss ? [resultOf(loss)] : []),
+    ...(coinciding ? [coincidenceOf(coinciding)] : []),
+  ].join(' ')
+}
+
+/** Whether the summary names a cause, or something outside the fabric where the search ends. */
+function isExplained(degradation: Degradation): boolean {
+  const { change, error, reading, reason = 'unknown', series, symptom } = degradation
+  return (
+    (change ?? error ?? reading) !== undefined ||
+    reason !== 'unknown' ||
+    ['no_subscriber', 'surged', 'unheard'].includes(symptom) ||
+    series.kind === 'dependency'
+  )
+}
+
+function remedyOf(
+  degradation: Degradation,
+  { coinciding, harm }: Related,
+  ofAccount?: string,
+): string {
+  const { change } = degradation
+  const isUndone = change !== undefined && change.kind !== 'start' && harm === 'warning'
+  return [isUndone && UNDO, coinciding && RETRIES, ofAccount ?? adviceFor(degradation).remedy]
+    .filter(Boolean)
+    .join(' ')
+}
+
+/** Returns what the summary names, so that the dashboard can link to it. */
+function subjectsOf(
+  degradation: Degradation,
+  names: FabricNames,
+  { coinciding, loss, similar }: Related,
+): Subject[] {
+  const { change } = degradation
+  const named = new Set([
+    ...[degradation, loss, coinciding]
+      .flatMap((one) => (one ? namedScopes(one) : []))
+      .map(({ value }) => value),
+    change?.labels.program ?? change?.labels.node,
+    ...(change?.subjects?.slice(0, 1) ?? []).map(callerLabel),
+  ])
+  const { kind, name } = degradation.series
+  const nodes = new Set([
+    ...affectedValues(degradation, 'node'),
+    ...affectedValues(degradation, 'entry'),
+  ])
+  return [
+    ...(kind === 'call' ? [subjects.function(name)] : []),
+    ...(kind === 'message' ? [subjects.queue(names.clusterId, name)] : []),
+    ...(kind === 'run'
+      ? [{ ...subjects.queue(names.clusterId, workflowQueue(name)), text: name }]
+      : []),
+    ...(kind === 'step'
+      ? [
+          {
+            ...subjects.queue(names.clusterId, queueOfStep(name)),
+            text: name.slice(0, name.indexOf('/')),
+          },
+        ]
+      : []),
+    ...(kind === 'publication' ? [subjects.topic(name)] : []),
+    ...(similar === undefined ? [] : [subjects.topic(similar)]),
+    ...affectedValues(degradation, 'caller')
+      .filter((caller) => named.has(caller))
+      .map(callingWork)
+      .filter((caller) => caller.kind === 'call' && caller.name !== name)
+      .map((caller) => subjects.function(caller.name)),
+    ...[...nodes].flatMap((node) => {
+      const id = names.nodeIdOf(node)
+      return id !== undefined && (named.has(node) || kind === 'resource')
+        ? subjects.node(id, node)
+        : []
+    }),
+  ]
+}

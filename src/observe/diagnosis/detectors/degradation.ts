@@ -1,0 +1,175 @@
+/** What the detectors found about one measure of one series, with its explanation. */
+
+import type { WorkChange, WorkLabels } from '../../../core/wire/index.ts'
+import { endedLineOf } from '../accounts/entries.ts'
+import type { Books } from '../accounts/sheet.ts'
+import type { Growth } from './growth.ts'
+import type { JudgedRow, MeasureName } from './measures.ts'
+import type { Scope, Series } from './slices.ts'
+import type { TrafficDeviation } from './traffic.ts'
+
+const DOMINANT_SHARE = 0.6
+export const TIMED_OUT = /time.?out|timed out|deadline/i
+
+export type Symptom = MeasureName | TrafficDeviation['direction']
+
+/** How much of the excess the rows with these labels account for. The weights add up to 1. */
+export interface Contribution {
+  readonly labels: WorkLabels
+  readonly weight: number
+}
+
+/** Work before the onset. The weight counts the operations that the fault would have affected. */
+export interface Spared extends Contribution {
+  /** The start of its interval, in Unix seconds. */
+  readonly at: number
+}
+
+/** The sender whose work has piled up, and how much it sent. */
+export interface Flood extends Scope {
+  readonly count: number
+}
+
+/** Levels are shares, medians in milliseconds or bytes, or operations per second. */
+export interface Levels {
+  readonly now: number
+  /** Absent if the series has no past to compare with. */
+  readonly usual?: number | undefined
+  /** The level outside the scope, at the same time. */
+  readonly others?: number | undefined
+  /** Set if only the slowest operations got slower. Levels are then the shares beyond this time. */
+  readonly beyond?: number | undefined
+}
+
+export interface Degradation {
+  readonly series: Series
+  readonly symptom: Symptom
+  /** The start of the first affected interval, in Unix seconds. */
+  readonly since: number
+  /** For how long the detectors have been reporting it. */
+  readonly knownSeconds?: number
+  /** The ends of the latest affected intervals, in Unix seconds. */
+  readonly seenAt: readonly number[]
+  /** The label value that accounts for most of the excess, if one does. */
+  readonly scope: Scope | undefined
+  readonly contributions: readonly Contribution[]
+  readonly spared: readonly Spared[]
+  readonly levels: Levels
+  /** What the subject and its children did before the onset, and do now. */
+  readonly books?: Books | undefined
+  /** The latest reading, if the series is a level and not work. */
+  readonly reading?: JudgedRow
+  readonly growth?: Growth
+  readonly flood?: Flood | undefined
+  /** A signal that open runs receive while they wait for another. */
+  readonly ignoredSignal?: string | undefined
+  /** Who used to send the signal for which open runs wait, if hardly any arrive now. */
+  readonly signalSenders?: readonly Contribution[] | undefined
+  /** Whether the work has lasted no longer than the session of one user may. */
+  readonly isYoung?: boolean
+  /** Whether the subject is a topic for the application's users. */
+  readonly isPrivate?: boolean
+  /** The affected operations in the latest intervals, and all operations of the scope. */
+  readonly affected: number
+  readonly operations: number
+  /** The most frequent error of the affected operations. */
+  readonly error?: string | undefined
+  /** Whether that error is a delivery without an answer, as when the consumer has crashed. */
+  readonly isConsumerSilent?: boolean | undefined
+  /** Why most of the missed cache entries had to be loaded, or why a queue gets no messages. */
+  readonly reason?: string | undefined
+  /** Whether the additional time is spent in nested calls. Absent if own time is not measured. */
+  readonly isNested?: boolean | undefined
+  /** Whether the series first appeared after the fabric had been running for a while. */
+  readonly isNew?: boolean
+  /** Whether it is harmless by itself, so that it is listed only if it explains another problem. */
+  readonly isMinor?: boolean
+  /** Whether it differs only from its siblings, and not from its own past. */
+  readonly isStanding?: boolean
+  readonly change?: WorkChange | undefined
+  /** Further changes that fit, but are less specific. */
+  readonly otherChanges?: readonly WorkChange[]
+}
+
+/** What users meet. Each has its own account. */
+export type Effect =
+  | 'slow'
+  | 'waiting'
+  | 'failing'
+  | 'losing'
+  | 'larger'
+  | 'stopped'
+  | 'surged'
+  | 'other'
+
+const EFFECTS: Readonly<Record<Symptom, Effect>> = {
+  time: 'slow',
+  own_time: 'slow',
+  wait: 'waiting',
+  age: 'waiting',
+  turnover: 'waiting',
+  failures: 'failing',
+  expired: 'losing',
+  dropped: 'losing',
+  refused: 'losing',
+  abandoned: 'losing',
+  no_subscriber: 'losing',
+  unheard: 'losing',
+  bytes: 'larger',
+  stopped: 'stopped',
+  surged: 'surged',
+  loads: 'other',
+  amount: 'other',
+  memory: 'other',
+  full: 'other',
+}
+
+export function effectOf({ symptom }: Degradation): Effect {
+  return EFFECTS[symptom]
+}
+
+/** A route refuses requests on purpose, so that is neither a failure nor a result of slowness. */
+export function isRouteRefusal({ series, symptom }: Degradation): boolean {
+  return series.kind === 'route' && symptom === 'refused'
+}
+
+export function hasTimedOut({ error = '', isConsumerSilent, series }: Degradation): boolean {
+  return isConsumerSilent === true || series.operation === 'acquire' || TIMED_OUT.test(error)
+}
+
+/** Returns the degraded operation. For open work, that is the operation with which it would end. */
+export function endedWorkOf({ reading, series }: Degradation): Series {
+  const { kind, name, operation } = endedLineOf({ ...series, part: reading?.labels.reason })
+  return { kind, name, operation }
+}
+
+/** Returns how much of the excess each value of a label accounts for. */
+export function weightsOf(
+  { contributions }: Pick<Degradation, 'contributions'>,
+  label: keyof WorkLabels,
+): [string, number][] {
+  return [...Map.groupBy(contributions, ({ labels }) => labels[label])].flatMap(([value, parts]) =>
+    value === undefined ? [] : [[value, parts.reduce((sum, { weight }) => sum + weight, 0)]],
+  )
+}
+
+/** Returns the values of a label that together account for the excess, the largest first. */
+export function affectedValues(
+  degradation: Pick<Degradation, 'contributions'>,
+  label: keyof WorkLabels,
+): string[] {
+  const weights = weightsOf(degradation, label)
+  const largest = Math.max(...weights.map(([, weight]) => weight))
+  return weights
+    .filter(([, weight]) => weight >= largest / 20)
+    .sort(([, a], [, b]) => b - a)
+    .map(([value]) => value)
+}
+
+/** Returns the value of a label that alone accounts for most of the excess, if one does. */
+export function dominantValue(
+  contributions: readonly Contribution[],
+  label: keyof WorkLabels,
+): string | undefined {
+  return weightsOf({ contributions }, label).find(([, weight]) => weight >= DOMINANT_SHARE)?.[0]
+}

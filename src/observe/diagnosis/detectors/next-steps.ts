@@ -1,0 +1,239 @@
+/** Gives a degradation its code, and says what the operator should do and look at next. */
+
+import type { Finding } from '../../../core/telemetry/index.ts'
+import type { DegradationCode } from '../../../core/wire/index.ts'
+import {
+  DUPLICATE_SEND,
+  type ProblemWork,
+  WAIT_FOR_BUSY_POOL,
+  WAIT_FOR_CONNECTION,
+  WAIT_FOR_DEADLOCKED_POOL,
+  WAIT_FOR_POOL,
+  WAIT_FOR_SOCKET,
+  type WorkSplit,
+} from '../../../core/wire/index.ts'
+import type { Degradation, Symptom } from './degradation.ts'
+import { delayMsOf, lostSecondsOf } from './harm.ts'
+import { TABLE_AMOUNTS_MIN } from './levels.ts'
+
+interface Advice {
+  readonly code: DegradationCode
+  readonly remedy: string
+}
+
+export const ACCEPT =
+  'If this is intended, acknowledge the problem, and it becomes the usual level.'
+const acceptable = (code: DegradationCode, remedy: string): Advice => ({
+  code,
+  remedy: `${remedy} ${ACCEPT}`,
+})
+const lost = (remedy: string): Advice => ({ code: 'work_lost', remedy })
+const strained = (remedy: string): Advice => ({ code: 'database_strained', remedy })
+
+const SLOWER = acceptable(
+  'work_slower',
+  'Find out what this work waits for. To see a client that is not measured yet as a dependency, wrap its requests in node.measure. Pass a bundled driver to measureDriver.',
+)
+const UNHEARD = acceptable(
+  'topic_unheard',
+  'Correct the name of the topic, or start its subscriber.',
+)
+const STUCK = acceptable('work_stuck', 'Check what this work waits for, starting with the oldest.')
+const LEAK = acceptable(
+  'resource_growing',
+  'Find what the application keeps or leaves open, and restart the node before it reaches the limit.',
+)
+
+const BY_SYMPTOM: Readonly<Record<Symptom, Advice>> = {
+  failures: { code: 'work_failing', remedy: 'Fix the cause of this error.' },
+  time: SLOWER,
+  own_time: SLOWER,
+  wait: acceptable(
+    'work_waiting',
+    'Find out why the work ahead of it takes longer, or add capacity.',
+  ),
+  bytes: acceptable('work_larger', 'Find out what has been added, or split the data into pages.'),
+  loads: acceptable(
+    'cache_missing',
+    'Look for keys that differ on each read, a shorter time to live, or a cache that is too small.',
+  ),
+  stopped: acceptable(
+    'work_stopped',
+    'Check that the application behind this traffic is running and is not stuck.',
+  ),
+  surged: acceptable(
+    'work_surged',
+    'If you did not expect more traffic, check its source for a loop, a request for each item of a list, or retries without a delay.',
+  ),
+  expired: lost('Make the consumers faster, start more of them, or raise the time to live.'),
+  dropped: lost('Make the receiver faster, send it less, or use a queue, which keeps messages.'),
+  refused: lost('Fix the cause of this error, or raise the limit that it names.'),
+  abandoned: lost('Compare the timeout of the callers with the time that the work takes.'),
+  no_subscriber: UNHEARD,
+  unheard: UNHEARD,
+  age: STUCK,
+  turnover: STUCK,
+  amount: LEAK,
+  memory: LEAK,
+  full: strained(
+    'Make that application close connections or use a smaller pool, or raise max_connections.',
+  ),
+}
+
+/** The exceptions, by kind and then by the operation or the symptom. */
+const BY_KIND: Readonly<Record<string, Advice>> = {
+  'database transactions': strained(
+    'End that transaction, so that vacuum can remove dead rows. Set idle_in_transaction_session_timeout, and run long reports on a replica.',
+  ),
+  'database dead_rows': strained(
+    'Check that autovacuum runs, and that no transaction or replication slot holds it back.',
+  ),
+  'database lock_waits': strained('Wait for the transaction that holds the lock, or end it.'),
+  'database contention': strained(
+    'Keep these transactions short, or spread their updates over more rows.',
+  ),
+  'database scanned_rows': strained('Check that the queries on that table have an index.'),
+  'database time': acceptable(
+    'work_slower',
+    'Check the load and the disks of the database server, and the network to it.',
+  ),
+  'storage time': acceptable('work_slower', 'Check the disk or the database that the node uses.'),
+  'dependency time': acceptable('work_slower', 'Check that service, and the network to it.'),
+  'dependency failures': acceptable(
+    'work_failing',
+    'Check what this error means for that service. It may concern the requests, the credentials, a quota, the network or the service itself.',
+  ),
+  'dependency hold': acceptable(
+    'work_slower',
+    'Check what that caller does while it holds the connection. Release it, or end the transaction, before waiting for anything else.',
+  ),
+  'route refused': lost(
+    'Compare what its clients send with what the route expects, such as a secret, a format or a rate.',
+  ),
+  'run time': acceptable(
+    'work_slower',
+    'Check what the runs have waited for, and which steps are slow.',
+  ),
+  'dependency age': acceptable(
+    'work_stuck',
+    'Check that service, and give the requests to it a timeout.',
+  ),
+  'resource time': acceptable(
+    'event_loop_delayed',
+    'Make the blocking code faster, split it into smaller steps, or run it in a worker thread.',
+  ),
+}
+
+const FLOODED = acceptable(
+  'work_stuck',
+  'Slow that sender down, start more consumers, or give each sender a fairKey so that it cannot delay the others.',
+)
+const IGNORED = acceptable(
+  'work_stuck',
+  'Make the workflow and the sender agree on the name of the signal. Then signal the waiting runs, or let waitFor accept both names.',
+)
+
+const UNSENT = acceptable(
+  'work_stuck',
+  'Read or discard the body of every response, because it keeps its socket until then. If the service is slow, raise maxSockets.',
+)
+const POOL_REMEDY =
+  'Find the caller that holds connections longest, and check that each one is released. If the time goes into new connections, check the idle timeout of the pool, and how fast the server accepts them. Otherwise enlarge the pool.'
+const DEADLOCKED: Advice = {
+  code: 'work_stuck',
+  remedy:
+    'Make that caller send its queries through the connection or transaction that it holds, and not through the pool. If these waits have no timeout, only a restart ends them.',
+}
+const SOME_REQUESTS = acceptable(
+  'work_failing',
+  'The service answers other requests, so check what these ones ask of it, and their timeout.',
+)
+const DUPLICATED = acceptable(
+  'work_stopped',
+  'Check that the senders give each message an id of its own.',
+)
+
+const BY_WAIT: ReadonlyMap<string | undefined, Advice> = new Map([
+  [WAIT_FOR_SOCKET, UNSENT],
+  [WAIT_FOR_POOL, acceptable('work_stuck', POOL_REMEDY)],
+  [WAIT_FOR_DEADLOCKED_POOL, DEADLOCKED],
+  [
+    WAIT_FOR_BUSY_POOL,
+    acceptable(
+      'work_stuck',
+      'Look in that database for a lock that these queries wait for, or a slow statement.',
+    ),
+  ],
+  [
+    WAIT_FOR_CONNECTION,
+    { code: 'work_stuck', remedy: 'Check that this server is running, and can be reached.' },
+  ],
+])
+
+export function adviceFor({
+  flood,
+  ignoredSignal,
+  reading,
+  reason,
+  scope,
+  series,
+  symptom,
+}: Degradation): Advice {
+  const ofWait = BY_WAIT.get(reading?.labels.reason)
+  if (ofWait !== undefined) return ofWait
+  if (reason === DUPLICATE_SEND) return DUPLICATED
+  if (ignoredSignal !== undefined) return IGNORED
+  if (flood !== undefined && series.kind === 'message') return FLOODED
+  const { kind, operation } = series
+  const isOfSenders = scope?.label === 'caller' || scope?.label === 'release'
+  if (kind === 'dependency' && operation === undefined && symptom === 'failures' && isOfSenders)
+    return SOME_REQUESTS
+  if (kind === 'dependency' && operation === 'acquire')
+    return acceptable(BY_SYMPTOM[symptom].code, POOL_REMEDY)
+  return BY_KIND[`${kind} ${operation}`] ?? BY_KIND[`${kind} ${symptom}`] ?? BY_SYMPTOM[symptom]
+}
+
+/** Returns the measurements that show a degradation, split by the label that explains most. */
+export function evidenceWork(degradation: Degradation): ProblemWork {
+  const { kind, name, operation } = degradation.series
+  const delayMs = delayMsOf(degradation)
+  const harm = lostSecondsOf(degradation)
+  return {
+    kind,
+    name,
+    ...(operation && { operation }),
+    by: splitOf(degradation),
+    ...(delayMs && { delay_ms: Math.max(0, Math.round(delayMs)) }),
+    ...(harm !== undefined && { harm: Math.max(0, Number(harm.toPrecision(2))) }),
+  }
+}
+
+function splitOf({
+  change,
+  flood,
+  reading,
+  reason,
+  scope,
+  series,
+  symptom,
+}: Degradation): WorkSplit {
+  const { kind, operation } = series
+  if (kind === 'database' && operation) return TABLE_AMOUNTS_MIN.has(operation) ? 'key' : 'program'
+  if (kind === 'admission' || symptom === 'loads' || reason !== undefined) return 'reason'
+  if (flood !== undefined) return flood.label
+  if (scope !== undefined) return scope.label
+  if (kind === 'dependency' || symptom === 'stopped' || symptom === 'surged') return 'caller'
+  if (symptom === 'age') return reading?.labels.key === undefined ? 'reason' : 'key'
+  if (kind === 'resource') return 'node'
+  return change?.kind === 'version' || change?.kind === 'release' ? change.kind : 'node'
+}
+
+/** Returns the profile that would name the code behind a degradation, if code may be behind it. */
+export function profileFor({ isNested, series, symptom }: Degradation): Finding['wantsProfile'] {
+  const { kind, operation } = series
+  if (symptom === 'memory') return 'heap'
+  const runsCode = ['call', 'route', 'resource'].includes(kind) || operation === 'handle'
+  return runsCode && (symptom === 'own_time' || (symptom === 'time' && !isNested))
+    ? 'cpu'
+    : undefined
+}

@@ -1,0 +1,78 @@
+/** Divides a degradation among the nodes on which its work ran, and their storage. */
+import { type Fault, type FindingPart, faults } from '../../../core/telemetry/index.ts'
+import { accountOfTime, restOf } from '../accounts/time.ts'
+import { type Degradation, type Effect, weightsOf } from './degradation.ts'
+import { delayMsOf } from './harm.ts'
+
+export interface Places {
+  readonly clusterId: string
+  nodeIdOf(name: string): string | undefined
+}
+
+const SLOW_STORAGE = 'slow storage'
+/** These kinds of work wait for the node's storage. Its operations have no `caller`. */
+const STORED: ReadonlySet<string> = new Set(['storage', 'message', 'lock', 'run'])
+/** One operation is taken to wait for the storage or the event loop at most this often. */
+export const DELAYS_PER_OPERATION = 10
+/** The time of a handler includes the statements that hand its message out and remove it. */
+const STATEMENTS_PER_DELIVERY = 2
+
+export function part(of: string, effect: Fault, share: number): FindingPart {
+  return { of, effect, share: Math.min(1, share) }
+}
+
+/** A fault of a node explains the part of the work that ran on it or entered through it. */
+export function byNodes(one: Degradation, effect: Effect, places: Places): FindingPart[] {
+  const { kind, operation } = one.series
+  if (effect === 'surged' || effect === 'larger' || effect === 'other') return []
+  const stored = partInStorage(one, effect)
+  const ofNode = {
+    ...(STORED.has(kind) && { storage: faults.storageFailing }),
+    ...(stored && kind !== 'storage' && { [SLOW_STORAGE]: faults.storageSlow }),
+    stalls: faults.loopStalled,
+    limits: faults.limitReached,
+    losses: faults.nodeUnavailable,
+    ...(effect === 'losing' && { peers: faults.waitingForPeers }),
+  }
+  const onNodes = Object.entries(ofNode).flatMap(([name, fault]) =>
+    (['node', 'entry'] as const).flatMap((label) =>
+      weightsOf(one, label).flatMap(([node, share]) => {
+        const id = places.nodeIdOf(node)
+        if (id === undefined) return []
+        const whole = { ...part(`${name} by ${label}`, fault(id), share), isJoint: true }
+        return name === SLOW_STORAGE
+          ? { ...whole, ...stored, share: share * (stored?.share ?? 1) }
+          : whole
+      }),
+    ),
+  )
+  // The row of a handler names the node of its queue, so only its release says where it runs.
+  const releases = operation === 'handle' && effect === 'slow' ? weightsOf(one, 'release') : []
+  return [
+    ...(stored
+      ? [{ ...part('database', faults.databaseSlow(places.clusterId), 1), ...stored }]
+      : []),
+    ...onNodes,
+    ...releases.map(([release, share]) => part('releases', faults.releaseBlocking(release), share)),
+  ]
+}
+
+/** Says how much of the effect could be a wait for the storage, and how slow that must be. */
+function partInStorage(
+  one: Degradation,
+  effect: Effect,
+): Pick<FindingPart, 'delayMs' | 'share'> | undefined {
+  const { books, series } = one
+  if (!STORED.has(series.kind)) return undefined
+  const delayMs = delayMsOf(one)
+  if (series.operation !== 'handle' || effect === 'waiting') return { share: 1, delayMs }
+  if (effect !== 'slow' || books === undefined || delayMs === undefined) return undefined
+  const terms = accountOfTime(books, series.operation)?.terms ?? []
+  // Each step of a run is stored too.
+  const statements = terms.reduce(
+    (sum, term) => sum + (term.is === 'child' && term.line.kind === 'step' ? term.count.now : 0),
+    STATEMENTS_PER_DELIVERY,
+  )
+  const eachMs = delayMs / 2 / statements
+  return { share: Math.min(1, restOf(terms)), delayMs: DELAYS_PER_OPERATION * eachMs }
+}

@@ -1,0 +1,323 @@
+/**
+ * Divides a degradation into the parts that another finding could explain. Each division is
+ * complete in itself: by children, by the load, by senders or by nodes. causality.ts accepts a
+ * cause that has at least half of one of them.
+ */
+import { type Fault, type FindingPart, faults } from '../../../core/telemetry/index.ts'
+import {
+  NOTICEABLE_MS,
+  OPEN_WORK,
+  queueOfStep,
+  type WorkSubject,
+  workflowOfQueue,
+  workflowQueue,
+} from '../../../core/wire/index.ts'
+import {
+  accountOfFailures,
+  accountOfRunning,
+  accountOfSize,
+  type ChildAccount,
+} from '../accounts/children.ts'
+import {
+  accountOfLoad,
+  isBehindRetry,
+  isHeldMore,
+  type LoadFactor,
+  rateOf,
+  stagesOf,
+} from '../accounts/load.ts'
+import { type Books, per } from '../accounts/sheet.ts'
+import { accountOfTime, changeOf, growthOf, restOf, type TimeTerm } from '../accounts/time.ts'
+import {
+  type Degradation,
+  type Effect,
+  effectOf,
+  endedWorkOf,
+  hasTimedOut,
+  isRouteRefusal,
+  weightsOf,
+} from './degradation.ts'
+import { byNodes, type Places, part } from './node-shares.ts'
+import { HTTP_CLIENTS } from './quiet-programs.ts'
+import { isRequester, type Series } from './slices.ts'
+
+/** Smaller parts are noise, and would only make the finding large. */
+const SHARE_MIN = 0.05
+
+export function sharesOf(degradation: Degradation, places: Places): FindingPart[] {
+  const effect = effectOf(degradation)
+  const { books, flood } = degradation
+  if (isRouteRefusal(degradation)) return []
+  const all = [
+    ...(books === undefined ? [] : ACCOUNTS[effect](degradation, books)),
+    // A flood is explained by its sender, and not by the load that it puts on the nodes.
+    ...(flood === undefined ? byNodes(degradation, effect, places) : []),
+    // A sender may have stopped only because its node has.
+    ...bySenders(degradation, effect),
+  ]
+  return all.filter(({ share }) => share >= SHARE_MIN)
+}
+
+/** Returns the share of a slowdown or of failures that the largest child has. */
+export function shareOfChild(parts: readonly FindingPart[]): number {
+  return Math.max(0, ...parts.filter(({ of }) => of === 'children').map(({ share }) => share))
+}
+
+type Account = (degradation: Degradation, books: Books) => FindingPart[]
+
+const ACCOUNTS: Readonly<Record<Effect, Account>> = {
+  slow: (one, books) => [...ofTime(one, books), ...ofFailuresBeside(one, books)],
+  waiting: (one, books) => [...ofRunning(one, books), ...ofLoad(one, books)],
+  failing: (one, books) => [
+    ...ofChildren('children', accountOfFailures(books, one.series.operation), faults.failing),
+    ...(hasTimedOut(one) ? ofTimeouts(one, books) : ofSuddenWait(one, books)),
+  ],
+  losing: (one, books) => [
+    ...(one.symptom === 'abandoned' ? ofTimeouts(one, books) : ofBacklog(one, books)),
+    ...ofLoad(one, books),
+  ],
+  larger: (one, books) => [
+    ...ofChildren('children', accountOfSize(books, one.series.operation), faults.larger),
+    ...ofArrivals(one, books),
+  ],
+  stopped: (one, books) => [...ofArrivals(one, books), ...ofHang(one, books)],
+  surged: (one, books) => [...ofArrivals(one, books), ...ofRetries(one, books)],
+  other: () => [],
+}
+
+function ofChildren(
+  of: string,
+  { terms }: ChildAccount,
+  fault: (work: WorkSubject) => Fault,
+  whole = 1,
+): FindingPart[] {
+  return terms.map(({ line, share }) => part(of, fault(line), whole * share))
+}
+
+/** The steps of a run are also those of its deliveries to workers. */
+function deliveryOf(series: Series): Series {
+  if (series.kind !== 'run') return series
+  return { kind: 'message', name: workflowQueue(series.name), operation: 'handle' }
+}
+
+function ofTime(one: Degradation, books: Books): FindingPart[] {
+  const { series } = one
+  if (series.operation === 'acquire') return isHeldMore(books) ? ofLoad(one, books) : []
+  const all = accountOfTime(books, series.operation)?.terms ?? []
+  // The pauses between retries are a part of the rest.
+  const retried = all.find((term) => term.is === 'child' && term.grewBy === 'retries')
+  // The work's own time includes its steps, but no other child.
+  const isOwn = one.symptom === 'own_time'
+  const isStep = (term: TimeTerm) => term.is === 'child' && term.line.kind === 'step'
+  const terms = all.filter((term) => !isOwn || term === retried || isStep(term))
+  const rest = isOwn ? 1 : restOf(all)
+  const ofTerm = (term: TimeTerm): FindingPart[] => {
+    if (term.is === 'wait')
+      return [
+        part('children', faults.delayed(series), term.share),
+        part('awaited', faults.awaited(term.reason), term.share),
+      ]
+    if (term.is !== 'child') return []
+    if (term === retried) {
+      // Only the operations that have retried have paused.
+      const paused = Math.min(1, growthOf(term.failures) / slowShareOf(one))
+      return [part('children', faults.failing(term.line), term.share + paused * Math.max(0, rest))]
+    }
+    // More children are the doing of this work itself.
+    if (term.grewBy === 'count' || term.grewBy === 'retries')
+      return [part('children', faults.repeated(deliveryOf(series)), term.share)]
+    return [
+      part('children', faults.delayed(term.line), term.share),
+      part('sizes', faults.larger(term.line), term.share),
+    ]
+  }
+  const arrivals = { ...series, operation: stagesOf(series.kind, series.operation).arrival }
+  // The work's own time is all that its own traffic, size or misses can explain.
+  return [
+    ...terms.flatMap(ofTerm),
+    part('arrivals', faults.traffic('surged', arrivals), rest),
+    part('size', faults.larger(arrivals), rest),
+    ...(series.kind === 'cache' ? [part('misses', faults.missed(series), rest)] : []),
+  ]
+}
+
+/** Returns the least share of the operations that must have become slower. */
+function slowShareOf({ levels }: Degradation): number {
+  return levels.beyond === undefined ? 0.5 : levels.now
+}
+
+/** Work that fails more often from the same moment on has one problem, and not two. */
+function ofFailuresBeside(one: Degradation, books: Books): FindingPart[] {
+  const { series } = one
+  const failed = growthOf(accountOfFailures(books, series.operation).amount)
+  if (failed >= SHARE_MIN) return [part('failures', faults.failing(series), 1)]
+  // If only a few operations are slow, as few timeouts can be those same ones.
+  return failed >= slowShareOf(one) / 2 ? [part('failures', faults.timingOut(series), 1)] : []
+}
+
+/** Work runs out of time where it spends that time. */
+function ofTimeouts(one: Degradation, books: Books): FindingPart[] {
+  const { series } = one
+  if (series.operation === 'acquire') return [...ofLoad(one, books), ...ofBacklog(one, books)]
+  const { amount } = accountOfRunning(books, series.operation)
+  const isSlower = amount.now >= 2 * amount.before
+  // A few deliveries that got no answer are slow because they have failed, and not the reverse.
+  const isUnanswered = one.isConsumerSilent === true && one.levels.now < SHARE_MIN
+  const own = isUnanswered ? [] : [part('own', faults.delayed(series), 1)]
+  return isSlower ? [...ofRunning(one, books), ...own] : []
+}
+
+/** Work that begins to fail just as it begins to wait for a child has probably given up on it. */
+function ofSuddenWait(
+  { series }: Degradation,
+  { before, lately = before, now }: Books,
+): FindingPart[] {
+  const running = accountOfRunning({ before: lately, now }, series.operation)
+  const { count } = now.own(series.operation)
+  // No work gives up after a few more milliseconds.
+  const isLong = 1000 * now.seconds * growthOf(running.amount) >= NOTICEABLE_MS * count
+  const isSudden = isLong && running.amount.now >= 2 * running.amount.before
+  return isSudden ? ofChildren('waits', running, faults.delayed) : []
+}
+
+function ofRunning(one: Degradation, books: Books): FindingPart[] {
+  const { reading, series } = one
+  const reason = reading?.labels.reason
+  const work = endedWorkOf(one)
+  const running = accountOfRunning(books, work.operation)
+  const isBusier = running.amount.now >= 1.4 * running.amount.before
+  // Waiting messages are held up by the running ones. Suspended runs are not.
+  const isHeldUp = isBusier && (series.kind !== 'run' || isAtWorkers(reason))
+  return [
+    ...(reason === undefined ? [] : [part('awaited', faults.awaited(reason), 1)]),
+    ...weightsOf({ contributions: one.signalSenders ?? [] }, 'caller').map(([caller, share]) =>
+      part('signals', faults.output('stopped', { caller }), share),
+    ),
+    ...(isBehindRetry(books, series.kind, reason) ? [part('ahead', faults.failing(work), 1)] : []),
+    ...(isHeldUp ? ofChildren('children', running, faults.delayed) : []),
+  ]
+}
+
+function isAtWorkers(reason: string | undefined): boolean {
+  return reason === undefined || /^a (worker|running step|retry)/.test(reason)
+}
+
+function ofLoad(one: Degradation, books: Books): FindingPart[] {
+  const { ignoredSignal, reading, series } = one
+  if (series.kind === 'run') {
+    const queue = {
+      kind: 'message',
+      name: workflowQueue(series.name),
+      operation: 'handle',
+    } as const
+    if (ignoredSignal !== undefined || !isAtWorkers(reading?.labels.reason)) return []
+    return [part('load', faults.delayed(queue), 1), part('attempts', faults.failing(queue), 1)]
+  }
+  const work = endedWorkOf(one)
+  const { factors } = accountOfLoad(books, stagesOf(work.kind, work.operation))
+  return factors.map((factor) => part('load', faultOf(factor, one), factor.share))
+}
+
+function faultOf({ is }: LoadFactor, one: Degradation): Fault {
+  const work = endedWorkOf(one)
+  const { arrival, service } = stagesOf(work.kind, work.operation)
+  switch (is) {
+    case 'arrivals':
+      return faults.traffic('surged', { ...work, operation: arrival })
+    case 'size':
+      return faults.larger({ ...work, operation: arrival })
+    case 'attempts':
+      return faults.failing({ ...work, operation: service })
+    case 'duration':
+      return faults.delayed({ ...work, operation: service })
+  }
+}
+
+/** Work is lost or refused behind the work that is open, if there is more of that. */
+function ofBacklog(one: Degradation, books: Books): FindingPart[] {
+  const open = changeOf(books, (sheet) => per(sheet.own(OPEN_WORK).openMs, sheet.seconds))
+  const backlog = endedWorkOf({ ...one, series: { ...one.series, operation: OPEN_WORK } })
+  const work = one.series.operation === 'acquire' ? one.series : backlog
+  return open.now > 2 * open.before ? [part('backlog', faults.delayed(work), 1)] : []
+}
+
+/** What is handled or delivered follows what is sent, as far as that has changed alike. */
+function ofArrivals(one: Degradation, books: Books): FindingPart[] {
+  const { series, symptom } = one
+  if (series.kind === 'step' && symptom !== 'bytes') {
+    const queue = queueOfStep(series.name)
+    return [
+      part('arrivals', faults.output(symptom, { kind: 'message', name: queue }), 1),
+      part('runs', faults.output(symptom, { kind: 'run', name: workflowOfQueue(queue) ?? '' }), 1),
+    ]
+  }
+  const { arrival, service } = stagesOf(series.kind, series.operation)
+  if (series.operation !== service || arrival === service) return []
+  const sent =
+    series.kind === 'run'
+      ? ({ kind: 'message', name: workflowQueue(series.name), operation: 'send' } as const)
+      : { ...series, operation: arrival }
+  const relative = (operation: string | undefined): number => {
+    const sizes = changeOf(books, (sheet) =>
+      per(sheet.own(operation).bytes, sheet.own(operation).count),
+    )
+    const change = symptom === 'bytes' ? sizes : rateOf(books, operation)
+    return change.before === 0 ? Math.sign(change.now) : growthOf(change) / change.before
+  }
+  const share = relative(arrival) / (relative(service) || Number.POSITIVE_INFINITY)
+  const fault = symptom === 'bytes' ? faults.larger(sent) : faults.traffic(symptom, sent)
+  return [part('arrivals', fault, share)]
+}
+
+/**
+ * If no less of the work is running or waiting than before, it is not the demand that has ended.
+ */
+function ofHang(one: Degradation, books: Books): FindingPart[] {
+  const { series } = one
+  if (series.operation === 'send' || series.operation === 'publish') return []
+  const running = accountOfRunning(books, series.operation)
+  const isRunning = running.amount.now > running.amount.before
+  const { arrival } = stagesOf(series.kind, series.operation)
+  const [arrived, ended] = [rateOf(books, arrival), rateOf(books, series.operation)]
+  // What arrives and does not end is piling up. The queue of a workflow leaves that to its runs.
+  const piling = per(arrived.now - ended.now, -growthOf(ended))
+  const workflow = series.kind === 'message' ? workflowOfQueue(series.name) : undefined
+  const open = workflow === undefined ? series : ({ kind: 'run', name: workflow } as const)
+  return [
+    part('piling', faults.delayed(open), piling),
+    ...ofBacklog(one, books),
+    ...(isRunning ? ofChildren('children', running, faults.delayed) : []),
+    ...(isRunning ? [part('own', faults.delayed(series), 1)] : []),
+  ]
+}
+
+/** Each failure may have been followed by another attempt. */
+function ofRetries({ series }: Degradation, books: Books): FindingPart[] {
+  const failures = changeOf(books, (sheet) =>
+    per(sheet.own(series.operation).failures, sheet.seconds),
+  )
+  const share = per(growthOf(failures), growthOf(rateOf(books, series.operation)))
+  return [part('retries', faults.failing(series), share)]
+}
+
+/** Traffic changes with its senders. */
+function bySenders(one: Degradation, effect: Effect): FindingPart[] {
+  if (effect !== 'stopped' && effect !== 'surged') return []
+  const { series } = one
+  const callers = weightsOf(one, 'caller').map(([caller, weight]) =>
+    part('callers', faults.output(effect, { caller }), weight),
+  )
+  if (effect === 'surged') return callers
+  if (series.kind === 'route') return [part('programs', faults.quiet(HTTP_CLIENTS), 1)]
+  const programs: [string, number][] =
+    series.kind === 'connection' ? [[series.name, 1]] : weightsOf(one, 'program')
+  const isAsked = isRequester('program', series)
+  return [
+    ...callers,
+    ...programs.flatMap(([program, weight]) => [
+      part('refusals', faults.turnedAway(program), weight),
+      part('connections', faults.connectionsUnsteady(program), weight),
+      ...(isAsked && callers.length === 0 ? [part('programs', faults.quiet(program), weight)] : []),
+    ]),
+  ]
+}

@@ -1,0 +1,317 @@
+/**
+ * States a degradation in the terms of `doctor/faults.ts`: the fault that it is, and the findings
+ * of rules that are about the same thing. Whether it explains other work is for the account of that
+ * work to say. See shares.ts.
+ */
+import { type Fault, type Finding, faults } from '../../../core/telemetry/index.ts'
+import { jobWaitReason, queueOfStep, workflowQueue } from '../../../core/wire/index.ts'
+import { rateOf } from '../accounts/load.ts'
+import { per } from '../accounts/sheet.ts'
+import { accountOfTime, changeOf, hasChildren } from '../accounts/time.ts'
+import {
+  affectedValues,
+  type Degradation,
+  effectOf,
+  endedWorkOf,
+  hasTimedOut,
+  isRouteRefusal,
+} from './degradation.ts'
+import { delayMsOf } from './harm.ts'
+import { DELAYS_PER_OPERATION, type Places } from './node-shares.ts'
+import { shareOfChild, sharesOf } from './shares.ts'
+
+export interface FaultContext extends Places {
+  /** The ids of the nodes on which the affected work ran. */
+  readonly nodes: readonly string[]
+  /** Whether the subject is a server that is also the nodes' database. */
+  readonly isOwnDatabase: boolean
+  readonly similarTopic: string | undefined
+  /** Whether the traffic of the same subject has multiplied too. */
+  readonly hasSurged: boolean
+}
+
+interface Links {
+  readonly causes: readonly Fault[]
+  readonly effects: readonly Fault[]
+}
+
+/** What cannot delay an operation by this much does not explain why work is stuck or lost. */
+const STUCK_DELAY_MS = 1_000
+/** A stop is noticed only after several intervals without work. */
+const STOPPED_DELAY_MS = 10_000
+
+export function statedFaults(
+  degradation: Degradation,
+  context: FaultContext,
+): Pick<Finding, 'causes' | 'delayMs' | 'effects' | 'explainsMs' | 'parts'> {
+  const { kind } = degradation.series
+  const delayMs = delayMsOf(degradation)
+  const explains = delayMs !== undefined && { explainsMs: DELAYS_PER_OPERATION * delayMs }
+  if (kind === 'database' || kind === 'resource') {
+    const { nodes } = context
+    const stalls = nodes.map((id) => ({ effect: faults.loopStalled(id), share: 1 / nodes.length }))
+    const links = (kind === 'database' ? ofDatabase : ofResource)(degradation, context)
+    return { ...links, ...explains, delayMs, parts: delayMs === undefined ? [] : stalls }
+  }
+  const shares = sharesOf(degradation, context)
+  const hasChild = shareOfChild(shares) >= 0.5
+  const links = [
+    asWork(degradation, context),
+    toRules(degradation, context, hasChild),
+    atDoor(degradation),
+    withoutAccount(degradation),
+  ]
+  return {
+    causes: links.flatMap(({ causes }) => causes),
+    effects: links.flatMap(({ effects }) => effects),
+    parts: [...shares, ...(hasChild ? [] : besideOtherWork(degradation, context))],
+    delayMs: neededDelayMs(degradation),
+    ...(kind === 'storage' && explains),
+  }
+}
+
+/** Returns how much a fault of a node must delay each operation to explain the degradation. */
+function neededDelayMs(degradation: Degradation): number {
+  const effect = effectOf(degradation)
+  if (effect === 'stopped') return STOPPED_DELAY_MS
+  // A wait in a queue grows without bound once its consumers fall behind, however slightly.
+  if (degradation.symptom === 'wait') return 0
+  return delayMsOf(degradation) ?? STUCK_DELAY_MS
+}
+
+function when(condition: boolean, ...links: Fault[]): Fault[] {
+  return condition ? links : []
+}
+
+function asWork(degradation: Degradation, context: FaultContext): Links {
+  const { clusterId, isOwnDatabase, nodes, similarTopic } = context
+  const { series, symptom } = degradation
+  const effect = effectOf(degradation)
+  const work = endedWorkOf(degradation)
+  const isDelayed = effect === 'slow' || effect === 'waiting'
+  const isLost = effect === 'losing' && symptom !== 'unheard' && symptom !== 'no_subscriber'
+  const unheard = (name: string) => faults.unheard({ kind: 'publication', name })
+  const isStorage = series.kind === 'storage'
+  return {
+    causes: [
+      ...when(isDelayed || symptom === 'abandoned', faults.delayed(work)),
+      ...when(
+        effect === 'failing' || (isLost && !isRouteRefusal(degradation)),
+        faults.failing(work),
+      ),
+      ...when(effect === 'failing' && hasTimedOut(degradation), faults.timingOut(work)),
+      ...when(effect === 'larger', faults.larger(work)),
+      ...when(effect === 'stopped' || effect === 'surged', faults.traffic(symptom, work)),
+      ...when(symptom === 'loads', faults.missed(work)),
+      ...outputOf(degradation),
+      ...(similarTopic === undefined ? [] : [unheard(similarTopic)]),
+      ...when(effect === 'losing' && !isLost, unheard(series.name)),
+      ...when(isStorage && (isDelayed || effect === 'failing'), ...nodes.map(faults.storageSlow)),
+    ],
+    effects: [
+      ...when(effect === 'stopped' && series.kind === 'publication', unheard(series.name)),
+      ...when(isStorage, faults.databaseStrained(clusterId)),
+      ...when(isOwnDatabase, faults.statementsDegraded(clusterId)),
+      ...when(series.kind === 'lock' && effect !== 'surged', faults.lockKept(series.name)),
+    ],
+  }
+}
+
+/**
+ * Nodes of release 0.5.0 send no children, and hand over no ledger. The label `caller` is then all
+ * that links a child to the work that waits for it.
+ */
+function withoutAccount(degradation: Degradation): Links {
+  const { books, isNested, series } = degradation
+  const effect = effectOf(degradation)
+  if (effect !== 'slow' && effect !== 'waiting' && effect !== 'failing')
+    return { causes: [], effects: [] }
+  const state = effect === 'failing' ? effect : 'slow'
+  const isAwaited = !['handle', 'deliver', 'hold'].includes(series.operation ?? '')
+  const callers = isAwaited ? affectedValues(degradation, 'caller') : []
+  const hasPast = books?.before.lines.some(({ line }) => !line.isChild)
+  const hasAccount = hasPast && books?.now.lines.some(({ line }) => line.isChild)
+  return {
+    causes: callers.map((caller) => faults.nested(state, { caller })),
+    effects: when(!hasAccount && isNested !== false, faults.nested(state, series)),
+  }
+}
+
+/** Says whether the work starts much less or much more other work than it used to. */
+function outputOf(degradation: Degradation): Fault[] {
+  const { books, symptom } = degradation
+  const work = endedWorkOf(degradation)
+  if (books === undefined || !hasChildren(work.operation)) return []
+  const done = changeOf(books, (sheet) => {
+    const { count, failures } = sheet.own(work.operation)
+    return per(count - failures, sheet.seconds)
+  })
+  const rate = rateOf(books, work.operation)
+  const [largest] = symptom === 'time' ? (accountOfTime(books, work.operation)?.terms ?? []) : []
+  const repeats = largest?.is === 'child' && largest.grewBy === 'count'
+  return [
+    ...when(repeats, faults.repeated(work)),
+    ...when(symptom === 'stopped' || done.now < done.before / 2, faults.output('stopped', work)),
+    ...when(
+      symptom === 'surged' || rate.now > 2 * rate.before || repeats,
+      faults.output('surged', work),
+    ),
+  ]
+}
+
+/** Lets slow-nodes.ts group the work that has become slower by itself on the same nodes. */
+function besideOtherWork(degradation: Degradation, { nodes }: FaultContext) {
+  const { isNested, scope, series } = degradation
+  const isOwn =
+    !isNested && series.operation !== 'hold' && !['dependency', 'run'].includes(series.kind)
+  const isOfNodes = scope === undefined || ['node', 'release', 'version'].includes(scope.label)
+  const fits = effectOf(degradation) === 'slow' && isOwn && isOfNodes
+  return fits ? [{ of: 'nodes', effect: faults.nodesSlow(nodes), share: 1 }] : []
+}
+
+/**
+ * A consumer that ends while it handles a message leaves that message unanswered and breaks its
+ * connection, so these are one event. So are a refusal of some work and its count at the door.
+ */
+function atDoor(degradation: Degradation): Links {
+  const { isConsumerSilent, series, symptom } = degradation
+  const isConnection = series.kind === 'connection'
+  const programs = isConnection ? [series.name] : affectedValues(degradation, 'program')
+  const isConsumerLost = series.operation === 'handle' && isConsumerSilent === true
+  const isUnsteady = isConnection && (symptom === 'failures' || symptom === 'surged')
+  const isAdmission = series.kind === 'admission'
+  return {
+    causes: [
+      ...when(isConsumerLost, ...programs.map(faults.consumerLost)),
+      ...when(isAdmission, ...programs.map(faults.turnedAway)),
+      ...when(!isAdmission && symptom === 'refused', ...programs.map(faults.workRefused)),
+      ...when(isUnsteady, faults.connectionsUnsteady(series.name)),
+    ],
+    effects: [
+      ...when(isUnsteady, faults.consumerLost(series.name), faults.turnedAway(series.name)),
+      ...when(
+        isAdmission,
+        ...programs.map(faults.limitOfProgram),
+        ...programs.map(faults.workRefused),
+      ),
+    ],
+  }
+}
+
+/**
+ * A rule and a detector often see the same trouble of one function or queue. The rule stands for
+ * both, unless the detector has *traced* it to a change, a scope or a child.
+ */
+function toRules(degradation: Degradation, context: FaultContext, hasChild: boolean): Links {
+  const { change, reason, scope, series, symptom } = degradation
+  const { clusterId, hasSurged, nodes } = context
+  const { kind, name } = series
+  const effect = effectOf(degradation)
+  const isScoped = scope !== undefined && scope.label !== 'node'
+  const isTraced = hasChild || hasSurged || change !== undefined || isScoped
+  const state = effect === 'failing' ? 'failing' : 'slow'
+  const isTrouble = effect !== 'surged' && effect !== 'larger' && effect !== 'other'
+  if (symptom === 'loads')
+    return {
+      causes: nodes.map(faults.cacheMissing),
+      effects: when(reason === 'evicted', ...nodes.map(faults.cacheEvicting)),
+    }
+  if (kind === 'call') {
+    // Calls that time out only for some callers have a deadline that is too short.
+    const isDeadline = symptom === 'abandoned' && scope !== undefined
+    return {
+      causes: [
+        faults.callsDegraded(name),
+        ...when(isDeadline, faults.deadlineTooShort(name)),
+        ...when(isTraced && isTrouble, faults.callsTraced(state, name)),
+      ],
+      effects: when(!isDeadline && isTrouble, faults.callsFailing(name)),
+    }
+  }
+  return toRulesOfQueue(degradation, clusterId, { hasChild, isTraced })
+}
+
+function toRulesOfQueue(
+  degradation: Degradation,
+  clusterId: string,
+  { hasChild, isTraced }: { readonly hasChild: boolean; readonly isTraced: boolean },
+): Links {
+  const { series, symptom } = degradation
+  const { kind } = series
+  const effect = effectOf(degradation)
+  const state = effect === 'failing' ? 'failing' : 'slow'
+  const queue = queueOf(degradation)
+  if (queue === undefined) return { causes: [], effects: [] }
+  const isInHandler = kind !== 'run' && series.operation === 'handle' && isOwnFault(effect)
+  const isPiling = effect === 'waiting' || effect === 'surged' || degradation.flood !== undefined
+  const isBacklog = effect === 'waiting' || effect === 'stopped' || symptom === 'refused'
+  const isOfWorkers = kind === 'run' ? degradation.ignoredSignal === undefined : !isInHandler
+  const isOfQueue = kind === 'message' && (series.operation === 'handle' || isBacklog)
+  return {
+    causes: [
+      ...when(isInHandler || isPiling, faults.consumersDegraded(clusterId, queue)),
+      ...when((isInHandler || hasChild) && isTraced, faults.handlerTraced(state, clusterId, queue)),
+      ...when(isInHandler || symptom === 'age', faults.awaited(jobWaitReason(queue))),
+    ],
+    effects: [
+      ...when(
+        isOfQueue || (kind !== 'message' && isOfWorkers),
+        faults.consumersFailing(clusterId, queue),
+      ),
+      ...when(kind === 'message' && isBacklog, faults.backlog(clusterId, queue)),
+      ...when(kind === 'message', faults.queueDivided(clusterId, queue)),
+    ],
+  }
+}
+
+function isOwnFault(effect: string): boolean {
+  return effect === 'slow' || effect === 'failing'
+}
+
+function queueOf({ series: { kind, name } }: Degradation): string | undefined {
+  if (kind === 'step') return queueOfStep(name)
+  if (kind === 'run') return workflowQueue(name)
+  return kind === 'message' ? name : undefined
+}
+
+/** An old transaction keeps dead rows, and these slow the statements behind all stored work. */
+function ofDatabase({ series }: Degradation, { clusterId, nodes }: FaultContext): Links {
+  const [held, strained, slow, refusing] = [
+    faults.vacuumHeld(clusterId),
+    faults.databaseStrained(clusterId),
+    faults.databaseSlow(clusterId),
+    faults.databaseRefusing(clusterId),
+  ]
+  const failing = nodes.map(faults.storageFailing)
+  switch (series.operation) {
+    case 'transactions':
+      return { causes: [held], effects: [] }
+    case 'dead_rows':
+      return { causes: [strained], effects: [held] }
+    case 'lock_waits':
+      return { causes: [strained, slow], effects: [faults.databaseUnusable(clusterId)] }
+    case 'contention':
+    case 'scanned_rows':
+      // It is unknown whose statements these are, so doctor/leads.ts only mentions them.
+      return { causes: [], effects: [] }
+    case 'connections':
+      return { causes: [strained, refusing], effects: [] }
+    default:
+      return { causes: [slow, ...nodes.map(faults.storageSlow)], effects: [...failing, strained] }
+  }
+}
+
+function ofResource(degradation: Degradation, { nodes }: FaultContext): Links {
+  const { series, symptom } = degradation
+  const blocking = affectedValues(degradation, 'release').map(faults.releaseBlocking)
+  if (symptom === 'time')
+    return {
+      causes: [...nodes.map(faults.loopStalled), ...blocking],
+      effects: nodes.map(faults.memoryShort),
+    }
+  if (symptom !== 'memory')
+    return { causes: [], effects: nodes.map((id) => faults.resourceShort(id, series.name)) }
+  const leaks = nodes.map(faults.memoryLeaking)
+  // The heap is a part of the resident memory.
+  return { causes: leaks, effects: when(series.name !== 'heap', ...leaks) }
+}

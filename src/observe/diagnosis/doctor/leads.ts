@@ -1,0 +1,31 @@
+/**
+ * Finds a lead for a problem in the application's own code or queries. Its statements are not
+ * stored, but they often run in the nodes' database, which says what has changed there. Nothing
+ * links the two but the time, so a lead is stated beside the problem, and never as its cause.
+ */
+import type { Finding } from '../../../core/telemetry/index.ts'
+
+const LEADS: ReadonlySet<string | undefined> = new Set(['contention', 'scanned_rows'])
+const CODES: ReadonlySet<string> = new Set([
+  'function_failing',
+  'function_timed_out',
+  'work_failing',
+  'work_slower',
+  'work_stuck',
+])
+const KINDS: ReadonlySet<string | undefined> = new Set(['call', 'message', 'route', 'step'])
+/** Slow statements can take this long to use up a pool, and only then does other work suffer. */
+const TOGETHER_SECONDS = 60
+
+export function leadsAmong(findings: Iterable<Finding>): Finding[] {
+  return [...findings].filter(({ work }) => LEADS.has(work?.operation))
+}
+
+export function leadText(finding: Finding, leads: readonly Finding[]): string | undefined {
+  const { afterChange, code, effects = [], profile, since = 0, work } = finding
+  const mayQuery = KINDS.has(work?.kind) || effects.some(({ fault }) => fault === 'statements')
+  if (!CODES.has(code) || !mayQuery || profile !== undefined) return undefined
+  if (afterChange !== undefined && code === 'work_failing') return undefined
+  const lead = leads.find((one) => Math.abs((one.since ?? 0) - since) <= TOGETHER_SECONDS)
+  return lead && `Since about the same time, ${lead.summary}`
+}

@@ -1,0 +1,213 @@
+/**
+ * Merges the findings of many nodes, and groups them under their root causes. Each root cause
+ * becomes one problem.
+ */
+
+import {
+  causesAmong,
+  type Fault,
+  type Finding,
+  faultText,
+  findingKey,
+  inOrder,
+  type ListedFinding,
+  latestAcknowledgement,
+  rootOf,
+  type Severity,
+} from '../../../core/telemetry/index.ts'
+import { isDegradation, isFigure, SEVERITIES } from '../../../core/wire/index.ts'
+import { quietPrograms } from '../detectors/quiet-programs.ts'
+import { slowNodes } from '../detectors/slow-nodes.ts'
+import { leadsAmong, leadText } from './leads.ts'
+
+/**
+ * Maximum number of evidence lines per finding. The first few make the point, and hundreds would
+ * bury it.
+ */
+export const EVIDENCE_MAX = 12
+/**
+ * Maximum number of consequences listed with their summary. For the rest, only the code and subject
+ * are listed.
+ */
+const CONSEQUENCES_MAX = 12
+/** Maximum number of timestamps kept for a fault that several nodes saw. */
+const TIMES_MAX = 100
+
+export const ALSO_AFFECTS = 'This also affects'
+
+/** A root cause, which no other finding explains, together with its consequences. */
+export interface RootCause {
+  /**
+   * The finding is as severe as its worst consequence. A threshold alert counts only if it is about
+   * the same function as the finding.
+   */
+  readonly finding: Finding
+  /** The findings that it causes, most severe first. */
+  readonly consequences: readonly Finding[]
+}
+
+/** Returns a root cause as the doctor prints it. */
+export function listed({ consequences, finding }: RootCause): ListedFinding {
+  return plain({ ...finding, evidence: [...finding.evidence, ...consequenceLines(consequences)] })
+}
+
+/**
+ * Returns the root causes, most severe first. Reports of the same fault from several
+ * nodes are merged, together with their evidence.
+ */
+export function rootCauses(findings: readonly Finding[]): RootCause[] {
+  const merged = new Map<string, Finding>()
+  for (const finding of [...findings, ...slowNodes(findings)]) {
+    const key = findingKey(finding)
+    const known = merged.get(key)
+    merged.set(key, known === undefined ? finding : joined(known, finding))
+  }
+  const leads = leadsAmong(merged.values())
+  const explained = causesAmong(merged)
+  const quiet = quietPrograms([...merged].flatMap(([key, one]) => (explained.has(key) ? [] : one)))
+  for (const finding of quiet) merged.set(findingKey(finding), finding)
+  const causeOf = quiet.length === 0 ? explained : causesAmong(merged)
+  const consequences = new Map<string, Finding[]>()
+  for (const [key, finding] of merged) {
+    const root = rootOf(key, causeOf)
+    if (root === key) continue
+    const known = consequences.get(root)
+    if (known === undefined) consequences.set(root, [finding])
+    else known.push(finding)
+  }
+  return [...merged]
+    .filter(([key]) => !causeOf.has(key))
+    .map(([key, finding]): RootCause => {
+      const sorted = (consequences.get(key) ?? []).sort(inOrder)
+      const severity = sorted
+        .filter((one) => !isFigure(one) || isAboutSameFunction(one, finding))
+        .reduce((worst, one) => worse(worst, one.severity), finding.severity)
+      const { detail, summary: symptom, unexplained } = finding
+      const [lead, harm] = [leadText(finding, leads), harmText(finding, sorted)]
+      const summary = [symptom, detail, lead, harm, !lead && !harm && unexplained]
+        .filter(Boolean)
+        .join(' ')
+      return { finding: withHarm({ ...finding, severity, summary }, sorted), consequences: sorted }
+    })
+    .filter(isListed)
+    .sort((a, b) => inOrder({ ...a.finding, ...a }, { ...b.finding, ...b }))
+}
+
+function isListed({ consequences, finding }: RootCause): boolean {
+  if (finding.isCompletion) return consequences.some(({ code }) => code !== finding.code)
+  return finding.minor !== true || consequences.some((one) => !(one.minor && isDegradation(one)))
+}
+
+/** A caller loses the same time as its child, so the largest harm counts, and not the sum. */
+function withHarm(finding: Finding, consequences: readonly Finding[]): Finding {
+  const harms = [finding, ...consequences].flatMap(({ work }) => work?.harm ?? [])
+  if (finding.work === undefined || harms.length === 0) return finding
+  return { ...finding, work: { ...finding.work, harm: Math.max(...harms) } }
+}
+
+/** A measurement that is harmless by itself is stated together with the worst harm that it does. */
+function harmText(finding: Finding, consequences: readonly Finding[]): string | undefined {
+  if (finding.work === undefined || !isDegradation(finding) || finding.severity !== 'info')
+    return undefined
+  const harmful = consequences.filter(({ severity }) => severity !== 'info')
+  const other = harmful.find((one) => !isFigure(one) && one.subject !== finding.subject)
+  const withheld = finding.code === 'work_surged' ? finding.afterChange : undefined
+  if (other === undefined) return harmful.length > 0 ? withheld : undefined
+  const change = other.afterChange === undefined ? withheld : undefined
+  return [change, `${ALSO_AFFECTS}: ${other.summary}`].filter(Boolean).join(' ')
+}
+
+function isAboutSameFunction(one: Finding, other: Finding): boolean {
+  return one.subjects.some(
+    ({ id, kind }) =>
+      kind === 'function' && other.subjects.some((its) => its.kind === kind && its.id === id),
+  )
+}
+
+/** Formats consequences as evidence lines for their cause. */
+function consequenceLines(consequences: readonly Finding[]): string[] {
+  const lines = consequences
+    .slice(0, CONSEQUENCES_MAX)
+    .map(({ summary }) => `${ALSO_AFFECTS}: ${summary}`)
+  const others = consequences
+    .slice(CONSEQUENCES_MAX)
+    .map(({ code, subject }) => `${code} (${subject})`)
+  return others.length === 0
+    ? lines
+    : [...lines, `${ALSO_AFFECTS} ${others.length} more: ${others.join(', ')}`]
+}
+
+/**
+ * Merges two reports of one finding. The wording of the more severe report is kept, because the
+ * other node may have seen less.
+ */
+function joined(one: Finding, other: Finding): Finding {
+  const isFirst = worse(one.severity, other.severity) === one.severity
+  const [a, b] = isFirst ? [one, other] : [other, one]
+  const { acknowledged: _, acted, minor, ...said } = a
+  const acknowledged = latestAcknowledgement(a.acknowledged, b.acknowledged, 0)
+  return {
+    ...(b.detail !== undefined && { detail: b.detail }),
+    ...said,
+    evidence: [...new Set([...a.evidence, ...b.evidence])].slice(0, EVIDENCE_MAX),
+    causes: allFaults(a.causes, b.causes),
+    effects: allFaults(a.effects, b.effects),
+    seenAt: union(a.seenAt, b.seenAt).slice(-TIMES_MAX),
+    alerts: union(a.alerts, b.alerts),
+    ...(acknowledged && { acknowledged }),
+    ...(b.withdrawnAt !== undefined && {
+      withdrawnAt: Math.max(a.withdrawnAt ?? 0, b.withdrawnAt),
+    }),
+    // The fault is ongoing if any node reports it as ongoing.
+    ...(acted && b.acted && { acted: [...acted, ...b.acted].slice(-TIMES_MAX) }),
+    ...(minor && b.minor && { minor }),
+    ...earliest(a.since, b.since),
+  }
+}
+
+function worse(a: Severity, b: Severity): Severity {
+  return SEVERITIES.indexOf(a) <= SEVERITIES.indexOf(b) ? a : b
+}
+
+function union<T>(a: readonly T[] = [], b: readonly T[] = []): readonly T[] {
+  return b.length === 0 ? a : [...new Set([...a, ...b])]
+}
+
+function allFaults(a: readonly Fault[] = [], b: readonly Fault[] = []): readonly Fault[] {
+  return b.length === 0
+    ? a
+    : [...new Map([...a, ...b].map((one) => [faultText(one), one])).values()]
+}
+
+function earliest(a: number | undefined, b: number | undefined): { readonly since?: number } {
+  if (a === undefined && b === undefined) return {}
+  return { since: Math.min(a ?? Number.POSITIVE_INFINITY, b ?? Number.POSITIVE_INFINITY) }
+}
+
+function plain({
+  code,
+  command,
+  evidence,
+  machine,
+  node,
+  place,
+  remedy,
+  severity,
+  subject,
+  subjects,
+  summary,
+}: Finding): ListedFinding {
+  return {
+    severity,
+    code,
+    node,
+    subject,
+    place,
+    summary,
+    subjects,
+    evidence,
+    remedy,
+    command,
+    ...(machine !== undefined && { machine }),
+  }
+}

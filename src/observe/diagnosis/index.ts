@@ -1,0 +1,36 @@
+/**
+ * The diagnosis module says what is wrong and why. Rules and detectors make findings from facts and
+ * measurements, the findings become the list of problems, and alerts follow that list.
+ *
+ * Start reading at doctor/diagnose.ts, detectors/work-judge.ts and problems/problem-book.ts.
+ */
+
+export { childEntries, type Entry, NOTHING } from './accounts/entries.ts'
+export type { SavedLedger } from './accounts/ledger.ts'
+export { Alerts } from './alerts/alerts.ts'
+export type { AlertSubscriber } from './alerts/feed.ts'
+export type { Incident } from './alerts/incidents.ts'
+export { Notifier } from './alerts/notifier.ts'
+export { ThresholdWatch } from './alerts/threshold-watch.ts'
+/** @internal Tests of other modules use this. */
+export { upperMedian } from './alerts/throughput-baseline.ts'
+export { compareCases, withoutPayloads } from './cases/compare-cases.ts'
+export { createAlertBackends } from './channels/index.ts'
+export { findingsOfCrash, type ProcessCrash } from './detectors/crash-finding.ts'
+export type { Degradation } from './detectors/degradation.ts'
+export { findingsAbout } from './detectors/degradation-findings.ts'
+export { LimitDetector } from './detectors/limits.ts'
+export type { SavedWatch } from './detectors/series-watch.ts'
+export { findingOfShortage } from './detectors/shortage-finding.ts'
+export { seriesKey, WorkJudge } from './detectors/work-judge.ts'
+export { /** @internal */ diagnose, findingsOf, nodesToAsk } from './doctor/diagnose.ts'
+export { Investigator } from './investigation/investigator.ts'
+export type { InvestigationSources, QueuedJob } from './investigation/sources.ts'
+export { type ComparedFindings, comparedFindings } from './problems/known-findings.ts'
+/** @internal Tests of other modules use this. */
+export { PROBLEMS_KEPT_SECONDS, ProblemBook } from './problems/problem-book.ts'
+export { findingId } from './problems/problem-id.ts'
+export { type SilencedThing, silenceOf } from './problems/silenced.ts'
+export { isStartOf, latestStart, type RolloutHistory, type TimedRow } from './releases/rollout.ts'
+export { judgeRelease } from './releases/verdict.ts'
+export { canBeMissed, lossOf } from './rules/lost-nodes.ts'

@@ -1,0 +1,86 @@
+/** Lists what has not changed enough to matter. */
+import type { RuledOut } from '../../../core/wire/index.ts'
+import { accountOfRunning } from '../accounts/children.ts'
+import type { Line } from '../accounts/entries.ts'
+import { stagesOf } from '../accounts/load.ts'
+import { linesIn, per } from '../accounts/sheet.ts'
+import { type Change, changeOf, growthOf, hasChildren } from '../accounts/time.ts'
+import { type Comparison, type Link, shownWork, workOf } from './comparison.ts'
+import { amountOf } from './effects.ts'
+import type { ProcessUse } from './rest.ts'
+
+export type Innocent = Omit<RuledOut, 'summary'>
+
+/** A term with less than this part of an effect is ruled out. */
+const SHARE_MAX = 0.1
+const CHILDREN_MAX = 6
+
+export function innocentChildren(comparison: Comparison, chain: readonly Link[]): Innocent[] {
+  const isInChain = ({ work: child }: Innocent) =>
+    chain.some(({ terms, work }) =>
+      [work, ...terms.flatMap((term) => (term.is_cause && term.work) || [])].some(
+        (one) => one.name === child?.name && one.operation === child.operation,
+      ),
+    )
+  const all = chain.flatMap((link) => childrenOf(comparison, link)).filter((one) => !isInChain(one))
+  const distinct = new Map(all.map((one) => [JSON.stringify(one.work), one]))
+  return [...distinct.values()].slice(0, CHILDREN_MAX)
+}
+
+/** Returns the subject's own measures that are as before. */
+export function steadyMeasures(comparison: Comparison, effect: Link): Innocent[] {
+  const { kind, name } = workOf(effect.work)
+  const { arrival, service } = stagesOf(kind, effect.work.operation || undefined)
+  return (['rate', 'failures', 'time'] as const).flatMap((measure) => {
+    const operation = measure === 'rate' ? arrival : service
+    const work = { kind, name, operation: operation === 'open' ? undefined : operation }
+    const { before, now } = comparison.booksOf(work)
+    const isKnown = before.own(work.operation).count > 0 && now.own(work.operation).count > 0
+    const amount = amountOf(comparison, { work, measure })
+    if (!isKnown || !isSteady(amount) || measure === effect.measure) return []
+    return [{ what: measure, work: shownWork(work), measure, amount }]
+  })
+}
+
+export function innocentProcess({ amount, terms, work }: Link, use: ProcessUse): Innocent[] {
+  const waits = terms.reduce((sum, { count }) => sum + (count?.now ?? 0), 1)
+  const most = SHARE_MAX * growthOf(amount)
+  const isLoopFree = waits * growthOf(use.loopDelayMs) < most
+  // Other work may have ceased, so only all processor time bounds what this work has added.
+  const isIdle = use.processorMs.now < most && work.kind !== 'dependency'
+  return [
+    ...(isLoopFree ? [{ what: 'event_loop', amount: use.loopDelayMs } as const] : []),
+    ...(isIdle ? [{ what: 'processor', amount: use.processorMs } as const] : []),
+  ].map((one) => ({ ...one, measure: 'time' }))
+}
+
+/** A child that has multiplied is a clue, even if it has little of the effect. */
+function isSteady({ before, now }: Change): boolean {
+  return now <= 1.25 * before
+}
+
+function childrenOf(comparison: Comparison, link: Link): Innocent[] {
+  const { measure, terms } = link
+  if (measure === 'time')
+    return terms.flatMap(({ amount, count, share, work }) =>
+      work !== undefined && count?.now !== 0 && share < SHARE_MAX && isSteady(amount)
+        ? { what: 'child', work, measure, amount }
+        : [],
+    )
+  const work = workOf(link.work)
+  if (measure !== 'failures' || !hasChildren(work.operation)) return []
+  const books = comparison.booksOf(work)
+  // Work can fail by giving up on a child that has not failed yet.
+  const { terms: running } = accountOfRunning(books, work.operation)
+  const isHanging = ({ name }: Line) =>
+    running.some(({ amount, line }) => line.name === name && amount.now > 2 * amount.before)
+  return linesIn(books, ({ isChild, operation }) => isChild === true && operation !== 'open')
+    .filter((line) => books.now.sumsOf(line).count > 0 && !isHanging(line))
+    .map((line) => {
+      const amount = changeOf(books, (sheet) =>
+        per(sheet.sumsOf(line).failures, sheet.sumsOf(line).count),
+      )
+      return { what: 'child', work: shownWork(line), measure, amount } as const
+    })
+    .filter(({ amount }) => amount.now <= amount.before)
+}

@@ -1,0 +1,529 @@
+/**
+ * Tracks the problems of a fabric. Each fault is listed once, from when it is first seen until it
+ * ends, and ended problems are kept for 30 days.
+ *
+ *     const book = new ProblemBook(env)
+ *     book.update(findings)      // every few seconds, with all current findings
+ *     book.present()               // most severe first, each cause with its consequences
+ *
+ * A problem that ends and recurs within a few minutes counts as the same problem. A problem that
+ * turns out to be caused by another is no longer listed, and its id then resolves to its cause.
+ */
+import { type Cancel, copiedText, type Env } from '../../../core/base/index.ts'
+import {
+  type AcknowledgementTerms,
+  commands,
+  type Finding,
+  isSaid,
+  latestAcknowledgement,
+  latestTime,
+  timeAfter,
+  vagueness,
+  verdictOf,
+  WORK_INTERVAL_SECONDS,
+} from '../../../core/telemetry/index.ts'
+import type { FabricHealth, Problem, Silence } from '../../../core/wire/index.ts'
+import { isDegradation, isFigure, rankOf, SEVERITIES } from '../../../core/wire/index.ts'
+import { type RootCause, rootCauses } from '../doctor/root-causes.ts'
+import { crowded } from './crowds.ts'
+import { EndedCauses } from './ended-causes.ts'
+import { findingId, problemId, readProblemId } from './problem-id.ts'
+
+export type ProblemHealth = Pick<
+  FabricHealth,
+  'status' | 'since' | 'known_since' | 'critical' | 'warnings' | 'last_problem'
+>
+
+interface Entry {
+  problem: Problem
+  /** The finding id with which the problem's id begins. */
+  readonly idPrefix: string
+  alerts: readonly string[]
+  findingIds: readonly string[]
+  /**
+   * When the problem last became more severe, in Unix seconds. Earlier acknowledgements no longer
+   * count.
+   */
+  worsenedAt: number
+  /**
+   * When an acknowledgement was last withdrawn, in Unix seconds. Other nodes may still report that
+   * acknowledgement.
+   */
+  withdrawnAt: number
+  /** Set if the node stopped while the problem was ongoing, so it may have continued since. */
+  readonly isUnfinished?: boolean
+  /** What was last reported to the observers, and when (in monotonic ms). */
+  reported: { readonly state: string; readonly words: string; readonly atMs: number } | undefined
+}
+
+/** Problems that have ended are kept for as long as the measurements that show them. */
+export const PROBLEMS_KEPT_SECONDS = 30 * 86_400
+/**
+ * A problem that recurs within this time is treated as never having ended. Refused calls count as
+ * current for the same time.
+ */
+const FLICKER_SECONDS = 300
+/**
+ * A problem that disappears for less than this keeps its start time, because two checks may simply
+ * miss it.
+ */
+const PAUSE_SECONDS = 15
+const PRESENT_MAX = 500
+const PAST_MAX = 1_000
+const CONSEQUENCES_MAX = 50
+const NODES_MAX = 100
+const TEXT_MAX = 2_000
+/** Two nodes are assumed to notice the same fault within this time of each other. */
+const NOTICED_SECONDS = 600
+/**
+ * Minimum interval between reports when only the wording has changed. The texts contain elapsed
+ * times, so they change constantly.
+ */
+const REPORTED_AGAIN_MS = 30_000
+/**
+ * Failures within this time after a cause has ended are still attributed to it: calls were in
+ * flight, and checks run only every few seconds.
+ */
+const AFTERMATH_SECONDS = 10
+
+export class ProblemBook {
+  readonly #clock: Env['clock']
+  readonly #silenceOf: (problem: Problem) => Silence | undefined
+  /** The current problems by finding id, most severe first. */
+  #present = new Map<string, Entry>()
+  /** Former problems that another finding now explains, each with the id of that finding. */
+  #explained = new Map<string, { readonly entry: Entry; readonly cause: string }>()
+  /** Maps each listed finding to its problem, which may be a group covering several nodes. */
+  #listed = new Map<string, Entry>()
+  /** When each finding was last explained by another, in Unix seconds, by finding id. */
+  readonly #explainedAt = new Map<string, number>()
+  readonly #endedCauses = new EndedCauses()
+  /** When each node was last unreachable, in Unix seconds. */
+  readonly #unreachableAt = new Map<string, number>()
+  /** The ended problems, in the order in which they ended. */
+  #past: Entry[] = []
+  readonly #observers = new Set<(problem: Problem) => void>()
+  #knownSince: number
+  #status: FabricHealth['status'] = 'healthy'
+  #statusSince: number
+
+  /**
+   * @param silenceOf Returns the silence for planned work that covers a problem, if there is one.
+   */
+  constructor(
+    { clock }: Pick<Env, 'clock'>,
+    silenceOf: (problem: Problem) => Silence | undefined = () => undefined,
+  ) {
+    this.#clock = clock
+    this.#silenceOf = silenceOf
+    this.#knownSince = clock.wall()
+    this.#statusSince = this.#knownSince
+  }
+
+  /** Updates the problems from the complete set of current findings of all nodes. */
+  update(findings: readonly Finding[]): void {
+    const now = this.#clock.wall()
+    const seen = new Map<string, Entry>()
+    /** Maps each finding to the finding that now explains or includes it. */
+    const causes = new Map<string, string>()
+    for (const { members, ...root } of this.#rootCauses(findings)) {
+      const idPrefix = findingId(root.finding)
+      const entry =
+        this.#present.get(idPrefix) ??
+        this.#explained.get(idPrefix)?.entry ??
+        this.#reopened(idPrefix, now, root.finding.since)
+      seen.set(idPrefix, entryOf(root, members, entry, now))
+      for (const other of [...members, ...root.consequences]) causes.set(findingId(other), idPrefix)
+    }
+    const gone = [...this.#present].filter(([idPrefix]) => !seen.has(idPrefix))
+    const explained = [...this.#explained].map(
+      ([idPrefix, { entry }]) => [idPrefix, entry] as const,
+    )
+    this.#explained = new Map(
+      [...gone, ...explained].flatMap(([idPrefix, entry]) => {
+        const cause = causes.get(idPrefix)
+        return cause === undefined || seen.has(idPrefix)
+          ? []
+          : [[idPrefix, { entry, cause }] as const]
+      }),
+    )
+    this.#past.push(...gone.filter(([idPrefix]) => !causes.has(idPrefix)).map(([, entry]) => entry))
+    this.#present = seen
+    this.#listed = new Map(
+      [...seen.values()].flatMap((entry) =>
+        entry.findingIds.map((idPrefix) => [idPrefix, entry] as const),
+      ),
+    )
+    this.#past = this.#past
+      .filter(({ problem }) => now - (problem.until ?? now) <= PROBLEMS_KEPT_SECONDS)
+      .slice(-PAST_MAX)
+    const is = verdictOf([...this.#present.values()].map(({ problem }) => problem))
+    if (is !== this.#status) this.#statusSince = now
+    this.#status = is
+    for (const [, entry] of gone) this.#end(entry, now)
+    this.markSilenced()
+  }
+
+  /** Marks the problems that a silence covers. Call it whenever the silences change, too. */
+  markSilenced(): void {
+    for (const entry of this.#present.values()) {
+      const { silenced: _, ...problem } = entry.problem
+      const silenced = this.#silenceOf(problem)
+      entry.problem = silenced === undefined ? problem : { ...problem, silenced }
+      this.#report(entry)
+    }
+  }
+
+  /**
+   * Returns the current problems, in the order of {@link rankOf}. Within a rank, older problems
+   * precede newer ones.
+   */
+  present(): readonly Problem[] {
+    return [...this.#present.values()]
+      .map(({ problem }) => problem)
+      .sort((a, b) => rankOf(a) - rankOf(b) || a.since - b.since || (a.id < b.id ? -1 : 1))
+  }
+
+  /** Returns the ended problems that are still kept, most recently ended first. */
+  past(): readonly Problem[] {
+    return this.#past
+      .map(({ problem }) => problem)
+      .sort((a, b) => (b.until ?? 0) - (a.until ?? 0) || (a.id < b.id ? -1 : 1))
+  }
+
+  find(id: string): Problem | undefined {
+    return this.#entryAt(id)?.problem
+  }
+
+  /**
+   * Acknowledges a problem and returns it, or returns undefined if it is unknown or has ended. The
+   * first acknowledgement stays until a caller supplies a different note or expiry.
+   */
+  acknowledge(id: string, by: string, terms: AcknowledgementTerms = {}): Problem | undefined {
+    const entry = this.#entryAt(id)
+    if (entry === undefined || entry.problem.until !== null) return undefined
+    const { acknowledged: known } = entry.problem
+    if (known === null || !isSaid(known, terms)) {
+      const { note, until } = terms
+      entry.problem = {
+        ...entry.problem,
+        acknowledged: {
+          at: timeAfter(this.#clock.wall(), known?.at ?? 0, entry.withdrawnAt),
+          by: copiedText(by, TEXT_MAX),
+          ...(note !== undefined && { note: copiedText(note, TEXT_MAX) }),
+          ...(until !== undefined && { until }),
+        },
+      }
+      this.#report(entry)
+    }
+    return entry.problem
+  }
+
+  /** Returns the ids of the problems whose acknowledgement has expired. */
+  unattended(): readonly string[] {
+    const now = this.#clock.wall()
+    return [...this.#present.values()].flatMap(({ problem: { acknowledged, id } }) =>
+      (acknowledged?.until ?? Number.POSITIVE_INFINITY) <= now ? [id] : [],
+    )
+  }
+
+  /**
+   * Withdraws an acknowledgement and returns the problem, or returns undefined if it is unknown or
+   * has ended.
+   */
+  withdraw(id: string): Problem | undefined {
+    const entry = this.#entryAt(id)
+    if (entry === undefined || entry.problem.until !== null) return undefined
+    const { acknowledged } = entry.problem
+    if (acknowledged !== null) {
+      const { at, until = Number.POSITIVE_INFINITY } = acknowledged
+      // For an expired acknowledgement, use its expiry time, so that all nodes record the same
+      // time.
+      entry.withdrawnAt = timeAfter(Math.min(this.#clock.wall(), until), at)
+      entry.problem = { ...entry.problem, acknowledged: null }
+      this.#report(entry)
+    }
+    return entry.problem
+  }
+
+  /** Returns the id of the problem that an alert belongs to, or null if there is none. */
+  problemOf(alertId: string): string | null {
+    const entry = [...this.#present.values()].find(({ alerts }) => alerts.includes(alertId))
+    return entry?.problem.id ?? null
+  }
+
+  /** Returns the ids of the alerts about a problem and its consequences. */
+  alertsOf(id: string): readonly string[] {
+    return this.#entryAt(id)?.alerts ?? []
+  }
+
+  /** Returns the {@link findingId} of each finding in a problem. A group of nodes has several. */
+  findingIdsOf(id: string): readonly string[] {
+    return this.#entryAt(id)?.findingIds ?? []
+  }
+
+  /** Returns the finding with the acknowledgement state of its problem. */
+  marked(finding: Finding): Finding {
+    const entry = this.#listed.get(findingId(finding))
+    if (entry === undefined) return finding
+    const { problem, withdrawnAt } = entry
+    const { acknowledged: _, ...marked } = {
+      ...finding,
+      ...(withdrawnAt > 0 && { withdrawnAt }),
+    }
+    return problem.acknowledged === null
+      ? marked
+      : { ...marked, acknowledged: problem.acknowledged }
+  }
+
+  health(): ProblemHealth {
+    const severities = [...this.#present.values()].map(({ problem }) => problem.severity)
+    return {
+      status: this.#status,
+      since: this.#statusSince,
+      known_since: this.#knownSince,
+      critical: severities.filter((severity) => severity === 'critical').length,
+      warnings: severities.filter((severity) => severity === 'warning').length,
+      last_problem:
+        this.#past.findLast(({ problem }) => problem.severity !== 'info')?.problem ?? null,
+    }
+  }
+
+  /** Calls the observer when a problem begins, changes or ends. */
+  observe(observer: (problem: Problem) => void): Cancel {
+    this.#observers.add(observer)
+    return () => this.#observers.delete(observer)
+  }
+
+  /** Restores the problems from before the node restarted. */
+  restore(problems: readonly Problem[]): void {
+    const now = this.#clock.wall()
+    // Problems that were ongoing are restored as ended. The next update reopens those that persist.
+    const entries = problems.map((problem): Entry => {
+      const until = problem.until ?? problem.last_at
+      return {
+        problem: { ...problem, until },
+        idPrefix: idPrefixOf(problem),
+        alerts: [],
+        findingIds: [],
+        worsenedAt: 0,
+        withdrawnAt: 0,
+        isUnfinished: problem.until === null,
+        reported: undefined,
+      }
+    })
+    this.#past = [...entries, ...this.#past]
+      .filter(({ problem }) => now - (problem.until ?? now) <= PROBLEMS_KEPT_SECONDS)
+      .sort((a, b) => (a.problem.until ?? now) - (b.problem.until ?? now))
+      .slice(-PAST_MAX)
+    this.#knownSince = Math.min(this.#knownSince, ...this.#past.map(({ problem }) => problem.since))
+    this.#statusSince = Math.max(
+      this.#knownSince,
+      ...this.#past.map(({ problem }) =>
+        problem.severity === 'info' ? this.#knownSince : (problem.until ?? now),
+      ),
+    )
+  }
+
+  #report(entry: Entry): void {
+    const { problem, reported } = entry
+    const state = stateOf(problem)
+    const words = wordsOf(problem)
+    const atMs = this.#clock.monotonic()
+    if (
+      reported?.state === state &&
+      (reported.words === words || atMs - reported.atMs < REPORTED_AGAIN_MS)
+    )
+      return
+    entry.reported = { state, words, atMs }
+    for (const observer of this.#observers) observer(problem)
+  }
+
+  /**
+   * Reopens and returns the problem for this finding if it ended only recently.
+   * @param since When the fault began, if known. A fault that began after the earlier problem ended
+   *   is a new problem.
+   */
+  #reopened(idPrefix: string, now: number, since = 0): Entry | undefined {
+    const entry = this.#past.findLast((past) => past.idPrefix === idPrefix)
+    const until = entry?.problem.until ?? now
+    if (entry === undefined || now - until > FLICKER_SECONDS || since > until) return undefined
+    this.#past = this.#past.filter((other) => other !== entry)
+    // The problem was absent for a while, so move its start time forward to keep its duration
+    // accurate.
+    if (now - until > PAUSE_SECONDS && entry.isUnfinished !== true)
+      entry.problem = { ...entry.problem, since: Math.min(now, Math.max(until, since || now)) }
+    return entry
+  }
+
+  #end(entry: Entry, until: number): void {
+    entry.problem = { ...entry.problem, until }
+    this.#report(entry)
+  }
+
+  /**
+   * Returns whether a finding is only the aftermath of a cause that has ended.
+   * Metrics cover the last few minutes, so if nothing has failed since the cause ended, the alert
+   * is over too. Likewise, a node that was cut off reports old failures when it returns.
+   */
+  #isAftermath({ consequences, finding }: RootCause): boolean {
+    // A former consequence may turn out to be the cause of a problem that has not ended.
+    if (consequences.some((one) => !isFigure(one) && this.#present.has(findingId(one))))
+      return false
+    // A fault that was a problem before its supposed cause does not end with that cause.
+    const id = findingId(finding)
+    if (!isFigure(finding) && (this.#present.has(id) || this.#explained.has(id))) return false
+    const causedAt = this.#explainedAt.get(id) ?? Number.NEGATIVE_INFINITY
+    // A state such as a full pool needs a moment to recover, and a reading lasts for its interval.
+    const readSeconds = finding.code === 'limit_near' ? WORK_INTERVAL_SECONDS : 0
+    if (vagueness(finding) === 0)
+      return this.#clock.wall() <= causedAt + AFTERMATH_SECONDS + readSeconds
+    const explainedAt = Math.max(causedAt, this.#unreachableAt.get(finding.node) ?? 0)
+    const { seenAt = [] } = finding
+    const lastAt = seenAt.length === 0 ? this.#clock.wall() : Math.max(...seenAt)
+    // A degradation is dated by the end of the interval in which it was measured.
+    return (
+      lastAt <=
+      explainedAt + AFTERMATH_SECONDS + (isDegradation(finding) ? WORK_INTERVAL_SECONDS : 0)
+    )
+  }
+
+  #rootCauses(findings: readonly Finding[]): ReturnType<typeof crowded> {
+    const now = this.#clock.wall()
+    const found = crowded(rootCauses(findings))
+    for (const { consequences } of found)
+      for (const one of consequences) this.#explainedAt.set(findingId(one), now)
+    for (const { at, finding } of this.#endedCauses.update(findings, now)) {
+      const id = findingId(finding)
+      this.#explainedAt.set(id, Math.max(at, this.#explainedAt.get(id) ?? 0))
+    }
+    for (const { refutedBy = [] } of findings)
+      for (const id of refutedBy) this.#unreachableAt.set(id, now)
+    for (const known of [this.#explainedAt, this.#unreachableAt])
+      for (const [key, at] of known) if (now - at > FLICKER_SECONDS) known.delete(key)
+    return found.filter((one) => !this.#isAftermath(one)).slice(0, PRESENT_MAX)
+  }
+
+  #entryAt(id: string): Entry | undefined {
+    const entries = [...this.#present.values(), ...this.#past]
+    const exact = entries.find(({ problem }) => problem.id === id)
+    const asked = exact === undefined ? readProblemId(id) : undefined
+    if (asked === undefined) return exact
+    const { idPrefix, since } = asked
+    const cause = this.#explained.get(idPrefix)?.cause
+    if (cause !== undefined) return this.#present.get(cause)
+    return entries.find(
+      ({ problem }) =>
+        idPrefixOf(problem) === idPrefix &&
+        since >= problem.since - NOTICED_SECONDS &&
+        since <= (problem.until ?? Number.POSITIVE_INFINITY),
+    )
+  }
+}
+
+/**
+ * Returns the `worst_severity` field for a problem that has become less severe, or false otherwise.
+ */
+function worstSeverity(before: Problem | undefined, severity: Problem['severity']) {
+  const worst = before?.worst_severity ?? before?.severity ?? severity
+  return SEVERITIES.indexOf(worst) < SEVERITIES.indexOf(severity) && { worst_severity: worst }
+}
+
+function entryOf(
+  { consequences, finding }: RootCause,
+  members: readonly Finding[],
+  known: Entry | undefined,
+  now: number,
+): Entry {
+  const before = known?.problem
+  const nodes = finding.nodes ?? (finding.subject === finding.node ? [finding.node] : [])
+  const since = before?.since ?? Math.min(now, finding.since ?? now)
+  const isWorse =
+    before !== undefined &&
+    SEVERITIES.indexOf(finding.severity) < SEVERITIES.indexOf(before.severity)
+  const worsenedAt = isWorse
+    ? Math.max(now, before.acknowledged?.at ?? 0)
+    : (known?.worsenedAt ?? 0)
+  const withdrawnAt = latestTime(known?.withdrawnAt ?? 0, finding.withdrawnAt)
+  const id = before?.id ?? problemId(finding, since)
+  const problem: Problem = {
+    id,
+    code: finding.code,
+    severity: finding.severity,
+    ...worstSeverity(before, finding.severity),
+    summary: copiedText(finding.summary, TEXT_MAX),
+    remedy: copiedText(finding.remedy, TEXT_MAX),
+    command: copiedText(finding.command, TEXT_MAX),
+    investigate_command: commands.investigate(id),
+    ...(finding.machine !== undefined && { machine: copiedText(finding.machine, TEXT_MAX) }),
+    subject: copiedText(finding.subject, TEXT_MAX),
+    subjects: finding.subjects,
+    ...(finding.work && { work: finding.work }),
+    ...(finding.profile !== undefined && { profile: copiedText(finding.profile, TEXT_MAX) }),
+    since,
+    last_at: now,
+    until: null,
+    nodes: nodes.slice(0, NODES_MAX),
+    nodes_count: nodes.length,
+    evidence: finding.evidence.map((line) => copiedText(line, TEXT_MAX)),
+    consequences: consequences.slice(0, CONSEQUENCES_MAX).map(asConsequence),
+    // An acknowledgement from before the problem worsened applied to something less severe, and no
+    // longer counts.
+    acknowledged: latestAcknowledgement(
+      before?.acknowledged,
+      finding.acknowledged,
+      Math.max(worsenedAt, withdrawnAt),
+    ),
+  }
+  const entry = known ?? {
+    problem,
+    idPrefix: idPrefixOf(problem),
+    alerts: [],
+    findingIds: [],
+    worsenedAt,
+    withdrawnAt,
+    reported: undefined,
+  }
+  entry.problem = problem
+  entry.worsenedAt = worsenedAt
+  entry.withdrawnAt = withdrawnAt
+  entry.findingIds = (members.length === 0 ? [finding] : [finding, ...members]).map(findingId)
+  entry.alerts = [finding, ...consequences].flatMap(({ alerts = [] }) => alerts)
+  return entry
+}
+
+/** Returns the texts of a problem. They contain elapsed times, so they change often. */
+function wordsOf({ consequences, evidence, summary }: Problem): string {
+  return [summary, ...evidence, ...consequences.map((one) => one.summary)].join('\n')
+}
+
+/** Serialises the fields whose changes are reported immediately. */
+function stateOf({
+  acknowledged,
+  consequences,
+  nodes_count,
+  profile,
+  severity,
+  silenced,
+  until,
+}: Problem): string {
+  return JSON.stringify([
+    severity,
+    until,
+    acknowledged,
+    silenced,
+    nodes_count,
+    profile,
+    consequences.map(({ code, subjects }) => [code, subjects]),
+  ])
+}
+
+function idPrefixOf({ id }: Problem): string {
+  return readProblemId(id)?.idPrefix ?? id
+}
+
+function asConsequence({ code, subjects, summary, work }: Finding): Problem['consequences'][0] {
+  if (work === undefined) return { code, summary, subjects }
+  const { kind, name, operation } = work
+  return { code, summary, subjects, work: { kind, name, ...(operation && { operation }) } }
+}

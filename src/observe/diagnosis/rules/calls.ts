@@ -1,0 +1,206 @@
+/**
+ * Rules for calls that no node serves, because the request does not match any registered function.
+ */
+
+import { parseConstraint, parseVersion, satisfies } from '../../../core/base/index.ts'
+import type {
+  FindingCode,
+  NodeFacts,
+  Severity,
+  WantedFunction,
+} from '../../../core/telemetry/index.ts'
+import {
+  ASKED_TIMES,
+  commands,
+  type Examination,
+  faults,
+  particularsOf,
+  type Refused,
+  type Rule,
+  refusalLine,
+  rule,
+  SETTLING_SECONDS,
+  subjects,
+  timesOf,
+  timesRefused,
+} from '../../../core/telemetry/index.ts'
+
+interface CallFault {
+  readonly severity: Severity
+  readonly code: FindingCode
+  /** Returns the phrase that follows "is asked" in the summary. */
+  readonly what: (name: string) => string
+  /**
+   * Whether the cause may be a typo by the caller. If so, a few such calls do not count as a fault.
+   */
+  readonly maybeSlip: boolean
+  readonly remedy: (name: string) => string
+}
+
+/**
+ * The faults by refusal reason. Other rules handle the reasons that concern routes and nodes
+ * instead of functions.
+ */
+const CALL_FAULTS: Readonly<Record<string, CallFault>> = {
+  version: {
+    severity: 'warning',
+    code: 'version_unsatisfied',
+    what: (name) => `for '${name}' in a version that no node has`,
+    maybeSlip: true,
+    remedy: (name) =>
+      `Call an existing version of '${name}', or register one that satisfies the constraint.`,
+  },
+  resource: {
+    severity: 'warning',
+    code: 'resource_missing',
+    what: (name) => `for '${name}' with a resource that no node's '${name}' offers`,
+    maybeSlip: true,
+    remedy: (name) =>
+      `Register '${name}' with that resource (option resources of the function; resources of the node alone do not count), or leave it out of locs.`,
+  },
+  function_id: {
+    severity: 'warning',
+    code: 'function_id_unknown',
+    what: (name) => `for '${name}' under a function id that no node has`,
+    maybeSlip: true,
+    remedy: (name) => `Call '${name}' without function_id, or with the id it is registered under.`,
+  },
+  gone: {
+    severity: 'warning',
+    code: 'function_gone',
+    what: (name) => `for '${name}', which no longer exists`,
+    maybeSlip: false,
+    remedy: (name) => `Start the node that offered '${name}' again, or register it elsewhere.`,
+  },
+  unknown: {
+    severity: 'warning',
+    code: 'function_unknown',
+    what: (name) => `for '${name}', which no node registers`,
+    maybeSlip: true,
+    remedy: () => 'Correct the name in the caller, or start the node that should offer it.',
+  },
+  policy: {
+    severity: 'warning',
+    code: 'policy_blocks_function',
+    what: (name) => `for '${name}', which its own rules block`,
+    maybeSlip: false,
+    remedy: (name) =>
+      `Allow '${name}' in federation_config.security_policy (blocked_functions_cross_federation, allowed_functions_cross_federation) of that node, or stop calling it.`,
+  },
+  cluster_not_allowed: {
+    severity: 'warning',
+    code: 'policy_blocks_function',
+    what: (name) => `for '${name}', which is offered only by clusters that it does not allow`,
+    maybeSlip: false,
+    remedy: (name) =>
+      `Add the cluster that offers '${name}' to federation_config.allowed_foreign_cluster_ids of that node, and the node's cluster to that of the other, or stop calling it.`,
+  },
+  namespace_policy: {
+    severity: 'warning',
+    code: 'policy_blocks_function',
+    what: (name) => `for '${name}', which its namespace rules block`,
+    maybeSlip: false,
+    remedy: (name) =>
+      `Add the cluster that offers '${name}' to the owners of the rule for it (mpreg discovery policy apply), or stop calling it.`,
+  },
+}
+
+const CALLERS_MAX = 3
+
+interface RefusedCall extends Refused {
+  /** Whether the call was rare enough to be treated as a typo. */
+  readonly isSlip: boolean
+  /** The verb phrase of the summary, such as `is asked` or `was asked once`. */
+  readonly asked: string
+  /** The nodes that used to offer the function. */
+  readonly gone: readonly string[]
+}
+
+/** One rule per refusal reason. */
+export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reason, fault]) =>
+  rule({
+    code: fault.code,
+    find: (exam: Examination) => refusedFor(exam, reason, fault),
+    severity: ({ isSlip }): Severity => (isSlip ? 'info' : fault.severity),
+    node: ({ by }) => by.node_id,
+    subject: ({ refusal }) => refusal.subject,
+    since: ({ refusal }) => timesOf(refusal)[0],
+    summary: ({ asked, by, refusal }) =>
+      `Node ${by.node_id} ${asked} ${fault.what(refusal.subject)}.`,
+    subjects: ({ by, refusal }) => [subjects.node(by.node_id), subjects.function(refusal.subject)],
+    evidence: (refused) => [refusalLine(refused), ...callersLine(refused)],
+    remedy: ({ refusal }) => fault.remedy(refusal.subject),
+    command: ({ refusal }) => commands.explainFunction(refusal.subject, refusal.wanted),
+    causes: ({ refusal }) => [faults.callsFailing(refusal.subject)],
+    effects: ({ gone }) => gone.map(faults.nodeUnavailable),
+    seenAt: ({ refusal }) => timesOf(refusal),
+  }),
+)
+
+/**
+ * Returns the refused calls that would still be refused now. The function may have been registered
+ * in the meantime.
+ */
+function refusedFor(exam: Examination, reason: string, { maybeSlip }: CallFault): RefusedCall[] {
+  const refused = exam.refusals('call').filter(({ refusal }) => refusal.reason === reason)
+  const askedInAll = new Map<string, number>()
+  for (const one of refused) {
+    const { subject } = one.refusal
+    askedInAll.set(subject, (askedInAll.get(subject) ?? 0) + timesRefused(exam, one))
+  }
+  const isAnyLeft = (name: string): boolean =>
+    (reason === 'gone' || reason === 'unknown') && exam.offers(name).length > 0
+  return refused
+    .filter(
+      ({ refusal: { subject: name, wanted } }) =>
+        !isAnyLeft(name) && (wanted === undefined || !isOffered(exam, name, wanted)),
+    )
+    .map(({ by, refusal }) => {
+      const isSlip = maybeSlip && (askedInAll.get(refusal.subject) ?? 0) < ASKED_TIMES
+      const times = timesRefused(exam, { by, refusal }) === 1 ? 'once' : 'twice'
+      const asked = isSlip ? `was asked ${times}` : 'is asked'
+      const { node = '' } = particularsOf(refusal)
+      const gone = refusal.reason === 'gone' && exam.sightings.has(node) ? [node] : []
+      return { by, refusal, isSlip, asked, gone }
+    })
+    .filter(({ by, gone }) => !gone.some((nodeId) => isRestarting(by, nodeId)))
+}
+
+/**
+ * Returns whether the node's link closed only moments ago. A restarting node is soon back with its
+ * functions.
+ */
+function isRestarting({ peers, wall_clock: now }: NodeFacts, nodeId: string): boolean {
+  const lostAt = peers.find(({ node_id }) => node_id === nodeId)?.link?.last_disconnect_at
+  return lostAt != null && now - lostAt < SETTLING_SECONDS
+}
+
+/** Returns an evidence line that lists the callers, which helps to find the faulty application. */
+function callersLine({ by, refusal: { callers = [] } }: RefusedCall): string[] {
+  const more = callers.length - CALLERS_MAX
+  return callers.length === 0
+    ? []
+    : [
+        `${by.node_id}: called by ${callers.slice(0, CALLERS_MAX).join(', ')}${more > 0 ? ` and ${more} more` : ''}`,
+      ]
+}
+
+/** Returns whether any node now offers a function that satisfies the request. */
+function isOffered(exam: Examination, name: string, wanted: WantedFunction): boolean {
+  const {
+    function_id: id,
+    resources,
+    target_cluster: target,
+    version_constraint: constraintText,
+  } = wanted
+  const constraint = constraintText === null ? null : parseConstraint(constraintText)
+  return exam
+    .offers(name)
+    .some(
+      (one) =>
+        (target === null || one.cluster_id === target) &&
+        (id === null || one.function_id === id) &&
+        (constraint === null || satisfies(parseVersion(one.version), constraint)) &&
+        resources.every((resource) => one.resources.includes(resource)),
+    )
+}

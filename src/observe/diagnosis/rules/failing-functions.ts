@@ -1,0 +1,210 @@
+/**
+ * Rules for functions that throw or do not finish in time on the node that runs them. Their callers
+ * and anything waiting for them are not at fault.
+ */
+
+import type {
+  FailureFacts,
+  HangingFacts,
+  NodeFacts,
+  Refusal,
+  Severity,
+} from '../../../core/telemetry/index.ts'
+import {
+  ASKED_TIMES,
+  asSentence,
+  commands,
+  duration,
+  type Examination,
+  FAILING_ALL_SHARE,
+  FAILING_ALL_TIMES,
+  faults,
+  HANGING_SECONDS,
+  isFailing,
+  rule,
+  subjects,
+  timesOf,
+  timesRefused,
+} from '../../../core/telemetry/index.ts'
+import type { ProblemWork } from '../../../core/wire/index.ts'
+
+export const failingFunctions = rule({
+  code: 'function_failing',
+  find: (exam: Examination) =>
+    exam.nodes.flatMap((by) =>
+      (by.failures ?? [])
+        .filter((one) => isFailing(one, by.wall_clock) && exam.isRecent(by, one.last_at))
+        .map((failing) => ({ by, failing })),
+    ),
+  severity: ({ failing: { calls, failed } }): Severity =>
+    failed >= FAILING_ALL_TIMES && failed >= calls * FAILING_ALL_SHARE ? 'critical' : 'warning',
+  node: ({ by }) => by.node_id,
+  subject: ({ failing }) => failing.name,
+  since: ({ failing }) => failing.since,
+  summary: ({ by, failing: { calls, error, failed, name } }) =>
+    `Function '${name}' on node ${by.node_id} fails ${failed} of ${calls} calls: ${asSentence(error)}`,
+  subjects: ({ by, failing }) => [subjects.function(failing.name), subjects.node(by.node_id)],
+  evidence: ({ by, failing }) => [failureLine(by, failing)],
+  remedy: ({ failing: { because, name } }) =>
+    because === undefined
+      ? `Fix the cause of this error. If '${name}' worked in the previous release, roll back to it.`
+      : `Find out why '${because}' does not work: '${name}' calls it, and passes on its failure.`,
+  command: ({ failing }) => commands.workShow(callsOf(failing.name)),
+  work: ({ failing }) => callsOf(failing.name),
+  badCases: ({ failing: { name } }) => ({ kind: 'call', name, symptom: 'failed' }) as const,
+  causes: ({ failing }) => [faults.callsFailing(failing.name)],
+  effects: ({ failing: { because, name } }) => [
+    ...(because === undefined ? [] : [faults.callsFailing(because)]),
+    faults.callsTraced('failing', name),
+  ],
+})
+
+function callsOf(name: string): ProblemWork {
+  return { kind: 'call', name }
+}
+
+function failureLine(
+  { node_id: node, wall_clock: now }: NodeFacts,
+  { callers, callers_failed: callersFailed, calls, error, failed, last_at, since }: FailureFacts,
+): string {
+  const whose = callers === 1 ? 'of one caller' : `of ${callersFailed} of ${callers} callers`
+  return `${node}: ${failed} of ${calls} calls failed since ${duration(now - since)} ago, ${whose}, the last ${duration(now - last_at)} ago: ${error}`
+}
+
+interface Hanging {
+  readonly by: NodeFacts
+  readonly name: string
+  /** The calls that are in progress while none completes. */
+  readonly open: HangingFacts | undefined
+  /** The calls that were still running at their request's deadline. */
+  readonly expired: Refusal | undefined
+  /** The number of recent timeouts on all nodes, counting at most {@link ASKED_TIMES} per node. */
+  readonly times: number
+}
+
+/**
+ * Reports a function that hung and has recovered. Earlier calls still time out. That is not a
+ * problem by itself, but it explains the metric alerts that these calls cause.
+ */
+export const functionsThatHung = rule({
+  code: 'function_timed_out',
+  find: ({ nodes }: Examination) =>
+    nodes.flatMap((by) =>
+      (by.hanging ?? []).flatMap(({ name, over_until: until, since }) =>
+        until === undefined ? [] : [{ by, name, since, until }],
+      ),
+    ),
+  severity: 'warning',
+  minor: true,
+  node: ({ by }) => by.node_id,
+  subject: ({ name }) => name,
+  since: ({ since }) => since,
+  acted: ({ since, until }) => [{ from: since, until }],
+  summary: ({ by, name }) =>
+    `Function '${name}' of node ${by.node_id} hung, and works again. Only calls that began earlier still time out.`,
+  subjects: ({ by, name }) => [subjects.function(name), subjects.node(by.node_id)],
+  evidence: ({ by, since }) => [
+    `${by.node_id}: the oldest call that did not end began ${duration(by.wall_clock - since)} ago, and later ones have ended`,
+  ],
+  remedy: ({ name }) => remedyOf(name),
+  command: ({ name }) => commands.workShow(callsOf(name)),
+  work: ({ name }) => callsOf(name),
+  causes: ({ name }) => [faults.callsFailing(name)],
+})
+
+function remedyOf(name: string): string {
+  return `Find what '${name}' waits for (a database, another service, a lock), and give that its own time limit; call.signal aborts at the deadline.`
+}
+
+/**
+ * Reports functions that do not finish, as seen by the nodes that run them: first from the calls in
+ * progress, and later from those that timed out.
+ */
+export const hangingFunctions = rule({
+  code: 'function_timed_out',
+  find: functionsThatHang,
+  severity: ({ open, times }): Severity =>
+    open === undefined && times < ASKED_TIMES ? 'info' : 'warning',
+  node: ({ by }) => by.node_id,
+  subject: ({ name }) => name,
+  since: ({ expired, open }) => open?.since ?? (expired && timesOf(expired)[0]),
+  summary: ({ by, name, open }) =>
+    open === undefined
+      ? `Function '${name}' of node ${by.node_id} does not end before its deadline.`
+      : `Function '${name}' of node ${by.node_id} hangs: ${open.calls} calls have been running for up to ${duration(by.wall_clock - open.since)}, and none ends. It usually takes less than ${shortTime(open.usual_ms)}.`,
+  subjects: ({ by, name }) => [subjects.function(name), subjects.node(by.node_id)],
+  evidence: ({ by, expired, open }) => [
+    ...(open === undefined
+      ? []
+      : [
+          `${by.node_id}: ${open.calls} calls are open, the oldest for ${duration(by.wall_clock - open.since)}`,
+        ]),
+    ...(expired === undefined
+      ? []
+      : [
+          `${by.node_id}: ${expired.detail} ${expired.count === 1 ? 'once' : `${expired.count} times`}, the last time ${duration(by.wall_clock - expired.last_at)} ago`,
+        ]),
+  ],
+  remedy: ({ name }) => remedyOf(name),
+  command: ({ name }) => commands.workShow(callsOf(name)),
+  work: ({ name }) => callsOf(name),
+  causes: ({ name }) => [faults.callsFailing(name)],
+  effects: ({ by, name }) => [
+    faults.loopStalled(by.node_id),
+    faults.deadlineTooShort(name),
+    faults.callsTraced('slow', name),
+  ],
+  seenAt: ({ expired }) => expired && timesOf(expired),
+})
+
+function functionsThatHang(exam: Examination): Hanging[] {
+  const expired = exam
+    .refusals('timeout')
+    .filter(
+      ({ by, refusal }) =>
+        refusal.reason === 'expired' &&
+        by.functions.some(({ name }) => name === refusal.subject) &&
+        !isOver(by, refusal),
+    )
+  return exam.nodes.flatMap((by) => {
+    const open = new Map(
+      (by.hanging ?? []).filter((one) => isOpen(by, one)).map((one) => [one.name, one]),
+    )
+    const own = new Map(
+      expired.filter((one) => one.by === by).map(({ refusal }) => [refusal.subject, refusal]),
+    )
+    return [...new Set([...open.keys(), ...own.keys()])].map((name) => ({
+      by,
+      name,
+      open: open.get(name),
+      expired: own.get(name),
+      times: expired
+        .filter(({ refusal }) => refusal.subject === name)
+        .reduce((sum, one) => sum + timesRefused(exam, one), 0),
+    }))
+  })
+}
+
+/**
+ * Returns whether the function is still hanging. Event loop stalls are subtracted, because no call
+ * could complete during them.
+ */
+function isOpen({ process, wall_clock: now }: NodeFacts, { over_until, since }: HangingFacts) {
+  const stalledMs = process.stalls
+    .filter(({ at }) => at >= since)
+    .reduce((sum, { ms }) => sum + ms, 0)
+  return over_until === undefined && now - since - stalledMs / 1000 >= HANGING_SECONDS
+}
+
+/**
+ * Returns whether the function has recovered and the timed-out call started before the recovery.
+ */
+function isOver({ hanging = [] }: NodeFacts, { last_at, subject }: Refusal): boolean {
+  return hanging.some(
+    ({ name, over_until: until }) => name === subject && until !== undefined && last_at <= until,
+  )
+}
+
+function shortTime(ms: number): string {
+  return ms < 1_000 ? `${Math.max(1, Math.ceil(ms))} ms` : duration(Math.ceil(ms / 1_000))
+}

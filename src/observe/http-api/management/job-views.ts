@@ -1,0 +1,24 @@
+/** What the routes of the job browser need from a node. */
+import type { JobCounts, JobDetail, JobOutput } from '../../../core/wire/index.ts'
+import type { JobPage, JobQuery } from '../../../jobs/wire/index.ts'
+
+export interface QueueAddress {
+  readonly cluster: string
+  readonly name: string
+}
+
+/**
+ * The methods ask the nodes that have the queue. They reject with a `RequestRefusal` if the queue
+ * or the job is unknown, or if those nodes cannot answer.
+ */
+export interface JobViews {
+  list(queue: QueueAddress, query: JobQuery): Promise<JobPage & { readonly missing: string | null }>
+  counts(queue: QueueAddress): Promise<JobCounts & { readonly missing: string | null }>
+  /** @param withheld Why the caller may not see payloads and results, or null if the caller may. */
+  detail(queue: QueueAddress, id: string, withheld: string | null): Promise<JobDetail>
+  output(
+    queue: QueueAddress,
+    id: string,
+    from: Pick<JobOutput, 'after' | 'revision'>,
+  ): Promise<JobOutput>
+}

@@ -1,0 +1,224 @@
+/**
+ * Records the requests that the application makes to other services, such as APIs and databases.
+ */
+import {
+  beginStep,
+  type Cancel,
+  currentScope,
+  type Env,
+  type WorkScope,
+} from '../../core/base/index.ts'
+import {
+  EXAMPLE_MS_MIN,
+  NAME_CHARACTERS_MAX,
+  type WorkMeter,
+  type WorkSeries,
+  type WorkTable,
+} from '../../core/telemetry/index.ts'
+import { FIRST_BYTE, type WorkLabels } from '../../core/wire/index.ts'
+import { OpenRequests, type Operation } from './open-requests.ts'
+import {
+  CANCELLED,
+  type EndRequest,
+  failureCode,
+  type RequestWait,
+  type ResponseTimes,
+  watchOutgoingRequests,
+} from './outgoing-requests.ts'
+
+const CALLERS_MAX = 2_000
+const HOSTS_MAX = 1_000
+/** The time to the first byte is recorded only if the body has taken this much longer. */
+const BODY_MS_MIN = 10
+/** Further failures within one caller count as if they had made it fail. */
+const FAILURES_MAX = 1_000
+
+/** Ends an operation without a row, because it was no request or is recorded elsewhere. */
+export const UNRECORDED = 'unrecorded'
+
+/** Only its first call counts. */
+export type EndOperation = (failure?: string, details?: EndDetails) => void
+
+interface EndDetails {
+  /** The server, if it was not known for certain at the start. */
+  readonly name?: string
+  /** How long ago the operation ended, if that was noticed only later. */
+  readonly agoMs?: number
+  readonly response?: ResponseTimes | undefined
+  /** What the operation has waited for, if that is not the usual thing. */
+  readonly reason?: string | undefined
+}
+
+interface BeginDetails {
+  readonly waitsFor?: RequestWait | undefined
+  /** How long ago the operation began, if that was noticed only later. */
+  readonly agoMs?: number
+}
+
+function stepName(name: string, operation: Operation): string {
+  return operation === 'request' ? name : `${name} (pool)`
+}
+
+/** Lets the caller say, when it ends, whether it has succeeded despite this failure. */
+function noteFailure({ nested }: WorkScope, meter: WorkMeter): void {
+  if (nested === undefined) return
+  nested.failures ??= []
+  if (nested.failures.length < FAILURES_MAX) nested.failures.push(meter)
+}
+
+export class DependencyMeters {
+  readonly env: Env
+  readonly #release: string | undefined
+  readonly #examples: WorkTable['examples']
+  /** A series is fastest if it is asked for the same row each time, so each operation has one. */
+  readonly #series: Readonly<Record<Operation, WorkSeries>>
+  readonly #firstBytes: WorkSeries
+  readonly #labels = new Map<string | undefined, WorkLabels>()
+  readonly #directHosts = new Set<string>()
+  readonly #open = new OpenRequests()
+  #stopWatching: Cancel | undefined
+
+  constructor(env: Env, work: WorkTable, release: string | undefined) {
+    this.env = env
+    this.#release = release
+    this.#examples = work.examples
+    this.#series = {
+      request: work.series('dependency'),
+      acquire: work.series('dependency', { operation: 'acquire' }),
+      hold: work.series('dependency', { operation: 'hold' }),
+    }
+    this.#firstBytes = work.series('dependency', { operation: FIRST_BYTE })
+    work.addLevels(() => this.#open.levels(env.clock.monotonic()))
+  }
+
+  /** Also records the requests that the process makes without {@link measure}. */
+  watchProcess(): void {
+    this.#stopWatching ??= watchOutgoingRequests(this)
+  }
+
+  close(): void {
+    this.#stopWatching?.()
+  }
+
+  async measure<T>(name: string, work: () => T): Promise<Awaited<T>> {
+    const end = this.begin(name, currentScope())
+    try {
+      const result = await work()
+      end()
+      return result
+    } catch (error) {
+      end(failureCode(error))
+      throw error
+    }
+  }
+
+  begin(name: string, scope: WorkScope | undefined, waitsFor?: RequestWait): EndRequest {
+    const end = this.callerIn(scope).begin(name, 'request', { waitsFor })
+    return (failure, response) => end(failure, { response })
+  }
+
+  failedLater(name: string, caller: string | undefined, failure: string): void {
+    this.#series.request.meter(name, this.#labelsOf(caller)).failedLater(failure)
+  }
+
+  callerIn(scope: WorkScope | undefined): Caller {
+    return new Caller(this, scope, this.#labelsOf(scope?.site?.label))
+  }
+
+  /** Whether the node has seen requests to this server itself, so that spans would repeat them. */
+  measuresDirectly(name: string): boolean {
+    const hosts = this.#directHosts
+    if (hosts.has(name) || hosts.has(name.replace(/:(?:80|443)$/, ''))) return true
+    return !/:\d+$/.test(name) && hosts.values().some((host) => host.startsWith(`${name}:`))
+  }
+
+  noteDirectHost(name: string): void {
+    if (this.#directHosts.size >= HOSTS_MAX) this.#directHosts.clear()
+    this.#directHosts.add(name)
+  }
+
+  open(
+    { labels, scope }: Caller,
+    name: string,
+    operation: Operation,
+    begun: BeginDetails | undefined,
+  ): EndOperation {
+    const sinceMs = this.env.clock.monotonic() - (begun?.agoMs ?? 0)
+    const waitsFor = begun?.waitsFor
+    const open = this.#open.add({ name, labels, sinceMs, operation, scope, waitsFor })
+    const endStep =
+      operation !== 'hold' && scope?.site !== undefined
+        ? beginStep(scope, stepName(name, operation), '', begun?.agoMs)
+        : undefined
+    let hasEnded = false
+    return (outcome, details) => {
+      if (hasEnded) return
+      hasEnded = true
+      this.#open.remove(open)
+      const finalName = details?.name?.slice(0, NAME_CHARACTERS_MAX) ?? name
+      const agoMs = details?.agoMs ?? 0
+      const late = details && { name: stepName(finalName, operation), agoMs }
+      endStep?.(outcome === UNRECORDED ? undefined : outcome, '', late)
+      if (outcome === UNRECORDED) return
+      const endedMs = details?.response?.endedMs ?? this.env.clock.monotonic() - agoMs
+      const ms = Math.max(0, endedMs - sinceMs)
+      this.#noteFirstByte(finalName, labels, sinceMs, details?.response)
+      const reason = details?.reason
+      const meter = this.#series[operation].meter(
+        finalName,
+        reason ? { ...labels, reason } : labels,
+      )
+      if (outcome === CANCELLED) meter.lost('abandoned')
+      this.#record(meter, scope, ms, outcome === CANCELLED ? undefined : outcome)
+    }
+  }
+
+  #record(meter: WorkMeter, scope: WorkScope | undefined, ms: number, failure?: string): void {
+    if (failure === undefined) meter.done(ms)
+    else meter.failed(failure, ms)
+    if (scope === undefined || (failure === undefined && ms < EXAMPLE_MS_MIN)) return
+    if (failure !== undefined && scope.site !== undefined) noteFailure(scope, meter)
+    // A route creates its id only when it is read.
+    const id = (scope.outer ?? scope).requestId
+    if (id !== undefined) this.#examples.addPart(meter, id, ms, failure)
+  }
+
+  #noteFirstByte(name: string, labels: WorkLabels, sinceMs: number, times?: ResponseTimes): void {
+    if (times !== undefined && times.endedMs - times.firstByteMs >= BODY_MS_MIN)
+      this.#firstBytes.meter(name, labels).done(times.firstByteMs - sinceMs)
+  }
+
+  #labelsOf(caller: string | undefined): WorkLabels {
+    let labels = this.#labels.get(caller)
+    if (labels === undefined) {
+      if (this.#labels.size >= CALLERS_MAX) this.#labels.clear()
+      labels = { caller, release: this.#release }
+      this.#labels.set(caller, labels)
+    }
+    return labels
+  }
+}
+
+/** The code that uses a dependency. It keeps its label even if its scope ends first. */
+export class Caller {
+  readonly node: DependencyMeters
+  readonly scope: WorkScope | undefined
+  readonly labels: WorkLabels
+
+  constructor(node: DependencyMeters, scope: WorkScope | undefined, labels: WorkLabels) {
+    this.node = node
+    this.scope = scope
+    this.labels = labels
+  }
+
+  begin(given: string, operation: Operation = 'request', details?: BeginDetails): EndOperation {
+    const name = given.slice(0, NAME_CHARACTERS_MAX)
+    if (operation === 'request') this.node.noteDirectHost(name)
+    return this.node.open(this, name, operation, details)
+  }
+
+  /** Begins a request that the node knows only from a span. */
+  beginReported(name: string): EndOperation {
+    return this.node.open(this, name.slice(0, NAME_CHARACTERS_MAX), 'request', undefined)
+  }
+}

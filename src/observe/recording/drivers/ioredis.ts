@@ -1,0 +1,82 @@
+/**
+ * Measures ioredis with wrappers. While its channels have a subscriber, it hides the unhandled
+ * rejections of its commands, and they omit the commands that wait for a connection.
+ */
+import { WAIT_FOR_CONNECTION } from '../../../core/wire/index.ts'
+import { type Caller, UNRECORDED } from '../dependency-meters.ts'
+import { type DriverWatch, namedOnce, serverName } from './driver-watch.ts'
+import { redisFailure } from './failures.ts'
+import { isOfApplication, type RedisCommand, RedisCommands } from './redis-commands.ts'
+
+interface Address {
+  readonly host?: string
+  readonly port?: number
+  readonly path?: string
+}
+
+interface Redis {
+  readonly options: Address & { readonly sentinels?: readonly Address[] | null }
+  readonly status: string
+  pipeline(): unknown
+}
+
+const CALLER = Symbol('caller')
+const IS_OPEN = Symbol('is open')
+
+interface Command extends RedisCommand {
+  resolve(value: unknown): unknown
+  reject(error: unknown): unknown
+  [CALLER]?: Caller
+  [IS_OPEN]?: boolean
+}
+
+export function wrapIoredis(watch: DriverWatch, prototype: object): void {
+  const commands = new RedisCommands()
+  const serverOf = namedOnce((redis: Redis) => {
+    // In a bundle, the class of the pipelines is found only through a client.
+    watch.adopt(redis.pipeline())
+    // The master behind sentinels changes, so the first sentinel stands for it.
+    const { host, path, port } = redis.options.sentinels?.[0] ?? redis.options
+    return {
+      name: serverName(path ? undefined : host, port, 'redis'),
+      waitsFor: () => (redis.status === 'ready' ? undefined : WAIT_FOR_CONNECTION),
+    }
+  })
+
+  watch.wrap<Redis>(prototype, 'sendCommand', (redis, args, send) => {
+    const command = args[0] as Command
+    // A command passes here again after it has waited for a connection.
+    if (command[IS_OPEN] || !isOfApplication(command.name)) return send.apply(redis, args)
+    command[CALLER] ??= watch.caller()
+    command[IS_OPEN] = true
+    const end = commands.begin(redis, command, command[CALLER], serverOf(redis))
+    const { reject, resolve } = command
+    const resolved = (value: unknown) => {
+      command[IS_OPEN] = false
+      end()
+      return resolve.call(command, value)
+    }
+    const rejected = (error: unknown) => {
+      command[IS_OPEN] = false
+      end(redisFailure(error))
+      return reject.call(command, error)
+    }
+    command.resolve = resolved
+    command.reject = rejected
+    try {
+      return send.apply(redis, args)
+    } catch (error) {
+      end(UNRECORDED)
+      throw error
+    }
+  })
+}
+
+/** With `enableAutoPipelining`, one pipeline later sends the commands of many callers. */
+export function wrapIoredisPipeline(watch: DriverWatch, prototype: object): void {
+  watch.wrap(prototype, 'sendCommand', (pipeline, args, enqueue) => {
+    const command = args[0] as Command
+    command[CALLER] ??= watch.caller()
+    return enqueue.apply(pipeline, args)
+  })
+}

@@ -1,0 +1,87 @@
+/** Measures `pg` and its pool with wrappers, because they publish nothing. */
+import { isOwnConnection, isThenable } from '../../../core/base/index.ts'
+import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import { observedCallback, observedPromise, type Settle } from './callbacks.ts'
+import { type DriverWatch, namedOnce, OPENED, serverName } from './driver-watch.ts'
+import { postgresFailure } from './failures.ts'
+
+interface Client {
+  readonly host?: string
+  readonly port?: number
+}
+
+interface Pool {
+  readonly ending: boolean
+  readonly _clients: readonly Client[]
+}
+
+interface QueryConfig {
+  readonly submit?: unknown
+  readonly callback?: unknown
+}
+
+const nameOf = namedOnce(({ host, port }: Client) => serverName(host, port, 'postgres'))
+
+export function wrapPgClient(watch: DriverWatch, prototype: object): void {
+  watch.wrap<Client>(prototype, 'query', (client, args, query) => {
+    const config = args[0] as QueryConfig | null | undefined
+    // The application sets the pace of a cursor or a stream, so its time is not the server's.
+    if (!config || config.submit !== undefined || isOwnConnection(client))
+      return query.apply(client, args)
+    const caller = watch.caller()
+    const end = caller.begin(nameOf(client))
+    const settle: Settle = (error) => end(error ? postgresFailure(error) : undefined)
+    const at = args.findLastIndex((arg) => typeof arg === 'function')
+    if (at > 0) args[at] = observedCallback(args[at], caller, settle)
+    else if (typeof config.callback === 'function')
+      args[0] = withCallback(config, observedCallback(config.callback, caller, settle))
+    try {
+      const result = query.apply(client, args)
+      return isThenable(result) ? observedPromise(result, settle) : result
+    } catch (error) {
+      end(UNRECORDED)
+      throw error
+    }
+  })
+}
+
+export function wrapPgPool(watch: DriverWatch, prototype: object): void {
+  const holds = new WeakMap<Client, EndOperation>()
+  const poolName = namedOnce((pool: Pool) => {
+    // In a bundle, the class of the clients is found only through their pool.
+    watch.adopt(pool._clients[0])
+    return nameOf(pool._clients[0] ?? {})
+  })
+
+  watch.wrap<Pool>(prototype, 'connect', (pool, args, connect) => {
+    if (pool.ending) return connect.apply(pool, args)
+    const caller = watch.caller()
+    let end: EndOperation | undefined
+    const clients = pool._clients.length
+    let isOpening = false
+    const settle: Settle = (error, client) => {
+      end?.(error ? postgresFailure(error) : undefined, isOpening ? OPENED : undefined)
+      if (!error) holds.set(client as Client, caller.begin(nameOf(client as Client), 'hold'))
+    }
+    if (typeof args[0] === 'function') args[0] = observedCallback(args[0], caller, settle)
+    const result = connect.apply(pool, args)
+    isOpening = pool._clients.length > clients
+    // Only a client knows the server, and the pool has one from now on.
+    end = caller.begin(poolName(pool), 'acquire')
+    return isThenable(result) ? observedPromise(result, settle) : result
+  })
+
+  watch.wrap<Pool>(prototype, '_release', (pool, args, release) => {
+    holds.get(args[0] as Client)?.()
+    holds.delete(args[0] as Client)
+    return release.apply(pool, args)
+  })
+}
+
+/** Returns a copy, because the application may use its object again. */
+function withCallback(config: QueryConfig, callback: unknown): QueryConfig {
+  return Object.create(Object.getPrototypeOf(config), {
+    ...Object.getOwnPropertyDescriptors(config),
+    callback: { value: callback, writable: true, enumerable: true, configurable: true },
+  })
+}

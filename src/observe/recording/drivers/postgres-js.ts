@@ -1,0 +1,179 @@
+/**
+ * Measures Postgres.js through its diagnostics channels. It publishes no event when a query or a
+ * transaction gets its connection, but it writes that into the published object.
+ */
+import { LinkedList, type ListHandle } from '../../../core/base/index.ts'
+import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import { type DriverWatch, serverName } from './driver-watch.ts'
+import { postgresFailure } from './failures.ts'
+
+const MEASURED = Symbol('measured')
+const FIELD = Symbol('field')
+const DATABASES_MAX = 1_000
+const UNKNOWN_SERVER = 'postgres'
+/**
+ * Observing a field costs more than all the rest of measuring a query. So a query is observed only
+ * if it lasts about this long, and the wait of a faster one is worked out at its end.
+ */
+const OBSERVE_AFTER_MS = 10
+/** The driver refuses these queries by itself, so they never ask for a connection. */
+const MISUSES: ReadonlySet<unknown> = new Set([
+  'UNDEFINED_VALUE',
+  'UNSAFE_TRANSACTION',
+  'TRANSACTION_ROLLED_BACK',
+  'NOT_TAGGED_CALL',
+  'MAX_PARAMETERS_EXCEEDED',
+])
+
+interface Operation {
+  readonly database: string
+  readonly host: string | null
+  readonly port: number | null
+  readonly connection: number | null
+  /** When a query was sent, by `performance.now()`. A transaction has no such field. */
+  readonly sent?: number | null
+  readonly error?: { readonly code?: unknown }
+  [MEASURED]?: MeasuredOperation
+}
+
+export function watchPostgresJs(watch: DriverWatch): void {
+  const servers = new Servers()
+  const unobserved = new LinkedList<MeasuredOperation>()
+  let timer: NodeJS.Timeout | undefined
+
+  function observeAll(): void {
+    timer = undefined
+    for (const query of unobserved.values()) query.observe()
+  }
+
+  watch.onClose(() => clearTimeout(timer))
+  watch.listen<Operation>('tracing:postgres:connect:start', (one) => servers.learn(one))
+  watch.listen<Operation>('tracing:postgres:connect:error', (one) => servers.failed(one))
+  watch.listen<Operation>('tracing:postgres:query:start', (one) => {
+    one[MEASURED] = new MeasuredOperation(one, watch.caller(), servers, unobserved)
+    timer ??= setTimeout(observeAll, OBSERVE_AFTER_MS).unref()
+  })
+  watch.listen<Operation>('tracing:postgres:transaction:start', (one) => {
+    one[MEASURED] = new MeasuredOperation(one, watch.caller(), servers, unobserved)
+    one[MEASURED].observe()
+  })
+  for (const channel of ['query', 'transaction'])
+    watch.listen<Operation>(`tracing:postgres:${channel}:asyncStart`, (one) => one[MEASURED]?.end())
+}
+
+interface Database extends Pick<Operation, 'host' | 'port'> {
+  readonly name: string
+  /** Whether several servers have a database of this name, as a primary and its replica do. */
+  readonly isShared: boolean
+}
+
+/** Until an operation has a connection, it names only its database. */
+class Servers {
+  /** The connections of open transactions. Their queries do not wait for the pool. */
+  readonly held = new Set<number | null>()
+  readonly #databases = new Map<string, Database>()
+  readonly #ofErrors = new WeakMap<object, string>()
+
+  /** Returns the server of an operation that has a connection. */
+  learn({ database, host, port }: Operation): string {
+    const known = this.#databases.get(database)
+    if (known?.host === host && known.port === port) return known.name
+    if (this.#databases.size >= DATABASES_MAX) this.#databases.clear()
+    const name = serverName(host, port, UNKNOWN_SERVER)
+    this.#databases.set(database, { host, port, name, isShared: known !== undefined })
+    return name
+  }
+
+  /** Notes a failure to connect, whose error then fails the operations that wait. */
+  failed(attempt: Operation): void {
+    this.#ofErrors.set(Object(attempt.error), this.learn(attempt))
+  }
+
+  /** Returns the server of an operation without a connection, but only if it is certain. */
+  awaitedBy({ database, error }: Operation): string {
+    const known = this.#databases.get(database)
+    const ofDatabase = known === undefined || known.isShared ? UNKNOWN_SERVER : known.name
+    return (error && this.#ofErrors.get(error)) ?? ofDatabase
+  }
+}
+
+/** A query or a transaction, which first waits for a connection and then uses it. */
+class MeasuredOperation {
+  readonly #operation: Operation
+  readonly #isTransaction: boolean
+  readonly #caller: Caller
+  readonly #servers: Servers
+  readonly #unobserved: LinkedList<MeasuredOperation>
+  readonly #entry: ListHandle
+  readonly #endWait: EndOperation
+  #endUse: EndOperation | undefined
+
+  constructor(
+    operation: Operation,
+    caller: Caller,
+    servers: Servers,
+    unobserved: LinkedList<MeasuredOperation>,
+  ) {
+    this.#operation = operation
+    this.#isTransaction = operation.sent === undefined
+    this.#caller = caller
+    this.#servers = servers
+    this.#unobserved = unobserved
+    this.#entry = unobserved.add(this)
+    this.#endWait = caller.begin(servers.awaitedBy(operation), 'acquire')
+  }
+
+  /** Ends the wait as soon as there is a connection. */
+  observe(): void {
+    this.#unobserved.remove(this.#entry)
+    const field = this.#isTransaction ? 'port' : 'sent'
+    if (this.#operation[field] === null) onceSet(this.#operation, field, () => this.#connected())
+    else this.#connected()
+  }
+
+  end(): void {
+    const { connection, error, sent } = this.#operation
+    if (this.#unobserved.remove(this.#entry) && sent !== null) this.#connected()
+    if (this.#endUse === undefined) {
+      const failure = MISUSES.has(error?.code) ? UNRECORDED : postgresFailure(error)
+      this.#endWait(failure, { name: this.#servers.awaitedBy(this.#operation) })
+    } else if (this.#isTransaction) {
+      this.#servers.held.delete(connection)
+      this.#endUse()
+    } else this.#endUse(error && postgresFailure(error))
+  }
+
+  #connected(): void {
+    const { connection, sent } = this.#operation
+    const { held } = this.#servers
+    const name = this.#servers.learn(this.#operation)
+    const details = { name, agoMs: sent ? performance.now() - sent : 0 }
+    const isInTransaction = !this.#isTransaction && held.has(connection)
+    this.#endWait(isInTransaction ? UNRECORDED : undefined, details)
+    if (this.#isTransaction) held.add(connection)
+    this.#endUse = this.#caller.begin(name, this.#isTransaction ? 'hold' : 'request', details)
+  }
+}
+
+interface Observed {
+  [FIELD]: { value: unknown; readonly listener: () => void }
+}
+
+/** All operations share these accessors, because V8 is slow to install new ones on each object. */
+const OBSERVED_FIELD = {
+  get(this: Observed) {
+    return this[FIELD].value
+  },
+  set(this: Observed, value: unknown) {
+    const field = this[FIELD]
+    const isFirst = field.value === null
+    field.value = value
+    if (isFirst) field.listener()
+  },
+}
+
+function onceSet(operation: Operation, field: 'port' | 'sent', listener: () => void): void {
+  const observed = operation as Operation & Observed
+  observed[FIELD] = { value: operation[field], listener }
+  Object.defineProperty(operation, field, OBSERVED_FIELD)
+}

@@ -1,0 +1,51 @@
+/**
+ * Measures the database and Redis drivers of the whole process while any node wants that. Only the
+ * host, the port and the code of an error leave this folder.
+ */
+import type { Cancel } from '../../../core/base/index.ts'
+import type { DependencyMeters } from '../dependency-meters.ts'
+import { watchClientSpans } from './client-spans.ts'
+import { namedListeners, namedPrototypes } from './driver-classes.ts'
+import { DriverWatch } from './driver-watch.ts'
+import { wrapIoredis, wrapIoredisPipeline } from './ioredis.ts'
+import { watchLoadedModules } from './loaded-modules.ts'
+import { wrapMysqlConnection, wrapMysqlPool } from './mysql2.ts'
+import { watchNodeRedis } from './node-redis.ts'
+import { wrapPgClient, wrapPgPool } from './pg.ts'
+import { watchPostgresJs } from './postgres-js.ts'
+
+let running: DriverWatch | undefined
+
+export function watchDrivers(node: DependencyMeters): Cancel {
+  running ??= startWatch()
+  const watch = running
+  watch.nodes.push(node)
+  return () => {
+    const index = watch.nodes.indexOf(node)
+    if (index === -1) return
+    watch.nodes.splice(index, 1)
+    if (watch.nodes.length > 0) return
+    watch.close()
+    running = undefined
+  }
+}
+
+function startWatch(): DriverWatch {
+  const watch = new DriverWatch({
+    pgClient: wrapPgClient,
+    pgPool: wrapPgPool,
+    ioredis: wrapIoredis,
+    ioredisPipeline: wrapIoredisPipeline,
+    mysqlConnection: wrapMysqlConnection,
+    mysqlPool: wrapMysqlPool,
+  })
+  const adopt = watch.adoptPrototype.bind(watch)
+  for (const [prototype, kind] of namedPrototypes) adopt(prototype, kind)
+  namedListeners.add(adopt)
+  watch.onClose(() => void namedListeners.delete(adopt))
+  watch.onClose(watchLoadedModules((exported) => watch.adopt(exported)))
+  watchNodeRedis(watch)
+  watchPostgresJs(watch)
+  watchClientSpans(watch)
+  return watch
+}

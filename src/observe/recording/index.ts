@@ -1,0 +1,10 @@
+/**
+ * Records routes, drivers, outgoing requests, topics and storage in the table of measurements.
+ * Start reading at meters.ts.
+ */
+
+export { ConnectionMeters } from './connection-meters.ts'
+export { measureDriver } from './drivers/driver-classes.ts'
+export type { FunctionWindow } from './function-window.ts'
+export type { Meters, MetersDeps } from './meters.ts'
+export { TopicMeters } from './topic-meters.ts'

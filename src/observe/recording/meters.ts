@@ -1,0 +1,335 @@
+/**
+ * Records a node's requests, publications and calls over links: in the table of measurements, and
+ * as timelines in the event log. The node's components report here, and
+ * src/node/diagnosis/thresholds/telemetry.ts evaluates the results.
+ */
+import type { Cancel, Clock, Env } from '../../core/base/index.ts'
+import {
+  type CallOutcome,
+  FailedElsewhere,
+  failureReason,
+  type OpenCall,
+  type RequestObserver,
+} from '../../core/rpc/index.ts'
+import type { Settings } from '../../core/settings/index.ts'
+import {
+  AdmissionMeters,
+  EventLog,
+  FailingFunctions,
+  FederationLinks,
+  HangWatch,
+  openLevels,
+  SLOW_CALL_MS,
+  SystemReader,
+  type WorkMeter,
+  type WorkSeries,
+  type WorkTable,
+} from '../../core/telemetry/index.ts'
+import type { CircuitState } from '../../core/transport/index.ts'
+import {
+  type Command,
+  errorLine,
+  NODE_QUESTIONS,
+  RPC_CODES,
+  RpcError,
+  type RpcRequest,
+  workflowQueue,
+} from '../../core/wire/index.ts'
+import type { QueueStorage } from '../../jobs/storage/index.ts'
+import { ConnectionMeters } from './connection-meters.ts'
+import { measureDatabase } from './database-meters.ts'
+import { DependencyMeters } from './dependency-meters.ts'
+import { failureSourceOf } from './failure-source.ts'
+import { FunctionWindow } from './function-window.ts'
+import { measuredStorage } from './measured-storage.ts'
+import { RouteMeters } from './routes/route-meters.ts'
+
+export interface MetersDeps {
+  readonly env: Env
+  readonly settings: Settings
+  readonly work: WorkTable
+  /** The release of the application that embeds the node. */
+  readonly release: string | undefined
+  /**
+   * Functions that wait for an event, such as long polls. Their duration says nothing about this
+   * node or a link.
+   */
+  readonly waitingFunctions: ReadonlySet<string>
+  /** Returns the unfinished calls of the application's functions. */
+  openCalls(): readonly OpenCall[]
+  connections(): number
+  subscribers(): number
+}
+
+/**
+ * A call of a waiting function that took at least this long is assumed to have waited on purpose.
+ */
+const WAIT_MS = 50
+const NO_LABELS = {}
+/** The operation is the only label that a row keeps when the table folds it. */
+const FORBIDDEN = { operation: 'forbidden' } as const
+const MISSING_QUEUE = { operation: 'missing_queue' } as const
+
+export class Meters implements RequestObserver {
+  readonly events: EventLog
+  readonly links: FederationLinks
+  readonly rpc: SystemReader
+  readonly pubsub: SystemReader
+  /** The calls of each function, as the table of measurements reports them. */
+  readonly functions: FunctionWindow
+  /** Functions of this node that throw. */
+  readonly failures: FailingFunctions
+  /** Functions of this node whose calls hang. */
+  readonly hangs: HangWatch
+  /**
+   * Counts the federation policy's verdicts on nodes of other clusters. Undefined if
+   * `emit_federation_metrics` is off.
+   */
+  readonly federationDecisions: Record<string, number> | undefined
+  readonly admissions: AdmissionMeters
+  readonly connections: ConnectionMeters
+  readonly dependencies: DependencyMeters
+  readonly routes: RouteMeters
+  /** Returns the storage with its operations measured. */
+  readonly measuredStorage: (storage: QueueStorage) => QueueStorage
+  readonly #waitingFunctions: ReadonlySet<string>
+  readonly #clusterId: Settings['clusterId']
+  readonly #clock: Clock
+  readonly #work: WorkTable
+  readonly #answered: WorkMeter
+  readonly #failedRequests: WorkSeries
+  readonly #published: WorkMeter
+  readonly #delivered: WorkMeter
+  readonly #subscribed: WorkMeter
+  #stopDatabase: Cancel | undefined
+  #stopDrivers: Cancel | undefined
+  #isClosed = false
+
+  constructor(deps: MetersDeps) {
+    const { connections, env, release, settings, subscribers, waitingFunctions, work } = deps
+    this.#waitingFunctions = waitingFunctions
+    const { clock } = env
+    const { clusterId, federationConfig, name } = settings
+    this.#clusterId = clusterId
+    this.admissions = new AdmissionMeters(work, release)
+    this.connections = new ConnectionMeters(clock, work, this.admissions)
+    this.dependencies = new DependencyMeters(env, work, release)
+    this.routes = new RouteMeters(env, work, { callGraph: settings.callGraph, release })
+    work.addLevels(() => openCallLevels(deps))
+    this.measuredStorage = (storage) => {
+      if ('shared' in storage) this.#stopDatabase = measureDatabase(storage, env, work, release)
+      return measuredStorage(storage, clock, work)
+    }
+    this.#clock = clock
+    this.#work = work
+    this.#answered = work.meter('request', '')
+    this.#failedRequests = work.series('request')
+    this.#published = work.meter('topic_operation', 'publish')
+    this.#delivered = work.meter('topic_operation', 'deliver')
+    this.#subscribed = work.meter('topic_operation', 'subscribe')
+    this.events = new EventLog(env)
+    this.links = new FederationLinks({
+      clock,
+      work,
+      systemName: name,
+      localClusterId: clusterId,
+    })
+    this.rpc = new SystemReader(clock, {
+      system: 'rpc',
+      systemName: name,
+      activeConnections: connections,
+      operations: work.recent('request'),
+    })
+    this.pubsub = new SystemReader(clock, {
+      system: 'pubsub',
+      systemName: name,
+      activeConnections: subscribers,
+      operations: work.recent('topic_operation'),
+    })
+    this.functions = new FunctionWindow(clock, work.recent('call'))
+    this.failures = new FailingFunctions(clock, work.recent('call'))
+    this.hangs = new HangWatch(clock)
+    this.federationDecisions = federationConfig.emitFederationMetrics ? {} : undefined
+  }
+
+  /** The number of failed requests in the last five minutes that say nothing about the node. */
+  get excused(): number {
+    const operations: unknown[] = [FORBIDDEN.operation, MISSING_QUEUE.operation]
+    return this.#work.recent('request').total(({ labels }) => operations.includes(labels.operation))
+      .count
+  }
+
+  /** Records that one dependency level of a request's commands has finished. */
+  level(request: RpcRequest, index: number, level: readonly Command[], durationMs: number): void {
+    this.events.report({
+      kind: 'dependency_resolved',
+      id: request.u,
+      level: index,
+      commands: level.map((cmd) => cmd.fun),
+      latencyMs: durationMs,
+      ok: true,
+    })
+  }
+
+  /** Records that a request was answered, or that its caller has disconnected. */
+  ended(
+    request: RpcRequest,
+    durationMs: number,
+    nowMs: number,
+    error: unknown,
+    failedFun?: string,
+  ): void {
+    const { cmds, u } = request
+    const fun = cmds[0]?.fun ?? ''
+    const isFailed = error !== undefined
+    const hasWaited =
+      durationMs >= WAIT_MS &&
+      !isFailed &&
+      cmds.some((command) => this.#waitingFunctions.has(command.fun))
+    if (isFailed) this.#failed(failedFun ?? fun, durationMs, error)
+    else if (hasWaited) this.#answered.count()
+    else this.#answered.done(durationMs)
+    if (durationMs >= SLOW_CALL_MS && !isFailed && !hasWaited)
+      for (const command of cmds) this.hangs.took(command.fun, durationMs)
+    const failure = isFailed ? errorLine(error) : undefined
+    this.events.answered(u, 'rpc', fun, durationMs, nowMs, failure)
+  }
+
+  /** Records the end of a call over a link to another node. */
+  callEnded({
+    cluster,
+    durationMs,
+    error,
+    fun,
+    hop,
+    hopCount,
+    requestId,
+    target,
+  }: CallOutcome): void {
+    if (NODE_QUESTIONS.has(fun)) return
+    const hasWaited =
+      durationMs >= WAIT_MS && error === undefined && this.#waitingFunctions.has(fun)
+    this.links.forwarded(hop, hasWaited ? null : durationMs, error === undefined)
+    const isForeign = cluster !== this.#clusterId
+    // The hop need not be recorded if the request's timeline is not kept.
+    if (!isForeign && !this.events.hasRoom() && !this.events.isKept(requestId)) return
+    this.events.report({
+      kind: 'hop',
+      id: requestId,
+      system: 'rpc',
+      targetNode: target,
+      targetCluster: cluster,
+      foreign: isForeign,
+      latencyMs: durationMs,
+      ok: error === undefined,
+      ...(hopCount !== undefined && { hopCount }),
+      ...(error !== undefined && { error: error.message }),
+    })
+  }
+
+  /**
+   * Records a message that was published on this node and delivered to `deliveries` local
+   * subscribers.
+   * @param nowMs The monotonic time at which publishing finished.
+   */
+  published(
+    topic: string,
+    messageId: string,
+    deliveries: number,
+    durationMs: number,
+    nowMs: number,
+  ): void {
+    this.#published.done(durationMs)
+    if (deliveries > 0) this.#delivered.allDone(deliveries, durationMs)
+    this.events.answered(messageId, 'pubsub', topic, durationMs, nowMs)
+  }
+
+  /** Records that a request published a message. {@link published} counts the message too. */
+  publishedByRequest(
+    requestId: string,
+    topic: string,
+    subscribers: number,
+    durationMs: number,
+  ): void {
+    this.events.report({
+      kind: 'publish',
+      id: requestId,
+      topic,
+      from: 'rpc',
+      subscribers,
+      latencyMs: durationMs,
+      ok: true,
+    })
+  }
+
+  /** Records a successful or failed attempt to subscribe or unsubscribe. */
+  subscribed(ok: boolean): void {
+    if (ok) this.#subscribed.count()
+    else this.#subscribed.failed('refused')
+  }
+
+  /** Records a state change in the circuit breaker of a peer link. */
+  breakerChanged(peer: string, state: CircuitState): void {
+    this.events.report({ kind: 'circuit_breaker', id: `breaker ${peer}`, endpoint: peer, state })
+  }
+
+  /**
+   * Records that a node was refused as a peer.
+   * @param verdict The federation policy's verdict, if that was the reason.
+   */
+  peerRefused(verdict: string | undefined): void {
+    if (verdict !== undefined) this.decided(verdict)
+  }
+
+  /** Records the federation policy's verdict on a node of another cluster. */
+  decided(verdict: string): void {
+    if (this.federationDecisions !== undefined)
+      this.federationDecisions[verdict] = (this.federationDecisions[verdict] ?? 0) + 1
+  }
+
+  /** Records the requests that the process makes with database and Redis drivers. */
+  async watchDrivers(): Promise<void> {
+    const { watchDrivers } = await import('./drivers/watch-drivers.ts')
+    if (!this.#isClosed) this.#stopDrivers ??= watchDrivers(this.dependencies)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#stopDrivers?.()
+    this.dependencies.close()
+    this.#stopDatabase?.()
+    this.routes.close()
+  }
+
+  #failed(fun: string, ms: number, error: unknown): void {
+    const reason = error instanceof FailedElsewhere ? error.message : failureReason(error)
+    const meter = this.#failedRequests.meter(fun, failureLabels(fun, error, reason))
+    meter.note({
+      error: reason,
+      source: failureSourceOf(error),
+      at: this.#clock.wall(),
+      atMs: this.#clock.monotonic(),
+    })
+    meter.failed(reason, ms)
+  }
+}
+
+function failureLabels(fun: string, error: unknown, reason: string) {
+  if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) return FORBIDDEN
+  // A run asks again until the queue of its job exists, and `runs_need_queue` reports that wait.
+  // Nothing waits for a missing workflow, so that remains an ordinary failure.
+  const isPoll =
+    fun === 'queue_job_submit' &&
+    reason.includes('QueueNotFoundError') &&
+    !reason.includes(` ${workflowQueue('')}`)
+  return isPoll ? MISSING_QUEUE : NO_LABELS
+}
+
+function openCallLevels({ env, openCalls, release }: MetersDeps) {
+  const open = openCalls().map(({ caller, fn, startedMs }) => ({
+    name: fn.name,
+    labels: { caller, release },
+    sinceMs: startedMs,
+  }))
+  return openLevels('call', open, env.clock.monotonic())
+}

@@ -1,0 +1,296 @@
+/**
+ * Observes the requests of the whole process through `node:diagnostics_channel`, and passes each
+ * one to a single node. Only the host, the status and the code of an error leave this file.
+ *
+ * A request lasts to the end of its body, as far as response-body.ts finds that the host sets the
+ * pace. WebSocket handshakes and the tunnels of proxies are not requests in this sense.
+ */
+import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
+import type { ClientRequest, IncomingMessage } from 'node:http'
+import type { Socket } from 'node:net'
+import {
+  type Cancel,
+  currentScope,
+  type Env,
+  hostForUrl,
+  isOwnRequest,
+  type WorkScope,
+} from '../../core/base/index.ts'
+import { WAIT_FOR_SOCKET } from '../../core/wire/index.ts'
+import { type BodyOptions, ResponseBody } from './response-body.ts'
+
+/** It must be called once, without an argument if the request has succeeded. */
+export type EndRequest = (failure?: string, response?: ResponseTimes) => void
+
+/** When the headers of a response arrived and when it ended, in monotonic milliseconds. */
+export interface ResponseTimes {
+  readonly firstByteMs: number
+  readonly endedMs: number
+}
+
+/** Stands for the failure of a request that the application has given up, for whatever reason. */
+export const CANCELLED = 'cancelled'
+
+/** Says what an open request waits for, if that is not the answer of its host. */
+export type RequestWait = () => string | undefined
+
+/** The wait of a request whose host is not behind with its body. It does not count as open. */
+export const RECEIVING = 'receiving'
+
+interface RequestRecorder {
+  readonly env: Env
+  begin(host: string, scope: WorkScope | undefined, waitsFor?: RequestWait): EndRequest
+  /** Records the failure of a request that has already been counted. */
+  failedLater(host: string, caller: string | undefined, failure: string): void
+}
+
+interface UndiciRequest {
+  readonly origin?: string | URL
+  readonly method: string
+  readonly path: string
+  readonly upgrade: string | null
+}
+
+interface UndiciResponse {
+  readonly statusCode: number
+  /** Names and values in turn. */
+  readonly headers: unknown
+}
+
+interface RunningRequest {
+  readonly recorder: RequestRecorder
+  readonly host: string
+  readonly scope: WorkScope | undefined
+  readonly caller: string | undefined
+  /** It is undefined once the request has been settled before the end of its body. */
+  end: EndRequest | undefined
+  socket: Socket | undefined
+  response: IncomingMessage | undefined
+  body: ResponseBody | undefined
+}
+
+/** Other statuses below 500 concern one request, and say nothing about the service. */
+const FAILURE_STATUSES: ReadonlySet<number> = new Set([401, 403, 429])
+const TIMEOUT = /time[ _]?d?[ _]?out|deadline/i
+/** The errors that undici raises itself, other than for an abort. */
+const UNDICI_FAILURE = /^(?:UND_ERR_(?!ABORT)|ERR_HTTP2_|HPE_)/
+const IDENTIFIER = /^\w{1,48}$/
+
+/** The nodes of the process, in the order in which they started. */
+let recorders: readonly RequestRecorder[] = []
+const running = new WeakMap<object, RunningRequest>()
+/** The requests whose body has a timer, which must not outlive their node. */
+const followed = new Set<RunningRequest>()
+
+const LISTENERS = Object.entries({
+  'undici:request:create': undiciBegan,
+  'undici:client:sendHeaders': undiciSent,
+  'undici:request:headers': undiciAnswered,
+  'undici:request:trailers': ({ request }: { readonly request: object }) => end(request),
+  'undici:request:error': undiciFailed,
+  'http.client.request.created': httpBegan,
+  'http.client.response.finish': httpAnswered,
+  'http.client.request.error': httpFailed,
+}) as [string, ChannelListener][]
+
+export function watchOutgoingRequests(recorder: RequestRecorder): Cancel {
+  if (recorders.length === 0) for (const [name, listener] of LISTENERS) subscribe(name, listener)
+  recorders = [...recorders, recorder]
+  return () => {
+    recorders = recorders.filter((other) => other !== recorder)
+    for (const known of followed)
+      if (known.recorder === recorder && followed.delete(known)) known.body?.end()
+    if (recorders.length === 0)
+      for (const [name, listener] of LISTENERS) unsubscribe(name, listener)
+  }
+}
+
+/** Describes an error without its message, which may quote a URL or the values of a statement. */
+export function failureCode(error: unknown): string {
+  const { cause, code = cause?.code, name } = Object(error)
+  const parts = [name, code].filter((part) => typeof part === 'string' && IDENTIFIER.test(part))
+  return parts.join(' ') || 'Error'
+}
+
+function undiciBegan({ request }: { readonly request: UndiciRequest }): void {
+  const { method, origin, path, upgrade } = request
+  if (upgrade || method === 'CONNECT') return
+  const host = /\/\/(?:[^/]*@)?([^/?#]+)/.exec(String(origin))?.[1]
+  if (host !== undefined && !isOwnRequest(host, path)) begin(request, host)
+}
+
+function undiciSent(message: { readonly request: object; readonly socket: Socket }): void {
+  const known = running.get(message.request)
+  if (known !== undefined) known.socket = message.socket
+}
+
+function undiciAnswered(message: { readonly request: object; readonly response: UndiciResponse }) {
+  const { headers, statusCode } = message.response
+  const socket = running.get(message.request)?.socket
+  answered(message.request, statusCode, {
+    contentType: undiciHeader(headers, 'content-type') ?? '',
+    hasLength: undiciHeader(headers, 'content-length') !== undefined,
+    // While the body's reader is behind, undici leaves the bytes in the socket.
+    hasUnread: () => (socket?.readableLength ?? 0) > 0,
+  })
+}
+
+function undiciHeader(headers: unknown, name: string): string | undefined {
+  if (!Array.isArray(headers)) return Object(headers)[name]?.toString()
+  for (let index = 0; index < headers.length; index += 2)
+    if (headers[index].length === name.length && String(headers[index]).toLowerCase() === name)
+      return String(headers[index + 1])
+  return undefined
+}
+
+/**
+ * The reason of an abort can be any value. But undici reports an abort before it closes the socket,
+ * and a failure of the connection after that.
+ */
+function undiciFailed({ error, request }: { readonly request: object; readonly error: unknown }) {
+  const socket = running.get(request)?.socket
+  const isAborted =
+    socket === undefined || socket.destroyed
+      ? looksAborted(error)
+      : !UNDICI_FAILURE.test(String(Object(error).code))
+  failed(request, error, isAborted)
+}
+
+function httpBegan({ request }: { readonly request: ClientRequest }): void {
+  if (request.hasHeader('upgrade') || request.method === 'CONNECT') return
+  // Until it has a socket, a request shows its port only in this header.
+  const port = /:\d+$/.exec(String(request.getHeader('host')))?.[0] ?? ''
+  // A caller may have passed a whole URL as the host by mistake.
+  const host = /[/@?]/.test(request.host) ? '(invalid host)' : hostForUrl(request.host) + port
+  if (isOwnRequest(host, request.path)) return
+  begin(request, host, () => (request.socket ? undefined : WAIT_FOR_SOCKET))
+  observeEvents(request)
+}
+
+/**
+ * A listener would change what other code does. For example, agentkeepalive ends a request at its
+ * timeout only if nothing listens for that event.
+ */
+function observeEvents(request: ClientRequest): void {
+  const original = request.emit
+  function emit(this: ClientRequest, ...args: unknown[]): unknown {
+    if (args[0] === 'close') httpClosed(request)
+    else if (args[0] === 'timeout') httpTimedOut(request)
+    return Reflect.apply(original, this, args)
+  }
+  Object.defineProperty(request, 'emit', { value: emit, configurable: true, writable: true })
+}
+
+function httpAnswered(message: { request: ClientRequest; response: IncomingMessage }): void {
+  const { request, response } = message
+  const known = running.get(request)
+  if (known === undefined) return
+  known.socket = response.socket
+  known.response = response
+  const endIfComplete = () => response.complete && end(request)
+  answered(request, response.statusCode ?? 0, {
+    contentType: response.headers['content-type'] ?? '',
+    hasLength: response.headers['content-length'] !== undefined,
+    hasUnread: () => response.complete || response.readableLength > 0,
+  })
+  // A small body has arrived by then, although its end is reported only once it has been read.
+  setImmediate(endIfComplete)
+}
+
+function httpFailed({ error, request }: { request: ClientRequest; error: unknown }): void {
+  const response = running.get(request)?.response
+  if (response?.complete) return end(request)
+  const isDestroyed = request.destroyed || response?.destroyed === true
+  failed(request, error, request.socket ? isDestroyed : looksAborted(error))
+}
+
+/** This event only informs the application, which may or may not give the request up. */
+function httpTimedOut(request: ClientRequest): void {
+  process.nextTick(() => request.destroyed && failed(request, { name: 'TimeoutError' }, true))
+}
+
+/** A request closes without an error if it had no socket yet, or if its body was cut short. */
+function httpClosed(request: ClientRequest): void {
+  const { response, socket } = running.get(request) ?? {}
+  if (response?.complete) end(request)
+  else failed(request, { name: 'Error', code: 'ECONNRESET' }, socket?.readableEnded !== true)
+}
+
+/** Without a socket, only the error itself tells an abort from a failure to connect. */
+function looksAborted(error: unknown): boolean {
+  const { name, stack } = Object(error)
+  return name === 'AbortError' || stack === undefined
+}
+
+function isTimeout(error: unknown): boolean {
+  return [error, Object(error).cause].some((one) => {
+    const { code, message, name } = Object(one)
+    return [one, name, code, message].some((text) => typeof text === 'string' && TIMEOUT.test(text))
+  })
+}
+
+/** A request belongs to the node whose function or handler makes it, or else to the first node. */
+function begin(request: object, host: string, waitsFor?: RequestWait): void {
+  const scope = currentScope()
+  const site = scope?.site
+  const recorder = recorders.find(({ env }) => env === site?.env) ?? recorders[0]
+  if (recorder === undefined) return
+  const known: RunningRequest = {
+    recorder,
+    host,
+    scope,
+    caller: site?.label,
+    socket: undefined,
+    response: undefined,
+    body: undefined,
+    end: recorder.begin(host, scope, () => {
+      if (known.body === undefined) return waitsFor?.()
+      return known.body.isStalled ? undefined : RECEIVING
+    }),
+  }
+  running.set(request, known)
+}
+
+function answered(
+  request: object,
+  status: number,
+  reading: Pick<BodyOptions, 'contentType' | 'hasLength' | 'hasUnread'>,
+): void {
+  const known = running.get(request)
+  if (known === undefined || status < 200 || !recorders.includes(known.recorder)) return
+  if (status >= 500 || FAILURE_STATUSES.has(status)) return end(request, `HTTP ${status}`)
+  const { recorder, scope, socket } = known
+  const settle = (endedMs: number): void => {
+    known.end?.(undefined, { firstByteMs: body.beganMs, endedMs })
+    known.end = undefined
+    followed.delete(known)
+  }
+  const body = new ResponseBody({ ...reading, env: recorder.env, scope, socket, settle })
+  known.body = body
+  followed.add(known)
+}
+
+/** @param isAborted Whether the application has ended the request, which a timeout does too. */
+function failed(request: object, error: unknown, isAborted: boolean): void {
+  const known = running.get(request)
+  if (known === undefined) return
+  const hasTimedOut = isTimeout(error)
+  // The host no longer sets the pace of a settled request, so it cannot be late.
+  if (hasTimedOut && known.end === undefined) end(request)
+  else end(request, isAborted && !hasTimedOut ? CANCELLED : failureCode(error))
+}
+
+function end(request: object, failure?: string): void {
+  const known = running.get(request)
+  if (known === undefined) return
+  running.delete(request)
+  followed.delete(known)
+  const { body, caller, host, recorder } = known
+  if (body === undefined) return known.end?.(failure)
+  const endedMs = body.end()
+  const firstByteMs = body.hasLasted ? body.beganMs : endedMs
+  // The host has answered, and the application does not want the rest.
+  if (failure === CANCELLED) known.end?.(undefined, { firstByteMs, endedMs: firstByteMs })
+  else if (known.end !== undefined) known.end(failure, { firstByteMs, endedMs })
+  else if (failure !== undefined) recorder.failedLater(host, caller, failure)
+}

@@ -1,0 +1,98 @@
+/**
+ * Learns the errors of routes from frameworks that catch them and publish nothing. No module is
+ * loaded that the application has not loaded itself.
+ */
+import type { ChannelListener } from 'node:diagnostics_channel'
+import { type Cancel, currentScope } from '../../../core/base/index.ts'
+import { wrapMethod } from '../wrap-method.ts'
+import type { ServedRequests } from './framework-channels.ts'
+import { ServedRequest } from './served-request.ts'
+
+const { createRequire } = process.getBuiltinModule('node:module')
+const util = process.getBuiltinModule('node:util')
+
+/** The layers of Express 4, and of the router of Express 5. */
+const LAYER_FILE = /[\\/](?:express[\\/]lib[\\/]router|router[\\/]lib)[\\/]layer\.js$/
+const NEST_FOLDER = /^.*[\\/]@nestjs[\\/]core[\\/]/
+const FRAMES_MAX = 40
+/** The stacks of this many answers, and of as many failures, are searched for NestJS. */
+const LOOKS_MAX = 16
+
+/** Next.js and many applications log an error just before they answer with a failure. */
+export const LOGGED_ERRORS: [string, ChannelListener] = [
+  'console.error',
+  (args) => {
+    const error = (args as unknown[]).findLast((one) => util.types.isNativeError(one))
+    const served = error && currentScope()
+    if (served instanceof ServedRequest && served.state === 'waiting') served.logged = error
+  },
+]
+
+/** Express has no tracing channel before its router 2.3, but all its errors pass through `next`. */
+export function watchUntracedExpress(requests: ServedRequests): Cancel[] {
+  const { cache } = createRequire(process.execPath)
+  const files = Object.keys(cache).filter(
+    (file) => LAYER_FILE.test(file) && !(file.replace(/layer\.js$/, 'tracing.js') in cache),
+  )
+  return files.flatMap((file) => {
+    const prototype = Object(cache[file]?.exports?.prototype)
+    const name = ['handle_request', 'handleRequest'].find((one) => Object.hasOwn(prototype, one))
+    if (name === undefined) return []
+    return wrapMethod(prototype, name, (layer, args, handle) => {
+      const [request, , next] = args
+      const served = requests.get(request)
+      if (served !== undefined && typeof next === 'function')
+        args[2] = function (this: unknown, ...given: unknown[]): unknown {
+          const [error] = given
+          if (error && error !== 'route' && error !== 'router') served.error = error
+          return next.apply(this, given)
+        }
+      return handle.apply(layer, args)
+    })
+  })
+}
+
+/**
+ * NestJS passes every error to its `ExceptionsHandler`. It is an ES module, and Node.js does not
+ * say which of those are loaded, so the application's copy is found on the stack of an answer.
+ */
+export class NestErrors {
+  readonly #requests: ServedRequests
+  readonly #looks = { answers: 0, failures: 0 }
+  #stop: Cancel | undefined
+
+  constructor(requests: ServedRequests) {
+    this.#requests = requests
+  }
+
+  /** Call this while the application sends an answer. */
+  answering(status: number): void {
+    const kind = status >= 500 ? 'failures' : 'answers'
+    if (this.#stop !== undefined || this.#looks[kind] >= LOOKS_MAX) return
+    this.#looks[kind]++
+    try {
+      const sites = util.getCallSites(FRAMES_MAX, { sourceMap: false })
+      const [folder] = sites.flatMap(({ scriptName }) => NEST_FOLDER.exec(scriptName) ?? [])
+      if (folder !== undefined) this.#wrap(folder)
+    } catch {
+      // The route keeps its status. An error here would reach the application.
+    }
+  }
+
+  close(): void {
+    this.#stop?.()
+    // Another tool may keep the caller of `answering` in place.
+    this.#stop = () => {}
+  }
+
+  #wrap(folder: string): void {
+    const { ExceptionsHandler } = createRequire(folder)('./exceptions/exceptions-handler.js')
+    this.#stop = wrapMethod(ExceptionsHandler.prototype, 'next', (handler, args, next) => {
+      const request = Object(args[1]).getArgByIndex?.(0)
+      // Fastify keeps the request of Node.js in `raw`.
+      const served = this.#requests.get(request) ?? this.#requests.get(request?.raw)
+      if (served !== undefined) served.error = args[0]
+      return next.apply(handler, args)
+    })
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * Observes the requests to all HTTP servers of the process through `node:diagnostics_channel`, and
+ * passes each one to the node that started first. Upgrades to WebSockets do not reach that channel.
+ *
+ * A request lasts until the application sends the first byte of its answer. The rest depends on
+ * how fast the client reads, and a stream may never end. No channel reports that byte, so the
+ * methods that send it are wrapped.
+ */
+import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
+import type { EventEmitter } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { type Cancel, closeScope, enterScope, isOwnTraffic } from '../../../core/base/index.ts'
+import { LOGGED_ERRORS, NestErrors, watchUntracedExpress } from './caught-errors.ts'
+import { frameworkListeners } from './framework-channels.ts'
+import { honoError, watchHono } from './hono.ts'
+import { RouteNames } from './route-names.ts'
+import { type RouteRecorder, ServedRequest } from './served-request.ts'
+
+interface RequestStart {
+  readonly request: IncomingMessage
+  readonly response: ServerResponse
+  readonly server: object
+}
+
+const SENDING_METHODS = ['write', 'end', 'flushHeaders'] as const
+/** Further requests are not measured. Each of these holds a connection of the application. */
+const REQUESTS_MAX = 100_000
+
+/** The nodes of the process, in the order in which they started. */
+let recorders: readonly RouteRecorder[] = []
+/** Undoes the wrapping, which waits for the first request because many processes have no server. */
+let unwrap: Cancel | undefined
+let namesOfServers = new WeakMap<object, RouteNames>()
+const requests = new Map<IncomingMessage, ServedRequest>()
+
+const LISTENERS: [string, ChannelListener][] = [
+  ['http.server.request.start', began as ChannelListener],
+  ...frameworkListeners(requests),
+  LOGGED_ERRORS,
+]
+
+export function watchIncomingRequests(recorder: RouteRecorder): Cancel {
+  if (recorders.length === 0) for (const [name, listener] of LISTENERS) subscribe(name, listener)
+  recorders = [...recorders, recorder]
+  return () => {
+    recorders = recorders.filter((other) => other !== recorder)
+    for (const [request, served] of requests)
+      if (served.recorder === recorder) forget(request, served)
+    if (recorders.length > 0) return
+    for (const [name, listener] of LISTENERS) unsubscribe(name, listener)
+    unwrap?.()
+    unwrap = undefined
+    namesOfServers = new WeakMap()
+  }
+}
+
+/** Returns the requests that still wait for the first byte of their answer. */
+export function unansweredRequests(recorder: RouteRecorder): ServedRequest[] {
+  // A pipelined request whose answer has not had its turn gets no event when its client leaves.
+  for (const [request, served] of requests) {
+    if (request.socket?.destroyed !== true) continue
+    if (served.state === 'waiting') answered(served, undefined)
+    forget(request, served)
+  }
+  return [...requests.values()].filter(
+    (one) => one.recorder === recorder && one.state === 'waiting' && one.isOfApplication,
+  )
+}
+
+function began({ request, response, server }: RequestStart): void {
+  const [recorder] = recorders
+  if (recorder === undefined || isOwnTraffic(server) || requests.size >= REQUESTS_MAX) return
+  unwrap ??= wrap(recorder)
+  let names = namesOfServers.get(server)
+  if (names === undefined) {
+    names = new RouteNames()
+    namesOfServers.set(server, names)
+  }
+  const served = new ServedRequest(recorder, names, request)
+  requests.set(request, served)
+  listen(response, 'close', closed)
+  if (!recorder.callGraph) return
+  enterScope(served)
+  // The events of a body come in the context of its connection.
+  if (request.method !== 'GET') listen(request, 'end', bodyEnded)
+}
+
+/** The listener must not use up the application's allowance, beyond which Node.js warns. */
+function listen<T extends EventEmitter>(emitter: T, event: string, listener: (this: T) => void) {
+  const max = emitter.getMaxListeners()
+  if (max > 0) emitter.setMaxListeners(max + 1)
+  emitter.on(event, listener)
+}
+
+function bodyEnded(this: IncomingMessage): void {
+  const served = requests.get(this)
+  if (served !== undefined) enterScope(served)
+}
+
+function closed(this: ServerResponse): void {
+  const served = requests.get(this.req)
+  if (served === undefined) return
+  if (served.state === 'waiting') {
+    // Only the application destroys a response with an error.
+    served.error = this.errored ?? served.error
+    answered(served, this.errored ? 500 : undefined)
+  } else if (served.state === 'sending' && !this.writableEnded) {
+    served.error ??= this.errored ?? undefined
+    if (served.error !== undefined) served.recorder.brokeOff(served)
+  }
+  forget(this.req, served)
+}
+
+function answered(served: ServedRequest, status: number | undefined): void {
+  if (served.isOfApplication) {
+    served.error ??= honoError(served)
+    served.recorder.answered(served, status)
+  }
+  const isWell = served.isOfApplication && status !== undefined && status < 500
+  served.state = isWell ? 'sending' : 'over'
+  // An error that the application has handled does not explain a later break.
+  served.error = undefined
+  served.logged = undefined
+}
+
+function forget(request: IncomingMessage, served: ServedRequest): void {
+  requests.delete(request)
+  closeScope(served, served.state === 'sending' && served.error === undefined)
+  served.memo = undefined
+}
+
+function wrap({ env }: RouteRecorder): Cancel {
+  const nest = new NestErrors(requests)
+  const stops = [
+    ...SENDING_METHODS.map((method) => wrapSending(method, nest)),
+    ...watchUntracedExpress(requests),
+    watchHono(requests, env.log.scope('server')),
+    () => nest.close(),
+  ]
+  return () => {
+    for (const stop of stops) stop()
+  }
+}
+
+/** `ServerResponse` inherits these methods, and another tool may wrap them in either class. */
+function wrapSending(method: (typeof SENDING_METHODS)[number], nest: NestErrors): Cancel {
+  const { prototype } = process.getBuiltinModule('node:http').ServerResponse
+  const inherited: ServerResponse = Object.getPrototypeOf(prototype)
+  const own = Object.hasOwn(prototype, method) ? prototype[method] : undefined
+  function send(this: ServerResponse, ...args: unknown[]): unknown {
+    const result: unknown = Reflect.apply(own ?? inherited[method], this, args)
+    const served = requests.get(this.req)
+    if (served?.state !== 'waiting') return result
+    if (served.isOfApplication) nest.answering(this.statusCode)
+    answered(served, this.statusCode)
+    return result
+  }
+  Object.defineProperty(prototype, method, { value: send, configurable: true, writable: true })
+  return () => {
+    if ((prototype[method] as unknown) !== send) return
+    if (own === undefined) Reflect.deleteProperty(prototype, method)
+    else Reflect.set(prototype, method, own)
+  }
+}

@@ -1,0 +1,122 @@
+/** Records the requests to the application's HTTP servers as work of the kind `route`. */
+import {
+  type Cancel,
+  callerLabel,
+  copiedText,
+  type Env,
+  WorkSite,
+} from '../../../core/base/index.ts'
+import {
+  EXAMPLE_MS_MIN,
+  type LevelReading,
+  NAME_CHARACTERS_MAX,
+  OPEN_MS_MIN,
+  openLevels,
+  type WorkSeries,
+  type WorkTable,
+} from '../../../core/telemetry/index.ts'
+import { attributesOfScope, REFUSED_REQUEST, type WorkLabels } from '../../../core/wire/index.ts'
+import { unansweredRequests, watchIncomingRequests } from './incoming-requests.ts'
+import type { RouteRecorder, ServedRequest } from './served-request.ts'
+import { thrownText } from './thrown-text.ts'
+
+const SITES_MAX = 5_000
+
+export class RouteMeters implements RouteRecorder {
+  readonly env: Env
+  readonly callGraph: boolean
+  readonly #work: WorkTable
+  readonly #series: WorkSeries
+  /**
+   * They have rows of their own, so that their status is never taken for the error of a failure.
+   */
+  readonly #refusals: WorkSeries
+  readonly #labels: WorkLabels
+  readonly #sites = new Map<string, WorkSite>()
+  #stops: readonly Cancel[] = []
+
+  constructor(
+    env: Env,
+    work: WorkTable,
+    { callGraph, release }: { readonly callGraph: boolean; readonly release: string | undefined },
+  ) {
+    this.env = env
+    this.callGraph = callGraph
+    this.#work = work
+    this.#series = work.series('route')
+    this.#refusals = work.series('route', { reason: REFUSED_REQUEST })
+    this.#labels = { release }
+  }
+
+  watchProcess(): void {
+    if (this.#stops.length > 0) return
+    this.#stops = [watchIncomingRequests(this), this.#work.addLevels(() => this.#openLevels())]
+  }
+
+  close(): void {
+    for (const stop of this.#stops) stop()
+    this.#stops = []
+  }
+
+  siteOf(name: string): WorkSite {
+    let site = this.#sites.get(name)
+    if (site === undefined) {
+      if (this.#sites.size >= SITES_MAX) this.#sites.clear()
+      site = new WorkSite(callerLabel({ kind: 'route', name }), this.env)
+      this.#sites.set(name, site)
+    }
+    return site
+  }
+
+  answered(served: ServedRequest, status: number | undefined): void {
+    const name = served.nameAfter(status)
+    if (name === undefined) return
+    // A refusal is quick, and would make the route look faster than it is.
+    if (status !== undefined && status >= 400 && status < 500) {
+      this.#refusals.meter(name, this.#labels).lost('refused', 1, `HTTP ${status}`)
+      return
+    }
+    const { error = served.logged, nested, startedMs } = served
+    const nowMs = served.now()
+    const ms = nowMs - startedMs
+    const nestedMs = nested?.unionMs(ms)
+    const meter = this.#series.meter(name, this.#labels)
+    const failure = status !== undefined && status >= 500 ? failureText(status, served) : ''
+    if (status === undefined) meter.lost('abandoned')
+    if (failure === '') meter.done(ms, nestedMs)
+    else meter.failed(failure, ms, nestedMs)
+
+    const { cases, examples } = this.#work
+    if (cases.draws('route', meter.name, ms, failure !== '', nowMs)) {
+      const attributes = attributesOfScope(served, failure === '' ? undefined : error)
+      cases.keep({ id: served.requestId, ms, error: failure, labels: meter.labels, attributes })
+    }
+    const isNotable = failure !== '' || ms >= EXAMPLE_MS_MIN
+    if (!isNotable && (nested === undefined || !examples.takesOrdinary(nowMs))) return
+    const at = this.env.clock.wall() - ms / 1000
+    // A stream goes on adding steps.
+    const steps = [...(nested?.steps ?? [])]
+    const span = { id: served.requestId, name, at, ms, error: failure, steps }
+    if (examples.add(span)) meter.example(span)
+  }
+
+  brokeOff(served: ServedRequest): void {
+    const name = served.nameAfter(undefined) as string
+    this.#series.meter(name, this.#labels).failedLater(thrownText(served.error))
+  }
+
+  #openLevels(): LevelReading[] {
+    const nowMs = this.env.clock.monotonic()
+    const open = unansweredRequests(this)
+      .filter(({ startedMs }) => nowMs - startedMs > OPEN_MS_MIN)
+      .map((one) => ({ name: one.nameWhileOpen(), labels: this.#labels, sinceMs: one.startedMs }))
+    return openLevels('route', open, nowMs)
+  }
+}
+
+function failureText(status: number, { error, logged }: ServedRequest): string {
+  // The application may have handled a logged error, and then failed for another reason.
+  const ofLog = logged === undefined ? '' : `, after it logged ${thrownText(logged)}`
+  const cause = error === undefined ? ofLog : `: ${thrownText(error)}`
+  return copiedText(`HTTP ${status}${cause}`, NAME_CHARACTERS_MAX)
+}

@@ -1,0 +1,157 @@
+/**
+ * One request to an HTTP server of the application, as the scope of the work that it starts.
+ *
+ * Its name is often known only late, because middleware runs before the router. Until then, nested
+ * work gets the name of the route that served such a path before.
+ */
+import type { IncomingMessage } from 'node:http'
+import {
+  type Env,
+  isOwnTraffic,
+  type NestedWork,
+  type WorkScope,
+  type WorkSite,
+} from '../../../core/base/index.ts'
+import { mountedRoute, routeOnRequest } from './request-patterns.ts'
+import { OTHER_PATHS, type RouteNames } from './route-names.ts'
+
+/** The node that records a request. */
+export interface RouteRecorder {
+  readonly env: Env
+  /** Whether the work that requests start is linked to them. */
+  readonly callGraph: boolean
+  siteOf(name: string): WorkSite
+  /** @param status It is undefined if the client has left before any answer. */
+  answered(served: ServedRequest, status: number | undefined): void
+  /** Records the failure of a request whose answer has begun well. */
+  brokeOff(served: ServedRequest): void
+}
+
+export class ServedRequest implements WorkScope {
+  readonly recorder: RouteRecorder
+  readonly startedMs: number
+  nested: NestedWork | undefined = undefined
+  attributes: WorkScope['attributes'] = undefined
+  isFollowed = false
+  /** It is `sending` from the first byte of a successful answer, and `over` after any other. */
+  state: 'waiting' | 'sending' | 'over' = 'waiting'
+  /** The latest error that the framework has reported. */
+  error: unknown = undefined
+  /** The latest error that was logged for the request. A reported one takes precedence. */
+  logged: unknown = undefined
+  /** What the observer of a framework remembers about this request. */
+  memo: unknown = undefined
+  readonly #names: RouteNames
+  readonly #method: string
+  /** Routers rewrite `request.url`. */
+  readonly #target: string
+  /**
+   * It is dropped at the end, because timers and sockets that the request created keep its scope.
+   */
+  #request: IncomingMessage | undefined
+  #name: string | undefined
+  #guess: string | undefined
+  /** Each query reads the site several times. It is kept once the route is certain. */
+  #site: WorkSite | undefined
+  #onRequest: { readonly route: object; readonly name: string } | undefined
+  #id: string | undefined
+
+  constructor(recorder: RouteRecorder, names: RouteNames, request: IncomingMessage) {
+    this.recorder = recorder
+    this.startedMs = recorder.env.clock.monotonic()
+    this.#names = names
+    this.#request = request
+    this.#method = request.method ?? ''
+    this.#target = request.url ?? ''
+  }
+
+  get requestId(): string {
+    this.#id ??= this.recorder.env.random.ulid()
+    return this.#id
+  }
+
+  get site(): WorkSite | undefined {
+    if (!this.isOfApplication) return undefined
+    if (this.#site !== undefined) return this.#site
+    const name = this.#knownName()
+    if (name !== undefined && !(this.state === 'waiting' && isWildcard(name))) {
+      const site = this.recorder.siteOf(name)
+      if (this.#name !== undefined) this.#site = site
+      return site
+    }
+    this.#guess ??= this.#names.find(this.#method, this.#target)
+    return this.recorder.siteOf(this.#guess ?? name ?? OTHER_PATHS)
+  }
+
+  /** The scope finds its own site, so it can only be closed. */
+  set site(_closed: WorkSite | undefined) {
+    this.#request = undefined
+  }
+
+  /** It is false once the request has ended, or the node has taken it for one of its own paths. */
+  get isOfApplication(): boolean {
+    return this.#request !== undefined && !isOwnTraffic(this.#request)
+  }
+
+  now(): number {
+    return this.recorder.env.clock.monotonic()
+  }
+
+  /** Notes the pattern of the route that the framework has chosen. */
+  matched(pattern: string): void {
+    if (this.state !== 'waiting') return
+    this.#name = this.#names.ofPattern(this.#method, pattern)
+    this.#site = undefined
+  }
+
+  /** Returns the name of a request that has waited for long, which one without a route does not. */
+  nameWhileOpen(): string {
+    return this.#knownName() ?? this.#nameOfServedPath(true)
+  }
+
+  /**
+   * Returns the final name, or undefined if the request has matched no route.
+   * @param status It is undefined if the client has left before any answer.
+   */
+  nameAfter(status: number | undefined): string | undefined {
+    const known = this.#knownName()
+    if (status === 404 && known !== undefined && isWildcard(known)) return undefined
+    this.#name = known ?? this.#nameWithoutPattern(status)
+    return this.#name
+  }
+
+  #knownName(): string | undefined {
+    if (this.#name !== undefined || this.#request === undefined) return this.#name
+    const route = routeOnRequest(this.#request)
+    if (route === undefined) return undefined
+    if (route === this.#onRequest?.route) return this.#onRequest.name
+    const mounted = mountedRoute(route, this.#request, this.#target)
+    this.#onRequest = { route, name: this.#names.ofMounted(this.#method, mounted, this) }
+    return this.#onRequest.name
+  }
+
+  /** Only the status tells a path that the application serves from one that a scanner tries. */
+  #nameWithoutPattern(status: number | undefined): string | undefined {
+    const [names, method] = [this.#names, this.#method]
+    if (status === undefined || status >= 500) return this.#nameOfServedPath(true)
+    // A redirect after a form is an answer. Other redirects may be sent for any path.
+    const isServed = status < 300 || status === 304 || (status <= 303 && method === 'POST')
+    if (isServed) return this.#nameOfServedPath(false)
+    return status === 404 && names.hasPatterns ? undefined : names.find(method, this.#target)
+  }
+
+  /** @param isDoubtful Middleware may fail or hang for any path, before its router has seen it. */
+  #nameOfServedPath(isDoubtful: boolean): string {
+    const [names, method] = [this.#names, this.#method]
+    // Middleware for CORS answers all paths.
+    if (method === 'OPTIONS') return 'OPTIONS /*'
+    return isDoubtful && names.hasPatterns
+      ? (names.find(method, this.#target) ?? OTHER_PATHS)
+      : names.learn(method, this.#target, this)
+  }
+}
+
+/** Applications and NestJS also use such routes as middleware, and to answer unknown paths. */
+function isWildcard(name: string): boolean {
+  return name.includes('*')
+}

@@ -1,0 +1,41 @@
+/** Wraps a method of another library, beside the wrappers of other tools. */
+import type { Cancel } from '../../core/base/index.ts'
+
+export type Method<This> = (this: This, ...args: unknown[]) => unknown
+export type Wrapper<This> = (self: This, args: unknown[], original: Method<This>) => unknown
+
+/**
+ * Replaces a method until the returned function is called. If another library has wrapped it again
+ * by then, the wrapper stays in place, and only passes calls on.
+ */
+export function wrapMethod<This>(prototype: object, name: string, wrapper: Wrapper<This>): Cancel {
+  const original: Method<This> & { __unwrap?: unknown } = Reflect.get(prototype, name)
+  let isStopped = false
+  let stopSuccessor: Cancel | undefined
+  function measured(this: This, ...args: unknown[]): unknown {
+    return isStopped ? original.apply(this, args) : wrapper(this, args, original)
+  }
+  const restore = () =>
+    Reflect.get(prototype, name) === measured && Reflect.set(prototype, name, original)
+  Object.defineProperties(measured, {
+    name: { value: original.name },
+    length: { value: original.length },
+  })
+  // OpenTelemetry finds its wrapper by its properties, and can remove it only while it is on top.
+  Object.setPrototypeOf(measured, original)
+  const { __unwrap: unwrap } = original
+  if (typeof unwrap === 'function') {
+    const value = (): void => {
+      if (!restore()) return
+      unwrap.call(original)
+      if (!isStopped) stopSuccessor = wrapMethod(prototype, name, wrapper)
+    }
+    Object.defineProperty(measured, '__unwrap', { value, configurable: true, writable: true })
+  }
+  Reflect.set(prototype, name, measured)
+  return () => {
+    isStopped = true
+    restore()
+    stopSuccessor?.()
+  }
+}

@@ -1,7 +1,0 @@
-import type { QueueStorage } from '../../../storage/index.ts'
-import type { SystemHost } from '../../contract/index.ts'
-
-/** Every storage that a node opens has the stores of queues, which other systems do not see. */
-export function queueStorageOf(host: Pick<SystemHost, 'storage'>): QueueStorage | undefined {
-  return host.storage() as QueueStorage | undefined
-}

@@ -1,0 +1,236 @@
+/** The tools that read from the management API, with the rights of the server's token. */
+import * as z from 'zod/v4'
+import { memberAt } from '../../../core/base/index.ts'
+import { LOG_LINES_MAX, logLevels } from '../../../core/telemetry/index.ts'
+import { WORK_KINDS, WORK_SPLITS, workflowQueue } from '../../../core/wire/index.ts'
+import { JOB_STATES } from '../../../jobs/wire/index.ts'
+import { jobsPath } from '../job.ts'
+import { answerFailure, bodyIfAny, queryOf } from '../monitoring/answers.ts'
+import type { JsonAnswer, MonitorClient } from '../monitoring/client.ts'
+import { listAt, numberAt, objectAt, textAt } from '../output/json-value.ts'
+import { WorkQuestions } from '../work/work-questions.ts'
+import type { Reply } from './bounded-text.ts'
+import { ToolFailure } from './failure-text.ts'
+import { readingTool, type Tool, textInput } from './tool.ts'
+
+type Query = Parameters<typeof queryOf>[0]
+
+const ROWS = 20
+const LOG_LINES = 50
+const CHANGES_SECONDS = 3_600
+
+const cursor = textInput('The next_cursor of the previous answer').optional()
+const kind = z.enum(WORK_KINDS).optional()
+const KINDS =
+  'call is a function, route an HTTP route, message a queue, run a workflow, step WORKFLOW/STEP, and dependency a host:port that the application uses'
+const QUEUE = {
+  queue: textInput('The name of a queue; CLUSTER/NAME if it is in another cluster').optional(),
+  workflow: textInput('The name of a workflow, in place of queue').optional(),
+}
+
+const problems = readingTool({
+  name: 'problems',
+  title: 'List problems',
+  description:
+    'Start here when something is slow, stuck or failing. Lists the problems of the whole fabric, worst first, each with its evidence, consequences and remedy. Then pass the id of a problem to investigate.',
+  input: {
+    state: z
+      .enum(['now', 'over'])
+      .optional()
+      .describe('over lists the problems that ended in the last 24 hours; default now'),
+    cursor,
+  },
+  async ask(client, { cursor, state }) {
+    const data = await read(client, '/problems', { state, cursor, limit: ROWS })
+    const isPending = (numberAt(data, 'health', 'nodes_pending') ?? 0) > 0
+    return paged(
+      data,
+      isPending && 'Some nodes have not reported yet. Call again in ten seconds.',
+      listAt(data, 'problems').length === 0 &&
+        'No problem is listed. If users see one, find the affected name with work, and pass it to investigate.',
+    )
+  },
+})
+
+const investigate = readingTool({
+  name: 'investigate',
+  title: 'Investigate',
+  description:
+    'Finds out why something is slow, stuck or failing, in one call: the numbers before and now, where the time and the failures go, what changed, what separates bad cases from good ones, and what is not measured. Pass the id of a problem, or the name of any work, even if no problem is listed. Without arguments, it takes the worst problem. If the answer points to other work, investigate that next.',
+  input: {
+    problem: textInput('The id of a problem').optional(),
+    name: textInput('In place of problem, a name as the tool work lists it').optional(),
+    kind: kind.describe(`Needed only if the name is ambiguous. ${KINDS}`),
+    id: textInput('With name, the id of one run or job').optional(),
+    since: z.number().optional().describe('With name, when it got worse, in Unix seconds'),
+  },
+  ask: async (client, { id, kind, name, problem, since }) => ({
+    data: await read(client, '/investigation', { problem, name, kind, id, since }),
+  }),
+})
+
+const work = readingTool({
+  name: 'work',
+  title: 'List measured work',
+  description:
+    'Lists the routes, functions, queues, workflows and dependencies with their rate, failures and latency, the busiest first, and the latest releases and other changes. Use it to find the kind and name to investigate, or to compare nodes, releases or callers.',
+  input: {
+    kind: kind.describe(`Only this kind. ${KINDS}`),
+    name: textInput('Only the work with this name').optional(),
+    by: z.enum(WORK_SPLITS).optional().describe('Split each row by this label'),
+    last_seconds: z.int().min(1).optional().describe('The period; default 300'),
+  },
+  async ask(client, { by, kind, last_seconds: last, name }) {
+    const found = await new WorkQuestions(client, {}).answer('/work', { kind, name, by, last })
+    const { changes } = await read(client, '/work/changes', {
+      last: Math.max(last ?? 0, CHANGES_SECONDS),
+    })
+    const { answered, asked, since, until } = found
+    return {
+      data: { since, until, asked, answered, work: found.work.map(withoutBlanks), changes },
+      notes: [answered < asked && 'Some nodes did not answer, so their work is missing.'],
+    }
+  },
+})
+
+const jobs = readingTool({
+  name: 'jobs',
+  title: 'List runs and jobs',
+  description:
+    'Lists the runs of a workflow or the jobs of a queue, newest first, and counts them by state, by what they wait for and by error. Use it to find a failed or stuck one, and then pass its id to job. Plain messages are counted, but not listed. Without arguments, it lists the queues; a workflow has the queue workflow.NAME.',
+  input: {
+    ...QUEUE,
+    state: z.enum(JOB_STATES).optional(),
+    key: textInput('Only those with this order key, fair key or replace key').optional(),
+    error: textInput('Only those whose error contains this text').optional(),
+    last_seconds: z.int().min(1).optional().describe('Only those submitted in this period'),
+    cursor,
+  },
+  async ask(client, { cursor, error, key, last_seconds: last, queue, state, workflow }) {
+    if (queue === undefined && workflow === undefined)
+      return paged(await read(client, '/catalog', { type: 'queues', cursor, limit: ROWS }))
+    const path = await pathOfJobs(client, queue, workflow)
+    const found = await read(client, path, { state, key, error, last, cursor, limit: ROWS })
+    if (cursor !== undefined) return paged(found)
+    const counts = await bodyIfAny(client, `/mgmt/v1${path.replace(/jobs$/, 'job-counts')}`)
+    return paged({ ...found, counts: counts && withoutEnvelope(counts) })
+  },
+})
+
+const job = readingTool({
+  name: 'job',
+  title: 'Show a run or job',
+  description:
+    'Shows one run of a workflow or one job of a queue: its state, what it waits for, its steps (newest first), attempts, errors and releases. With the token of an operator, it also shows the payload, the result and stack traces.',
+  input: { ...QUEUE, id: textInput('The id of the run or job') },
+  async ask(client, { id, queue, workflow }) {
+    const path = `${await pathOfJobs(client, queue, workflow)}/${encodeURIComponent(id)}`
+    const data = await read(client, path)
+    const steps = listAt(data, 'job', 'steps').toReversed()
+    return {
+      data: { ...data, job: { ...objectAt(data, 'job'), steps } },
+      notes: [
+        (numberAt(data, 'job', 'step_count') ?? 0) > steps.length &&
+          'The node shows only the latest steps of a run.',
+      ],
+    }
+  },
+})
+
+const trace = readingTool({
+  name: 'trace',
+  title: 'Show a trace',
+  description:
+    'Shows where one slow or failed request spent its time, with its nested calls, messages and queries on all nodes. Take the id from an example in another answer. Without an id, it lists the latest calls that failed, were refused or were slow. Nodes keep only a few traces.',
+  input: { id: textInput('The id of a request, message or trace').optional(), cursor },
+  ask: async (client, { cursor, id }) =>
+    id === undefined
+      ? paged(await read(client, '/calls', { cursor, limit: ROWS }))
+      : { data: await read(client, `/timelines/${encodeURIComponent(id)}`) },
+})
+
+const logs = readingTool({
+  name: 'logs',
+  title: 'Read a log',
+  description:
+    "Reads the latest lines of one node's log, newest first, and names the other nodes. It has what MPREG logged, but not the application's console output. Use it after investigate, to look for a warning or an error text.",
+  input: {
+    node: textInput('The name or URL of a node; default: the node that is asked').optional(),
+    level: z.enum(logLevels).optional().describe('Only lines of at least this level'),
+    contains: textInput('Only lines that contain this text, in any case').optional(),
+    limit: z.int().min(1).max(LOG_LINES_MAX).optional().describe(`Default ${LOG_LINES}`),
+  },
+  async ask(client, { contains = '', level, limit = LOG_LINES, node }) {
+    const nodes = listAt(await read(client, '/nodes', { limit: 1_000 }), 'nodes')
+    const id =
+      node === undefined
+        ? (textAt(await read(client, '/whoami'), 'node', 'node_id') ?? '')
+        : (textAt(
+            nodes.find((one) => textAt(one, 'name') === node),
+            'node_id',
+          ) ?? node)
+    const path = `/nodes/${encodeURIComponent(id)}/log`
+    const log = objectAt(await read(client, path, { level, limit: LOG_LINES_MAX }), 'log')
+    const lines = listAt(log, 'lines').filter((line) => mentions(line, contains))
+    const names = nodes.map((one) => textAt(one, 'name') ?? textAt(one, 'node_id'))
+    return {
+      data: { node: id, ...log, lines: lines.slice(-limit).reverse(), nodes: names },
+      notes: [
+        lines.length > limit &&
+          `${lines.length - limit} older lines also match. To read them, raise "limit".`,
+      ],
+    }
+  },
+})
+
+export const READING_TOOLS: readonly Tool[] = [problems, investigate, work, jobs, job, trace, logs]
+
+function mentions(line: unknown, text: string): boolean {
+  return ['scope', 'message', 'error'].some((name) =>
+    (textAt(line, name) ?? '').toLowerCase().includes(text.toLowerCase()),
+  )
+}
+
+/** @param path A path under `/mgmt/v1`. */
+async function read(client: MonitorClient, path: string, query: Query = {}) {
+  const answer = await client.getJson(`/mgmt/v1${path}?${queryOf(query)}`)
+  if (answer.status === 200) return withoutEnvelope(answer.body)
+  if (!isUnknownPath(answer)) throw answerFailure(answer)
+  throw new ToolFailure(
+    'The node runs an older release, which cannot answer this tool. Go on with the other tools, or ask the user to name an upgraded node.',
+    { cause: answerFailure(answer) },
+  )
+}
+
+/** Released nodes have the same code for an unknown path as for an unknown id. */
+function isUnknownPath({ body, status }: JsonAnswer): boolean {
+  const message = textAt(body, 'error', 'message')
+  return status === 404 && (message === undefined || message.startsWith('no path /'))
+}
+
+function withoutEnvelope({ request_id: _id, ...body }: JsonAnswer['body']): JsonAnswer['body'] {
+  return body
+}
+
+/** Most rows lack most measures, and would be twice as long with them. */
+function withoutBlanks(row: object): object {
+  const isBlank = (value: unknown) => ['null', '""', '[]', '{}'].includes(JSON.stringify(value))
+  return Object.fromEntries(Object.entries(row).filter(([, value]) => !isBlank(value)))
+}
+
+function paged(data: unknown, ...notes: (string | false)[]): Reply {
+  const hasMore = typeof memberAt(data, 'page', 'next_cursor') === 'string'
+  const more = 'The list goes on. For the next page, pass page.next_cursor as "cursor".'
+  return { data, notes: [...notes, hasMore && more] }
+}
+
+async function pathOfJobs(
+  client: MonitorClient,
+  queue: string | undefined,
+  workflow: string | undefined,
+): Promise<string> {
+  if ((queue === undefined) === (workflow === undefined))
+    throw new ToolFailure('Pass either queue or workflow.')
+  const path = await jobsPath(client, queue ?? workflowQueue(workflow ?? ''))
+  return path.slice('/mgmt/v1'.length)
+}

@@ -1,0 +1,122 @@
+/** Finds the nodes for a command that was given no `--url`. */
+import { networkInterfaces } from 'node:os'
+import { hostForUrl } from '../../../core/base/index.ts'
+import { developmentUrl, FileError, readEnvFiles } from '../../../core/files/index.ts'
+import { printable } from '../output/lines.ts'
+import { CommandFailure, UsageError } from '../output/outcome.ts'
+import { notice } from '../output/remark.ts'
+import { environmentText } from './option-values.ts'
+
+export interface DefaultNodes {
+  /** One URL, or several with commas. */
+  readonly urls: string
+  /** Where they came from, for messages. */
+  readonly source: string
+}
+
+export interface Database {
+  readonly url: string
+  readonly source: string
+  readonly cluster?: string | undefined
+}
+
+const POSTGRES_URL = /^postgres(?:ql)?:\/\//i
+const DATABASE_VARIABLES = ['MPREG_DATABASE_URL', 'DATABASE_URL']
+/** A command tries the nodes in turn, and each may take its whole time limit. */
+const NODES_MAX = 5
+
+/**
+ * Takes the first of these that is set: `MPREG_URL`, `MPREG_DATABASE_URL`, the node that runs in
+ * development in the working directory, `DATABASE_URL`, and a database in the `.env` files.
+ * @throws {CommandFailure} If a `.env` file or the database cannot be read, or no node runs on it.
+ * @throws {UsageError} If several clusters run on it, and the environment names none, or if a
+ *   `.env` file cannot be read.
+ */
+export async function defaultNodes(): Promise<DefaultNodes | undefined> {
+  const target = defaultTarget()
+  if (target === undefined || 'urls' in target) return target
+  return { urls: await replicasAt(target), source: target.source }
+}
+
+/** Like {@link defaultNodes}, but returns a database without looking for its nodes. */
+export function defaultTarget(): DefaultNodes | Database | undefined {
+  const named = environmentText('MPREG_URL') ?? ''
+  if (named !== '') return { urls: named, source: 'MPREG_URL' }
+  const source = DATABASE_VARIABLES.find((name) => POSTGRES_URL.test(urlIn(name)))
+  const local = source === 'MPREG_DATABASE_URL' ? undefined : developmentUrl()
+  if (local === undefined) {
+    const database: Database | undefined =
+      source === undefined ? databaseOfFiles() : { url: urlIn(source), source }
+    const cluster = environmentText('MPREG_CLUSTER_ID') || database?.cluster || undefined
+    return database && { ...database, cluster }
+  }
+  if (source !== undefined)
+    notice('This is the development server. For the nodes of a database, set MPREG_DATABASE_URL.')
+  return { urls: local, source: 'the development server' }
+}
+
+function urlIn(variable: string): string {
+  return environmentText(variable)?.trim() ?? ''
+}
+
+/**
+ * No token is taken from the files. They may name a production database, whose nodes on other
+ * machines then refuse the command until the user has chosen to give a token.
+ */
+function databaseOfFiles(): Database | undefined {
+  const variable = envFiles()
+  for (const name of DATABASE_VARIABLES) {
+    const found = variable(name)
+    if (found === undefined || !POSTGRES_URL.test(found.value)) continue
+    const source = `${name} in ${found.file}`
+    notice(`Using ${source}.`)
+    return { url: found.value, source, cluster: variable('MPREG_CLUSTER_ID')?.value }
+  }
+  return undefined
+}
+
+function envFiles(): ReturnType<typeof readEnvFiles> {
+  try {
+    return readEnvFiles(process.env)
+  } catch (error) {
+    if (!(error instanceof FileError)) throw error
+    const lines = [`${error.message}.`, 'Name a node with --url or MPREG_URL instead.']
+    throw new CommandFailure(lines, { cause: error })
+  }
+}
+
+async function replicasAt({
+  cluster: wanted,
+  source,
+  url: databaseUrl,
+}: Database): Promise<string> {
+  const { loadLiveReplicas } = await import('../../../node/storage/index.ts')
+  const { liveReplicas } = await loadLiveReplicas()
+  const all = await liveReplicas(databaseUrl).catch((cause: Error) => {
+    const text = `The nodes cannot be found through ${source}: ${cause.message}`
+    throw new CommandFailure([text, 'Name a node with --url or MPREG_URL instead.'], { cause })
+  })
+  const replicas = all.filter(({ cluster }) => cluster === (wanted ?? cluster))
+  const clusters = [...new Set(replicas.map(({ cluster }) => printable(cluster)))]
+  if (clusters.length > 1)
+    throw new UsageError(
+      `The database of ${source} has the clusters ${clusters.join(', ')}. Choose one with MPREG_CLUSTER_ID.`,
+    )
+  if (replicas.length === 0)
+    throw new CommandFailure(
+      `No node${wanted ? ` of cluster ${printable(wanted)}` : ''} is running on the database of ${source}. Start your application or its worker, or name a node with --url.`,
+    )
+  const urls = replicas.map(({ url }) => url)
+  const local = urls.flatMap((url) => onLoopback(url) ?? [])
+  // A node that listens on one address only is not on loopback, so its own URL stays in the list.
+  return [...new Set([...local.slice(0, NODES_MAX), ...urls.slice(0, NODES_MAX)])].join(',')
+}
+
+/** Returns the loopback URL of a node on this machine, where a replica asks for no token. */
+function onLoopback(url: string): string | undefined {
+  const parsed = URL.parse(url)
+  const own = Object.values(networkInterfaces()).flatMap((listed = []) => listed)
+  if (parsed?.protocol !== 'ws:') return undefined
+  const isOwn = own.some(({ address }) => hostForUrl(address) === parsed.hostname)
+  return isOwn ? `ws://127.0.0.1:${parsed.port}` : undefined
+}

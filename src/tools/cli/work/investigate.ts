@@ -1,0 +1,66 @@
+/** `mpreg investigate` says why a problem, some work or one run is slow, failing or stuck. */
+import { type Command, Option } from 'commander'
+import { type Investigation, WORK_KINDS, type WorkKind } from '../../../core/wire/index.ts'
+import { answerFailure, queryOf } from '../monitoring/answers.ts'
+import {
+  givenOptions,
+  type MonitoringFlags,
+  monitorClient,
+  monitoringOptions,
+} from '../options/monitoring-options.ts'
+import { type FormatFlags, formatOption, printBody } from '../output/body-output.ts'
+import { textAt } from '../output/json-value.ts'
+import { nextCommands, type WithCommand } from '../output/next-commands.ts'
+import { CommandFailure } from '../output/outcome.ts'
+import { investigationText } from './investigation-text.ts'
+import { timeOf } from './local-time.ts'
+
+interface InvestigateFlags extends MonitoringFlags, FormatFlags {
+  readonly kind?: WorkKind
+  readonly since?: string
+}
+
+/** The node asks the others several times, and waits for a silent one each time. */
+const TIMEOUT_MS = 30_000
+
+export function declareInvestigateCommand(command: Command, withCommand: WithCommand): void {
+  monitoringOptions(command)
+    .argument(
+      '[subject]',
+      'the id of a problem or run, or a route, function, queue, workflow or host; default: the first problem',
+    )
+    .argument('[id]', 'one run of that workflow, or one job of that queue')
+    .addOption(
+      new Option('--kind <kind>', 'the kind, if the name is ambiguous').choices(WORK_KINDS),
+    )
+    .option(
+      '--since <time>',
+      'when the work changed, such as 03:12 or 20m; default: find that time',
+    )
+    .addOption(formatOption('table'))
+    .action(async (name: string | undefined, id: string | undefined, flags: InvestigateFlags) => {
+      const { format = 'table', kind } = flags
+      const since = flags.since === undefined ? undefined : Math.floor(timeOf(flags.since))
+      const plain = monitorClient(flags)
+      const isDefault = command.getOptionValueSource('timeout') !== 'cli'
+      const client = isDefault ? plain.with({ timeoutMs: TIMEOUT_MS }) : plain
+      const answer = await client.getJson(
+        `/mgmt/v1/investigation?${queryOf({ name, id, kind, since })}`,
+      )
+      // Older nodes know the management API, but not this path.
+      const refusal = textAt(answer.body, 'error', 'message')
+      if (answer.status === 404 && (refusal === undefined || refusal.startsWith('no path ')))
+        throw new CommandFailure(
+          `Error: The server at ${client.url} cannot investigate. It runs release 0.5.0 or older or Python, or is no node at all. Ask a newer node with --url, or use mpreg doctor and mpreg work show.`,
+        )
+      if (answer.status !== 200) throw answerFailure(answer)
+      if (format !== 'table') return printBody(answer.text, format)
+      const found = answer.body as unknown as Investigation
+      const completed = await nextCommands(
+        withCommand,
+        found.commands,
+        givenOptions(command, flags),
+      )
+      process.stdout.write(`${investigationText(found, completed)}\n`)
+    })
+}

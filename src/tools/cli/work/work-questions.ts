@@ -1,0 +1,113 @@
+/** Asks a node about the work of its fabric, for the command line and the console alike. */
+
+import { nearestName } from '../../../core/telemetry/index.ts'
+import type { ManagementAnswer, ManagementPath, WorkKind } from '../../../core/wire/index.ts'
+import { isOriginalWork } from '../../../core/wire/index.ts'
+import { answerFailure, queryOf } from '../monitoring/answers.ts'
+import type { MonitorClient } from '../monitoring/client.ts'
+import { bodyText, type Format } from '../output/body-output.ts'
+import { CommandFailure } from '../output/outcome.ts'
+import { notice } from '../output/remark.ts'
+import { timeOf } from './local-time.ts'
+import { seriesText } from './series-text.ts'
+import { momentText } from './work-text.ts'
+
+type WorkPath = Extract<ManagementPath, `/work${string}`>
+type Query = Parameters<typeof queryOf>[0]
+
+export interface SubjectQuestion {
+  readonly name: string
+  /** Without it, the kind is that of the busiest work with this name. */
+  readonly kind?: WorkKind | undefined
+  readonly by?: string | undefined
+  readonly last?: number | undefined
+}
+
+export const SUBJECT_SECONDS = 3_600
+/** The default splits of the kinds for which the node says little. */
+const SPLITS: Partial<Record<WorkKind, string>> = {
+  run: 'reason',
+  dependency: 'caller',
+  admission: 'reason',
+  database: 'program',
+}
+
+export class WorkQuestions {
+  readonly #client: MonitorClient
+  readonly #format: Format
+  readonly #all: boolean
+
+  /** Programs read the formats other than tables, so those have the newer kinds only with `all`. */
+  constructor(
+    client: MonitorClient,
+    { all = false, format = 'table' }: { all?: boolean; format?: Format },
+  ) {
+    this.#all = all || format === 'table'
+    this.#client = client
+    this.#format = format
+  }
+
+  /** Returns the answer as text in the chosen format. Rejects with `CommandFailure`. */
+  async text<P extends WorkPath>(
+    path: P,
+    query: Query,
+    asTable: (answer: ManagementAnswer<P>) => string,
+  ): Promise<string> {
+    const { body, text } = await this.#ask(path, query)
+    const { answered, asked } = body
+    if (answered < asked)
+      notice(`Only ${answered} of ${asked} nodes answered. The work of the others is missing.`)
+    return this.#format === 'table' ? asTable(body) : bodyText(text, this.#format)
+  }
+
+  /** Returns the answer as data. Rejects with `CommandFailure`. */
+  async answer<P extends WorkPath>(path: P, query: Query): Promise<ManagementAnswer<P>> {
+    return (await this.#ask(path, query)).body
+  }
+
+  async subject(question: SubjectQuestion): Promise<string> {
+    const { last = SUBJECT_SECONDS, name } = question
+    const { work } = (await this.#ask('/work', { kind: question.kind, last }, true)).body
+    const kinds = work.filter((one) => one.name === name).map((one) => one.kind)
+    const kind = kinds.find((one) => isOriginalWork(one, undefined)) ?? kinds[0]
+    if (kind === undefined) {
+      const nearest = nearestName(
+        name,
+        work.map((one) => one.name),
+      )
+      const advice =
+        nearest === undefined
+          ? 'mpreg work list shows what was measured.'
+          : `Did you mean '${nearest}'?`
+      throw new CommandFailure(
+        `Error: No work named '${name}' was measured in the last ${last} s. ${advice}`,
+      )
+    }
+    const by = question.by ?? SPLITS[kind] ?? 'node'
+    const edges =
+      this.#format === 'table' ? (await this.#ask('/work/graph', { last })).body.edges : []
+    return this.text('/work/series', { kind, name, by, last }, (answer) =>
+      seriesText(answer, { kind, name, by }, edges),
+    )
+  }
+
+  /** @param words What follows "what happened", such as `at 03:12`. */
+  moment(words: readonly string[], around?: number): Promise<string> {
+    const at = timeOf(words.join(' ').replace(/^at /, '').replace(' at ', ' ') || 'now')
+    return this.text('/work/moment', { at: Math.floor(at), around }, momentText)
+  }
+
+  async #ask<P extends WorkPath>(path: P, query: Query, withRoutes = this.#format === 'table') {
+    const url = `/mgmt/v1${path}?${queryOf(query)}`
+    const hasKinds = path !== '/work/changes' && path !== '/work/resources'
+    const newer = [hasKinds && this.#all && '&all=true', hasKinds && withRoutes && '&routes=true']
+    const parameters = newer.filter((one) => one !== false)
+    let answer = await this.#client.getJson(url + parameters.join(''))
+    // A node of an older release refuses the parameters that it does not know.
+    while (answer.status === 400 && parameters.pop() !== undefined)
+      answer = await this.#client.getJson(url + parameters.join(''))
+    if (answer.status !== 200) throw answerFailure(answer)
+    const body = answer.body as unknown as ManagementAnswer<P> & ManagementAnswer<'/work/resources'>
+    return { body, text: answer.text }
+  }
+}

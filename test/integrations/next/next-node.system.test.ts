@@ -1,0 +1,68 @@
+/** What `mpreg/next` does without a Next.js server. tutorial.long.test.ts covers the rest. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { afterEach, expect, it, onTestFinished } from 'vitest'
+import { createNextNode } from '../../../src/next.ts'
+import { createPostgresServer, isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { endLeftovers, startProgram } from '../../support/run-mpreg.ts'
+
+const PROGRAM = fileURLToPath(new URL('./next-program.ts', import.meta.url))
+
+afterEach(endLeftovers)
+
+it.runIf(isPostgresNeeded)('a worker waits for its database, and stops on SIGTERM', async () => {
+  const database = await createPostgresServer()
+  onTestFinished(() => database.dispose())
+  const worker = startProgram(PROGRAM, ['worker'], { DATABASE_URL: database.url })
+  await expect.poll(() => worker.stderr, { timeout: 60_000 }).toMatch(/tries again.*ECONNREFUSED/)
+  await database.start()
+  await worker.printed(/^worker$/m)
+  worker.process.kill('SIGTERM')
+  expect(await worker.finished).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/the node is ready.*node stopped/s),
+  })
+})
+
+it.for([
+  ['without a database', { NODE_ENV: 'development' }, 'the node has no database'],
+  ['during the build', { NEXT_PHASE: 'phase-production-build' }, 'no node runs during next build'],
+  ['in a serverless function', { VERCEL_REGION: 'fra1' }, 'connect from mpreg/postgres'],
+] as const)('no node starts %s', async ([, variables, advice]) => {
+  const { code, stderr } = await startProgram(PROGRAM, [], { DATABASE_URL: '', ...variables })
+    .finished
+  expect([code, stderr]).toEqual([1, expect.stringContaining(advice)])
+  expect(stderr).not.toContain('node started')
+})
+
+function programOnDisk(mode: string) {
+  const dataDir = mkdtempSync(path.join(tmpdir(), 'mpreg-next-'))
+  onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
+  return startProgram(PROGRAM, [mode, dataDir])
+}
+
+it.for([
+  ['hanging', /^in setup$/m],
+  ['nested', /^server$/m],
+  ['beside a passive listener', /^server$/m],
+] as const)('SIGTERM ends the process: %s', { timeout: 60_000 }, async ([mode, line]) => {
+  const program = programOnDisk(mode)
+  await program.printed(line)
+  program.process.kill('SIGTERM')
+  expect(await program.finished).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('node stopped'),
+  })
+})
+
+it('a setup that fails leaves nothing registered', async () => {
+  const program = programOnDisk('failing')
+  await program.printed(/^registered/m)
+  expect(program.stdout).toContain('registered: 0')
+})
+
+it('a mistyped option is refused at once', () => {
+  expect(() => createNextNode({ authenticat() {} } as object)).toThrow(/authenticat'/)
+})

@@ -1,0 +1,35 @@
+/** A process with a node of `mpreg/next`. Its argument says what it does with it. */
+import { createNextNode, type NextNode } from '../../../src/next.ts'
+
+const [, , mode, dataDir] = process.argv
+// Like signal-exit, this listener ends the process only if it is the only one.
+if (mode === 'beside a passive listener')
+  process.on('SIGTERM', () => process.listenerCount('SIGTERM') === 1 && process.exit(0))
+
+const mpreg: NextNode = createNextNode({
+  databaseUrl: process.env.DATABASE_URL,
+  settings: {
+    host: '127.0.0.1',
+    ...(dataDir && { persistenceConfig: { mode: 'sqlite', dataDir } }),
+  },
+  authenticate: () => undefined,
+  async setup(node, { isWorker }) {
+    node.workflow('where', () => (isWorker ? 'worker' : 'server'))
+    if (mode === 'nested') await mpreg.node()
+    if (mode === 'failing') {
+      node.register('left', () => 'behind')
+      setTimeout(() => console.log(`registered: ${node.unregister('left')}`), 100)
+      throw new Error('no mail server')
+    }
+    if (mode !== 'hanging') return
+    console.log('in setup')
+    await new Promise(() => {})
+  },
+})
+
+if (mode === 'hanging' || mode === 'failing') mpreg.start()
+else {
+  const node = await (mode === 'worker' ? mpreg.runWorker() : mpreg.node())
+  console.log(await (await node.workflows.start('where', null)).result())
+}
+if (mode === 'beside a passive listener') setInterval(() => {}, 1000)

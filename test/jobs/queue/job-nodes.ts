@@ -1,0 +1,23 @@
+/** Starts nodes with queues for the job tests. */
+import { createNode, type Node, type SettingsInput } from '../../../src/index.ts'
+
+export async function start(name: string, more: SettingsInput = {}): Promise<Node> {
+  const settings = { host: '127.0.0.1', port: 0, logLevel: 'CRITICAL' } as const
+  const node = await createNode({ ...settings, name, enableDefaultQueue: true, ...more })
+  await node.start()
+  return node
+}
+
+/** Starts two nodes that know each other's queues, `of-ada` and `of-bob`. */
+export async function startPair(
+  settingsOf: (name: string) => SettingsInput,
+): Promise<[Node, Node]> {
+  const ada = await start('Ada', settingsOf('Ada'))
+  const bob = await start('Bob', { ...settingsOf('Bob'), peers: [ada.url] })
+  await ada.queues?.durable.create('of-ada')
+  await bob.queues?.durable.create('of-bob')
+  await Promise.all([ada.queues?.isKnown('of-bob', 60_000), bob.queues?.isKnown('of-ada', 60_000)])
+  return [ada, bob]
+}
+
+export const stopAll = (nodes: readonly Node[]) => Promise.all(nodes.map((node) => node.stop()))

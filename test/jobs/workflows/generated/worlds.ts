@@ -1,0 +1,157 @@
+/** The places where generated programs run. Each has two nodes with storage. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createRealEnv, type Env, silentLog } from '../../../../src/core/base/index.ts'
+import { createNode, type Node, type SettingsInput } from '../../../../src/index.ts'
+import { createTestFabric } from '../../../../src/testing.ts'
+import { freePorts } from '../../../../src/tools/testing/index.ts'
+import { StallingProxy } from './stalling-proxy.ts'
+
+export interface World {
+  /** The clock and timers of the test and its workers. */
+  readonly env: Env
+  /** Whether time is real, so that a busy machine may end a delivery. */
+  readonly isReal: boolean
+  /** Whether the nodes have not met yet, and so have separate queues. */
+  readonly isApart: boolean
+  /** Returns undefined while the node is down. */
+  node(index: number): Node | undefined
+  restart(index: number): Promise<void>
+  meet(): Promise<void>
+  /** Makes some statements that match reach the database after their repetition. */
+  stall?(statements: RegExp): void
+  /** Lets time pass until the promise settles. */
+  settle<T>(promise: Promise<T>): Promise<T>
+  close(): Promise<void>
+}
+
+export type OpenWorld = (
+  seed: number,
+  beginsApart: boolean,
+  options?: { readonly canStall: boolean },
+) => Promise<World>
+
+export const pause = ({ timers }: Env, ms: number) =>
+  new Promise<void>((resolve) => timers.after(ms, resolve))
+
+/** Returns for how long a request is held back. Its run is then some steps or generations on. */
+export function stragglingMs({ random }: Env): number {
+  return 100 + random.int(random.pick([500, 1_500, 1_500, 5_000]) as number)
+}
+
+export const simulated: OpenWorld = async (seed, isApart) => {
+  const fabric = await createTestFabric({
+    // The third host lends its clock to the test.
+    nodes: 3,
+    seed,
+    start: false,
+    // Only a monitored fabric has simulated disks.
+    monitored: true,
+    settings: (index) => ({
+      monitoringEnabled: false,
+      ...(index === 2 ? { peers: [] } : { persistenceConfig: { mode: 'memory' } }),
+    }),
+  })
+  if (isApart) fabric.partition([0], [1])
+  for (const index of [0, 1, 2]) {
+    await fabric.start(index)
+    fabric.machine(index).onStorage = () => {
+      if (fabric.state(index) === 'down') throw new Error('the process has ended')
+    }
+  }
+  const env = fabric.env(2)
+  return {
+    env,
+    isReal: false,
+    isApart,
+    node: (index) => (fabric.state(index) === 'up' ? fabric.node(index) : undefined),
+    async restart(index) {
+      fabric.crash(index)
+      await pause(env, 500)
+      await fabric.starting(index)
+    },
+    async meet() {
+      fabric.heal()
+      // Dialling backs off, so the nodes may need a while to meet.
+      while ([0, 1].some((index) => fabric.node(index).listPeers().length === 0))
+        await pause(env, 100)
+    },
+    settle: (promise) => fabric.settle(promise, 3_600_000),
+    close: async () => fabric.close(),
+  }
+}
+
+export const inSqlite: OpenWorld = (_, isApart) => {
+  const folder = mkdtempSync(join(tmpdir(), 'mpreg-programs-'))
+  const storageOf = (index: number): SettingsInput => ({
+    persistenceConfig: {
+      mode: 'sqlite',
+      dataDir: join(folder, `${index}`),
+      sqliteSynchronous: 'OFF',
+    },
+  })
+  return realWorld(storageOf, isApart, () => rmSync(folder, { recursive: true }))
+}
+
+let clusters = 0
+
+export function inPostgres(postgresUrl: string): OpenWorld {
+  return async (_, __, options) => {
+    const clusterId = `programs-${++clusters}`
+    const proxy = options?.canStall ? await StallingProxy.start(postgresUrl) : undefined
+    const storage: SettingsInput = {
+      clusterId,
+      enableDefaultQueue: true,
+      persistenceConfig: { mode: 'postgres', postgresUrl: proxy?.url ?? postgresUrl },
+    }
+    const world = await realWorld(
+      () => storage,
+      false,
+      () => proxy?.close(),
+    )
+    const { env } = world
+    const delayMs = () => (env.random.next() < 0.3 ? stragglingMs(env) : undefined)
+    return { ...world, stall: (statements) => proxy?.stall(statements, delayMs) }
+  }
+}
+
+async function realWorld(
+  storageOf: (index: number) => SettingsInput,
+  isApart: boolean,
+  cleanUp: () => void = () => {},
+): Promise<World> {
+  const ports = await freePorts(2)
+  const urls = ports.map((port) => `ws://127.0.0.1:${port}`)
+  const quiet = { host: '127.0.0.1', monitoringEnabled: false, logLevel: 'CRITICAL' } as const
+  const nodes: (Node | undefined)[] = []
+  let peers = isApart ? [] : urls
+  async function start(index: number, settings: SettingsInput): Promise<void> {
+    const node = await createNode({ ...quiet, name: `n${index}`, peers, ...settings })
+    await node.start()
+    nodes[index] = node
+  }
+  const startStored = (index: number) => start(index, { port: ports[index], ...storageOf(index) })
+  for (const index of [0, 1]) await startStored(index)
+  return {
+    env: createRealEnv({ log: silentLog }),
+    isReal: true,
+    isApart,
+    node: (index) => nodes[index],
+    async restart(index) {
+      const node = nodes[index]
+      nodes[index] = undefined
+      await node?.stop()
+      await startStored(index)
+    },
+    async meet() {
+      peers = urls
+      if (isApart) await start(2, { port: 0 })
+    },
+    settle: (promise) => promise,
+    async close() {
+      await Promise.all(nodes.splice(0).map((node) => node?.stop()))
+      cleanUp()
+    },
+  }
+}

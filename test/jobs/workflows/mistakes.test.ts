@@ -1,0 +1,117 @@
+/** What a program is told when it starts, schedules or signals a workflow in the wrong way. */
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { z } from 'zod'
+import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
+import { type Client, connect, createNode, defineContract } from '../../../src/index.ts'
+
+const YEARLY = { cron: '0 0 1 1 *' }
+const contract = defineContract({
+  queues: { mails: z.string() },
+  workflows: {
+    order: { input: z.object({ no: z.number() }), signals: { paid: z.boolean() } },
+    open: { input: z.null() },
+    slow: { input: z.null(), signals: { no: z.number().refine(async (no) => no > 0) } },
+  },
+})
+
+/** The client has no types, as in a JavaScript program. */
+async function startClient() {
+  const warnings: string[] = []
+  const scope = () => ({
+    ...silentLog.scope('client.api'),
+    warn: (line: string) => void warnings.push(line),
+  })
+  const env = createRealEnv({ log: { ...silentLog, scope } })
+  const server = await createNode({ port: 0, logLevel: 'CRITICAL' })
+  onTestFinished(() => server.stop())
+  await server.start()
+  const client = (await connect({ url: server.url, contract, env })) as unknown as Client
+  onTestFinished(() => client.close())
+  for (const name of ['order', 'open'])
+    await client.workflow(name, (run) => run.waitFor('payed')).ready
+  return { client, logged: (text: string) => warnings.filter((line) => line.includes(text)) }
+}
+
+describe('a schedule', () => {
+  it('is stored with a warning if the contract refuses its input', async () => {
+    const { logged, client } = await startClient()
+    await client.workflows.schedule('order', 'good', { ...YEARLY, input: { no: 1 } })
+    await client.workflows.schedule('order', 'bad', { ...YEARLY, input: { no: 'one' } })
+    await client.declareQueue('mails')
+    await client.queues.schedule('mails', 'worse', { ...YEARLY, payload: 1 })
+    expect(logged('does not fit the contract')).toEqual([
+      expect.stringMatching(/schedule 'bad'.*payload\.no/),
+      expect.stringContaining("schedule 'worse'"),
+    ])
+    expect(await client.workflows.unschedule('order', 'bad')).toBe(true)
+  })
+
+  it('may have the options of a queue, as in release 0.5.0', async () => {
+    const { client } = await startClient()
+    const options = { ...YEARLY, input: null, orderKey: 'a', topic: 'b' }
+    expect(await client.workflows.schedule('open', 'yearly', options)).toHaveProperty('dueAt')
+  })
+
+  it('of an unknown workflow is refused like a start', async () => {
+    const { client } = await startClient()
+    await expect(client.workflows.schedule('oder', 'yearly', YEARLY)).rejects.toMatchObject({
+      code: 'workflow_not_found',
+    })
+    await expect(client.workflows.unschedule('oder', 'yearly')).rejects.toThrow(
+      "no worker has declared workflow 'oder'; did you mean 'order'?",
+    )
+  })
+})
+
+it('startOrSignal waits for an asynchronous schema', async () => {
+  const { client } = await startClient()
+  await client.workflow('slow', (run) => run.waitFor('no')).ready
+  const send = (value: number) =>
+    client.workflows.startOrSignal('slow', null, { id: 'a', signal: 'no', value })
+  await expect(send(-1)).rejects.toMatchObject({ code: 'schema_mismatch' })
+  expect(await (await send(7)).result()).toBe(7)
+})
+
+describe('a signal that the contract does not declare', () => {
+  it('is delivered, with one warning', async () => {
+    const { logged, client } = await startClient()
+    const run = await client.workflows.start('order', { no: 1 })
+    await run.signal('paid', true)
+    expect(logged('no signal')).toEqual([])
+    await Promise.all([run.signal('payed', 1), run.signal('payed', 1)])
+    expect(await run.result()).toBe(1)
+    expect(logged('no signal')).toEqual([expect.stringMatching(/'payed'.*'order'.*paid/)])
+  })
+
+  it('is refused by startOrSignal, unless the workflow declares no signals', async () => {
+    const { client } = await startClient()
+    const options = { id: 'a', signal: 'payed', value: 1 }
+    await expect(client.workflows.startOrSignal('order', { no: 1 }, options)).rejects.toMatchObject(
+      {
+        code: 'invalid_option',
+        message: expect.stringMatching(/'payed'.*'order'.*paid/),
+      },
+    )
+    expect(await (await client.workflows.startOrSignal('open', null, options)).result()).toBe(1)
+  })
+})
+
+describe('the error for an option of the keys', () => {
+  it('names the option that a workflow needs for a fairKey', async () => {
+    const { client } = await startClient()
+    const remedy = /workflow 'open'.*fairKey.*queue: { maxOpenPerKey/
+    const key = { fairKey: 'acme' }
+    await expect(client.workflows.start('open', null, key)).rejects.toThrow(remedy)
+    await expect(client.workflows.schedule('open', 'a', { ...YEARLY, ...key })).rejects.toThrow(
+      remedy,
+    )
+  })
+
+  it('names the workflow, and the option as its program spells it', async () => {
+    const { client } = await startClient()
+    const worker = client.workflow('export', () => 1, { queue: { maxOpenPerKey: 0 }, onError() {} })
+    await expect(worker.ready).rejects.toThrow(
+      /workflow 'export': maxOpenPerKey must be a whole number from 1 .* null for no limit, got 0; correct/,
+    )
+  })
+})

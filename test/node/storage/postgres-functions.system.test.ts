@@ -1,0 +1,132 @@
+/** The functions and constraints of the schema in PostgreSQL. */
+import { createHash } from 'node:crypto'
+import fc from 'fast-check'
+import { Pool } from 'pg'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import type { Node } from '../../../src/index.ts'
+import { JOB_WAITER_HEADER, RUN_NESTED_HEADER } from '../../../src/jobs/wire/index.ts'
+import { FUNCTIONS } from '../../../src/node/storage/postgres/functions/all.ts'
+import { MIGRATIONS } from '../../../src/node/storage/postgres/migrations/all.ts'
+import { startQueueNode } from '../../jobs/queue/start-queue-node.ts'
+import { createPostgresServer, isPostgresNeeded, type PostgresServer } from './postgres-server.ts'
+
+type Explained = { 'QUERY PLAN': [{ Plan: Record<string, number> }] }
+
+it('defines the functions under a new number whenever they change after a release', () => {
+  const { number, sql } = MIGRATIONS.at(-1) ?? {}
+  const hash = createHash('sha256').update(FUNCTIONS).digest('hex').slice(0, 12)
+  expect([number, sql === FUNCTIONS, hash]).toEqual([115, true, 'e4f13d24febc'])
+})
+
+describe.runIf(isPostgresNeeded)('the schema', () => {
+  let server: PostgresServer
+  let node: Node
+  let pool: Pool
+  beforeAll(async () => {
+    server = await createPostgresServer()
+    await server.start()
+    node = await startQueueNode('Ada', { databaseUrl: server.url })
+    await node.declareQueue('checked')
+    pool = new Pool({ connectionString: server.url })
+  })
+  afterAll(async () => {
+    await Promise.all([node.stop(), pool.end()])
+    await server.dispose()
+  })
+
+  const names = async (sql: string) =>
+    (await pool.query<{ name: string }>(sql)).rows.map(({ name }) => name).sort()
+  const defined = (pattern: RegExp) =>
+    [...FUNCTIONS.matchAll(pattern)].map(([, name]) => name).sort()
+
+  it('has no function or trigger whose body is only in a migration', async () => {
+    expect(
+      await names("SELECT proname AS name FROM pg_proc WHERE pronamespace = 'mpreg'::regnamespace"),
+    ).toEqual(defined(/CREATE OR REPLACE FUNCTION mpreg\.(\w+)/g))
+    expect(await names('SELECT tgname AS name FROM pg_trigger WHERE NOT tgisinternal')).toEqual(
+      defined(/CREATE (?:CONSTRAINT )?TRIGGER (\w+)/g),
+    )
+  })
+
+  it.each([
+    ['job_state_is_known', "state = 'lost', ended = now()"],
+    ['job_ended_has_time', "state = 'completed'"],
+    ['job_ended_has_time', 'ended = now()'],
+    ['job_wait_is_stored', "state = 'suspended'"],
+    ['job_wait_is_stored', "state = 'blocked'"],
+    ['job_parent_is_named', "parent = ''"],
+    ['job_slot_is_whole', "slot_stage = 'waiting', slot_key = 'north'"],
+    ['job_slot_is_whole', "slot_stage = 'begun', slot_key = 'north', slot_depth = 1"],
+  ])('refuses a job that breaks %s with %s', async (constraint, change) => {
+    const { id } = await node.submit('checked', null)
+    const update = pool.query(`UPDATE mpreg.job SET ${change} WHERE name = $1`, [id])
+    await expect(update).rejects.toMatchObject({ constraint })
+  })
+
+  it('finds the same facts in the message of an older node as a node now states', async () => {
+    await node.declareQueue('workflow.facts')
+    const text = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 3 })
+    const headers = fc.record(
+      {
+        [JOB_WAITER_HEADER]: fc.string({ minLength: 1 }),
+        [RUN_NESTED_HEADER]: fc.constant('1'),
+        traceparent: fc.constant(`00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`),
+        other: fc.constant(`"${RUN_NESTED_HEADER}":"1"`),
+      },
+      { requiredKeys: [] },
+    )
+    const options = fc.record({ headers, replaceKey: text, user: text }, { requiredKeys: [] })
+    for (const given of fc.sample(options, { numRuns: 100, seed: 1 }))
+      await node.workflows.start('facts', { [RUN_NESTED_HEADER]: '1' }, given)
+    const read = async () =>
+      (
+        await pool.query<{ stated: object; found: object }>(`
+          SELECT job_facts AS stated, mpreg.facts_in_headers(m.name, body) AS found
+          FROM mpreg.message m JOIN mpreg.queue q ON q.number = m.queue
+          WHERE q.name = 'workflow.facts'`)
+      ).rows
+    await vi.waitUntil(async () => (await read()).some(({ found }) => 'rivals' in found), 20_000)
+    const rows = await read()
+    const withFacts = rows.filter(({ stated }) => stated !== null)
+    expect(withFacts.length).toBeGreaterThan(20)
+    expect(withFacts.map(({ found }) => found)).toEqual(withFacts.map(({ stated }) => stated))
+  })
+
+  it('gives a slot at a cost that does not grow with the number of keys that wait', async () => {
+    /** Returns the number of pages that are read to give the slot of an ended run to the next. */
+    async function pagesWith(keys: number): Promise<number> {
+      const name = `keys-${keys}`
+      await node.declareQueue(`workflow.${name}`, { maxOpenPerKey: 1 })
+      for (const place of [1, 2])
+        await Promise.all(
+          Array.from({ length: keys }, (_, key) =>
+            node.workflows.start(name, null, { id: `${key}-${place}`, fairKey: `${key}` }),
+          ),
+        )
+      const queue = `(SELECT number FROM mpreg.queue WHERE name = 'workflow.${name}')`
+      const isQuiet = `SELECT FROM mpreg.job WHERE queue = ${queue} AND state = 'queued'
+        HAVING count(*) = ${keys} AND NOT EXISTS (SELECT FROM mpreg.slot_change)`
+      await vi.waitUntil(async () => (await pool.query(isQuiet)).rows.length, 60_000)
+      await pool.query('VACUUM ANALYZE')
+      const client = await pool.connect()
+      let pages = 0
+      // The first round also reads the catalog.
+      for (const key of [0, 1]) {
+        await client.query(`BEGIN; UPDATE mpreg.job SET state = 'completed', ended = now()
+          WHERE queue = ${queue} AND name = '${key}-1'`)
+        const { rows } = await client.query<Explained>(
+          `EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) SELECT * FROM mpreg.advance_slots(${queue}, 200)`,
+        )
+        const plan = rows[0]?.['QUERY PLAN'][0].Plan
+        pages = Number(plan?.['Shared Hit Blocks']) + Number(plan?.['Shared Read Blocks'])
+        const next = `SELECT slot_stage FROM mpreg.job WHERE queue = ${queue} AND name = '${key}-2'`
+        expect((await client.query(next)).rows).toEqual([{ slot_stage: 'begun' }])
+        await client.query('ROLLBACK')
+      }
+      client.release()
+      return pages
+    }
+    const few = await pagesWith(20)
+    expect(await pagesWith(1_000)).toBeLessThan(2 * few)
+  })
+})

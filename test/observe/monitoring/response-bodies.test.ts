@@ -1,0 +1,246 @@
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { get, type IncomingMessage, type OutgoingHttpHeaders, type ServerResponse } from 'node:http'
+import { connect as dial } from 'node:net'
+import { promisify } from 'node:util'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createVirtualEnv } from '../../../src/core/base/index.ts'
+import type { WorkRow } from '../../../src/core/wire/index.ts'
+import { DependencyMeters } from '../../../src/observe/recording/dependency-meters.ts'
+import { serve } from '../../support/http-server.ts'
+import { startMonitored } from '../../support/monitored-node.ts'
+import { collectRows, observedTable } from '../../support/observed-table.ts'
+
+type Body = AsyncIterable<unknown>
+
+const CLIENTS: Record<string, (url: string, signal: AbortSignal) => Promise<Body>> = {
+  fetch: async (url, signal) => (await fetch(url, { signal })).body as Body,
+  async http(url, signal) {
+    const request = get(url, { signal }).on('error', () => {})
+    const [response] = (await once(request, 'response')) as [IncomingMessage]
+    return response.on('error', () => {})
+  },
+}
+const LARGE = Buffer.alloc(20_000_000)
+
+async function readAll(body: Body): Promise<void> {
+  for await (const _ of body);
+}
+
+/** Lets the sockets deliver what has been written. */
+async function delivered(): Promise<void> {
+  for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate)
+}
+
+describe.each(Object.entries(CLIENTS))('a request with %s', (_name, send) => {
+  /** Sends a request that a virtual clock times, and lets the test answer it. */
+  async function begin() {
+    const env = createVirtualEnv({ seed: 1 })
+    const table = observedTable(env)
+    const meters = new DependencyMeters(env, table, undefined)
+    meters.watchProcess()
+    onTestFinished(() => meters.close())
+    const open: WorkRow[] = []
+    table.onInterval(({ rows }) => open.push(...rows.filter(({ cell }) => cell.level)))
+    const rows = collectRows({ debugWork: () => table })
+    const { server, url } = await serve(() => {})
+    const stop = new AbortController()
+    const sent = send(url, stop.signal)
+    sent.catch(() => {})
+    const response: ServerResponse = (await once(server, 'request'))[1]
+    await env.advance(50)
+    return {
+      ...{ env, meters, open, response, sent, stop, table },
+      async answer(first: string | Buffer, headers: OutgoingHttpHeaders = {}) {
+        response.writeHead(200, headers).write(first)
+        const body = await sent
+        await delivered()
+        return body
+      },
+      outcomes: () =>
+        rows('dependency').map(({ count, failures, losses, total, ...labels }) => ({
+          ...{ count, failures, losses, ms: total?.sum_ms },
+          operation: (labels as { operation?: string }).operation,
+        })),
+    }
+  }
+
+  it('leaves no timer behind if its node stops before the body has ended', async () => {
+    const { answer, env, meters, table } = await begin()
+    await answer('a', { 'content-length': 10 })
+    meters.close()
+    table.close()
+    expect(env.pendingTimers).toBe(0)
+  })
+
+  it('lasts to the end of its body, and keeps the time to the first byte', async () => {
+    const { answer, env, outcomes, response } = await begin()
+    const read = readAll(await answer('a'))
+    await delivered()
+    await env.advance(3_000)
+    response.end('b')
+    await read
+    await delivered()
+    expect(outcomes()).toEqual([
+      { count: 1, ms: 50, operation: 'first_byte' },
+      { count: 1, ms: 3_050 },
+    ])
+  })
+
+  it('is open while its host stalls in the middle of the body', async () => {
+    const { answer, env, open } = await begin()
+    readAll(await answer('a', { 'content-length': 2 })).catch(() => {})
+    await delivered()
+    await env.advance(20_000)
+    expect(open.at(-1)).toMatchObject({ kind: 'dependency', cell: { level: 1 } })
+  })
+
+  it('fails if its body breaks off', async () => {
+    const { answer, outcomes, response } = await begin()
+    const body = await answer('a')
+    response.destroy()
+    await expect(readAll(body)).rejects.toThrow()
+    await delivered()
+    expect(outcomes()).toEqual([{ count: 1, failures: 1, ms: 50 }])
+  })
+
+  it.each([
+    ['small', 'a'],
+    ['large', LARGE],
+  ])(
+    'is quick if a %s body is never read, even if its timeout then passes',
+    async (_size, data) => {
+      const { answer, env, open, outcomes, stop } = await begin()
+      const body = await answer(data, { 'content-length': data.length })
+      await env.advance(60_000)
+      stop.abort(new DOMException('too late', 'TimeoutError'))
+      await delivered()
+      expect([open, outcomes(), typeof body]).toEqual([[], [{ count: 1, ms: 50 }], 'object'])
+    },
+  )
+
+  it('is quick if its body is read slowly, and still fails if that breaks off', async () => {
+    const { answer, env, open, outcomes, response } = await begin()
+    const body = await answer(LARGE)
+    let chunks = 0
+    const read = async () => {
+      for await (const _ of body) {
+        if (++chunks === 20) response.destroy()
+        if (chunks >= 20) continue
+        await delivered()
+        await env.advance(1_000)
+      }
+    }
+    await expect(read()).rejects.toThrow()
+    await delivered()
+    expect([open, outcomes()]).toEqual([[], [{ count: 1, failures: 1, ms: 50 }]])
+  })
+
+  it('is quick and no loss if the application cancels its body', async () => {
+    const { answer, env, outcomes } = await begin()
+    for await (const _ of await answer('a')) {
+      await env.advance(3_000)
+      break
+    }
+    await delivered()
+    expect(outcomes()).toEqual([{ count: 1, ms: 50 }])
+  })
+
+  it.each(['text/event-stream', 'application/json'])(
+    'is neither slow nor open if it is an endless stream of %s',
+    async (type) => {
+      const { answer, env, open, outcomes } = await begin()
+      readAll(await answer('a', { 'content-type': type })).catch(() => {})
+      await delivered()
+      await env.advance(700_000)
+      expect([open, outcomes()]).toEqual([[], [{ count: 1, ms: 50 }]])
+    },
+  )
+
+  it.each([undefined, 'Stop', { by: 'ada' }, Object.assign(new Error('gone'), { code: 'EPIPE' })])(
+    'is abandoned if it is aborted with the reason %o',
+    async (reason) => {
+      const { outcomes, stop } = await begin()
+      stop.abort(reason)
+      await delivered()
+      expect(outcomes()).toEqual([{ count: 1, losses: { abandoned: 1 }, ms: 50 }])
+    },
+  )
+
+  it.each(['headers', 'body'])('fails if a timeout ends the wait for its %s', async (part) => {
+    const { answer, outcomes, stop } = await begin()
+    if (part === 'body') readAll(await answer('a')).catch(() => {})
+    stop.abort(new DOMException('too late', 'TimeoutError'))
+    await delivered()
+    expect(outcomes()).toEqual([{ count: 1, failures: 1, ms: 50 }])
+  })
+})
+
+describe('a provider that does not answer', () => {
+  async function start() {
+    const { node } = await startMonitored({ enableDefaultQueue: true, detectRoutes: false })
+    onTestFinished(() => node.stop())
+    return { ...(await serve(() => {})), node, rows: collectRows(node) }
+  }
+
+  it.each([
+    ['does not fail if a user stops the run', undefined, { losses: { abandoned: 1 } }],
+    ['fails if the step times out', 500, { failures: 1 }],
+  ])('%s', async (_title, timeoutMs, expected) => {
+    const { node, rows, server, url } = await start()
+    const options = { retries: 0, ...(timeoutMs && { timeoutMs }) }
+    await node.workflow(
+      'answer',
+      (run) =>
+        run.step('model', async ({ signal }) => (await fetch(url, { signal })).text(), options),
+      { cancellation: 'unwind', onError() {} },
+    ).ready
+    const asked = once(server, 'request')
+    const run = await node.workflows.start('answer', null)
+    await asked
+    if (timeoutMs === undefined) await run.cancel('Stop')
+    await run.result().catch(String)
+    const outcomes = () => rows('dependency').map(({ failures, losses }) => ({ failures, losses }))
+    await vi.waitFor(() => expect(outcomes()).toEqual([expected]))
+  })
+
+  it('gets no listener, because an agent may leave a timeout to whoever listens', async () => {
+    const listenersOf = (url: string) => {
+      const request = get(url, { agent: false }).on('error', () => {})
+      const counts = request.eventNames().map((name) => [name, request.listenerCount(name)])
+      request.destroy()
+      return counts
+    }
+    const unobserved = listenersOf((await serve(() => {})).url)
+    expect(listenersOf((await start()).url)).toEqual(unobserved)
+  })
+
+  it('fails if the application ends a request of node:http at its timeout', async () => {
+    const { rows, url } = await start()
+    const request = get(url, { timeout: 20 }).on('timeout', () => request.destroy())
+    await once(request, 'error')
+    expect(rows('dependency')).toMatchObject([{ failures: 1 }])
+  })
+})
+
+it('does not count the tunnel of a proxy as a request', async () => {
+  const api = await serve((_request, response) => response.setHeader('connection', 'close').end())
+  const proxy = await serve(() => {})
+  let tunnels = 0
+  proxy.server.on('connect', (_request, socket) => {
+    tunnels++
+    const target = dial(Number(api.host.split(':')[1]), '127.0.0.1')
+    for (const one of [socket, target]) one.on('error', () => {})
+    socket.write('HTTP/1.1 200 OK\r\n\r\n', () => socket.pipe(target).pipe(socket))
+  })
+  const module = new URL('../../../src/observe/recording/outgoing-requests.ts', import.meta.url)
+  const program = `
+    const { watchOutgoingRequests } = await import('${module}')
+    const env = { clock: { monotonic: () => 0 }, timers: { after: () => () => {} } }
+    const begin = (host) => (console.log('began', host), () => console.log('ended', host))
+    watchOutgoingRequests({ env, begin })
+    await (await fetch('${api.url}')).text()`
+  const env = { NODE_USE_ENV_PROXY: '1', HTTP_PROXY: proxy.url }
+  const { stdout } = await promisify(execFile)(process.execPath, ['-e', program], { env })
+  expect([tunnels, stdout]).toEqual([1, `began ${api.host}\nended ${api.host}\n`])
+}, 60_000)

@@ -1,0 +1,163 @@
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import fc from 'fast-check'
+import { parseSync } from 'oxc-parser'
+import { afterAll, describe, expect, it } from 'vitest'
+import { root } from '../../../scripts/bootstrap.mjs'
+import { endLeftovers, mpreg } from '../../support/run-mpreg.ts'
+
+type Files = Record<string, string>
+
+const base = mkdtempSync(path.join(tmpdir(), 'mpreg-init-'))
+afterAll(() => {
+  endLeftovers()
+  rmSync(base, { recursive: true, force: true })
+})
+
+const NEXT = { 'package.json': '{ "dependencies": { "next": "16" } }' }
+const TYPESCRIPT = { 'tsconfig.json': '{}' }
+
+function projectWith(files: Files): string {
+  const folder = mkdtempSync(path.join(base, 'project-'))
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(path.dirname(path.join(folder, name)), { recursive: true })
+    writeFileSync(path.join(folder, name), text)
+  }
+  return folder
+}
+
+function filesIn(cwd: string): Files {
+  const files = globSync('**/*', { cwd, withFileTypes: true }).filter((entry) => entry.isFile())
+  const paths = files.map(({ name, parentPath }) => path.resolve(cwd, parentPath, name))
+  return Object.fromEntries(
+    paths.map((file) => [path.relative(cwd, file), readFileSync(file, 'utf8')]),
+  )
+}
+
+async function init(folder: string) {
+  const { code, stderr, stdout } = await mpreg(['init', folder, '--json'])
+  expect([code, stderr]).toEqual([0, ''])
+  return JSON.parse(stdout) as { files: { action: string; file: string; text?: string }[] }
+}
+
+describe('mpreg init', () => {
+  it('writes the files of the example into a Next.js project', async () => {
+    const config = readFileSync(path.join(root, 'examples/nextjs/next.config.ts'), 'utf8')
+    const folder = projectWith({ ...NEXT, ...TYPESCRIPT, 'next.config.ts': config })
+    await init(folder)
+    const sources = (files: Files) => Object.entries(files).filter(([name]) => /\.tsx?$/.test(name))
+    const example = sources(filesIn(path.join(root, 'examples/nextjs')))
+    expect(example).toHaveLength(11)
+    expect(Object.fromEntries(sources(filesIn(folder)))).toEqual(Object.fromEntries(example))
+  })
+
+  it.for([
+    ['Next.js', { ...NEXT, 'app/layout.js': '' }, 'app/report/page.jsx'],
+    ['Next.js with src/', { ...NEXT, 'src/app/layout.js': '' }, 'src/instrumentation.js'],
+    ['Next.js beside src/', { ...NEXT, 'src/a.js': '', 'pages/a.js': '' }, 'app/report/layout.jsx'],
+    ['Node.js', { 'package.json': '{}' }, 'workflows/worker.mjs'],
+  ] as const)('writes JavaScript whose imports resolve: %s', async ([, files, expected]) => {
+    const folder = projectWith(files)
+    await init(folder)
+    const written = filesIn(folder)
+    expect(Object.keys(written)).toContain(expected)
+    for (const [name, text] of Object.entries(written).filter(([one]) => /\.m?jsx?$/.test(one))) {
+      expect(parseSync(name, text, { sourceType: 'module' }).errors, name).toEqual([])
+      for (const [, target = ''] of text.matchAll(/'(\.\.?\/[^']+)'/g)) {
+        const file = path.join(name, '..', target)
+        expect(file in written || `${file}.js` in written, `${target} in ${name}`).toBe(true)
+      }
+    }
+  })
+
+  it('changes no existing text, says what to add, and does nothing the second time', async () => {
+    const names = [
+      'instrumentation.ts',
+      'instrumentation.js',
+      'next.config.ts',
+      'lib/mpreg.ts',
+      'workflows/contract.ts',
+      'app/report/page.jsx',
+      'app/mpreg/[...path]/route.ts',
+    ]
+    const stemOf = (name: string) => name.replace(/\.\w+$/, '')
+    const existing = fc.uniqueArray(fc.constantFrom(...names), { selector: stemOf })
+    const notes = fc.constantFrom('', '# Rules', '# Rules\r\n')
+    await fc.assert(
+      fc.asyncProperty(existing, notes, async (own, agents) => {
+        const before = Object.fromEntries(own.map((name) => [name, '// mine\n']))
+        const folder = projectWith({ ...NEXT, ...TYPESCRIPT, ...before, 'AGENTS.md': agents })
+        const { files } = await init(folder)
+        const after = filesIn(folder)
+        expect(after).toMatchObject(before)
+        expect(new Set(Object.keys(after).map(stemOf)).size).toBe(Object.keys(after).length)
+        expect(after['AGENTS.md']).toMatch(new RegExp(`^${agents}\\s+## MPREG`))
+        const advised = files.filter(({ action, text }) => action === 'add_by_hand' && text)
+        expect(advised.map(({ file }) => file).sort()).toEqual(own.toSorted())
+        const again = (await init(folder)).files.filter(({ action }) => action === 'add_by_hand')
+        expect(again).toEqual(advised)
+        expect(filesIn(folder)).toEqual(after)
+      }),
+      { numRuns: 15 },
+    )
+  })
+
+  it.for([NEXT, { 'package.json': '{}' }])(
+    'brings back no replaced sample in %j',
+    async (files) => {
+      const folder = projectWith(files)
+      await init(folder)
+      for (const [name, text] of Object.entries(filesIn(folder))) {
+        if (name.includes('report')) rmSync(path.join(folder, name))
+        else writeFileSync(path.join(folder, name), text.replaceAll('report', 'refund'))
+      }
+      const adapted = filesIn(folder)
+      const { stdout } = await mpreg(['init', folder])
+      expect(filesIn(folder)).toEqual(adapted)
+      expect(stdout).not.toContain('report')
+    },
+  )
+
+  it.for(['app/(shop)/report/page.js', 'app/report/route.js', 'pages/report/index.js'])(
+    'adds no second route beside %s',
+    async (route) => {
+      const folder = projectWith({ ...NEXT, [route]: '' })
+      await init(folder)
+      const routes = Object.keys(filesIn(folder)).filter((name) =>
+        /^(app|pages).*report/.test(name),
+      )
+      expect(routes).toEqual([route])
+    },
+  )
+
+  it('appends nothing to notes in UTF-16', async () => {
+    const folder = projectWith(NEXT)
+    const notes = Buffer.from('\ufeff# Rules\r\n', 'utf16le')
+    writeFileSync(path.join(folder, 'AGENTS.md'), notes)
+    expect((await init(folder)).files.at(-1)).toMatchObject({ action: 'add_by_hand' })
+    expect(readFileSync(path.join(folder, 'AGENTS.md'))).toEqual(notes)
+  })
+
+  it('prints the lines for existing files, the missing packages and the MCP server', async () => {
+    const folder = projectWith({ ...NEXT, 'next.config.mjs': '', 'instrumentation.js': '' })
+    const { stdout } = await mpreg(['init', folder])
+    expect(stdout).toMatch(/next\.config\.mjs already exists.*\n.*\n +serverExternalPackages/)
+    expect(stdout).toMatch(
+      /instrumentation\.js already exists.*\n.*\n +if .*\n.*\n.*mpreg\.start\(\)/,
+    )
+    expect(stdout).toContain('npm install mpreg zod tsx')
+    expect(stdout).toContain('"args":["--no","mpreg","mcp"]')
+  })
+
+  it.for([
+    [{}, /has no package\.json\. Run mpreg init in your project/],
+    [{ 'package.json': '{' }, /package\.json cannot be read/],
+    [{ 'package.json': '{}', workflows: '' }, /contract\.mjs cannot be written/],
+  ] as const)('explains why it cannot set up a folder with %j', async ([files, message]) => {
+    const folder = projectWith(files)
+    const { code, stderr } = await mpreg(['init', folder])
+    expect([code, stderr]).toEqual([1, expect.stringMatching(message)])
+    expect(filesIn(folder)).toEqual(files)
+  })
+})
