@@ -2,10 +2,12 @@
  * Runs the project's checks and tests. Every part runs even when an earlier one fails.
  *
  *   npm test                  the static checks, and the tests that need only Node.js
+ *   npm test -- FEATURE       those of these tests that belong to one folder of src/
  *   npm test -- PATTERN …     only the tests whose path matches; other options go to Vitest
  *   npm run check             types, lint, import rules and the tests beside the code
  *   npm run test:system       the tests that need servers, a browser or many processes
  *   npm run test:long         seed sweeps and soak runs
+ *   npm run test:sample       a hundredth of the seed sweeps, with a seed that it prints
  *
  * The last line reads `N passed, N failed, N skipped`. A failed check counts as one failed test, so
  * that a red run never ends with "0 failed".
@@ -16,7 +18,9 @@ import { availableParallelism, constants, setPriority, tmpdir } from 'node:os'
 import path from 'node:path'
 import { compileCache, root } from './bootstrap.mjs'
 import { bundleSources } from './bundle-sources.ts'
+import { features } from './modules.ts'
 import { killProcessGroup } from './process-group.ts'
+import { SAMPLED_TESTS, sampleVariables } from './test-sample.ts'
 import type { Totals } from './totals-reporter.ts'
 
 interface Check {
@@ -41,7 +45,7 @@ interface RunOptions {
   readonly isLowPriority?: boolean
 }
 
-const SUITES = ['quick', 'system', 'long'] as const
+const SUITES = ['quick', 'system', 'long', 'sample'] as const
 type Suite = (typeof SUITES)[number]
 /** Each system test starts processes of its own, so fewer of them run at once. */
 const SYSTEM_WORKERS = Math.min(availableParallelism(), 4) + 1
@@ -104,14 +108,19 @@ const running = new Set<ChildProcess>()
 async function main(args: string[]): Promise<void> {
   stopChildrenOnSignal()
   const suite = SUITES.find((name) => args[0] === `--${name}`)
-  const selection = suite === undefined ? args : args.slice(1)
+  const words = suite === undefined ? args : args.slice(1)
+  // Only the first word can name a feature, because a later one may be the value of an option.
+  const [first = '', ...rest] = words
+  const isFeature = Object.hasOwn(features, first)
+  const selection = isFeature ? [...foldersOf(first), ...rest] : words
   const isEverything = suite === undefined && selection.length === 0
   const wanted = checks.filter(({ late }) => isEverything || (suite === 'quick' && !late))
   // The checks run at low priority, so that they use the time in which tests wait.
   const outcomes = startChecks(wanted.filter(({ script }) => existsSync(script[0] ?? '')))
   heading(suite === undefined ? 'tests' : `${suite} tests`)
-  if (isEverything || suite === 'system') await prepareSources()
-  const tests = await (isEverything ? runDefaultTests() : runSuite(suite, selection))
+  const isDefault = isEverything || (suite === undefined && isFeature)
+  if (isDefault || suite === 'system') await prepareSources()
+  const tests = await (isDefault ? runDefaultTests(selection) : runSuite(suite, selection))
   const failedChecks = await reportChecks(outcomes)
 
   console.log()
@@ -121,14 +130,27 @@ async function main(args: string[]): Promise<void> {
   process.exitCode = failed > 0 ? 1 : 0
 }
 
+/** The paths are absolute, because Vitest would find a relative one anywhere in a file's path. */
+function foldersOf(feature: string): string[] {
+  return ['src', 'test'].map((top) => path.join(root, top, feature, path.sep))
+}
+
 /** Without a suite, the selection may name tests of `npm test` and system tests alike. */
 function runSuite(suite: Suite | undefined, selection: readonly string[]): Promise<Totals> {
+  if (suite === 'sample') return runSample(selection)
   if (suite === 'long') return runVitest('vitest.long.config.ts', selection)
   if (suite === undefined) return runVitest(CONFIG, selection)
   if (suite === 'quick') return runVitest(CONFIG, ['--project=unit', ...selection])
   const hasWorkers = selection.some((word) => word.startsWith('--maxWorkers'))
   const workers = hasWorkers ? [] : [`--maxWorkers=${SYSTEM_WORKERS}`]
   return runVitest(CONFIG, ['--project=system', ...workers, ...selection])
+}
+
+function runSample(selection: readonly string[]): Promise<Totals> {
+  const variables = sampleVariables()
+  console.log(`To repeat this sample: SWEEP_SEED=${variables.SWEEP_SEED} npm run test:sample`)
+  Object.assign(process.env, variables)
+  return runVitest('vitest.long.config.ts', [...SAMPLED_TESTS, '--fileParallelism', ...selection])
 }
 
 /**
@@ -194,13 +216,15 @@ async function reportChecks(checks: readonly RunningCheck[]): Promise<string[]> 
  * get fewer, because each extra worker would load and optimise the same code again. They use the
  * CPU while the first group is waiting.
  */
-async function runDefaultTests(): Promise<Totals> {
+async function runDefaultTests(selection: readonly string[]): Promise<Totals> {
+  // A feature need not have tests in both groups.
+  const chosen = selection.length === 0 ? [] : ['--passWithNoTests', ...selection]
   const workers = Math.max(1, Math.min(availableParallelism(), 4) - 1)
   const [waiting, computing] = await Promise.all([
-    runVitest(CONFIG, ['--project=alone', '--project=shared']),
+    runVitest(CONFIG, ['--project=alone', '--project=shared', ...chosen]),
     runVitest(
       CONFIG,
-      ['--project=simulated', '--project=unit', `--maxWorkers=${workers}`],
+      ['--project=simulated', '--project=unit', `--maxWorkers=${workers}`, ...chosen],
       'collect',
     ),
   ])

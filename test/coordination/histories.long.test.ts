@@ -1,11 +1,10 @@
 import { expect, it } from 'vitest'
+import { seeds } from '../support/sweeps.ts'
 import { faultsOf } from './histories.ts'
 
-const SEEDS = 500
-
-it(`a group keeps its promises under the faults of ${SEEDS} seeds`, async () => {
+it('a group keeps its promises under the faults of many seeds', async () => {
   const found: object[] = []
-  for (let seed = 0; seed < SEEDS; seed++) {
+  for (const seed of seeds(500)) {
     const faults = await faultsOf(seed)
     if (faults.length > 0) found.push({ seed, faults })
   }

@@ -1,6 +1,6 @@
-/** `MODEL_SEED` chooses other sequences, and `MODEL_SCALE` multiplies their number. */
 import { it } from 'vitest'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { FIRST_SEED, share } from '../../support/sweeps.ts'
 import { compareWithModel } from './model/compare.ts'
 import { compareJobsWithModel } from './model/compare-jobs.ts'
 import { inMemory, inSqlite } from './model/local-subjects.ts'
@@ -9,10 +9,7 @@ import { startPostgres } from './model/postgres-subject.ts'
 
 const TIMEOUT_MS = 3_600_000
 
-const runs = (count: number) => ({
-  numRuns: Math.ceil(count * Number(process.env.MODEL_SCALE ?? 1)),
-  seed: Number(process.env.MODEL_SEED ?? 100),
-})
+const runs = (count: number) => ({ numRuns: share(count), seed: 99 + FIRST_SEED })
 
 it(
   'a queue in memory answers as the reference model does',

@@ -1,4 +1,5 @@
 /** Runs 20,000 generated programs in the simulator, and 500 on each real storage. */
+
 import { Client } from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {
@@ -6,12 +7,11 @@ import {
   isPostgresNeeded,
   type PostgresServer,
 } from '../../node/storage/postgres-server.ts'
+import { seeds } from '../../support/sweeps.ts'
 import { CASE_SIZE, checkSeed } from './generated/explore.ts'
 import { inPostgres, inSqlite, simulated } from './generated/worlds.ts'
 
-const FIRST_SEED = Number(process.env.FIRST_SEED ?? 1)
-const seeds = (programs: number) =>
-  Array.from({ length: programs / CASE_SIZE }, (_, at) => FIRST_SEED + at)
+const seedsFor = (programs: number) => seeds(programs / CASE_SIZE)
 
 const COUNT_DELIVERED = `
   CREATE SEQUENCE public.delivered;
@@ -21,9 +21,9 @@ const COUNT_DELIVERED = `
     WHEN (NEW.due IS NOT NULL AND NEW.consumers IS NOT NULL) EXECUTE FUNCTION public.count_delivered()`
 
 describe('generated programs end as the interpreter does', () => {
-  it.each(seeds(20_000))('in the simulator, with seed %i', (seed) => checkSeed(simulated, seed))
+  it.each(seedsFor(20_000))('in the simulator, with seed %i', (seed) => checkSeed(simulated, seed))
 
-  it.each(seeds(500))('on SQLite, with seed %i', (seed) => checkSeed(inSqlite, seed))
+  it.each(seedsFor(500))('on SQLite, with seed %i', (seed) => checkSeed(inSqlite, seed))
 
   describe.runIf(isPostgresNeeded)('on PostgreSQL', () => {
     let server: PostgresServer
@@ -40,7 +40,7 @@ describe('generated programs end as the interpreter does', () => {
       await admin.end()
       await server.dispose()
     })
-    it.each(seeds(500))('with seed %i', (seed) => checkSeed(inPostgres(server.url), seed))
+    it.each(seedsFor(500))('with seed %i', (seed) => checkSeed(inPostgres(server.url), seed))
 
     it('after some of their runs were delivered on insert', async () => {
       const { rows } = await admin.query<{ last_value: number }>(

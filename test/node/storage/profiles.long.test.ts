@@ -1,21 +1,19 @@
-/**
- * Every profile on the installed PostgreSQL, and on the oldest and the newest supported version.
- * `MODEL_SEED` chooses other sequences, and `MODEL_SCALE` multiplies their number.
- */
+/** Every profile on the installed PostgreSQL, and on the oldest and the newest supported one. */
+
 import { describe, it } from 'vitest'
 import { CASE_SIZE } from '../../jobs/workflows/generated/explore.ts'
+import { FIRST_SEED, share } from '../../support/sweeps.ts'
 import { isPgBouncerNeeded } from './pgbouncer.ts'
 import { PROFILES } from './postgres-profiles.ts'
 import { installPostgres } from './postgres-versions.ts'
 import { checkProfile } from './profile-checks.ts'
 
-const scaled = (count: number) => Math.ceil(count * Number(process.env.MODEL_SCALE ?? 1))
-let nextSeed = Number(process.env.MODEL_SEED ?? 100)
+let nextSeed = 99 + FIRST_SEED
 
 function checkAll(programs?: string): void {
   describe.each(PROFILES)('as on $name', (profile) => {
-    const workflows = [scaled(2), CASE_SIZE] as const
-    const counts = { queues: scaled(40), jobs: scaled(40), locks: scaled(10), workflows }
+    const workflows = [share(2), CASE_SIZE] as const
+    const counts = { queues: share(40), jobs: share(40), locks: share(10), workflows }
     checkProfile({ seed: nextSeed, ...counts }, profile, programs)
     nextSeed += workflows[0]
   })
