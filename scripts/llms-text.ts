@@ -1,9 +1,10 @@
 /** Renders llms.txt (https://llmstxt.org/) from the tables in the manual's index. */
 import path from 'node:path'
+import manifest from '../package.json' with { type: 'json' }
 
 const HEAD = `# MPREG
 
-> Durable workflows, jobs, live updates and calls for Node.js and Next.js, stored in PostgreSQL or SQLite.
+> ${manifest.description}.
 
 The paths are relative to this file, which an installed package has at \`node_modules/mpreg/llms.txt\`.
 

@@ -23,14 +23,12 @@ import { abortOnInterrupt } from '../tools/cli/terminal/interrupt.ts'
 
 Object.assign(process.env, hiddenVariables(process.env))
 
-const { version } = JSON.parse(
+const { description, version } = JSON.parse(
   readFileSync(new URL('../../package.json', import.meta.url), 'utf8'),
-) as { version: string }
+) as { description: string; version: string }
 
 const program = new Command('mpreg')
-  .description(
-    'MPREG Fabric Federation Management CLI: run nodes, use them, find faults, and explain decisions.',
-  )
+  .description(`${description}. This command runs nodes, operates them, and finds their faults.`)
   .version(`mpreg, version ${version}`, '--version', 'print the version')
   .option('-v, --verbose', 'log at DEBUG, and show stack traces of errors')
   .helpOption('--help', 'explain a command, with an example')
