@@ -15,9 +15,12 @@ it('shows overloads and public members, but neither bodies nor private members',
   expect(text).not.toMatch(/^\s+(?:return |(?:readonly )?#\w+)/m)
 })
 
-it('begins with 30 names, and keeps the other members and exports under "Advanced"', () => {
+it('begins with the main names, and keeps the other members and exports under "Advanced"', () => {
   const [index = ''] = (pages.get('api.md') ?? '').split('## Advanced')
-  expect(index.match(/^\| \[?`/gm)).toHaveLength(30)
+  const listed = Array.from(index.matchAll(/^\| \[?`(\w+)`/gm), ([, name]) => name)
+  expect(listed).toEqual(expect.arrayContaining(['createNode', 'connect', 'submit', 'workflow']))
+  expect(listed).not.toContain('assignHub')
+  expect(index).toContain(`only these ${listed.length} names`)
   const [main, advanced] = (pages.get('api/mpreg.md') ?? '').split('## Advanced')
   for (const name of ['  stream<', '  readonly send:', '  readonly users:', '  presence<'])
     expect(main).toContain(name)

@@ -26,13 +26,26 @@ describe('the list of problems', () => {
   it('has no backlog while ever more runs of one tenant wait for a slot', async () => {
     const { fabric, node } = await setUp({}, 1, true)
     node.workflow('call', (run) => run.sleep('talk', 2_000), { queue: { maxOpenPerKey: 1 } })
+    const listed = new Set<string>()
+    let unfinished = 0
     for (let second = 0; second < 480; second++) {
-      for (const fairKey of [`${second}`, second < 240 ? `other ${second}` : 'big'])
-        void node.workflows.start('call', null, { fairKey })
+      for (const fairKey of [`${second}`, second < 240 ? `other ${second}` : 'big']) {
+        unfinished++
+        const run = await fabric.settle(node.workflows.start('call', null, { fairKey }))
+        run.result().then(
+          () => unfinished--,
+          () => {},
+        )
+      }
       await fabric.advance(1_000)
-      // It is true that the runs take longer from their start to their end.
-      for (const { summary } of fabric.problems(0)) expect(summary).toMatch(/workflow 'call' take /)
+      for (const { summary } of fabric.problems(0)) listed.add(summary)
     }
+    // The big tenant has started 240 runs, and can finish only one in two seconds.
+    expect(unfinished).toBeGreaterThan(100)
+    expect(unfinished).toBeLessThan(140)
+    // It is true that the runs take longer from their start to their end.
+    expect(listed.size).toBeGreaterThan(0)
+    expect([...listed].filter((summary) => !/workflow 'call' take /.test(summary))).toEqual([])
   })
 
   it('names a step that has become slow, and none of the runs that wait', async () => {

@@ -10,6 +10,7 @@ import { Database } from '../../../src/core/storage/postgres/database.ts'
 import type { Query } from '../../../src/core/storage/postgres/query.ts'
 import type { CursorLimits } from '../../../src/jobs/storage/postgres/cursors.ts'
 import { PostgresQueueTables } from '../../../src/jobs/storage/postgres/queues.ts'
+import { surveyQueues } from '../../../src/jobs/storage/postgres/statements/spans.ts'
 import { Wakes } from '../../../src/jobs/storage/postgres/wakes.ts'
 import { openPostgresStorage } from '../../../src/node/storage/index.ts'
 import { createPostgresServer, isPostgresNeeded, type PostgresServer } from './postgres-server.ts'
@@ -223,9 +224,10 @@ describe.runIf(isPostgresNeeded)('fetches from PostgreSQL', () => {
   })
 
   it('find a message whose delay has ended while a survey waited for the database', async () => {
+    const [survey] = await surveyQueues(async (sql) => [sql] as never, {} as never)
     let beforeSurvey = async () => {}
     const { add, handle, store, take } = await open(TINY, async (sql, values) => {
-      if (sql.includes('audited')) await beforeSurvey()
+      if (sql === (survey as unknown)) await beforeSurvey()
       return query(sql, values)
     })
     vi.useFakeTimers({ toFake: ['Date'] })
@@ -234,11 +236,12 @@ describe.runIf(isPostgresNeeded)('fetches from PostgreSQL', () => {
     await handle(10)
     await store.cursors.advance()
     vi.setSystemTime(Date.now() + 16_000)
-    beforeSurvey = async () => {
+    beforeSurvey = vi.fn(async () => {
       vi.setSystemTime(Date.now() + 16_000)
       await query('UPDATE mpreg.message SET due = NULL WHERE name = $1', [id])
-    }
+    })
     await store.cursors.advance()
+    expect(beforeSurvey).toHaveBeenCalled()
     expect(await take(1)).toEqual([id])
   })
 

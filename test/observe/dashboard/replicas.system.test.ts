@@ -1,7 +1,7 @@
 /** The dashboard of three replicas, behind a load balancer, agrees with what a random load did. */
 import { randomInt } from 'node:crypto'
 import type { Browser, Page } from 'playwright-core'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import type { Node } from '../../../src/index.ts'
 import { pageFolder } from '../../../src/node/management/common/page-folder.ts'
 import {
@@ -73,9 +73,14 @@ suite(`the dashboard on replicas, seed ${seed}`, { shuffle: false, timeout: 180_
     await server?.dispose()
   })
 
-  it('signs in once for all replicas', async () => {
+  beforeEach(async () => {
+    if ((await page.request.get(`${balancer.url}/mgmt/v1/whoami`)).ok()) return
+    await open('')
     await page.getByLabel('Token').fill(OPERATOR)
     await Promise.all([page.waitForResponse(/session$/), page.keyboard.press('Enter')])
+  })
+
+  it('signs in once for all replicas', async () => {
     for (const _ of replicas)
       expect((await page.request.get(`${balancer.url}/mgmt/v1/whoami`)).status()).toBe(200)
     await page.getByText(/^Seen by 127\.0\.0\.1:\d+/).waitFor()
@@ -222,12 +227,16 @@ suite(`the dashboard on replicas, seed ${seed}`, { shuffle: false, timeout: 180_
   })
 
   it('no longer lists the consumer of a replica that has left', async () => {
-    held.resolve()
-    await replicas.shift()?.stop()
-    await open('queues/shop/mails')
-    await eventually(async () => (await columns('Connected to')).flat().sort()).toEqual(
-      replicas.map(({ url }) => new URL(url).host).sort(),
-    )
+    const listed = async () => (await columns('Connected to')).flat().sort()
+    const hosts = (nodes: Node[]) => nodes.map(({ url }) => new URL(url).host).sort()
+    const leaving = await startReplica(server.url, Promise.resolve())
+    try {
+      await open('queues/shop/mails')
+      await eventually(listed).toEqual(hosts([...replicas, leaving]))
+    } finally {
+      await leaving.stop()
+    }
+    await eventually(listed).toEqual(hosts(replicas))
   })
 
   it('signs out of all replicas', async () => {
