@@ -8,7 +8,7 @@ const HEAD = `# MPREG
 
 The paths are relative to this file, which an installed package has at \`node_modules/mpreg/llms.txt\`.
 
-## Start
+## For coding agents
 
 - [Skill](skills/mpreg/SKILL.md): The rules of replay and one correct setup. Read it before you write a workflow.
 `
