@@ -2,7 +2,7 @@
  * Writes the generated parts of the documentation: the API reference, all of
  * docs/reference/settings.md and docs/reference/metrics.md, the log tables in
  * docs/reference/log-scopes.md, the actions in docs/reference/cli.md, the tables of the layout in
- * docs/architecture.md and src/, the tools in docs/reference/debug-tools.md, the files of
+ * docs/architecture.md and src/, the tools in docs/advanced/debug-tools.md, the files of
  * examples/nextjs in the tutorial, and llms.txt.
  *
  *     node scripts/gen-docs.ts           writes the files
@@ -55,7 +55,7 @@ const pages = [
     render: (old: string) => fill(old, 'modules', moduleTables(feature)),
   })),
   {
-    file: join(docs, 'reference/debug-tools.md'),
+    file: join(docs, 'advanced/debug-tools.md'),
     render: (old: string) => fill(old, 'tools', toolTable()),
   },
   { file: join(docs, 'build/tutorial.md'), render: withExampleFiles },

@@ -1,4 +1,4 @@
-# Three nodes of one cluster on one machine. docs/deploy/production.md says how to start and upgrade them.
+# Three nodes of one cluster on one machine. docs/reference/deployment.md says how to start and upgrade them.
 #
 # The file .env beside this one has MPREG_IMAGE and the tokens: CLIENT_TOKEN, NODE_TOKEN, MONITORING_TOKEN.
 name: mpreg

@@ -1,4 +1,4 @@
-# Three nodes of one cluster. docs/deploy/production.md says how to apply and upgrade them.
+# Three nodes of one cluster. docs/reference/deployment.md says how to apply and upgrade them.
 #
 # The tokens are in the Secret `mpreg`, with the keys clients, nodes, node and monitoring.
 apiVersion: v1

@@ -20,7 +20,7 @@ async function jobsIn(clusterId: string, databaseUrl: string): Promise<string[]>
 
 it.runIf(isPostgresNeeded)('keeps the jobs of each customer in one of two databases', async () => {
   const [east, west] = [await database(), await database()]
-  const project = await PageProject.open('docs/deploy/scaling.md', [])
+  const project = await PageProject.open('docs/reference/deployment.md', [])
   onTestFinished(() => project.close())
   const urls = `export EAST_URL=${east} WEST_URL=${west}`
   for (const line of project.block('sh', 'worker.mjs').trim().split('\n')) {

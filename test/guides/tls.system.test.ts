@@ -1,4 +1,4 @@
-/** Follows docs/deploy/tls.md with real certificates, three processes and a browser. */
+/** Follows docs/reference/tls.md with real certificates, three processes and a browser. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -8,7 +8,7 @@ import type { Running } from '../support/run-mpreg.ts'
 import { PageProject } from './page-project.ts'
 import { servePage } from './serve-page.ts'
 
-const project = await PageProject.open('docs/deploy/tls.md', [7401, 7402, 7403, 7481, 7482, 7483])
+const project = await PageProject.open('docs/reference/tls.md', [7401, 7402, 7403, 7481, 7482, 7483])
 const inProject = (file: string) => path.join(project.folder, file)
 let nodes: Running[]
 

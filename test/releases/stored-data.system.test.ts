@@ -1,7 +1,7 @@
 /**
- * docs/deploy/storage.md promises that this release can open what the last release stored, and that
- * the last release can then open it again. The test therefore replaces one node twice on the same
- * storage, killing it each time.
+ * docs/deploy/upgrading.md promises that this release can open what the last release stored, and
+ * that the last release can then open it again. The test therefore replaces one node twice on the
+ * same storage, killing it each time.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -73,7 +73,10 @@ describe.each(STORAGES)('on %s', (_, storage) => {
     const get = (id: string) => second.workflows.get('call', id)
     const ids = ['holder', 'held', 'superseding', 'delayed', 'before']
     if ('databaseUrl' in settings) {
-      const notes = readFileSync(new URL('../../docs/deploy/upgrading.md', import.meta.url), 'utf8')
+      const notes = readFileSync(
+        new URL('../../docs/reference/older-releases.md', import.meta.url),
+        'utf8',
+      )
       const client = new Client({ connectionString: settings.databaseUrl as string })
       await client.connect()
       await client

@@ -11,7 +11,7 @@ const codes = [...new Set([...FINDING_CODES, ...systemDoctors.flatMap((doctor) =
 
 describe('the rules of the doctor', () => {
   it('are each listed once in the guide, in the same order as in the code', () => {
-    const [, section = ''] = read('docs/operate/operations.md').split('\n## Rules of the doctor\n')
+    const [, section = ''] = read('docs/reference/problems.md').split('\n## Rules of the doctor\n')
     const rows = section.split('\n## ', 1)[0]?.matchAll(/^\| `(\w+)` \|/gm) ?? []
     expect([...rows].map(([, code]) => code)).toEqual(codes)
   })

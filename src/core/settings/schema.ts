@@ -252,7 +252,7 @@ const transport = {
 const peers = {
   peers: optional(
     list(peerUrl),
-    'Nodes to connect to at start and to stay connected to. A `dns+srv://` or `dns+ws://` URL expands to all nodes that DNS lists (see docs/deploy/discovery.md).',
+    'Nodes to connect to at start and to stay connected to. A `dns+srv://` or `dns+ws://` URL expands to all nodes that DNS lists (see docs/advanced/discovery.md).',
     { flag: '--peer <url>' },
   ),
   connect: optional(

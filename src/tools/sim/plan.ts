@@ -26,8 +26,8 @@ export interface PlanOptions {
 
 /**
  * The largest change to a clock, in seconds. Nodes in the same cluster tolerate any clock
- * difference. Between clusters, at most one minute is allowed (docs/deploy/federation.md), and even
- * several changes together must stay below that.
+ * difference. Between clusters, at most one minute is allowed (docs/advanced/federation.md), and
+ * even several changes together must stay below that.
  */
 const SKEW_SECONDS_MAX = { cluster: 600, federation: 10 } as const
 

@@ -1,5 +1,5 @@
 /**
- * Checks that the transport samples in docs/reference/transport.md run as written and print what
+ * Checks that the transport samples in docs/advanced/transport.md run as written and print what
  * the guide says. Another test compiles them against the packed package.
  */
 import { execFile } from 'node:child_process'
@@ -11,7 +11,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { root } from '../../../scripts/bootstrap.mjs'
 
 const run = promisify(execFile)
-const page = readFileSync(path.join(root, 'docs', 'reference/transport.md'), 'utf8')
+const page = readFileSync(path.join(root, 'docs', 'advanced/transport.md'), 'utf8')
 const samples = [...page.matchAll(/```ts\n(.*?)```\n\n```output\n(.*?)```/gs)].map(
   ([, source = '', output = ''], index) => ({
     file: `sample-${index}.ts`,

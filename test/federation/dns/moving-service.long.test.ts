@@ -14,7 +14,7 @@ import { waitUntil } from '../../../src/testing.ts'
 const NAMESPACE = `mpreg-dns-${process.pid}`
 const inside = (...command: readonly string[]) => ['netns', 'exec', NAMESPACE, ...command]
 
-/** The configuration shown in docs/deploy/discovery.md. */
+/** The configuration shown in docs/advanced/discovery.md. */
 const UNBOUND = `
 server:
   interface: 127.0.0.1

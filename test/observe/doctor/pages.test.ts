@@ -17,18 +17,19 @@ const commands = [
   ...new Set(
     [
       'operate/operations.md',
-      'operate/investigate.md',
+      'reference/problems.md',
       'operate/monitoring.md',
       'operate/alerts.md',
-      'operate/logs.md',
-      'operate/tracing.md',
-      'operate/actions.md',
+      'reference/alerts.md',
+      'reference/log-scopes.md',
+      'reference/tracing.md',
+      'reference/deployment.md',
       'deploy/production.md',
-      'deploy/fabric.md',
+      'advanced/fabric.md',
       'reference/cli.md',
       'build/queues.md',
       'reference/queues.md',
-      'deploy/discovery.md',
+      'advanced/discovery.md',
       'deploy/storage.md',
       'reference/discovery.md',
     ].flatMap((name) => [...page(name).matchAll(/^(?:\$ )?(mpreg .+)$/gm)].map(([, line]) => line)),
@@ -80,8 +81,9 @@ describe('the operator guides', () => {
     const blocks = [
       'operate/monitoring.md',
       'operate/alerts.md',
-      'operate/logs.md',
+      'reference/log-scopes.md',
       'deploy/production.md',
+      'deploy/security.md',
     ].flatMap((name) =>
       [...page(name).matchAll(/```toml\n(.*?)```/gs)].map(([, text = '']) => text),
     )

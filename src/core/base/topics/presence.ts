@@ -13,7 +13,7 @@ export interface Member<T = unknown> {
   /**
    * The name of the member's token. It is null if the member has no token, is an application that
    * embeds a node, or is connected to a peer that has not proved that it is a node (see
-   * docs/deploy/rights.md).
+   * docs/deploy/security.md).
    */
   readonly identity: string | null
   /**

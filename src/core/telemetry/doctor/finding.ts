@@ -151,7 +151,7 @@ export interface ListedFinding
 }
 
 /**
- * The finding codes of the node itself. docs/operate/operations.md lists them, followed by the
+ * The finding codes of the node itself. docs/reference/problems.md lists them, followed by the
  * codes of the systems.
  */
 export const FINDING_CODES = [

@@ -7,7 +7,7 @@ import type { FactsCheck } from './facts/facts-shape.ts'
 import type { Suspicion } from './suspicion.ts'
 
 export interface SystemDoctor<Facts extends object = object> {
-  /** The codes of the system's findings, as listed in docs/operate/operations.md. */
+  /** The codes of the system's findings, as listed in docs/reference/problems.md. */
   readonly codes: readonly string[]
   /**
    * Validates the system's facts, which may come from a node of another version. Only valid facts

@@ -223,7 +223,7 @@ function withoutService({ given, ...rest }: Spelling): Spelling {
   return { ...rest, given: Object.fromEntries(moved) }
 }
 
-/** Removes the demands that release 0.4.0 ignored. docs/deploy/upgrading.md lists them. */
+/** Removes the demands that release 0.4.0 ignored. docs/reference/older-releases.md lists them. */
 function withoutIgnored({ given, home, style }: Spelling): Spelling {
   const isOptional = /allow|prefer/.test(given.sslmode?.[0] ?? '')
   const kept = Object.entries(given).filter(([keyword, one]) => {
