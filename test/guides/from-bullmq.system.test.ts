@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs'
+import path from 'node:path'
 import { Queue } from 'bullmq'
 import { afterAll, describe, expect, it } from 'vitest'
 import {
@@ -16,6 +18,28 @@ const old = new Queue('mails', {
   connection: { host: '127.0.0.1', port: project.port(REDIS_PORT) },
 })
 const node = await startNode(project)
+
+/** The guide's first program, written for BullMQ. */
+const BEFORE = `import { Queue, QueueEvents, Worker } from 'bullmq'
+
+const connection = { host: '127.0.0.1', port: ${project.port(REDIS_PORT)} }
+const queue = new Queue('bills', { connection, defaultJobOptions: { attempts: 3 } })
+const events = new QueueEvents('bills', { connection })
+await events.waitUntilReady()
+const worker = new Worker<{ order: number }>(
+  'bills',
+  async ({ attemptsMade, data }) => {
+    if (attemptsMade === 0) throw new Error('the printer is busy')
+    return \`bill \${data.order}, at attempt \${attemptsMade + 1}\`
+  },
+  { connection, concurrency: 4 },
+)
+
+const job = await queue.add('bill', { order: 7 })
+console.log(await job.waitUntilFinished(events))
+await Promise.all([worker.close(), events.close(), queue.close()])
+`
+writeFileSync(path.join(project.folder, 'before.mts'), BEFORE)
 
 afterAll(async () => {
   await old.close()

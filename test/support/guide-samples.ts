@@ -13,15 +13,16 @@ export const GUIDES = [
   'docs/build/workflows.md',
   'docs/build/workflow-cancellation.md',
   'docs/build/workflow-limits.md',
-  'docs/build/workflow-signals.md',
-  'docs/build/workflow-schedules.md',
-  'docs/operate/forks.md',
-  'docs/build/workflow-requests.md',
-  'docs/build/step-limits.md',
   'docs/build/workflow-deploys.md',
   'docs/build/cache.md',
   'docs/build/agents.md',
   'docs/reference/queues.md',
+  'docs/reference/jobs.md',
+  'docs/reference/workflows.md',
+  'docs/reference/replay.md',
+  'docs/reference/client.md',
+  'docs/reference/types.md',
+  'docs/reference/cache.md',
 ] as const
 
 /** The pages whose samples must compile. */

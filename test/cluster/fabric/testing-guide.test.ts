@@ -1,4 +1,4 @@
-/** Checks that the samples in docs/build/testing.md run and print what the guide says. */
+/** Checks that the samples of the testing guide and its reference run and print what they say. */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,7 +8,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../../../scripts/bootstrap.mjs'
 import { samplesOf } from '../../support/guide-samples.ts'
 
-const samples = samplesOf('docs/build/testing.md').filter(({ output }) => output !== '')
+const samples = ['docs/build/testing.md', 'docs/reference/testing.md']
+  .flatMap((page) => samplesOf(page))
+  .filter(({ output }) => output !== '')
 
 describe('the testing guide', () => {
   let folder: string
@@ -19,7 +21,7 @@ describe('the testing guide', () => {
   })
   afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-  it('has samples', () => expect(samples).toHaveLength(4))
+  it('has samples', () => expect(samples).toHaveLength(5))
 
   it('has samples that print what it says', async () => {
     // All samples run in one process, because loading the package is most of the cost of a sample.

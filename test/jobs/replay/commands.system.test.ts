@@ -1,4 +1,4 @@
-/** Follows docs/operate/replay.md with real processes, PostgreSQL and a debugger. */
+/** Follows docs/operate/jobs.md with real processes, PostgreSQL and a debugger. */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -54,7 +54,7 @@ describe.runIf(isPostgresNeeded)('with the read-only role of the guide', () => {
   const env = { DATABASE_URL: '' }
   beforeAll(async () => {
     await openOrders(database.node, ['order-16', 'order-17'])
-    const guide = readFileSync(inProject('docs/operate/replay.md'), 'utf8')
+    const guide = readFileSync(inProject('docs/operate/jobs.md'), 'utf8')
     await database.sql(/```sql\n(.*?)```/s.exec(guide)?.[1] ?? '')
     await database.sql('ALTER ROLE deploy_check SET default_transaction_read_only = on')
     env.DATABASE_URL = Object.assign(new URL(database.url), { username: 'deploy_check' }).href
@@ -104,7 +104,7 @@ describe.runIf(isPostgresNeeded)('with the read-only role of the guide', () => {
   it('a replay prints what the guide shows', async () => {
     const reading = ORDER.replace('// before hold', 'quote.total.toFixed(2)')
     const { code, stdout } = await mpreg(['replay', 'run.json', writeWorker('shape.mjs', reading)])
-    const guide = readFileSync(inProject('docs/operate/replay.md'), 'utf8')
+    const guide = readFileSync(inProject('docs/operate/jobs.md'), 'utf8')
     const shown = /```text\n(.*?)```/s.exec(guide)?.[1] ?? ''
     expect([code, stdout]).toEqual([1, shown.replace('workflows/order.ts:9', 'shape.mjs:6')])
   })
