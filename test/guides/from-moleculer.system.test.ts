@@ -11,7 +11,8 @@ import {
 } from './migration.ts'
 import { PageProject } from './page-project.ts'
 
-const project = await PageProject.open('docs/build/from-moleculer.md', [NODE_PORT, REDIS_PORT])
+const PAGES = ['docs/build/from-moleculer.md', 'docs/reference/bridges.md']
+const project = await PageProject.open(PAGES, [NODE_PORT, REDIS_PORT])
 await startRedis(project)
 const options = { host: '127.0.0.1', port: project.port(REDIS_PORT) }
 const broker = new ServiceBroker({ transporter: { type: 'Redis', options }, logger: false })
@@ -29,7 +30,8 @@ afterAll(async () => {
 })
 
 describe('migrating from Moleculer', () => {
-  it('the sample prints the same output on both systems', () => expectSameOutput(project))
+  it('the sample prints the same output on both systems', () =>
+    expectSameOutput(project, 'moleculer.mts'))
 })
 
 describe('the bridge to Moleculer', () => {
@@ -45,7 +47,7 @@ describe('the bridge to Moleculer', () => {
       events: { 'orders.**': ({ params }: Context) => void atBroker.push(params) },
     })
     await broker.start()
-    await startBridge(project)
+    await startBridge(project, 'moleculer-bridge.mts')
     await broker.waitForServices(['shop', 'bridge'])
   })
 

@@ -10,7 +10,8 @@ import {
 } from './migration.ts'
 import { PageProject } from './page-project.ts'
 
-const project = await PageProject.open('docs/build/from-nats.md', [NODE_PORT, NATS_PORT])
+const PAGES = ['docs/build/from-nats.md', 'docs/reference/bridges.md']
+const project = await PageProject.open(PAGES, [NODE_PORT, NATS_PORT])
 const nats = await connect({ servers: await startNats(project) })
 const node = await startNode(project)
 
@@ -21,7 +22,8 @@ afterAll(async () => {
 })
 
 describe('migrating from NATS', () => {
-  it('the sample prints the same output on both systems', () => expectSameOutput(project))
+  it('the sample prints the same output on both systems', () =>
+    expectSameOutput(project, 'nats.mts'))
 })
 
 describe('the bridge to NATS', () => {
@@ -34,7 +36,7 @@ describe('the bridge to NATS', () => {
     nats.subscribe('orders.>', { callback: (_error, message) => void atNats.push(message.json()) })
     nats.subscribe('stock.left', { callback: (_error, message) => void message.respond('12') })
     await nats.flush()
-    await startBridge(project)
+    await startBridge(project, 'nats-bridge.mts')
   })
 
   it('forwards requests and their failures in both directions', async () => {

@@ -11,7 +11,8 @@ import {
 } from './migration.ts'
 import { PageProject } from './page-project.ts'
 
-const project = await PageProject.open('docs/build/from-redis.md', [NODE_PORT, REDIS_PORT])
+const PAGES = ['docs/build/from-redis.md', 'docs/reference/bridges.md']
+const project = await PageProject.open(PAGES, [NODE_PORT, REDIS_PORT])
 const redis = await createClient({ url: await startRedis(project) }).connect()
 const node = await startNode(project)
 const client = await connect(node.url)
@@ -23,10 +24,11 @@ afterAll(async () => {
 })
 
 describe('migrating from Redis', () => {
-  it('the sample prints the same output on both systems', () => expectSameOutput(project))
+  it('the sample prints the same output on both systems', () =>
+    expectSameOutput(project, 'redis.mts'))
 
   it('the bridge forwards publications, and survives one that is not JSON', async () => {
-    const bridge = await startBridge(project)
+    const bridge = await startBridge(project, 'redis-bridge.mts')
     const heard: unknown[] = []
     await client.subscribe('orders.#', ({ payload, topic }) => void heard.push([topic, payload]))
     await redis.publish('orders.eu', 'no JSON')
@@ -39,7 +41,7 @@ describe('migrating from Redis', () => {
   it('the bridge moves jobs in order, starting with the one that a killed bridge was holding', async () => {
     await redis.lPush('mails:moving', '1')
     await redis.lPush('mails', ['2', '3'])
-    await startBridge(project)
+    await startBridge(project, 'redis-bridge.mts')
     const jobs: unknown[] = []
     const consumer = client.consume('mails', ({ payload }) => void jobs.push(payload))
     await expect.poll(() => jobs).toEqual([1, 2, 3])

@@ -4,16 +4,18 @@ import { connect } from '../../src/client-node.ts'
 import { expectSameOutput, startBridge } from './migration.ts'
 import { PageProject } from './page-project.ts'
 
-const project = await PageProject.open('docs/build/from-socket-io.md', [3000])
+const PAGES = ['docs/build/from-socket-io.md', 'docs/reference/bridges.md']
+const project = await PageProject.open(PAGES, [3000])
 const address = `127.0.0.1:${project.port(3000)}`
 
 afterAll(() => project.close())
 
 describe('migrating from Socket.IO', () => {
-  it('the sample prints the same output on both systems', () => expectSameOutput(project))
+  it('the sample prints the same output on both systems', () =>
+    expectSameOutput(project, 'socket-io.mts'))
 
   it('old and new browser clients share a room and a port, and receive each message once', async () => {
-    await startBridge(project)
+    await startBridge(project, 'socket-io-bridge.mts')
     const heard = { old: [] as unknown[], new: [] as unknown[] }
     await using newPage = await connect({ url: `ws://${address}/mpreg`, authToken: 'public' })
     await newPage.subscribe('rooms.lobby', ({ payload }) => void heard.new.push(payload))

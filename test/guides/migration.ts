@@ -37,13 +37,13 @@ export async function startNode(project: PageProject) {
   return node
 }
 
-export async function expectSameOutput(project: PageProject): Promise<void> {
-  expect(await project.run('node', 'before.mts')).toBe(project.block('output'))
+export async function expectSameOutput(project: PageProject, before = 'before.mts'): Promise<void> {
+  expect(await project.run('node', before)).toBe(project.block('output'))
   expect(await project.run('node', 'after.mts')).toBe(project.block('output'))
 }
 
-export async function startBridge(project: PageProject) {
-  const bridge = project.start('node', 'bridge.mts')
+export async function startBridge(project: PageProject, file = 'bridge.mts') {
+  const bridge = project.start('node', file)
   await bridge.printed(/the bridge runs/)
   return bridge
 }

@@ -27,16 +27,20 @@ export class PageProject {
   readonly #blocks: readonly Block[]
   readonly #started: Running[] = []
 
-  /** @param ports The ports that the guide mentions. */
-  static async open(page: string, ports: readonly number[]): Promise<PageProject> {
+  /**
+   * @param page The guide, or several pages that are read as one.
+   * @param ports The ports that the guide mentions.
+   */
+  static async open(page: string | string[], ports: readonly number[]): Promise<PageProject> {
     const free = await freePorts(ports.length)
-    return new PageProject(page, new Map(ports.map((port, at) => [port, free[at] as number])))
+    const replaced = new Map(ports.map((port, at) => [port, free[at] as number]))
+    return new PageProject([page].flat(), replaced)
   }
 
-  private constructor(page: string, ports: ReadonlyMap<number, number>) {
+  private constructor(pages: readonly string[], ports: ReadonlyMap<number, number>) {
     this.#ports = ports
     this.folder = path.join(this.#base, 'project')
-    const text = readFileSync(path.join(root, page), 'utf8')
+    const text = pages.map((page) => readFileSync(path.join(root, page), 'utf8')).join('\n')
     this.#blocks = blocksOf(text.replace(/\b\d{4}\b/g, (port) => `${ports.get(+port) ?? port}`))
     this.#install()
     for (const { saved, text } of this.#blocks) {

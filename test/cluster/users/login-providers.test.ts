@@ -109,7 +109,7 @@ const PROVIDERS: Readonly<Record<string, Provider>> = {
   },
 }
 
-const page = readFileSync(`${root}/docs/build/login-providers.md`, 'utf8')
+const page = readFileSync(`${root}/docs/reference/login-providers.md`, 'utf8')
 const recipes = [...page.matchAll(/^## ([^\n]+)\n\n```ts\n.*?JwtOptions = (.*?)^```/gms)].map(
   ([, name = '', source]) => [name, new Function('topic', `return ${source}`)(topic)] as const,
 )

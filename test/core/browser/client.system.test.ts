@@ -20,8 +20,8 @@ declare global {
 }
 
 /**
- * The size limits that docs/build/client.md promises, with some margin. An application that imports
- * only `connect` gets only the code that it needs.
+ * The size limits that docs/reference/client.md promises, with some margin. An application that
+ * imports only `connect` gets only the code that it needs.
  */
 const LIMITS = {
   connect: { names: '{ connect }', bytesMax: 206_000, gzipBytesMax: 70_000 },

@@ -10,7 +10,7 @@ import { root } from '../../../scripts/bootstrap.mjs'
 const run = promisify(execFile)
 
 describe('the ledger guide', () => {
-  const guide = readFileSync(path.join(root, 'docs', 'build/ledger.md'), 'utf8')
+  const guide = readFileSync(path.join(root, 'docs', 'advanced/ledger.md'), 'utf8')
   const programs = [...guide.matchAll(/```ts\n(.*?)```\n(?:\n```\n\$ [^\n]*\n(.*?)```)?/gs)].map(
     ([, source = '', output = '']) => ({
       source,

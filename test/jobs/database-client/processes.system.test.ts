@@ -72,10 +72,7 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
   )
 
   it('runs the functions of the guide', async () => {
-    const guide = readFileSync(
-      new URL('../../../docs/build/serverless.md', import.meta.url),
-      'utf8',
-    )
+    const guide = readFileSync(new URL('../../../docs/build/nextjs.md', import.meta.url), 'utf8')
     const output = await runScript(`${/```js\n(.*?)```/s.exec(guide)?.[1]}
       for (const attempt of [1, 2]) console.log(await upload({ id: 'guide', file: 'a.csv' }))
       await client.workflows.get('import', 'guide').result()

@@ -113,10 +113,8 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     const url = database.url.replace('mpreg@', 'app@')
     const [client, pool] = [await clientOf(url), poolOf(url)]
     expect(await refusals(client, pool)).toEqual(both(/^DatabaseSetupError.*grant USAGE/))
-    const guide = readFileSync(
-      new URL('../../../docs/build/serverless.md', import.meta.url),
-      'utf8',
-    )
+    const page = new URL('../../../docs/reference/serverless.md', import.meta.url)
+    const guide = readFileSync(page, 'utf8')
     const grants = /```sql\n(.*?)```/s.exec(guide)?.[1] ?? ''
     await database.sql(grants.replace(', INSERT, UPDATE, DELETE', ''))
     expect(await refusals(client, pool)).toEqual([expect.stringMatching(/grant USAGE/), 'started'])

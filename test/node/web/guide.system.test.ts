@@ -1,6 +1,6 @@
 /**
- * Checks that the samples in docs/build/web-server.md run against the packed package, answer as the
- * guide says, and exit on a signal. The NestJS sample is compiled.
+ * Checks that the samples in docs/build/web-server.md and its reference run against the packed
+ * package, answer as the guide says, and exit on a signal. The NestJS sample is compiled.
  */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -14,7 +14,9 @@ import { type PackedProject, packCheckout } from '../../tooling/packed.ts'
 import { connected, post } from './web-world.ts'
 
 const PATIENCE = { timeout: 120_000 }
-const guide = readFileSync(path.join(root, 'docs', 'build/web-server.md'), 'utf8')
+const guide = ['build', 'reference']
+  .map((part) => readFileSync(path.join(root, 'docs', part, 'web-server.md'), 'utf8'))
+  .join('')
 const samples = [...guide.matchAll(/^```(?:ts|typescript)\n(.*?)^```/gms)].map(
   ([, text = '']) => text,
 )

@@ -67,7 +67,7 @@ export const PRINTS_SHOP = `${SHOP}\nshop().then((seen) => console.log(JSON.stri
  */
 export function guideFiles(...names: readonly string[]): Record<string, string> {
   const text = ['tooling', 'serverless']
-    .map((guide) => readFileSync(path.join(root, `docs/build/${guide}.md`), 'utf8'))
+    .map((guide) => readFileSync(path.join(root, `docs/reference/${guide}.md`), 'utf8'))
     .join('')
   const samples = text.matchAll(/^```jsx?\n\/\/ (\S+)\n(.*?)^```$/gms)
   const all = new Map(Array.from(samples, ([, name, source]) => [name, source]))
