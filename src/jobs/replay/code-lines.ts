@@ -10,8 +10,7 @@ let ownFolder: string | undefined
 
 /** Returns the first place outside MPREG and other packages, such as `src/order.ts:14`. */
 export function lineIn(stack: unknown): string | undefined {
-  // This file is one folder below the sources, and so is a file of the package below its code.
-  ownFolder ??= path.dirname(path.dirname(placesIn(captureStack().stack)[0]?.file ?? '')) + path.sep
+  ownFolder ??= codeFolderOf(placesIn(captureStack().stack)[0]?.file ?? '')
   const own = ownFolder
   const place = placesIn(stack).find(
     ({ file }) => path.isAbsolute(file) && !file.startsWith(own) && !file.includes('node_modules'),
@@ -19,6 +18,12 @@ export function lineIn(stack: unknown): string | undefined {
   if (place === undefined) return undefined
   const relative = path.relative(process.cwd(), place.file)
   return `${relative.startsWith('..') ? place.file : relative}:${place.line}`
+}
+
+/** This file is two folders below the sources. Once it is bundled, it is one below the code. */
+function codeFolderOf(thisFile: string): string {
+  const up = thisFile.endsWith('.ts') ? '../..' : '..'
+  return path.join(path.dirname(thisFile), up, path.sep)
 }
 
 function placesIn(stack: unknown): { readonly file: string; readonly line: string }[] {
