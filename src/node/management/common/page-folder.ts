@@ -22,7 +22,7 @@ let building: Promise<unknown> | undefined
  * if the build fails.
  */
 export async function pageFolder(): Promise<string | undefined> {
-  const sources = [path.join(root, 'ui'), path.join(root, 'src', 'wire')]
+  const sources = [path.join(root, 'ui'), path.join(root, 'src', 'core', 'wire')]
   if (
     existsSync(builder) &&
     existsSync(sources[0] as string) &&
