@@ -14,13 +14,12 @@ import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions, ClientOptions } from '../../core/client/options.ts'
 import { endedWith, sendSpan, traceHeaders } from '../../core/client/traced-call.ts'
 import { SHARED_WARNINGS, ValueWarnings } from '../../core/client/value-warnings.ts'
-import { userJobId } from '../../core/wire/browser.ts'
 import { checkJobOptions } from '../client/check-job-options.ts'
 import type { Job, JobListing, JobOwner, SubmitOptions } from '../client/job-api.ts'
-import { Jobs, MUST_EXIST } from '../client/job-handle.ts'
 import { createJobListing } from '../client/job-listing.ts'
 import { withOwner } from '../client/job-owner.ts'
 import { JobSubmitter } from '../client/job-submitter.ts'
+import { Jobs, MUST_EXIST } from '../client/jobs.ts'
 import { createQueueManagement } from '../client/management.ts'
 import type { QueueManagement } from '../client/management-api.ts'
 import { IS_RUN, QueueSender, type SendOptions, type SendToQueue } from '../client/queue-sender.ts'
@@ -146,10 +145,7 @@ export abstract class SendingClient {
   }
 
   job<R>(queue: string, id: string, owner?: JobOwner): Job<R> {
-    // Released versions ignored a third argument, such as the index that `map` passes.
-    if (owner?.user === undefined) return this.#jobs.handle(queue, id)
-    checkName('the option user', owner.user)
-    return this.#jobs.handle(queue, typeof id === 'string' ? userJobId(owner.user, id) : id)
+    return this.#jobs.handle(queue, id, owner)
   }
 
   get jobs(): JobListing {

@@ -3,7 +3,7 @@ import { loggingEnv, scriptedCalls, watch } from '../../../test/support/scripted
 import { CommandNotFoundError, TooManyPendingError } from '../../core/client/errors.ts'
 import { RpcError } from '../../core/wire/browser.ts'
 import { JOB_HEADER } from '../wire/browser.ts'
-import { Jobs } from './job-handle.ts'
+import { Jobs } from './jobs.ts'
 
 const STATUS = 'queue_job_status'
 const UNKNOWN = new CommandNotFoundError({ code: 1001, message: 'Command not found' })

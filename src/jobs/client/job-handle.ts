@@ -1,54 +1,37 @@
-/** Submits jobs and creates their handles. */
+/** The handles of jobs. They need only calls, so the lite client has them too. */
 
 import {
   backOff,
-  backoffMs,
   type Cancel,
-  currentOwner,
   type Env,
-  IS_BROWSER_BUILD,
   inCurrentScope,
   unlessAborted,
 } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
-import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
-import { InvalidOptionError, thrownClassOf } from '../../core/wire/browser.ts'
-import { isOpenJob, JOB_HEADER, type JobReport } from '../wire/browser.ts'
+import { RequestTimeoutError } from '../../core/client/errors.ts'
+import { InvalidOptionError, thrownClassOf, userJobId } from '../../core/wire/browser.ts'
+import { isOpenJob, type JobReport } from '../wire/browser.ts'
 import { checkJobOptions } from './check-job-options.ts'
 import type {
   Job,
   JobCancelOptions,
   JobId,
+  JobOwner,
   JobStatus,
   JobWaitOptions,
-  SubmitOptions,
 } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
-import { type CallForJobs, JobFollowers, lacksJobs } from './job-followers.ts'
-import { JobSubmitter, type SubmitAnswer } from './job-submitter.ts'
+import { type CallForJobs, JobFollowers } from './job-followers.ts'
 import type { OutputEvent, OutputOptions } from './output/output-api.ts'
 import { readOutput } from './output/read-output.ts'
-import { problemText } from './problem-texts.ts'
 import { progressIn } from './progress-text.ts'
-import { messageOptionsOf, type SendToQueue } from './queue-sender.ts'
-import { refusedSend } from './refused-send.ts'
 
 /**
  * The same rule that nodes apply to job ids. It is checked here because one invalid id would fail
  * the poll that all handles of a queue share.
  */
 const JOB_ID = /^[!-~]{1,128}$/
-
-/** An option of `submit`: a queue that does not exist is not created for the job. */
-export const MUST_EXIST = Symbol('must exist')
-
-/** An option of `submit`. It has the arguments of a signal, and makes the call `startOrSignal`. */
-export const FIRST_SIGNAL = Symbol('first signal')
-
-/** How long `startOrSignal` waits for a run that takes no more signals to end. */
-const ENDING_MS_MAX = 60_000
-const ENDING_POLLS = { initialMs: 10, maxMs: 1_000 }
 
 /** With the back-off, these take about 20 seconds. */
 const MOVING_TRIES = 10
@@ -70,123 +53,42 @@ export async function onceMoved<T>(
   }
 }
 
-/** Submits jobs, and holds the state that all job handles of a client share. */
-export class Jobs {
+/** Creates the job handles of a client, and holds the state that they share. */
+export class JobHandles {
   readonly env: Env
   readonly call: CallForJobs
   readonly followers: JobFollowers
   readonly checks: ContractChecks | undefined
-  readonly #send: SendToQueue
-  readonly #submitter: JobSubmitter
 
-  constructor(
-    env: Env,
-    call: CallForJobs,
-    send: SendToQueue,
-    checks?: ContractChecks,
-    submitter = new JobSubmitter({ call, flushMessages() {} }),
-  ) {
-    this.#submitter = submitter
+  constructor(env: Env, call: CallForJobs, checks?: ContractChecks) {
     this.checks = checks
-    this.#send = send
     this.env = env
     this.call = call
     this.followers = new JobFollowers(env, call)
-  }
-
-  /**
-   * @param onAnswer Learns whether the job is new.
-   * @returns The id of the job.
-   */
-  async submit(
-    queue: string,
-    payload: unknown,
-    options: SubmitOptions,
-    onAnswer?: (isNew: boolean | undefined) => void,
-  ): Promise<string> {
-    const { after = [], messageId = null, onDependencyFailure: policy, topic = null } = options
-    for (const job of after) checkJob('each job in the option after', job)
-    if (options.transaction !== undefined) return this.#submitInTransaction(queue, payload, options)
-    const kwargs = {
-      queue_name: queue,
-      payload: payload ?? null,
-      topic,
-      options: messageOptionsOf(options),
-      job_id: messageId,
-      after: after.map((job) => ({ queue_name: job.queue, job_id: job.id })),
-      ...(policy !== undefined && { on_dependency_failure: policy }),
-      ...(MUST_EXIST in options && { must_exist: true }),
-    }
-    const isPlain =
-      (messageId ?? topic ?? policy) === undefined &&
-      after.length + Object.keys(kwargs.options).length === 0
-    const answer = await (FIRST_SIGNAL in options
-      ? this.#startOrSignal(kwargs, options[FIRST_SIGNAL] as object)
-      : this.#submitter.submit(kwargs, isPlain))
-    if (answer.error_message !== null) throw refusedSend(answer.error_message, answer.error_code)
-    onAnswer?.(answer.is_new)
-    return answer.job_id
-  }
-
-  async #startOrSignal(
-    { job_id, options, payload, queue_name }: Readonly<Record<string, unknown>>,
-    signal: object,
-  ): Promise<SubmitAnswer> {
-    const { clock, random, timers } = this.env
-    const is_from_hook = !IS_BROWSER_BUILD && currentOwner()?.hookOf === `${queue_name} ${job_id}`
-    const request = {
-      kwargs: { queue_name, job_id, payload, options, is_from_hook, ...signal },
-      idempotent: true,
-    }
-    const endMs = clock.monotonic() + ENDING_MS_MAX
-    for (let tries = 1; clock.monotonic() < endMs; tries++) {
-      const answer = await onceMoved(this.env, () =>
-        this.call(request, 'queue_job_start_or_signal'),
-      ).catch((cause: unknown) => {
-        if (!lacksJobs(cause)) throw cause
-        throw new OperationRefusedError(
-          problemText('node is too old for startOrSignal', `${queue_name}`),
-          { cause },
-        )
-      })
-      if (!(answer as { is_ending?: true }).is_ending) return answer as SubmitAnswer
-      const delayMs = backoffMs(ENDING_POLLS, tries, random.next())
-      await new Promise<void>((resolve) => timers.after(delayMs, resolve))
-    }
-    throw new RequestTimeoutError(
-      problemText('signal is not sent to a run that is ending', `${job_id}`, ENDING_MS_MAX),
-    )
   }
 
   submitted<R>(queue: string, id: string, isNew?: boolean): Job<R> {
     return Object.assign(new JobHandle<R>(this, queue, id, true), { isNew })
   }
 
-  handle<R>(queue: string, id: string): Job<R> {
+  handle<R>(queue: string, given: string, owner?: JobOwner): Job<R> {
+    // Released versions ignored a third argument, such as the index that `map` passes.
+    const user = owner?.user
+    if (user !== undefined) checkName('the option user', user)
+    const id = user !== undefined && typeof given === 'string' ? userJobId(user, given) : given
     checkJob('a job', { queue, id })
     return new JobHandle<R>(this, queue, id, false)
-  }
-
-  /**
-   * Sends the job as an ordinary message with the job header. That header is all that the database
-   * needs to keep a job record for it.
-   */
-  #submitInTransaction(queue: string, payload: unknown, options: SubmitOptions): Promise<string> {
-    if ((options.after?.length ?? 0) > 0)
-      throw new InvalidOptionError(problemText('submit takes either after or transaction'))
-    const headers = { ...options.headers, [JOB_HEADER]: '[]' }
-    return this.#send(queue, payload, { ...options, headers })
   }
 }
 
 class JobHandle<R> implements Job<R> {
   readonly queue: string
   readonly id: string
-  readonly #jobs: Jobs
+  readonly #jobs: JobHandles
   /** Whether this client submitted the job, and therefore knows that it existed. */
   readonly #wasSeen: boolean
 
-  constructor(jobs: Jobs, queue: string, id: string, wasSeen: boolean) {
+  constructor(jobs: JobHandles, queue: string, id: string, wasSeen: boolean) {
     this.#jobs = jobs
     this.queue = queue
     this.id = id
@@ -332,7 +234,7 @@ function differOnlyInSignals(a: JobReport<unknown>, b: JobReport<unknown>): bool
 }
 
 /** @throws {InvalidOptionError} If the queue name or the job id is invalid. */
-function checkJob(what: string, given: Partial<JobId> | undefined): void {
+export function checkJob(what: string, given: Partial<JobId> | undefined): void {
   const { id, queue } = given ?? {}
   if (typeof queue === 'string' && queue !== '' && typeof id === 'string' && JOB_ID.test(id)) return
   const hint = given instanceof Promise ? '; await what submit returns' : ''

@@ -1,0 +1,117 @@
+/** Submits jobs. */
+
+import { backoffMs, currentOwner, type Env, IS_BROWSER_BUILD } from '../../core/base/index.ts'
+import type { ContractChecks } from '../../core/client/contract/checks.ts'
+import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
+import { InvalidOptionError } from '../../core/wire/browser.ts'
+import { JOB_HEADER } from '../wire/browser.ts'
+import type { SubmitOptions } from './job-api.ts'
+import { type CallForJobs, lacksJobs } from './job-followers.ts'
+import { checkJob, JobHandles, onceMoved } from './job-handle.ts'
+import { JobSubmitter, type SubmitAnswer } from './job-submitter.ts'
+import { problemText } from './problem-texts.ts'
+import { messageOptionsOf, type SendToQueue } from './queue-sender.ts'
+import { refusedSend } from './refused-send.ts'
+
+/** An option of `submit`: a queue that does not exist is not created for the job. */
+export const MUST_EXIST = Symbol('must exist')
+
+/** An option of `submit`. It has the arguments of a signal, and makes the call `startOrSignal`. */
+export const FIRST_SIGNAL = Symbol('first signal')
+
+/** How long `startOrSignal` waits for a run that takes no more signals to end. */
+const ENDING_MS_MAX = 60_000
+const ENDING_POLLS = { initialMs: 10, maxMs: 1_000 }
+
+export class Jobs extends JobHandles {
+  readonly #send: SendToQueue
+  readonly #submitter: JobSubmitter
+
+  constructor(
+    env: Env,
+    call: CallForJobs,
+    send: SendToQueue,
+    checks?: ContractChecks,
+    submitter = new JobSubmitter({ call, flushMessages() {} }),
+  ) {
+    super(env, call, checks)
+    this.#submitter = submitter
+    this.#send = send
+  }
+
+  /**
+   * @param onAnswer Learns whether the job is new.
+   * @returns The id of the job.
+   */
+  async submit(
+    queue: string,
+    payload: unknown,
+    options: SubmitOptions,
+    onAnswer?: (isNew: boolean | undefined) => void,
+  ): Promise<string> {
+    const { after = [], messageId = null, onDependencyFailure: policy, topic = null } = options
+    for (const job of after) checkJob('each job in the option after', job)
+    if (options.transaction !== undefined) return this.#submitInTransaction(queue, payload, options)
+    const kwargs = {
+      queue_name: queue,
+      payload: payload ?? null,
+      topic,
+      options: messageOptionsOf(options),
+      job_id: messageId,
+      after: after.map((job) => ({ queue_name: job.queue, job_id: job.id })),
+      ...(policy !== undefined && { on_dependency_failure: policy }),
+      ...(MUST_EXIST in options && { must_exist: true }),
+    }
+    const isPlain =
+      !IS_BROWSER_BUILD &&
+      (messageId ?? topic ?? policy) === undefined &&
+      after.length + Object.keys(kwargs.options).length === 0
+    const answer = await (FIRST_SIGNAL in options
+      ? this.#startOrSignal(kwargs, options[FIRST_SIGNAL] as object)
+      : this.#submitter.submit(kwargs, isPlain))
+    if (answer.error_message !== null) throw refusedSend(answer.error_message, answer.error_code)
+    onAnswer?.(answer.is_new)
+    return answer.job_id
+  }
+
+  async #startOrSignal(
+    { job_id, options, payload, queue_name }: Readonly<Record<string, unknown>>,
+    signal: object,
+  ): Promise<SubmitAnswer> {
+    const { clock, random, timers } = this.env
+    const is_from_hook = !IS_BROWSER_BUILD && currentOwner()?.hookOf === `${queue_name} ${job_id}`
+    const request = {
+      kwargs: { queue_name, job_id, payload, options, is_from_hook, ...signal },
+      idempotent: true,
+    }
+    const endMs = clock.monotonic() + ENDING_MS_MAX
+    for (let tries = 1; clock.monotonic() < endMs; tries++) {
+      const answer = await onceMoved(this.env, () =>
+        this.call(request, 'queue_job_start_or_signal'),
+      ).catch((cause: unknown) => {
+        if (!lacksJobs(cause)) throw cause
+        throw new OperationRefusedError(
+          problemText('node is too old for startOrSignal', `${queue_name}`),
+          { cause },
+        )
+      })
+      if (!(answer as { is_ending?: true }).is_ending) return answer as SubmitAnswer
+      const delayMs = backoffMs(ENDING_POLLS, tries, random.next())
+      await new Promise<void>((resolve) => timers.after(delayMs, resolve))
+    }
+    throw new RequestTimeoutError(
+      problemText('signal is not sent to a run that is ending', `${job_id}`, ENDING_MS_MAX),
+    )
+  }
+
+  /**
+   * Sends the job as an ordinary message with the job header. That header is all that the database
+   * needs to keep a job record for it.
+   */
+  #submitInTransaction(queue: string, payload: unknown, options: SubmitOptions): Promise<string> {
+    if ((options.after?.length ?? 0) > 0)
+      throw new InvalidOptionError(problemText('submit takes either after or transaction'))
+    const headers = { ...options.headers, [JOB_HEADER]: '[]' }
+    return this.#send(queue, payload, { ...options, headers })
+  }
+}
