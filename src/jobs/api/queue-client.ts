@@ -73,7 +73,9 @@ export abstract class QueueClient extends SendingClient {
     const consumer = this.#startConsumer(
       queue,
       new HandlerScopes(this.#scopeDeps, queue).single(
-        this.valueWarnings ? samplingResults(this.valueWarnings, queue, tracked) : tracked,
+        !IS_BROWSER_BUILD && this.valueWarnings
+          ? samplingResults(this.valueWarnings, queue, tracked)
+          : tracked,
       ),
       options,
       own,

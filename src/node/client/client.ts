@@ -246,7 +246,7 @@ export class NodeClient extends ClientBase {
    * one.
    */
   get #waitingCount(): number {
-    return this.#pending.size + this.#publisher.extraPending
+    return this.#pending.size + (IS_BROWSER_BUILD ? 0 : this.#publisher.extraPending)
   }
 
   get state(): ClientState {
@@ -618,7 +618,7 @@ export class NodeClient extends ClientBase {
     const id = frame.role === 'pubsub-ack' ? (frame.operation_id ?? frame.u) : frame.u
     const pending = typeof id === 'string' ? this.#pending.get(id) : undefined
     if (frame.machine === true && this.#machine === undefined) this.#startMachineSession()
-    if (frame.batches === true) this.#takesBatches = true
+    if (!IS_BROWSER_BUILD && frame.batches === true) this.#takesBatches = true
     if (pending === undefined) {
       this.#handleOther(frame, id, text.length)
       return

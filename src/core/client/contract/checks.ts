@@ -191,6 +191,8 @@ export class ContractChecks {
    * @throws SchemaError
    */
   readCheckpoint(workflow: string, step: string, json: unknown): unknown {
+    // Checkpoints need a worker on Node.js.
+    if (IS_BROWSER_BUILD) return json
     const declared = this.#tables.workflows[workflow]?.checkpoints ?? {}
     const schema = Object.hasOwn(declared, step) ? declared[step] : undefined
     return this.#read(workflow, `checkpoint ${step}`, schema, json)
@@ -293,6 +295,8 @@ export class ContractChecks {
    * it does so for events and messages, whose JSON form it validates before they are sent.
    */
   covers(site: ValueSite, name: string): boolean {
+    // Only the warnings about values ask, and browsers have none.
+    if (IS_BROWSER_BUILD) return false
     if (site === 'an event on') return this.#schemaOf(name) !== undefined
     if (site === 'a message for queue') return this.#tables.queues.has(name)
     if (site === 'a step result of workflow') return this.#isRichQueue(workflowQueue(name))
@@ -301,7 +305,7 @@ export class ContractChecks {
 
   /** Returns undefined if the values of this function are plain JSON. */
   richFormOf(fun: string): ValueForm | undefined {
-    return this.#isRichFunction(fun) ? this.#form : undefined
+    return !IS_BROWSER_BUILD && this.#isRichFunction(fun) ? this.#form : undefined
   }
 
   /** Prepares a value for `encodeJson`, so that {@link decodeFor} restores it. */

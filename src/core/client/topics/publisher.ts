@@ -88,11 +88,6 @@ class Publication implements MessageParts {
     this.headersText =
       headers === undefined ? NO_HEADERS_TEXT : encodeValidated(encodeJson, presentHeaders(headers))
   }
-
-  /** The approximate length of the message's row in a batch. */
-  get characters(): number {
-    return this.payloadText.length + this.headersText.length + this.topic.length
-  }
 }
 
 export class Publisher {
@@ -161,7 +156,9 @@ export class Publisher {
   }
 
   #add(publication: Publication): void {
-    const { characters } = publication
+    const { headersText, payloadText, topic } = publication
+    /** The approximate length of the message's row in a batch. */
+    const characters = payloadText.length + headersText.length + topic.length
     const isLone = this.#turn?.add()
     const hasOtherCaller = this.#unsent[0]?.caller !== publication.caller
     if (hasOtherCaller || this.#unsentCharacters + characters > BATCH_CHARACTERS_MAX) this.flush()
