@@ -3,7 +3,13 @@
  * shares the login, the reconnects and the subscriptions with the full client, and leaves out the
  * batching and the data structures that only a busy server needs.
  */
-import { consoleLog, createLiteEnv, type Env, maskCredentials } from '../../core/base/index.ts'
+import {
+  consoleLog,
+  createLiteEnv,
+  type Env,
+  maskCredentials,
+  unlessAborted,
+} from '../../core/base/index.ts'
 import { isAccepted, type ResponseFrame, valueIn } from '../../core/client/answer.ts'
 import { ClientLogin, isRefusedLogin, refusalIn } from '../../core/client/auth-token.ts'
 import {
@@ -19,8 +25,8 @@ import {
   HEARTBEAT_PREFIX,
   SILENT_CHECKS_MAX,
 } from '../../core/client/heartbeat.ts'
-import { isOrderlyStop, isStoppingRefusal } from '../../core/client/not-begun.ts'
-import type { ClientOptions, ClientState, Dial } from '../../core/client/options.ts'
+import { isOrderlyStop, isStoppingRefusal, RESEND_MS } from '../../core/client/not-begun.ts'
+import type { CallOptions, ClientOptions, ClientState, Dial } from '../../core/client/options.ts'
 import { OwnerCallbacks } from '../../core/client/owner-callbacks.ts'
 import { NodeSubscriptions } from '../../core/client/topics/node-subscriptions.ts'
 import type {
@@ -66,9 +72,9 @@ export class LiteNodeClient {
   state: ClientState = 'connecting'
   /** Settles with the first connection attempt. */
   readonly opened: Promise<void>
+  protected readonly env: Env
   readonly #options: LiteOptions
   readonly #url: string
-  readonly #env: Env
   readonly #login: ClientLogin
   readonly #callbacks: OwnerCallbacks
   readonly #subscriptions: NodeSubscriptions
@@ -85,7 +91,7 @@ export class LiteNodeClient {
     const env = options.env ?? createLiteEnv({ log: consoleLog })
     this.#options = options
     this.#url = maskCredentials(options.url)
-    this.#env = env
+    this.env = env
     this.#login = new ClientLogin(env, options)
     this.#callbacks = new OwnerCallbacks(env.log.scope('client'))
     this.#subscriptions = new NodeSubscriptions(
@@ -95,7 +101,7 @@ export class LiteNodeClient {
         connection: () => this.#connection,
         send: (text) => this.#connection?.send(text),
         ask: (u, text, kind) =>
-          this.#ask(u, text, kind === 'upkeep' ? kind : 'ack').then(isAccepted),
+          this.ask(u, text, kind === 'upkeep' ? kind : 'ack').then(isAccepted),
       },
       `pubsub_client_${env.random.ulid()}`,
     )
@@ -123,8 +129,8 @@ export class LiteNodeClient {
   }
 
   async call(fun: string, ...args: unknown[]): Promise<unknown> {
-    const u = this.#env.random.ulid()
-    return valueIn(await this.#ask(u, encodeLabelledCall(u, fun, encodeJson(args)), 'call'))
+    const u = this.env.random.ulid()
+    return valueIn(await this.ask(u, encodeLabelledCall(u, fun, encodeJson(args)), 'call'))
   }
 
   async subscribe(
@@ -140,15 +146,22 @@ export class LiteNodeClient {
     if (this.state !== 'closed') this.#end(new ClientClosedError('the client was closed'))
   }
 
-  #ask(u: string, text: string, kind: Request['kind']): Promise<ResponseFrame> {
+  protected ask(
+    u: string,
+    text: string,
+    kind: Request['kind'],
+    {
+      signal,
+      timeoutMs = this.#options.timeoutMs ?? TIMEOUT_MS,
+    }: Pick<CallOptions, 'signal' | 'timeoutMs'> = {},
+  ): Promise<ResponseFrame> {
     if (this.state === 'closed')
       return Promise.reject(new ClientClosedError('the client is closed'))
     if (this.#requests.size >= PENDING_MAX && kind !== 'upkeep')
       return Promise.reject(new TooManyPendingError(`${PENDING_MAX} requests are already pending`))
     const { promise, reject, resolve } = Promise.withResolvers<ResponseFrame>()
     const request: Request = { text, isSent: false, kind, answer: resolve, fail: reject }
-    const { timeoutMs = TIMEOUT_MS } = this.#options
-    const cancel = this.#env.timers.after(timeoutMs, () => {
+    const cancel = this.env.timers.after(timeoutMs, () => {
       const what = `${this.#url} within ${timeoutMs / 1000} s`
       reject(
         request.isSent
@@ -158,7 +171,7 @@ export class LiteNodeClient {
     })
     this.#requests.set(u, request)
     this.#send(request)
-    return promise.finally(() => {
+    return unlessAborted(promise, signal).finally(() => {
       cancel()
       this.#requests.delete(u)
     })
@@ -188,7 +201,7 @@ export class LiteNodeClient {
 
   #heard(): void {
     this.#silentChecks = 0
-    this.#lastHeard = this.#env.clock.wall()
+    this.#lastHeard = this.env.clock.wall()
   }
 
   #receive(text: string): void {
@@ -206,15 +219,19 @@ export class LiteNodeClient {
   }
 
   #answer(frame: ResponseFrame): void {
-    const request = this.#requests.get(frame.operation_id ?? frame.u)
-    // A call that a stopping node has refused waits for the next connection.
-    if (request !== undefined && isStoppingRefusal(frame)) request.isSent = false
-    else request?.answer(frame)
+    const u = frame.operation_id ?? frame.u
+    const request = this.#requests.get(u)
+    if (request !== undefined && isStoppingRefusal(frame)) {
+      // The next connection takes the call. A connection over HTTP does not end with its node, so
+      // the call is also repeated on this one.
+      request.isSent = false
+      this.env.timers.after(RESEND_MS, () => this.#requests.has(u) && this.#send(request))
+    } else request?.answer(frame)
   }
 
   #lost(closed: CloseInfo): void {
     this.#connection = undefined
-    const lastHeard = { wall: this.#lastHeard, monotonicMs: this.#env.clock.monotonic() }
+    const lastHeard = { wall: this.#lastHeard, monotonicMs: this.env.clock.monotonic() }
     this.#subscriptions.disconnected(lastHeard, this.#wasRefused)
     const message = `connection to ${this.#url} lost before the answer`
     for (const request of this.#requests.values()) {

@@ -4,19 +4,18 @@
  */
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import path from 'node:path'
-import { gzipSync } from 'node:zlib'
 import type { Browser, Page } from 'playwright-core'
-import { rolldown } from 'rolldown'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { root } from '../../../scripts/bootstrap.mjs'
 import type * as Mpreg from '../../../src/client.ts'
+import type * as Lite from '../../../src/lite.ts'
 import { createNode, type Node, type SettingsInput } from '../../../src/node/app/index.ts'
+import { browserBundle } from '../../support/browser-bundle.ts'
 import { skipBrowser, startChromium } from '../../support/chromium.ts'
 
-/** The global variable under which the test page exposes the client. */
+/** The global variables under which the test page exposes the clients. */
 declare global {
   var mpreg: typeof Mpreg
+  var lite: typeof Lite
 }
 
 /**
@@ -28,36 +27,19 @@ const LIMITS = {
   everything: { names: '*', bytesMax: 244_000, gzipBytesMax: 83_000 },
 }
 
-async function bundle(names = '*') {
-  const source = `export ${names} from '${path.join(root, 'src/client.ts')}'`
-  const entry = {
-    name: 'entry',
-    resolveId: (id: string) => (id === 'entry' ? id : null),
-    load: (id: string) => (id === 'entry' ? source : null),
-  }
-  const build = await rolldown({ input: 'entry', platform: 'browser', plugins: [entry] })
-  const { output } = await build.generate({ format: 'esm', minify: true })
-  await build.close()
-  expect(output).toHaveLength(1)
-  return output[0]
-}
-
 describe('the browser bundle', () => {
   it.each(Object.entries(LIMITS))(
     'has no Node.js dependencies, includes no validators, and is small: %s',
     async (what, limits) => {
-      const { code, imports, dynamicImports, moduleIds } = await bundle(limits.names)
-      expect([...imports, ...dynamicImports]).toEqual([])
+      const source = `export ${limits.names} from 'mpreg/client'`
+      const { bytes, code, files, gzipBytes, imports } = await browserBundle(source)
+      expect(imports).toEqual([])
       expect(code.match(/node:\w+|require\(/g)).toBeNull()
-      const files = moduleIds.filter((id) => id !== 'entry').map((id) => path.relative(root, id))
-      expect(files).toContain(path.join('src', 'node', 'client', 'client.ts'))
-      expect(files.filter((file) => !file.startsWith(`src${path.sep}`))).toEqual([])
-      const sizes = { bytes: code.length, gzip: gzipSync(code).length }
-      console.info(
-        `browser client (${what}): ${sizes.bytes} bytes minified, ${sizes.gzip} compressed`,
-      )
-      expect(sizes.bytes).toBeLessThan(limits.bytesMax)
-      expect(sizes.gzip).toBeLessThan(limits.gzipBytesMax)
+      expect(files).toContain('src/node/client/client.ts')
+      expect(files.filter((file) => !file.startsWith('src/'))).toEqual([])
+      console.info(`browser client (${what}): ${bytes} bytes minified, ${gzipBytes} compressed`)
+      expect(bytes).toBeLessThan(limits.bytesMax)
+      expect(gzipBytes).toBeLessThan(limits.gzipBytesMax)
     },
   )
 })
@@ -80,14 +62,16 @@ describe.skipIf(skipBrowser)('in a browser', () => {
   }
 
   beforeAll(async () => {
-    const { code } = await bundle()
+    const scripts: Record<string, string> = {
+      '/client.js': (await browserBundle("export * from 'mpreg/client'")).code,
+      '/lite.js': (await browserBundle("export * from 'mpreg/lite'")).code,
+    }
     site = createServer((request, response) => {
-      const script = request.url === '/client.js'
+      const script = scripts[request.url ?? '']
       response.setHeader('content-type', script ? 'text/javascript' : 'text/html')
       response.end(
-        script
-          ? code
-          : '<script type="module">import * as mpreg from "/client.js"; window.mpreg = mpreg</script>',
+        script ??
+          '<script type="module">import * as mpreg from "/client.js"; import * as lite from "/lite.js"; Object.assign(window, { lite, mpreg })</script>',
       )
     })
     await new Promise<void>((resolve) => site.listen(0, '127.0.0.1', resolve))
@@ -113,6 +97,40 @@ describe.skipIf(skipBrowser)('in a browser', () => {
       return doubled
     }, node.url)
     expect(result).toBe(42)
+  })
+
+  it('follows a run with the lite client', async () => {
+    const outcome = await page.evaluate(async (url) => {
+      const worker = await globalThis.mpreg.connect(url)
+      const seen = Promise.withResolvers<void>()
+      worker.workflow('draft', (run) =>
+        run.step(
+          'write',
+          async ({ attempt, output }) => {
+            await Promise.all([output.write(`try ${attempt}`), seen.promise])
+            if (attempt === 1) throw new Error('broken')
+            return 'done'
+          },
+          { retryDelayMs: 0 },
+        ),
+      )
+      const { id } = await worker.workflows.start('draft', null)
+      const client = await globalThis.lite.connectWithJobs(url)
+      const run = client.workflows.get('draft', id)
+      const events: unknown[] = []
+      for await (const event of run.output()) {
+        events.push(event.type === 'chunk' ? event.value : event.type)
+        seen.resolve()
+      }
+      const [result, { state }] = [await run.result(), await run.status()]
+      await Promise.all([client.close(), worker.close()])
+      return { events, result, state }
+    }, node.url)
+    expect(outcome).toEqual({
+      events: ['try 1', 'rewind', 'try 2', 'end'],
+      result: 'done',
+      state: 'completed',
+    })
   })
 
   it('has the same results without the batches and the other shortcuts of servers', async () => {

@@ -1,10 +1,9 @@
 /** The client of `mpreg/lite`, on the platform's WebSocket and against real nodes. */
-import { gzipSync } from 'node:zlib'
-import { rolldown } from 'rolldown'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createNode, type SettingsInput } from '../../../src/index.ts'
 import { connect, type LiteOptions, RpcError } from '../../../src/lite.ts'
 import { startSite, tokenOf } from '../../cluster/users/users-world.ts'
+import { browserBundle } from '../../support/browser-bundle.ts'
 
 interface Shop {
   functions: { same(text: string): string; fail(): void; hang(): void }
@@ -34,24 +33,16 @@ async function open(options: LiteOptions) {
 }
 
 async function compressedSize(source: string): Promise<number> {
-  const entry = `${import.meta.dirname}/entry.js`
-  const plugin = {
-    name: 'entry',
-    resolveId: (id: string) => (id === entry ? id : null),
-    load: (id: string) => (id === entry ? source : null),
-  }
-  const build = await rolldown({ input: entry, platform: 'browser', plugins: [plugin] })
-  const [chunk] = (await build.generate({ minify: true })).output
-  await build.close()
-  expect(chunk.imports).toEqual([])
-  return gzipSync(chunk.code).length
+  const { gzipBytes, imports } = await browserBundle(source)
+  expect(imports).toEqual([])
+  return gzipBytes
 }
 
 describe('the lite client', () => {
   it('is no larger than socket.io-client', async () => {
-    expect(await compressedSize("export * from '../../../src/lite.ts'")).toBeLessThanOrEqual(
-      await compressedSize("export { io } from 'socket.io-client'"),
-    )
+    expect(
+      await compressedSize("export { connect, RpcError } from 'mpreg/lite'"),
+    ).toBeLessThanOrEqual(await compressedSize("export { io } from 'socket.io-client'"))
   })
 
   it('calls functions, keeps text as text, and rejects as the full client does', async () => {

@@ -18,6 +18,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { type AnswerOptions, serveChat } from '../../../src/ai.ts'
 import { connect, createNode, defineContract } from '../../../src/index.ts'
+import { connectWithJobs } from '../../../src/lite.ts'
 import { freePorts } from '../../../src/tools/testing/index.ts'
 import { startCommand } from '../../support/run-mpreg.ts'
 import { asJson, memoryStore, openPage, type Page, QUIET, startSite, textsOf } from './chat-site.ts'
@@ -1099,4 +1100,13 @@ describe('the server', () => {
     expect(callsIn(page)).toMatchObject([{ output: 'receipt' }, { output: 'waited' }])
     expect(occurrences(requests[1], 'receipt')).toBe(1)
   })
+})
+
+it('a chat works on the lite client', async () => {
+  const { url } = await chatWith('anthropic', [say('Hello')])
+  const client = await connectWithJobs(url, { authToken: 'ada' })
+  onTestFinished(() => client.close())
+  const page = await openPage(client, 'second')
+  await page.sendMessage({ text: 'Hi' })
+  await shows(page, 'Hi', 'Hello')
 })
