@@ -52,8 +52,8 @@ const ENTRIES: readonly Entry[] = [
   {
     name: 'mpreg/lite',
     source: 'lite',
-    about: 'A small browser client that calls and subscribes',
-    main: ['connect'],
+    about: 'A small browser client that calls, subscribes and follows jobs',
+    main: ['connect', 'connectWithJobs'],
   },
   {
     name: 'mpreg/testing',
@@ -62,7 +62,12 @@ const ENTRIES: readonly Entry[] = [
     main: ['createTestFabric'],
     detailed: ['createSocketFabric'],
   },
-  { name: 'mpreg/react', source: 'react', about: 'Hooks for React', main: ['createHooks'] },
+  {
+    name: 'mpreg/react',
+    source: 'react',
+    about: 'Hooks for React',
+    main: ['createHooks', 'createLiteHooks'],
+  },
   { name: 'mpreg/next', source: 'next', about: 'The node of a Next.js server', main: [] },
   { name: 'mpreg/ai', source: 'ai', about: 'Durable chats for the AI SDK', main: ['serveChat'] },
   {

@@ -22,6 +22,7 @@ import type {
   WorkflowProgress,
   WorkflowResult,
 } from '../../core/client/contract/api-types.ts'
+import type { LiteJobClient, LiteOptions } from '../../lite.ts'
 
 /**
  * The options of `connect`. A change of `url`, or of an `authToken` that is a string, opens a new
@@ -137,4 +138,14 @@ export interface Hooks<A> {
     queue: Q,
     id: string | null | undefined,
   ) => OutputView<JobChunk<A, Q>>
+}
+
+/** What `createLiteHooks` returns. The hooks work as those of {@link Hooks}. */
+export interface LiteHooks<A>
+  extends Pick<Hooks<A>, 'useJob' | 'useOutput' | 'useSubscription' | 'useWorkflow'> {
+  /** Holds one connection for the components below it. It takes the options of `mpreg/lite`. */
+  readonly MpregProvider: (
+    props: Pick<ProviderProps, keyof LiteOptions | 'children' | 'transport'>,
+  ) => ReactNode
+  readonly useConnection: () => Connection<LiteJobClient<A>>
 }

@@ -1,9 +1,11 @@
-/** The hooks for React. Start reading at hooks-api.ts, then create-hooks.ts. */
+/** The hooks for React. Start reading at hooks-api.ts, then common-hooks.ts. */
 export { createHooks } from './create-hooks.ts'
+export { createLiteHooks } from './create-lite-hooks.ts'
 export type {
   Connection,
   Hooks,
   JobView,
+  LiteHooks,
   OutputView,
   PresenceOptions,
   PresenceView,

@@ -1,27 +1,31 @@
 /** Owns the connection of a provider. */
 import { useEffect, useMemo, useState } from 'react'
-import {
-  type Client,
-  type ClientOptions,
-  connect,
-  connectWith,
-  InvalidOptionError,
-  InvalidUrlError,
-} from '../../client.ts'
+import type { Client, ClientOptions, Job } from '../../client.ts'
 import { backOff, createRealEnv, type Env, silentLog } from '../../core/base/index.ts'
 import { dialOverHttp } from '../../core/client/http-connection.ts'
+import type { Dial } from '../../core/client/options.ts'
+import { dialNativeWebSocket, InvalidUrlError } from '../../core/transport/browser.ts'
+import { InvalidOptionError } from '../../core/wire/browser.ts'
 import type { Connection, ProviderProps } from './hooks-api.ts'
 import { useLatest } from './use-latest.ts'
 
-export const CONNECTING: Connection<Client> = {
+/** What the hooks need from a client. */
+export interface HookClient extends Pick<Client, 'close' | 'state' | 'subscribe'> {
+  job(queue: string, id: string): Job
+}
+
+/** Connects one kind of client. Only the kind that an application chooses gets into its bundle. */
+export type Open<C> = (dial: Dial, options: ClientOptions) => Promise<C>
+
+export const CONNECTING: Connection<never> = {
   state: 'connecting',
   error: undefined,
   client: undefined,
 }
 
 /** What a provider passes to the hooks below it. */
-export interface Provided {
-  readonly connection: Connection<Client>
+export interface Provided<C = HookClient> {
+  readonly connection: Connection<C>
   /**
    * Stands for the URL and the login. It outlasts the client, which is closed while React hides the
    * provider.
@@ -31,7 +35,7 @@ export interface Provided {
 
 type Options = ClientOptions & Pick<ProviderProps, 'transport'>
 
-export function useClient(options: Options): Provided {
+export function useClient<C extends HookClient>(open: Open<C>, options: Options): Provided<C> {
   const latest = useLatest(options)
   const { authToken, transport, url } = options
   const fixedToken = typeof authToken === 'function' ? FROM_FUNCTION : authToken
@@ -40,20 +44,20 @@ export function useClient(options: Options): Provided {
     () => ({ url, transport, fixedToken, env: () => envOf(latest.current) }),
     [url, transport, fixedToken, latest],
   )
-  const [known, setKnown] = useState<{ target: object; connection: Connection<Client> }>()
+  const [known, setKnown] = useState<{ target: object; connection: Connection<C> }>()
   useEffect(() => {
     const stop = new AbortController()
-    const report = (connection: Connection<Client>): void => {
+    const report = (connection: Connection<C>): void => {
       if (!stop.signal.aborted) setKnown({ target, connection })
     }
-    keepConnected(() => latest.current, report, stop.signal).catch((error: Error) =>
+    keepConnected(open, () => latest.current, report, stop.signal).catch((error: Error) =>
       report({ state: 'closed', error, client: undefined }),
     )
     return () => {
       stop.abort()
       setKnown(undefined)
     }
-  }, [target, latest])
+  }, [open, target, latest])
   const connection = known?.target === target ? known.connection : CONNECTING
   return useMemo(() => ({ connection, target }), [connection, target])
 }
@@ -68,18 +72,19 @@ const FROM_FUNCTION = Symbol('token from a function')
  * Repeats the first connection attempt until it succeeds. From then on the client reconnects by
  * itself. Rejects if the options are invalid, or when the signal aborts.
  */
-async function keepConnected(
+async function keepConnected<C extends HookClient>(
+  open: Open<C>,
   current: () => Options,
-  report: (connection: Connection<Client>) => void,
+  report: (connection: Connection<C>) => void,
   signal: AbortSignal,
 ): Promise<void> {
   // Strict Mode unmounts at once, and that first mount should not open a socket.
   await Promise.resolve()
   for (let failures = 1; !signal.aborted; failures++) {
     const options = current()
-    let client: Client | undefined
+    let client: C | undefined
     try {
-      client = await connectBy({
+      client = await connectBy(open, {
         ...options,
         authToken: renewing(options, current),
         onState(state, cause) {
@@ -101,11 +106,12 @@ async function keepConnected(
   }
 }
 
-function connectBy({ transport = 'websocket', ...options }: Options): Promise<Client> {
-  if (transport === 'websocket') return connect({ ...options, url: socketUrl(options.url) })
+function connectBy<C>(open: Open<C>, { transport = 'websocket', ...options }: Options): Promise<C> {
+  if (transport === 'websocket')
+    return open(dialNativeWebSocket, { ...options, url: socketUrl(options.url) })
   if (transport !== 'http')
     throw new InvalidOptionError(`transport must be 'http' or 'websocket', got ${transport}`)
-  return connectWith(dialOverHttp(options.authToken), { ...options, authToken: undefined })
+  return open(dialOverHttp(options.authToken), { ...options, authToken: undefined })
 }
 
 /** A token function is looked up for each use, because every render may bring a new one. */

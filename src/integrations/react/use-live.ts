@@ -1,7 +1,7 @@
 /** The one mechanism behind the hooks: state that a client keeps up to date while it is mounted. */
 import { useEffect, useMemo, useRef, useState } from 'react'
-import { type Client, OperationRefusedError, RequestTimeoutError } from '../../client.ts'
 import { backoffMs, type Cancel, type Clock } from '../../core/base/index.ts'
+import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
 import type { Provided } from './use-client.ts'
 import { useLatest } from './use-latest.ts'
 
@@ -9,8 +9,8 @@ interface View {
   readonly error: Error | undefined
 }
 
-export interface Feed<V> {
-  readonly client: Client
+export interface Feed<V, C> {
+  readonly client: C
   readonly clock: Clock
   /** Aborts when the component unmounts, is hidden or asks for something else. */
   readonly signal: AbortSignal
@@ -34,11 +34,11 @@ const BACKOFF = { initialMs: 1_000, maxMs: 30_000 }
  * @param follow Starts following. If it rejects or reports an error, it is called again after the
  *   next reconnect. After a temporary refusal or a timeout, it is called again after a back-off.
  */
-export function useLive<V extends View>(
-  { connection: { client, state }, target }: Provided,
+export function useLive<V extends View, C>(
+  { connection: { client, state }, target }: Provided<C>,
   key: string | undefined,
   { initial, stopped }: Views<V>,
-  follow: (feed: Feed<V>) => Promise<void>,
+  follow: (feed: Feed<V, C>) => Promise<void>,
 ): V {
   const [retries, setRetries] = useState(0)
   // Only effects use this copy of the view, which outlasts them. A render reads `known`.
@@ -55,7 +55,7 @@ export function useLive<V extends View>(
     /** The error of the previous attempt, which is shown until an attempt succeeds. */
     let failure: Error | undefined
     let cancelRetry: Cancel | undefined
-    const feed: Feed<V> = {
+    const feed: Feed<V, C> = {
       client,
       clock,
       signal,

@@ -13,6 +13,7 @@ import { app, type Shop } from './page.ts'
 
 type Props = Omit<Parameters<typeof app>[0], 'url'>
 const URL_PROP = { url: '/live' }
+const BOTH = ['full', 'lite'] as const
 
 describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
   let browser: Awaited<ReturnType<typeof startChromium>>
@@ -79,38 +80,45 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
         expect
           .poll(async () => JSON.parse((await page.textContent('pre')) ?? ''))
           .toMatchObject(expected),
-      render: (next: Props) => page.evaluate(`show(${JSON.stringify({ ...URL_PROP, ...next })})`),
+      render: (next: Props) =>
+        page.evaluate(`show(${JSON.stringify({ ...URL_PROP, hooks: first.hooks, ...next })})`),
     }
   }
 
-  it('deliver each message once over one socket, and start afresh for another topic', async () => {
-    const { network, node, render, shows } = await open({ order: 'a' })
-    await shows({ state: 'connected', isSubscribed: true })
-    for (const no of [1, 2, 3, 4]) node.publish('orders.a', no)
-    await shows({ heard: [1, 2, 3, 4], kept: [2, 3, 4] })
-    node.publish('orders.b', 5)
-    await render({ order: 'b' })
-    await shows({ heard: [1, 2, 3, 4, 5], kept: [5] })
-    await expect.poll(() => node.publish('orders.a', 0)).toBe(0)
-    await render({ order: null })
-    await shows({ kept: [], isSubscribed: false })
-    expect(network.sockets).toHaveLength(1)
-  })
+  it.for(BOTH)(
+    'deliver each message once over one socket, and start afresh for another topic (%s)',
+    async (hooks) => {
+      const { network, node, render, shows } = await open({ hooks, order: 'a' })
+      await shows({ state: 'connected', isSubscribed: true })
+      for (const no of [1, 2, 3, 4]) node.publish('orders.a', no)
+      await shows({ heard: [1, 2, 3, 4], kept: [2, 3, 4] })
+      node.publish('orders.b', 5)
+      await render({ order: 'b' })
+      await shows({ heard: [1, 2, 3, 4, 5], kept: [5] })
+      await expect.poll(() => node.publish('orders.a', 0)).toBe(0)
+      await render({ order: null })
+      await shows({ kept: [], isSubscribed: false })
+      expect(network.sockets).toHaveLength(1)
+    },
+  )
 
-  it('connect once the node can be reached, and catch up after a lost connection', async () => {
-    const { network, node, shows } = await open({ order: 'a' }, { isReachable: false })
-    await shows({ state: 'disconnected' })
-    network.isReachable = true
-    await shows({ state: 'connected', isSubscribed: true })
-    node.publish('orders.a', 1)
-    await shows({ heard: [1] })
-    network.isReachable = false
-    for (const socket of network.sockets) socket.destroy()
-    await shows({ state: 'disconnected' })
-    node.publish('orders.a', 2)
-    network.isReachable = true
-    await shows({ state: 'connected', heard: [1, 2] })
-  })
+  it.for(BOTH)(
+    'connect once the node can be reached, and catch up after a lost connection (%s)',
+    async (hooks) => {
+      const { network, node, shows } = await open({ hooks, order: 'a' }, { isReachable: false })
+      await shows({ state: 'disconnected' })
+      network.isReachable = true
+      await shows({ state: 'connected', isSubscribed: true })
+      node.publish('orders.a', 1)
+      await shows({ heard: [1] })
+      network.isReachable = false
+      for (const socket of network.sockets) socket.destroy()
+      await shows({ state: 'disconnected' })
+      node.publish('orders.a', 2)
+      network.isReachable = true
+      await shows({ state: 'connected', heard: [1, 2] })
+    },
+  )
 
   it('report a gap only if a hidden component has missed more than the backlog keeps', async () => {
     const { node, render, shows } = await open({ order: 'a' })
@@ -190,8 +198,8 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
     await expect.poll(() => network.sockets.map(({ destroyed }) => destroyed)).toEqual([true])
   })
 
-  it("follow a job's state, progress and result", async () => {
-    const { node, render, shows } = await open({})
+  it.for(BOTH)("follow a job's state, progress and result (%s)", async (hooks) => {
+    const { node, render, shows } = await open({ hooks })
     await node.anywhere.queues.create('exports')
     const { id } = await node.submit('exports', 7)
     await render({ job: id })
@@ -207,30 +215,33 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
     await shows({ job: { state: 'completed', result: '7 rows' } })
   })
 
-  it("show a run's output once, after a retry and after being hidden", async () => {
-    const { node, render, shows } = await open({})
-    const seen = Promise.withResolvers<void>()
-    node.workflow('review', async (run) => {
-      await run.step('greet', ({ output }) => output.write('hello'))
-      await run.step('reply', async ({ attempt, output }) => {
-        await Promise.all([output.write(`try ${attempt}`), seen.promise])
-        if (attempt === 1) throw new Error('broken')
+  it.for(BOTH)(
+    "show a run's output once, after a retry and after being hidden (%s)",
+    async (hooks) => {
+      const { node, render, shows } = await open({ hooks })
+      const seen = Promise.withResolvers<void>()
+      node.workflow('review', async (run) => {
+        await run.step('greet', ({ output }) => output.write('hello'))
+        await run.step('reply', async ({ attempt, output }) => {
+          await Promise.all([output.write(`try ${attempt}`), seen.promise])
+          if (attempt === 1) throw new Error('broken')
+        })
+        return run.waitFor('verdict')
       })
-      return run.waitFor('verdict')
-    })
-    const run = await node.workflows.start('review', null)
-    await render({ run: run.id })
-    await shows({ output: ['hello', 'try 1', null] })
-    seen.resolve()
-    await shows({ output: ['hello', 'try 2', null] })
-    await render({ run: run.id, hidden: 'component' })
-    await run.signal('verdict', 'fine')
-    await render({ run: run.id })
-    await shows({ output: ['hello', 'try 2', 'completed'] })
-  })
+      const run = await node.workflows.start('review', null)
+      await render({ run: run.id })
+      await shows({ output: ['hello', 'try 1', null] })
+      seen.resolve()
+      await shows({ output: ['hello', 'try 2', null] })
+      await render({ run: run.id, hidden: 'component' })
+      await run.signal('verdict', 'fine')
+      await render({ run: run.id })
+      await shows({ output: ['hello', 'try 2', 'completed'] })
+    },
+  )
 
-  it('follow a run and its output over HTTP, without a WebSocket', async () => {
-    const http = { url: '/routes', transport: 'http' } as Props
+  it.for(BOTH)('follow a run and its output over HTTP, without a WebSocket (%s)', async (hooks) => {
+    const http = { url: '/routes', transport: 'http', hooks } as Props
     const { network, node, render, shows } = await open(http)
     node.workflow('review', async (run) => {
       await run.step('greet', ({ output }) => output.write('hello'))
@@ -241,12 +252,14 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
     await shows({ state: 'connected', run: { state: 'suspended' }, output: ['hello', null] })
     await run.signal('verdict', 'fine')
     await shows({ run: { state: 'completed', result: 'fine' }, output: ['hello', 'completed'] })
+    // The full hooks fail to watch the lobby, and the lite ones are given a subscription.
+    if (hooks === 'lite') await render({ ...http, order: 'a' })
     await shows({ errors: [expect.stringContaining('need a WebSocket')] })
     expect(network.sockets).toEqual([])
   })
 
-  it("follow a workflow's run while it waits and until it ends", async () => {
-    const { node, render, shows } = await open({})
+  it.for(BOTH)("follow a workflow's run while it waits and until it ends (%s)", async (hooks) => {
+    const { node, render, shows } = await open({ hooks })
     node.workflow('review', (run) => run.waitFor('verdict'))
     const run = await node.workflows.start('review', null)
     await render({ run: run.id })

@@ -1,6 +1,6 @@
 /** The application that the tests of the hooks load. It shows what each hook returns as JSON. */
 import { Activity, createElement as h, type ReactNode, StrictMode, useState } from 'react'
-import { createHooks } from '../../../src/react.ts'
+import { createHooks, createLiteHooks } from '../../../src/react.ts'
 
 export interface Shop {
   topics: { 'orders.*': number; lobby: null }
@@ -12,6 +12,8 @@ export interface Shop {
 
 interface Props {
   readonly url: string
+  /** Which function has created the hooks. It must not change between renders. */
+  readonly hooks?: 'full' | 'lite'
   readonly transport?: 'http'
   readonly order?: string | null
   readonly job?: string | null
@@ -21,17 +23,14 @@ interface Props {
   readonly hidden?: 'component' | 'provider'
 }
 
-const {
-  MpregProvider,
-  useConnection,
-  useJob,
-  useOutput,
-  usePresence,
-  useSubscription,
-  useWorkflow,
-} = createHooks<Shop>()
+const HOOKS = {
+  full: createHooks<Shop>(),
+  lite: { ...createLiteHooks<Shop>(), usePresence: () => ({ members: [], error: undefined }) },
+}
 
-function Live({ job, name, order, run }: Props) {
+function Live({ hooks = 'full', job, name, order, run }: Props) {
+  const { useConnection, useJob, useOutput, usePresence, useSubscription, useWorkflow } =
+    HOOKS[hooks]
   const { state } = useConnection()
   const [heard, setHeard] = useState<number[]>([])
   const [gap, setGap] = useState<string>()
@@ -42,7 +41,7 @@ function Live({ job, name, order, run }: Props) {
     onGap: ({ reason }) => setGap(reason),
     onMessage: ({ payload }) => setHeard((before) => [...before, payload]),
   })
-  const lobby = usePresence<string>('lobby', { join: name })
+  const lobby = usePresence('lobby', { join: name })
   const { status } = useJob('exports', job)
   const review = useWorkflow('review', run).status
   const output = useOutput('workflow.review', run)
@@ -66,11 +65,11 @@ export function app(props: Props) {
   const shown = (part: Props['hidden'], children: ReactNode) =>
     h(Activity, { mode: props.hidden === part ? 'hidden' : 'visible', children })
   const provider = h(
-    MpregProvider,
+    HOOKS[props.hooks ?? 'full'].MpregProvider,
     { url: props.url, transport: props.transport },
     shown('component', h(Live, props)),
   )
   return h(StrictMode, null, shown('provider', provider))
 }
 
-export { useConnection }
+export const { useConnection } = HOOKS.full

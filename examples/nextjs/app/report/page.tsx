@@ -1,9 +1,9 @@
 'use client'
-import { createHooks } from 'mpreg/react'
+import { createLiteHooks } from 'mpreg/react'
 import { useState } from 'react'
 import { contract } from '../../workflows/contract'
 
-const { MpregProvider, useConnection, useWorkflow } = createHooks({ contract })
+const { MpregProvider, useConnection, useWorkflow } = createLiteHooks({ contract })
 
 function Report() {
   const { client, error: connectionError } = useConnection()
