@@ -9,8 +9,8 @@ import {
   PartialResultSender,
   type Progress,
   type RequestSource,
-  type UnmetWait,
   type Wait,
+  type WireUnmetWait,
 } from '../../core/rpc/index.ts'
 import {
   encodeJson,
@@ -24,7 +24,7 @@ import type { RequestTopics } from './request-topics.ts'
 export interface RequestState {
   /** The functions of the commands that have not finished. */
   readonly functions: readonly string[]
-  readonly unmet: readonly UnmetWait[]
+  readonly unmet: readonly WireUnmetWait[]
   readonly percent: number | null
   readonly step: string | null
   /** When the request started, in Unix seconds. */

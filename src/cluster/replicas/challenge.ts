@@ -13,7 +13,7 @@
  */
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign, verify } from 'node:crypto'
 import type { Env } from '../../core/base/index.ts'
-import type { Replica } from '../../core/storage/index.ts'
+import type { RegisteredReplica } from '../../core/storage/index.ts'
 import {
   CLOSE_POLICY_VIOLATION,
   type Connection,
@@ -27,7 +27,7 @@ export interface Party {
 }
 
 type Role = 'dialler' | 'listener'
-type Keyed = Pick<Replica, 'publicKey'>
+type Keyed = Pick<RegisteredReplica, 'publicKey'>
 
 const SCHEME = 'mpreg-replica'
 const TOKEN = /^Bearer mpreg-replica\.([0-9A-F]{16})\.([\w-]{32})$/

@@ -4,7 +4,7 @@
  */
 import type { LogScope } from '../../core/base/index.ts'
 import { hasLastingName, type Settings } from '../../core/settings/index.ts'
-import type { Replica, SharedStorage, StateStorage } from '../../core/storage/index.ts'
+import type { PostgresStorage, RegisteredReplica, StateStorage } from '../../core/storage/index.ts'
 import { errorLine } from '../../core/wire/index.ts'
 
 type Keys = StateStorage['keys']
@@ -47,8 +47,8 @@ export class EndedReplicas {
    * @param all The replicas of the cluster, the oldest first.
    */
   async settle(
-    { cluster, replicas: table }: SharedStorage,
-    all: readonly Replica[],
+    { cluster, replicas: table }: PostgresStorage,
+    all: readonly RegisteredReplica[],
   ): Promise<void> {
     if (this.#isSettling || cluster === undefined) return
     const running = all.filter(({ hasEnded }) => !hasEnded)

@@ -4,7 +4,7 @@
  */
 import { isSameNodeUrl } from '../../core/base/index.ts'
 import type { Settings } from '../../core/settings/index.ts'
-import type { Replica } from '../../core/storage/index.ts'
+import type { RegisteredReplica } from '../../core/storage/index.ts'
 import {
   AccessDeniedError,
   type AccessOptions,
@@ -24,7 +24,7 @@ import { type Challenge, claimIn } from './challenge.ts'
 
 export interface Registry {
   /** Finds another replica. It reads the database again before it gives up, and never rejects. */
-  find(isMeant: (replica: Replica) => boolean): Promise<Replica | undefined>
+  find(isMeant: (replica: RegisteredReplica) => boolean): Promise<RegisteredReplica | undefined>
 }
 
 export interface ReplicaNetworkDeps {
@@ -77,7 +77,8 @@ export class ReplicaNetwork implements Network {
 
   async dial(url: string, options: DialOptions = {}): Promise<Connection> {
     const { challenge, network, registry, settings } = this.#deps
-    const isThere = ({ urls }: Replica): boolean => urls.some((one) => isSameNodeUrl(one, url))
+    const isThere = ({ urls }: RegisteredReplica): boolean =>
+      urls.some((one) => isSameNodeUrl(one, url))
     if ((await registry.find(isThere)) !== undefined)
       return challenge.dial(
         (authToken) => network.dial(url, { ...options, authToken }),

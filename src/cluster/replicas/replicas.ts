@@ -3,7 +3,7 @@
  * their addresses to the dialler.
  */
 import { type Cancel, isSameNodeUrl, type LogScope } from '../../core/base/index.ts'
-import type { Replica, SharedStorage } from '../../core/storage/index.ts'
+import type { PostgresStorage, RegisteredReplica } from '../../core/storage/index.ts'
 import type { AccessOptions, Network } from '../../core/transport/index.ts'
 import { errorLine, InvalidOptionError } from '../../core/wire/index.ts'
 import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
@@ -31,7 +31,7 @@ export class Replicas implements Registry {
   #urls: readonly string[] = []
   #isRegistered = false
   /** The other replicas, as of the last read. They stay known while the database is down. */
-  #others: readonly Replica[] = []
+  #others: readonly RegisteredReplica[] = []
   #sought = ''
   /** Since when each live replica has been out of reach, by its id, in Unix seconds. */
   #apartSince = new Map<string, number>()
@@ -61,7 +61,9 @@ export class Replicas implements Registry {
     return new ReplicaNetwork({ network, settings, registry: this, challenge, onRefused })
   }
 
-  async find(isMeant: (replica: Replica) => boolean): Promise<Replica | undefined> {
+  async find(
+    isMeant: (replica: RegisteredReplica) => boolean,
+  ): Promise<RegisteredReplica | undefined> {
     if (!this.#others.some(isMeant)) await this.#refresh()
     return this.#others.find(isMeant)
   }
@@ -146,7 +148,7 @@ export class Replicas implements Registry {
     }
   }
 
-  #follow(live: readonly Replica[]): void {
+  #follow(live: readonly RegisteredReplica[]): void {
     const { dialing, links, membership } = this.#fabric as FabricHost
     const now = this.#host.env.clock.wall()
     // In a large cluster, not every pair of nodes is linked.
@@ -165,7 +167,7 @@ export class Replicas implements Registry {
     return this.#urls.some((own) => isSameNodeUrl(own, url))
   }
 
-  #storage(): SharedStorage {
+  #storage(): PostgresStorage {
     const storage = this.#host.storage()
     if (storage !== undefined && 'replicas' in storage) return storage
     throw new InvalidOptionError('databaseUrl needs a real database, and this node is simulated')
@@ -173,6 +175,6 @@ export class Replicas implements Registry {
 }
 
 /** Returns the URL to dial. The challenge needs a WebSocket, because it begins in a header. */
-function addressOf({ urls: [nodeId = '', ...advertised] }: Replica): string {
+function addressOf({ urls: [nodeId = '', ...advertised] }: RegisteredReplica): string {
   return advertised.find((url) => /^wss?:/i.test(url)) ?? nodeId
 }

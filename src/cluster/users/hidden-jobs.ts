@@ -9,7 +9,7 @@ import type { AdmittedLogin } from './logins.ts'
 const JOB_ID = /^[!-~]{1,128}$/
 
 /** What all requests of a user share on one node. */
-export interface Follower {
+export interface JobFollowingUser {
   readonly login: AdmittedLogin
   followed(): FollowedJobs
   /** Counts one request, and returns the reason if that exceeds the user's rate. */
@@ -18,7 +18,7 @@ export interface Follower {
 
 /** See `NodeUsers.hiddenJobs`. */
 export function hiddenJobs(
-  follower: Follower,
+  follower: JobFollowingUser,
   queue: string,
   ids: readonly string[],
 ): readonly string[] | Promise<readonly string[]> {
@@ -44,7 +44,7 @@ export function isOwnJob(id: unknown, { user }: AdmittedLogin): boolean {
 async function deniedAmong(
   ids: readonly string[],
   queue: string,
-  { login, rateRefusal }: Follower,
+  { login, rateRefusal }: JobFollowingUser,
   followed: FollowedJobs,
 ): Promise<readonly string[]> {
   let limited: string | undefined

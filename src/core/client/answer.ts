@@ -11,7 +11,7 @@ import {
   type TraceHop,
 } from '../wire/browser.ts'
 import { InvalidAnswerError, OperationRefusedError, rpcErrorOf } from './errors.ts'
-import type { Kind } from './pending-request.ts'
+import type { ResponseKind } from './pending-request.ts'
 import type { TracedOutcome } from './traced-call.ts'
 
 export interface ResponseFrame {
@@ -55,7 +55,7 @@ export interface ResponseFrame {
  * @throws The error that the request rejects with.
  */
 export function outcomeOf(
-  kind: Kind,
+  kind: ResponseKind,
   frame: ResponseFrame,
   text: string,
   raisesFailures: boolean,
@@ -101,7 +101,7 @@ function rawResult(results: object, text: string): RawJson {
   return only === undefined || others.length > 0 ? rawAt(text, 'r') : rawAt(text, 'r', only)
 }
 
-function cacheOutcome(kind: Kind, frame: ResponseFrame, text: string): unknown {
+function cacheOutcome(kind: ResponseKind, frame: ResponseFrame, text: string): unknown {
   const { entry, error_message: problem } = frame
   if (problem !== undefined) throw new OperationRefusedError(String(problem))
   if (kind === 'cached') return entry?.value
@@ -117,7 +117,7 @@ function rawAt(text: string, ...path: readonly string[]): RawJson {
  * Converts the error of a response. A node without a cache does not recognize cache frames and
  * answers with the timeout code, which is reported here as a missing cache.
  */
-function errorOf(kind: Kind, error: NonNullable<ResponseFrame['error']>): MpregError {
+function errorOf(kind: ResponseKind, error: NonNullable<ResponseFrame['error']>): MpregError {
   const isUnserved = error.code === RPC_CODES.timedOut && kind.startsWith('cache')
   return rpcErrorOf(isUnserved ? { code: RPC_CODES.commandNotFound, message: NO_CACHE } : error)
 }

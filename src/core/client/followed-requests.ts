@@ -10,7 +10,7 @@ import type { ResponseFrame } from './answer.ts'
 import { WaitUnsupportedError } from './errors.ts'
 import type { StreamOptions } from './options.ts'
 import type { OwnerCallbacks } from './owner-callbacks.ts'
-import type { Kind } from './pending-request.ts'
+import type { ResponseKind } from './pending-request.ts'
 
 export interface PartReceiver {
   /** How many partial results the receiver accepts ahead of those that it has consumed. */
@@ -33,7 +33,13 @@ interface Report {
 export interface FollowedDeps {
   readonly url: string
   readonly log: LogScope
-  ask<T>(u: string, text: string, kind: Kind, timeoutMs: number, signal?: AbortSignal): Promise<T>
+  ask<T>(
+    u: string,
+    text: string,
+    kind: ResponseKind,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<T>
   readonly callbacks: OwnerCallbacks
   /** Sends a frame that gets no answer. */
   send(text: string): void
@@ -42,7 +48,7 @@ export interface FollowedDeps {
 export interface FollowedRequest {
   readonly u: string
   readonly text: string
-  readonly kind: Kind
+  readonly kind: ResponseKind
   readonly timeoutMs: number
   readonly signal?: AbortSignal | undefined
   readonly receiver?: PartReceiver | undefined

@@ -7,7 +7,7 @@
 import { CLOSE_POLICY_VIOLATION, CLOSE_TOO_BIG, type CloseInfo } from '../transport/browser.ts'
 import { MACHINE_HELLO, MACHINE_HOLDING, machineRepeat, numberedCall } from '../wire/browser.ts'
 import { ConnectionLostError } from './errors.ts'
-import { type CallStream, type Kind, mayHaveRun, type Pending } from './pending-request.ts'
+import { type CallStream, mayHaveRun, type Pending, type ResponseKind } from './pending-request.ts'
 
 /**
  * A call whose connection broke, in a form that any process on the same machine accepts. The call
@@ -15,7 +15,7 @@ import { type CallStream, type Kind, mayHaveRun, type Pending } from './pending-
  */
 export interface Repetition {
   readonly u: string
-  readonly kind: Kind
+  readonly kind: ResponseKind
   readonly frame: string
   readonly urls: readonly string[]
 }

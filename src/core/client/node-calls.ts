@@ -30,7 +30,7 @@ import { checkCommands, checkFunctionName, checkOptions } from './check-options.
 import { ConnectionLostError, OverloadedError } from './errors.ts'
 import type { Followed, PartReceiver } from './followed-requests.ts'
 import type { CallOptions, ClientOptions, RequestOptions } from './options.ts'
-import type { Kind } from './pending-request.ts'
+import type { ResponseKind } from './pending-request.ts'
 import { clientSpan, endedWith, freshContext, type TracedCall, tracedCall } from './traced-call.ts'
 
 /** The connection of the client to its node. */
@@ -42,7 +42,7 @@ export interface CallLink {
   ask<T>(
     u: string,
     text: string,
-    kind: Kind,
+    kind: ResponseKind,
     timeoutMs: number,
     signal?: AbortSignal,
     fun?: string,
@@ -81,7 +81,12 @@ export class NodeCalls {
     )
   }
 
-  call<T>(kind: Kind, options: CallOptions, fun: string, args: readonly unknown[]): Promise<T> {
+  call<T>(
+    kind: ResponseKind,
+    options: CallOptions,
+    fun: string,
+    args: readonly unknown[],
+  ): Promise<T> {
     const { tracer } = this.#options
     if (tracer === undefined || isConsumerTraffic(fun))
       return this.#send(kind, options, fun, args, undefined)
@@ -90,7 +95,7 @@ export class NodeCalls {
   }
 
   #send<T>(
-    kind: Kind,
+    kind: ResponseKind,
     options: CallOptions,
     fun: string,
     args: readonly unknown[],
@@ -129,7 +134,7 @@ export class NodeCalls {
   }
 
   async #follow<T>(
-    kind: Kind,
+    kind: ResponseKind,
     options: CallOptions,
     fun: string,
     args: readonly unknown[],
@@ -191,7 +196,11 @@ export class NodeCalls {
     }
   }
 
-  request<T>(kind: Kind, cmds: readonly CommandInit[], options: RequestOptions): Promise<T> {
+  request<T>(
+    kind: ResponseKind,
+    cmds: readonly CommandInit[],
+    options: RequestOptions,
+  ): Promise<T> {
     try {
       checkCommands(cmds)
       checkOptions('request', options)
@@ -203,7 +212,7 @@ export class NodeCalls {
   }
 
   #sendRequest<T>(
-    kind: Kind,
+    kind: ResponseKind,
     cmds: readonly CommandInit[],
     options: RequestOptions,
     trace: TraceContext | undefined,

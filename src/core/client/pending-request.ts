@@ -9,7 +9,7 @@ import { isOrderlyStop } from './not-begun.ts'
  * not fail just because the application has too many requests in flight. `batch` is the
  * acknowledgement of several publications.
  */
-export type Kind =
+export type ResponseKind =
   | 'value'
   | 'raw'
   | 'traced'
@@ -28,7 +28,7 @@ export type CacheKind = 'cached' | 'cachedMany' | 'cache' | 'cacheRaw'
 
 export interface Pending {
   readonly u: string
-  readonly kind: Kind
+  readonly kind: ResponseKind
   /** The function, if the request is a call. */
   readonly fun?: string | undefined
   /** The frame to send. Once it has been sent, it is kept only if it may be sent again. */
@@ -71,7 +71,13 @@ interface Receipt {
   isRepeated: boolean
 }
 
-const CALLS: ReadonlySet<Kind> = new Set<Kind>(['value', 'raw', 'traced', 'results', 'full'])
+const CALLS: ReadonlySet<ResponseKind> = new Set<ResponseKind>([
+  'value',
+  'raw',
+  'traced',
+  'results',
+  'full',
+])
 
 /** Returns whether an unanswered request may have been executed. */
 export function mayHaveRun(pending: Pending, closed: CloseInfo | undefined): boolean {

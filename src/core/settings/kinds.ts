@@ -99,7 +99,7 @@ type InputOf<S> = S extends Setting<infer _Value, infer Input> ? Input : never
  * The input that code may pass for fields that all have defaults. Editors show each field's help
  * from its declaration.
  */
-export type Optional<F extends Fields> = {
+export type OptionalInput<F extends Fields> = {
   readonly [K in keyof F]?: InputOf<F[K]> | null | undefined
 }
 

@@ -22,7 +22,7 @@ import {
   list,
   nullable,
   number,
-  type Optional,
+  type OptionalInput,
   oneOf,
   oneOfElse,
   openUrl,
@@ -966,7 +966,7 @@ export interface Settings extends Resolved<typeof settingFields> {}
  * The settings that an application passes to create a node. Every setting is optional. Undefined
  * selects the default, and so does null unless null is one of the setting's values.
  */
-export interface SettingsInput extends Optional<typeof settingFields> {}
+export interface SettingsInput extends OptionalInput<typeof settingFields> {}
 
 export type FederationConfig = Settings['federationConfig']
 /** @internal */

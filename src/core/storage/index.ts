@@ -20,7 +20,7 @@ export { journalsOf } from './journal/place.ts'
 export type { KeyValueStore } from './key-value-store.ts'
 export type { LogBounds, LogStore } from './log-store.ts'
 export type { LeasePlace, LeaseRequest } from './postgres/leases.ts'
-export type { Replica, ReplicaTable } from './postgres/replicas.ts'
+export type { RegisteredReplica, ReplicaTable } from './postgres/replicas.ts'
 export { storableText } from './postgres/storable-text.ts'
 export { type ChainedRecord, recordOfLine } from './records/record-chain.ts'
 export { openRecordFiles, type RecordFiles } from './records/record-files.ts'
@@ -37,8 +37,8 @@ export type {
   Journal,
   NodeStorage,
   Outcome,
+  PostgresStorage,
   Promised,
-  SharedStorage,
   StateStorage,
   Storage,
   StorageRemark,

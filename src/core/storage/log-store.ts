@@ -9,7 +9,7 @@ export interface LogStore {
    * Applies a change atomically.
    * @returns The log's bounds after the change.
    */
-  write(log: string, change: LogChange): LogBounds
+  write(log: string, change: LogStoreChange): LogBounds
   /** Reads up to `max` entries, starting at `position`. */
   read(log: string, position: number, max: number): readonly string[]
   /** Removes all entries before `position`. */
@@ -25,7 +25,7 @@ export interface LogBounds {
   readonly state: string | null
 }
 
-export interface LogChange {
+export interface LogStoreChange {
   /**
    * Existing entries from this position on are removed before the new ones are appended. By
    * default, none are removed.

@@ -74,7 +74,7 @@ export interface Storage extends StateStorage {
 }
 
 /** Storage on a database server, which several nodes share. */
-export interface SharedStorage extends StateStorage {
+export interface PostgresStorage extends StateStorage {
   /** The tables of the queues, which no other system uses. */
   readonly shared: object
   /** Only nodes with `database_url` use the registry, the leases and the settings. */
@@ -104,7 +104,7 @@ export interface SharedStorage extends StateStorage {
   readonly remarks: readonly StorageRemark[]
 }
 
-export type NodeStorage = Storage | SharedStorage
+export type NodeStorage = Storage | PostgresStorage
 
 export type Synchronous = 'OFF' | 'NORMAL' | 'FULL' | 'EXTRA'
 

@@ -56,9 +56,9 @@ export {
   examine,
   type KnownFabric,
   type OfferedFunction,
+  type PeerSighting,
   type Refused,
   refusalLine,
-  type Sighting,
   timesOf,
   timesRefused,
 } from './doctor/examination.ts'

@@ -37,10 +37,10 @@ export type { ClientLoss } from './monitoring/work.ts'
 export { type BacklogNotice, type Gap, withCursor } from './pubsub/backlog-notices.ts'
 export {
   BATCH_CHARACTERS_MAX,
+  type BatchRow,
   encodePublishBatch,
   offeringBatches,
   type RefusedRow,
-  type Row,
 } from './pubsub/batch-client.ts'
 export {
   encodePresenceWatch,

@@ -4,7 +4,7 @@
  */
 import type { Settings } from '../../core/settings/index.ts'
 import type { Directory } from './directory.ts'
-import type { Answered, Question } from './message.ts'
+import type { Answered, DnsQuestion } from './message.ts'
 import { addressLabel, askedName, type ZonedName, zonedName } from './names.ts'
 import { encodedRecord, recordsOf } from './records.ts'
 
@@ -29,7 +29,7 @@ export class Answers {
     this.#settings = settings
   }
 
-  of({ name, type }: Pick<Question, 'name' | 'type'>): KeptAnswer {
+  of({ name, type }: Pick<DnsQuestion, 'name' | 'type'>): KeptAnswer {
     const { version } = this.#directory
     if (this.#version !== version || this.#kept.size >= KEPT_MAX) {
       this.#version = version

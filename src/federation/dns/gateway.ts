@@ -5,7 +5,7 @@ import { describeThrown, type Env, KeyedRateLimiter } from '../../core/base/inde
 import type { Settings } from '../../core/settings/index.ts'
 import type { Answers } from './answers.ts'
 import { listenOnBoth } from './listen.ts'
-import { type Question, type ResponseCode, readQuestion, writeAnswer } from './message.ts'
+import { type DnsQuestion, type ResponseCode, readQuestion, writeAnswer } from './message.ts'
 
 export interface GatewayDeps {
   readonly env: Env
@@ -91,7 +91,7 @@ class Responder {
     const { clock, log } = this.#deps.env
     const { counts } = this
     const startedMs = clock.monotonic()
-    let question: Question | undefined
+    let question: DnsQuestion | undefined
     try {
       question = readQuestion(message)
       if (question === undefined) return undefined
@@ -117,13 +117,13 @@ class Responder {
     }
   }
 
-  #failed(question: Question, code: ResponseCode, over: 'tcp' | 'udp'): Buffer {
+  #failed(question: DnsQuestion, code: ResponseCode, over: 'tcp' | 'udp'): Buffer {
     this.counts.byCode[code]++
     return writeAnswer(question, { code, answers: [], authority: [] }, over === 'udp')
   }
 
   /** Returns the error code with which to refuse a query, or undefined if it can be answered. */
-  #refusal(question: Question, address: string): ResponseCode | undefined {
+  #refusal(question: DnsQuestion, address: string): ResponseCode | undefined {
     if (!question.isQuery) return 'NOTIMP'
     // Only EDNS version 0 is supported (RFC 6891, 6.1.3).
     if (question.ednsVersion > 0) return 'BADVERS'

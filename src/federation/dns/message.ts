@@ -1,7 +1,7 @@
 /** Parses DNS queries, and assembles responses from records that are already encoded. */
 import { decode } from 'dns-packet'
 
-export interface Question {
+export interface DnsQuestion {
   readonly id: number
   /** The name as it appears in the query, without the trailing dot. */
   readonly name: string
@@ -69,7 +69,7 @@ const RECORD_BYTES_MIN = 11
  * response.
  * @throws {Error} If the bytes are not a valid DNS message.
  */
-export function readQuestion(message: Buffer): Question | undefined {
+export function readQuestion(message: Buffer): DnsQuestion | undefined {
   checkCounts(message)
   const { additionals = [], flags = 0, id = 0, questions = [], type } = decode(message)
   const [question] = questions
@@ -129,7 +129,7 @@ function endOfQuestion(message: Buffer): number {
  * @param first The index of the answer to send first. The others follow in rotation.
  */
 export function writeAnswer(
-  question: Question,
+  question: DnsQuestion,
   { answers, authority, code, offersRecursion = true }: Answered,
   isDatagram: boolean,
   first = 0,

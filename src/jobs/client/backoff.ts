@@ -21,7 +21,7 @@ export type Backoff = (
 ) => number | false | undefined
 
 /** The `queue_nack` arguments that a backoff function overrides. */
-export interface Retry {
+export interface NackOverrides {
   readonly requeue?: false
   readonly delay_seconds?: number
 }
@@ -36,7 +36,7 @@ export function retryOf(
   error: unknown,
   message: QueuedMessage,
   onMistake: (mistake: unknown) => void,
-): Retry {
+): NackOverrides {
   try {
     const answer = backoff(message.attempt, error, message)
     if (answer === undefined) return {}

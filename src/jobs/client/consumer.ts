@@ -24,7 +24,12 @@ import { HandledMessage, type MessageFields, type QueuedMessage } from './queued
 import { needsWatching, runHandler } from './run-handler.ts'
 import { Settler } from './settler.ts'
 import { countedFailures, isStorageFailure } from './storage-failures.ts'
-import { type Claim, createWorkExtender, type Work, type WorkExtender } from './work-extender.ts'
+import {
+  createWorkExtender,
+  type DeliveryClaim,
+  type Work,
+  type WorkExtender,
+} from './work-extender.ts'
 import { WorkReports } from './work-reports.ts'
 
 interface TakenMessage {
@@ -313,7 +318,7 @@ export class QueueConsumer<T> implements Consumer {
   }
 
   /** Returns a message that came after the stop. */
-  async #giveBack(claim: Claim): Promise<void> {
+  async #giveBack(claim: DeliveryClaim): Promise<void> {
     this.#open++
     await this.#settler.giveBack(claim)
     this.#open--
@@ -335,7 +340,7 @@ export class QueueConsumer<T> implements Consumer {
     cancel()
   }
 
-  #jobOf(message: MessageFields<T>, claim: Claim): JobMessage<T> {
+  #jobOf(message: MessageFields<T>, claim: DeliveryClaim): JobMessage<T> {
     this.#followers ??= new JobFollowers(this.#deps.env, (...call) => this.#deps.call(...call))
     return new JobMessage(message, {
       env: this.#deps.env,

@@ -30,7 +30,7 @@ const MISTAKES: readonly unknown[] = [
 ]
 
 /** The members of `JobMessage` that its requests need. */
-export interface Delivery {
+export interface JobDelivery {
   readonly queue: string
   readonly messageId: string
   readonly attempt: number
@@ -41,7 +41,7 @@ export interface Delivery {
   ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
 }
 
-export class DeliveryRequests<Message extends Delivery = Delivery> {
+export class DeliveryRequests<Message extends JobDelivery = JobDelivery> {
   readonly #env: Env
   readonly message: Message
   /** When the latest request was sent whose answer has confirmed the delivery, in monotonic ms. */

@@ -17,7 +17,7 @@ import {
   RpcError,
 } from '../../core/wire/browser.ts'
 
-export interface SubmitAnswer {
+export interface ReceivedSubmitAnswer {
   readonly job_id: string
   readonly error_message: string | null
   readonly error_code?: string
@@ -27,7 +27,7 @@ export interface SubmitAnswer {
 }
 
 /** The arguments of `queue_job_submit`. */
-export interface Submission {
+export interface SubmitArguments {
   readonly queue_name: string
   readonly payload: unknown
   readonly job_id: string | null
@@ -44,8 +44,8 @@ export interface JobSubmitterDeps {
 }
 
 interface PendingJob {
-  readonly kwargs: Submission
-  readonly resolve: (answer: SubmitAnswer | Promise<SubmitAnswer>) => void
+  readonly kwargs: SubmitArguments
+  readonly resolve: (answer: ReceivedSubmitAnswer | Promise<ReceivedSubmitAnswer>) => void
   readonly reject: (error: unknown) => void
 }
 
@@ -70,7 +70,7 @@ export class JobSubmitter {
   }
 
   /** @param isPlain Whether the job has nothing but a payload. */
-  submit(kwargs: Submission, isPlain: boolean): Promise<SubmitAnswer> {
+  submit(kwargs: SubmitArguments, isPlain: boolean): Promise<ReceivedSubmitAnswer> {
     // The call graph links a call to the function that makes it, so those jobs leave at once.
     if (IS_BROWSER_BUILD || !isPlain || this.#charactersMax === 0 || currentScope() !== undefined)
       return this.#submitAlone(kwargs)
@@ -100,9 +100,9 @@ export class JobSubmitter {
     )
   }
 
-  async #submitAlone(kwargs: Submission): Promise<SubmitAnswer> {
+  async #submitAlone(kwargs: SubmitArguments): Promise<ReceivedSubmitAnswer> {
     const options = { kwargs: { ...kwargs }, idempotent: kwargs.job_id !== null }
-    const answer = (await this.#deps.call(options, 'queue_job_submit')) as SubmitAnswer
+    const answer = (await this.#deps.call(options, 'queue_job_submit')) as ReceivedSubmitAnswer
     const { frame_bytes_max: bytes } = answer
     // A character takes up to three bytes.
     if (!IS_BROWSER_BUILD && bytes !== undefined && !this.#isRefused)
@@ -120,7 +120,7 @@ export class JobSubmitter {
     try {
       const answers = await this.#deps.call({ kwargs: {} }, 'queue_job_submit_many', ...args)
       for (const [at, { resolve }] of jobs.entries())
-        resolve((answers as SubmitAnswer[])[at] as SubmitAnswer)
+        resolve((answers as ReceivedSubmitAnswer[])[at] as ReceivedSubmitAnswer)
     } catch (error) {
       // After a reconnect, the client may have another node or another token. Nothing has run.
       const isForbidden = error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden

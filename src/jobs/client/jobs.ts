@@ -8,7 +8,7 @@ import { JOB_HEADER } from '../wire/browser.ts'
 import type { SubmitOptions } from './job-api.ts'
 import { type CallForJobs, lacksJobs } from './job-followers.ts'
 import { checkJob, JobHandles, onceMoved } from './job-handle.ts'
-import { JobSubmitter, type SubmitAnswer } from './job-submitter.ts'
+import { JobSubmitter, type ReceivedSubmitAnswer } from './job-submitter.ts'
 import { problemText } from './problem-texts.ts'
 import { messageOptionsOf, type SendToQueue } from './queue-sender.ts'
 import { refusedSend } from './refused-send.ts'
@@ -77,7 +77,7 @@ export class Jobs extends JobHandles {
   async #startOrSignal(
     { job_id, options, payload, queue_name }: Readonly<Record<string, unknown>>,
     signal: object,
-  ): Promise<SubmitAnswer> {
+  ): Promise<ReceivedSubmitAnswer> {
     const { clock, random, timers } = this.env
     const is_from_hook = !IS_BROWSER_BUILD && currentOwner()?.hookOf === `${queue_name} ${job_id}`
     const request = {
@@ -95,7 +95,7 @@ export class Jobs extends JobHandles {
           { cause },
         )
       })
-      if (!(answer as { is_ending?: true }).is_ending) return answer as SubmitAnswer
+      if (!(answer as { is_ending?: true }).is_ending) return answer as ReceivedSubmitAnswer
       const delayMs = backoffMs(ENDING_POLLS, tries, random.next())
       await new Promise<void>((resolve) => timers.after(delayMs, resolve))
     }

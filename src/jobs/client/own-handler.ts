@@ -4,7 +4,7 @@
  */
 import { IS_BROWSER_BUILD, isThenable } from '../../core/base/index.ts'
 
-interface Run {
+interface HandlerCall {
   readonly owner: OwnHandler
   isOver: boolean
 }
@@ -12,7 +12,10 @@ interface Run {
 interface NodeProcess {
   readonly versions?: { readonly node?: string }
   getBuiltinModule?(name: 'async_hooks'): {
-    AsyncLocalStorage: new () => { run<T>(run: Run, work: () => T): T; getStore(): Run | undefined }
+    AsyncLocalStorage: new () => {
+      run<T>(run: HandlerCall, work: () => T): T
+      getStore(): HandlerCall | undefined
+    }
   }
 }
 

@@ -24,7 +24,7 @@ import { JobMessage } from './job-message.ts'
 import { problemText } from './problem-texts.ts'
 import type { HandledMessage } from './queued-message.ts'
 import { RejectionFrames } from './rejection-frames.ts'
-import type { Claim, Work } from './work-extender.ts'
+import type { DeliveryClaim, Work } from './work-extender.ts'
 
 /** A job whose handler has returned, and whose result has not been sent. */
 interface Completion {
@@ -80,7 +80,7 @@ export class Settler<T> {
   }
 
   /** Returns a message that no handler has seen. The queue does not count this attempt. */
-  giveBack({ attempt, messageId, token }: Claim): Promise<void> {
+  giveBack({ attempt, messageId, token }: DeliveryClaim): Promise<void> {
     const unseen = {
       message_id: messageId,
       attempt,
@@ -92,7 +92,7 @@ export class Settler<T> {
   }
 
   /** Tells the queue that the handler of a cancelled job has ended, which frees the job's key. */
-  async letGo({ attempt, messageId, token }: Claim, hasKey: boolean): Promise<void> {
+  async letGo({ attempt, messageId, token }: DeliveryClaim, hasKey: boolean): Promise<void> {
     if (hasKey) await this.#settle('queue_nack', { message_id: messageId, attempt, token })
   }
 
@@ -103,7 +103,7 @@ export class Settler<T> {
    */
   async fail(
     message: HandledMessage<T>,
-    { token }: Claim,
+    { token }: DeliveryClaim,
     error: unknown,
     isFinal: boolean,
   ): Promise<void> {
@@ -236,7 +236,10 @@ export class Settler<T> {
     for (const work of done) this.#end(work)
   }
 
-  #acknowledgeAlone({ attempt, messageId, token }: Claim, isRepeated = false): Promise<void> {
+  #acknowledgeAlone(
+    { attempt, messageId, token }: DeliveryClaim,
+    isRepeated = false,
+  ): Promise<void> {
     return this.#settle('queue_ack', { message_id: messageId, attempt, token }, isRepeated)
   }
 
@@ -324,7 +327,7 @@ export class Settler<T> {
   }
 }
 
-function withToken(entry: unknown[], { token }: Claim): unknown[] {
+function withToken(entry: unknown[], { token }: DeliveryClaim): unknown[] {
   if (token !== undefined) entry.push(token)
   return entry
 }

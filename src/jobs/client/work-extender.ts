@@ -6,13 +6,13 @@
 import { type DeadlineHandle, DeadlineQueue, type Env } from '../../core/base/index.ts'
 
 /** Names one delivery of a message. Older nodes give it no token. */
-export interface Claim {
+export interface DeliveryClaim {
   readonly messageId: string
   readonly attempt: number
   readonly token?: string | undefined
 }
 
-export interface Work extends Claim {
+export interface Work extends DeliveryClaim {
   /** The time between two extensions. */
   readonly intervalMs: number
   deadline: DeadlineHandle<Work> | undefined
@@ -64,7 +64,7 @@ export function createWorkExtender(
      *   may have been late, so the timeout may have been running since then.
      */
     begin(
-      { attempt, messageId, token }: Claim,
+      { attempt, messageId, token }: DeliveryClaim,
       timeoutSeconds: number,
       askedMs: number = clock.monotonic(),
     ): Work {

@@ -11,7 +11,7 @@ import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'
 import { problemText } from './problem-texts.ts'
 import { progressText } from './progress-text.ts'
 import { isStorageFailure } from './storage-failures.ts'
-import type { Claim, Work } from './work-extender.ts'
+import type { DeliveryClaim, Work } from './work-extender.ts'
 
 export class WorkReports {
   readonly #calls: ConsumerCalls
@@ -63,7 +63,7 @@ export class WorkReports {
   }
 
   /** Never rejects. */
-  async sendProgress({ attempt, messageId, token }: Claim, value: unknown): Promise<void> {
+  async sendProgress({ attempt, messageId, token }: DeliveryClaim, value: unknown): Promise<void> {
     try {
       const kept = this.#checks ? this.#checks.stripProgress(this.#calls.queue, value) : value
       const progress = progressText(kept === value ? value : await kept)

@@ -43,7 +43,7 @@ export interface Plan {
   readonly patienceMs: number
 }
 
-export type Ending =
+export type RehearsalEnding =
   /** The result is left out if it may contain a placeholder. */
   | { readonly is: 'returns'; readonly json: string | undefined }
   | { readonly is: 'throws'; readonly error: unknown }
@@ -88,7 +88,7 @@ export class Rehearsal {
   readonly reads: StoredReads | undefined
   /** It is undefined if the contract has refused the input. */
   execution: ReplayExecution | undefined
-  ending: Ending = { is: 'waits' }
+  ending: RehearsalEnding = { is: 'waits' }
   /** Whether the function has got a value that the history does not have, and has looked at it. */
   unknown: 'none' | 'given' | 'used' = 'none'
   /** The steps whose results were assumed. */
@@ -127,7 +127,7 @@ export class Rehearsal {
   /** Never rejects. */
   async perform(): Promise<this> {
     const message = this.#queue.delivery(ENV)
-    const stuck = Promise.withResolvers<Ending>()
+    const stuck = Promise.withResolvers<RehearsalEnding>()
     let [ticks, askedBefore] = [0, 0]
     const stopTicking = ENV.timers.every(TICK_MS, () => {
       const asked = this.execution?.asked.size ?? 0
@@ -142,13 +142,13 @@ export class Rehearsal {
       drive,
     ]
     const handling = Promise.resolve(handle(message))
-      .then((result): Ending => {
+      .then((result): RehearsalEnding => {
         const { lastRequest } = this.#queue
         if (lastRequest !== undefined) return { is: lastRequest }
         if (this.unknown !== 'none') return { is: 'returns', json: undefined }
         return { is: 'returns', json: message.encoded(result ?? null).text }
       })
-      .catch((error: unknown): Ending => ({ is: 'throws', error }))
+      .catch((error: unknown): RehearsalEnding => ({ is: 'throws', error }))
     this.ending = await Promise.race([handling, stuck.promise])
     stopTicking()
     message.abort(new Error('the replay is over'))

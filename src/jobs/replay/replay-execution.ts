@@ -6,7 +6,7 @@
 import type { StepRecord } from '../wire/index.ts'
 import { Execution } from '../workflows/execution.ts'
 import type { PlacedRecord } from '../workflows/history.ts'
-import { type Move, NEVER, type OpenStep, type RunDeps } from '../workflows/open-step.ts'
+import { NEVER, type OpenStep, type RunDeps, type StepMove } from '../workflows/open-step.ts'
 import type { Reading } from '../workflows/patch-answers.ts'
 import { AnswerStep } from '../workflows/request-step.ts'
 import type { RunStore } from '../workflows/run-store.ts'
@@ -120,7 +120,7 @@ export class ReplayExecution extends Execution {
     return storedWorkOf(step)?.work
   }
 
-  protected override moveOf(step: OpenStep): Move {
+  protected override moveOf(step: OpenStep): StepMove {
     if (this.#assumed.has(step))
       return { to: 'record', change: { state: 'completed', started_at: this.store.now() } }
     // The answer to a request may contain a placeholder, which cannot be stored.

@@ -13,7 +13,7 @@ export type { KnownConsumer } from './front/counts/known-consumer.ts'
 export type { OpenGroup } from './front/counts/open-groups.ts'
 export { openWaits } from './front/counts/open-work.ts'
 export { errorOf } from './front/dead-letters.ts'
-export type { HeldMessage } from './front/message-operations.ts'
+export type { InFlightMessage } from './front/message-operations.ts'
 export type { Queue } from './front/queue.ts'
 export {
   describeJob,

@@ -34,7 +34,7 @@ import { PostgresCatalog } from './registry/postgres-catalog.ts'
 import type { QueueCatalog } from './registry/queue-catalog.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
 import { FabricQueues } from './remote/fabric-queues.ts'
-import { Claims } from './remote/merging/claims.ts'
+import { MergeClaims } from './remote/merging/claims.ts'
 import { QueueMerging } from './remote/merging/merging.ts'
 import { TransferredMessages } from './remote/merging/transferred-messages.ts'
 import { followingQueue } from './remote/moved-subscriptions.ts'
@@ -58,7 +58,7 @@ export class ServedQueues implements QueueApi {
   readonly declaration: ClusterDeclaration
   readonly offers: QueueOffers
   /** Undefined if the queues are in PostgreSQL, where no two can have the same name. */
-  readonly claims: Claims | undefined
+  readonly claims: MergeClaims | undefined
   readonly #jobs: NodeJobs
   readonly #limits: NodeLimits
   readonly #blockedRuns: BlockedRuns
@@ -75,7 +75,7 @@ export class ServedQueues implements QueueApi {
   constructor(host: SystemHost) {
     const { env, events, settings, work } = host
     const isShared = settings.persistenceConfig?.mode === 'postgres'
-    const claims = isShared ? undefined : new Claims(env, () => this.storage())
+    const claims = isShared ? undefined : new MergeClaims(env, () => this.storage())
     this.#host = host
     this.claims = claims
     this.#blockedRuns = new BlockedRuns(env.clock)

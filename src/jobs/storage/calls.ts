@@ -21,7 +21,7 @@ const METHODS = {
     'jobParts',
     'jobPartSizes',
     'pruneJobs',
-    'countHeld',
+    'countSetAside',
     'groupSuspended',
     'openParts',
   ],

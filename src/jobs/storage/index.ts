@@ -34,24 +34,24 @@ export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
 export type { PostgresPool } from './postgres/client/borrowed-connection.ts'
 export type { ClientStore, FoundQueue } from './postgres/client/client-store.ts'
 export type { NewJobSignal } from './postgres/job-signals.ts'
-export type { SharedJob, SharedJobCounts } from './postgres/job-statements.ts'
+export type { PostgresJob, PostgresJobCounts } from './postgres/job-statements.ts'
 export { JOB_BODY_START } from './postgres/jobs.ts'
 export type { OpenRows } from './postgres/open-work.ts'
-export type { SharedQueueStore } from './postgres/queues.ts'
 export type {
-  Claim,
-  SharedJobFacts,
-  SharedKeyLimits,
-  SharedLetter,
-  SharedMessage,
-  SharedOutcome,
-  SharedQueueDefinition,
-  SharedQueueState,
-  SharedRemoved,
-  SharedReplaced,
-  SharedSchedule,
-  SharedService,
-} from './postgres/shared-queue-store.ts'
+  PostgresClaim,
+  PostgresJobFacts,
+  PostgresKeyLimits,
+  PostgresLetter,
+  PostgresMessage,
+  PostgresOutcome,
+  PostgresQueueDefinition,
+  PostgresQueueState,
+  PostgresRemoved,
+  PostgresReplaced,
+  PostgresSchedule,
+  PostgresService,
+} from './postgres/queue-store-types.ts'
+export type { PostgresQueueStore } from './postgres/queues.ts'
 export type { Completion, WakeCause, WakeLinks } from './postgres/wakes.ts'
 export type { LocalQueueStorage, PostgresQueueStorage, QueueStorage } from './queue-storage.ts'
 export type {

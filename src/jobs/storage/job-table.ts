@@ -41,7 +41,7 @@ export interface JobTable {
    */
   pruneJobs(queue: string, limits: PruningLimits): PrunedJobs
   /** Counts the jobs that have been set aside. It may take time in proportion to their number. */
-  countHeld(queue: string): number
+  countSetAside(queue: string): number
 }
 
 export interface ScannedJob {

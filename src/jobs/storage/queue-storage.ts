@@ -2,10 +2,10 @@
 
 import type { KeyValueStore } from '../../core/storage/key-value-store.ts'
 import type { LogStore } from '../../core/storage/log-store.ts'
-import type { Outcome, Promised, SharedStorage, Storage } from '../../core/storage/storage.ts'
+import type { Outcome, PostgresStorage, Promised, Storage } from '../../core/storage/storage.ts'
 import type { JobTable } from './job-table.ts'
-import type { SharedQueueStore } from './postgres/queues.ts'
-import type { SharedQueueState } from './postgres/shared-queue-store.ts'
+import type { PostgresQueueState } from './postgres/queue-store-types.ts'
+import type { PostgresQueueStore } from './postgres/queues.ts'
 import type { Added, NewMessage, QueueStore } from './queue-store.ts'
 
 /**
@@ -36,10 +36,10 @@ export interface LocalQueueStorage extends Storage {
   readonly now: Stores
 }
 
-export interface PostgresQueueStorage extends SharedStorage {
-  readonly shared: SharedQueueStore
+export interface PostgresQueueStorage extends PostgresStorage {
+  readonly shared: PostgresQueueStore
   /** The queues that existed when the storage was opened. */
-  readonly found: readonly SharedQueueState[]
+  readonly found: readonly PostgresQueueState[]
 }
 
 export type QueueStorage = LocalQueueStorage | PostgresQueueStorage

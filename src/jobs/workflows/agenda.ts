@@ -1,9 +1,9 @@
 /** The open steps of an execution, sorted by what each of them needs next. */
 import { heapPop, heapPush } from '../../core/base/index.ts'
 import type { PlacedRecord } from './history.ts'
-import { type Move, NEVER, type OpenStep } from './open-step.ts'
+import { NEVER, type OpenStep, type StepMove } from './open-step.ts'
 
-type MoveTo<To> = Extract<Move, { readonly to: To }>
+type MoveTo<To> = Extract<StepMove, { readonly to: To }>
 
 export interface Outcome extends PlacedRecord {
   readonly step: OpenStep

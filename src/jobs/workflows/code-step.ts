@@ -21,11 +21,11 @@ import { RUN_INSTANCE_HEADER, type StepLimit, type StepRecord } from '../wire/br
 import type { Cancellation } from './branches.ts'
 import { type GateOptions, LimitGate } from './limit-gate.ts'
 import {
-  type Move,
   OpenStep,
   type StepChange,
   type StepHost,
   type StepInit,
+  type StepMove,
   type StepWait,
 } from './open-step.ts'
 import { OuterAttempt } from './outer-attempt.ts'
@@ -77,7 +77,7 @@ export class CodeStep extends OpenStep {
     return super.open()
   }
 
-  nextMove(waiting: StepRecord | undefined): Move {
+  nextMove(waiting: StepRecord | undefined): StepMove {
     const earlier = this.host.deps.attempts.get(this.#key)
     if (earlier !== undefined && !this.isLeft)
       return { to: 'act', act: () => this.#outwait(earlier) }

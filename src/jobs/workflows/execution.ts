@@ -29,12 +29,12 @@ import { HistoryFit } from './history-fit.ts'
 import { Idling, microtasksDone } from './idling.ts'
 import { LastWaits } from './last-waits.ts'
 import {
-  type Move,
   NEVER,
   OpenStep,
   type RunDeps,
   type StepChange,
   type StepHost,
+  type StepMove,
 } from './open-step.ts'
 import { outerAttemptOf } from './outer-attempt.ts'
 import type { Reading } from './patch-answers.ts'
@@ -205,7 +205,7 @@ export class Execution implements StepHost {
   }
 
   /** A replay overrides this and the next method, so that no step acts. */
-  protected moveOf(step: OpenStep): Move {
+  protected moveOf(step: OpenStep): StepMove {
     return step.nextMove(step.latest?.record)
   }
 
@@ -337,10 +337,10 @@ export class Execution implements StepHost {
   }
 
   /** A cleanup does not begin beside the work that it is meant to undo. */
-  #nextMoveOf(step: OpenStep): Move {
+  #nextMoveOf(step: OpenStep): StepMove {
     const mustWait = step.cancellation === undefined && !step.isLeft && step.branch.isAborting
-    if (mustWait) step.isHeld = true
-    else if (step.isHeld) step.release()
+    if (mustWait) step.isDeferred = true
+    else if (step.isDeferred) step.release()
     return mustWait ? { to: 'pause', until: NEVER } : this.moveOf(step)
   }
 

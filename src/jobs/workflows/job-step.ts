@@ -33,13 +33,13 @@ import {
 } from '../wire/browser.ts'
 import { watchAwaits } from './await-watch.ts'
 import type { PlacedSignal } from './history.ts'
-import { Lending, type Offer } from './lending.ts'
+import { Lending, type SlotOffer } from './lending.ts'
 import {
-  type Move,
   NEVER,
   OpenStep,
   type StepChange,
   type StepInit,
+  type StepMove,
   type StepWait,
 } from './open-step.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
@@ -76,7 +76,7 @@ const LASTING_REFUSALS: readonly unknown[] = [
 /** An id is taken if the job has ended and was pruned. Its outcome is then on its way. */
 const UNCERTAIN_REFUSALS: readonly unknown[] = ['id_taken', 'queue_not_found', 'send_failed']
 
-export class JobStep extends OpenStep {
+export class ChildJobStep extends OpenStep {
   readonly #init: JobInit
   /** Only a run can need a slot, so it is undefined for other jobs. */
   readonly #lending: Lending | undefined
@@ -120,7 +120,7 @@ export class JobStep extends OpenStep {
     return this.#init.isChild
   }
 
-  nextMove(waiting: StepRecord | undefined): Move {
+  nextMove(waiting: StepRecord | undefined): StepMove {
     const { history, readAt } = this.host.store
     const mustCancel = this.cancellation !== undefined && !this.#init.isDetached
     if (waiting === undefined)
@@ -232,13 +232,13 @@ export class JobStep extends OpenStep {
   }
 
   /** A cancelled child keeps its lenders, because the run waits for its cleanup. */
-  #dueOffer(record: StepChange | undefined = this.latest?.record): Offer | undefined {
+  #dueOffer(record: StepChange | undefined = this.latest?.record): SlotOffer | undefined {
     if (record?.state !== 'waiting' || !record.is_submitted || record.refusals) return undefined
     const isGivenUp = this.isLeft || (this.cancellation !== undefined && this.#init.isDetached)
     return this.#lending?.dueOffer(record, !isGivenUp)
   }
 
-  async #lend(planned: StepChange, { lenders, lent }: Offer): Promise<StepChange> {
+  async #lend(planned: StepChange, { lenders, lent }: SlotOffer): Promise<StepChange> {
     const { job, relay } = planned as PlannedRecord
     await this.host.store.lend(job, { relay, lenders }, this.#init.options.fairKey)
     return { ...waitingFor(planned), lent }

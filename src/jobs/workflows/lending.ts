@@ -12,13 +12,13 @@ import {
 } from '../wire/browser.ts'
 import type { RunStore } from './run-store.ts'
 
-export interface Offer {
+export interface SlotOffer {
   readonly lenders: readonly Lender[]
   /** What the step's record says once the offer has been made. It is undefined without lenders. */
   readonly lent: StepRecord['lent']
 }
 
-const WITHDRAWAL: Offer = { lenders: [], lent: undefined }
+const WITHDRAWAL: SlotOffer = { lenders: [], lent: undefined }
 
 /** Each step that waits for a run has one instance. */
 export class Lending {
@@ -27,7 +27,7 @@ export class Lending {
   isAwaited: boolean
   /** Whether the run is known to be unable to go on without the child. */
   isFirm: boolean
-  #latest: (Offer & { readonly basis: string }) | undefined
+  #latest: (SlotOffer & { readonly basis: string }) | undefined
 
   constructor(store: RunStore, isDetached: boolean) {
     this.#store = store
@@ -36,7 +36,7 @@ export class Lending {
   }
 
   /** Returns the offer that must replace the one in the step's record, if there is one. */
-  dueOffer({ lent }: Pick<StepRecord, 'lent'>, isStillWanted: boolean): Offer | undefined {
+  dueOffer({ lent }: Pick<StepRecord, 'lent'>, isStillWanted: boolean): SlotOffer | undefined {
     this.isAwaited ||= lent !== undefined
     this.isFirm ||= lent?.is_firm === true
     const offer = isStillWanted && this.isAwaited ? this.#offer() : WITHDRAWAL
@@ -59,7 +59,7 @@ export class Lending {
     return { ...ancestors, [RUN_LENT_HEADER]: JSON.stringify(lenders) }
   }
 
-  #offer(): Offer {
+  #offer(): SlotOffer {
     const { history } = this.#store
     const basis = `${history.lendersPlace} ${this.isFirm}`
     if (this.#latest?.basis === basis) return this.#latest

@@ -14,7 +14,7 @@ import {
   type StepRecord,
 } from '../wire/browser.ts'
 import { laneOf } from './lanes.ts'
-import type { Move, StepChange, StepHost } from './open-step.ts'
+import type { StepChange, StepHost, StepMove } from './open-step.ts'
 import { askLimit, Permit } from './permit.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
@@ -57,7 +57,7 @@ export class LimitGate {
   }
 
   /** Call it only when the delay after a failed attempt is over. */
-  nextMove(waiting: StepRecord | undefined, attempt: Attempt): Move {
+  nextMove(waiting: StepRecord | undefined, attempt: Attempt): StepMove {
     const { history, readAt } = this.#host.store
     const wait = waiting?.limit
     const signal = wait && history.unusedSignal(JOB_RELAY_PREFIX + wait.ticket)?.place

@@ -9,7 +9,7 @@ import type { AdviceFacts, AdviceTopic } from './advice.ts'
 import type { Branch, Cancellation, Member } from './branches.ts'
 import type { PlacedRecord } from './history.ts'
 import type { RunStore } from './run-store.ts'
-import type { RunningAttempt, RunningAttempts } from './running-attempts.ts'
+import type { RunningAttempt, RunningStepAttempts } from './running-attempts.ts'
 import type { StepOptions } from './workflow-api.ts'
 import { StepFailedError } from './workflow-errors.ts'
 
@@ -32,7 +32,7 @@ export interface RunDeps {
   readonly defaults: StepOptions | undefined
   readonly unwinds: boolean
   readonly hasExactTypes: boolean
-  readonly attempts: RunningAttempts
+  readonly attempts: RunningStepAttempts
   /** The scope of each delivery, by its message. It is empty if the call graph is off. */
   readonly scopes: WeakMap<object, WorkScope | undefined>
   /** The changes for which the code of this worker has asked in any run. */
@@ -65,7 +65,7 @@ export interface StepHost {
 export type StepChange = Omit<StepRecord, 'after' | 'at' | 'kind' | 'name'>
 
 /** What takes a step one stage further. A promise of undefined means that nothing is recorded. */
-export type Move =
+export type StepMove =
   /** The change needs neither an effect nor a decision. */
   | { readonly to: 'record'; readonly change: StepChange }
   /** An effect on the world. It begins only when all earlier records are stored. */
@@ -131,7 +131,7 @@ export abstract class OpenStep implements Member {
   /** The place up to which the step's records belong to an earlier try that was cancelled. */
   #forgottenPlace = -1
   /** Whether the step is a cleanup that has had to wait. The execution sets it. */
-  isHeld = false
+  isDeferred = false
   /** Gives the storage's time once that has been read after the step began. */
   protected time: () => number | undefined
   readonly #settled = Promise.withResolvers<unknown>()
@@ -189,7 +189,7 @@ export abstract class OpenStep implements Member {
   }
 
   /** @param waiting The step's latest record, if there is one. */
-  abstract nextMove(waiting: StepRecord | undefined): Move
+  abstract nextMove(waiting: StepRecord | undefined): StepMove
 
   /** Turns the last record of a step that has not failed into its value, or a promise of it. */
   abstract resultOf(record: StepRecord): unknown
@@ -219,9 +219,9 @@ export abstract class OpenStep implements Member {
     return this.#forgottenPlace !== place
   }
 
-  /** Lets a step begin that was held. Its sleep or its timeout counts from now on. */
+  /** Lets a step begin that was deferred. Its sleep or its timeout counts from now on. */
   release(): void {
-    this.isHeld = false
+    this.isDeferred = false
     this.time = this.host.store.timeFromNowOn()
   }
 
@@ -236,7 +236,7 @@ export abstract class OpenStep implements Member {
   }
 
   /** Returns the move of a step without effects that the function no longer waits for. */
-  protected withdrawal(waiting: StepRecord | undefined): Move | undefined {
+  protected withdrawal(waiting: StepRecord | undefined): StepMove | undefined {
     if (this.cancellation !== undefined) return { to: 'record', change: this.cancelled(waiting) }
     return this.isLeft ? { to: 'leave' } : undefined
   }

@@ -7,7 +7,7 @@ import { describeThrown, isThenable } from '../../core/base/index.ts'
 import { conformReceived, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
 import { REQUEST_SIGNAL_PREFIX, type RequestSignal, type StepRecord } from '../wire/browser.ts'
 import type { History, PlacedSignal } from './history.ts'
-import { type Move, OpenStep, type StepInit, type StepWait } from './open-step.ts'
+import { OpenStep, type StepInit, type StepMove, type StepWait } from './open-step.ts'
 import type { RunStore } from './run-store.ts'
 import { type WaitInit, WaitStep } from './wait-step.ts'
 import type { AnswerOptions } from './workflow-api.ts'
@@ -100,7 +100,7 @@ export class AnswerStep extends OpenStep {
     this.#encode = encode
   }
 
-  nextMove(): Move {
+  nextMove(): StepMove {
     const { store } = this.host
     const withdrawal = this.withdrawal(undefined)
     if (withdrawal !== undefined) return withdrawal

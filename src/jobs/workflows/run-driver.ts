@@ -18,11 +18,11 @@ import { HISTORY_CHARACTERS_MAX } from './history.ts'
 import type { Misfit } from './misfit.ts'
 import type { RunDeps } from './open-step.ts'
 import type { Reading } from './patch-answers.ts'
-import { NextGeneration, Run, type RunState, UNRETURNED } from './run.ts'
+import { BranchRun, NextGeneration, type RunState, UNRETURNED } from './run.ts'
 import { attributesOfRun } from './run-attributes.ts'
 import { inputOf } from './run-input.ts'
 import { RunStore } from './run-store.ts'
-import { RunningAttempts } from './running-attempts.ts'
+import { RunningStepAttempts } from './running-attempts.ts'
 import type { Trials } from './trials.ts'
 import type { WorkflowOptions } from './workflow-api.ts'
 import { WorkflowCrashError, WorkflowDefinitionError } from './workflow-errors.ts'
@@ -34,7 +34,7 @@ export interface DriverDeps
   createExecution(deps: RunDeps, store: RunStore, reading: Reading): Execution
 }
 
-export type Definition = (run: Run, input: unknown) => unknown
+export type Definition = (run: BranchRun, input: unknown) => unknown
 
 /**
  * A suspended run with this many steps stays in memory, and continues without a replay if it comes
@@ -58,7 +58,7 @@ export class RunDriver {
       defaults: options.steps,
       unwinds: options.cancellation === 'unwind',
       hasExactTypes: Boolean(options.exactTypes),
-      attempts: new RunningAttempts(deps.env.timers),
+      attempts: new RunningStepAttempts(deps.env.timers),
       scopes: new WeakMap(),
       knownChanges: new Set(),
       missedInside: new Set(),
@@ -157,7 +157,7 @@ export class RunDriver {
     const execution = this.#deps.createExecution(this.#deps, store, reading)
     const state: RunState = {}
     execution.start(async () => {
-      const result = await this.#define(new Run(execution, execution.root, state), input)
+      const result = await this.#define(new BranchRun(execution, execution.root, state), input)
       if (state.continuation !== undefined && result !== state.continuation)
         execution.halt(UNRETURNED)
       return result

@@ -13,7 +13,7 @@ import type { Branch } from './branches.ts'
 import { checkStepOptions, checkWorkflowOptions } from './check-workflow-options.ts'
 import { CodeStep } from './code-step.ts'
 import type { Execution } from './execution.ts'
-import { JobStep } from './job-step.ts'
+import { ChildJobStep } from './job-step.ts'
 import { laneHeaders } from './lanes.ts'
 import type { GateOptions } from './limit-gate.ts'
 import { NEVER, type OpenStep, type StepInit } from './open-step.ts'
@@ -32,7 +32,7 @@ import type {
 
 const NAME_CHARACTERS_MAX = 255
 
-type Define = (branch: Run) => unknown
+type Define = (branch: BranchRun) => unknown
 
 /** What the objects of all branches of one execution share. */
 export interface RunState {
@@ -49,7 +49,7 @@ export class NextGeneration implements Continuation {
 }
 
 /** Implements `RunContext`. Its methods are properties, so that a workflow can take them out. */
-export class Run {
+export class BranchRun {
   readonly id: string
   readonly user: User | undefined
   readonly #execution: Execution
@@ -153,7 +153,7 @@ export class Run {
     const { detached: isDetached = false, ...others } = given
     const options = { ...others, messageId: undefined }
     const job = { queue, payload, options, isDetached, isChild: false }
-    return this.#begin(name, 'job', (init) => new JobStep(init, job))
+    return this.#begin(name, 'job', (init) => new ChildJobStep(init, job))
   }
 
   readonly child = (name: string, workflow: string, payload: unknown, given: ChildOptions = {}) => {
@@ -165,7 +165,7 @@ export class Run {
     const headers = { ...others.headers, ...laneHeaders(this.#execution.store) }
     const options = { ...withRunTimeout(others), headers, messageId, [MUST_EXIST]: true }
     const job = { queue: workflowQueue(workflow), payload, options, isDetached, isChild: true }
-    return this.#begin(name, 'job', (init) => new JobStep(init, job))
+    return this.#begin(name, 'job', (init) => new ChildJobStep(init, job))
   }
 
   readonly race = (branches: Readonly<Record<string, Define>>) => {
@@ -217,7 +217,10 @@ export class Run {
   #beginGroup(given: readonly (readonly [string, Define])[], isShield: boolean): Promise<unknown> {
     const defines = given.map(
       ([name, define]) =>
-        [name, (branch: Branch) => define(new Run(this.#execution, branch, this.#state))] as const,
+        [
+          name,
+          (branch: Branch) => define(new BranchRun(this.#execution, branch, this.#state)),
+        ] as const,
     )
     const outer = outerAttemptOf(this.#execution)
     const init = { parent: this.#branch, inside: outer?.step.name, defines, isShield }

@@ -5,7 +5,7 @@
  */
 import type { Cancel, Env } from '../../core/base/index.ts'
 
-export class RunningAttempts {
+export class RunningStepAttempts {
   readonly #timers: Env['timers']
   readonly #running = new Map<string, RunningAttempt>()
 

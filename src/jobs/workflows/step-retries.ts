@@ -20,7 +20,7 @@ export interface FailedAttempt {
   readonly postponed: StepRecord['postponed']
 }
 
-export interface Retry {
+export interface StepRetry {
   /** The delay that the options of the step ask for. */
   readonly delayMs: number
   /** The wait that the provider has asked for with some time added at random, or 0. */
@@ -38,7 +38,7 @@ export function retryAfterFailure(
   { clock, random }: Pick<Env, 'clock' | 'random'>,
   { retries = RETRIES, retryDelayMs: delay }: StepOptions,
   { attempt, error, postponed, step }: FailedAttempt,
-): Retry | undefined {
+): StepRetry | undefined {
   if (retries === 0 || isNonRetryable(error) || isFinal(storedError(error))) return undefined
   const askedMs = retryAfterMs(error, clock.wall() * 1000)
   const total = { count: (postponed?.count ?? 0) + 1, ms: (postponed?.ms ?? 0) + askedMs }

@@ -1,9 +1,9 @@
 /** The steps that depend only on the storage's clock or on chance. */
 import type { StepRecord } from '../wire/browser.ts'
-import { type Move, OpenStep, type StepInit } from './open-step.ts'
+import { OpenStep, type StepInit, type StepMove } from './open-step.ts'
 
 /** The step needs the storage's time, so a read is due at once. */
-export const NEEDS_TIME: Move = { to: 'pause', until: 0 }
+export const NEEDS_TIME: StepMove = { to: 'pause', until: 0 }
 
 export class SleepStep extends OpenStep {
   readonly #until: number | Date
@@ -13,7 +13,7 @@ export class SleepStep extends OpenStep {
     this.#until = until instanceof Date ? new Date(until) : until
   }
 
-  nextMove(waiting: StepRecord | undefined): Move {
+  nextMove(waiting: StepRecord | undefined): StepMove {
     const withdrawal = this.withdrawal(waiting)
     if (withdrawal !== undefined) return withdrawal
     if (waiting === undefined) return this.#begin()
@@ -26,7 +26,7 @@ export class SleepStep extends OpenStep {
     return undefined
   }
 
-  #begin(): Move {
+  #begin(): StepMove {
     const until = this.#until
     const now = until instanceof Date ? this.host.store.now() : this.time()
     if (now === undefined) return NEEDS_TIME
@@ -37,7 +37,7 @@ export class SleepStep extends OpenStep {
 
 /** Stores the storage's time in whole Unix milliseconds. */
 export class NowStep extends OpenStep {
-  nextMove(): Move {
+  nextMove(): StepMove {
     const withdrawal = this.withdrawal(undefined)
     if (withdrawal !== undefined) return withdrawal
     const started_at = this.time()
@@ -53,7 +53,7 @@ export class NowStep extends OpenStep {
 
 /** Stores a UUID of version 4 (RFC 9562, section 5.4). */
 export class UuidStep extends OpenStep {
-  nextMove(): Move {
+  nextMove(): StepMove {
     const { deps, store } = this.host
     const digit = (form: string) =>
       (form === 'x' ? deps.env.random.int(16) : 8 + deps.env.random.int(4)).toString(16)

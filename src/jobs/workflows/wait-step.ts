@@ -11,11 +11,11 @@ import type { StepRecord } from '../wire/browser.ts'
 import { AwaitProbe } from './await-probe.ts'
 import type { PlacedRecord, PlacedSignal } from './history.ts'
 import {
-  type Move,
   NEVER,
   OpenStep,
   type StepChange,
   type StepInit,
+  type StepMove,
   type StepWait,
 } from './open-step.ts'
 import { NEEDS_TIME } from './time-steps.ts'
@@ -79,7 +79,7 @@ export class WaitStep extends OpenStep {
     this.#wasAwaited ||= this.#isAwaited
   }
 
-  nextMove(waiting: StepRecord | undefined): Move {
+  nextMove(waiting: StepRecord | undefined): StepMove {
     const withdrawal = this.withdrawal(waiting)
     if (withdrawal !== undefined) return withdrawal
     const { store } = this.host
@@ -142,7 +142,7 @@ export class WaitStep extends OpenStep {
     }
   }
 
-  #begin(): Move {
+  #begin(): StepMove {
     const { timeoutMs } = this.#init
     const started_at = timeoutMs === NEVER ? this.host.store.now() : this.time()
     if (started_at === undefined) return NEEDS_TIME

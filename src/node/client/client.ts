@@ -58,9 +58,9 @@ import { OwnerCallbacks } from '../../core/client/owner-callbacks.ts'
 import {
   type CacheKind,
   isFirstAttemptOfCall,
-  type Kind,
   mayHaveRun,
   type Pending,
+  type ResponseKind,
 } from '../../core/client/pending-request.ts'
 import {
   NodeSubscriptions,
@@ -470,7 +470,7 @@ export class NodeClient extends ClientBase {
   #askInOrder<T>(
     u: string,
     text: string,
-    kind: Kind,
+    kind: ResponseKind,
     timeoutMs: number,
     signal?: AbortSignal,
     fun?: string,
@@ -488,7 +488,7 @@ export class NodeClient extends ClientBase {
   #ask<T>(
     u: string,
     text: string | undefined,
-    kind: Kind,
+    kind: ResponseKind,
     timeoutMs: number,
     signal?: AbortSignal,
     fun?: string,

@@ -1,13 +1,13 @@
 /** Records the node's PostgreSQL database as one subject: its statements and its levels. */
 import type { Cancel, Env } from '../../core/base/index.ts'
-import type { SharedStorage } from '../../core/storage/index.ts'
+import type { PostgresStorage } from '../../core/storage/index.ts'
 import { PolledLevels, type WorkTable } from '../../core/telemetry/index.ts'
 import { OWN_DATABASE } from '../../core/wire/index.ts'
 
 const SUBJECT = { kind: 'database', name: OWN_DATABASE } as const
 
 export function measureDatabase(
-  { statistics }: SharedStorage,
+  { statistics }: PostgresStorage,
   env: Env,
   work: WorkTable,
   release: string | undefined,

@@ -267,7 +267,7 @@ export function printEndpoint({ monitoringUrl, url }: Pick<Node, 'url' | 'monito
   process.stdout.write(`Server endpoint: ${url}\nMPREG_URL=${url}\n${monitoring}`)
 }
 
-export interface Run {
+export interface ServerRun {
   /** Resolves once the node is listening. */
   readonly started: Promise<void>
   /** Resolves when the node has stopped after a signal. */
@@ -280,7 +280,7 @@ export interface Run {
  * Starts a node. The first SIGINT or SIGTERM stops it cleanly, even during startup, and a second
  * one ends the process immediately.
  */
-export function runUntilSignal(node: Node): Run {
+export function runUntilSignal(node: Node): ServerRun {
   const started = node.start()
   const stopping = new AbortController()
   const { promise: stopped, reject, resolve } = Promise.withResolvers<void>()

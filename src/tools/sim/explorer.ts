@@ -84,7 +84,7 @@ export async function explore(deps: FabricDeps, options: RunOptions): Promise<Ru
     }),
     ...(log && { log }),
   })
-  const run = new Run(fabric, options)
+  const run = new Exploration(fabric, options)
   const onRejection = (error: unknown) =>
     fabric.fault(
       'unhandled_rejection',
@@ -144,7 +144,7 @@ export function minimiseRun(
   )
 }
 
-class Run {
+class Exploration {
   readonly #fabric: Fabric
   readonly #options: RunOptions
   readonly #plan: readonly Action[]

@@ -4,7 +4,7 @@ import { Challenge } from '../../../src/cluster/replicas/challenge.ts'
 import { ReplicaNetwork } from '../../../src/cluster/replicas/replica-network.ts'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
 import { resolveSettings, type SettingsInput } from '../../../src/core/settings/index.ts'
-import type { Replica } from '../../../src/core/storage/index.ts'
+import type { RegisteredReplica } from '../../../src/core/storage/index.ts'
 import {
   type AccessOptions,
   type Connection,
@@ -26,7 +26,11 @@ async function listen(network: Network, accept: (one: Connection) => void, optio
   return listener.url
 }
 
-async function startReplica(registry: Replica[], input: SettingsInput = {}, network = sockets) {
+async function startReplica(
+  registry: RegisteredReplica[],
+  input: SettingsInput = {},
+  network = sockets,
+) {
   const challenge = new Challenge(env, 'shop')
   const accepted = Promise.withResolvers<{ role: unknown; text: string }>()
   const refused = Promise.withResolvers<string>()
@@ -53,7 +57,7 @@ function onMessage(connection: Connection, message: (text: string) => void): voi
 
 describe('the challenge', () => {
   it('links two registered replicas as nodes, and loses no message', async () => {
-    const registry: Replica[] = []
+    const registry: RegisteredReplica[] = []
     const [ada, bob] = [await startReplica(registry), await startReplica(registry)]
     ;(await ada.network.dial(bob.url)).send('first')
     expect(await bob.accepted).toEqual({ role: 'node', text: 'first' })
@@ -67,7 +71,7 @@ describe('the challenge', () => {
   })
 
   it('refuses a dialler that does not hold the registered key', async () => {
-    const registry: Replica[] = []
+    const registry: RegisteredReplica[] = []
     const [ada, bob] = [await startReplica(registry), await startReplica(registry)]
     ada.entry.publicKey = new Challenge(env, 'shop').publicKey
     await ada.network.dial(bob.url)
@@ -75,14 +79,14 @@ describe('the challenge', () => {
   })
 
   it('refuses a listener that does not hold the registered key', async () => {
-    const registry: Replica[] = []
+    const registry: RegisteredReplica[] = []
     const [ada, bob] = [await startReplica(registry), await startReplica(registry)]
     bob.entry.publicKey = 'damaged'
     await expect(ada.network.dial(bob.url)).rejects.toThrow(/has not proved/)
   })
 
   it('refuses a replica that answers at the address of another', async () => {
-    const registry: Replica[] = []
+    const registry: RegisteredReplica[] = []
     const [ada, bob] = [await startReplica(registry), await startReplica(registry)]
     const dead = await startReplica(registry)
     dead.entry.urls = [bob.url]
@@ -91,7 +95,7 @@ describe('the challenge', () => {
   })
 
   it('refuses the proof of an earlier connection', async () => {
-    const registry: Replica[] = []
+    const registry: RegisteredReplica[] = []
     const recorded: { authToken?: string | undefined; proof?: string } = {}
     const recording = Object.assign(Object.create(sockets), {
       listen: sockets.listen.bind(sockets),

@@ -1,6 +1,6 @@
 import { Pool } from 'pg'
 import { it } from 'vitest'
-import type { SharedJobCounts } from '../../../src/jobs/storage/index.ts'
+import type { PostgresJobCounts } from '../../../src/jobs/storage/index.ts'
 import { openPostgresStorage } from '../../../src/node/storage/index.ts'
 import { comparePruning, type PrunedTable } from './job-pruning.ts'
 import { createPostgresServer, isPostgresNeeded } from './postgres-server.ts'
@@ -32,7 +32,7 @@ it.runIf(isPostgresNeeded)(
           await pool.query('UPDATE mpreg.job SET ended = ended - $1::interval', [`${seconds} s`])
         },
         async prune(limits) {
-          await shared.jobs.prune((await shared.jobs.count(queue))[0] as SharedJobCounts, limits)
+          await shared.jobs.prune((await shared.jobs.count(queue))[0] as PostgresJobCounts, limits)
           const { rows } = await pool.query('SELECT name FROM mpreg.job WHERE queue = $1', [queue])
           return (rows as { name: string }[]).map(({ name }) => name)
         },

@@ -40,7 +40,7 @@ function tableIn({ now: { jobs, queues } }: LocalQueueStorage, queue: string): P
         holdsEndedUntilMs: nowMs - JOB_HOLD_SECONDS * 1000,
       })
       const left = jobs.readJobs(queue, ids).map(({ id }) => id)
-      expect(kept + jobs.countHeld(queue)).toBe(left.length)
+      expect(kept + jobs.countSetAside(queue)).toBe(left.length)
       return left
     },
   }

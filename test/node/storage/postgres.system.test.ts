@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { Pool } from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { matchesTopicGlob } from '../../../src/core/base/index.ts'
-import { SharedOperations } from '../../../src/jobs/server/engines/postgres/postgres-operations.ts'
+import { PostgresOperations } from '../../../src/jobs/server/engines/postgres/postgres-operations.ts'
 import type { PostgresQueueStorage } from '../../../src/jobs/storage/index.ts'
 import {
   failDelivery,
@@ -343,15 +343,15 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
         { id: '1', attempt: 1, isLast: true },
         { id: '2', attempt: 1, isLast: false },
       ]
-      expect(await bob.shared.heldBy(queue, 'w', 9)).toEqual(held)
-      expect(await bob.shared.heldBy(queue, 'w', 1)).toEqual(held.slice(0, 1))
+      expect(await bob.shared.inFlightAt(queue, 'w', 9)).toEqual(held)
+      expect(await bob.shared.inFlightAt(queue, 'w', 1)).toEqual(held.slice(0, 1))
       const claim = { id: '2', consumer: 'w', attempt: 1 }
       const failure = { reason: 'r', detail: null, requeue: true, delaySeconds: 0 }
       await ada.shared.fail(queue, claim, { ...failure, consumers: undefined })
       expect(await bodies(bob, queue, 'v', { max: 1 })).toEqual(['2'])
       await ada.shared.remove(queue, { id: '1', consumer: 'w', attempt: 1 })
-      expect(await ada.shared.heldBy(queue, 'w', 9)).toEqual([])
-      expect(await ada.shared.heldBy(queue, 'v', 9)).toEqual([
+      expect(await ada.shared.inFlightAt(queue, 'w', 9)).toEqual([])
+      expect(await ada.shared.inFlightAt(queue, 'v', 9)).toEqual([
         { id: '3', attempt: 1, isLast: false },
         { id: '2', attempt: 2, isLast: true },
       ])
@@ -391,7 +391,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       }
       /** Creates the operations for one run of the node. */
       const operations = () =>
-        new SharedOperations({
+        new PostgresOperations({
           number: queue,
           store: ada.shared,
           defaults: () => ({}) as never,
@@ -399,7 +399,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
           changed() {},
           letterRow: () => ({}) as never,
         })
-      const idsFor = async (run: SharedOperations, move: string) => {
+      const idsFor = async (run: PostgresOperations, move: string) => {
         const chosen = { move, sentUntil: 1e10, ids: undefined, idEnd: '' }
         return (await run.reserve(1, chosen)).map(({ message_id: id }) => id)
       }
@@ -522,10 +522,10 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
         '*.*',
       ]) {
         const request = { ...any, consumer: undefined, topics: [pattern] }
-        const { mark, messages } = await ada.shared.fetch(queue, request)
+        const { token, messages } = await ada.shared.fetch(queue, request)
         const taken = messages.map(({ body }) => body)
         expect(taken, pattern).toEqual(topics.filter((topic) => matchesTopicGlob(pattern, topic)))
-        await ada.shared.giveBack(queue, mark, taken)
+        await ada.shared.giveBack(queue, token, taken)
       }
     })
   })

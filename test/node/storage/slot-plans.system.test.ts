@@ -70,7 +70,12 @@ describe.runIf(isPostgresNeeded)('the slots of runs in PostgreSQL', () => {
         () => slots.linesOf(1, Array(3).fill({ id: '', fairKey: '99', replaces: 'a' }), 100),
         Array(3).fill({ held: LINE }),
       ],
-      ['name the holders', 60, async () => (await slots.holdOf(1, '99-5', 20))?.holders, ['99-0']],
+      [
+        'name the holders',
+        60,
+        async () => (await slots.slotWaitOf(1, '99-5', 20))?.holders,
+        ['99-0'],
+      ],
       ['poll', 3 * KEYS * LINE, () => store.list(), [{ held: KEYS * LINE }]],
     ])('%s with at most %i reads', async (_, max, work, result) => {
       // The first call also reads for the planner.

@@ -29,7 +29,7 @@ export interface NamespaceResult {
   readonly [more: string]: unknown
 }
 
-interface Run extends NamespaceDeps {
+interface OperationContext extends NamespaceDeps {
   readonly operation: NamespaceOperation
   readonly options: CacheOptions
   /** Returns the entries that match the pattern and the conditions, in no particular order. */
@@ -44,7 +44,10 @@ const TOP = 10
  */
 const BACKUP_CHARACTERS_MAX = 4 * 2 ** 20
 
-const OPERATIONS: ReadonlyMap<string, (run: Run) => Promise<Partial<NamespaceResult>>> = new Map([
+const OPERATIONS: ReadonlyMap<
+  string,
+  (run: OperationContext) => Promise<Partial<NamespaceResult>>
+> = new Map([
   ['clear', clear],
   ['list', (run) => list(run, Number.POSITIVE_INFINITY)],
   ['list_keys', (run) => list(run, Number.POSITIVE_INFINITY)],
@@ -127,14 +130,14 @@ function pageOf(
   return { page, cursor: from + page.length < left.length ? page.at(-1)?.key : null }
 }
 
-async function list(run: Run, maxDefault: number): Promise<Partial<NamespaceResult>> {
+async function list(run: OperationContext, maxDefault: number): Promise<Partial<NamespaceResult>> {
   const { cursor, page } = pageOf(await run.selected(), run.operation, maxDefault)
   const keys = page.map(({ key }) => key)
   const details = run.operation.include_detailed_breakdown ? { entries: page } : {}
   return { keys, count: page.length, cursor, ...details }
 }
 
-async function clear(run: Run): Promise<Partial<NamespaceResult>> {
+async function clear(run: OperationContext): Promise<Partial<NamespaceResult>> {
   const { copies, levels, operation, options, selected } = run
   const { conditions, dry_run: isRehearsal, max_entries: max, namespace, pattern } = operation
   if (namespace === '')
@@ -156,12 +159,12 @@ async function clear(run: Run): Promise<Partial<NamespaceResult>> {
 }
 
 /** Lists the most frequently read entries. */
-async function top({ operation, selected }: Run): Promise<Partial<NamespaceResult>> {
+async function top({ operation, selected }: OperationContext): Promise<Partial<NamespaceResult>> {
   const entries = firstOf(await selected(), operation.max_entries ?? TOP, byReads)
   return { keys: entries.map(({ key }) => key), count: entries.length, entries }
 }
 
-async function statistics({ selected }: Run): Promise<Partial<NamespaceResult>> {
+async function statistics({ selected }: OperationContext): Promise<Partial<NamespaceResult>> {
   const entries = await selected()
   const sum = (of: (entry: HeldEntry) => number) =>
     entries.reduce((total, entry) => total + of(entry), 0)
@@ -176,7 +179,11 @@ async function statistics({ selected }: Run): Promise<Partial<NamespaceResult>> 
   }
 }
 
-async function backup({ copies, operation, selected }: Run): Promise<Partial<NamespaceResult>> {
+async function backup({
+  copies,
+  operation,
+  selected,
+}: OperationContext): Promise<Partial<NamespaceResult>> {
   if (operation.backup_format !== 'json' || operation.compression)
     throw new CacheInputError('a backup is JSON without compression')
   const { cursor, page } = pageOf(await selected(), operation, SCANNED)
@@ -206,7 +213,7 @@ interface BackedUp {
   readonly ttl_seconds?: number | null
 }
 
-async function restore(run: Run): Promise<Partial<NamespaceResult>> {
+async function restore(run: OperationContext): Promise<Partial<NamespaceResult>> {
   const { copies, levels, operation, options } = run
   const { data, dry_run: isRehearsal, merge_strategy: strategy, namespace } = operation
   if (strategy !== 'overwrite' && strategy !== 'keep_existing') {

@@ -27,7 +27,8 @@ export type Outbox = ReturnType<typeof createOutbox>
 
 export function createOutbox(capacity: number) {
   /**
-   * Both lanes are FIFO, because an addition and the removal that follows it must not be reordered.
+   * Both queues are FIFO, because an addition and the removal that follows it must not be
+   * reordered.
    */
   let urgent: Outgoing[] = []
   let normal: Outgoing[] = []
@@ -42,9 +43,9 @@ export function createOutbox(capacity: number) {
   }
 
   function replace(key: string, queued: Outgoing, item: Outgoing): void {
-    for (const lane of [urgent, normal]) {
-      const at = lane.indexOf(queued)
-      if (at >= 0) lane[at] = item
+    for (const queue of [urgent, normal]) {
+      const at = queue.indexOf(queued)
+      if (at >= 0) queue[at] = item
     }
     updates.set(key, item)
   }

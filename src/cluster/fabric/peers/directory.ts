@@ -8,7 +8,7 @@ import { byClusterAndNode, type CatalogDelta, type NodeEntry } from '../../../co
 import { DIRECTORY_NODES_MAX } from './constants.ts'
 
 /** The part of a catalog change that the directory uses. */
-export interface CatalogChange {
+export interface DirectoryChange {
   readonly delta: Pick<CatalogDelta, 'nodes' | 'node_removals'>
   readonly source: { readonly kind: string }
   /** The time at which the change is evaluated, in Unix seconds. */
@@ -62,7 +62,7 @@ export class Directory {
       .map(({ cluster_id, node_id }) => ({ cluster_id, node_id }))
   }
 
-  apply({ delta, source, now }: CatalogChange): void {
+  apply({ delta, source, now }: DirectoryChange): void {
     for (const { node_id: nodeId, cluster_id: clusterId } of delta.node_removals) {
       if (this.clusterOf(nodeId) !== clusterId) continue
       if (source.kind === 'expiry' && this.#deps.isConnected(nodeId)) this.#lapsed.add(nodeId)

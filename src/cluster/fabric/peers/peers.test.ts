@@ -22,7 +22,7 @@ import {
 } from '../../../core/wire/index.ts'
 import { STATUSES_UNLISTED_MAX } from './constants.ts'
 import { DialRefused } from './dial-refused.ts'
-import type { CatalogChange } from './directory.ts'
+import type { DirectoryChange } from './directory.ts'
 import { Peers } from './peers.ts'
 import type { Liveness, PeersDeps, PeersOptions, RoleHandler } from './ports.ts'
 
@@ -32,7 +32,7 @@ type Json = Record<string, unknown>
  * Creates the parts of a catalog that this module needs: nodes, functions, observers and departure.
  */
 function fakeCatalog() {
-  const observers: ((change: CatalogChange) => void)[] = []
+  const observers: ((change: DirectoryChange) => void)[] = []
   const nodes = new Map<string, NodeEntry>()
   const functions = new Map<string, FunctionEntry[]>()
   const departed: string[] = []
@@ -44,7 +44,7 @@ function fakeCatalog() {
   const catalog: PeersDeps['catalog'] = {
     instanceOf: () => undefined,
     observe(observer) {
-      observers.push(observer as (change: CatalogChange) => void)
+      observers.push(observer as (change: DirectoryChange) => void)
       return () => {}
     },
     departNode(nodeId) {

@@ -4,11 +4,11 @@
  * requests of a node, and none runs while no request waits.
  */
 import type { Cancel, Env } from '../../../core/base/index.ts'
-import type { LeasePlace, SharedStorage } from '../../../core/storage/index.ts'
+import type { LeasePlace, PostgresStorage } from '../../../core/storage/index.ts'
 import { placeKey } from '../locks/leases.ts'
 import { Waiters } from '../requests/waiters.ts'
 
-type Leases = Pick<SharedStorage['leases'], 'expire' | 'granted' | 'state'>
+type Leases = Pick<PostgresStorage['leases'], 'expire' | 'granted' | 'state'>
 
 /** The pause starts short after each change, and doubles while nothing happens. */
 const PAUSE_MS = { min: 10, max: 250 }

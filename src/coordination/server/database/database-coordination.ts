@@ -5,7 +5,7 @@
 
 import type { System, SystemHost, SystemTableRow } from '../../../cluster/contract/index.ts'
 import { type Cancel, type Coordination, createCoordination } from '../../../core/base/index.ts'
-import type { SharedStorage } from '../../../core/storage/index.ts'
+import type { PostgresStorage } from '../../../core/storage/index.ts'
 import { CoordinationInputError } from '../../../core/wire/index.ts'
 import { explainLock } from '../explain.ts'
 import { declare, FunctionContext, optional } from '../functions/function-context.ts'
@@ -24,7 +24,7 @@ const LEASES_SHOWN_MAX = 2_000
 
 export function createDatabaseCoordination(host: SystemHost): System<Coordination, undefined> {
   const { env, settings, work } = host
-  const tables = () => host.storage() as SharedStorage
+  const tables = () => host.storage() as PostgresStorage
   const meters = work && new LeaseMeters(env.clock, work, () => host.ownOrigin?.().text)
   const requests = new DatabaseRequests(env, tables, meters)
   const { coordinationRights: rules } = settings
@@ -92,7 +92,7 @@ class PageRows {
   #settingsRevision = 0
   #isRefreshing = false
 
-  async refresh({ leases, replicas, settings }: SharedStorage, nodeId: string): Promise<void> {
+  async refresh({ leases, replicas, settings }: PostgresStorage, nodeId: string): Promise<void> {
     if (this.#isRefreshing) return
     this.#isRefreshing = true
     try {

@@ -3,7 +3,7 @@
  * group's leader, and gives the same answers and errors.
  */
 import type { Env } from '../../../core/base/index.ts'
-import type { SharedStorage } from '../../../core/storage/index.ts'
+import type { PostgresStorage } from '../../../core/storage/index.ts'
 import { CoordinationInputError, HistoryGoneError } from '../../../core/wire/index.ts'
 import type { Lock } from '../locks/locks.ts'
 import { checkRequest } from '../requests/check-request.ts'
@@ -17,7 +17,7 @@ type RequestTo<Name extends CoordinationRequest['ask']> = Extract<
   CoordinationRequest,
   { ask: Name }
 >
-type CoordinationTables = Pick<SharedStorage, 'leases' | 'settings'>
+type CoordinationTables = Pick<PostgresStorage, 'leases' | 'settings'>
 
 /** The size of the values or changes in one answer, in characters. */
 const PAGE_SIZE = 512 * 1024
@@ -188,7 +188,7 @@ export class DatabaseRequests {
 }
 
 /** Groups lease rows, which must be in the order of their requests. */
-export function locksOf(rows: Awaited<ReturnType<SharedStorage['leases']['oldest']>>): Lock[] {
+export function locksOf(rows: Awaited<ReturnType<PostgresStorage['leases']['oldest']>>): Lock[] {
   return [...Map.groupBy(rows, ({ name }) => name)].map(([name, leases]) => ({
     name,
     holders: leases[0]?.holders ?? 1,

@@ -3,7 +3,7 @@
  * that is released through another node, or never, is dropped without a measurement.
  */
 import type { Clock } from '../../../core/base/index.ts'
-import type { LeasePlace, LeaseRequest, SharedStorage } from '../../../core/storage/index.ts'
+import type { LeasePlace, LeaseRequest, PostgresStorage } from '../../../core/storage/index.ts'
 import type { WorkTable } from '../../../core/telemetry/index.ts'
 import { errorLine, LOCK_HOLDER_TEXT } from '../../../core/wire/index.ts'
 import { placeKey } from '../locks/leases.ts'
@@ -63,7 +63,7 @@ export class LeaseMeters {
   }
 
   /** Asks the database who holds the locks for which requests wait here. Never rejects. */
-  async findHolders(leases: SharedStorage['leases']): Promise<void> {
+  async findHolders(leases: PostgresStorage['leases']): Promise<void> {
     const names = this.#meters.awaitedLocks().slice(0, HOLDERS_MAX)
     const rows = names.length === 0 ? [] : await leases.holdersOf(names).catch(() => [])
     this.#meters.otherHolders = new Map(

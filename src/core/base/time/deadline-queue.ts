@@ -3,9 +3,9 @@
  *
  * Requests nearly always finish before their deadline, so adding and removing must be cheap.
  * Deadlines with the same timeout arrive in order, so they are appended to a linked list, from
- * which an entry can be unlinked in constant time. A few such lists ("lanes") handle a few
- * different timeouts side by side. As in patience sorting, a deadline joins the lane whose last
- * deadline is the latest one that is not after it. A deadline that fits no lane goes into a binary
+ * which an entry can be unlinked in constant time. A few such lists handle a few
+ * different timeouts side by side. As in patience sorting, a deadline joins the list whose last
+ * deadline is the latest one that is not after it. A deadline that fits no list goes into a binary
  * heap.
  *
  * One timer is set for the earliest deadline. Removals do not change the timer. If it fires and
@@ -34,19 +34,19 @@ export interface DeadlineHandle<T> {
 interface Entry<T> extends DeadlineHandle<T> {
   /** The insertion order, which breaks ties between equal deadlines. */
   readonly order: number
-  /** Where the entry is stored: the index of its lane, IN_HEAP or GONE. */
+  /** Where the entry is stored: the index of its list, IN_HEAP or GONE. */
   place: number
   prev: Entry<T> | undefined
   next: Entry<T> | undefined
   heapIndex: number
 }
 
-interface Lane<T> {
+interface SortedList<T> {
   head: Entry<T> | undefined
   tail: Entry<T> | undefined
 }
 
-const LANES = 4
+const LISTS = 4
 const IN_HEAP = -1
 const GONE = -2
 /**
@@ -60,9 +60,9 @@ export class DeadlineQueue<T> {
   readonly #timers: Timers
   readonly #onExpire: (item: T) => void
   /** A browser has few deadlines, and keeps them all in the heap. */
-  readonly #lanes: Lane<T>[] = IS_BROWSER_BUILD
+  readonly #lists: SortedList<T>[] = IS_BROWSER_BUILD
     ? []
-    : Array.from({ length: LANES }, () => ({
+    : Array.from({ length: LISTS }, () => ({
         head: undefined,
         tail: undefined,
       }))
@@ -97,9 +97,9 @@ export class DeadlineQueue<T> {
       next: undefined,
       heapIndex: 0,
     }
-    const lane = IS_BROWSER_BUILD ? IN_HEAP : this.#laneFor(deadlineMs)
-    if (IS_BROWSER_BUILD || lane === IN_HEAP) this.#heapPush(entry)
-    else this.#append(lane, entry)
+    const list = IS_BROWSER_BUILD ? IN_HEAP : this.#listFor(deadlineMs)
+    if (IS_BROWSER_BUILD || list === IN_HEAP) this.#heapPush(entry)
+    else this.#append(list, entry)
     this.#size++
     if (deadlineMs < this.#armedForMs) this.#arm(deadlineMs)
     return entry
@@ -142,13 +142,13 @@ export class DeadlineQueue<T> {
     this.#disarm()
   }
 
-  #laneFor(deadlineMs: number): number {
+  #listFor(deadlineMs: number): number {
     let best = IN_HEAP
     let bestEndMs = Number.NEGATIVE_INFINITY
-    for (let i = 0; i < LANES; i++) {
-      const tail = (this.#lanes[i] as Lane<T>).tail
+    for (let i = 0; i < LISTS; i++) {
+      const tail = (this.#lists[i] as SortedList<T>).tail
       if (tail === undefined) {
-        // An empty lane accepts every deadline, but is used only if no other lane fits.
+        // An empty list accepts every deadline, but is used only if no other list fits.
         if (best === IN_HEAP) best = i
       } else if (tail.deadlineMs <= deadlineMs && tail.deadlineMs > bestEndMs) {
         best = i
@@ -159,19 +159,19 @@ export class DeadlineQueue<T> {
   }
 
   #append(number: number, entry: Entry<T>): void {
-    const lane = this.#lanes[number] as Lane<T>
+    const list = this.#lists[number] as SortedList<T>
     entry.place = number
-    entry.prev = lane.tail
-    if (lane.tail === undefined) lane.head = entry
-    else lane.tail.next = entry
-    lane.tail = entry
+    entry.prev = list.tail
+    if (list.tail === undefined) list.head = entry
+    else list.tail.next = entry
+    list.tail = entry
   }
 
   #unlink(entry: Entry<T>): void {
-    const lane = this.#lanes[entry.place] as Lane<T>
-    if (entry.prev === undefined) lane.head = entry.next
+    const list = this.#lists[entry.place] as SortedList<T>
+    if (entry.prev === undefined) list.head = entry.next
     else entry.prev.next = entry.next
-    if (entry.next === undefined) lane.tail = entry.prev
+    if (entry.next === undefined) list.tail = entry.prev
     else entry.next.prev = entry.prev
     entry.prev = undefined
     entry.next = undefined
@@ -180,7 +180,7 @@ export class DeadlineQueue<T> {
   #earliest(): Entry<T> | undefined {
     let first = this.#heap[0]
     if (IS_BROWSER_BUILD) return first
-    for (const { head } of this.#lanes) {
+    for (const { head } of this.#lists) {
       if (head !== undefined && (first === undefined || expiresBefore(head, first))) first = head
     }
     return first

@@ -6,9 +6,9 @@ import { type Env, isThenable, type LogScope } from '../../base/index.ts'
 import type { Connection } from '../../transport/browser.ts'
 import {
   type BacklogNotice,
+  type BatchRow,
   encodeUnsubscribe,
   offeringBatches,
-  type Row,
   withCursor,
 } from '../../wire/browser.ts'
 import type { Moment } from '../elapsed-time.ts'
@@ -90,7 +90,7 @@ export class NodeSubscriptions {
       return true
     }
     if (!Array.isArray(rows) || !rows.every(Array.isArray)) return false
-    for (const one of messagesIn(rows as unknown as Row[]))
+    for (const one of messagesIn(rows as unknown as BatchRow[]))
       if (!record.ended) this.#deliver(record, record.acceptMessage, one)
     return true
   }

@@ -4,7 +4,12 @@
  */
 import { BoundedQueue, type Cancel, type Clock, type Env, type LogScope } from '../../base/index.ts'
 import { backoffMs } from '../../transport/browser.ts'
-import { encodeSubscribe, type Gap, type Row, type SubscribeEncoder } from '../../wire/browser.ts'
+import {
+  type BatchRow,
+  encodeSubscribe,
+  type Gap,
+  type SubscribeEncoder,
+} from '../../wire/browser.ts'
 import { type Moment, secondsSince } from '../elapsed-time.ts'
 import { BacklogPosition, POSITION, type Position } from './backlog-position.ts'
 
@@ -213,7 +218,7 @@ export function warnOfGap(
  * Decodes the messages of a batch. The first row has every field except possibly the headers. Later
  * rows inherit an omitted timestamp, topic or publisher from the previous row.
  */
-export function messagesIn(rows: readonly Row[]): Message[] {
+export function messagesIn(rows: readonly BatchRow[]): Message[] {
   const messages: Message[] = []
   let timestamp = 0
   let topic = ''

@@ -28,7 +28,7 @@ import type { Following } from './following.ts'
 import { GraphRun } from './graph-run.ts'
 import type { Reporter } from './partial-results.ts'
 import { createRequestTimes } from './request-times.ts'
-import { isTracked, type OpenCall, type Run, type RunHost } from './run.ts'
+import { isTracked, type OpenCall, type RequestRun, type RunHost } from './run.ts'
 import type { RequestSource, RunDeps, RunOptions } from './run-deps.ts'
 import { type CommandOutcome, CommandRun, SingleRun } from './single-run.ts'
 import { type ValueCall, ValueRun } from './value-run.ts'
@@ -83,8 +83,8 @@ export class Executor {
       log: log.scope('server'),
       targets: createCommandTargets(deps.registry, deps.remote, deps.rights),
       times: createRequestTimes(clock),
-      deadlines: new DeadlineQueue<Run>({ clock, timers, onExpire: (run) => run.expire() }),
-      running: new LinkedList<Run>(),
+      deadlines: new DeadlineQueue<RequestRun>({ clock, timers, onExpire: (run) => run.expire() }),
+      running: new LinkedList<RequestRun>(),
       counters: { requests: 0, commands: 0 },
     }
   }
@@ -196,7 +196,7 @@ export class Executor {
 
   /** Aborts the requests of a closed connection, and discards their answers. */
   abandon(source: RequestSource): void {
-    for (const run of source.inFlight.values()) (run as Run).drop('the caller disconnected')
+    for (const run of source.inFlight.values()) (run as RequestRun).drop('the caller disconnected')
   }
 
   snapshot(): ExecutorSnapshot {
@@ -217,7 +217,7 @@ export class Executor {
    * @param inFlight Those of one source. By default, all are returned.
    */
   requests(inFlight: LinkedList<object> = this.#host.running): readonly RpcRequest[] {
-    return inFlight.values().map((run) => (run as Run).request)
+    return inFlight.values().map((run) => (run as RequestRun).request)
   }
 
   /**
@@ -243,7 +243,7 @@ export class Executor {
    */
   refuseOutside(
     isClosed: (fun: string) => boolean,
-  ): readonly Pick<Run, 'answered' | 'isStreaming' | 'stop'>[] {
+  ): readonly Pick<RequestRun, 'answered' | 'isStreaming' | 'stop'>[] {
     this.#isClosedToOutside = isClosed
     return [...this.#host.running.values()].filter(({ request }) =>
       request.cmds.some(({ fun }) => isClosed(fun)),
@@ -309,7 +309,7 @@ export class Executor {
     return overloaded(why, RETRY_AFTER_SECONDS)
   }
 
-  #start(run: Run): void {
+  #start(run: RequestRun): void {
     const { length } = run.request.cmds
     const { commandsMax } = this.#options
     if (length > commandsMax) {

@@ -18,7 +18,7 @@ import {
 } from '../../wire/index.ts'
 import type { RemoteFunction } from '../forwarding/command-targets.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
-import type { FollowedStep, Following, UnmetWait, Wait } from './following.ts'
+import type { FollowedStep, Following, Wait, WireUnmetWait } from './following.ts'
 import { GraphResults } from './graph-results.ts'
 import {
   commandsByName,
@@ -27,9 +27,9 @@ import {
   referencesOf,
   referredCommands,
 } from './references.ts'
-import { localFunction, type OpenCall, Run } from './run.ts'
+import { localFunction, type OpenCall, RequestRun } from './run.ts'
 
-export class FollowedRun extends Run {
+export class FollowedRun extends RequestRun {
   readonly #following: Following
   readonly #byName = commandsByName(this.request.cmds)
   readonly #functions = new Map<string, RegisteredFunction | RemoteFunction>()
@@ -47,7 +47,7 @@ export class FollowedRun extends Run {
   /** The time from the start of the request until the latest awaited event arrived. */
   #waitedMs = 0
 
-  constructor(following: Following, ...run: ConstructorParameters<typeof Run>) {
+  constructor(following: Following, ...run: ConstructorParameters<typeof RequestRun>) {
     super(...run)
     this.#following = following
     this.reporters = following
@@ -210,7 +210,7 @@ export class FollowedRun extends Run {
 
   override expire(): void {
     const unmet = [...this.#unmet].map(
-      ([name, wait]): UnmetWait => ({
+      ([name, wait]): WireUnmetWait => ({
         name,
         command: wait.command,
         waited_for: wait.what,

@@ -45,7 +45,7 @@ export interface FollowedStep {
 }
 
 /** Describes a wait whose event did not arrive, in the `explanation` of the timeout error. */
-export interface UnmetWait {
+export interface WireUnmetWait {
   readonly name: string
   readonly command: string
   readonly waited_for: string

@@ -15,7 +15,7 @@ import type { RegisteredFunction } from '../functions/registry.ts'
 import { commandSpan } from '../spans.ts'
 import { GraphResults } from './graph-results.ts'
 import { commandsByName, levelsOf, referencesOf, referredCommands } from './references.ts'
-import { isTracked, localFunction, type OpenCall, Run } from './run.ts'
+import { isTracked, localFunction, type OpenCall, RequestRun } from './run.ts'
 
 /**
  * How many characters of results and references one request may process before it yields to other
@@ -27,7 +27,7 @@ const TURN_CHARACTERS_MAX = 1024 * 1024
  * Runs a request whose commands may refer to each other, or that asks for intermediate results or
  * timings.
  */
-export class GraphRun extends Run {
+export class GraphRun extends RequestRun {
   readonly #tracked = isTracked(this.request)
   #levels: readonly (readonly Command[])[] = []
   readonly #functions = new Map<Command, RegisteredFunction | RemoteFunction>()

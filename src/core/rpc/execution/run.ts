@@ -56,8 +56,8 @@ export interface RunHost {
   readonly log: LogScope
   readonly targets: CommandTargets
   readonly times: RequestTimes
-  readonly deadlines: DeadlineQueue<Run>
-  readonly running: LinkedList<Run>
+  readonly deadlines: DeadlineQueue<RequestRun>
+  readonly running: LinkedList<RequestRun>
   readonly counters: { requests: number; commands: number }
 }
 
@@ -82,7 +82,7 @@ export function localFunction(
   return fn === undefined || 'remote' in fn ? undefined : fn
 }
 
-export abstract class Run {
+export abstract class RequestRun {
   readonly request: RpcRequest
   readonly source: RequestSource
   readonly startedMs: number
@@ -101,7 +101,7 @@ export abstract class Run {
   readonly limitMs: number
   protected readonly host: RunHost
   #respond: ((text: string) => void) | undefined
-  #deadline: DeadlineHandle<Run> | undefined
+  #deadline: DeadlineHandle<RequestRun> | undefined
   #hasRetriedLookup = false
   #running: ListHandle | undefined
   #inFlight: ListHandle | undefined

@@ -15,7 +15,7 @@ import {
 } from '../../wire/index.ts'
 import type { CalledFunction, RunningCall } from '../call.ts'
 import type { RemoteOutcome } from '../forwarding/command-targets.ts'
-import { Run, type RunHost } from './run.ts'
+import { RequestRun, type RunHost } from './run.ts'
 import type { RequestSource } from './run-deps.ts'
 
 /**
@@ -37,7 +37,7 @@ export interface CommandOutcome {
   failed(error: unknown, object: RpcErrorObject): void
 }
 
-abstract class OneCommandRun extends Run {
+abstract class OneCommandRun extends RequestRun {
   start(): void {
     const cmd = this.request.cmds[0] as Command
     try {

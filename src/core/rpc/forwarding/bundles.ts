@@ -34,12 +34,12 @@ import {
   BUNDLED_CHARACTERS_MAX,
   type BundledAnswer,
   bundleFrame,
+  type ForwardedOutcome,
   isReadable,
   messageOf,
   NO_CLUSTERS,
   NO_METADATA,
   NO_TRACES,
-  type Outcome,
   type RequestGlance,
   type ResponseGlance,
   responseBundle,
@@ -141,7 +141,7 @@ export class Bundles {
             }
       if (isForThisNode) {
         if (incoming.isDuplicate(one.request_id)) continue
-        const answer = (outcome: Outcome, after: FabricHeaders): void =>
+        const answer = (outcome: ForwardedOutcome, after: FabricHeaders): void =>
           this.#answer(answersTogether ? common : undefined, { request, outcome, headers: after })
         if (incoming.run(from, own, request, one.deadline_ms, answer)) continue
       }

@@ -42,7 +42,7 @@ export const NO_CLUSTERS: readonly string[] = []
 export const NO_TRACES: readonly BundledTrace[] = []
 export const NO_METADATA = new RawJson('{}')
 
-export type Outcome = Pick<FabricRpcResponse, 'success' | 'result' | 'error'>
+export type ForwardedOutcome = Pick<FabricRpcResponse, 'success' | 'result' | 'error'>
 
 /** The members of a request that are needed to answer it. */
 export type Answerable = Pick<FabricRpcRequest, 'command' | 'reply_to' | 'request_id'>
@@ -221,7 +221,7 @@ export function isWorthLogging(command: string): boolean {
   return command !== 'node_problems'
 }
 
-export function failure(error: RawJson): Outcome {
+export function failure(error: RawJson): ForwardedOutcome {
   return { success: false, result: NULL, error }
 }
 
@@ -308,7 +308,7 @@ export function bundleFrame(bundle: CallBundle, scan: BundleScan | undefined): O
 /** An answer that is sent together with others to the same requester. */
 export interface BundledAnswer {
   readonly request: Answerable
-  readonly outcome: Outcome
+  readonly outcome: ForwardedOutcome
   /** The headers of the request, as they are after it was executed. */
   readonly headers: FabricHeaders
 }

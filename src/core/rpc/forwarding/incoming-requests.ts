@@ -21,10 +21,10 @@ import {
   ENVELOPE_BYTES,
   endedHeaders,
   errorValue,
+  type ForwardedOutcome,
   failure,
   failureOf,
   isWorthLogging,
-  type Outcome,
   pathText,
 } from './fabric-calls.ts'
 import type { ForwarderCounts, ForwarderParts } from './forwarder-parts.ts'
@@ -95,7 +95,7 @@ export class IncomingRequests {
     headers: FabricHeaders,
     request: FabricRpcRequest,
     remainingMs: number,
-    answer: (outcome: Outcome, headers: FabricHeaders) => void,
+    answer: (outcome: ForwardedOutcome, headers: FabricHeaders) => void,
     flow?: PartialResultSender,
   ): boolean {
     const { command, request_id: requestId } = request
@@ -117,7 +117,7 @@ export class IncomingRequests {
     const context = observer.tracer && traceContextIn(headers.metadata)
     const span = context && executeSpan(observer.tracer as Tracer, context, request)
     let isFinished = false
-    const finish = (outcome: Outcome): void => {
+    const finish = (outcome: ForwardedOutcome): void => {
       isFinished = true
       this.#running.delete(requestId)
       flow?.finish()

@@ -16,9 +16,9 @@ import {
   answerMessage,
   ENVELOPE_BYTES,
   errorValue,
+  type ForwardedOutcome,
   failure,
   glanceAt,
-  type Outcome,
   pathText,
 } from './fabric-calls.ts'
 import { type ForwarderCounts, type ForwarderParts, hopTo } from './forwarder-parts.ts'
@@ -56,7 +56,7 @@ export class Replies {
   }
 
   /** @param headers The headers with which the request arrived. */
-  reply(headers: FabricHeaders, request: Answerable, outcome: Outcome): void {
+  reply(headers: FabricHeaders, request: Answerable, outcome: ForwardedOutcome): void {
     const { command, reply_to: replyTo } = request
     if (replyTo === '') return
     const hops = traceHopsIn(headers.metadata)
@@ -177,7 +177,7 @@ export class Replies {
   #answerTo(
     headers: FabricHeaders,
     request: Answerable,
-    outcome: Outcome,
+    outcome: ForwardedOutcome,
     hops?: string,
   ): FabricMessage {
     const { reply_to, request_id } = request

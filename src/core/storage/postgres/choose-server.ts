@@ -1,13 +1,13 @@
 /** Connects to the first server of a URL that accepts writes. */
 import { StorageError } from '../errors.ts'
-import type { Connection } from './connection.ts'
+import type { PostgresConnection } from './connection.ts'
 import type { Server, Servers } from './servers.ts'
 
 /** A single server is chosen even if it is read-only, so that its statements report that. */
 export async function chooseServer(
   { place, servers }: Pick<Servers, 'place' | 'servers'>,
-  connect: (server: Server) => Promise<Connection>,
-): Promise<[Server, Connection]> {
+  connect: (server: Server) => Promise<PostgresConnection>,
+): Promise<[Server, PostgresConnection]> {
   const errors: unknown[] = []
   for (const server of servers) {
     try {

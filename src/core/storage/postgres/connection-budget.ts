@@ -1,5 +1,5 @@
 /** Decides how many connections a node may have. The database belongs to the application. */
-import type { Connection } from './connection.ts'
+import type { PostgresConnection } from './connection.ts'
 
 /**
  * One connection is reserved for heartbeats and leases, and one slow statement blocks no others.
@@ -13,7 +13,7 @@ const ADMITTED_BY_POOLER = 15
 
 /** @param nodes The number of live nodes that use the database, including this one. */
 export function connectionBudget(
-  { admitted, isDirect }: Pick<Connection, 'admitted' | 'isDirect'>,
+  { admitted, isDirect }: Pick<PostgresConnection, 'admitted' | 'isDirect'>,
   nodes: number,
 ): number {
   const all = isDirect ? admitted : Math.min(admitted, ADMITTED_BY_POOLER)

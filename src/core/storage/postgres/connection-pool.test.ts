@@ -1,22 +1,22 @@
 import { EventEmitter } from 'node:events'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import type { Connection } from './connection.ts'
+import type { PostgresConnection } from './connection.ts'
 import { connectionBudget } from './connection-budget.ts'
-import { ConnectionPool, type Lane, PoolTimeoutError } from './connection-pool.ts'
+import { ConnectionPool, PoolTimeoutError, type Urgency } from './connection-pool.ts'
 
 const FULL = Object.assign(new Error('too many clients'), { severity: 'FATAL', code: '53300' })
 const DOWN = new Error('connect ECONNREFUSED')
 
 /** A pool on a server that admits `admitted` connections. */
 function start(limit: number, admitted = Number.POSITIVE_INFINITY) {
-  const open = new Set<Connection>()
-  const reserved: Connection[] = []
+  const open = new Set<PostgresConnection>()
+  const reserved: PostgresConnection[] = []
   const world = { limit, admitted, isDown: false }
   function connection() {
     const made = { client: new EventEmitter(), end: async () => void open.delete(made) } as never
     open.add(made)
-    return made as Connection
+    return made as PostgresConnection
   }
   const pool = new ConnectionPool(connection(), {
     async open() {
@@ -27,7 +27,7 @@ function start(limit: number, admitted = Number.POSITIVE_INFINITY) {
     limit: () => world.limit,
     onReserved: (one) => reserved.push(one),
   })
-  const cut = (one: Connection) => (one.client as unknown as EventEmitter).emit('end')
+  const cut = (one: PostgresConnection) => (one.client as unknown as EventEmitter).emit('end')
   return { pool, open, reserved, world, cut }
 }
 
@@ -39,7 +39,7 @@ describe('the pool of connections', () => {
 
   it('serves every caller within its limit, and keeps work off the reserved connection', async () => {
     const step = fc.oneof(
-      fc.record({ ask: fc.constantFrom<Lane>('heartbeat', 'lease', 'work', 'work') }),
+      fc.record({ ask: fc.constantFrom<Urgency>('heartbeat', 'lease', 'work', 'work') }),
       fc.record({ release: fc.nat(), isBroken: fc.boolean() }),
       fc.record({ cut: fc.nat() }),
       fc.record({ ms: fc.integer({ min: 0, max: 60 }) }),
@@ -52,7 +52,7 @@ describe('the pool of connections', () => {
         fc.array(step, { maxLength: 60, size: 'max' }),
         async (limit, admitted, steps) => {
           const { cut, open, pool, reserved } = start(limit, admitted)
-          const held: Connection[] = []
+          const held: PostgresConnection[] = []
           const faults: unknown[] = []
           let waiting = 0
           for (const step of steps) {
@@ -66,11 +66,11 @@ describe('the pool of connections', () => {
               }, faults.push.bind(faults))
             } else if ('release' in step && held.length > 0)
               pool.release(
-                held.splice(step.release % held.length, 1)[0] as Connection,
+                held.splice(step.release % held.length, 1)[0] as PostgresConnection,
                 step.isBroken,
               )
             else if ('cut' in step && open.size > 0)
-              cut([...open][step.cut % open.size] as Connection)
+              cut([...open][step.cut % open.size] as PostgresConnection)
             await pass('ms' in step ? step.ms : 0)
             expect(open.size).toBeLessThanOrEqual(limit)
           }
@@ -148,7 +148,7 @@ describe('the pool of connections', () => {
   it('fails at once while the server is down, and reserves a connection again by itself', async () => {
     const { cut, pool, reserved, world } = start(3)
     world.isDown = true
-    cut(reserved[0] as Connection)
+    cut(reserved[0] as PostgresConnection)
     await expect(pool.acquire('work')).rejects.toBe(DOWN)
     await expect(pool.acquire('heartbeat')).rejects.toBe(DOWN)
     world.isDown = false

@@ -6,26 +6,26 @@
  * statement when the server refuses a further connection.
  */
 import { storageClosed } from '../errors.ts'
-import type { Connection } from './connection.ts'
+import type { PostgresConnection } from './connection.ts'
 import { isFull } from './postgres-error.ts'
 
 /**
  * `work` never gets the reserved connection. The other two may have any connection, and are served
  * first, heartbeats before leases.
  */
-export type Lane = 'heartbeat' | 'lease' | 'work'
+export type Urgency = 'heartbeat' | 'lease' | 'work'
 
 export interface PoolDeps {
-  open(): Promise<Connection>
+  open(): Promise<PostgresConnection>
   /** The number of connections that the pool may have now. It is at least 2. */
   limit(): number
   /** Prepares a connection that has become the reserved one. */
-  onReserved(connection: Connection): void
+  onReserved(connection: PostgresConnection): void
 }
 
 interface Waiter {
   readonly sinceMs: number
-  resolve(connection: Connection): void
+  resolve(connection: PostgresConnection): void
   reject(error: unknown): void
 }
 
@@ -34,9 +34,9 @@ interface Waiter {
  */
 export class PoolTimeoutError extends Error {}
 
-const LANES: readonly Lane[] = ['heartbeat', 'lease', 'work']
+const URGENCIES: readonly Urgency[] = ['heartbeat', 'lease', 'work']
 const IDLE_MS = 10_000
-/** A statement fails if its lane has got no connection for this long. */
+/** A statement fails if none of its urgency has got a connection for this long. */
 const WAIT_MS = 5_000
 /** The pause after a failed attempt, in a pool that lacks one of its first two connections. */
 const REDIAL_MS = 250
@@ -58,14 +58,14 @@ const LOAD_WEIGHT = 0.1
 
 export class ConnectionPool {
   readonly #deps: PoolDeps
-  readonly #all = new Set<Connection>()
+  readonly #all = new Set<PostgresConnection>()
   /** The free connections besides the reserved one. The one that was used last comes last. */
-  readonly #idle: { readonly connection: Connection; readonly sinceMs: number }[] = []
-  #reserved: Connection | undefined
+  readonly #idle: { readonly connection: PostgresConnection; readonly sinceMs: number }[] = []
+  #reserved: PostgresConnection | undefined
   #isReservedFree = false
-  readonly #waiters: Record<Lane, Waiter[]> = { heartbeat: [], lease: [], work: [] }
-  /** When each lane last got a connection. */
-  readonly #servedMs: Record<Lane, number> = { heartbeat: 0, lease: 0, work: 0 }
+  readonly #waiters: Record<Urgency, Waiter[]> = { heartbeat: [], lease: [], work: [] }
+  /** When a statement of each urgency last got a connection. */
+  readonly #servedMs: Record<Urgency, number> = { heartbeat: 0, lease: 0, work: 0 }
   #dials = 0
   #dialledMs = 0
   #failure: { readonly atMs: number; readonly error: unknown } | undefined
@@ -78,7 +78,7 @@ export class ConnectionPool {
   #load = 0
   #ended: PromiseWithResolvers<void> | undefined
 
-  constructor(first: Connection, deps: PoolDeps) {
+  constructor(first: PostgresConnection, deps: PoolDeps) {
     this.#deps = deps
     this.#adopt(first)
   }
@@ -95,18 +95,18 @@ export class ConnectionPool {
   }
 
   /** The caller must pass the connection to {@link release}. */
-  acquire(lane: Lane): Promise<Connection> | Connection {
+  acquire(urgency: Urgency): Promise<PostgresConnection> | PostgresConnection {
     if (this.#ended !== undefined) throw storageClosed()
     this.#account()
-    const free = this.#take(lane)
+    const free = this.#take(urgency)
     if (free !== undefined) return free
     return new Promise((resolve, reject) => {
-      this.#waiters[lane].push({ sinceMs: performance.now(), resolve, reject })
+      this.#waiters[urgency].push({ sinceMs: performance.now(), resolve, reject })
       this.#dialIfNeeded()
     })
   }
 
-  release(connection: Connection, isBroken = false): void {
+  release(connection: PostgresConnection, isBroken = false): void {
     if (!this.#all.has(connection)) return
     this.#account()
     const isReserved = connection === this.#reserved
@@ -137,8 +137,8 @@ export class ConnectionPool {
     spent.atMs = nowMs
   }
 
-  #take(lane: Lane): Connection | undefined {
-    if (lane === 'work' || !this.#isReservedFree) return this.#idle.pop()?.connection
+  #take(urgency: Urgency): PostgresConnection | undefined {
+    if (urgency === 'work' || !this.#isReservedFree) return this.#idle.pop()?.connection
     this.#isReservedFree = false
     return this.#reserved
   }
@@ -147,12 +147,12 @@ export class ConnectionPool {
     this.#account()
     const spare = this.#reserved === undefined && this.#all.size > 1 && this.#idle.pop()
     if (spare) this.#reserve(spare.connection)
-    for (const lane of LANES) {
-      const waiters = this.#waiters[lane]
+    for (const urgency of URGENCIES) {
+      const waiters = this.#waiters[urgency]
       while (waiters.length > 0) {
-        const free = this.#take(lane)
+        const free = this.#take(urgency)
         if (free === undefined) break
-        this.#servedMs[lane] = performance.now()
+        this.#servedMs[urgency] = performance.now()
         waiters.shift()?.resolve(free)
       }
     }
@@ -215,13 +215,13 @@ export class ConnectionPool {
   #dialFailed(error: unknown): void {
     this.#failure = { atMs: performance.now(), error }
     if (!isFull(error) && !this.#hasWorker) {
-      for (const lane of this.#reserved === undefined ? LANES : (['work'] as const))
-        for (const { reject } of this.#waiters[lane].splice(0)) reject(error)
+      for (const urgency of this.#reserved === undefined ? URGENCIES : (['work'] as const))
+        for (const { reject } of this.#waiters[urgency].splice(0)) reject(error)
     }
     if (this.#ended !== undefined) this.#serve()
   }
 
-  #adopt(connection: Connection): void {
+  #adopt(connection: PostgresConnection): void {
     const lost = (): void => {
       this.#drop(connection)
       this.#serve()
@@ -232,13 +232,13 @@ export class ConnectionPool {
     else this.#idle.push({ connection, sinceMs: performance.now() })
   }
 
-  #reserve(connection: Connection): void {
+  #reserve(connection: PostgresConnection): void {
     this.#reserved = connection
     this.#isReservedFree = true
     this.#deps.onReserved(connection)
   }
 
-  #drop(connection: Connection): void {
+  #drop(connection: PostgresConnection): void {
     if (!this.#all.delete(connection)) return
     const at = this.#idle.findIndex((one) => one.connection === connection)
     if (at !== -1) this.#idle.splice(at, 1)
@@ -256,7 +256,7 @@ export class ConnectionPool {
     const passedMs = Math.max(1, nowMs - this.#reviewedMs)
     this.#reviewedMs = nowMs
     // The event loop was blocked, and answers that have arrived meanwhile are still unread.
-    if (passedMs > WAIT_MS / 2) for (const lane of LANES) this.#servedMs[lane] = nowMs
+    if (passedMs > WAIT_MS / 2) for (const urgency of URGENCIES) this.#servedMs[urgency] = nowMs
     else this.#load += LOAD_WEIGHT * ((waitingMs + workingMs) / passedMs - this.#load)
     if (this.#load >= QUIET_LOAD) this.#busyMs = nowMs
     for (const { connection, sinceMs } of [...this.#idle]) {
@@ -265,10 +265,10 @@ export class ConnectionPool {
       if ((isUnneeded && this.#all.size > 2) || this.#all.size > this.#deps.limit())
         this.#drop(connection)
     }
-    for (const lane of LANES) {
-      const waiters = this.#waiters[lane]
+    for (const urgency of URGENCIES) {
+      const waiters = this.#waiters[urgency]
       const isOverdue = ({ sinceMs }: Waiter): boolean =>
-        nowMs - Math.max(sinceMs, this.#servedMs[lane]) >= WAIT_MS
+        nowMs - Math.max(sinceMs, this.#servedMs[urgency]) >= WAIT_MS
       while (waiters[0] !== undefined && isOverdue(waiters[0])) {
         const message = `no connection became free within ${WAIT_MS / 1000} seconds`
         waiters.shift()?.reject(new PoolTimeoutError(message, { cause: this.#failure?.error }))

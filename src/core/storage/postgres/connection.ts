@@ -83,7 +83,7 @@ interface Probed {
 /** Maps SQL text to the name of its prepared statement, which the server plans only once. */
 type StatementNames = Map<string, string>
 
-export class Connection {
+export class PostgresConnection {
   readonly client: Client
   /**
    * Whether the connection is proved to lead straight to one session of the server. Behind a
@@ -99,7 +99,10 @@ export class Connection {
   readonly #names: StatementNames = new Map()
 
   /** @param applicationName The name that `pg_stat_activity` shows, unless the URL sets one. */
-  static async open(server: Server, applicationName: string | undefined): Promise<Connection> {
+  static async open(
+    server: Server,
+    applicationName: string | undefined,
+  ): Promise<PostgresConnection> {
     const client = await server.connect({
       query_timeout: ANSWER_MS,
       keepAlive: true,
@@ -109,7 +112,7 @@ export class Connection {
     })
     try {
       const [probed] = (await client.query<Probed>(PROBE)).rows as [Probed]
-      const connection = new Connection(client, probed, applicationName)
+      const connection = new PostgresConnection(client, probed, applicationName)
       if (connection.isDirect) await client.query(connection.#setUp)
       return connection
     } catch (error) {

@@ -7,15 +7,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describeThrown } from '../../base/index.ts'
 import { StorageError, storageClosed } from '../errors.ts'
 import { chooseServer } from './choose-server.ts'
-import { Connection } from './connection.ts'
+import { PostgresConnection } from './connection.ts'
 import { CONNECTIONS_MIN, connectionBudget } from './connection-budget.ts'
-import { ConnectionPool, type Lane, PoolTimeoutError } from './connection-pool.ts'
+import { ConnectionPool, PoolTimeoutError, type Urgency } from './connection-pool.ts'
 import {
+  asStorageError,
   DEADLOCK,
   DEADLOCK_ATTEMPTS_MAX,
   isFull,
   leavesConnectionUsable,
-  sharedError,
   sqlStateOf,
 } from './postgres-error.ts'
 import { type Server, serversOf } from './servers.ts'
@@ -27,7 +27,7 @@ export interface DatabaseOptions {
   /** If undefined, the node takes its share of what the server admits. */
   readonly connectionsMax: number | undefined
   /** Called for each direct connection that becomes the reserved one, so that it can listen. */
-  onListening(connection: Connection): void
+  onListening(connection: PostgresConnection): void
 }
 
 /** @param ranMs Undefined if the statement got no connection. */
@@ -57,7 +57,7 @@ export class Database {
   /** This exists only between {@link open} and {@link close}. */
   #current: { readonly server: Server; readonly pool: ConnectionPool } | undefined
   #failover: Promise<void> | undefined
-  #latest: Connection | undefined
+  #latest: PostgresConnection | undefined
   /** The number of live nodes, or undefined until it is known. */
   nodes: number | undefined
   observer: StatementObserver | undefined
@@ -101,8 +101,12 @@ export class Database {
   }
 
   /** Runs one statement in a transaction of its own, and rejects with the driver's errors. */
-  async query<Row>(sql: string, values: readonly unknown[], lane: Lane = 'work'): Promise<Row[]> {
-    const limitMs = lane === 'heartbeat' ? HEARTBEAT_LIMIT_MS : undefined
+  async query<Row>(
+    sql: string,
+    values: readonly unknown[],
+    urgency: Urgency = 'work',
+  ): Promise<Row[]> {
+    const limitMs = urgency === 'heartbeat' ? HEARTBEAT_LIMIT_MS : undefined
     for (let attempt = 1; ; attempt++) {
       const askedMs = performance.now()
       let begunMs: number | undefined
@@ -110,7 +114,7 @@ export class Database {
         const rows = await this.withConnection((one) => {
           begunMs = performance.now()
           return one.query<Row>(sql, values, limitMs)
-        }, lane)
+        }, urgency)
         this.#observe(askedMs, begunMs, undefined)
         return rows
       } catch (error) {
@@ -121,14 +125,14 @@ export class Database {
   }
 
   async withConnection<T>(
-    use: (connection: Connection) => Promise<T>,
-    lane: Lane = 'work',
+    use: (connection: PostgresConnection) => Promise<T>,
+    urgency: Urgency = 'work',
   ): Promise<T> {
     if (this.#current === undefined) throw storageClosed()
     const { pool } = this.#current
-    let connection: Connection | undefined
+    let connection: PostgresConnection | undefined
     try {
-      connection = await pool.acquire(lane)
+      connection = await pool.acquire(urgency)
       const result = await use(connection)
       pool.release(connection)
       return result
@@ -153,7 +157,7 @@ export class Database {
     this.observer?.((begunMs ?? nowMs) - askedMs, begunMs && nowMs - begunMs, failure)
   }
 
-  #use(server: Server, first: Connection): void {
+  #use(server: Server, first: PostgresConnection): void {
     const pool = new ConnectionPool(first, {
       open: () => this.#connect(server),
       limit: () => this.connectionsMax,
@@ -175,7 +179,7 @@ export class Database {
   /** Starts the search for another server if the error may mean that this one is lost. */
   #failed(pool: ConnectionPool, error: unknown): void {
     if (this.#servers.length === 1 || pool !== this.#current?.pool) return
-    const failure = sharedError(error, this.place)
+    const failure = asStorageError(error, this.place)
     if (!(failure instanceof StorageError) || failure.code !== 'storage_unavailable') return
     // Statements time out on locks in normal operation, and that says nothing about the server.
     if (sqlStateOf(error) === '55P03') return
@@ -194,12 +198,12 @@ export class Database {
     void old.end()
   }
 
-  #choose(): Promise<[Server, Connection]> {
+  #choose(): Promise<[Server, PostgresConnection]> {
     return chooseServer({ place: this.place, servers: this.#servers }, (one) => this.#connect(one))
   }
 
-  async #connect(server: Server): Promise<Connection> {
-    this.#latest = await Connection.open(server, this.#applicationName)
+  async #connect(server: Server): Promise<PostgresConnection> {
+    this.#latest = await PostgresConnection.open(server, this.#applicationName)
     return this.#latest
   }
 }

@@ -26,7 +26,7 @@ interface Diagnosis {
  * Converts an error into a `StorageError`. An error that is caused neither by the server's state
  * nor by the user is returned unchanged.
  */
-export function sharedError(error: unknown, place: string): unknown {
+export function asStorageError(error: unknown, place: string): unknown {
   if (error instanceof StorageError || !(error instanceof Error)) return error
   const trouble = 'severity' in error ? diagnoseServerError(error) : diagnoseConnectionError(error)
   if (trouble === undefined) return error

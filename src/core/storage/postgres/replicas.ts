@@ -19,7 +19,7 @@ export interface Registration {
   readonly isMeasured: boolean
 }
 
-export interface Replica extends Registration {
+export interface RegisteredReplica extends Registration {
   /** The id of this run in the tables of queues. */
   readonly owner: string
   /**
@@ -59,7 +59,10 @@ const registerReplica = statement<
   )
   SELECT EXISTS (SELECT FROM known) AS "wasKnown"`)
 
-const listReplicas = statement<{ cluster: string }, Omit<Replica, 'urls'> & { urls: string }>(`
+const listReplicas = statement<
+  { cluster: string },
+  Omit<RegisteredReplica, 'urls'> & { urls: string }
+>(`
   SELECT id, owner, name, to_json(urls)::text AS urls, public_key AS "publicKey",
          is_measured AS "isMeasured", ${IS_LIVE} AS "isLive", ended IS NOT NULL AS "hasEnded"
   FROM mpreg.replica r WHERE cluster = @cluster ORDER BY started, id`)
@@ -118,19 +121,19 @@ export class ReplicaTable {
   }
 
   /** Returns the replicas of this cluster, the oldest first. */
-  async list(): Promise<Replica[]> {
+  async list(): Promise<RegisteredReplica[]> {
     const { cluster, query } = this.#deps
     const rows = await listReplicas(query, { cluster })
     return rows.map((row) => ({ ...row, urls: JSON.parse(row.urls) }))
   }
 
   /** Returns the pairs that a replica has stored for itself. */
-  keysOf({ owner }: Replica): Promised<KeyValueStore> {
+  keysOf({ owner }: RegisteredReplica): Promised<KeyValueStore> {
     return createPairTables(this.#deps.query, replicaHome(this.#deps.cluster, owner))
   }
 
   /** Deletes a replica that has ended, with all that it stored for itself. */
-  async forget({ id, owner }: Replica): Promise<void> {
+  async forget({ id, owner }: RegisteredReplica): Promise<void> {
     await forgetReplica(this.#deps.query, { id, home: replicaHome(this.#deps.cluster, owner) })
   }
 }

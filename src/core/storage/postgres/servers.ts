@@ -11,7 +11,7 @@ import {
 } from '../../base/index.ts'
 import { dial } from './dialing/dial.ts'
 import { SSL_MODES } from './dialing/encryption.ts'
-import { type Environment, Parameters } from './dialing/parameters.ts'
+import { type LibpqVariables, Parameters } from './dialing/parameters.ts'
 import { type Address, isUnixSocket } from './dialing/socket.ts'
 import { ConnectError, isFull, sqlStateOf, URL_SETTING } from './postgres-error.ts'
 
@@ -40,7 +40,7 @@ const TRANSIENT = /^(?:5[37]|ECONN|EPIPE|ETIMEDOUT|E\w+UNREACH|EAI_AGAIN)/
  * If the URL, its service or the variables name no valid addresses, the only server rejects with
  * the reason. The start of the node then fails as it does for any other unreachable database.
  */
-export function serversOf(url: string, environment: Environment = process.env): Servers {
+export function serversOf(url: string, environment: LibpqVariables = process.env): Servers {
   try {
     return namedServers(url, environment)
   } catch (cause) {
@@ -56,7 +56,7 @@ export function serversOf(url: string, environment: Environment = process.env): 
   }
 }
 
-function namedServers(url: string, environment: Environment): Servers {
+function namedServers(url: string, environment: LibpqVariables): Servers {
   const { asWebUrl, parameters: written } = parsePostgresUrl(url)
   const parameters = new Parameters(written, environment)
   const addresses = addressesOf(parameters)
@@ -75,7 +75,7 @@ function namedServers(url: string, environment: Environment): Servers {
 }
 
 interface ServerOptions {
-  readonly environment: Environment
+  readonly environment: LibpqVariables
   /** The server's position in the list of hosts. */
   readonly index: number
   /** The parameters as libpq reads them, and as a web URL has them if that differs. */

@@ -6,11 +6,11 @@
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite'
 import { CONSTRAINT, CORRUPT, IOERR, primaryCode } from './sqlite-error.ts'
 
-export type Row = readonly SQLInputValue[]
+export type SqliteRow = readonly SQLInputValue[]
 
 export interface Unreadable {
   /** The index columns of each unreadable row. */
-  readonly rows: readonly Row[]
+  readonly rows: readonly SqliteRow[]
   /**
    * Whether `rows` is complete. It may not be if the index is damaged too, or if there is no index.
    */
@@ -19,8 +19,8 @@ export interface Unreadable {
    * The keys of the last row before the damage (`after`) and of the first row after it (`before`).
    * Each is undefined if there is no such row.
    */
-  readonly after: Row | undefined
-  readonly before: Row | undefined
+  readonly after: SqliteRow | undefined
+  readonly before: SqliteRow | undefined
 }
 
 export interface DamagedTable {
@@ -57,7 +57,7 @@ export function copyReadable(
   const select = `SELECT ${[...keys, ...names]} FROM ${table} NOT INDEXED`
 
   let hasNonsense = false
-  function add(row: Row): void {
+  function add(row: SqliteRow): void {
     try {
       insert.run(...row)
     } catch (error) {
@@ -71,8 +71,11 @@ export function copyReadable(
    * Copies the rows that a query selects.
    * @returns The key of the last readable row, and whether the query ran to its end.
    */
-  function copy(sql: string, ...values: Row): { readonly last: Row | undefined; isAll: boolean } {
-    let last: Row | undefined
+  function copy(
+    sql: string,
+    ...values: SqliteRow
+  ): { readonly last: SqliteRow | undefined; isAll: boolean } {
+    let last: SqliteRow | undefined
     const isAll = readRows(source, sql, values, (row) => {
       add(row.slice(keys.length))
       last = row.slice(0, keys.length)
@@ -83,7 +86,7 @@ export function copyReadable(
   const up = copy(`${select} ORDER BY ${keys}`)
   if (up.isAll && !hasNonsense) return undefined
   const down = copy(`${select} ORDER BY ${keys.map((key) => `${key} DESC`)}`)
-  const missing: Row[] = []
+  const missing: SqliteRow[] = []
   let isAll = false
   const isCopied = target.prepare(`SELECT 1 FROM ${table} WHERE ${keys[0]} = ?`)
   if (index !== undefined) {
@@ -112,7 +115,7 @@ export function copyReadable(
 function readRows(
   db: DatabaseSync,
   sql: string,
-  values: Row,
+  values: SqliteRow,
   take: (row: SQLInputValue[]) => void,
 ): boolean {
   const iterator = rowsOf(db, sql, values)
@@ -129,7 +132,7 @@ function readRows(
   }
 }
 
-function rowsOf(db: DatabaseSync, sql: string, values: Row): Iterator<SQLInputValue[]> {
+function rowsOf(db: DatabaseSync, sql: string, values: SqliteRow): Iterator<SQLInputValue[]> {
   const rows = db.prepare(sql)
   // Stored integers may exceed JavaScript's safe integer range.
   rows.setReadBigInts(true)

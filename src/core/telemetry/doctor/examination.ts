@@ -15,7 +15,7 @@ import {
   TYPED_SECONDS,
 } from './thresholds.ts'
 
-export interface Sighting {
+export interface PeerSighting {
   readonly by: NodeFacts
   readonly peer: PeerFacts
 }
@@ -35,7 +35,7 @@ export interface Examination<Facts extends object = object> {
    * What the responding nodes report about each peer, by the peer's node id. This includes peers
    * that responded themselves.
    */
-  readonly sightings: ReadonlyMap<string, readonly Sighting[]>
+  readonly sightings: ReadonlyMap<string, readonly PeerSighting[]>
   /** Returns whether any node reports that this node left gracefully. */
   isDeparted(nodeId: string): boolean
   clusterOf(nodeId: string): string | undefined
@@ -92,7 +92,7 @@ export function examine(
   { known, observedAt, recentSeconds = RECENT_SECONDS }: ExamineOptions = {},
 ): Examination {
   const byId = new Map(nodes.map((facts) => [facts.node_id, facts]))
-  const sightings = new Map<string, Sighting[]>()
+  const sightings = new Map<string, PeerSighting[]>()
   for (const by of nodes) {
     for (const peer of by.peers) {
       const seen = sightings.get(peer.node_id)

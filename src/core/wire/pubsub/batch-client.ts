@@ -31,7 +31,7 @@ export const BATCH_CHARACTERS_MAX = 32 * 1024
 export const BATCH_LIMIT_BYTES = 8 * BATCH_CHARACTERS_MAX
 
 /** A parsed row. Rows from a client are validated before they are given this type. */
-export type Row = readonly [
+export type BatchRow = readonly [
   messageId: string,
   payload: unknown,
   timestamp?: number,

@@ -101,7 +101,7 @@ export function constraintAsked(request: QueryFields): VersionConstraint | undef
 }
 
 /** The part of the fabric that a query searches. */
-export interface Area {
+export interface QueryArea {
   readonly scope: Scope | undefined
   readonly cluster: string
   readonly node: string
@@ -111,7 +111,7 @@ export interface Area {
  * Reads the search area from a request.
  * @throws {QueryError} If the scope is unknown.
  */
-export function areaOf(request: QueryFields): Area {
+export function areaOf(request: QueryFields): QueryArea {
   return {
     scope: queryScope(request.scope),
     cluster: queryText(request.cluster_id),
@@ -124,7 +124,7 @@ export function areaOf(request: QueryFields): Area {
  * Wider scopes impose no restriction.
  */
 export function isInArea(
-  { cluster, node, scope }: Area,
+  { cluster, node, scope }: QueryArea,
   entry: { readonly cluster_id: string; readonly node_id: string },
   { clusterId, nodeId }: Pick<QueryContext, 'clusterId' | 'nodeId'>,
 ): boolean {
@@ -135,7 +135,7 @@ export function isInArea(
 }
 
 /** Whether an entry's scope is at least as wide as the requested scope. */
-export function reaches(entryScope: string, { scope }: Area): boolean {
+export function reaches(entryScope: string, { scope }: QueryArea): boolean {
   return scope === undefined || scopeRank(entryScope) >= scopeRank(scope)
 }
 

@@ -32,10 +32,10 @@ import { type SummariesOf, summaryNamespace } from '../summaries/service-summari
 import type { SummaryStore } from '../summaries/summary-store.ts'
 import { ingressOf, ingressQuery, lookupEnd, lookupStart } from './ingress.ts'
 import {
-  type Area,
   areaOf,
   isInArea,
   openQuestion,
+  type QueryArea,
   type QueryContext,
   type Question,
 } from './query-context.ts'
@@ -102,7 +102,11 @@ export class SummaryQueries {
    * Returns the stored summaries of other clusters if the scope is `region` or `global` and this
    * node follows them. Otherwise it builds summaries from the catalog.
    */
-  #summaries({ viewer, namespace }: Question, area: Area, serviceId: string): ServiceSummary[] {
+  #summaries(
+    { viewer, namespace }: Question,
+    area: QueryArea,
+    serviceId: string,
+  ): ServiceSummary[] {
     const { host, store, summariesOf } = this.#deps
     const { source, visibility } = this.#context
     const { scope } = area

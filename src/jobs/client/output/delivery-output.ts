@@ -11,7 +11,7 @@ import {
   type OutputChange,
   type OutputPosition,
 } from '../../wire/browser.ts'
-import { type Delivery, DeliveryRequests, isPassingOrLost } from '../delivery-requests.ts'
+import { DeliveryRequests, isPassingOrLost, type JobDelivery } from '../delivery-requests.ts'
 import { problemText } from '../problem-texts.ts'
 import { JobOutputError } from './output-api.ts'
 import type { OutputPublisher } from './output-publisher.ts'
@@ -22,7 +22,7 @@ export interface WritingAttempt {
   id: number | undefined
 }
 
-export interface WritingDelivery extends Delivery {
+export interface WritingDelivery extends JobDelivery {
   /** The delivery cannot go on, because its queue has taken it back or does not answer. */
   giveUp(error: Error): void
 }

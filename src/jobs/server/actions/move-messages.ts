@@ -25,7 +25,7 @@ import type { Queue } from '../front/queue.ts'
 import { digestOf } from '../registry/publication-key.ts'
 import type { QueueApi } from '../serving/queue-api.ts'
 
-export interface Move {
+export interface MessageMove {
   readonly queues: QueueApi
   readonly from: Queue
   /** The name of the target queue. */
@@ -63,7 +63,7 @@ interface Sent {
 const AT_ONCE = 100
 const DEATH_HEADER = 'x-mpreg-death'
 /** The separator that precedes the move's id in the id of a moved message. */
-const MARK = '~'
+const MOVE_SEPARATOR = '~'
 /**
  * How many characters of the operation's id are used: its timestamp, plus enough to distinguish
  * operations in the same millisecond.
@@ -73,17 +73,17 @@ const MOVE_LENGTH = 16
 const KEPT_LENGTH = 100
 
 /** Returns the suffix of the ids of moved messages. */
-export function markOf({ id }: Pick<Move, 'id'>): string {
-  return `${MARK}${id.slice(0, MOVE_LENGTH)}`
+export function markOf({ id }: Pick<MessageMove, 'id'>): string {
+  return `${MOVE_SEPARATOR}${id.slice(0, MOVE_LENGTH)}`
 }
 
 /**
  * Returns the id of a moved message. It includes a digest, because two messages can have ids with
  * the same prefix, or even the same id if a sender reuses it later.
  */
-function movedId({ created_at: sentAt, message_id: id }: QueueMessage, move: Move): string {
-  const [kept = ''] = id.split(MARK, 1)
-  return `${kept.slice(0, KEPT_LENGTH)}${MARK}${digestOf([id, sentAt])}${markOf(move)}`
+function movedId({ created_at: sentAt, message_id: id }: QueueMessage, move: MessageMove): string {
+  const [kept = ''] = id.split(MOVE_SEPARATOR, 1)
+  return `${kept.slice(0, KEPT_LENGTH)}${MOVE_SEPARATOR}${digestOf([id, sentAt])}${markOf(move)}`
 }
 
 /**
@@ -92,7 +92,7 @@ function movedId({ created_at: sentAt, message_id: id }: QueueMessage, move: Mov
  *   letters again.
  */
 export async function moveWaiting(
-  move: Move,
+  move: MessageMove,
   chosen: Pick<ChosenMessages, 'idEnd' | 'ids'>,
   isRevived = false,
 ): Promise<Moved> {
@@ -108,7 +108,7 @@ export async function moveWaiting(
   })
 }
 
-export async function moveDeadLetters(move: Move, ids: readonly string[]): Promise<Moved> {
+export async function moveDeadLetters(move: MessageMove, ids: readonly string[]): Promise<Moved> {
   const { operations } = move.from
   let start = 0
   return inBatches(async () => {
@@ -173,7 +173,7 @@ async function inBatches(next: () => Promise<Batch | undefined>): Promise<Moved>
   }
 }
 
-async function sendAll(move: Move, messages: readonly Outgoing[]): Promise<Sent> {
+async function sendAll(move: MessageMove, messages: readonly Outgoing[]): Promise<Sent> {
   const problems = await mapConcurrently(messages, AT_ONCE, (message) => send(move, message))
   return {
     ids: messages.flatMap(({ message }, at) =>
@@ -188,7 +188,7 @@ async function sendAll(move: Move, messages: readonly Outgoing[]): Promise<Sent>
  * message with one.
  */
 function fairKeyIn(
-  { queues, to }: Move,
+  { queues, to }: MessageMove,
   { options: { fair_key: key } }: QueueMessage,
 ): string | null {
   if (key === undefined) return null
@@ -198,7 +198,7 @@ function fairKeyIn(
 
 /** @returns The reason if the target queue refused the message. */
 async function send(
-  move: Move,
+  move: MessageMove,
   { deadLetter, headers, message }: Outgoing,
 ): Promise<string | undefined> {
   const { from, queues, to } = move

@@ -116,7 +116,7 @@ function isStuck({ grownMs, headMs, turnMs }: Watched, nowMs: number): boolean {
 }
 
 async function describe({ jobs }: Queue, { count, head, key }: WaitingLine) {
-  const hold = await jobs.slots.holdOf(head)
+  const hold = await jobs.slots.slotWaitOf(head)
   const [holder] = hold?.holders ?? []
   // A head that waits for the run which it replaces holds up no other run.
   if (hold === undefined || hold.hasRivals || holder === undefined) return undefined

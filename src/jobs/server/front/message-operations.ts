@@ -28,8 +28,8 @@ export interface MessageOperations {
   redrive(ids: readonly string[]): Promise<number>
   /** @returns The number of removed dead letters. */
   removeLetters(ids: readonly string[]): Promise<number>
-  /** Returns up to {@link HELD_MAX} messages that a consumer holds. */
-  heldBy(consumer: string): Promise<readonly HeldMessage[]>
+  /** Returns up to {@link IN_FLIGHT_MAX} messages that a consumer holds. */
+  inFlightAt(consumer: string): Promise<readonly InFlightMessage[]>
   /**
    * Removes waiting messages.
    * @returns The number of removed messages.
@@ -93,9 +93,9 @@ export interface ChosenMessages {
 }
 
 /** The maximum number of messages that a consumer gets at a time. */
-export const HELD_MAX = 1_000
+export const IN_FLIGHT_MAX = 1_000
 
-export interface HeldMessage {
+export interface InFlightMessage {
   readonly id: string
   readonly attempt: number
   /** Whether this is the last attempt, so that the message becomes a dead letter if it fails. */

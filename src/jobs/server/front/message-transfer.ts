@@ -53,7 +53,7 @@ export interface MessageTransfer {
   remainingJobs(bytesMax: number): AsyncIterable<JobEntry>
   /** Returns whether one of these jobs, or else any job, is open in this queue. */
   hasOpenJob(ids?: readonly string[]): boolean
-  /** Stops or resumes deliveries. See merging/merge-holds.ts. */
+  /** Stops or resumes deliveries. See merging/merge-stops.ts. */
   hold(isHeld: boolean): void
   /** Rejects with StorageError or JobMovingError. The other node then sends the entries again. */
   takeOverJobs(entries: readonly JobEntry[]): Promise<void>

@@ -1,7 +1,7 @@
 /** The interface of a queue. `QueueFront` implements it for every storage. */
 
 import type { QueueRefusal, QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
-import type { SharedService } from '../../storage/index.ts'
+import type { PostgresService } from '../../storage/index.ts'
 import type {
   DeadLetter,
   HeldByKey,
@@ -77,7 +77,7 @@ export type PreparedSend =
  * The deliveries of one node to one consumer. An empty consumer name stands for the node's
  * subscribers.
  */
-export type QueueService = Omit<SharedService, 'queue'>
+export type QueueService = Omit<PostgresService, 'queue'>
 
 /**
  * The non-blocking calls of a queue. A durable queue returns promises, which resolve when the

@@ -21,7 +21,7 @@ export type Place =
   | 'gone'
 
 /** One consumer's part in an attempt. A broadcast or quorum attempt has several deliveries. */
-export interface Delivery {
+export interface ConsumerDelivery {
   readonly subscriber: string
   /** Set only if the message was pushed to a subscriber, not taken with `receive`. */
   readonly subscription: QueueSubscription | undefined
@@ -30,7 +30,7 @@ export interface Delivery {
   outcome: 'open' | 'acknowledged' | 'failed'
 }
 
-export function deliveriesTo(targets: readonly QueueSubscription[]): Delivery[] {
+export function deliveriesTo(targets: readonly QueueSubscription[]): ConsumerDelivery[] {
   return targets.map((subscription) => ({
     subscriber: subscription.subscriberId,
     subscription,
@@ -83,7 +83,7 @@ export class StoredMessage implements Ordered {
    */
   deadline: DeadlineHandle<StoredMessage> | undefined
   /** The deliveries of the current attempt. */
-  deliveries: Delivery[] = []
+  deliveries: ConsumerDelivery[] = []
   deliveredMs = 0
   /**
    * The number of acknowledgements that complete the message. If undefined, every subscriber that
@@ -178,7 +178,7 @@ export class StoredMessage implements Ordered {
    * Evaluates a quorum. Each subscriber counts once, even if several of its subscriptions match.
    */
   #quorumOf(required: number): 'open' | 'complete' | 'failed' {
-    const outcomes = new Map<string, Delivery['outcome']>()
+    const outcomes = new Map<string, ConsumerDelivery['outcome']>()
     for (const { outcome, subscriber, subscription } of this.deliveries) {
       const name = subscription?.countsAs ?? subscriber
       const known = outcomes.get(name)
@@ -215,7 +215,7 @@ export interface HeldMessages {
  * Summarises the messages in flight, by subscriber.
  * @param inFlight How many of the messages are in flight.
  */
-export function heldBySubscriber(
+export function inFlightBySubscriber(
   messages: Iterable<StoredMessage>,
   inFlight: number,
 ): Map<string, HeldMessages> {
@@ -228,7 +228,7 @@ export function heldBySubscriber(
     left--
     for (const { outcome, subscriber, subscription } of deliveries) {
       if (outcome !== 'open') continue
-      const { count, heardMs, sinceMs, visibilitySeconds } = held.get(subscriber) ?? NONE_HELD
+      const { count, heardMs, sinceMs, visibilitySeconds } = held.get(subscriber) ?? NONE_IN_FLIGHT
       const seconds = subscription === undefined ? message.options.visibility_timeout_seconds : 0
       held.set(subscriber, {
         count: count + 1,
@@ -241,7 +241,7 @@ export function heldBySubscriber(
   return held
 }
 
-const NONE_HELD: HeldMessages = {
+const NONE_IN_FLIGHT: HeldMessages = {
   count: 0,
   sinceMs: Number.POSITIVE_INFINITY,
   heardMs: 0,

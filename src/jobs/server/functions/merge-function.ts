@@ -5,13 +5,16 @@
 
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import { forNodes } from '../../../core/rpc/index.ts'
-import type { Claims } from '../remote/merging/claims.ts'
+import type { MergeClaims } from '../remote/merging/claims.ts'
 import { EXCHANGE_FUNCTION } from '../remote/merging/node-questions.ts'
 import type { MoveRequest } from '../remote/merging/queue-transfer.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { operation } from './queue-operation.ts'
 
-export function mergeFunction(access: QueueAccess, claims: Claims | undefined): SystemFunction {
+export function mergeFunction(
+  access: QueueAccess,
+  claims: MergeClaims | undefined,
+): SystemFunction {
   return operation(
     EXCHANGE_FUNCTION,
     ({ payloads, request: text }) => {

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto'
 import { JOB_PARTS, numberedPart } from '../../storage/index.ts'
 import { type CheckpointAnswer, JOB_PLACE_MAX } from '../../wire/index.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
-import { isHeld, type StepClaim } from '../front/jobs/step-store.ts'
+import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'
 
 export interface CheckpointAddress {
   readonly generation: number
@@ -48,7 +48,7 @@ export async function writeCheckpoint(
   await jobs.addParts([{ id, name: own, value: text }], claim)
   // A delivery that is in flight now was also in flight during the write.
   const [is_held, parts] = await Promise.all([
-    isHeld(jobs.steps, claim),
+    isInFlight(jobs.steps, claim),
     jobs.partSizes(id, prefix),
   ])
   const older = parts.filter(({ name }) => name < own)

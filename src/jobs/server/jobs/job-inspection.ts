@@ -143,7 +143,7 @@ async function obstacleOf(
   store: JobStore,
   { id, waitReason }: StoredJob,
 ): Promise<Pick<JobDetails, 'delayed_until' | 'slot_holders' | 'wait_reason'>> {
-  const hold = await store.slots.holdOf(id)
+  const hold = await store.slots.slotWaitOf(id)
   if (hold === undefined)
     return waitReason !== null && lackIn(waitReason) ? { wait_reason: waitReason } : {}
   const { dueMs, hasRivals, holders: slot_holders } = hold

@@ -10,33 +10,33 @@
  *     mark 1: attempt 1 is discarded       range 2 is empty
  *     mark 2: attempt 3 begins             range 3 has "Hi"
  *
- * A range uses one of many *lanes* of its offsets, chosen by a hash of all marks so far. An offset
- * in another lane comes from an earlier job with the same id, or from before a restore.
+ * A range uses one of many *bands* of its offsets, chosen by a hash of all marks so far. An offset
+ * in another band comes from an earlier job with the same id, or from before a restore.
  */
 import { hash64 } from '../../../core/base/index.ts'
 import type { JobAttempt } from '../../wire/index.ts'
 
-/** No job has room for as many chunks as a lane, or for so many ranges that offsets pass 2^53. */
-const LANE_SIZE = 5_000_000
-const LANES = 2_000
-export const RANGE_SIZE = LANES * LANE_SIZE
+/** No job has room for as many chunks as a band, or for so many ranges that offsets pass 2^53. */
+const BAND_SIZE = 5_000_000
+const BANDS = 2_000
+export const RANGE_SIZE = BANDS * BAND_SIZE
 
 /**
  * Identifies an entry in the job's log of attempts. Only the token tells two in one millisecond
  * apart.
  */
-export interface Delivery extends Pick<JobAttempt, 'attempt' | 'started_at' | 'worker'> {
+export interface LoggedAttempt extends Pick<JobAttempt, 'attempt' | 'started_at' | 'worker'> {
   readonly token?: string | undefined
 }
 
-export interface Mark {
+export interface OutputMark {
   /** The last offset of the range that the mark closes. */
   readonly end: number
   /** The size of all stored chunks and marks before it. */
   readonly bytes: number
   /** These two are set if a writer has asked for the mark. The new range is then that writer's. */
   readonly key?: string | undefined
-  readonly delivery?: Delivery | undefined
+  readonly delivery?: LoggedAttempt | undefined
   /** An attempt begins. Its id is the number of the new range. */
   readonly begin?: { readonly steps?: number | undefined } | undefined
   readonly kept?: readonly number[] | undefined
@@ -44,7 +44,7 @@ export interface Mark {
 }
 
 /** Consecutive chunks, each with the id of its attempt, and the offset before the first one. */
-export interface Batch {
+export interface ChunkBatch {
   readonly after: number
   readonly lines: readonly string[]
 }
@@ -63,7 +63,7 @@ export function rangeOf(offset: number): number {
 }
 
 export class OutputMarks {
-  readonly #marks: Mark[] = []
+  readonly #marks: OutputMark[] = []
   /** The offset before the first chunk of each range. */
   readonly #starts = [0]
   #hash = 0
@@ -72,13 +72,13 @@ export class OutputMarks {
   lastText = ''
   readonly #discarded = new Set<number>()
   /** The attempts that are neither kept nor discarded yet. All belong to one delivery. */
-  readonly undecided = new Map<number, Mark>()
+  readonly undecided = new Map<number, OutputMark>()
 
   get length(): number {
     return this.#marks.length
   }
 
-  get last(): Mark | undefined {
+  get last(): OutputMark | undefined {
     return this.#marks.at(-1)
   }
 
@@ -93,7 +93,7 @@ export class OutputMarks {
   }
 
   /** The delivery whose end has yet to be marked, or whose attempts are undecided. */
-  get delivery(): Delivery | undefined {
+  get delivery(): LoggedAttempt | undefined {
     return this.last?.delivery ?? this.undecided.values().next().value?.delivery
   }
 
@@ -103,14 +103,14 @@ export class OutputMarks {
 
   /** Ignores a mark that follows other marks than these, because a restore has overtaken it. */
   add(text: string): void {
-    const mark = JSON.parse(text) as Mark
+    const mark = JSON.parse(text) as OutputMark
     const { begin, discarded = [], kept = [] } = mark
     this.places++
     this.lastText = text
     if (rangeOf(mark.end) !== this.length || !this.fits(mark.end)) return
     this.#marks.push(mark)
     this.#hash = hash64(this.#hash + text)[0] >>> 0
-    this.#starts.push(this.length * RANGE_SIZE + (this.#hash % LANES) * LANE_SIZE)
+    this.#starts.push(this.length * RANGE_SIZE + (this.#hash % BANDS) * BAND_SIZE)
     if (begin !== undefined) this.undecided.set(this.length, mark)
     for (const attempt of discarded) this.#discarded.add(attempt)
     for (const attempt of [...kept, ...discarded]) this.undecided.delete(attempt)
@@ -130,9 +130,9 @@ export class OutputMarks {
     return valid
   }
 
-  /** Returns whether an offset is in the lane of a known range. */
+  /** Returns whether an offset is in the band of a known range. */
   fits(offset: number): boolean {
-    return offset - (offset % LANE_SIZE) === this.#starts[rangeOf(offset)]
+    return offset - (offset % BAND_SIZE) === this.#starts[rangeOf(offset)]
   }
 
   #startOf(range: number): number {
@@ -148,7 +148,7 @@ export class OutputMarks {
   }
 
   /** Returns the chunks that count, from an offset up to the first gap or the size of a page. */
-  select(batches: readonly Batch[], from: number, charactersMax: number): Selection {
+  select(batches: readonly ChunkBatch[], from: number, charactersMax: number): Selection {
     const chunks: Selection['chunks'] = []
     let after = this.skipEnds(from)
     let characters = 0

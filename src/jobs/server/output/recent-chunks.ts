@@ -1,5 +1,5 @@
 /** The latest chunks of a job, from which its live readers are served before they are stored. */
-import type { Batch } from './output-marks.ts'
+import type { ChunkBatch } from './output-marks.ts'
 
 /** A reader that is further behind than either limit reads from the storage. */
 const CHARACTERS_MAX = 200_000
@@ -7,7 +7,7 @@ const KEPT_MS = 2_000
 /** About what a line costs in memory, besides its text. */
 const LINE_OVERHEAD = 32
 
-interface RecentBatch extends Batch {
+interface RecentBatch extends ChunkBatch {
   readonly characters: number
   readonly addedMs: number
 }
@@ -28,7 +28,7 @@ export class RecentChunks {
   }
 
   /** Returns the batches from the one that may have the chunk after this offset. */
-  from(offset: number): readonly Batch[] {
+  from(offset: number): readonly ChunkBatch[] {
     const first = this.#batches.findLastIndex(({ after }) => after <= offset)
     return first === -1 ? [] : this.#batches.slice(first)
   }

@@ -10,17 +10,17 @@ import type { JobReport, OutputChange, OutputPosition, StepRecord } from '../../
 import { OUTPUT_BYTES_MAX } from '../../wire/index.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
 import { numberedParts } from '../front/jobs/numbered-parts.ts'
-import { isHeld, type StepClaim } from '../front/jobs/step-store.ts'
+import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'
 import {
-  type Batch,
-  type Delivery,
-  type Mark,
+  type ChunkBatch,
+  type LoggedAttempt,
+  type OutputMark,
   OutputMarks,
   RANGE_SIZE,
   rangeOf,
 } from './output-marks.ts'
 
-type Extent = Pick<Mark, 'bytes' | 'end'>
+type Extent = Pick<OutputMark, 'bytes' | 'end'>
 
 /** A read that returns fewer characters than this has certainly reached the last mark. */
 const SHORT_READ = 100_000
@@ -59,7 +59,7 @@ export class StoredOutput {
   }
 
   /** Returns about a page of batches, from the one that has the chunk after this offset. */
-  async read(after: number, charactersMax: number): Promise<Batch[]> {
+  async read(after: number, charactersMax: number): Promise<ChunkBatch[]> {
     const before = batchName(after, ANY_COUNT)
     const parts = await this.#jobs.parts(this.#id, JOB_PARTS.outputChunks, before, charactersMax)
     return parts.map(({ name, value }) => {
@@ -74,7 +74,7 @@ export class StoredOutput {
     const name = batchName(after + count, count)
     await this.#jobs.addParts([{ id: this.#id, name, value: lines }], claim)
     // A delivery that is still in flight was so during the write.
-    return (await isHeld(this.#jobs.steps, claim)) ? after + count : undefined
+    return (await isInFlight(this.#jobs.steps, claim)) ? after + count : undefined
   }
 
   /** Also confirms that all chunks which the writer has stored are there, and can still count. */
@@ -92,7 +92,7 @@ export class StoredOutput {
       await this.#add({ ...extent, key, delivery, begin, discarded }, claim)
     }
     const { last, lastStart, length } = this.marks
-    return { is_held: true, attempt: length, offset: lastStart, bytes: (last as Mark).bytes }
+    return { is_held: true, attempt: length, offset: lastStart, bytes: (last as OutputMark).bytes }
   }
 
   /** Closes the range of a delivery that is over, and decides on its attempts. */
@@ -111,7 +111,7 @@ export class StoredOutput {
    * Returns false if there was nothing to mark.
    * @param running The delivery that was in flight at some time after the marks were read.
    */
-  async #settleUnless(running: Delivery | undefined): Promise<boolean> {
+  async #settleUnless(running: LoggedAttempt | undefined): Promise<boolean> {
     const { delivery, isOpen, undecided } = this.marks
     if (delivery === undefined || isSame(delivery, running)) return false
     const job = await this.#jobs.stored(this.#id)
@@ -154,7 +154,7 @@ export class StoredOutput {
   }
 
   /** A crash of the queue's node leaves an attempt without an end, so the state is needed too. */
-  async #running(): Promise<Delivery | undefined> {
+  async #running(): Promise<LoggedAttempt | undefined> {
     const [{ state }, job] = await Promise.all([this.#report(), this.#jobs.stored(this.#id)])
     const entry =
       state === 'running' ? job?.attemptLog.findLast((one) => one.ended_at === null) : undefined
@@ -182,19 +182,19 @@ export class StoredOutput {
   }
 
   /** If nodes add a mark at the same time, the first one stays, and all of them then read it. */
-  async #add(mark: Mark, claim?: StepClaim): Promise<void> {
+  async #add(mark: OutputMark, claim?: StepClaim): Promise<void> {
     const name = markName(this.marks.places)
     await this.#jobs.addParts([{ id: this.#id, name, value: JSON.stringify(mark) }], claim)
     await this.load()
   }
 }
 
-function isOf(claim: StepClaim, delivery: Delivery | undefined): boolean {
+function isOf(claim: StepClaim, delivery: LoggedAttempt | undefined): boolean {
   const { attempt, consumer, token = delivery?.token } = claim
   return delivery?.worker === consumer && delivery.attempt === attempt && delivery.token === token
 }
 
-function isSame(a: Delivery, b: Delivery | undefined): boolean {
+function isSame(a: LoggedAttempt, b: LoggedAttempt | undefined): boolean {
   if (a.token !== undefined && b?.token !== undefined && a.token !== b.token) return false
   return a.started_at === b?.started_at && a.attempt === b.attempt && a.worker === b.worker
 }

@@ -6,7 +6,7 @@ import type { Env } from '../../../core/base/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { ClientStore, FoundQueue } from '../../storage/index.ts'
 import type { QueueSchedule } from '../../wire/index.ts'
-import { SharedQueue } from '../engines/postgres/postgres-queue.ts'
+import { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { QUEUES_PRESETS, storedConfig } from '../front/config.ts'
 import type { Queue } from '../front/queue.ts'
 import { OpenQueues } from './open-queues.ts'
@@ -32,7 +32,7 @@ export class ClientCatalog implements QueueCatalog {
   readonly open: OpenQueues
   readonly #deps: ClientCatalogDeps
   /** Each open queue, with the reading that was last applied to it. */
-  readonly #queues = new Map<string, { readonly queue: SharedQueue; found: FoundQueue }>()
+  readonly #queues = new Map<string, { readonly queue: PostgresQueue; found: FoundQueue }>()
   /** The latest lookup of each name that is under way. */
   readonly #lookups = new Map<string, Lookup>()
 
@@ -49,7 +49,7 @@ export class ClientCatalog implements QueueCatalog {
     this.open = new OpenQueues({ env: deps.env, exchange }, CONFIG)
   }
 
-  get(name: string): SharedQueue | undefined {
+  get(name: string): PostgresQueue | undefined {
     return this.#queues.get(name)?.queue
   }
 
@@ -106,10 +106,10 @@ export class ClientCatalog implements QueueCatalog {
   /** Reads the schedules of one queue. They set no timers. */
   async #schedulesOf(name: string) {
     // Few clients need the parser of cron expressions.
-    const { SharedSchedules } = await import('./postgres-schedules.ts')
+    const { PostgresSchedules } = await import('./postgres-schedules.ts')
     const { env, store } = this.#deps
     const queue = this.get(name)
-    const schedules = new SharedSchedules({
+    const schedules = new PostgresSchedules({
       env: { ...env, timers: NO_TIMERS },
       queues: new Map(queue && [[name, queue]]),
       store: () => store.tables,
@@ -150,11 +150,11 @@ export class ClientCatalog implements QueueCatalog {
     queue.jobs.untracked = found.blocked
   }
 
-  #openQueue(found: FoundQueue): SharedQueue {
+  #openQueue(found: FoundQueue): PostgresQueue {
     const { env, messageBytesMax, store } = this.#deps
     const [oldest] = this.#queues.keys()
     if (oldest !== undefined && this.#queues.size >= CONFIG.queuesMax) this.#forget(oldest)
-    const queue = new SharedQueue({
+    const queue = new PostgresQueue({
       env,
       name: found.name,
       number: found.number,
@@ -176,7 +176,7 @@ export class ClientCatalog implements QueueCatalog {
     if (queue !== undefined) this.open.remove(queue, () => {})
   }
 
-  #configOf({ config, name }: FoundQueue): SharedQueue['config'] {
+  #configOf({ config, name }: FoundQueue): PostgresQueue['config'] {
     const log = this.#deps.env.log.scope('queue.manager')
     return storedConfig(name, JSON.parse(config), CONFIG.queue, (problem) => log.warn(problem))
   }

@@ -6,7 +6,7 @@
 import { type Cancel, DutyCycle, type LogScope } from '../../../core/base/index.ts'
 import { logOncePer } from '../../../core/telemetry/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
-import type { PostgresQueueStorage, SharedQueueState } from '../../storage/index.ts'
+import type { PostgresQueueState, PostgresQueueStorage } from '../../storage/index.ts'
 import type {
   QueueConfig,
   QueueMessageGuarantee,
@@ -14,14 +14,14 @@ import type {
   QueueSchedule,
   RouteShare,
 } from '../../wire/index.ts'
-import { checkSharedGuarantee } from '../engines/postgres/postgres-intake.ts'
-import { SharedQueue } from '../engines/postgres/postgres-queue.ts'
+import { checkPostgresGuarantee } from '../engines/postgres/postgres-intake.ts'
+import { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { checkGuarantee, type QueuesConfig, storedConfig } from '../front/config.ts'
 import { SharedQueueError } from '../front/errors.ts'
 import type { Queue } from '../front/queue.ts'
 import { OpenQueues, type QueuesDeps } from './open-queues.ts'
 import { changesBetween, isUnchanged, updatedConfig } from './option-changes.ts'
-import { SharedSchedules } from './postgres-schedules.ts'
+import { PostgresSchedules } from './postgres-schedules.ts'
 import { publicationId } from './publication-key.ts'
 import type { FoundSchedule, OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
 import type { ScheduleInit } from './schedules.ts'
@@ -52,8 +52,8 @@ export class PostgresCatalog implements QueueCatalog {
   readonly #log: LogScope
   readonly #warnings: ReturnType<typeof logOncePer>
   /** The open queues again, with the members that only queues in PostgreSQL have. */
-  readonly #queues = new Map<string, SharedQueue>()
-  readonly #schedules: SharedSchedules
+  readonly #queues = new Map<string, PostgresQueue>()
+  readonly #schedules: PostgresSchedules
   /**
    * This map and the next hold the stored text of the options and routes that were last applied, by
    * queue name.
@@ -88,7 +88,7 @@ export class PostgresCatalog implements QueueCatalog {
     const choose = (...args: Parameters<PostgresQueueStorage['shared']['choose']>) =>
       this.#store.choose(...args)
     this.open = new OpenQueues(deps, config, { publicationId, choose })
-    this.#schedules = new SharedSchedules({
+    this.#schedules = new PostgresSchedules({
       env: deps.env,
       queues: this.#queues,
       store: () => this.#store,
@@ -107,7 +107,7 @@ export class PostgresCatalog implements QueueCatalog {
 
   async create(name: string, given: Partial<QueueConfig> = {}): Promise<boolean> {
     const config = this.open.configOf(name, given)
-    checkSharedConfig(name, config)
+    checkPostgresConfig(name, config)
     if (!this.open.hasRoomFor(name)) return false
     const isNew = await this.#store.define(name, JSON.stringify(config))
     await this.#reload()
@@ -121,7 +121,7 @@ export class PostgresCatalog implements QueueCatalog {
       const [queue, stored] = [this.#queues.get(name), this.#appliedConfigs.get(name)]
       if (queue === undefined || stored === undefined || this.open.isClosed) return undefined
       const config = updatedConfig(name, given(queue.config), queue.config)
-      checkSharedConfig(name, config)
+      checkPostgresConfig(name, config)
       const changes = changesBetween(queue.config, config)
       if (isUnchanged(changes)) return changes
       // Options of a newer release, which this node does not know, stay in the database.
@@ -142,7 +142,7 @@ export class PostgresCatalog implements QueueCatalog {
 
   async route(name: string, route: RouteInit): Promise<boolean> {
     const { guarantee = 'at_least_once', pattern, share } = route
-    checkSharedGuarantee(name, guarantee)
+    checkPostgresGuarantee(name, guarantee)
     const queue = this.#queues.get(name)
     if (queue === undefined) return false
     this.#routeHere(name, route)
@@ -318,8 +318,8 @@ export class PostgresCatalog implements QueueCatalog {
   }
 
   #apply(
-    found: readonly SharedQueueState[],
-    deliveredBefore?: ReadonlyMap<SharedQueue, number>,
+    found: readonly PostgresQueueState[],
+    deliveredBefore?: ReadonlyMap<PostgresQueue, number>,
   ): void {
     if (this.open.isClosed) return
     // After a restore of the database, a number may mean another queue.
@@ -337,7 +337,7 @@ export class PostgresCatalog implements QueueCatalog {
     }
   }
 
-  #removeHere(queue: SharedQueue): void {
+  #removeHere(queue: PostgresQueue): void {
     const { name } = queue
     this.#queues.delete(name)
     this.#appliedConfigs.delete(name)
@@ -346,16 +346,16 @@ export class PostgresCatalog implements QueueCatalog {
     this.open.remove(queue, () => this.open.end(queue))
   }
 
-  #configOf({ config, name }: SharedQueueState): QueueConfig {
+  #configOf({ config, name }: PostgresQueueState): QueueConfig {
     const stored = JSON.parse(config) as Record<string, unknown>
     return storedConfig(name, stored, this.open.config.queue, (problem) => this.#log.warn(problem))
   }
 
-  #openQueue(state: SharedQueueState): SharedQueue {
+  #openQueue(state: PostgresQueueState): PostgresQueue {
     const { clusterId, env, messageBytesMax, observer } = this.#deps
     const { id, name, number } = state
     this.#appliedConfigs.set(name, state.config)
-    const queue = new SharedQueue({
+    const queue = new PostgresQueue({
       env,
       name,
       number,
@@ -372,7 +372,7 @@ export class PostgresCatalog implements QueueCatalog {
     return queue
   }
 
-  #applyRoutes({ name, routes, shares: shared }: SharedQueueState): void {
+  #applyRoutes({ name, routes, shares: shared }: PostgresQueueState): void {
     const guarantees = JSON.parse(routes) as Record<string, QueueMessageGuarantee>
     const shares = new Map(Object.entries(JSON.parse(shared) as Record<string, RouteShare>))
     this.#appliedRoutes.set(name, routes + shared)
@@ -397,7 +397,7 @@ export class PostgresCatalog implements QueueCatalog {
   readonly #awaitedQueues = (): number[] =>
     [...this.#queues.values()].filter(({ engine }) => engine.isAwaited).map(({ number }) => number)
 
-  #numbered(number: number): SharedQueue | undefined {
+  #numbered(number: number): PostgresQueue | undefined {
     for (const queue of this.#queues.values()) if (queue.number === number) return queue
     return undefined
   }
@@ -432,7 +432,7 @@ export class PostgresCatalog implements QueueCatalog {
 }
 
 /** @throws {SharedQueueError} If the options are not possible in PostgreSQL. */
-function checkSharedConfig(name: string, config: QueueConfig): void {
+function checkPostgresConfig(name: string, config: QueueConfig): void {
   if (config.hold_without_subscribers) return
   throw new SharedQueueError(
     `queue ${name}: hold_without_subscribers cannot be false in PostgreSQL, where subscribers of other nodes may want a message`,

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
-import type { SharedQueueState, SharedQueueStore } from '../../storage/index.ts'
-import type { SharedQueue } from '../engines/postgres/postgres-queue.ts'
+import type { PostgresQueueState, PostgresQueueStore } from '../../storage/index.ts'
+import type { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { sendResult } from '../front/send-result.ts'
-import { SharedSchedules } from './postgres-schedules.ts'
+import { PostgresSchedules } from './postgres-schedules.ts'
 
 it.each([
   ['at_least_once', true, ['send', 'advance']],
@@ -14,10 +14,10 @@ it.each([
   const events: string[] = []
   const enqueue = () => events.push('send') && sendResult(env.clock, 'id', null)
   const store = { isDue: async () => true, advance: async () => events.push('advance') && isFirst }
-  const schedules = new SharedSchedules({
+  const schedules = new PostgresSchedules({
     env,
-    queues: new Map([['q', { number: 1, enqueue } as unknown as SharedQueue]]),
-    store: () => store as unknown as SharedQueueStore,
+    queues: new Map([['q', { number: 1, enqueue } as unknown as PostgresQueue]]),
+    store: () => store as unknown as PostgresQueueStore,
   })
   const nowMs = env.clock.wall() * 1000
   const body = JSON.stringify({
@@ -25,7 +25,7 @@ it.each([
     ...{ delivery_guarantee: guarantee, options: {} },
   })
   const stored = JSON.stringify([{ body, dueMs: nowMs }])
-  schedules.polled({ name: 'q', isPaused: false, nowMs, schedules: stored } as SharedQueueState)
+  schedules.polled({ name: 'q', isPaused: false, nowMs, schedules: stored } as PostgresQueueState)
   await env.advance(5_000)
   expect(events).toEqual(order)
 })

@@ -4,10 +4,14 @@
  */
 import type { Clock, Env } from '../../../core/base/index.ts'
 import { queueRefusal, RawJson } from '../../../core/wire/index.ts'
-import type { SharedQueueState, SharedQueueStore, SharedSchedule } from '../../storage/index.ts'
+import type {
+  PostgresQueueState,
+  PostgresQueueStore,
+  PostgresSchedule,
+} from '../../storage/index.ts'
 import type { QueueSchedule, QueueSendResult } from '../../wire/index.ts'
-import { checkSharedGuarantee } from '../engines/postgres/postgres-intake.ts'
-import type { SharedQueue } from '../engines/postgres/postgres-queue.ts'
+import { checkPostgresGuarantee } from '../engines/postgres/postgres-intake.ts'
+import type { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { checkGuarantee, defaultOptions, sendOptions } from '../front/config.ts'
 import { checkFairKey } from '../front/key-options.ts'
 import { sendResult } from '../front/send-result.ts'
@@ -23,15 +27,15 @@ import {
   type StoredSchedule,
 } from './schedules.ts'
 
-export interface SharedSchedulesDeps {
+export interface PostgresSchedulesDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
   /** The open queues of this node, by name. */
-  readonly queues: ReadonlyMap<string, SharedQueue>
-  store(): SharedQueueStore
+  readonly queues: ReadonlyMap<string, PostgresQueue>
+  store(): PostgresQueueStore
 }
 
-export class SharedSchedules {
-  readonly #deps: SharedSchedulesDeps
+export class PostgresSchedules {
+  readonly #deps: PostgresSchedulesDeps
   readonly #schedules: Schedules
   /** The stored text of the schedules that were last applied, by queue name. */
   readonly #applied = new Map<string, string>()
@@ -41,7 +45,7 @@ export class SharedSchedules {
    */
   #serverOffsetMs: number
 
-  constructor(deps: SharedSchedulesDeps) {
+  constructor(deps: PostgresSchedulesDeps) {
     const { clock, log, timers } = deps.env
     this.#deps = deps
     this.#serverOffsetMs = clock.wall() * 1000 - clock.monotonic()
@@ -59,7 +63,7 @@ export class SharedSchedules {
 
   /** Stores a schedule. Resolves with false if there is no such queue. */
   async add(name: string, init: ScheduleInit): Promise<boolean> {
-    checkSharedGuarantee(name, checkGuarantee(name, init.delivery_guarantee))
+    checkPostgresGuarantee(name, checkGuarantee(name, init.delivery_guarantee))
     const queue = this.#deps.queues.get(name)
     if (queue === undefined) return false
     sendOptions(name, init.options, defaultOptions(queue.config))
@@ -94,7 +98,7 @@ export class SharedSchedules {
   find(name: string, scheduleName: string): FoundSchedule | undefined {
     const schedule = this.#schedules.find(name, scheduleName)
     if (schedule === undefined) return undefined
-    const idsAt = (dueMs: number) => [sharedTickId(name, { ...schedule, dueMs })]
+    const idsAt = (dueMs: number) => [postgresTickId(name, { ...schedule, dueMs })]
     return { schedule, nowMs: this.#schedules.nowMs(), idsAt }
   }
 
@@ -103,11 +107,11 @@ export class SharedSchedules {
   }
 
   /** Takes over the schedules of a queue, and the server's time, from a poll. */
-  polled({ isPaused, name, nowMs, schedules }: SharedQueueState): void {
+  polled({ isPaused, name, nowMs, schedules }: PostgresQueueState): void {
     this.#serverOffsetMs = nowMs - this.#deps.env.clock.monotonic()
     // A copied queue skips its ticks while it is paused, so resuming it reads them again.
     if (this.#applied.get(name) === isPaused + schedules) return
-    const known = JSON.parse(schedules) as readonly SharedSchedule[]
+    const known = JSON.parse(schedules) as readonly PostgresSchedule[]
     this.#applied.set(name, isPaused + schedules)
     this.#schedules.removeAll(name)
     this.#schedules.restore(
@@ -138,7 +142,7 @@ export class SharedSchedules {
   ): Promise<QueueSendResult> {
     const { clock } = this.#deps.env
     const { delivery_guarantee: guarantee, dueMs, payload, topic } = schedule
-    const id = sharedTickId(name, schedule)
+    const id = postgresTickId(name, schedule)
     const store = this.#deps.store()
     const queue = this.#deps.queues.get(name)
     if (queue === undefined) return sendResult(clock, id, queueRefusal('queue_not_found', name))
@@ -167,6 +171,6 @@ export class SharedSchedules {
 }
 
 /** Replicas of release 0.5.0 compute this id too. */
-function sharedTickId(queue: string, schedule: StoredSchedule): string {
+function postgresTickId(queue: string, schedule: StoredSchedule): string {
   return tickId(schedule, [queue, schedule.name, schedule.dueMs])
 }

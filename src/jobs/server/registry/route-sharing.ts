@@ -5,7 +5,7 @@
  */
 import type { Random } from '../../../core/base/index.ts'
 import { MpregError } from '../../../core/wire/index.ts'
-import type { SharedQueueStore } from '../../storage/index.ts'
+import type { PostgresQueueStore } from '../../storage/index.ts'
 import type { RouteShare, RouteStrategy } from '../../wire/index.ts'
 
 /** A topic cannot be routed to a queue. */
@@ -62,14 +62,14 @@ export class RouteSharing {
   /**
    * Makes one choice for all nodes that serve the queues. It is undefined if the queues are local.
    */
-  readonly #chooseTogether: SharedQueueStore['choose'] | undefined
+  readonly #chooseTogether: PostgresQueueStore['choose'] | undefined
   /** The groups, by strategy and pattern. */
   readonly #groups = new Map<string, Group>()
 
   constructor(
     random: Pick<Random, 'next'>,
     loadOf: (queue: string) => QueueLoad,
-    chooseTogether?: SharedQueueStore['choose'],
+    chooseTogether?: PostgresQueueStore['choose'],
   ) {
     this.#random = random
     this.#loadOf = loadOf

@@ -20,7 +20,7 @@ import {
   type Subscription,
   valueText,
 } from '../../../core/wire/index.ts'
-import type { SharedQueueStore } from '../../storage/index.ts'
+import type { PostgresQueueStore } from '../../storage/index.ts'
 import type { QueueMessageGuarantee, QueueSendResult, RouteShare } from '../../wire/index.ts'
 import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
 import type { QueueObserver } from '../front/queue-state.ts'
@@ -32,7 +32,7 @@ import { checkShare, type QueueLoad, QueueRouteError, RouteSharing } from './rou
 export interface PublicationSharing {
   /** Returns the id of the message that a publication becomes. It is the same on all nodes. */
   publicationId(publication: Message): string
-  readonly choose: SharedQueueStore['choose']
+  readonly choose: PostgresQueueStore['choose']
 }
 
 export interface TopicRoutesDeps {

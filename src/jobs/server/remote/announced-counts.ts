@@ -6,7 +6,7 @@
 import type { QueueEntry } from '../../../core/wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 
-export interface QueueCounts {
+export interface AnnouncedCounts {
   readonly waiting: number
   readonly in_flight: number
   readonly blocked: number
@@ -16,7 +16,7 @@ export interface QueueCounts {
 const NAMES = ['waiting', 'in_flight', 'blocked', 'dead_letters'] as const
 const CHANGE_SHARE_MIN = 0.2
 
-export function countsOf(queue: Queue): QueueCounts {
+export function countsOf(queue: Queue): AnnouncedCounts {
   const statistics = queue.statistics()
   return {
     waiting: statistics.current_queue_size,
@@ -26,25 +26,25 @@ export function countsOf(queue: Queue): QueueCounts {
   }
 }
 
-export function differMuch(before: QueueCounts | undefined, now: QueueCounts): boolean {
+export function differMuch(before: AnnouncedCounts | undefined, now: AnnouncedCounts): boolean {
   if (before === undefined) return true
   const change = NAMES.reduce((sum, name) => sum + Math.abs(now[name] - before[name]), 0)
   return change > totalOf(before) * CHANGE_SHARE_MIN
 }
 
-export function totalOf(counts: QueueCounts): number {
+export function totalOf(counts: AnnouncedCounts): number {
   return NAMES.reduce((sum, name) => sum + counts[name], 0)
 }
 
 /** Encodes the counts as a string, because catalog metadata holds only strings. */
-export function countsText(counts: QueueCounts): string {
+export function countsText(counts: AnnouncedCounts): string {
   return NAMES.map((name) => counts[name]).join(' ')
 }
 
 /** Returns undefined if the queue announced no counts, as is the case in releases up to 0.3.0. */
 export function announcedCounts({
   metadata,
-}: Pick<QueueEntry, 'metadata'>): QueueCounts | undefined {
+}: Pick<QueueEntry, 'metadata'>): AnnouncedCounts | undefined {
   const numbers = typeof metadata.counts === 'string' ? metadata.counts.split(' ').map(Number) : []
   if (numbers.length < NAMES.length || !numbers.every(Number.isSafeInteger)) return undefined
   const [waiting = 0, in_flight = 0, blocked = 0, dead_letters = 0] = numbers

@@ -6,7 +6,7 @@ import type { ReturnedQueue } from '../diagnosis/division-doctor.ts'
 import type { QueueFacts } from '../front/counts/fact-types.ts'
 import type { Queue } from '../front/queue.ts'
 import { announcedCounts, totalOf } from '../remote/announced-counts.ts'
-import type { Claims } from '../remote/merging/claims.ts'
+import type { MergeClaims } from '../remote/merging/claims.ts'
 import type { MissedQueue } from '../remote/unavailable-queues.ts'
 
 const QUEUES_REPORTED_MAX = 200
@@ -58,7 +58,7 @@ export function factsOfQueue(
 /** Returns the queues that were deleted while this node was unreachable. */
 export function returnedQueues(
   queues: readonly Queue[],
-  claims: Claims | undefined,
+  claims: MergeClaims | undefined,
 ): ReturnedQueue[] {
   return queues.flatMap((queue) => {
     const deletedMs = claims?.of(queue.name)?.deletedMs

@@ -13,7 +13,7 @@ import { explainDispatch } from '../remote/cross-cluster/explain-dispatch.ts'
 import { QueueFederation } from '../remote/federation.ts'
 import { HubLookups } from '../remote/hub-lookups.ts'
 import { LostQueues } from '../remote/lost-queues.ts'
-import type { Claims } from '../remote/merging/claims.ts'
+import type { MergeClaims } from '../remote/merging/claims.ts'
 import type { QueueMerging } from '../remote/merging/merging.ts'
 import {
   type AskNode,
@@ -41,7 +41,7 @@ const ASKED_MAX = 3
 /** The parts of a node whose own queues are on, as far as this file uses them. */
 interface ServedQueues extends QueueApi {
   readonly offers: QueueOffers
-  readonly claims: Claims | undefined
+  readonly claims: MergeClaims | undefined
   readonly merging: QueueMerging | undefined
   storage(): QueueStorage | undefined
 }

@@ -21,7 +21,7 @@ import { roomWithin } from '../front/frame-room.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
-import type { Claims } from '../remote/merging/claims.ts'
+import type { MergeClaims } from '../remote/merging/claims.ts'
 import type { QueueMerging } from '../remote/merging/merging.ts'
 import { targetOf } from '../remote/merging/ownership.ts'
 import type { JoinedQueues } from './joined-queues.ts'
@@ -75,7 +75,7 @@ export interface JobFunctionsDeps {
   /** Returns undefined until the node has started. */
   joined(): JoinedQueues | undefined
   /** Undefined if the queues are stored in PostgreSQL, where names are already unique. */
-  readonly claims: Claims | undefined
+  readonly claims: MergeClaims | undefined
 }
 
 export interface QueueFunctionsDeps extends JobFunctionsDeps {

@@ -5,23 +5,28 @@ import { normalizeScope, type QueueHealth } from '../../../core/wire/index.ts'
 import { QUEUE_MESSAGE_GUARANTEES } from '../../wire/index.ts'
 import { announcedConfig } from '../front/config.ts'
 import type { Queue } from '../front/queue.ts'
-import { countsOf, countsText, differMuch, type QueueCounts } from '../remote/announced-counts.ts'
+import {
+  type AnnouncedCounts,
+  countsOf,
+  countsText,
+  differMuch,
+} from '../remote/announced-counts.ts'
 import { troubleOf } from '../remote/announced-faults.ts'
-import type { Claims } from '../remote/merging/claims.ts'
+import type { MergeClaims } from '../remote/merging/claims.ts'
 import type { QueueApi } from './queue-api.ts'
 
-const SHARED_GUARANTEES = ['fire_and_forget', 'at_least_once'] as const
+const POSTGRES_GUARANTEES = ['fire_and_forget', 'at_least_once'] as const
 const DEGRADED_SHARE = 0.8
 /** A queue's counts are announced at most once in this many reviews, which are 5 s apart. */
 const REVIEWS_PER_COUNT = 3
 
 export class QueueOffers {
   readonly #queues: Pick<QueueApi, 'faultsOf' | 'list'>
-  readonly #claims: Claims | undefined
+  readonly #claims: MergeClaims | undefined
   /** The announced fault of each queue. */
   readonly #troubles = new Map<string, string | undefined>()
   /** The announced counts of each durable queue, and the number of reviews since. */
-  readonly #counts = new Map<string, { readonly counts: QueueCounts; reviews: number }>()
+  readonly #counts = new Map<string, { readonly counts: AnnouncedCounts; reviews: number }>()
   readonly #labels: { readonly scope: ReturnType<typeof normalizeScope>; readonly tags: string[] }
   /** Undefined until the node has started. */
   #announcer: FabricHost['announcer'] | undefined
@@ -31,7 +36,7 @@ export class QueueOffers {
   constructor(
     { nodeScope, nodeTags }: SystemHost['settings'],
     queues: Pick<QueueApi, 'faultsOf' | 'list'>,
-    claims: Claims | undefined,
+    claims: MergeClaims | undefined,
   ) {
     this.#queues = queues
     this.#claims = claims
@@ -116,7 +121,7 @@ export class QueueOffers {
     return {
       queue_name: queue.name,
       delivery_guarantees:
-        queue.shared === undefined ? QUEUE_MESSAGE_GUARANTEES : SHARED_GUARANTEES,
+        queue.shared === undefined ? QUEUE_MESSAGE_GUARANTEES : POSTGRES_GUARANTEES,
       // If another node also has a queue with this name, senders then prefer that one.
       health: this.#isOut ? ('degraded' as const) : healthOf(queue),
       current_subscribers: queue.subscriptionCount,

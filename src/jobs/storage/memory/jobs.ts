@@ -173,7 +173,7 @@ export class MemoryJobs implements JobTable {
     return { kept: kept(), spared, dropped, isMore: false }
   }
 
-  countHeld(queue: string): number {
+  countSetAside(queue: string): number {
     return this.#of(queue).held.size
   }
 

@@ -5,9 +5,9 @@
  */
 import { Line } from '../../../core/storage/postgres/gather.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
-import type { Claim, SharedRemoved } from './shared-queue-store.ts'
+import type { PostgresClaim, PostgresRemoved } from './queue-store-types.ts'
 import {
-  type Claims,
+  type ClaimColumns,
   type CompletedJob,
   type Settled,
   type Settling,
@@ -15,14 +15,14 @@ import {
 } from './statements/acknowledge.ts'
 import { column, jsonTexts } from './statements/batches.ts'
 
-type Call = readonly [queue: number, claim: Claim]
-type Answer = SharedRemoved | undefined
+type Call = readonly [queue: number, claim: PostgresClaim]
+type Answer = PostgresRemoved | undefined
 
 const CHARACTERS_AT_ONCE = 4_000_000
 /** What a call weighs besides its result, so that a statement has at most 1,000 calls. */
 const CALL_CHARACTERS = 4_000
 
-export class Acknowledgements {
+export class AcknowledgementBatches {
   readonly #owner: string
   readonly #lines: Readonly<Record<Settling, Line<Call, Answer>>>
 
@@ -44,7 +44,7 @@ export class Acknowledgements {
   }
 
   /** Resolves with undefined if the consumer no longer has the message. */
-  add(queue: number, claim: Claim): Promise<Answer> {
+  add(queue: number, claim: PostgresClaim): Promise<Answer> {
     return this.#lines[claim.result === undefined ? 'acknowledge' : 'complete'].add([queue, claim])
   }
 
@@ -54,7 +54,7 @@ export class Acknowledgements {
    * @returns Undefined if nothing is waiting.
    */
   takeAlong(
-    run: (settling: Settling, claims: Claims) => Promise<string>,
+    run: (settling: Settling, claims: ClaimColumns) => Promise<string>,
   ): Promise<void> | undefined {
     const settling = this.#lines.complete.isEmpty ? 'acknowledge' : 'complete'
     const line = this.#lines[settling]
@@ -62,7 +62,10 @@ export class Acknowledgements {
     return line.lend((calls) => this.#run(calls, (claims) => run(settling, claims)))
   }
 
-  async #run(calls: readonly Call[], run: (claims: Claims) => Promise<string>): Promise<Answer[]> {
+  async #run(
+    calls: readonly Call[],
+    run: (claims: ClaimColumns) => Promise<string>,
+  ): Promise<Answer[]> {
     const claims = calls.map(([, claim]) => claim)
     const hasResults = claims[0]?.result !== undefined
     const settled = await run({
@@ -89,6 +92,6 @@ export class Acknowledgements {
 function jobOf(
   [, , progress, progressCount, us, signals]: CompletedJob,
   attempts: number,
-): SharedRemoved['job'] {
+): PostgresRemoved['job'] {
   return { attempts, progress, progressCount, ms: us / 1000, signals }
 }

@@ -12,7 +12,7 @@ import { gathered } from '../../../core/storage/postgres/gather.ts'
 import { sqlStateOf } from '../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { removeSuperseded } from './keys.ts'
-import type { SharedAdded, SharedMessage, SharedReplaced } from './shared-queue-store.ts'
+import type { PostgresAdded, PostgresMessage, PostgresReplaced } from './queue-store-types.ts'
 import { column } from './statements/batches.ts'
 import {
   columnsOf,
@@ -22,7 +22,7 @@ import {
   insertPlain,
 } from './statements/insert.ts'
 
-type Sent = readonly [queue: number, message: SharedMessage]
+type Sent = readonly [queue: number, message: PostgresMessage]
 
 /** The maximum number of characters in one statement. */
 const CHARACTERS_MAX = 4 * 1024 * 1024
@@ -58,22 +58,22 @@ const BLOCKED_PAUSE_MS = 80
  */
 export function createAdds(
   query: Query,
-  onReplaced: (replaced: readonly SharedReplaced[]) => void,
-): (queue: number, message: SharedMessage) => Promise<SharedAdded> {
-  async function originalOf([queue, { fingerprint, id, repeatKey }]: Sent): Promise<SharedAdded> {
+  onReplaced: (replaced: readonly PostgresReplaced[]) => void,
+): (queue: number, message: PostgresMessage) => Promise<PostgresAdded> {
+  async function originalOf([queue, { fingerprint, id, repeatKey }]: Sent): Promise<PostgresAdded> {
     const texts = { fingerprint: fingerprint?.text, repeatKey: repeatKey?.text }
     const [found] = await findOriginal(query, { queue, ...texts })
     return found ?? { id, isNew: false, isTaken: true }
   }
 
   /** The messages are stored: what fails here is done by the next sweep of any node. */
-  function supersede(sent: readonly Sent[]): Promise<readonly SharedReplaced[]> {
+  function supersede(sent: readonly Sent[]): Promise<readonly PostgresReplaced[]> {
     const queues = sent.map(([queue]) => queue)
     const keys = sent.map(([, { replaceKey = '' }]) => replaceKey)
     return removeSuperseded(query, { queues, keys }).catch(() => [])
   }
 
-  async function run(sent: readonly Sent[], lockTimeout: string): Promise<SharedAdded[]> {
+  async function run(sent: readonly Sent[], lockTimeout: string): Promise<PostgresAdded[]> {
     try {
       if (await addedPlainly(query, sent)) return sent.map(([, { id }]) => ({ id, isNew: true }))
       const rows = await insert(query, sent, lockTimeout)
@@ -105,12 +105,12 @@ export function createAdds(
    * Tries each message on its own, and passes those that hit a lock to `addWhenUnlocked`. The
    * results are promises, so the main batch does not wait for the blocked messages.
    */
-  async function runApart(sent: readonly Sent[]): Promise<Promise<SharedAdded>[]> {
-    const answers: Promise<SharedAdded>[] = []
+  async function runApart(sent: readonly Sent[]): Promise<Promise<PostgresAdded>[]> {
+    const answers: Promise<PostgresAdded>[] = []
     for (const one of sent) {
       const attempt = run([one], LOCK_TIMEOUT_ALONE)
       const answer = attempt.then(
-        ([added]) => added as SharedAdded,
+        ([added]) => added as PostgresAdded,
         (error: unknown) => (isLocked(error) ? addWhenUnlocked(one) : Promise.reject(error)),
       )
       // Prevents an unhandled rejection. The sender receives the error after the loop.
@@ -121,7 +121,7 @@ export function createAdds(
     return answers
   }
 
-  const addWhenUnlocked = gathered<Sent, SharedAdded>({
+  const addWhenUnlocked = gathered<Sent, PostgresAdded>({
     ...WEIGHTS,
     async run(sent) {
       for (const endMs = performance.now() + STATEMENT_SECONDS * 1000; ; ) {
@@ -134,7 +134,7 @@ export function createAdds(
       }
     },
   })
-  const add = gathered<Sent, SharedAdded>({
+  const add = gathered<Sent, PostgresAdded>({
     ...WEIGHTS,
     run: (sent) =>
       run(sent, LOCK_TIMEOUT).catch((error: unknown) =>
@@ -149,7 +149,7 @@ function isLocked(error: unknown): boolean {
 }
 
 /** Whether a message is added whatever the queue already contains. */
-function isPlain({ fairKey, fingerprint, repeatKey, replaceKey }: SharedMessage): boolean {
+function isPlain({ fairKey, fingerprint, repeatKey, replaceKey }: PostgresMessage): boolean {
   return (fairKey ?? replaceKey ?? fingerprint ?? repeatKey) === undefined
 }
 

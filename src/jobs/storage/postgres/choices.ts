@@ -6,7 +6,7 @@
 import { gathered } from '../../../core/storage/postgres/gather.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
-import type { Decide } from './shared-queue-store.ts'
+import type { Decide } from './queue-store-types.ts'
 
 type Asked = readonly [key: string, decide: Decide]
 

@@ -11,17 +11,17 @@ import { gathered, isOfOneCall } from '../../../core/storage/postgres/gather.ts'
 import { wasRolledBack } from '../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import type { Statement } from '../../../core/storage/postgres/statement.ts'
-import type { Acknowledgements } from './acknowledgements.ts'
+import type { AcknowledgementBatches } from './acknowledgements.ts'
 import type { Cursors } from './cursors.ts'
 import { LostFetches } from './lost-fetches.ts'
-import { type Offer, Offers } from './offers.ts'
+import { type MessageOffer, Offers } from './offers.ts'
 import type {
-  SharedAdded,
-  SharedMessage,
-  SharedRequest,
-  SharedTakes,
-} from './shared-queue-store.ts'
-import type { Claims, Settling } from './statements/acknowledge.ts'
+  PostgresAdded,
+  PostgresMessage,
+  PostgresRequest,
+  PostgresTakes,
+} from './queue-store-types.ts'
+import type { ClaimColumns, Settling } from './statements/acknowledge.ts'
 import { column } from './statements/batches.ts'
 import {
   type Fetch,
@@ -45,12 +45,12 @@ const TRIES = 5
 
 interface Batch {
   readonly found: readonly Fetched[]
-  readonly mark: string
+  readonly token: string
 }
 
 /** The requests of the consumers of one queue, and the new messages that may join them. */
 interface Line {
-  fetch(request: SharedRequest): Promise<SharedTakes>
+  fetch(request: PostgresRequest): Promise<PostgresTakes>
   readonly offers: Offers
 }
 
@@ -60,9 +60,9 @@ export interface FetchesDeps {
   /** The id of this run of this node. */
   readonly owner: string
   readonly cursors: Cursors
-  readonly acknowledgements: Acknowledgements
+  readonly acknowledgements: AcknowledgementBatches
   /** Adds a message as a waiting one. */
-  insert(queue: number, message: SharedMessage): Promise<SharedAdded>
+  insert(queue: number, message: PostgresMessage): Promise<PostgresAdded>
 }
 
 export class Fetches {
@@ -76,7 +76,7 @@ export class Fetches {
     this.#deps = deps
   }
 
-  async fetch(queue: number, request: SharedRequest): Promise<SharedTakes> {
+  async fetch(queue: number, request: PostgresRequest): Promise<PostgresTakes> {
     const { consumer, max, onlyCancelling } = request
     if (consumer !== undefined && onlyCancelling !== true) {
       const { fetch, offers } = this.#lineOf(queue)
@@ -93,7 +93,7 @@ export class Fetches {
   }
 
   /** Adds a message. See offers.ts for one that is offered. */
-  add(queue: number, message: SharedMessage, isOffered: boolean): Promise<SharedAdded> {
+  add(queue: number, message: PostgresMessage, isOffered: boolean): Promise<PostgresAdded> {
     return this.#lineOf(queue).offers.add(message, isOffered)
   }
 
@@ -107,7 +107,7 @@ export class Fetches {
     const known = this.#lines.get(queue)
     if (known !== undefined) return known
     const offers = new Offers((message) => this.#deps.insert(queue, message))
-    const fetch = gathered<SharedRequest, SharedTakes>({
+    const fetch = gathered<PostgresRequest, PostgresTakes>({
       weightMax: FETCHED_MAX,
       weightOf: ({ max }) => max,
       defer: afterMicrotasks,
@@ -115,7 +115,7 @@ export class Fetches {
         const consumers = requests.flatMap(({ consumer = '', max }) =>
           new Array<string>(max).fill(consumer),
         )
-        const batch = await this.#run(queue, requests[0] as SharedRequest, consumers, offers)
+        const batch = await this.#run(queue, requests[0] as PostgresRequest, consumers, offers)
         let end = 0
         return requests.map(({ max }) => {
           const start = end
@@ -131,7 +131,7 @@ export class Fetches {
   /** @param consumers The consumer of each message, or only their number for subscribers. */
   async #run(
     queue: number,
-    request: SharedRequest,
+    request: PostgresRequest,
     consumers: readonly string[] | number,
     offers?: Offers,
   ): Promise<Batch> {
@@ -153,20 +153,20 @@ export class Fetches {
     for (let tries = 0; tries < TRIES; tries++) {
       try {
         const fetch = statementFor(request, this.#keyed.has(queue))
-        return await this.lost.marking(async (mark) => {
-          const marked = { ...parameters, mark }
+        return await this.lost.withToken(async (token) => {
+          const withToken = { ...parameters, token }
           const found = await (fetch === fetchMessages
-            ? this.#fetchPlainly(marked, offers)
-            : fetch(this.#deps.query, marked))
+            ? this.#fetchPlainly(withToken, offers)
+            : fetch(this.#deps.query, withToken))
           if (found.some(({ hasKey }) => hasKey)) this.#keyed.add(queue)
           if (typeof found[0]?.place === 'number') wakes.shares.delivered(queue, found.length)
-          return { found, mark }
+          return { found, token }
         })
       } catch (error) {
         if ((error as { readonly constraint?: unknown }).constraint !== 'message_turn') throw error
       }
     }
-    return { found: [], mark: '' }
+    return { found: [], token: '' }
   }
 
   /**
@@ -199,7 +199,7 @@ export class Fetches {
   async #fetchAndInsert(
     parameters: Fetch,
     offers: Offers,
-    taken: readonly Offer[],
+    taken: readonly MessageOffer[],
   ): Promise<Fetched[]> {
     const { query } = this.#deps
     const inTurn = taken.toSorted((a, b) => b.message.rank - a.message.rank)
@@ -233,7 +233,7 @@ export class Fetches {
 
   /** Runs `together` if acknowledgements are waiting, and `alone` if not. */
   async #withAcknowledgements(
-    together: (settling: Settling, claims: Claims) => Promise<Fetched[]>,
+    together: (settling: Settling, claims: ClaimColumns) => Promise<Fetched[]>,
     alone: () => Promise<Fetched[]>,
   ): Promise<Fetched[]> {
     let found: Fetched[] = []
@@ -254,20 +254,23 @@ export class Fetches {
 }
 
 /** A single consumer is named only once, except to the function that serves a fair queue. */
-function consumersFor({ keyLimits }: SharedRequest, all: readonly string[]): readonly string[] {
+function consumersFor({ keyLimits }: PostgresRequest, all: readonly string[]): readonly string[] {
   const isSingle = keyLimits === undefined && all.every((consumer) => consumer === all[0])
   return isSingle ? all.slice(0, 1) : all
 }
 
 /** @param inTurn The same offers, in the order of delivery. */
-function turnsOf(offers: readonly Offer[], inTurn: readonly Offer[]): number[] | undefined {
+function turnsOf(
+  offers: readonly MessageOffer[],
+  inTurn: readonly MessageOffer[],
+): number[] | undefined {
   if (offers.every((offer, at) => offer === inTurn[at])) return undefined
   const turns = new Map(inTurn.map((offer, at) => [offer, at + 1]))
   return offers.map((offer) => turns.get(offer) as number)
 }
 
 function statementFor(
-  { keyLimits, onlyCancelling, perSecond }: SharedRequest,
+  { keyLimits, onlyCancelling, perSecond }: PostgresRequest,
   hasKeys: boolean,
 ): Statement<Fetch, Fetched> {
   if (onlyCancelling === true) return fetchCancelling
@@ -277,9 +280,9 @@ function statementFor(
 }
 
 /** Returns the part of a batch that belongs to one request. */
-function partOf({ found, mark }: Batch, start: number, end: number): SharedTakes {
+function partOf({ found, token }: Batch, start: number, end: number): PostgresTakes {
   const messages = found.slice(start, end).filter(({ place }) => place !== null)
-  return { messages, mark, waitSeconds: found[0]?.wait ?? 0 }
+  return { messages, token, waitSeconds: found[0]?.wait ?? 0 }
 }
 
 /**

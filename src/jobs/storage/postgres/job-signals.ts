@@ -4,7 +4,7 @@ import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import { JOB_PARTS } from '../job-table.ts'
-import { type SharedBlockedJob, timeAt } from './job-statements.ts'
+import { type PostgresBlockedJob, timeAt } from './job-statements.ts'
 
 export interface NewJobSignal {
   /** A job takes one signal under each key, so a sender can repeat it. */
@@ -35,7 +35,7 @@ interface Signalled {
   readonly wait: string | null
 }
 
-interface NewRun extends Pick<SharedBlockedJob, 'message'> {
+interface NewRun extends Pick<PostgresBlockedJob, 'message'> {
   readonly jobKey: string | null
   readonly traceId: string | null
   /** When the job ended that the run replaces, if there is one. */

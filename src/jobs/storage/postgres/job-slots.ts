@@ -17,7 +17,7 @@ export const inSlotStages = (queue: string, stages: string, key = 'IS NOT NULL')
       WHERE queue * 1 = ${queue} AND slot_stage = stage AND slot_key ${key} AND ${HAS_TICKET}
       OFFSET 0) ticket) tickets`
 
-export const HELD = "'delayed', 'waiting'"
+export const WAITING_STAGES = "'delayed', 'waiting'"
 
 const advanceSlots = statement<{ queue: number; max: number }, { begun: number; ids: string }>(`
   SELECT begun, to_json(superseded)::text AS ids FROM mpreg.advance_slots(@queue, @max)`)
@@ -26,7 +26,7 @@ const advanceSlots = statement<{ queue: number; max: number }, { begun: number; 
 const admitJob = statement<{ queue: number; id: string }>(`
   UPDATE mpreg.job SET slot_stage = 'begun', wake = greatest(slot_due, now()), slot_due = NULL
   WHERE queue = @queue AND name = @id AND slot_rivals IS NULL
-    AND CASE WHEN slot_stage IN (${HELD}) THEN state = 'suspended' END`)
+    AND CASE WHEN slot_stage IN (${WAITING_STAGES}) THEN state = 'suspended' END`)
 
 const lendSlots = statement<{ queue: number; id: string; relay: string; lenders: string }>(`
   SELECT mpreg.lend_slots(@queue, @id, @relay, @lenders::jsonb)::text`)
@@ -49,7 +49,7 @@ const readLines = statement<
 >(`
   WITH line AS MATERIALIZED (
     SELECT jsonb_object_agg(fair_key, (
-      SELECT count(*) FROM (SELECT FROM ${inSlotStages('@queue', HELD, '= fair_key')} LIMIT @max) first
+      SELECT count(*) FROM (SELECT FROM ${inSlotStages('@queue', WAITING_STAGES, '= fair_key')} LIMIT @max) first
     )) AS lengths
     FROM (SELECT DISTINCT unnest(@keys::text[]) AS fair_key) keys)
   SELECT (lengths->>fair_key)::integer AS held,
@@ -63,7 +63,7 @@ const readLines = statement<
 const firstNames = (jobs: string) => `(
     SELECT json_agg(name)::text FROM (SELECT name FROM ${jobs} ORDER BY slot_order LIMIT @max) first)`
 
-const readHold = statement<
+const readSlotWait = statement<
   { queue: number; id: string; max: number },
   { rivals: string | null; holders: string | null; dueMs: number | null }
 >(`
@@ -73,7 +73,7 @@ const readHold = statement<
       WHERE j.slot_key <> '' AND j.slot_stage = 'waiting'`)} AS holders,
     CASE WHEN slot_stage = 'delayed' THEN 1000 * date_part('epoch', slot_due) END AS "dueMs"
   FROM mpreg.job j
-  WHERE queue = @queue AND name = @id AND ended IS NULL AND slot_stage IN (${HELD})`)
+  WHERE queue = @queue AND name = @id AND ended IS NULL AND slot_stage IN (${WAITING_STAGES})`)
 
 /** A row in `slot_change` means that `advance_slots` has yet to look at the run's key. */
 const readBlockers = statement<{ queue: number; id: string }, { ids: string | null }>(`
@@ -202,8 +202,8 @@ export class PostgresJobSlots {
     return readLongLines(this.#query, { queue, latelyMs, max })
   }
 
-  async holdOf(queue: number, id: string, max: number) {
-    const [row] = await readHold(this.#query, { queue, id, max })
+  async slotWaitOf(queue: number, id: string, max: number) {
+    const [row] = await readSlotWait(this.#query, { queue, id, max })
     if (row === undefined) return undefined
     const holders: string[] = JSON.parse(row.rivals ?? row.holders ?? '[]')
     return { holders, hasRivals: row.rivals !== null, dueMs: row.dueMs }

@@ -3,9 +3,9 @@
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { JOB_HOLD_SECONDS, type JobPart, type JobPartSize, type ScannedJob } from '../job-table.ts'
 import { isClaimed } from './functions/fragments.ts'
-import type { Claim } from './shared-queue-store.ts'
+import type { PostgresClaim } from './queue-store-types.ts'
 
-export interface SharedJob {
+export interface PostgresJob {
   readonly id: string
   /** `blocked`, `waiting`, `running`, or the state in which the job ended. */
   readonly state: string
@@ -30,9 +30,9 @@ export interface SharedJob {
   readonly outcomes: string | null
 }
 
-export interface SharedScannedJob extends ScannedJob, Pick<SharedJob, 'reason'> {}
+export interface PostgresScannedJob extends ScannedJob, Pick<PostgresJob, 'reason'> {}
 
-export interface SharedStoredJob extends SharedScannedJob {
+export interface PostgresStoredJob extends PostgresScannedJob {
   /** A JSON list of `[attempt, worker, started, ended, error]`, including a running attempt. */
   readonly attemptLog: string
   /** The job's children, as JSON text. */
@@ -47,7 +47,7 @@ export interface SharedStoredJob extends SharedScannedJob {
   readonly waitReason: string | null
 }
 
-export interface SharedJobCounts {
+export interface PostgresJobCounts {
   readonly queue: number
   readonly blocked: number
   readonly suspended: number
@@ -111,7 +111,7 @@ const partsOf = (queue: string, id: string) => `(
  */
 export const readJobs = statement<
   { queues: number[]; ids: string[]; versions: (string | null)[] },
-  SharedJob & { readonly place: number }
+  PostgresJob & { readonly place: number }
 >(`
   SELECT place, ${STATE} AS state, ${VERSION} AS version, j.name AS id,
          ${ATTEMPTS} AS attempts, to_json(j.progress)::text AS progress,
@@ -126,7 +126,7 @@ export const readJobs = statement<
   ${WITH_MESSAGE}
   WHERE wanted.version IS DISTINCT FROM ${VERSION}`)
 
-export const readStoredJob = statement<OneJob, SharedStoredJob>(`
+export const readStoredJob = statement<OneJob, PostgresStoredJob>(`
   SELECT ${SCANNED}, coalesce(j.after, j.children) AS children, m.token,
          j.failure_due > now() AS "isFailureLeased",
          CASE WHEN j.state = 'suspended' THEN j.envelope->'wait'->>'reason' END AS "waitReason",
@@ -151,7 +151,7 @@ export interface ScanParameters {
 
 /** Reads the newest jobs for each of the values, and merges them. */
 const scanBy = (condition: string) =>
-  statement<ScanParameters, SharedScannedJob>(`
+  statement<ScanParameters, PostgresScannedJob>(`
     SELECT ${SCANNED}
     FROM (
       SELECT one.* FROM unnest(@values::text[]) AS wanted (value), LATERAL (
@@ -258,7 +258,7 @@ export const offerResult = statement<OneJob & { attempt: number | undefined; res
  * handler has finished. With a consumer, it cancels the job only while that delivery is in flight.
  */
 export const cancelQueued = statement<
-  OneJob & Partial<Claim> & { reason: string; isReported: boolean }
+  OneJob & Partial<PostgresClaim> & { reason: string; isReported: boolean }
 >(`
   WITH m AS MATERIALIZED (
     SELECT *, mpreg.is_delivered(consumers)
@@ -282,7 +282,7 @@ export const cancelQueued = statement<
 
 // --- blocked jobs ---
 
-export interface SharedBlockedJob {
+export interface PostgresBlockedJob {
   /** The job's dependencies, as JSON text. */
   readonly after: string
   /** The JSON text from which the job's message is made. */
@@ -290,7 +290,7 @@ export interface SharedBlockedJob {
 }
 
 export const insertBlocked = statement<
-  OneJob & SharedBlockedJob & Pick<ScannedJob, 'key' | 'traceId'>
+  OneJob & PostgresBlockedJob & Pick<ScannedJob, 'key' | 'traceId'>
 >(`
   INSERT INTO mpreg.job (queue, name, state, message, after, key, trace)
   VALUES (@queue, @id, 'blocked', @message, @after, @key, @traceId)
@@ -300,7 +300,7 @@ export const insertBlocked = statement<
 /** Like `begin_job`, it draws the run's place in the line for a slot. */
 export const insertFork = statement<
   OneJob &
-    SharedBlockedJob &
+    PostgresBlockedJob &
     Pick<ScannedJob, 'key' | 'traceId'> & { signalCount: number; names: string[]; values: string[] }
 >(`
   WITH job AS (
@@ -316,7 +316,7 @@ export const insertFork = statement<
   )
   SELECT name FROM job`)
 
-export const readBlocked = statement<OneJob, SharedBlockedJob>(`
+export const readBlocked = statement<OneJob, PostgresBlockedJob>(`
   SELECT message, after FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
 
 export const blockedIds = statement<{ queue: number }, Name>(`
@@ -340,7 +340,7 @@ export const removeBlocked = statement<{ queue: number }>(`
   RETURNING name`)
 
 /** Deletes the dead letter first, because a redrive locks it before it locks the job. */
-export const reopenJob = statement<OneJob & SharedBlockedJob & { endedMs: number }>(`
+export const reopenJob = statement<OneJob & PostgresBlockedJob & { endedMs: number }>(`
   WITH letter AS (
     DELETE FROM mpreg.message
     WHERE queue = @queue AND name = @id AND died IS NOT NULL AND EXISTS (
@@ -379,7 +379,7 @@ export const settleFailure = statement<OneJob & { endedMs: number; seconds: numb
 
 export const countJobs = statement<
   { cluster: string; queue: number | undefined },
-  SharedJobCounts
+  PostgresJobCounts
 >(`
   SELECT number AS queue, kept, date_part('epoch', now() - oldest) AS "oldestSeconds",
          (SELECT count(*) FROM mpreg.job WHERE queue = number AND state = 'blocked') AS blocked,

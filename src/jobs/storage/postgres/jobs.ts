@@ -19,7 +19,7 @@ import { PostgresJobSignals } from './job-signals.ts'
 import { PostgresJobSlots } from './job-slots.ts'
 import * as sql from './job-statements.ts'
 import { PostgresJobSteps } from './job-steps.ts'
-import type { Claim } from './shared-queue-store.ts'
+import type { PostgresClaim } from './queue-store-types.ts'
 
 /**
  * The prefix that marks a stored message body as a job. A JSON parser treats it like the plain `[`
@@ -28,9 +28,9 @@ import type { Claim } from './shared-queue-store.ts'
 export const JOB_BODY_START = '[ '
 
 /** `unchanged` means that the job still has the version that the caller named. */
-export type SharedJobReading = sql.SharedJob | 'unchanged' | undefined
+export type PostgresJobReading = sql.PostgresJob | 'unchanged' | undefined
 
-type NewPart = JobPart & Partial<Claim> & { readonly queue: number; readonly id: string }
+type NewPart = JobPart & Partial<PostgresClaim> & { readonly queue: number; readonly id: string }
 
 interface Reading {
   readonly queue: number
@@ -49,7 +49,7 @@ export class PostgresJobTables {
   readonly signals: PostgresJobSignals
   readonly slots: PostgresJobSlots
   /** Callers that ask at the same time share one statement. */
-  readonly #read = gathered<Reading, SharedJobReading[]>({
+  readonly #read = gathered<Reading, PostgresJobReading[]>({
     weightMax: READ_AT_ONCE,
     weightOf: ({ ids }) => ids.length,
     run: (readings) => this.#readAll(readings),
@@ -85,15 +85,15 @@ export class PostgresJobTables {
     queue: number,
     ids: readonly string[],
     versions?: ReadonlyMap<string, string>,
-  ): Promise<SharedJobReading[]> {
+  ): Promise<PostgresJobReading[]> {
     return this.#read({ queue, ids, versions })
   }
 
-  async stored(queue: number, id: string): Promise<sql.SharedStoredJob | undefined> {
+  async stored(queue: number, id: string): Promise<sql.PostgresStoredJob | undefined> {
     return (await sql.readStoredJob(this.#query, { queue, id }))[0]
   }
 
-  scan(queue: number, scan: JobScan): Promise<readonly sql.SharedScannedJob[]> {
+  scan(queue: number, scan: JobScan): Promise<readonly sql.PostgresScannedJob[]> {
     const { before, ids, key, max, sinceMs, states } = scan
     const bounds = { queue, beforeMs: before.submittedMs, beforeId: before.id, sinceMs, max }
     if (ids !== undefined) return sql.scanByIds(this.#query, { ...bounds, values: ids })
@@ -130,7 +130,7 @@ export class PostgresJobTables {
   async addParts(
     queue: number,
     parts: readonly (JobPart & { id: string })[],
-    claim?: Claim,
+    claim?: PostgresClaim,
   ): Promise<void> {
     await this.#addParts(parts.map((part) => ({ ...claim, ...part, queue })))
   }
@@ -146,7 +146,11 @@ export class PostgresJobTables {
    * Stores a provisional result. Returns false unless the message was pushed to subscribers of a
    * node.
    */
-  async offerResult(queue: number, { attempt, id }: Claim, result: string): Promise<boolean> {
+  async offerResult(
+    queue: number,
+    { attempt, id }: PostgresClaim,
+    result: string,
+  ): Promise<boolean> {
     return isOne(await sql.offerResult(this.#query, { queue, id, attempt, result }))
   }
 
@@ -155,7 +159,7 @@ export class PostgresJobTables {
     queue: number,
     id: string,
     { error, isReported }: sql.JobEnding,
-    claim?: Claim,
+    claim?: PostgresClaim,
   ): Promise<boolean> {
     const reason = storableText(error)
     return isOne(await sql.cancelQueued(this.#query, { ...claim, queue, id, reason, isReported }))
@@ -167,7 +171,7 @@ export class PostgresJobTables {
   async block(
     queue: number,
     id: string,
-    job: sql.SharedBlockedJob & Pick<ScannedJob, 'key' | 'traceId'>,
+    job: sql.PostgresBlockedJob & Pick<ScannedJob, 'key' | 'traceId'>,
     history?: { readonly parts: readonly JobPart[]; readonly signalCount: number },
   ): Promise<boolean> {
     const row = { ...job, queue, id, key: storableText(job.key) }
@@ -177,7 +181,7 @@ export class PostgresJobTables {
     return isOne(await sql.insertFork(this.#query, { ...row, signalCount, names, values }))
   }
 
-  async blocked(queue: number, id: string): Promise<sql.SharedBlockedJob | undefined> {
+  async blocked(queue: number, id: string): Promise<sql.PostgresBlockedJob | undefined> {
     return (await sql.readBlocked(this.#query, { queue, id }))[0]
   }
 
@@ -200,7 +204,7 @@ export class PostgresJobTables {
    * Makes an ended job blocked again. Returns false if the job's end time is no longer `endedMs`,
    * or if the job still has a message.
    */
-  async reopen(queue: number, id: string, endedMs: number, job: sql.SharedBlockedJob) {
+  async reopen(queue: number, id: string, endedMs: number, job: sql.PostgresBlockedJob) {
     return isOne(await sql.reopenJob(this.#query, { ...job, queue, id, endedMs }))
   }
 
@@ -218,13 +222,13 @@ export class PostgresJobTables {
   // --- pruning ---
 
   /** Counts the jobs of one queue, or of every queue of the cluster. */
-  count(queue?: number): Promise<readonly sql.SharedJobCounts[]> {
+  count(queue?: number): Promise<readonly sql.PostgresJobCounts[]> {
     return sql.countJobs(this.#query, { cluster: this.#cluster, queue })
   }
 
   /** Deletes the ended jobs beyond the limits that have no hold, in bounded batches. */
   async prune(
-    { kept, oldestSeconds, queue }: sql.SharedJobCounts,
+    { kept, oldestSeconds, queue }: sql.PostgresJobCounts,
     { countMax, seconds }: { readonly seconds: number; readonly countMax: number },
   ): Promise<{ readonly kept: number; readonly dropped: number }> {
     const total = { kept, dropped: 0 }
@@ -242,7 +246,7 @@ export class PostgresJobTables {
     }
   }
 
-  async #readAll(readings: readonly Reading[]): Promise<SharedJobReading[][]> {
+  async #readAll(readings: readonly Reading[]): Promise<PostgresJobReading[][]> {
     const rows = await sql.readJobs(this.#query, {
       queues: readings.flatMap(({ ids, queue }) => ids.map(() => queue)),
       ids: readings.flatMap(({ ids }) => ids),

@@ -5,7 +5,7 @@
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { IN_LANE, REPLACED_GRACE, TAKEN_FROM_LANE } from './key-schema.ts'
-import type { SharedHeldKey, SharedKeyLimits, SharedReplaced } from './shared-queue-store.ts'
+import type { PostgresHeldKey, PostgresKeyLimits, PostgresReplaced } from './queue-store-types.ts'
 
 const AT_ONCE = 1_000
 
@@ -31,7 +31,7 @@ const superseding = (ids: string): string => `
   RETURNING queue, name AS id, died IS NOT NULL AS "wasDead"`
 
 /** Skips the marked messages that a consumer still has, or that another node is about to delete. */
-const supersedeAll = statement<object, SharedReplaced>(
+const supersedeAll = statement<object, PostgresReplaced>(
   superseding(`
     ${supersededAmong('mpreg.message m WHERE m.replace_key IS NOT NULL')}
       AND (
@@ -42,7 +42,7 @@ const supersedeAll = statement<object, SharedReplaced>(
 
 const supersedeKeys = statement<
   { queues: readonly number[]; keys: readonly string[] },
-  SharedReplaced
+  PostgresReplaced
 >(
   superseding(
     supersededAmong(`
@@ -64,7 +64,7 @@ const supersedeKeys = statement<
 export function removeSuperseded(
   query: Query,
   sent?: { readonly queues: readonly number[]; readonly keys: readonly string[] },
-): Promise<readonly SharedReplaced[]> {
+): Promise<readonly PostgresReplaced[]> {
   return sent === undefined ? supersedeAll(query, {}) : supersedeKeys(query, sent)
 }
 
@@ -110,7 +110,7 @@ export async function adoptKeyless(query: Query, queue: number): Promise<void> {
 
 const listHeldKeys = statement<
   { queue: number; inFlight: number | null; max: number },
-  SharedHeldKey
+  PostgresHeldKey
 >(`
   SELECT key, messages, "isInFlight", sum(messages) OVER ()::bigint AS total
   FROM (
@@ -135,8 +135,8 @@ const listHeldKeys = statement<
 export function heldKeys(
   query: Query,
   queue: number,
-  { inFlight }: SharedKeyLimits,
+  { inFlight }: PostgresKeyLimits,
   max: number,
-): Promise<readonly SharedHeldKey[]> {
+): Promise<readonly PostgresHeldKey[]> {
   return listHeldKeys(query, { queue, inFlight, max })
 }

@@ -9,11 +9,11 @@
  * way, so that the one with the highest priority comes first.
  */
 import { afterMicrotasks } from '../../../core/storage/after-microtasks.ts'
-import type { SharedAdded, SharedMessage } from './shared-queue-store.ts'
+import type { PostgresAdded, PostgresMessage } from './queue-store-types.ts'
 
-export interface Offer {
-  readonly message: SharedMessage
-  readonly resolve: (added: SharedAdded | Promise<SharedAdded>) => void
+export interface MessageOffer {
+  readonly message: PostgresMessage
+  readonly resolve: (added: PostgresAdded | Promise<PostgresAdded>) => void
   readonly reject: (error: unknown) => void
 }
 
@@ -22,15 +22,15 @@ export interface Offer {
  */
 const FULL_FETCHES_MAX = 8
 /** Messages wait no longer than this for a statement that is stuck, for example on a lock. */
-const HOLD_MS_MAX = 100
+const WAIT_MS_MAX = 100
 /** After that has happened, no message is offered for this long. */
 const PAUSE_MS = 1_000
 const TAKEN_MAX = 1_000
 const TAKEN_CHARACTERS_MAX = 1_000_000
 
 export class Offers {
-  readonly #insert: (message: SharedMessage) => Promise<SharedAdded>
-  readonly #waiting: Offer[] = []
+  readonly #insert: (message: PostgresMessage) => Promise<PostgresAdded>
+  readonly #waiting: MessageOffer[] = []
   #characters = 0
   /** Whether one of the waiting messages was not offered, and only stays behind the others. */
   #isMixed = false
@@ -52,7 +52,7 @@ export class Offers {
   #pausedUntilMs = 0
 
   /** @param insert Adds a message as a waiting one. It must keep the order of its calls. */
-  constructor(insert: (message: SharedMessage) => Promise<SharedAdded>) {
+  constructor(insert: (message: PostgresMessage) => Promise<PostgresAdded>) {
     this.#insert = insert
   }
 
@@ -61,7 +61,7 @@ export class Offers {
     return this.#fullFetches < FULL_FETCHES_MAX && performance.now() >= this.#pausedUntilMs
   }
 
-  add(message: SharedMessage, isOffered: boolean): Promise<SharedAdded> {
+  add(message: PostgresMessage, isOffered: boolean): Promise<PostgresAdded> {
     const isAlone = !this.#isTaken && this.#waiting.length === 0
     if (isAlone && (!isOffered || this.#isBurstInserted)) return this.#insertNow(message)
     this.#isMixed ||= !isOffered
@@ -87,7 +87,7 @@ export class Offers {
    * Returns the messages that a fetch is to insert. Unless there are none, one of {@link stored},
    * {@link giveBack} and {@link fail} must follow.
    */
-  take(max: number): readonly Offer[] {
+  take(max: number): readonly MessageOffer[] {
     const count = this.#waiting.length
     if (this.#inserting > 0 || count === 0 || !this.#areFit) return []
     // A fetch that adds as many messages as it takes would never work off those that were left.
@@ -106,7 +106,7 @@ export class Offers {
   }
 
   /** @param delivered The offers that were inserted as delivered. */
-  stored(taken: readonly Offer[], delivered: ReadonlySet<Offer>): void {
+  stored(taken: readonly MessageOffer[], delivered: ReadonlySet<MessageOffer>): void {
     this.#left += taken.length - delivered.size
     for (const offer of taken)
       offer.resolve({ id: offer.message.id, isNew: true, isDelivered: delivered.has(offer) })
@@ -114,13 +114,13 @@ export class Offers {
   }
 
   /** The fetch has inserted nothing, so each message gets the answer of its own insert. */
-  giveBack(taken: readonly Offer[]): void {
+  giveBack(taken: readonly MessageOffer[]): void {
     for (const { message, resolve } of taken) resolve(this.#insertNow(message))
     this.#endTaking()
   }
 
   /** The statement may or may not have taken effect. */
-  fail(taken: readonly Offer[], error: unknown): void {
+  fail(taken: readonly MessageOffer[], error: unknown): void {
     for (const { reject } of taken) reject(error)
     this.#endTaking()
   }
@@ -130,7 +130,7 @@ export class Offers {
     if (this.#waiting.length > 0) this.#reviewSoon()
   }
 
-  #insertNow(message: SharedMessage): Promise<SharedAdded> {
+  #insertNow(message: PostgresMessage): Promise<PostgresAdded> {
     const added = this.#insert(message)
     if (!this.#isBurstInserted) queueMicrotask(this.#endBurst)
     this.#isBurstInserted = true
@@ -168,7 +168,7 @@ export class Offers {
       this.#holdTimer = undefined
       this.#pausedUntilMs = performance.now() + PAUSE_MS
       this.#review()
-    }, HOLD_MS_MAX)
+    }, WAIT_MS_MAX)
   }
 
   /** Whether one fetch can insert all waiting messages. */
@@ -180,7 +180,7 @@ export class Offers {
     return new Set(chosen).size === chosen.length
   }
 
-  #removeAll(): Offer[] {
+  #removeAll(): MessageOffer[] {
     clearTimeout(this.#holdTimer)
     this.#holdTimer = undefined
     this.#wasPassed = false

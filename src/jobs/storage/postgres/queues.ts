@@ -7,7 +7,7 @@
 
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
-import { Acknowledgements } from './acknowledgements.ts'
+import { AcknowledgementBatches } from './acknowledgements.ts'
 import { createAdds } from './adds.ts'
 import { AwaitedCommits } from './awaited-commits.ts'
 import { createChoices } from './choices.ts'
@@ -18,29 +18,29 @@ import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.t
 import { PostgresLimitTable } from './limits.ts'
 import { PostgresOpenWork } from './open-work.ts'
 import type {
-  Claim,
-  SharedAdded,
-  SharedChanges,
-  SharedChoice,
-  SharedDeliveries,
-  SharedFailure,
-  SharedHeld,
-  SharedHeldKey,
-  SharedKeyLimits,
-  SharedLetter,
-  SharedLetterNote,
-  SharedMessage,
-  SharedNote,
-  SharedOutcome,
-  SharedQueueState,
-  SharedRemoved,
-  SharedReplaced,
-  SharedRequest,
-  SharedSchedule,
-  SharedService,
-  SharedTakes,
-  SharedWaiting,
-} from './shared-queue-store.ts'
+  PostgresAdded,
+  PostgresChanges,
+  PostgresChoice,
+  PostgresClaim,
+  PostgresDeliveryCount,
+  PostgresFailure,
+  PostgresHeldKey,
+  PostgresInFlight,
+  PostgresKeyLimits,
+  PostgresLetter,
+  PostgresLetterNote,
+  PostgresMessage,
+  PostgresNote,
+  PostgresOutcome,
+  PostgresQueueState,
+  PostgresRemoved,
+  PostgresReplaced,
+  PostgresRequest,
+  PostgresSchedule,
+  PostgresService,
+  PostgresTakes,
+  PostgresWaiting,
+} from './queue-store-types.ts'
 import * as backlog from './statements/backlog.ts'
 import * as deadLetters from './statements/dead-letters.ts'
 import * as deliveries from './statements/deliveries.ts'
@@ -65,7 +65,7 @@ export interface QueueTablesDeps {
   readonly cursorLimits?: CursorLimits
 }
 
-export type SharedQueueStore = Pick<PostgresQueueTables, keyof PostgresQueueTables>
+export type PostgresQueueStore = Pick<PostgresQueueTables, keyof PostgresQueueTables>
 
 export class PostgresQueueTables {
   /**
@@ -82,8 +82,8 @@ export class PostgresQueueTables {
   readonly #deps: QueueTablesDeps
   readonly #query: Query
   readonly #fetches: Fetches
-  #onReplaced: (replaced: readonly SharedReplaced[]) => void = () => {}
-  readonly #acknowledgements: Acknowledgements
+  #onReplaced: (replaced: readonly PostgresReplaced[]) => void = () => {}
+  readonly #acknowledgements: AcknowledgementBatches
 
   constructor(deps: QueueTablesDeps) {
     const { cluster, owner, query, wakes } = deps
@@ -92,7 +92,7 @@ export class PostgresQueueTables {
     this.wakes = wakes
     this.commits = deps.commits ?? new AwaitedCommits(query)
     this.cursors = new Cursors(query, cluster, deps.cursorLimits)
-    this.#acknowledgements = new Acknowledgements(query, owner)
+    this.#acknowledgements = new AcknowledgementBatches(query, owner)
     this.#fetches = new Fetches({
       query,
       owner,
@@ -114,7 +114,7 @@ export class PostgresQueueTables {
   // --- queues, routes and schedules ---
 
   /** Lists the queues of the cluster in the order of their creation, or only the given one. */
-  async list(queue?: number): Promise<readonly SharedQueueState[]> {
+  async list(queue?: number): Promise<readonly PostgresQueueState[]> {
     const found = await queues.listQueues(this.#query, { ...this.#scope, queue })
     if (queue === undefined) this.#fetches.retain(new Set(found.map(({ number }) => number)))
     return found
@@ -156,7 +156,7 @@ export class PostgresQueueTables {
   }
 
   /** Stores a schedule, replacing any schedule with the same name. */
-  async schedule(queue: number, schedule: SharedSchedule): Promise<void> {
+  async schedule(queue: number, schedule: PostgresSchedule): Promise<void> {
     await queues.upsertSchedule(this.#query, { ...schedule, queue })
   }
 
@@ -203,8 +203,8 @@ export class PostgresQueueTables {
    * @returns The consumers that any node served in the last hour, or that currently hold messages.
    */
   async recordDeliveries(
-    delivered: readonly SharedDeliveries[],
-  ): Promise<readonly SharedService[]> {
+    delivered: readonly PostgresDeliveryCount[],
+  ): Promise<readonly PostgresService[]> {
     if (delivered.length > 0) {
       await queues.countDeliveries(this.#query, {
         node: this.#deps.node(),
@@ -229,7 +229,7 @@ export class PostgresQueueTables {
    * Sets the listener for messages that this node removed because a newer message with the same key
    * replaced them.
    */
-  onReplaced(listener: (replaced: readonly SharedReplaced[]) => void): void {
+  onReplaced(listener: (replaced: readonly PostgresReplaced[]) => void): void {
     this.#onReplaced = listener
   }
 
@@ -248,7 +248,11 @@ export class PostgresQueueTables {
   }
 
   /** See {@link heldKeys}. */
-  heldKeys(queue: number, limits: SharedKeyLimits, max: number): Promise<readonly SharedHeldKey[]> {
+  heldKeys(
+    queue: number,
+    limits: PostgresKeyLimits,
+    max: number,
+  ): Promise<readonly PostgresHeldKey[]> {
     return heldKeys(this.#query, queue, limits, max)
   }
 
@@ -262,7 +266,7 @@ export class PostgresQueueTables {
   // --- adding and fetching ---
 
   /** @param isOffered Whether a fetch may insert it as delivered. Ask {@link mayOffer} first. */
-  add(queue: number, message: SharedMessage, isOffered = false): Promise<SharedAdded> {
+  add(queue: number, message: PostgresMessage, isOffered = false): Promise<PostgresAdded> {
     return this.#fetches.add(queue, message, isOffered)
   }
 
@@ -270,21 +274,21 @@ export class PostgresQueueTables {
    * Whether a message may be inserted as delivered. It must be ready at once, and its fate must not
    * depend on other messages, as that of one with a key or a fingerprint does.
    */
-  mayOffer(queue: number, message: SharedMessage): boolean {
+  mayOffer(queue: number, message: PostgresMessage): boolean {
     const { delaySeconds, fairKey, fingerprint, jobFacts, key, replaceKey } = message
     const ties = key ?? fairKey ?? replaceKey ?? fingerprint ?? jobFacts?.rivals
     return ties === undefined && delaySeconds === 0 && this.#fetches.takesOffers(queue)
   }
 
-  fetch(queue: number, request: SharedRequest): Promise<SharedTakes> {
+  fetch(queue: number, request: PostgresRequest): Promise<PostgresTakes> {
     return this.#fetches.fetch(queue, request)
   }
 
   // --- messages in flight ---
 
   /** Makes fetched messages ready again, without counting an attempt. */
-  async giveBack(queue: number, mark: string, ids: readonly string[]): Promise<void> {
-    const taken = { queue, ids, owner: this.#deps.owner, marks: [mark] }
+  async giveBack(queue: number, token: string, ids: readonly string[]): Promise<void> {
+    const taken = { queue, ids, owner: this.#deps.owner, tokens: [token] }
     await this.#removeReplaced(await deliveries.returnUndelivered(this.#query, taken))
   }
 
@@ -292,14 +296,14 @@ export class PostgresQueueTables {
    * Like {@link giveBack}, but on behalf of a consumer. Returns false if the consumer no longer has
    * the message.
    */
-  async release(queue: number, claim: Claim): Promise<boolean> {
+  async release(queue: number, claim: PostgresClaim): Promise<boolean> {
     const released = await deliveries.releaseMessage(this.#query, this.#claimed(queue, claim))
     await this.#removeReplaced(released)
     return released.length === 1
   }
 
   /** Acknowledges a message. Resolves with undefined if the consumer no longer has it. */
-  remove(queue: number, claim: Claim): Promise<SharedRemoved | undefined> {
+  remove(queue: number, claim: PostgresClaim): Promise<PostgresRemoved | undefined> {
     return this.#acknowledgements.add(queue, claim)
   }
 
@@ -308,20 +312,20 @@ export class PostgresQueueTables {
    * longer has the message.
    * @param seconds The new timeout, counted from now. The default is the timeout of the delivery.
    */
-  extend(queue: number, claim: Claim, seconds: number | undefined): Promise<boolean> {
+  extend(queue: number, claim: PostgresClaim, seconds: number | undefined): Promise<boolean> {
     return isOne(
       deliveries.extendDeadline(this.#query, { ...this.#claimed(queue, claim), seconds }),
     )
   }
 
-  heldBy(queue: number, consumer: string, max: number): Promise<readonly SharedHeld[]> {
-    return deliveries.listHeld(this.#query, { queue, consumer, max })
+  inFlightAt(queue: number, consumer: string, max: number): Promise<readonly PostgresInFlight[]> {
+    return deliveries.listInFlight(this.#query, { queue, consumer, max })
   }
 
   /** Records the progress of a delivery. Resolves with undefined if that delivery has ended. */
   async recordProgress(
     queue: number,
-    claim: Claim,
+    claim: PostgresClaim,
     consumer: string,
     progress: string,
   ): Promise<{ readonly isJob: boolean } | undefined> {
@@ -331,16 +335,16 @@ export class PostgresQueueTables {
   }
 
   /** Returns the latest progress reports, newest last. */
-  async listProgress(queue: number, max: number): Promise<readonly SharedNote[]> {
+  async listProgress(queue: number, max: number): Promise<readonly PostgresNote[]> {
     return (await deliveries.listProgress(this.#query, { queue, max })).reverse()
   }
 
   /** Fails a delivery. Resolves with undefined if the consumer no longer has the message. */
   async fail(
     queue: number,
-    claim: Claim,
-    failure: SharedFailure,
-  ): Promise<SharedOutcome | undefined> {
+    claim: PostgresClaim,
+    failure: PostgresFailure,
+  ): Promise<PostgresOutcome | undefined> {
     const failed = await deliveries.failDelivery(this.#query, {
       ...this.#claimed(queue, claim),
       ...failure,
@@ -354,12 +358,12 @@ export class PostgresQueueTables {
    * Promotes the messages whose delay is over, and reclaims the deliveries that timed out or that
    * never reached a consumer.
    */
-  async sweep(): Promise<SharedChanges> {
+  async sweep(): Promise<PostgresChanges> {
     // Superseded messages are removed first, so that none of them becomes ready.
     this.#onReplaced(await removeSuperseded(this.#query))
     const { owner } = this.#deps
-    const returned = await this.#fetches.lost.recover((marks) =>
-      deliveries.returnLost(this.#query, { ...this.#scope, owner, marks }),
+    const returned = await this.#fetches.lost.recover((tokens) =>
+      deliveries.returnLost(this.#query, { ...this.#scope, owner, tokens }),
     )
     const failed = await deliveries.reclaimOverdue(this.#query, this.#scope)
     const promoted = await deliveries.promoteDelayed(this.#query, this.#scope)
@@ -383,7 +387,7 @@ export class PostgresQueueTables {
     this.#onReplaced(await removeSuperseded(this.#query, sent).catch(() => []))
   }
 
-  #claimed(queue: number, claim: Claim): deliveries.Claimed {
+  #claimed(queue: number, claim: PostgresClaim): deliveries.Claimed {
     return { ...claim, queue, owner: this.#deps.owner }
   }
 
@@ -396,7 +400,7 @@ export class PostgresQueueTables {
   }
 
   /** Lists the waiting messages in the order of delivery, with the delayed ones last. */
-  peek(queue: number, max: number): Promise<readonly SharedWaiting[]> {
+  peek(queue: number, max: number): Promise<readonly PostgresWaiting[]> {
     return backlog.peekMessages(this.#query, { ...this.#scope, queue, max })
   }
 
@@ -430,7 +434,7 @@ export class PostgresQueueTables {
   async reserve(
     queue: number,
     max: number,
-    choice: SharedChoice,
+    choice: PostgresChoice,
     seconds: number,
   ): Promise<readonly string[]> {
     const parameters = { ...choice, queue, max, seconds, mover: moverOf(choice.move) }
@@ -467,12 +471,12 @@ export class PostgresQueueTables {
     queue: number,
     max: number | null,
     ids?: readonly string[],
-  ): Promise<readonly SharedLetter[]> {
+  ): Promise<readonly PostgresLetter[]> {
     return deadLetters.listLetters(this.#query, { queue, max, ids })
   }
 
   /** Lists all dead letters without their bodies. */
-  letterErrors(queue: number): Promise<readonly SharedLetterNote[]> {
+  letterErrors(queue: number): Promise<readonly PostgresLetterNote[]> {
     return deadLetters.listLetterErrors(this.#query, { queue })
   }
 
@@ -490,7 +494,7 @@ export class PostgresQueueTables {
     move: string,
     ids: readonly string[],
     seconds: number,
-  ): Promise<readonly SharedLetter[]> {
+  ): Promise<readonly PostgresLetter[]> {
     return deadLetters.reserveLetters(this.#query, { queue, ids, seconds, mover: moverOf(move) })
   }
 
@@ -511,8 +515,8 @@ export class PostgresQueueTables {
   /** Adds a dead letter that comes from another queue. Does nothing if it already exists. */
   async addLetter(
     queue: number,
-    message: SharedMessage,
-    letter: Omit<SharedLetter, 'body'>,
+    message: PostgresMessage,
+    letter: Omit<PostgresLetter, 'body'>,
   ): Promise<void> {
     const detail = storableText(letter.detail)
     await deadLetters.insertLetter(this.#query, { ...letter, ...message, queue, detail })

@@ -100,7 +100,7 @@ const BACKWARDS = `submitted >= ? AND (submitted, id) < (?, ?)
 const PARTS = 'job_part WHERE queue = ? AND id = ? AND name >= ? AND name < ?'
 const OLDEST = `SELECT rowid FROM job INDEXED BY job_ended
   WHERE queue = ? AND has_ended = 1 AND since <= ? ORDER BY since LIMIT ?`
-const HELD = `job INDEXED BY job_held WHERE queue = ? AND ${SET_ASIDE}`
+const SET_ASIDE_JOBS = `job INDEXED BY job_held WHERE queue = ? AND ${SET_ASIDE}`
 const someSuspended = (order: string) => `SELECT * FROM (
   SELECT queue, id, since FROM job INDEXED BY job_state
   WHERE queue = ? AND state = 'suspended' ORDER BY submitted ${order}, id ${order} LIMIT ?)`
@@ -154,8 +154,8 @@ const STATEMENTS = {
         SELECT 1 FROM job_part WHERE queue = job.queue AND id = job.id AND name = hold.value))`,
   takeBack: `UPDATE job SET has_ended = 1 WHERE queue = ? AND id = ? AND ${SET_ASIDE}`,
   takeBackOld: `UPDATE job SET has_ended = 1
-    WHERE rowid IN (SELECT rowid FROM ${HELD} AND since <= ? LIMIT ${JOBS_PRUNED_AT_ONCE})`,
-  held: `SELECT count(*) AS jobs FROM ${HELD}`,
+    WHERE rowid IN (SELECT rowid FROM ${SET_ASIDE_JOBS} AND since <= ? LIMIT ${JOBS_PRUNED_AT_ONCE})`,
+  held: `SELECT count(*) AS jobs FROM ${SET_ASIDE_JOBS}`,
   parts: `SELECT name, value FROM ${PARTS} AND name <> ? ORDER BY name`,
   partSizes: `SELECT name, octet_length(value) AS size FROM ${PARTS} ORDER BY name`,
   removeParts: `DELETE FROM ${PARTS}`,
@@ -269,7 +269,7 @@ export class SqliteJobTables implements JobTable {
     return { kept: left - extra, spared, dropped, isMore }
   }
 
-  countHeld(queue: string): number {
+  countSetAside(queue: string): number {
     return Number(this.#sql.held.get(this.#numberOf(queue))?.jobs)
   }
 

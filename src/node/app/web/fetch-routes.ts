@@ -11,10 +11,10 @@ import type { JobReport } from '../../../jobs/wire/index.ts'
 import type { Serving } from './attached-server.ts'
 import { bodyOf, streamOf } from './fetch-bodies.ts'
 import {
-  type Answer,
   EVENT_HEADERS,
   errorAnswer,
   failureOfReading,
+  type GatewayAnswer,
   GatewayError,
   internalFailure,
   jsonAnswer,
@@ -188,6 +188,6 @@ function failureOf(error: unknown, request: Request, parts: Parts | undefined): 
   return internalFailure()
 }
 
-function responseOf({ headers, status, text }: Answer): Response {
+function responseOf({ headers, status, text }: GatewayAnswer): Response {
   return new Response(text, { status, headers })
 }

@@ -55,13 +55,17 @@ export const EVENT_HEADERS = {
 export const EVENTS_START = `retry: ${RETRY_AFTER_SECONDS * 1000}\n\n`
 
 /** A whole response, for a server of either Node.js or the Fetch API. */
-export interface Answer {
+export interface GatewayAnswer {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly text: string
 }
 
-export function jsonAnswer(status: number, text: string, more: Answer['headers'] = {}): Answer {
+export function jsonAnswer(
+  status: number,
+  text: string,
+  more: GatewayAnswer['headers'] = {},
+): GatewayAnswer {
   const headers = {
     'Content-Type': 'application/json; charset=utf-8',
     'Content-Length': `${Buffer.byteLength(text)}`,
@@ -78,7 +82,7 @@ export function errorAnswer(
     accept,
     method,
   }: { readonly accept?: string | null | undefined; readonly method?: string | undefined },
-): Answer {
+): GatewayAnswer {
   const isTemporary = status === 429 || status === 503
   // An `EventSource` gives up after any other status than 200, but comes back after an empty
   // stream.
@@ -99,7 +103,7 @@ export function sendError(response: ServerResponse, error: GatewayError): void {
   send(response, errorAnswer(error, { accept: headers.accept, method }))
 }
 
-function send(response: ServerResponse, { headers, status, text }: Answer): void {
+function send(response: ServerResponse, { headers, status, text }: GatewayAnswer): void {
   response.writeHead(status, headers)
   response.end(text)
 }

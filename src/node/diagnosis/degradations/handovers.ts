@@ -7,14 +7,14 @@ import { isOriginalWork, isRoute, type WorkSubject } from '../../../core/wire/in
 import type { SavedWatch } from '../../../observe/diagnosis/index.ts'
 import { seriesKey, type WorkJudge } from '../../../observe/diagnosis/index.ts'
 import type { Judges } from './judges.ts'
-import { changesAt, type Handover } from './messages.ts'
+import { type BaselineHandover, changesAt } from './messages.ts'
 
 const COPIES_MAX = 4_000
 /** A handover is split, so that each message stays well below the size limit. */
 const HANDOVER_CHARACTERS_MAX = 200_000
 const CHANGES_MAX = 100
 
-export type Parcel = readonly [receiver: string, handover: Handover]
+export type Parcel = readonly [receiver: string, handover: BaselineHandover]
 
 export class Handovers {
   readonly #nodeId: string
@@ -34,7 +34,7 @@ export class Handovers {
     return this.#copies.size === 0
   }
 
-  receive(handover: Handover, now: number): void {
+  receive(handover: BaselineHandover, now: number): void {
     this.#judge.succeed(handover.watched_since + now - handover.sent_at)
     for (const change of changesAt(now, handover)) this.#judge.changed(change)
     for (const saved of handover.watches) this.#keep(saved)
@@ -72,7 +72,7 @@ export class Handovers {
   }
 
   /** Returns everything that this node holds, for its own next run. */
-  all(now: number): Handover[] {
+  all(now: number): BaselineHandover[] {
     const watches = [...this.#judge.save(() => true), ...this.#copies.values()]
     return this.#packed(watches, now)
   }
@@ -103,7 +103,7 @@ export class Handovers {
     )
   }
 
-  #packed(watches: readonly SavedWatch[], now: number): Handover[] {
+  #packed(watches: readonly SavedWatch[], now: number): BaselineHandover[] {
     const parts: SavedWatch[][] = []
     // An older release refuses a handover with a kind that it does not know, so those travel apart.
     const ageOf = ({ series }: SavedWatch) =>

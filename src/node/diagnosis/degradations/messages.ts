@@ -26,7 +26,7 @@ export interface RowBatch {
 }
 
 /** Baselines for the next owner of their subjects. */
-export interface Handover {
+export interface BaselineHandover {
   /** The sender's clock, in Unix seconds. */
   readonly sent_at: number
   readonly watched_since: number
@@ -108,7 +108,7 @@ const batch = record<RowBatch>({
   changes: listOf(change),
 })
 
-const handover = record<Handover>({
+const handover = record<BaselineHandover>({
   sent_at: time,
   watched_since: time,
   watches: listOf(
@@ -141,11 +141,14 @@ export function isRowBatch(value: unknown): value is RowBatch {
   return batch(value) === undefined
 }
 
-export function isHandover(value: unknown): value is Handover {
+export function isHandover(value: unknown): value is BaselineHandover {
   return handover(value) === undefined
 }
 
 /** Converts the times of changes from the sender's clock to the receiver's. */
-export function changesAt(now: number, { changes, sent_at }: Handover | RowBatch): WorkChange[] {
+export function changesAt(
+  now: number,
+  { changes, sent_at }: BaselineHandover | RowBatch,
+): WorkChange[] {
   return changes.map((one) => ({ ...one, at: one.at + now - sent_at }))
 }

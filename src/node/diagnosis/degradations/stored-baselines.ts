@@ -4,11 +4,11 @@
 import { type LogScope, maskCredentials } from '../../../core/base/index.ts'
 import { intactEntries, type StateStorage } from '../../../core/storage/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
-import { type Handover, isHandover } from './messages.ts'
+import { type BaselineHandover, isHandover } from './messages.ts'
 
 type Keys = StateStorage['keys']
 
-export interface StoredBaselines extends Handover {
+export interface StoredBaselines extends BaselineHandover {
   /** The names of the other nodes that were running. Some of the work may have been theirs. */
   readonly peers?: readonly string[] | undefined
 }

@@ -21,13 +21,13 @@ import {
 } from '../processes/calls/client-calls.ts'
 import { IncomingLink } from '../processes/calls/incoming-link.ts'
 import { CallJournal, readJournal } from '../processes/calls/journal.ts'
-import type { CallCounts, Outcome } from '../processes/calls/machine-call.ts'
+import type { CallCounts, MachineCallOutcome } from '../processes/calls/machine-call.ts'
 import { OutgoingLink } from '../processes/calls/outgoing-link.ts'
 import { filesOf } from '../processes/machine-files.ts'
 import type { Assignment } from '../processes/messages.ts'
 import type { SupervisorChannel } from '../processes/supervisor-channel.ts'
 
-type Settle = (outcome: Outcome) => void
+type Settle = (outcome: MachineCallOutcome) => void
 
 /**
  * How long a repeated call waits for the report that its original process has exited. If no report

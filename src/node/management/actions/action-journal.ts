@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto'
 import type { Clock, Env, LogScope } from '../../../core/base/index.ts'
 import { intactEntries, type KeyValueStore, type Promised } from '../../../core/storage/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
-import { type ActionOrder, type Done, isRefused, type Outcome, refused } from './order.ts'
+import { type ActionOrder, type Done, isRefused, type OrderOutcome, refused } from './order.ts'
 
 interface StoredOrder {
   /**
@@ -31,11 +31,11 @@ export interface Work {
    * Returns a preview of the action, or its refusal. Absent if the action is not resumed after a
    * restart.
    */
-  plan?(): Promise<Outcome>
-  run(): Promise<Outcome>
+  plan?(): Promise<OrderOutcome>
+  run(): Promise<OrderOutcome>
 }
 
-type Resume = (order: ActionOrder, plan: string | null) => Promise<Outcome>
+type Resume = (order: ActionOrder, plan: string | null) => Promise<OrderOutcome>
 
 interface Entry {
   /** The id of the order's audit record. */
@@ -43,7 +43,7 @@ interface Entry {
   /** The subject and name of the action, such as `queue purge`. */
   readonly what: string
   readonly content: string
-  readonly answer: Promise<Outcome>
+  readonly answer: Promise<OrderOutcome>
   readonly untilMs: number
 }
 
@@ -93,7 +93,7 @@ export class ActionJournal {
   }
 
   /** Executes an order unless it has been executed already. A refused order can be retried. */
-  async once(order: ActionOrder, work: Work): Promise<Outcome> {
+  async once(order: ActionOrder, work: Work): Promise<OrderOutcome> {
     const key = order.key ?? order.id
     this.#forgetOld()
     const known = this.#entries.get(key)
@@ -114,7 +114,7 @@ export class ActionJournal {
     return isRefused(outcome) ? outcome : { ...outcome, is_repeated: true }
   }
 
-  async #begin(key: string, begun: StoredOrder, work: Work): Promise<Outcome> {
+  async #begin(key: string, begun: StoredOrder, work: Work): Promise<OrderOutcome> {
     if (this.#keys === undefined) return this.#end(key, begun, work.run)
     const planned = await work.plan?.()
     // Store a plan even if the preview was refused. Whatever was missing, such as another node's
@@ -124,7 +124,11 @@ export class ActionJournal {
     return this.#end(key, kept, work.run)
   }
 
-  async #end(key: string, begun: StoredOrder, run: () => Promise<Outcome>): Promise<Outcome> {
+  async #end(
+    key: string,
+    begun: StoredOrder,
+    run: () => Promise<OrderOutcome>,
+  ): Promise<OrderOutcome> {
     const outcome = await run()
     // An order without a key cannot be repeated, so its result is not kept.
     if (isRefused(outcome) || begun.order.key === null) {
@@ -164,7 +168,7 @@ export class ActionJournal {
   }
 }
 
-function planOf(order: ActionOrder, preview: Outcome): string {
+function planOf(order: ActionOrder, preview: OrderOutcome): string {
   return isRefused(preview) ? `${actionName(order)} was ordered` : preview.summary
 }
 

@@ -22,7 +22,7 @@ import {
   type ActionOrder,
   type Done,
   isRefused,
-  type Outcome,
+  type OrderOutcome,
   type Refused,
   refused,
 } from './order.ts'
@@ -38,7 +38,7 @@ export type ActionAnswers = DrainAnswers &
     takeAction(
       question: { readonly from: string; readonly id: string },
       askingCluster?: string,
-    ): Promise<Outcome>
+    ): Promise<OrderOutcome>
     /** Returns an order that this node has sent. */
     sentAction(id: string): ActionOrder | undefined
   }
@@ -212,13 +212,13 @@ export class ActionOrders {
   }
 
   /** @throws {RequestRefusal} If the outcome is a refusal. */
-  #done(outcome: Outcome): Done {
+  #done(outcome: OrderOutcome): Done {
     if (!isRefused(outcome)) return outcome
     const { message, reason, status, suggestions } = outcome.refusal
     throw new RequestRefusal(status, message, suggestions, reason)
   }
 
-  async #outcomeOf(action: ListedAction, order: ActionOrder): Promise<Outcome> {
+  async #outcomeOf(action: ListedAction, order: ActionOrder): Promise<OrderOutcome> {
     const { nodeId, runner, targets } = this.#deps
     const nodes = await this.#nodesFor(action, order)
     if ('refusal' in nodes) {
@@ -247,7 +247,7 @@ export class ActionOrders {
     return outcome
   }
 
-  async #send(order: ActionOrder): Promise<Outcome> {
+  async #send(order: ActionOrder): Promise<OrderOutcome> {
     const { asking, env, nodeId } = this.#deps
     const { node_id: node } = order
     if (!asking.askableNodes().has(node))
@@ -272,7 +272,7 @@ export class ActionOrders {
     )
   }
 
-  async #takeAction(from: string, id: string, cluster: string | undefined): Promise<Outcome> {
+  async #takeAction(from: string, id: string, cluster: string | undefined): Promise<OrderOutcome> {
     const { asking, env, nodeId, refusalOf, runner } = this.#deps
     const sent = await asking.ask(from, 'sentAction', id)
     if (sent?.node_id !== nodeId) return refused(403, `${from} has given it no such order`)
@@ -306,12 +306,12 @@ export class ActionOrders {
   }
 }
 
-function isUnknown(outcome: Outcome): boolean {
+function isUnknown(outcome: OrderOutcome): boolean {
   return isRefused(outcome) && outcome.refusal.is_unknown === true
 }
 
 /** Prefixes the message of a refusal with the name of the node that refused. */
-function withNamePrefix(name: string, outcome: Outcome): Outcome {
+function withNamePrefix(name: string, outcome: OrderOutcome): OrderOutcome {
   if (!isRefused(outcome)) return outcome
   const { refusal } = outcome
   return { refusal: { ...refusal, message: `${name}: ${refusal.message}` } }
@@ -321,8 +321,8 @@ function withNamePrefix(name: string, outcome: Outcome): Outcome {
  * Combines the outcomes for separate targets with the same name. The order counts as done if it
  * succeeded for any of them.
  */
-function combinedOutcome(outcomes: readonly Outcome[]): Outcome {
-  const [first] = outcomes as readonly [Outcome]
+function combinedOutcome(outcomes: readonly OrderOutcome[]): OrderOutcome {
+  const [first] = outcomes as readonly [OrderOutcome]
   if (outcomes.length === 1) return first
   const done = outcomes.filter((outcome): outcome is Done => !isRefused(outcome))
   const texts = outcomes.map((one) => (isRefused(one) ? one.refusal.message : one.summary))

@@ -19,7 +19,7 @@ import {
   type ActionOrder,
   type Done,
   isRefused,
-  type Outcome,
+  type OrderOutcome,
   type Refused,
   reasonOf,
   refused,
@@ -64,7 +64,7 @@ export class ActionRunner {
   }
 
   /** @param via The node that sent the order, or undefined if it was issued on this node. */
-  async carryOut(order: ActionOrder, via?: string): Promise<Outcome> {
+  async carryOut(order: ActionOrder, via?: string): Promise<OrderOutcome> {
     const action = this.#deps.table.find(order.subject, order.action)
     const refusal = await this.#refusalOf(action, order, via)
     if (refusal !== undefined || action === undefined) {
@@ -115,7 +115,7 @@ export class ActionRunner {
     return why === undefined ? undefined : refused(409, why, { reason: FORCE_NEEDED })
   }
 
-  async #preview({ definition, source }: ListedAction, order: ActionOrder): Promise<Outcome> {
+  async #preview({ definition, source }: ListedAction, order: ActionOrder): Promise<OrderOutcome> {
     try {
       const summary = await definition.preview(source.api(), argumentsOf(order))
       return { status: 'dry_run', summary, details: {}, undo: null, audit_id: null }
@@ -133,10 +133,10 @@ export class ActionRunner {
     order: ActionOrder,
     via?: string,
     plan?: string,
-  ): Promise<Outcome> {
+  ): Promise<OrderOutcome> {
     const { definition, source } = action
     const orderArguments = { ...argumentsOf(order), isResumed: plan !== undefined }
-    let outcome: Outcome
+    let outcome: OrderOutcome
     try {
       const done = this.#done(definition, order, await definition.run(source.api(), orderArguments))
       outcome =
@@ -180,8 +180,8 @@ export class ActionRunner {
    * Responds with `accepted` if the action takes too long. It then continues, and is recorded when
    * it ends.
    */
-  async #withinTime(work: Promise<Outcome>, order: ActionOrder): Promise<Outcome> {
-    const { promise, resolve } = Promise.withResolvers<Outcome>()
+  async #withinTime(work: Promise<OrderOutcome>, order: ActionOrder): Promise<OrderOutcome> {
+    const { promise, resolve } = Promise.withResolvers<OrderOutcome>()
     const cancel = this.#deps.env.timers.after(ANSWER_MS, () =>
       resolve({
         status: 'accepted',
@@ -200,7 +200,7 @@ export class ActionRunner {
    * Handles an action that was running when the node was killed. It is either run to completion or
    * recorded as not completed.
    */
-  async #resume(order: ActionOrder, plan: string | null): Promise<Outcome> {
+  async #resume(order: ActionOrder, plan: string | null): Promise<OrderOutcome> {
     const { audit, table } = this.#deps
     const action = table.find(order.subject, order.action)
     // Search without a time limit, because the clock may have been set back.
@@ -225,7 +225,7 @@ export class ActionRunner {
    * Writes the outcome of an order to the audit log.
    * @returns The id of the audit record.
    */
-  async record(order: ActionOrder, outcome: Outcome, via?: string): Promise<string> {
+  async record(order: ActionOrder, outcome: OrderOutcome, via?: string): Promise<string> {
     const { audit, table } = this.#deps
     const { action, actor, address, cluster_id: clusterId, id, reason, subject, target } = order
     const done = table.find(subject, action)?.definition.done ?? `changed by ${action}`

@@ -6,7 +6,7 @@ import {
   type ActionOrder,
   type Done,
   isRefused,
-  type Outcome,
+  type OrderOutcome,
   type Refused,
   refused,
 } from './order.ts'
@@ -39,7 +39,7 @@ export interface EarlierDrainsDeps {
   carryOut(
     order: Pick<ActionOrder, 'action' | 'actor' | 'address' | 'force'>,
     via: string,
-  ): Promise<Outcome>
+  ): Promise<OrderOutcome>
 }
 
 export class EarlierDrains {
@@ -59,7 +59,7 @@ export class EarlierDrains {
    * Sends a drain or undrain order to a 0.2.0 node. Resolves with undefined for any other action,
    * or if the node does not respond.
    */
-  async send(order: ActionOrder, id: string): Promise<Outcome | undefined> {
+  async send(order: ActionOrder, id: string): Promise<OrderOutcome | undefined> {
     const { action, actor, address, force, name, node_id } = order
     if (order.subject !== 'node' || !(action === 'drain' || action === 'undrain')) return undefined
     const { asking, nodeId } = this.#deps

@@ -26,7 +26,7 @@ export interface NeededNodeFacts {
 const WORKING: ReadonlySet<NodeRow['status']> = new Set(['healthy', 'degraded'])
 
 /** What a node has just answered about itself. */
-export interface NodeReport {
+export interface AskedNode {
   readonly nodeId: string
   readonly answer: Pick<NodeDetail, 'drain' | 'links' | 'status'>
 }
@@ -37,7 +37,7 @@ export interface NodeReport {
  */
 export function reportedRows(
   nodes: readonly NodeRow[],
-  reports: readonly NodeReport[],
+  reports: readonly AskedNode[],
 ): readonly NodeRow[] {
   const answers = new Map(reports.map(({ answer, nodeId }) => [nodeId, answer]))
   return nodes.map((row) => {

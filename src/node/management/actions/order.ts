@@ -74,7 +74,7 @@ export interface Refused {
   }
 }
 
-export type Outcome = Done | Refused
+export type OrderOutcome = Done | Refused
 
 export function refused(
   status: number,
@@ -84,7 +84,7 @@ export function refused(
   return { refusal: { status, message, ...more } }
 }
 
-export function isRefused(outcome: Outcome): outcome is Refused {
+export function isRefused(outcome: OrderOutcome): outcome is Refused {
   return 'refusal' in outcome
 }
 

@@ -131,7 +131,7 @@ export function systemViews(sources: FabricSources): SystemViews {
         )
         const isOfCluster =
           system?.explains.some((one) => one.kind === kind && one.isOfCluster === true) === true
-        if (own !== undefined && (isHeld(own) || !isOfCluster)) return own
+        if (own !== undefined && (hasChosenCandidate(own) || !isOfCluster)) return own
         const able = having(system?.capability)
         const asked = others(
           ({ cluster_id, node_id }) =>
@@ -140,7 +140,7 @@ export function systemViews(sources: FabricSources): SystemViews {
         const question = { kind, name }
         const answers = await asking.askAll(idsOf(someOfEachCluster(asked)), 'explained', question)
         const known = answers.map(({ answer }) => answer)
-        return known.find(isHeld) ?? own ?? known[0]
+        return known.find(hasChosenCandidate) ?? own ?? known[0]
       },
     },
 
@@ -185,7 +185,7 @@ function capabilitiesOf({ capability, page }: SystemDefinition): string[] {
   return [...new Set(all)]
 }
 
-function isHeld({ candidates }: Resolution): boolean {
+function hasChosenCandidate({ candidates }: Resolution): boolean {
   return candidates.some(({ chosen }) => chosen)
 }
 

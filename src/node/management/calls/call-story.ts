@@ -52,13 +52,13 @@ export function storyOf(sources: StorySources, id: string): CallStory | undefine
 }
 
 /** A call in the list of one node. `forwarded_as` is its id on the node that ran it. */
-export type OwnCall = CallRow & { readonly forwarded_as?: string | undefined }
+export type OwnCallRow = CallRow & { readonly forwarded_as?: string | undefined }
 
 /**
  * Merges the lists of several nodes. Both ends of a hop see a timeout or a broken stream, and the
  * node that ran the call knows more about it.
  */
-export function mergedCalls(calls: readonly OwnCall[]): CallRow[] {
+export function mergedCalls(calls: readonly OwnCallRow[]): CallRow[] {
   const ids = new Set<string | undefined>(calls.map(({ id }) => id))
   return calls
     .filter(({ forwarded_as: there, id }) => there === id || !ids.has(there))
@@ -66,7 +66,7 @@ export function mergedCalls(calls: readonly OwnCall[]): CallRow[] {
     .sort((a, b) => b.at - a.at || (a.id < b.id ? -1 : 1))
 }
 
-export function ownCallOf(sources: StorySources, call: ListedCall): OwnCall {
+export function ownCallOf(sources: StorySources, call: ListedCall): OwnCallRow {
   return { ...callRowOf(sources, call), forwarded_as: call.span.forwarded?.id }
 }
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import type { ClientMessages, ClientRow } from '../../../core/wire/index.ts'
-import type { HeldMessage } from '../../../jobs/server/index.ts'
+import type { InFlightMessage } from '../../../jobs/server/index.ts'
 import { ClientControl, type ClientControlDeps } from './client-control.ts'
 
 const OWN = 'ws://oak'
@@ -21,7 +21,7 @@ function row(inHand: readonly Partial<ClientMessages>[], calls = 0): ClientRow {
 /** @param held The messages that the client holds, keyed by node. */
 function control(
   client: ClientRow | undefined,
-  held: Readonly<Record<string, readonly HeldMessage[]>> = {},
+  held: Readonly<Record<string, readonly InFlightMessage[]>> = {},
   unanswered: readonly string[] = [],
 ) {
   const log: string[] = []
@@ -43,7 +43,7 @@ function control(
   return { clients, log }
 }
 
-const message = (id: string, isLast = false): HeldMessage => ({ id, attempt: 1, isLast })
+const message = (id: string, isLast = false): InFlightMessage => ({ id, attempt: 1, isLast })
 
 describe('disconnecting a client', () => {
   it('can be previewed, which describes the effect on its messages and calls and changes nothing', async () => {

@@ -10,7 +10,7 @@ import {
   CONSUMER_DISCONNECTED,
   RawJson,
 } from '../../../core/wire/index.ts'
-import { type HeldMessage, queueSystem } from '../../../jobs/server/index.ts'
+import { type InFlightMessage, queueSystem } from '../../../jobs/server/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import type { OwnClients } from './own-clients.ts'
 
@@ -37,7 +37,7 @@ export interface ClientControlDeps {
   /** Asks all nodes what a client holds. Returns undefined if the client has disconnected. */
   find(clientId: string): Promise<FoundClient | undefined>
   /** Asks a node which messages a consumer holds. Returns undefined if the node does not answer. */
-  heldBy(nodeId: string, question: HeldQuestion): Promise<readonly HeldMessage[] | undefined>
+  heldBy(nodeId: string, question: HeldQuestion): Promise<readonly InFlightMessage[] | undefined>
 }
 
 /** What a disconnect does to the messages of one queue. */
@@ -108,7 +108,7 @@ export class ClientControl {
    */
   async #effects(
     all: readonly ClientMessages[],
-    giveBack: (from: ClientMessages, message: HeldMessage) => Promise<boolean>,
+    giveBack: (from: ClientMessages, message: InFlightMessage) => Promise<boolean>,
   ): Promise<readonly Effect[]> {
     const at = this.#deps.running.host.env.clock.monotonic()
     const effects = new Map<string, Effect>()
@@ -133,7 +133,7 @@ export class ClientControl {
   /** Rejects a message on the consumer's behalf, as the consumer itself would. */
   async #giveBack(
     { consumer, node_id: node, queue }: ClientMessages,
-    { attempt, id }: HeldMessage,
+    { attempt, id }: InFlightMessage,
   ): Promise<boolean> {
     const { fabric, host, nodeId, remote } = this.#deps.running
     const { env, settings, systems } = host

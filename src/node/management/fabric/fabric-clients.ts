@@ -4,7 +4,7 @@
  */
 
 import type { ClientRow, NodeRow } from '../../../core/wire/index.ts'
-import { type HeldMessage, queueSystem } from '../../../jobs/server/index.ts'
+import { type InFlightMessage, queueSystem } from '../../../jobs/server/index.ts'
 import {
   type ClientsFilter,
   type ManagementViews,
@@ -32,7 +32,7 @@ export type ClientAnswers = {
   heldBy(
     question: HeldQuestion,
     askingCluster?: string,
-  ): Promise<readonly HeldMessage[] | undefined>
+  ): Promise<readonly InFlightMessage[] | undefined>
 }
 
 export interface FabricClientsDeps {
@@ -58,7 +58,7 @@ export class FabricClients {
     this.#own = new OwnClients(running, name)
     const heldBy: ClientAnswers['heldBy'] = async ({ consumer, queue }, cluster) =>
       cluster === host.settings.clusterId
-        ? host.systems.of(queueSystem).api?.get(queue)?.operations.heldBy(consumer)
+        ? host.systems.of(queueSystem).api?.get(queue)?.operations.inFlightAt(consumer)
         : undefined
     this.answers = {
       clients: (question, cluster) =>

@@ -22,7 +22,7 @@ import { type SeriesQuery, stepsOf, totalsOf, type WorkQuery } from './work-quer
 import { WorkTotals } from './work-totals.ts'
 
 /** The histories of nodes that have stopped, the most recently stopped first. */
-export interface Handover {
+export interface HistoryHandover {
   readonly histories: readonly (readonly Period[])[]
   readonly changes: readonly WorkChange[]
 }
@@ -94,7 +94,7 @@ export class OwnWork {
       return { sentAt: this.#env.clock.wall(), samples, ...durations }
     },
     workResources: () => this.#table.resources(),
-    inheritWork: (handover: Handover, askingCluster?: string) =>
+    inheritWork: (handover: HistoryHandover, askingCluster?: string) =>
       askingCluster === this.#clusterId && this.#inherit(handover),
   }
 
@@ -170,7 +170,7 @@ export class OwnWork {
   }
 
   /** Returns what would be lost when this node stops, or undefined if nothing would. */
-  handover(): Handover | undefined {
+  handover(): HistoryHandover | undefined {
     const own = this.#stored === undefined ? [this.#history] : []
     const histories = fitting(
       [...own, ...this.#inherited].map((history) =>
@@ -187,7 +187,7 @@ export class OwnWork {
     this.#stored?.putChange(change)
   }
 
-  #inherit({ changes, histories }: Handover): boolean {
+  #inherit({ changes, histories }: HistoryHandover): boolean {
     // A damaged period throws here, and not in each later query.
     for (const { packed } of histories.flat()) unpackRows(packed, 'call', '')
     const all = fitting([...histories, ...this.#inherited.map((history) => history.periods())])

@@ -8,7 +8,7 @@
 
 import { failureOf } from '../../../core/storage/errors.ts'
 import { lookedUp } from '../../../core/storage/postgres/looked-up.ts'
-import { sharedError } from '../../../core/storage/postgres/postgres-error.ts'
+import { asStorageError } from '../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { DEAD_SECONDS } from '../../../core/storage/postgres/replicas.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
@@ -208,6 +208,6 @@ export class Heartbeats {
 
   #failed(error: unknown): void {
     if (++this.#failedInARow >= FAILED_BEATS_MIN)
-      this.outage = failureOf(sharedError(error, this.#init.place)).message
+      this.outage = failureOf(asStorageError(error, this.#init.place)).message
   }
 }

@@ -1,6 +1,6 @@
 /** Reads the addresses of the running replicas, for a program that is no node. */
 import { Database } from '../../../core/storage/postgres/database.ts'
-import { sharedError } from '../../../core/storage/postgres/postgres-error.ts'
+import { asStorageError } from '../../../core/storage/postgres/postgres-error.ts'
 import { type LiveReplica, listLiveReplicas } from '../../../core/storage/postgres/replicas.ts'
 
 const NODE = '(command line)'
@@ -18,7 +18,7 @@ export async function liveReplicas(url: string): Promise<LiveReplica[]> {
     return await listLiveReplicas((sql, values = []) => database.query(sql, values))
   } catch (error) {
     if (Object(error).code === UNDEFINED_TABLE) return []
-    throw sharedError(error, database.place)
+    throw asStorageError(error, database.place)
   } finally {
     await database.close()
   }

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { StorageError } from '../../../core/storage/errors.ts'
 import { Database } from '../../../core/storage/postgres/database.ts'
-import { sharedError } from '../../../core/storage/postgres/postgres-error.ts'
+import { asStorageError } from '../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { DEAD_SECONDS } from '../../../core/storage/postgres/replicas.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
@@ -209,7 +209,7 @@ export class RestoredDatabase {
 
   #explained<T>(work: Promise<T>): Promise<T> {
     return work.catch((error: unknown) => {
-      throw sharedError(error, this.place)
+      throw asStorageError(error, this.place)
     })
   }
 }

@@ -48,7 +48,7 @@ const CREATE_MIGRATION = `
     applied timestamptz NOT NULL DEFAULT now()
   )`
 
-type Run = <Row>(text: string) => Promise<Row[]>
+type RunSql = <Row>(text: string) => Promise<Row[]>
 
 interface Schema {
   /** Undefined if the schema does not exist. */
@@ -68,7 +68,7 @@ export async function migrate(
   place: string,
   migrations: readonly Migration[] = MIGRATIONS,
 ): Promise<void> {
-  const run: Run = async <Row>(text: string) =>
+  const run: RunSql = async <Row>(text: string) =>
     (await client.query<Row>({ text, query_timeout: MIGRATION_MS })).rows
   let deadlineMs: number | undefined
 
@@ -96,7 +96,7 @@ export async function migrate(
 
 /** Returns the statements of one attempt. If there are any, the caller has the advisory lock. */
 async function plan(
-  run: Run,
+  run: RunSql,
   place: string,
   migrations: readonly Migration[],
   attempt: number,
@@ -129,7 +129,7 @@ async function plan(
 }
 
 async function readSchema(
-  run: Run,
+  run: RunSql,
   place: string,
   migrations: readonly Migration[],
 ): Promise<Schema> {

@@ -4,22 +4,22 @@
  */
 import { randomUUID } from 'node:crypto'
 import { Blockers } from '../../../core/storage/postgres/blockers.ts'
-import type { Connection } from '../../../core/storage/postgres/connection.ts'
-import type { Lane } from '../../../core/storage/postgres/connection-pool.ts'
+import type { PostgresConnection } from '../../../core/storage/postgres/connection.ts'
+import type { Urgency } from '../../../core/storage/postgres/connection-pool.ts'
 import { Database } from '../../../core/storage/postgres/database.ts'
 import { Epochs } from '../../../core/storage/postgres/epochs.ts'
 import { IntervalClaims } from '../../../core/storage/postgres/interval-claims.ts'
 import { LeaseTable } from '../../../core/storage/postgres/leases.ts'
 import { createLogTables } from '../../../core/storage/postgres/logs.ts'
 import { createPairTables } from '../../../core/storage/postgres/pairs.ts'
-import { sharedError } from '../../../core/storage/postgres/postgres-error.ts'
+import { asStorageError } from '../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { clusterHome, ReplicaTable, replicaHome } from '../../../core/storage/postgres/replicas.ts'
 import { SettingTable } from '../../../core/storage/postgres/shared-settings.ts'
 import { DatabaseStatistics } from '../../../core/storage/postgres/statistics.ts'
 import type { StorageRemark } from '../../../core/storage/storage.ts'
+import type { PostgresQueueState } from '../../../jobs/storage/postgres/queue-store-types.ts'
 import { PostgresQueueTables } from '../../../jobs/storage/postgres/queues.ts'
-import type { SharedQueueState } from '../../../jobs/storage/postgres/shared-queue-store.ts'
 import { Wakes } from '../../../jobs/storage/postgres/wakes.ts'
 import type { PostgresQueueStorage } from '../../../jobs/storage/queue-storage.ts'
 import { Heartbeats } from './heartbeats.ts'
@@ -42,17 +42,17 @@ export interface PostgresOptions {
 
 export function openPostgresStorage(options: PostgresOptions): PostgresQueueStorage {
   const { cluster, connectionsMax, isEphemeral = false, node, url } = options
-  const onListening = ({ client }: Connection): void => wakes.listenOn(client)
+  const onListening = ({ client }: PostgresConnection): void => wakes.listenOn(client)
   const database = new Database({ url, node, connectionsMax, onListening })
   const { place } = database
   const owner = randomUUID()
-  let found: readonly SharedQueueState[] = []
+  let found: readonly PostgresQueueState[] = []
   let isOpen = false
   let isClosed = false
   let nodeId = node
   const remarks: StorageRemark[] = []
   const blockers = new Blockers(database)
-  const askIn = (lane: Lane): Query => queryIn(lane, database, blockers)
+  const askIn = (urgency: Urgency): Query => queryIn(urgency, database, blockers)
 
   const whenOpen =
     (ask: Query): Query =>
@@ -74,7 +74,7 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
       epochs.stop()
       wakes.close()
       await database.close()
-      throw sharedError(error, place)
+      throw asStorageError(error, place)
     }
     isOpen = true
     heartbeats.start()
@@ -131,7 +131,7 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
 function heartbeatsOf(
   database: Database,
   wakes: Wakes,
-  askIn: (lane: Lane) => Query,
+  askIn: (urgency: Urgency) => Query,
   node: () => string,
 ): Heartbeats {
   const heartbeats = new Heartbeats(askIn('work'), {
@@ -166,12 +166,12 @@ function poolReading(database: Database): ReturnType<PostgresQueueStorage['pool'
 }
 
 /** Returns a function that runs statements, and turns their errors into those of the storage. */
-function queryIn(lane: Lane, database: Database, blockers: Blockers): Query {
+function queryIn(urgency: Urgency, database: Database, blockers: Blockers): Query {
   return async <Row>(sql: string, values: readonly unknown[] = []) => {
     try {
-      return await database.query<Row>(sql, values, lane)
+      return await database.query<Row>(sql, values, urgency)
     } catch (error) {
-      throw (await blockers.explain(error)) ?? sharedError(error, database.place)
+      throw (await blockers.explain(error)) ?? asStorageError(error, database.place)
     }
   }
 }
@@ -190,7 +190,7 @@ interface Oddities {
  * @returns The remarks that the node should log.
  */
 async function prepareDatabase(
-  { client, isDirect }: Connection,
+  { client, isDirect }: PostgresConnection,
   place: string,
 ): Promise<StorageRemark[]> {
   await migrate(client, place)

@@ -72,7 +72,7 @@ export interface OpenedFile {
 }
 
 export type Engine = ReturnType<typeof openEngine>
-export type Answer = Outcome<unknown>
+export type EngineAnswer = Outcome<unknown>
 
 /**
  * Methods whose transactions need not wait for the disk. They only read or hand out messages, and a
@@ -95,13 +95,13 @@ const LIGHT: ReadonlySet<string> = new Set([
   'flaggedJobs',
   'jobParts',
   'jobPartSizes',
-  'countHeld',
+  'countSetAside',
   'countDelayed',
   'groupSuspended',
   'openParts',
 ])
 
-function isFull(answer: Answer): boolean {
+function isFull(answer: EngineAnswer): boolean {
   const error = 'error' in answer ? answer.error : undefined
   return error instanceof StorageError && error.code === 'storage_full'
 }
@@ -118,7 +118,7 @@ function isPlainlyNew(call: Call): boolean {
  * Runs one call inside a transaction. A call that finds no message to replace has written nothing,
  * so its error does not abort the other calls.
  */
-function answerWithin(stores: Stores, call: Call): Answer {
+function answerWithin(stores: Stores, call: Call): EngineAnswer {
   try {
     return { value: answerOf(stores, call) }
   } catch (error) {
@@ -167,24 +167,24 @@ export function openEngine(options: SqliteOptions) {
    * stored one at a time. Once one of them finds the file full, the rest fail without being tried,
    * so that consumers, which free space, wait for as few transactions as possible.
    */
-  function apart(calls: readonly Call[]): Answer[] {
+  function apart(calls: readonly Call[]): EngineAnswer[] {
     const others = calls.filter((call) => !isNew(call))
-    let answers: Answer[] = []
+    let answers: EngineAnswer[] = []
     if (others.length === calls.length) answers = calls.flatMap((call) => run([call]))
     else if (others.length > 0) answers = run(others)
-    let full: Answer | undefined
+    let full: EngineAnswer | undefined
     return calls.map((call) => {
-      if (!isNew(call)) return answers.shift() as Answer
+      if (!isNew(call)) return answers.shift() as EngineAnswer
       if (full !== undefined) return full
-      const [answer] = run([call]) as [Answer]
+      const [answer] = run([call]) as [EngineAnswer]
       if (isFull(answer)) full = answer
       return answer
     })
   }
 
   /** Runs the calls in order. Consecutive new messages for the same queue are inserted together. */
-  function answersOf(calls: readonly Call[]): Answer[] {
-    const answers: Answer[] = []
+  function answersOf(calls: readonly Call[]): EngineAnswer[] {
+    const answers: EngineAnswer[] = []
     for (let at = 0; at < calls.length; ) {
       const first = calls[at] as Call
       const [, , queue] = first
@@ -205,7 +205,7 @@ export function openEngine(options: SqliteOptions) {
    * Runs a group of calls as one transaction. The result for a failed call is the error that it
    * threw.
    */
-  function run(calls: readonly Call[]): Answer[] {
+  function run(calls: readonly Call[]): EngineAnswer[] {
     const mayWait = isWaiting && writeAheadLog && calls.every(isLight)
     if (mayWait) db.exec('PRAGMA synchronous = NORMAL')
     try {

@@ -10,7 +10,7 @@ import { bringUpToDate, checkFormat } from '../../../core/storage/sqlite/format.
 import {
   copyReadable,
   type DamagedTable,
-  type Row,
+  type SqliteRow,
   type Unreadable,
 } from '../../../core/storage/sqlite/readable-rows.ts'
 import { storageError } from '../../../core/storage/sqlite/sqlite-error.ts'
@@ -190,7 +190,7 @@ function lostOf(target: DatabaseSync, what: string, unreadable: Unreadable): str
 }
 
 function sentBetween({ after, before }: Unreadable): string {
-  const time = ([id]: Row): string => new Date(sentMsOf(Number(id))).toISOString()
+  const time = ([id]: SqliteRow): string => new Date(sentMsOf(Number(id))).toISOString()
   if (after === undefined)
     return before === undefined ? 'of all queues' : `sent before ${time(before)}`
   return before === undefined
@@ -203,7 +203,7 @@ function copyPairs(source: DatabaseSync, target: DatabaseSync, { grave, others }
   if (lost === undefined) return
   const { after, before } = lost
   const isReplaceable = after?.[0] === before?.[0] && REPLACEABLE.test(String(after?.[0]))
-  const place = (end: Row | undefined, otherwise: string): string =>
+  const place = (end: SqliteRow | undefined, otherwise: string): string =>
     end === undefined ? otherwise : `${end[1]} of ${end[0]}`
   const text = `entries between ${place(after, 'the first one')} and ${place(before, 'the last one')}`
   if (isReplaceable) others.push(text)

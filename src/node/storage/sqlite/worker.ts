@@ -6,8 +6,8 @@ import type { MessagePort } from 'node:worker_threads'
 import { workerData } from 'node:worker_threads'
 import { failureOf } from '../../../core/storage/errors.ts'
 import {
-  type Answer,
   type Engine,
+  type EngineAnswer,
   type OpenedFile,
   openEngine,
   type SqliteOptions,
@@ -37,7 +37,7 @@ function reply(answers: readonly PostedAnswer[]): void {
   Atomics.notify(signal, 0)
 }
 
-function posted(answer: Answer): PostedAnswer {
+function posted(answer: EngineAnswer): PostedAnswer {
   return 'error' in answer ? { failure: failureOf(answer.error) } : answer
 }
 

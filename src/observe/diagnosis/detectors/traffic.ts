@@ -23,7 +23,7 @@ export interface Coverage {
   readonly watchedIntervals: number
 }
 
-interface Run {
+interface Streak {
   readonly direction: TrafficDeviation['direction']
   readonly since: number
   intervals: number
@@ -72,7 +72,7 @@ export class TrafficDetector {
   #longestPause: number
   #longestBurst: number
   #isEstablished = false
-  #run: Run | undefined
+  #run: Streak | undefined
   /** The number of incomplete intervals in a row that have not shown the present surge. */
   #unconfirmed = 0
   /**
@@ -80,7 +80,7 @@ export class TrafficDetector {
    * this includes incomplete intervals and outlasts a handover, so a deploy does not move the
    * onset.
    */
-  readonly #onsets: Record<Run['direction'], number>
+  readonly #onsets: Record<Streak['direction'], number>
 
   readonly #isNormallyIdle: boolean
 
@@ -194,7 +194,7 @@ export class TrafficDetector {
     return [this.#intervals, this.#usual, longestPause, this.#longestBurst, stopped, surged]
   }
 
-  #directionOf(count: number): Run['direction'] | undefined {
+  #directionOf(count: number): Streak['direction'] | undefined {
     const isIdle = this.#isNormallyIdle
     const usual = isIdle ? Math.max(this.#usual, IDLE_USUAL) : this.#usual
     if (!isIdle && count <= usual * STOPPED_SHARE) return 'stopped'
@@ -207,14 +207,14 @@ export class TrafficDetector {
       : undefined
   }
 
-  #isSignificant({ direction, intervals, operations }: Run): boolean {
+  #isSignificant({ direction, intervals, operations }: Streak): boolean {
     const expected = this.#usual * intervals
     if (intervals < INTERVALS_MIN || Math.abs(operations - expected) < DIFFERENCE_MIN) return false
     if (direction === 'stopped') return intervals > PAUSE_MARGIN * this.#longestPause
     return operations >= expected * SURGE_FACTOR
   }
 
-  #endRun({ direction, intervals, isDeviation, operations }: Run): void {
+  #endRun({ direction, intervals, isDeviation, operations }: Streak): void {
     this.#run = undefined
     if (direction === 'surged' && intervals <= BURST_INTERVALS_MAX)
       this.#longestBurst = Math.max(this.#longestBurst, intervals)

@@ -21,12 +21,12 @@ export interface Work extends WorkSubject {
   readonly operation?: string | undefined
 }
 
-export type Measure = Account['measure']
+export type AccountMeasure = Account['measure']
 
 /** What an account is asked to divide. */
 export interface Lead {
   readonly work: Work
-  readonly measure: Measure
+  readonly measure: AccountMeasure
 }
 
 /** These parts of the document do not have their sentences yet. */

@@ -11,7 +11,7 @@ import { isRefusedInstead, rateOf, refusalsIn, stagesOf } from '../accounts/load
 import { type Books, openIn, per, type Sheet, unitsOf } from '../accounts/sheet.ts'
 import { type Change, changeOf, growthOf } from '../accounts/time.ts'
 import { evidenceOfRise } from '../detectors/significance.ts'
-import type { Comparison, Lead, Measure, Work } from './comparison.ts'
+import type { AccountMeasure, Comparison, Lead, Work } from './comparison.ts'
 
 /** The onset is chosen among thousands of periods, so that one test needs this much evidence. */
 const EVIDENCE_MIN = 12
@@ -29,7 +29,7 @@ export function effectsOn(comparison: Comparison, subject: WorkSubject): Lead[] 
 export function leadsOf(comparison: Comparison, { kind, name }: WorkSubject): Lead[] {
   const { arrival, service } = stagesOf(kind, undefined)
   const operations = kind === 'dependency' ? ['acquire', undefined] : [service, arrival]
-  const of = (measure: Measure): Lead[] =>
+  const of = (measure: AccountMeasure): Lead[] =>
     [...new Set(operations)].map((operation) => ({ work: { kind, name, operation }, measure }))
   const open: Lead = { work: { kind, name, operation: OPEN_WORK }, measure: 'open' }
   // Work that is slow is also open for longer, but a backlog is worse than the slowness behind it.
@@ -88,7 +88,11 @@ export function amountOf(comparison: Comparison, { measure, work }: Lead): Chang
   return changeOf(comparison.booksOf(work), (sheet) => amountIn(sheet, measure, work.operation))
 }
 
-export function amountIn(sheet: Sheet, measure: Measure, operation: string | undefined): number {
+export function amountIn(
+  sheet: Sheet,
+  measure: AccountMeasure,
+  operation: string | undefined,
+): number {
   const sums = sheet.own(operation)
   const { bytes, count, failures, ms } = sums
   switch (measure) {

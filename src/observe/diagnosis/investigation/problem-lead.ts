@@ -8,13 +8,13 @@ import {
   type WorkSubject,
 } from '../../../core/wire/index.ts'
 import { changeText } from '../detectors/wording.ts'
-import type { Comparison, Lead, Measure } from './comparison.ts'
+import type { AccountMeasure, Comparison, Lead } from './comparison.ts'
 import { amountOf, effectsOn } from './effects.ts'
 
 /** A problem may concern one node of many. The whole must show this much of it to be divided. */
 const VISIBLE_RATIO_MIN = 1.2
 
-const MEASURE_OF_CODE: Readonly<Record<string, Measure>> = {
+const MEASURE_OF_CODE: Readonly<Record<string, AccountMeasure>> = {
   work_failing: 'failures',
   work_lost: 'failures',
   work_slower: 'time',

@@ -5,7 +5,7 @@ import type {
   NodeFacts,
   PeerDialFacts,
   PeerFacts,
-  Sighting,
+  PeerSighting,
 } from '../../../core/telemetry/index.ts'
 import {
   addressStateOf,
@@ -28,7 +28,7 @@ import { causesOfLinks, effectsOfWay } from './reachability.ts'
 /** The dial reasons of a candidate that is actively being retried. */
 const DIALED: ReadonlySet<string> = new Set(['backing_off', 'dialing', 'awaiting_turn'])
 
-interface FailedDials extends Sighting {
+interface FailedDials extends PeerSighting {
   readonly exam: Examination
   readonly dial: PeerDialFacts
 }

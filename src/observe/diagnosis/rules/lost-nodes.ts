@@ -15,8 +15,8 @@ import {
   duration,
   type Examination,
   LINK_LOST_SECONDS,
+  type PeerSighting,
   plainError,
-  type Sighting,
   UNDER_WAY_SECONDS,
   VERDICT_SECONDS,
 } from '../../../core/telemetry/index.ts'
@@ -25,7 +25,7 @@ export interface Loss {
   readonly node: string
   readonly cluster: string | undefined
   /** The nodes that lost it, each with what it knows about the lost node. */
-  readonly sightings: readonly Sighting[]
+  readonly sightings: readonly PeerSighting[]
   /** How long the node has been down and, below, since when (in Unix seconds). */
   readonly seconds: number
   readonly since: number
@@ -67,7 +67,7 @@ export function lossesIn(exam: Examination): readonly Loss[] {
 function lossOfNode(
   exam: Examination,
   node: string,
-  gone: readonly Sighting[],
+  gone: readonly PeerSighting[],
   unanswered: UnreachableNode | undefined,
 ): Loss {
   return {
@@ -89,12 +89,12 @@ function lossOfNode(
  * Combines the observers' address states. A refused or accepted connection proves that the host is
  * up, so it takes precedence over no response, which may be a network fault.
  */
-function addressOf(gone: readonly Sighting[]): AddressState | undefined {
+function addressOf(gone: readonly PeerSighting[]): AddressState | undefined {
   const states = new Set(gone.map(({ peer }) => addressStateOf(peer)))
   return (['refused', 'silent', 'unanswered'] as const).find((state) => states.has(state))
 }
 
-function resourcesLostWith(exam: Examination, gone: readonly Sighting[]): Taken | undefined {
+function resourcesLostWith(exam: Examination, gone: readonly PeerSighting[]): Taken | undefined {
   const reports = gone.flatMap(({ peer }) => peer.lost ?? [])
   if (reports.length === 0) return undefined
   const functions = new Map<string, number>()
@@ -129,7 +129,7 @@ export function canBeMissed(peer: PeerFacts): boolean {
   return peer.link === null ? peer.lost?.is_unannounced !== true : !refusesLinks(peer)
 }
 
-function isGone({ by, peer }: Sighting, unanswered: UnreachableNode | undefined): boolean {
+function isGone({ by, peer }: PeerSighting, unanswered: UnreachableNode | undefined): boolean {
   if (!canBeMissed(peer)) return false
   if (peer.liveness === 'failed') return !wasJustSeen(by.wall_clock, peer)
   // Failure detection takes longer when many nodes go silent at once. An unresponsive address is a
@@ -165,7 +165,7 @@ export function livedOn({ announced_at: at, link }: PeerFacts): boolean {
  * Returns the time since the link broke or failure detection missed the peer, whichever came first.
  * On a silent network the link stays open longer.
  */
-function goneSeconds({ by, peer }: Sighting): number {
+function goneSeconds({ by, peer }: PeerSighting): number {
   const missedAt = peer.liveness === 'failed' ? peer.liveness_since : peer.suspected_since
   return by.wall_clock - Math.min(linkBrokeAt(peer) ?? by.wall_clock, missedAt ?? by.wall_clock)
 }

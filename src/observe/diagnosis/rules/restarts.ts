@@ -13,11 +13,11 @@ import {
   faults,
   GOODBYE_RESTARTS,
   GOODBYE_RESTARTS_SECONDS,
+  type PeerSighting,
   QUICK_RESTARTS,
   QUICK_RESTARTS_SECONDS,
   RETURNS,
   rule,
-  type Sighting,
 } from '../../../core/telemetry/index.ts'
 import { causesOfLoss } from './reachability.ts'
 
@@ -138,7 +138,7 @@ function restartingIn(
   atLeast: number,
   withinSeconds: number,
 ): Restarting[] {
-  const loopOf = ({ by, peer }: Sighting): RestartLoop[] => {
+  const loopOf = ({ by, peer }: PeerSighting): RestartLoop[] => {
     const now = by.wall_clock
     const times = (peer.link?.[counted] ?? []).filter((at) => now - at <= withinSeconds)
     const [first, last] = [times[0], times.at(-1)]

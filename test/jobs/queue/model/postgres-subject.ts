@@ -5,8 +5,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { Pool } from 'pg'
 import { createVirtualEnv } from '../../../../src/core/base/index.ts'
-import { SharedQueue } from '../../../../src/jobs/server/engines/postgres/postgres-queue.ts'
-import type { SharedQueueState, SharedQueueStore } from '../../../../src/jobs/storage/index.ts'
+import { PostgresQueue } from '../../../../src/jobs/server/engines/postgres/postgres-queue.ts'
+import type { PostgresQueueState, PostgresQueueStore } from '../../../../src/jobs/storage/index.ts'
 import type { QueueConfig } from '../../../../src/jobs/wire/index.ts'
 import { openPostgresStorage } from '../../../../src/node/storage/index.ts'
 import { createPostgresServer } from '../../../node/storage/postgres-server.ts'
@@ -86,7 +86,7 @@ class Activity {
 }
 
 async function openQueue(
-  database: SharedQueueStore,
+  database: PostgresQueueStore,
   pool: Pool,
   firstConfig: QueueConfig,
 ): Promise<Subject> {
@@ -95,10 +95,10 @@ async function openQueue(
   const store = activity.tracked(database)
   let config = firstConfig
   await store.define('q', JSON.stringify(config))
-  const stored = async () => (await store.list())[0] as SharedQueueState
+  const stored = async () => (await store.list())[0] as PostgresQueueState
   const { id, number } = await stored()
   const start = () =>
-    new SharedQueue({ env, name: 'q', config, number, id, store, onDelivered() {} })
+    new PostgresQueue({ env, name: 'q', config, number, id, store, onDelivered() {} })
   let queue = start()
   store.onReplaced((replaced) => {
     for (const one of replaced) queue.engine.replaced(one)

@@ -8,7 +8,7 @@ import { Socket } from 'node:net'
 import { join } from 'node:path'
 import { vi } from 'vitest'
 import { Database } from '../../../../src/core/storage/postgres/database.ts'
-import { sharedError } from '../../../../src/core/storage/postgres/postgres-error.ts'
+import { asStorageError } from '../../../../src/core/storage/postgres/postgres-error.ts'
 import { checkOutRelease } from '../../../releases/releases.ts'
 import { findProgram } from '../../../support/installed-programs.ts'
 import type { World } from './world.ts'
@@ -97,7 +97,7 @@ async function withDatabase(
     const [row] = await database.query<{ session: string }>(SESSION, [])
     return { session: JSON.parse(row?.session ?? ''), warnings: [...(database.warnings ?? [])] }
   } catch (error) {
-    return { error: sharedError(error, database?.place ?? 'PostgreSQL') as Error }
+    return { error: asStorageError(error, database?.place ?? 'PostgreSQL') as Error }
   } finally {
     await database?.close()
     vi.unstubAllEnvs()

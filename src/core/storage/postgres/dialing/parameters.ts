@@ -8,7 +8,7 @@ import { POSTGRES_KEYWORDS, type PostgresParameters } from '../../../base/index.
 import { FileError, readTextFileSync } from '../../../files/index.ts'
 import { ConnectError } from '../postgres-error.ts'
 
-export type Environment = Readonly<Record<string, string | undefined>>
+export type LibpqVariables = Readonly<Record<string, string | undefined>>
 
 /** The `pg` driver sends these to the server at login. */
 export const DRIVER_TIMEOUTS = [
@@ -43,12 +43,12 @@ const USER_FILES = {
 export class Parameters {
   /** What the URL itself says. */
   readonly written: PostgresParameters
-  readonly environment: Environment
+  readonly environment: LibpqVariables
   /** The name of a service that no file defines. */
   readonly missingService: string | undefined
   readonly #service: PostgresParameters | undefined
 
-  constructor(written: PostgresParameters, environment: Environment) {
+  constructor(written: PostgresParameters, environment: LibpqVariables) {
     this.written = written
     this.environment = environment
     const name = written.get('service') ?? (environment.PGSERVICE || undefined)

@@ -21,7 +21,7 @@ import type { MessageLifecycle } from './message-lifecycle.ts'
  */
 const ANSWER_DELAY_MS = 5
 
-export class Acknowledgements {
+export class LocalAcknowledgements {
   readonly #state: LocalQueueState
   readonly #lifecycle: MessageLifecycle
   /**

@@ -13,7 +13,7 @@ import { QueueMessageTooLargeError } from '../../front/errors.ts'
 import { messageBytes } from '../../front/message-size.ts'
 import type { ReceiveRequest, Receiver } from '../../front/receivers.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
-import type { Acknowledgements } from './acknowledgements.ts'
+import type { LocalAcknowledgements } from './acknowledgements.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { MessageLifecycle } from './message-lifecycle.ts'
 import type { PendingMessages } from './pending-messages.ts'
@@ -34,7 +34,7 @@ export class DeliveryRounds {
   readonly #state: LocalQueueState
   readonly #pending: PendingMessages
   readonly #lifecycle: MessageLifecycle
-  readonly #acknowledgements: Acknowledgements
+  readonly #acknowledgements: LocalAcknowledgements
   /** Set only if the queue is durable. */
   readonly #store: MessageStore | undefined
 
@@ -42,7 +42,7 @@ export class DeliveryRounds {
     state: LocalQueueState,
     pending: PendingMessages,
     lifecycle: MessageLifecycle,
-    acknowledgements: Acknowledgements,
+    acknowledgements: LocalAcknowledgements,
     store: MessageStore | undefined,
   ) {
     this.#state = state

@@ -21,8 +21,8 @@ import type { MessageOperations } from '../../front/message-operations.ts'
 import type { UnfinishedMessages } from '../../front/queue.ts'
 import type { BlockingEngine, MessageCounts, QueueEngine } from '../../front/queue-engine.ts'
 import type { ReceiveRequest } from '../../front/receivers.ts'
-import { type HeldMessages, heldBySubscriber } from '../../front/stored-message.ts'
-import { Acknowledgements } from './acknowledgements.ts'
+import { type HeldMessages, inFlightBySubscriber } from '../../front/stored-message.ts'
+import { LocalAcknowledgements } from './acknowledgements.ts'
 import { LocalContents } from './contents.ts'
 import { DeliveryRounds } from './delivery-rounds.ts'
 import { Enqueuer } from './enqueuer.ts'
@@ -46,7 +46,7 @@ export class LocalEngine implements QueueEngine {
   readonly #rounds: DeliveryRounds
   readonly #contents: LocalContents
   readonly intake: Enqueuer
-  readonly settlements: Acknowledgements
+  readonly settlements: LocalAcknowledgements
   readonly moves: LocalTransfer
   readonly operations: MessageOperations
   readonly jobs: LocalJobs
@@ -73,7 +73,7 @@ export class LocalEngine implements QueueEngine {
     this.#lifecycle = lifecycle
     this.#store = store
     this.#contents = contents
-    this.settlements = new Acknowledgements(state, lifecycle)
+    this.settlements = new LocalAcknowledgements(state, lifecycle)
     this.#rounds = new DeliveryRounds(state, pending, lifecycle, this.settlements, store)
     this.intake = new Enqueuer(
       state,
@@ -201,7 +201,7 @@ export class LocalEngine implements QueueEngine {
   }
 
   heldMessages(): ReadonlyMap<string, HeldMessages> {
-    return heldBySubscriber(this.#state.messages, this.#state.limits.inFlight)
+    return inFlightBySubscriber(this.#state.messages, this.#state.limits.inFlight)
   }
 
   progress(): QueueProgress[] {

@@ -4,8 +4,8 @@ import { sendOptions } from '../../front/config.ts'
 import { errorOf } from '../../front/dead-letters.ts'
 import {
   type ChosenMessages,
-  HELD_MAX,
-  type HeldMessage,
+  IN_FLIGHT_MAX,
+  type InFlightMessage,
   type LetterNote,
   type MessageOperations,
   type SentMessage,
@@ -71,7 +71,7 @@ export class LocalOperations implements MessageOperations {
     return this.#forgetLetters(ids.filter((id) => !deadLetters.isReserved(id)))
   }
 
-  async heldBy(consumer: string): Promise<readonly HeldMessage[]> {
+  async inFlightAt(consumer: string): Promise<readonly InFlightMessage[]> {
     return this.#state.messages
       .values()
       .filter(
@@ -81,7 +81,7 @@ export class LocalOperations implements MessageOperations {
             ({ outcome, subscriber }) => outcome === 'open' && subscriber === consumer,
           ),
       )
-      .slice(0, HELD_MAX)
+      .slice(0, IN_FLIGHT_MAX)
       .map(({ attempt, message }) => ({
         id: message.message_id,
         attempt,

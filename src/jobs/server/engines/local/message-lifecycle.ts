@@ -18,7 +18,7 @@ import type {
   ReceivedQueueMessage,
 } from '../../../wire/index.ts'
 import { type CountedError, ErrorCounts } from '../../front/counts/error-counts.ts'
-import type { HandledMessage } from '../../front/counts/message-meters.ts'
+import type { MeteredMessage } from '../../front/counts/message-meters.ts'
 import {
   errorOf,
   isPostponed,
@@ -29,7 +29,7 @@ import {
 } from '../../front/dead-letters.ts'
 import { orderKeyIn } from '../../front/key-options.ts'
 import type { ReceiveRequest } from '../../front/receivers.ts'
-import { type Delivery, deliveriesTo, StoredMessage } from '../../front/stored-message.ts'
+import { type ConsumerDelivery, deliveriesTo, StoredMessage } from '../../front/stored-message.ts'
 import type { QueueSubscription } from '../../front/subscriptions.ts'
 import type { StoredDelivery } from './jobs/running-attempts.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
@@ -219,7 +219,11 @@ export class MessageLifecycle {
     observer?.meters?.delivered(name, message, attempt, deliveries[0]?.subscriber, deliveredMs)
   }
 
-  #callSubscriber(stored: StoredMessage, delivery: Delivery, received: ReceivedQueueMessage): void {
+  #callSubscriber(
+    stored: StoredMessage,
+    delivery: ConsumerDelivery,
+    received: ReceivedQueueMessage,
+  ): void {
     const subscription = delivery.subscription as QueueSubscription
     subscription.inFlight++
     const { autoAcknowledge, deliver } = subscription
@@ -237,7 +241,7 @@ export class MessageLifecycle {
     }
   }
 
-  #deliveryFailed(stored: StoredMessage, delivery: Delivery, error: unknown): void {
+  #deliveryFailed(stored: StoredMessage, delivery: ConsumerDelivery, error: unknown): void {
     const { log, name } = this.#state
     const detail = errorLine(error)
     if (log.debugOn)
@@ -255,7 +259,7 @@ export class MessageLifecycle {
    */
   settle(
     stored: StoredMessage,
-    delivery: Delivery,
+    delivery: ConsumerDelivery,
     outcome: 'acknowledged' | 'failed',
     failure?: StoredMessage['failure'],
   ): void {
@@ -522,7 +526,7 @@ function retryDelayMs({ config, env }: LocalQueueState, attempt: number): number
   return backoffMs({ initialMs: first * 1000, maxMs: max * 1000 }, attempt, env.random.next())
 }
 
-function measured({ deliveries, message }: StoredMessage): HandledMessage {
+function measured({ deliveries, message }: StoredMessage): MeteredMessage {
   return {
     id: message.message_id,
     consumer: deliveries[0]?.subscriber,

@@ -2,7 +2,7 @@
 
 import { storableText } from '../../../../core/storage/index.ts'
 import { ownerOfJob } from '../../../../core/wire/index.ts'
-import type { SharedJobFacts } from '../../../storage/index.ts'
+import type { PostgresJobFacts } from '../../../storage/index.ts'
 import {
   JOB_WAITER_HEADER,
   type QueueMessage,
@@ -15,7 +15,7 @@ import { timeoutMsOf, traceIdOf } from '../../front/jobs/job-parts.ts'
 const REPLACES_CHARACTERS_MAX = 2_300
 
 /** For the messages of older nodes, `mpreg.facts_in_headers` finds the same values. */
-export function jobFactsOf({ message_id: id, options }: QueueMessage): SharedJobFacts {
+export function jobFactsOf({ message_id: id, options }: QueueMessage): PostgresJobFacts {
   const { [JOB_WAITER_HEADER]: waiter, [RUN_REPLACES_HEADER]: replaces } = options.headers
   return {
     trace: traceIdOf(options) ?? undefined,

@@ -3,7 +3,7 @@
  */
 
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
-import type { SharedQueueStore, WakeLinks } from '../../../storage/index.ts'
+import type { PostgresQueueStore, WakeLinks } from '../../../storage/index.ts'
 import { type QueueNewsPayload, queueNewsFrame, readQueueNews } from '../../../wire/index.ts'
 
 /** A node that is this far behind gets no more news, and relies on the database instead. */
@@ -12,11 +12,11 @@ const BUFFERED_BYTES_MAX = 1024 * 1024
 export class NewsLinks implements WakeLinks {
   readonly #links: FabricHost['links']
   readonly #clusterId: string
-  readonly #wakes: SharedQueueStore['wakes']
+  readonly #wakes: PostgresQueueStore['wakes']
   /** The linked nodes that have introduced themselves, by the id of their run. */
   readonly #nodes = new Map<string, string>()
 
-  constructor(links: FabricHost['links'], clusterId: string, wakes: SharedQueueStore['wakes']) {
+  constructor(links: FabricHost['links'], clusterId: string, wakes: PostgresQueueStore['wakes']) {
     this.#links = links
     this.#clusterId = clusterId
     this.#wakes = wakes

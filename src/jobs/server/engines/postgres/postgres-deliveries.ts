@@ -11,8 +11,8 @@ import { messageIn } from '../../front/message-format.ts'
 import { fitting } from '../../front/message-size.ts'
 import type { ReceiveRequest, Receiver } from '../../front/receivers.ts'
 import { keyLimitsOf } from './postgres-fair-share.ts'
-import { retried, type SharedRows } from './postgres-rows.ts'
-import type { SharedSettlements } from './postgres-settlements.ts'
+import { type PostgresRows, retried } from './postgres-rows.ts'
+import type { PostgresSettlements } from './postgres-settlements.ts'
 
 /**
  * Reports the messages that this node has delivered.
@@ -23,16 +23,16 @@ export type DeliveryListener = (consumer: string, messages: number) => void
 interface Taken {
   readonly messages: ReceivedQueueMessage[]
   /** Identifies the fetch. */
-  readonly mark: string
+  readonly token: string
 }
 
 /** The number of messages that the subscribers of one node may have at a time. */
 const PUSHED_MAX = 100
 const LOG_INTERVAL_MS = 10_000
 
-export class SharedDeliveries {
-  readonly #rows: SharedRows
-  readonly #settlements: SharedSettlements
+export class PostgresDeliveries {
+  readonly #rows: PostgresRows
+  readonly #settlements: PostgresSettlements
   readonly #onDelivered: DeliveryListener
   readonly #warnings: ReturnType<typeof logOncePer>
   /** The number of messages requested by statements that are still running. */
@@ -45,7 +45,7 @@ export class SharedDeliveries {
   #isDispatching = false
   #hasConsumer = false
 
-  constructor(rows: SharedRows, settlements: SharedSettlements, onDelivered: DeliveryListener) {
+  constructor(rows: PostgresRows, settlements: PostgresSettlements, onDelivered: DeliveryListener) {
     this.#rows = rows
     this.#settlements = settlements
     this.#onDelivered = onDelivered
@@ -61,10 +61,10 @@ export class SharedDeliveries {
   async take(request: ReceiveRequest): Promise<ReceivedQueueMessage[]> {
     if (this.#rows.state.gate.is('held')) return []
     this.#hasConsumer = true
-    const { mark, messages } = await this.#takeFitting(request)
+    const { token, messages } = await this.#takeFitting(request)
     // The consumer may have given up while the database was slow.
     if (request.call?.abortReason !== undefined || request.signal?.aborted === true) {
-      await this.#giveBack(mark, messages)
+      await this.#giveBack(token, messages)
       return []
     }
     for (const message of messages) this.#countReceived(message, 1)
@@ -122,7 +122,7 @@ export class SharedDeliveries {
       isMore = served.every(Boolean) && receivers.size > 0
     }
     while (this.#canPush && gate.isOpen) {
-      const { mark, messages } = await this.#takeRows(
+      const { token, messages } = await this.#takeRows(
         PUSHED_MAX - this.#settlements.pushed.size,
         undefined,
       )
@@ -130,7 +130,7 @@ export class SharedDeliveries {
       const unwanted = messages.filter((message) => !this.#push(message))
       if (unwanted.length === 0) continue
       // The subscriber of these messages unsubscribed while they were being fetched.
-      await this.#giveBack(mark, unwanted)
+      await this.#giveBack(token, unwanted)
       return
     }
   }
@@ -139,9 +139,9 @@ export class SharedDeliveries {
   async #serveReceiver(receiver: Receiver): Promise<boolean> {
     const { receivers } = this.#rows.state
     try {
-      const { mark, messages } = await this.#takeFitting(receiver.request)
+      const { token, messages } = await this.#takeFitting(receiver.request)
       if (messages.length === 0) return false
-      if (!receivers.answer(receiver, messages)) await this.#giveBack(mark, messages)
+      if (!receivers.answer(receiver, messages)) await this.#giveBack(token, messages)
       else for (const message of messages) this.#countReceived(message, 1)
     } catch (error) {
       if (!(error instanceof QueueMessageTooLargeError)) throw error
@@ -165,13 +165,13 @@ export class SharedDeliveries {
   }
 
   async #takeFitting(request: ReceiveRequest): Promise<Taken> {
-    const { mark, messages } = await this.#takeCancellingFirst(request)
+    const { token, messages } = await this.#takeCancellingFirst(request)
     let taken: ReceivedQueueMessage[] = []
     try {
       taken = fitting(this.#rows.state.name, messages, request.bytesMax)
-      return { mark, messages: taken }
+      return { token, messages: taken }
     } finally {
-      await this.#giveBack(mark, messages.slice(taken.length))
+      await this.#giveBack(token, messages.slice(taken.length))
     }
   }
 
@@ -179,7 +179,7 @@ export class SharedDeliveries {
     const { slots } = this.#rows
     const others = () =>
       onlyCancelling
-        ? Promise.resolve({ mark: '', messages: [] })
+        ? Promise.resolve({ token: '', messages: [] })
         : this.#takeRows(max, subscriberId)
     if (!slots.hasCancelling) return others()
     slots.hasCancelling = false
@@ -207,7 +207,7 @@ export class SharedDeliveries {
     if (room <= 0) {
       if (!this.#isAtLimit) state.tally.reachedInFlightLimit()
       this.#isAtLimit = true
-      return { mark: '', messages: [] }
+      return { token: '', messages: [] }
     }
     const { config } = state
     const patterns = consumer === undefined ? state.subscriptions.topicPatterns() : ['#']
@@ -228,37 +228,37 @@ export class SharedDeliveries {
         this.#asked -= wanted
       })
     this.#taking = Promise.allSettled([this.#taking, answer])
-    const { mark, messages, waitSeconds } = await answer
+    const { token, messages, waitSeconds } = await answer
     if (waitSeconds > 0 && !state.isClosed) {
       this.#cancelRateWait?.()
       this.#cancelRateWait = state.env.timers.after(waitSeconds * 1000, () =>
         wakeUps.wakeThisNode(),
       )
     }
-    if (messages.length === 0) return { mark, messages: [] }
+    if (messages.length === 0) return { token, messages: [] }
     counts.move('waiting', 'inFlight', messages.length)
     this.#onDelivered(consumer ?? '', messages.length)
     const taken = messages.map(({ attempt, body }) => ({
       ...messageIn(body, state.storedDefaults),
       attempt,
-      token: mark,
+      token,
     }))
     for (const message of taken) this.#settlements.taken?.delivered(message, consumer)
     const at = messages.at(-1)?.insertedAt
     if (at !== undefined && workflowOfQueue(state.name) !== undefined) {
       const fresh = taken.filter((_, place) => messages[place]?.insertedAt !== undefined)
       const ids = new Set(fresh.map(({ message_id }) => message_id))
-      this.#settlements.jobs.steps.inserted = { ids, token: mark, at, askedMs }
+      this.#settlements.jobs.steps.inserted = { ids, token, at, askedMs }
     }
-    return { mark, messages: taken }
+    return { token, messages: taken }
   }
 
   /** Puts messages that were fetched but not delivered back into the queue. */
-  async #giveBack(mark: string, messages: readonly ReceivedQueueMessage[]): Promise<void> {
+  async #giveBack(token: string, messages: readonly ReceivedQueueMessage[]): Promise<void> {
     if (messages.length === 0) return
     const { counts, number, state, store, wakeUps } = this.#rows
     const ids = messages.map(({ message_id }) => message_id)
-    await retried(state, () => store.giveBack(number, mark, ids))
+    await retried(state, () => store.giveBack(number, token, ids))
     counts.move('inFlight', 'waiting', ids.length)
     wakeUps.wakeAllNodes()
   }

@@ -2,15 +2,15 @@
  * The engine of a queue that the nodes of a cluster serve together. PostgreSQL decides what becomes
  * of each message, and a node knows the totals only from its latest poll.
  *
- * {@link SharedIntake} adds a message, {@link SharedDeliveries} takes it for a consumer,
- * {@link SharedSettlements} stores the outcome, and {@link SharedLetters} keeps it if it fails.
+ * {@link PostgresIntake} adds a message, {@link PostgresDeliveries} takes it for a consumer,
+ * {@link PostgresSettlements} stores the outcome, and {@link PostgresLetters} keeps it if it fails.
  */
 import type {
-  SharedQueueDefinition,
-  SharedQueueState,
-  SharedQueueStore,
-  SharedReplaced,
-  SharedService,
+  PostgresQueueDefinition,
+  PostgresQueueState,
+  PostgresQueueStore,
+  PostgresReplaced,
+  PostgresService,
 } from '../../../storage/index.ts'
 import type {
   DeadLetter,
@@ -30,16 +30,16 @@ import type { MessageCounts, QueueEngine } from '../../front/queue-engine.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 import type { ReceiveRequest } from '../../front/receivers.ts'
 import type { HeldMessages } from '../../front/stored-message.ts'
-import { type DeliveryListener, SharedDeliveries } from './postgres-deliveries.ts'
-import { SharedFairShare } from './postgres-fair-share.ts'
-import { SharedIntake } from './postgres-intake.ts'
-import type { SharedJobs } from './postgres-jobs.ts'
-import { SharedLetters } from './postgres-letters.ts'
-import { SharedOpenRows } from './postgres-open-rows.ts'
-import { SharedOperations } from './postgres-operations.ts'
-import { RowCounts, type SharedRows, WakeUps } from './postgres-rows.ts'
-import { SharedSettlements } from './postgres-settlements.ts'
-import { SharedSlots } from './postgres-slots.ts'
+import { type DeliveryListener, PostgresDeliveries } from './postgres-deliveries.ts'
+import { PostgresFairShare } from './postgres-fair-share.ts'
+import { PostgresIntake } from './postgres-intake.ts'
+import type { PostgresJobs } from './postgres-jobs.ts'
+import { PostgresLetters } from './postgres-letters.ts'
+import { PostgresOpenRows } from './postgres-open-rows.ts'
+import { PostgresOperations } from './postgres-operations.ts'
+import { type PostgresRows, RowCounts, WakeUps } from './postgres-rows.ts'
+import { PostgresSettlements } from './postgres-settlements.ts'
+import { PostgresSlots } from './postgres-slots.ts'
 import { RecentJobs } from './recent-jobs.ts'
 
 export interface PostgresEngineInit {
@@ -47,7 +47,7 @@ export interface PostgresEngineInit {
   readonly number: number
   /** The id by which every node knows the queue. */
   readonly id: string
-  readonly store: SharedQueueStore
+  readonly store: PostgresQueueStore
   readonly onDelivered: DeliveryListener
 }
 
@@ -59,22 +59,22 @@ export class PostgresEngine implements QueueEngine {
   readonly isDurable = true
   readonly hasPast = true
   readonly moves = undefined
-  readonly intake: SharedIntake
-  readonly settlements: SharedSettlements
-  readonly operations: SharedOperations
-  readonly jobs: SharedJobs
+  readonly intake: PostgresIntake
+  readonly settlements: PostgresSettlements
+  readonly operations: PostgresOperations
+  readonly jobs: PostgresJobs
   readonly shared: SharedView
   readonly wakeUps: WakeUps
-  readonly #rows: SharedRows
-  readonly #letters: SharedLetters
-  readonly #openRows: SharedOpenRows
-  readonly #deliveries: SharedDeliveries
+  readonly #rows: PostgresRows
+  readonly #letters: PostgresLetters
+  readonly #openRows: PostgresOpenRows
+  readonly #deliveries: PostgresDeliveries
   /** Set only while the queue serves its keys in turn. */
-  #fairShare: SharedFairShare | undefined
+  #fairShare: PostgresFairShare | undefined
   /** The text of the queue's first configuration, once the database reports a later one. */
   #firstConfig: string | null = null
   #progress: readonly QueueProgress[] = []
-  #services: readonly SharedService[] = []
+  #services: readonly PostgresService[] = []
   #pollFailure: string | undefined
 
   constructor(state: QueueState, { id, number, onDelivered, store }: PostgresEngineInit) {
@@ -86,22 +86,22 @@ export class PostgresEngine implements QueueEngine {
       counts: new RowCounts(),
       wakeUps: this.wakeUps,
       recentJobs: new RecentJobs(),
-      slots: new SharedSlots(state, store, {
+      slots: new PostgresSlots(state, store, {
         number,
         changed: () => this.wakeUps.wakeAllNodes(),
         begun: (count) => this.#rows.counts.move('held', 'waiting', count),
       }),
     }
     this.#rows = rows
-    this.#letters = new SharedLetters(rows)
-    this.#openRows = new SharedOpenRows(rows)
-    this.settlements = new SharedSettlements(rows, this.#letters)
+    this.#letters = new PostgresLetters(rows)
+    this.#openRows = new PostgresOpenRows(rows)
+    this.settlements = new PostgresSettlements(rows, this.#letters)
     this.jobs = this.settlements.jobs
     this.wakeUps.listen((cause) => cause === 'added' || this.jobs.look())
     this.wakeUps.listen(() => rows.slots.look())
-    this.#deliveries = new SharedDeliveries(rows, this.settlements, onDelivered)
-    this.intake = new SharedIntake(rows, this.#deliveries)
-    this.operations = new SharedOperations({
+    this.#deliveries = new PostgresDeliveries(rows, this.settlements, onDelivered)
+    this.intake = new PostgresIntake(rows, this.#deliveries)
+    this.operations = new PostgresOperations({
       number,
       store,
       defaults: () => state.storedDefaults,
@@ -204,7 +204,7 @@ export class PostgresEngine implements QueueEngine {
   reconfigure(config: QueueConfig): void {
     const { number, state, store } = this.#rows
     state.setConfig(config)
-    this.#fairShare = isFair(config) ? new SharedFairShare(store, number, config) : undefined
+    this.#fairShare = isFair(config) ? new PostgresFairShare(store, number, config) : undefined
   }
 
   get #room(): number {
@@ -277,7 +277,7 @@ export class PostgresEngine implements QueueEngine {
     return this.#rows.counts.delivered
   }
 
-  noteDefinition({ firstConfig, isPaused }: SharedQueueDefinition): void {
+  noteDefinition({ firstConfig, isPaused }: PostgresQueueDefinition): void {
     const { state } = this.#rows
     if (firstConfig !== this.#firstConfig && firstConfig !== null)
       state.setFirstConfig(JSON.parse(firstConfig) as QueueConfig)
@@ -286,7 +286,7 @@ export class PostgresEngine implements QueueEngine {
     else state.gate.lift('paused')
   }
 
-  noteCounts(found: SharedQueueState, deliveredBefore = this.delivered): void {
+  noteCounts(found: PostgresQueueState, deliveredBefore = this.delivered): void {
     const { counts, slots, state } = this.#rows
     counts.polled(found, state.arrivals.size, deliveredBefore)
     this.intake.polled()
@@ -294,7 +294,7 @@ export class PostgresEngine implements QueueEngine {
   }
 
   /** Applies the polled state of the queue. Resolves after the upkeep, and never rejects. */
-  async polled(found: SharedQueueState, deliveredBefore = this.delivered): Promise<void> {
+  async polled(found: PostgresQueueState, deliveredBefore = this.delivered): Promise<void> {
     const ready = found.waiting - found.delayed
     this.#pollFailure = undefined
     this.noteCounts(found, deliveredBefore)
@@ -313,12 +313,12 @@ export class PostgresEngine implements QueueEngine {
   }
 
   /** Records which consumers, on any node, have recently received messages. */
-  noteServices(services: readonly SharedService[]): void {
+  noteServices(services: readonly PostgresService[]): void {
     this.#services = services
   }
 
   /** Called when this node has removed a message because a newer one has the same `replace_key`. */
-  replaced({ id, wasDead }: SharedReplaced): void {
+  replaced({ id, wasDead }: PostgresReplaced): void {
     this.#rows.counts.add(wasDead === true ? 'dead' : 'waiting', -1)
     this.#rows.state.tally.replaced(id)
   }

@@ -2,14 +2,14 @@
  * A node's view of the keys of a fair queue in PostgreSQL. The database decides which key is served
  * next.
  */
-import type { SharedKeyLimits, SharedQueueStore } from '../../../storage/index.ts'
+import type { PostgresKeyLimits, PostgresQueueStore } from '../../../storage/index.ts'
 import type { HeldByKey, QueueConfig } from '../../../wire/index.ts'
 import { HELD_KEYS_LISTED, hasKeyLimits, isFair } from '../../front/key-options.ts'
 
 const NONE_HELD: HeldByKey = { messages: 0, keys: [] }
 
 /** Returns the limits for each key, or undefined if the queue is not fair. */
-export function keyLimitsOf(config: QueueConfig): SharedKeyLimits | undefined {
+export function keyLimitsOf(config: QueueConfig): PostgresKeyLimits | undefined {
   if (!isFair(config)) return undefined
   return {
     inFlight: config.max_in_flight_per_key ?? null,
@@ -17,10 +17,10 @@ export function keyLimitsOf(config: QueueConfig): SharedKeyLimits | undefined {
   }
 }
 
-export class SharedFairShare {
-  readonly #store: SharedQueueStore
+export class PostgresFairShare {
+  readonly #store: PostgresQueueStore
   readonly #queue: number
-  readonly #limits: SharedKeyLimits
+  readonly #limits: PostgresKeyLimits
   /**
    * The held-back messages at the latest poll. It is undefined if the queue has no per-key limits.
    */
@@ -29,10 +29,10 @@ export class SharedFairShare {
   #polling: Promise<unknown> = Promise.resolve()
   #pendingPolls = 0
 
-  constructor(store: SharedQueueStore, queue: number, config: QueueConfig) {
+  constructor(store: PostgresQueueStore, queue: number, config: QueueConfig) {
     this.#store = store
     this.#queue = queue
-    this.#limits = keyLimitsOf(config) as SharedKeyLimits
+    this.#limits = keyLimitsOf(config) as PostgresKeyLimits
     this.held = hasKeyLimits(config) ? NONE_HELD : undefined
   }
 

@@ -1,7 +1,7 @@
 /** Adds the admitted messages of a queue to PostgreSQL, which recognises repeats and duplicates. */
 
 import { encodeJson, errorLine, queueRefusal } from '../../../../core/wire/index.ts'
-import type { SharedMessage } from '../../../storage/index.ts'
+import type { PostgresMessage } from '../../../storage/index.ts'
 import type {
   ConcreteQueueOptions,
   QueueMessage,
@@ -22,18 +22,18 @@ import type { PreparedSend, SharedView } from '../../front/queue.ts'
 import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from '../../front/room.ts'
 import { type SlotClaim, type SlotLine, slotClaimOf, slotNeedOf } from '../../front/slot-claim.ts'
 import { jobFactsOf, rivalsOf } from './job-facts.ts'
-import type { SharedDeliveries } from './postgres-deliveries.ts'
-import type { SharedRows } from './postgres-rows.ts'
+import type { PostgresDeliveries } from './postgres-deliveries.ts'
+import type { PostgresRows } from './postgres-rows.ts'
 import { PUSH_GRACE_SECONDS } from './pushed-messages.ts'
 import { unstorableRefusal } from './unstorable-text.ts'
 
-export class SharedIntake implements Intake {
+export class PostgresIntake implements Intake {
   readonly recognisesSends = true
-  readonly #rows: SharedRows
-  readonly #deliveries: Pick<SharedDeliveries, 'mayDeliverOnInsert'>
+  readonly #rows: PostgresRows
+  readonly #deliveries: Pick<PostgresDeliveries, 'mayDeliverOnInsert'>
   #repeats = 0
 
-  constructor(rows: SharedRows, deliveries: Pick<SharedDeliveries, 'mayDeliverOnInsert'>) {
+  constructor(rows: PostgresRows, deliveries: Pick<PostgresDeliveries, 'mayDeliverOnInsert'>) {
     this.#rows = rows
     this.#deliveries = deliveries
   }
@@ -72,7 +72,7 @@ export class SharedIntake implements Intake {
   }
 
   checkGuarantee(guarantee: QueueMessageGuarantee): void {
-    checkSharedGuarantee(this.#rows.state.name, guarantee)
+    checkPostgresGuarantee(this.#rows.state.name, guarantee)
   }
 
   async lookUp(sends: readonly Send[]): Promise<readonly LookedUp[]> {
@@ -217,7 +217,7 @@ export class SharedIntake implements Intake {
    * @throws {QueueOptionError} If the message's options are invalid.
    * @throws {SharedQueueError} If this queue keeps no dead letters.
    */
-  letterRow({ guarantee, id, options, payload, topic }: SentMessage): SharedMessage {
+  letterRow({ guarantee, id, options, payload, topic }: SentMessage): PostgresMessage {
     const { state } = this.#rows
     if (!state.config.enable_dead_letter_queue)
       throw new SharedQueueError(`queue ${state.name} keeps no dead letters`)
@@ -259,7 +259,7 @@ export class SharedIntake implements Intake {
     message,
     mustReplace = false,
     repeatKey,
-  }: Pick<Admitted, 'message'> & Partial<Admitted>): SharedMessage {
+  }: Pick<Admitted, 'message'> & Partial<Admitted>): PostgresMessage {
     const { state } = this.#rows
     const { message_id: id, options, topic } = message
     return {
@@ -297,7 +297,7 @@ function repeatText(repeatKey: string): string {
  * @throws {SharedQueueError} If the guarantee is `broadcast` or `quorum`, which queues in
  *   PostgreSQL do not support.
  */
-export function checkSharedGuarantee(queue: string, guarantee: QueueMessageGuarantee): void {
+export function checkPostgresGuarantee(queue: string, guarantee: QueueMessageGuarantee): void {
   if (guarantee !== 'broadcast' && guarantee !== 'quorum') return
   throw new SharedQueueError(
     `queue ${queue} is kept in PostgreSQL, which does not support ${guarantee} delivery, because a node does not know the subscribers of other nodes. Send with at_least_once, or keep the queue on a node with persistence mode sqlite`,

@@ -4,16 +4,16 @@
  */
 import type { Cancel } from '../../../../core/base/index.ts'
 import type {
-  Claim,
   Completion,
   JobPart,
   JobPartSize,
   JobScan,
+  PostgresClaim,
+  PostgresJob,
+  PostgresJobCounts,
+  PostgresQueueStore,
+  PostgresRemoved,
   ScannedJob,
-  SharedJob,
-  SharedJobCounts,
-  SharedQueueStore,
-  SharedRemoved,
 } from '../../../storage/index.ts'
 import {
   type DeadLetterReason,
@@ -46,27 +46,27 @@ import { JobWatchers } from '../../front/jobs/job-watchers.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
-import { SharedSignals, type SignalledJobs } from './postgres-signals.ts'
-import { SharedSteps, type SharedStepsQueue } from './postgres-steps.ts'
+import { PostgresSignals, type SignalledJobs } from './postgres-signals.ts'
+import { PostgresSteps, type PostgresStepsQueue } from './postgres-steps.ts'
 import type { RecentJobs } from './recent-jobs.ts'
 
-/** What {@link SharedJobs} needs from its queue. */
-export interface SharedJobsQueue extends SharedStepsQueue {
+/** What {@link PostgresJobs} needs from its queue. */
+export interface PostgresJobsQueue extends PostgresStepsQueue {
   acknowledge(id: string, consumer: string, attempt: number | undefined): boolean | Promise<boolean>
   /** Acknowledges a message that a consumer has received, with the result in its claim. */
-  complete(claim: Claim): Promise<boolean>
-  readonly wakes: SharedQueueStore['wakes']
+  complete(claim: PostgresClaim): Promise<boolean>
+  readonly wakes: PostgresQueueStore['wakes']
   readonly recent: RecentJobs
   readonly slots: SlotStore
 }
 
-export class SharedJobs implements JobStore, SignalledJobs {
-  readonly steps: SharedSteps
-  readonly signals: SharedSignals
+export class PostgresJobs implements JobStore, SignalledJobs {
+  readonly steps: PostgresSteps
+  readonly signals: PostgresSignals
   readonly slots: SlotStore
   readonly #state: QueueState
-  readonly #store: SharedQueueStore['jobs']
-  readonly #queue: SharedJobsQueue
+  readonly #store: PostgresQueueStore['jobs']
+  readonly #queue: PostgresJobsQueue
   readonly #watchers: JobWatchers
   /** The versions of the watched jobs at the latest poll. */
   #versions = new Map<string, string>()
@@ -84,19 +84,19 @@ export class SharedJobs implements JobStore, SignalledJobs {
   #outcomesDropped = 0
   #waits: JobsSummary['waits'] = []
 
-  constructor(state: QueueState, store: SharedQueueStore['jobs'], queue: SharedJobsQueue) {
+  constructor(state: QueueState, store: PostgresQueueStore['jobs'], queue: PostgresJobsQueue) {
     this.#state = state
     this.#store = store
     this.#queue = queue
     this.slots = queue.slots
-    this.steps = new SharedSteps(state, store, queue, (id) => this.#setBlocked(id, false))
-    this.signals = new SharedSignals(state, store, queue, this)
+    this.steps = new PostgresSteps(state, store, queue, (id) => this.#setBlocked(id, false))
+    this.signals = new PostgresSignals(state, store, queue, this)
     this.#watchers = new JobWatchers(state.name)
   }
 
   async reports(ids: readonly string[]): Promise<JobReport[]> {
     const jobs = await this.#store.read(this.#queue.number, ids)
-    return ids.map((id, at) => reportOf(id, jobs[at] as SharedJob | undefined))
+    return ids.map((id, at) => reportOf(id, jobs[at] as PostgresJob | undefined))
   }
 
   followOverdue(listener: (id: string) => void): Cancel {
@@ -278,7 +278,7 @@ export class SharedJobs implements JobStore, SignalledJobs {
   // --- events from the queue ---
 
   /** A message was acknowledged. The statement has returned all that the job's watchers need. */
-  completed({ consumer: worker, id, result }: Claim, { job }: SharedRemoved): void {
+  completed({ consumer: worker, id, result }: PostgresClaim, { job }: PostgresRemoved): void {
     if (job === undefined) return void this.measureEnd(id, 'completed', worker)
     const { name, observer } = this.#state
     const { attempts, ms, progress, progressCount, signals } = job
@@ -328,7 +328,7 @@ export class SharedJobs implements JobStore, SignalledJobs {
   }
 
   /** Deletes the ended jobs beyond the limits, and returns the counts that remain. */
-  async prune(counts: SharedJobCounts, ofNode?: OutcomeLimits): Promise<SharedJobCounts> {
+  async prune(counts: PostgresJobCounts, ofNode?: OutcomeLimits): Promise<PostgresJobCounts> {
     const limits = outcomeLimitsOf(this.#state.config, ofNode)
     const { dropped, kept } = await this.#store.prune(counts, limits)
     this.#outcomesDropped += dropped
@@ -340,7 +340,7 @@ export class SharedJobs implements JobStore, SignalledJobs {
    * so no job depends on the node that accepted it.
    * @param counts The queue's job counts, or undefined if the queue has been deleted.
    */
-  async review(counts: SharedJobCounts | undefined): Promise<void> {
+  async review(counts: PostgresJobCounts | undefined): Promise<void> {
     this.#suspended = counts?.suspended ?? 0
     this.#outcomesKept = counts?.kept ?? 0
     if (counts?.hasFailedParents === true) this.#onFailedParent?.()
@@ -403,7 +403,7 @@ export class SharedJobs implements JobStore, SignalledJobs {
   }
 }
 
-function reportOf(id: string, job: SharedJob | undefined): JobReport {
+function reportOf(id: string, job: PostgresJob | undefined): JobReport {
   if (job === undefined) return jobReport(id, 'unknown')
   const { after, outcomes, progress, state } = job
   return jobReport(id, state as JobReport['state'], {
@@ -414,7 +414,7 @@ function reportOf(id: string, job: SharedJob | undefined): JobReport {
   })
 }
 
-function errorIn({ error, reason }: Pick<SharedJob, 'error' | 'reason'>): string | null {
+function errorIn({ error, reason }: Pick<PostgresJob, 'error' | 'reason'>): string | null {
   return reason === null ? error : errorOf({ reason: reason as DeadLetterReason, detail: error })
 }
 

@@ -3,10 +3,10 @@
 import { type CountedError, ErrorCounts } from '../../front/counts/error-counts.ts'
 import { DeadLetters } from '../../front/dead-letters.ts'
 import { letterIn } from './postgres-operations.ts'
-import type { SharedRows } from './postgres-rows.ts'
+import type { PostgresRows } from './postgres-rows.ts'
 
-export class SharedLetters {
-  readonly #rows: SharedRows
+export class PostgresLetters {
+  readonly #rows: PostgresRows
   /** The errors of the messages that became dead letters on this node. */
   readonly #errors = new ErrorCounts()
   /** The ids of failed messages to delete, because the queue keeps no dead letters. */
@@ -19,7 +19,7 @@ export class SharedLetters {
   #limitToKeep = Number.POSITIVE_INFINITY
   #pruning: Promise<void> = Promise.resolve()
 
-  constructor(rows: SharedRows) {
+  constructor(rows: PostgresRows) {
     this.#rows = rows
   }
 

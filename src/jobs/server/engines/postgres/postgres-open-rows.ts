@@ -4,17 +4,17 @@ import { workflowOfQueue } from '../../../../core/wire/index.ts'
 import type { OpenRows } from '../../../storage/index.ts'
 import type { JobsSummary } from '../../../wire/index.ts'
 import { filledUpTo, type OpenGroup, withUnexamined } from '../../front/counts/open-groups.ts'
-import type { SharedRows } from './postgres-rows.ts'
+import type { PostgresRows } from './postgres-rows.ts'
 
-export class SharedOpenRows {
-  readonly #rows: SharedRows
+export class PostgresOpenRows {
+  readonly #rows: PostgresRows
   /**
    * The first delivery that was in flight at the latest look, and when this node first saw it. A
    * row forgets the start of its delivery when the consumer extends the deadline.
    */
   #longest: { readonly delivery: string | null; readonly sinceMs: number } | undefined
 
-  constructor(rows: SharedRows) {
+  constructor(rows: PostgresRows) {
     this.#rows = rows
   }
 

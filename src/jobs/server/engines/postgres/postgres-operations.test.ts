@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import type { SharedQueueStore } from '../../../storage/index.ts'
-import { SharedOperations } from './postgres-operations.ts'
+import type { PostgresQueueStore } from '../../../storage/index.ts'
+import { PostgresOperations } from './postgres-operations.ts'
 
 it('keeps messages from consumers while the node of another queue is tried several times', async () => {
   const reserved: number[] = []
@@ -9,9 +9,9 @@ it('keeps messages from consumers while the node of another queue is tried sever
     return []
   }
   const store = { reserve, reservedFor: reserve, reserveLetters: reserve }
-  const operations = new SharedOperations({
+  const operations = new PostgresOperations({
     number: 1,
-    store: store as Partial<SharedQueueStore> as SharedQueueStore,
+    store: store as Partial<PostgresQueueStore> as PostgresQueueStore,
     defaults: () => ({}) as never,
     room: () => 9,
     changed() {},

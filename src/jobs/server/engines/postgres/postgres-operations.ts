@@ -1,6 +1,6 @@
 /** Operations on individual messages of a queue that nodes share in a database. */
 
-import type { SharedLetter, SharedMessage, SharedQueueStore } from '../../../storage/index.ts'
+import type { PostgresLetter, PostgresMessage, PostgresQueueStore } from '../../../storage/index.ts'
 import type {
   ConcreteQueueOptions,
   DeadLetter,
@@ -13,16 +13,16 @@ import { REPEAT_WINDOW_MS } from '../../front/idempotent-sends.ts'
 import { messageIn } from '../../front/message-format.ts'
 import {
   type ChosenMessages,
-  HELD_MAX,
-  type HeldMessage,
+  IN_FLIGHT_MAX,
+  type InFlightMessage,
   type LetterNote,
   type MessageOperations,
   type SentMessage,
 } from '../../front/message-operations.ts'
 
-export interface SharedOperationsDeps {
+export interface PostgresOperationsDeps {
   readonly number: number
-  readonly store: SharedQueueStore
+  readonly store: PostgresQueueStore
   /** Returns the options of a stored message that lists none. */
   defaults(): ConcreteQueueOptions
   /** Returns how many more waiting messages the queue can hold. */
@@ -34,7 +34,7 @@ export interface SharedOperationsDeps {
    * @throws {QueueOptionError} If an option is invalid.
    * @throws {Error} If the queue keeps no dead letters.
    */
-  letterRow(sent: SentMessage): SharedMessage
+  letterRow(sent: SentMessage): PostgresMessage
 }
 
 /**
@@ -44,12 +44,12 @@ export interface SharedOperationsDeps {
  */
 const RESERVED_SECONDS = REPEAT_WINDOW_MS / 1000
 
-export class SharedOperations implements MessageOperations {
-  readonly #deps: SharedOperationsDeps
+export class PostgresOperations implements MessageOperations {
+  readonly #deps: PostgresOperationsDeps
   /** The selections for which {@link reserve} has been called in this run of the node. */
   readonly #begun = new WeakSet<ChosenMessages>()
 
-  constructor(deps: SharedOperationsDeps) {
+  constructor(deps: PostgresOperationsDeps) {
     this.#deps = deps
   }
 
@@ -81,9 +81,9 @@ export class SharedOperations implements MessageOperations {
     return removed
   }
 
-  heldBy(consumer: string): Promise<readonly HeldMessage[]> {
+  inFlightAt(consumer: string): Promise<readonly InFlightMessage[]> {
     const { number, store } = this.#deps
-    return store.heldBy(number, consumer, HELD_MAX)
+    return store.inFlightAt(number, consumer, IN_FLIGHT_MAX)
   }
 
   async removeWaiting(ids: readonly string[]): Promise<number> {
@@ -144,7 +144,7 @@ export class SharedOperations implements MessageOperations {
 }
 
 export function letterIn(
-  { attempts, body, consumers, detail, diedAt, reason }: SharedLetter,
+  { attempts, body, consumers, detail, diedAt, reason }: PostgresLetter,
   defaults: ConcreteQueueOptions,
 ): DeadLetter {
   return {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../../core/base/index.ts'
-import type { SharedQueueStore } from '../../../storage/index.ts'
+import type { PostgresQueueStore } from '../../../storage/index.ts'
 import { QUEUES_PRESETS, queueConfig } from '../../front/config.ts'
-import { SharedQueue } from './postgres-queue.ts'
+import { PostgresQueue } from './postgres-queue.ts'
 
 it('a shared queue with a rate asks its store again when there may be more, and not before', async () => {
   const env = createVirtualEnv({ seed: 1 })
@@ -15,8 +15,8 @@ it('a shared queue with a rate asks its store again when there may be more, and 
     },
     wakes: { wake() {} },
     jobs: { signals: { followLate: () => () => {} } },
-  } as unknown as SharedQueueStore
-  const queue = new SharedQueue({
+  } as unknown as PostgresQueueStore
+  const queue = new PostgresQueue({
     env,
     name: 'q',
     config,
@@ -47,10 +47,18 @@ it('a message that returns because its subscriber has gone is no failure of cons
     },
     wakes: { wake() {} },
     jobs: { signals: { followLate: () => () => {} } },
-  } as unknown as SharedQueueStore
+  } as unknown as PostgresQueueStore
   const config = queueConfig('q', {}, QUEUES_PRESETS.standard.queue)
   const onDelivered = () => {}
-  const queue = new SharedQueue({ env, name: 'q', config, number: 1, id: 'q', store, onDelivered })
+  const queue = new PostgresQueue({
+    env,
+    name: 'q',
+    config,
+    number: 1,
+    id: 'q',
+    store,
+    onDelivered,
+  })
   const subscription = { subscriberId: 's', topicPattern: '#', autoAcknowledge: false }
   const id = queue.subscribe({ ...subscription, deliver: () => {} })
   await env.advance(0)

@@ -3,7 +3,7 @@ import { QueueFront } from '../../front/queue-front.ts'
 import { type QueueInit, QueueState } from '../../front/queue-state.ts'
 import { PostgresEngine, type PostgresEngineInit } from './postgres-engine.ts'
 
-export class SharedQueue extends QueueFront<PostgresEngine> {
+export class PostgresQueue extends QueueFront<PostgresEngine> {
   /** The queue's number in the database. */
   readonly number: number
   /** Unlike the number, it is unique across databases. */

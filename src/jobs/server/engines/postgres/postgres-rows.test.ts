@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import type { SharedQueueState } from '../../../storage/index.ts'
+import type { PostgresQueueState } from '../../../storage/index.ts'
 import { RowCounts } from './postgres-rows.ts'
 
-const EMPTY = { waiting: 0, held: 0, delayed: 0, inFlight: 0, dead: 0 } as SharedQueueState
+const EMPTY = { waiting: 0, held: 0, delayed: 0, inFlight: 0, dead: 0 } as PostgresQueueState
 
 it.each([0, 2])('keeps a delivery that a poll has missed, beside %i older ones', (older) => {
   const counts = new RowCounts()

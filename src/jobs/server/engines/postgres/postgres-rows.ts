@@ -1,19 +1,19 @@
 /** The collaborators that the parts of {@link PostgresEngine} have in common. */
-import type { SharedQueueState, SharedQueueStore, WakeCause } from '../../../storage/index.ts'
+import type { PostgresQueueState, PostgresQueueStore, WakeCause } from '../../../storage/index.ts'
 import type { MessageCounts } from '../../front/queue-engine.ts'
 import type { QueueState } from '../../front/queue-state.ts'
-import type { SharedSlots } from './postgres-slots.ts'
+import type { PostgresSlots } from './postgres-slots.ts'
 import type { RecentJobs } from './recent-jobs.ts'
 
-export interface SharedRows {
+export interface PostgresRows {
   readonly state: QueueState
-  readonly store: SharedQueueStore
+  readonly store: PostgresQueueStore
   /** The queue's number in the database. */
   readonly number: number
   readonly counts: RowCounts
   readonly wakeUps: WakeUps
   readonly recentJobs: RecentJobs
-  readonly slots: SharedSlots
+  readonly slots: PostgresSlots
 }
 
 type RowState = 'waiting' | 'held' | 'inFlight' | 'dead'
@@ -61,7 +61,7 @@ export class RowCounts implements MessageCounts {
    * @param deliveredBefore The value of {@link delivered} when the poll began. The poll may have
    *   missed the later deliveries.
    */
-  polled(found: SharedQueueState, arriving: number, deliveredBefore: number): void {
+  polled(found: PostgresQueueState, arriving: number, deliveredBefore: number): void {
     const { dead, delayed } = found
     const inFlight = Math.max(
       found.inFlight,
@@ -86,12 +86,12 @@ export class RowCounts implements MessageCounts {
 
 /** Tells consumers that the queue may have something for them. */
 export class WakeUps {
-  readonly #store: SharedQueueStore
+  readonly #store: PostgresQueueStore
   readonly #number: number
   readonly #listeners: ((cause: WakeCause) => void)[] = []
   #count = 0
 
-  constructor(store: SharedQueueStore, number: number) {
+  constructor(store: PostgresQueueStore, number: number) {
     this.#store = store
     this.#number = number
   }

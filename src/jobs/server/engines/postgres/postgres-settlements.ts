@@ -2,7 +2,7 @@
  * Stores in PostgreSQL what consumers report about their messages. A consumer that received a
  * message may report to any node. A subscriber reports to the node that pushed the message to it.
  */
-import type { Claim, SharedOutcome } from '../../../storage/index.ts'
+import type { PostgresClaim, PostgresOutcome } from '../../../storage/index.ts'
 import type { DeadLetterReason } from '../../../wire/index.ts'
 import { errorOf, GIVEN_BACK, isPostponed, isUnseen, TIMED_OUT } from '../../front/dead-letters.ts'
 import type { Queue } from '../../front/queue.ts'
@@ -13,24 +13,24 @@ import type {
   Rejection,
   StoredMessage,
 } from '../../front/stored-message.ts'
-import { SharedJobs } from './postgres-jobs.ts'
-import type { SharedLetters } from './postgres-letters.ts'
-import { retried, type SharedRows } from './postgres-rows.ts'
+import { PostgresJobs } from './postgres-jobs.ts'
+import type { PostgresLetters } from './postgres-letters.ts'
+import { type PostgresRows, retried } from './postgres-rows.ts'
 import { PUSH_GRACE_SECONDS, PushedMessages } from './pushed-messages.ts'
 import { TakenMessages } from './taken-messages.ts'
 
 const DETAIL_CHARACTERS_MAX = 1_000
 
-export class SharedSettlements implements Settlements {
-  readonly #rows: SharedRows
-  readonly #letters: SharedLetters
+export class PostgresSettlements implements Settlements {
+  readonly #rows: PostgresRows
+  readonly #letters: PostgresLetters
   readonly pushed: PushedMessages
   /** Set only if the node takes measurements. */
   readonly taken: TakenMessages | undefined
-  readonly jobs: SharedJobs
+  readonly jobs: PostgresJobs
   #onLeftFlight: (() => void) | undefined
 
-  constructor(rows: SharedRows, letters: SharedLetters) {
+  constructor(rows: PostgresRows, letters: PostgresLetters) {
     const { number, recentJobs, state, store, wakeUps } = rows
     const { clock } = state.env
     const meters = state.observer?.meters
@@ -42,7 +42,7 @@ export class SharedSettlements implements Settlements {
         this.#complete({ id: message.message_id, consumer: undefined, attempt, token }),
       fail: (stored) => this.#pushFailed(stored),
     })
-    this.jobs = new SharedJobs(state, store.jobs, {
+    this.jobs = new PostgresJobs(state, store.jobs, {
       number,
       acknowledge: (...args) => this.acknowledge(...args),
       complete: (claim) => this.#complete(claim),
@@ -106,20 +106,25 @@ export class SharedSettlements implements Settlements {
    * Called when the poll has ended a delivery that a consumer on any node did not acknowledge in
    * time.
    */
-  timedOut(outcome: SharedOutcome): Promise<void> {
+  timedOut(outcome: PostgresOutcome): Promise<void> {
     if (!outcome.isCancelled) this.taken?.failed(outcome.id, undefined, TIMED_OUT.detail)
     return this.#countFailure(outcome, TIMED_OUT.reason)
   }
 
   /** The database identifies a pushed message by the node that holds it, not by its subscriber. */
-  #claimOf(id: string, consumer: string, attempt: number | undefined, token?: string): Claim {
+  #claimOf(
+    id: string,
+    consumer: string,
+    attempt: number | undefined,
+    token?: string,
+  ): PostgresClaim {
     const pushed = this.pushed.find(id, consumer, attempt)
     return pushed === undefined
       ? { id, consumer, attempt, token }
       : { id, consumer: undefined, attempt: pushed.attempt, token: pushed.token }
   }
 
-  #complete(claim: Claim): Promise<boolean> {
+  #complete(claim: PostgresClaim): Promise<boolean> {
     const { number, state, store } = this.#rows
     return retried(state, async () => {
       const removed = await store.remove(number, claim)
@@ -131,7 +136,7 @@ export class SharedSettlements implements Settlements {
     })
   }
 
-  #acknowledged(claim: Claim, { hasKey, ms }: { hasKey: boolean; ms: number }): void {
+  #acknowledged(claim: PostgresClaim, { hasKey, ms }: { hasKey: boolean; ms: number }): void {
     const { counts, state, wakeUps } = this.#rows
     counts.add('inFlight', -1)
     this.#onLeftFlight?.()
@@ -141,7 +146,7 @@ export class SharedSettlements implements Settlements {
   }
 
   /** Requeues a message that no handler has seen, without counting the attempt. */
-  #release(claim: Claim): Promise<boolean> {
+  #release(claim: PostgresClaim): Promise<boolean> {
     const { counts, number, state, store, wakeUps } = this.#rows
     return retried(state, async () => {
       if (!(await store.release(number, claim))) return false
@@ -167,7 +172,7 @@ export class SharedSettlements implements Settlements {
   }
 
   #fail(
-    claim: Claim,
+    claim: PostgresClaim,
     why: DeadLetterReason,
     said: string | null,
     rejection: Rejection = {},
@@ -202,7 +207,7 @@ export class SharedSettlements implements Settlements {
   }
 
   async #countFailure(
-    { id, isCancelled, isDead }: SharedOutcome,
+    { id, isCancelled, isDead }: PostgresOutcome,
     reason: DeadLetterReason,
     consumer?: string,
   ): Promise<void> {

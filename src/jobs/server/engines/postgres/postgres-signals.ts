@@ -1,6 +1,6 @@
 /** The signals of jobs in a queue that nodes share. The database applies the rules. */
 import type { Cancel } from '../../../../core/base/index.ts'
-import type { NewJobSignal, SharedQueueStore } from '../../../storage/index.ts'
+import type { NewJobSignal, PostgresQueueStore } from '../../../storage/index.ts'
 import type { Closing, JobState } from '../../../wire/index.ts'
 import {
   SIGNALS_MAX,
@@ -12,9 +12,9 @@ import type { BlockAnswer, BlockedJob } from '../../front/jobs/job-store.ts'
 import type { Predecessor, Signalled, SignalStore } from '../../front/jobs/signal-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
-import type { SharedStepsQueue } from './postgres-steps.ts'
+import type { PostgresStepsQueue } from './postgres-steps.ts'
 
-/** What {@link SharedSignals} needs from the jobs of its queue. */
+/** What {@link PostgresSignals} needs from the jobs of its queue. */
 export interface SignalledJobs {
   /** Returns why the queue takes no further blocked job like this one, if it does not. */
   blockProblem(job: BlockedJob): string | undefined
@@ -22,18 +22,18 @@ export interface SignalledJobs {
   blockedAgain(id: string): void
 }
 
-export class SharedSignals implements SignalStore {
+export class PostgresSignals implements SignalStore {
   readonly #state: QueueState
-  readonly #store: SharedQueueStore['jobs']
-  readonly #queue: SharedStepsQueue
+  readonly #store: PostgresQueueStore['jobs']
+  readonly #queue: PostgresStepsQueue
   readonly #jobs: SignalledJobs
   #onEnded: ((id: string) => void) | undefined
   readonly stop: Cancel
 
   constructor(
     state: QueueState,
-    store: SharedQueueStore['jobs'],
-    queue: SharedStepsQueue,
+    store: PostgresQueueStore['jobs'],
+    queue: PostgresStepsQueue,
     jobs: SignalledJobs,
   ) {
     this.#state = state

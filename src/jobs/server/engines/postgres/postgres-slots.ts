@@ -1,26 +1,26 @@
 /** The slots of a queue that nodes share. The database applies the rules. */
-import type { SharedQueueState, SharedQueueStore } from '../../../storage/index.ts'
+import type { PostgresQueueState, PostgresQueueStore } from '../../../storage/index.ts'
 import { type Lender, type QueueMessage, RUN_REPLACES_HEADER } from '../../../wire/index.ts'
 import {
   ADVANCED_AT_ONCE,
   HOLDERS_LISTED,
-  type Hold,
   JOINED_LATELY_MS,
   LINES_AT_ONCE,
   type SlotStore,
+  type SlotWait,
   SUSPECTS_AT_ONCE,
 } from '../../front/jobs/slot-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
-import type { SharedStepsQueue } from './postgres-steps.ts'
+import type { PostgresStepsQueue } from './postgres-steps.ts'
 
-type SlotsQueue = Pick<SharedStepsQueue, 'changed' | 'number'> & {
+type SlotsQueue = Pick<PostgresStepsQueue, 'changed' | 'number'> & {
   /** Called when held runs have become messages. */
   begun(count: number): void
 }
 
-export class SharedSlots implements SlotStore {
+export class PostgresSlots implements SlotStore {
   readonly #state: QueueState
-  readonly #store: SharedQueueStore['jobs']['slots']
+  readonly #store: PostgresQueueStore['jobs']['slots']
   readonly #queue: SlotsQueue
   /** Whether this node has ever known of a held run. Other queues cost no statement. */
   #isUsed = false
@@ -31,7 +31,7 @@ export class SharedSlots implements SlotStore {
   /** Whether a run that is being cancelled may be ready. A fetch that finds none clears it. */
   hasCancelling = false
 
-  constructor(state: QueueState, store: SharedQueueStore, queue: SlotsQueue) {
+  constructor(state: QueueState, store: PostgresQueueStore, queue: SlotsQueue) {
     this.#state = state
     this.#store = store.jobs.slots
     this.#queue = queue
@@ -63,8 +63,8 @@ export class SharedSlots implements SlotStore {
     this.#queue.changed()
   }
 
-  holdOf(id: string): Promise<Hold | undefined> {
-    return this.#store.holdOf(this.#queue.number, id, HOLDERS_LISTED)
+  slotWaitOf(id: string): Promise<SlotWait | undefined> {
+    return this.#store.slotWaitOf(this.#queue.number, id, HOLDERS_LISTED)
   }
 
   blockersOf(id: string): Promise<readonly string[]> {
@@ -99,7 +99,7 @@ export class SharedSlots implements SlotStore {
     if (this.#isUsed || (this.#state.config.max_open_per_key ?? null) !== null) this.#listener?.()
   }
 
-  polled({ hasCancelling, held }: SharedQueueState): void {
+  polled({ hasCancelling, held }: PostgresQueueState): void {
     this.hasCancelling ||= hasCancelling
     this.#hasHeld = held > 0
     this.#isUsed ||= held > 0

@@ -1,14 +1,19 @@
 /** The steps of jobs in a queue that nodes share. The database applies the rules. */
-import type { Claim, JobPart, SharedQueueStore, StoredWait } from '../../../storage/index.ts'
+import type {
+  JobPart,
+  PostgresClaim,
+  PostgresQueueStore,
+  StoredWait,
+} from '../../../storage/index.ts'
 import type { JobHistoryPage, Suspension } from '../../../wire/index.ts'
 import type { Appended, StepClaim, StepStore } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 
-/** What {@link SharedSteps} needs from its queue. */
-export interface SharedStepsQueue {
+/** What {@link PostgresSteps} needs from its queue. */
+export interface PostgresStepsQueue {
   readonly number: number
   /** Counts a delivery that has ended because its job was suspended, and wakes all nodes. */
-  suspended(claim: Claim, ms: number): void
+  suspended(claim: PostgresClaim, ms: number): void
   /** Wakes this node and the others for the queue. */
   changed(): void
 }
@@ -28,18 +33,18 @@ export interface InsertedJobs {
   readonly askedMs: number
 }
 
-export class SharedSteps implements StepStore {
+export class PostgresSteps implements StepStore {
   /** Their histories were empty when they were inserted, so the first read needs no statement. */
   inserted: InsertedJobs | undefined
   readonly #state: QueueState
-  readonly #store: SharedQueueStore['jobs']['steps']
-  readonly #queue: SharedStepsQueue
+  readonly #store: PostgresQueueStore['jobs']['steps']
+  readonly #queue: PostgresStepsQueue
   readonly #onDropped: (id: string) => void
 
   constructor(
     state: QueueState,
-    store: SharedQueueStore['jobs'],
-    queue: SharedStepsQueue,
+    store: PostgresQueueStore['jobs'],
+    queue: PostgresStepsQueue,
     onDropped: (id: string) => void,
   ) {
     this.#onDropped = onDropped

@@ -8,7 +8,7 @@ import { errorLine } from '../../../../core/wire/index.ts'
 import type { ReceivedQueueMessage } from '../../../wire/index.ts'
 import { GIVEN_BACK, SUBSCRIBER_GONE, TIMED_OUT } from '../../front/dead-letters.ts'
 import {
-  type Delivery,
+  type ConsumerDelivery,
   deliveriesTo,
   type Rejection,
   StoredMessage,
@@ -118,7 +118,11 @@ export class PushedMessages {
     }
   }
 
-  #callSubscriber(stored: StoredMessage, delivery: Delivery, message: ReceivedQueueMessage): void {
+  #callSubscriber(
+    stored: StoredMessage,
+    delivery: ConsumerDelivery,
+    message: ReceivedQueueMessage,
+  ): void {
     const { autoAcknowledge, deliver } = delivery.subscription as QueueSubscription
     // Nothing awaits these callbacks. A failed write is retried in the background.
     const acknowledged = (): void => {
@@ -139,7 +143,7 @@ export class PushedMessages {
 
   async #settle(
     stored: StoredMessage,
-    delivery: Delivery,
+    delivery: ConsumerDelivery,
     failure?: StoredMessage['failure'],
   ): Promise<boolean> {
     if (delivery.outcome !== 'open' || this.#messages.get(stored.message.message_id) !== stored)

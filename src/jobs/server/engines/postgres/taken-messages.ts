@@ -4,9 +4,9 @@
  */
 import { type Clock, copiedText } from '../../../../core/base/index.ts'
 import type { ReceivedQueueMessage } from '../../../wire/index.ts'
-import type { HandledMessage, MessageMeters } from '../../front/counts/message-meters.ts'
+import type { MessageMeters, MeteredMessage } from '../../front/counts/message-meters.ts'
 
-interface Taken extends HandledMessage {
+interface Taken extends MeteredMessage {
   readonly takenMs?: number
 }
 

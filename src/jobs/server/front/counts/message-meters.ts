@@ -33,7 +33,7 @@ import { RunMeters } from './run-meters.ts'
  * A message that a consumer handles. The PostgreSQL engine knows less about it than the local
  * engine.
  */
-export interface HandledMessage {
+export interface MeteredMessage {
   readonly id: string
   /** The consumer's id, or undefined if another node delivered the message. */
   readonly consumer: string | undefined
@@ -176,7 +176,7 @@ export class MessageMeters {
     else if (this.#frames.size > 0) this.#frames.delete(keyOf(queue, id))
   }
 
-  handled(queue: string, message: HandledMessage, ms: number, nowMs: number): void {
+  handled(queue: string, message: MeteredMessage, ms: number, nowMs: number): void {
     const note = this.#takeNote(queue, message.id)
     const meter = this.#meterOf(queue, message.consumer, message.key)
     if (this.#cutShort.size > 0 && this.#cutShort.delete(message.id)) meter.count()
@@ -193,7 +193,7 @@ export class MessageMeters {
    * Records a delivery that was rejected, timed out or lost its consumer.
    * @param ms The time since the delivery, if it is known.
    */
-  failed(queue: string, message: HandledMessage, error: string, ms: number | undefined): void {
+  failed(queue: string, message: MeteredMessage, error: string, ms: number | undefined): void {
     const note = this.#takeNote(queue, message.id)
     if (error === CONSUMER_STOPPED) return
     const meter = this.#meterOf(queue, message.consumer, message.key)

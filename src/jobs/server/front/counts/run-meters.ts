@@ -13,7 +13,7 @@ import { JOB_RELAY_PREFIX, type JobEnd } from '../../../wire/index.ts'
 import { errorOfJob } from '../jobs/job-store.ts'
 import { waitName } from '../jobs/run-waits.ts'
 
-export interface EndedRun {
+export interface MeteredRun {
   readonly id: string
   readonly state: JobEnd
   readonly error: string | null
@@ -56,7 +56,7 @@ export class RunMeters {
   }
 
   /** A run that was purged or replaced has not come to an end of its own, and is not recorded. */
-  ended(queue: string, { error, id, ms, state, worker }: EndedRun): void {
+  ended(queue: string, { error, id, ms, state, worker }: MeteredRun): void {
     const workflow = workflowOfRun(queue, id)
     if (workflow === undefined || state === 'removed') return
     const meter = this.#ends.meter(workflow, worker ? this.#labelsOf(worker) : NO_LABELS)

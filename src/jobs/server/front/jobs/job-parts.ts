@@ -12,13 +12,13 @@ import {
   referenceText,
 } from '../../../wire/index.ts'
 import { messageIn } from '../message-format.ts'
-import type { JobHold, JobMessage } from './job-store.ts'
+import type { JobHold, StoredJobMessage } from './job-store.ts'
 
 /**
  * A dependency's outcome is stored as its result or, if it has none, as this marker followed by
  * `[state, error, error_details]`. Earlier releases neither write nor read the third member.
  */
-const FAILURE_MARK = '!'
+const FAILURE_PREFIX = '!'
 
 /** The part `JOB_PARTS.error`. Its first two members identify an entry in the log of attempts. */
 export interface AttemptError {
@@ -53,13 +53,15 @@ export function placeOf(name: string): number {
 type Outcome = Omit<DependencyOutcome, keyof JobReference>
 
 export function outcomeText({ error, error_details: thrown, result, state }: Outcome): string {
-  return result?.text ?? FAILURE_MARK + JSON.stringify([state, error, ...(thrown ? [thrown] : [])])
+  return (
+    result?.text ?? FAILURE_PREFIX + JSON.stringify([state, error, ...(thrown ? [thrown] : [])])
+  )
 }
 
 export function outcomeIn(text: string): Outcome {
-  if (!text.startsWith(FAILURE_MARK))
+  if (!text.startsWith(FAILURE_PREFIX))
     return { state: 'completed', result: new RawJson(text), error: null }
-  const [state, error, thrown] = JSON.parse(text.slice(FAILURE_MARK.length))
+  const [state, error, thrown] = JSON.parse(text.slice(FAILURE_PREFIX.length))
   return { state, result: null, error, ...(thrown && { error_details: thrown }) }
 }
 
@@ -88,12 +90,12 @@ export function waitsOf(after: readonly JobReference[], partNames: readonly stri
 }
 
 /**
- * Reads the message that a job has kept. It is the JSON of a {@link JobMessage} if the job never
- * left the blocked state, and otherwise the stored text of its queue message. That message has
- * already served its delay and replaced its predecessor, so a retry does neither again.
+ * Reads the message that a job has kept. It is the JSON of a {@link StoredJobMessage} if the job
+ * never left the blocked state, and otherwise the stored text of its queue message. That message
+ * has already served its delay and replaced its predecessor, so a retry does neither again.
  */
-export function jobMessageIn(text: string, defaults: ConcreteQueueOptions): JobMessage {
-  if (text.startsWith('{')) return JSON.parse(text) as JobMessage
+export function jobMessageIn(text: string, defaults: ConcreteQueueOptions): StoredJobMessage {
+  if (text.startsWith('{')) return JSON.parse(text) as StoredJobMessage
   const { options, payload, topic } = messageIn(text, defaults)
   const { delay_seconds: _, replace_key: __, ...rest } = options
   return { topic, payload: payload.text, options: rest }

@@ -27,7 +27,13 @@ import type { SlotStore } from './slot-store.ts'
 import type { StepClaim, StepStore } from './step-store.ts'
 import type { BlockAnswer, BlockedJob, CopiedHistory, StoredJob } from './stored-job.ts'
 
-export type { BlockAnswer, BlockedJob, CopiedHistory, JobMessage, StoredJob } from './stored-job.ts'
+export type {
+  BlockAnswer,
+  BlockedJob,
+  CopiedHistory,
+  StoredJob,
+  StoredJobMessage,
+} from './stored-job.ts'
 
 /** The asynchronous methods reject with `StorageError` if the storage fails. */
 export interface JobStore {

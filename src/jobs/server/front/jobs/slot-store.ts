@@ -18,7 +18,7 @@
  * 7. If runs can never go on because they wait for each other, a held one among them is cancelled.
  *    See jobs/deadlocks.ts.
  *
- * No counter is stored. A slot is a mark on an open job, so it is free however that job ends.
+ * No counter is stored. A slot is recorded on an open job, so it is free however that job ends.
  */
 import type { Lender } from '../../../wire/index.ts'
 
@@ -43,7 +43,7 @@ export interface SlotStore {
    */
   expedite(id: string): Promise<void>
   /** Returns undefined if the run is not held. */
-  holdOf(id: string): Promise<Hold | undefined>
+  slotWaitOf(id: string): Promise<SlotWait | undefined>
   /**
    * Returns all runs of which one must go on before a held run can begin. The list is empty if the
    * run is not held, or if its delay or a call of `advance` may still change something for it.
@@ -71,7 +71,7 @@ export interface WaitingLine {
 }
 
 /** Why a run is held. */
-export interface Hold {
+export interface SlotWait {
   /** The first other runs with its replace key, or else the first runs that have its slots. */
   readonly holders: readonly string[]
   readonly hasRivals: boolean

@@ -18,7 +18,7 @@ export interface StepClaim {
 }
 
 /** Returns whether the attempt is in flight. */
-export async function isHeld(steps: StepStore, claim: StepClaim): Promise<boolean> {
+export async function isInFlight(steps: StepStore, claim: StepClaim): Promise<boolean> {
   return (await steps.history(claim.id, JOB_PLACE_MAX, JOB_PLACE_MAX, claim)).is_held === true
 }
 

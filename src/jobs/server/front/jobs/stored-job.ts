@@ -14,7 +14,7 @@ export interface BlockAnswer {
 }
 
 /** The message that a job sends to its queue. */
-export interface JobMessage {
+export interface StoredJobMessage {
   readonly topic: string
   /** The payload, as JSON text. */
   readonly payload: string
@@ -22,7 +22,7 @@ export interface JobMessage {
   readonly onDependencyFailure?: DependencyFailurePolicy | undefined
 }
 
-export interface BlockedJob extends JobMessage {
+export interface BlockedJob extends StoredJobMessage {
   /** The queue accepts the message once under this key, however many nodes or runs send it. */
   readonly repeatKey: string
   readonly after: readonly JobReference[]
@@ -38,7 +38,7 @@ export interface StoredJob extends ScannedJob {
   readonly attemptLog: readonly JobAttempt[]
   readonly children: readonly JobReference[]
   /** It is undefined once the job has completed or was removed. */
-  readonly message: JobMessage | undefined
+  readonly message: StoredJobMessage | undefined
   /** The token of the running delivery. */
   readonly token: string | undefined
   /** What a suspended job waits for, if its worker has said so. */

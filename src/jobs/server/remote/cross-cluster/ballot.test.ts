@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { agreedShare, type Verdict, type Voter, verdictOf } from './ballot.ts'
+import { agreedShare, type BallotVerdict, type Voter, verdictOf } from './ballot.ts'
 
 type Votes = Readonly<Record<string, readonly [weight: number, vote: Voter['vote']]>>
 
@@ -10,7 +10,7 @@ const verdict = (votes: Votes, quorum = 0.67) =>
   verdictOf(votersOf(votes), { quorum, faultsMax: 1 })
 
 describe('clusters that vote', () => {
-  it.each<[string, Verdict, Votes]>([
+  it.each<[string, BallotVerdict, Votes]>([
     ['agree with two of three', 'agreed', { a: [1, 'yes'], b: [1, 'yes'], c: [1, null] }],
     [
       'do not agree once two of three have said no',

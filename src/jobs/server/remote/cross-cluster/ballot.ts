@@ -6,7 +6,7 @@
  */
 import type { ClusterOutcome } from '../../../wire/index.ts'
 
-export type Verdict = 'open' | 'agreed' | 'not_agreed' | 'faulty'
+export type BallotVerdict = 'open' | 'agreed' | 'not_agreed' | 'faulty'
 
 /** A cluster with a weight of 0 is asked, but its answer does not count. */
 export type Voter = Pick<ClusterOutcome, 'vote' | 'weight'>
@@ -21,7 +21,10 @@ export interface BallotRules {
 /** A tolerance, so that two of three equally weighted clusters meet a quorum of 0.67. */
 const ROUNDING = 0.01
 
-export function verdictOf(voters: Iterable<Voter>, { faultsMax, quorum }: BallotRules): Verdict {
+export function verdictOf(
+  voters: Iterable<Voter>,
+  { faultsMax, quorum }: BallotRules,
+): BallotVerdict {
   let [yes, waiting, total, faults] = [0, 0, 0, 0]
   for (const { vote, weight } of voters) {
     if (vote === 'contradictory') {

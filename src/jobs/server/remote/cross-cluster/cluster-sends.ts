@@ -24,7 +24,7 @@ import type {
 import type { QueueFederation } from '../federation.ts'
 import { idMadeBy } from '../maker.ts'
 import type { QueueContext } from '../queue-directory.ts'
-import { type Verdict, verdictOf } from './ballot.ts'
+import { type BallotVerdict, verdictOf } from './ballot.ts'
 import {
   type CheckedClusterSend,
   type ClusterSendInit,
@@ -70,7 +70,7 @@ class Dispatch {
   readonly record: DispatchRecord
   readonly plan: CheckedClusterSend
   readonly payload: RawJson
-  readonly verdict = Promise.withResolvers<Verdict>()
+  readonly verdict = Promise.withResolvers<BallotVerdict>()
   readonly arrived = Promise.withResolvers<'arrived'>()
   readonly end = Promise.withResolvers<End>()
   readonly result = Promise.withResolvers<ClusterSendResult>()

@@ -31,7 +31,7 @@ const STORAGE_ID = ['queue.storage', 'id'] as const
 /** This key exists if the node has been linked to other nodes of its cluster. */
 const HAD_SIBLINGS = ['queue.storage', 'had_siblings'] as const
 
-export class Claims {
+export class MergeClaims {
   readonly #env: Pick<Env, 'clock' | 'log' | 'random'>
   /** Returns undefined if queues are kept only in memory. */
   readonly #storage: () => NodeStorage | undefined

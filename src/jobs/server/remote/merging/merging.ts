@@ -15,7 +15,7 @@ import type { DividedQueue, HeldQueue } from '../../diagnosis/division-doctor.ts
 import type { MessageTransfer } from '../../front/message-transfer.ts'
 import type { Queue } from '../../front/queue.ts'
 import type { UnavailableQueues } from '../unavailable-queues.ts'
-import { MergeHolds } from './merge-holds.ts'
+import { MergeStops } from './merge-stops.ts'
 import { EXCHANGE_FUNCTION } from './node-questions.ts'
 import {
   claimOf,
@@ -53,7 +53,7 @@ export class QueueMerging {
   readonly #taken: TransferredMessages
   readonly #absent: Pick<UnavailableQueues, 'isDeleted' | 'of'>
   readonly #log: LogScope
-  readonly #holds: MergeHolds
+  readonly #stops: MergeStops
   readonly #stopping = new AbortController()
   readonly #moves = new Map<string, QueueTransfer>()
   /**
@@ -89,7 +89,7 @@ export class QueueMerging {
     this.#taken = taken
     this.#absent = absent
     this.#log = deps.env.log.scope('queue.manager')
-    this.#holds = new MergeHolds(deps)
+    this.#stops = new MergeStops(deps)
     this.#stopObserving = deps.fabric.catalog.observe((change) => this.#changed(change))
     // Also review periodically. A returning node may have stayed in the catalog with its queues,
     // and then causes no change.
@@ -102,7 +102,7 @@ export class QueueMerging {
     const claimed = deps.queues.open
       .list()
       .filter(({ name }) => deps.claims.idOf(name) !== undefined)
-    void this.#holds.restarted(claimed, () => this.reviewAll())
+    void this.#stops.restarted(claimed, () => this.reviewAll())
     this.#noteSiblings()
   }
 
@@ -159,7 +159,7 @@ export class QueueMerging {
     )
     if (owner === undefined || compareClaims(own, owner) < 0) {
       for (const source of this.#reached(name).map(claimOf))
-        if (source !== undefined && source !== claimOf(own)) this.#holds.expect(queue, source)
+        if (source !== undefined && source !== claimOf(own)) this.#stops.expect(queue, source)
       return undefined
     }
     const move = this.#start(queue, owner.node_id, isStored(owner), false)
@@ -194,7 +194,7 @@ export class QueueMerging {
       if (env.clock.monotonic() - atMs > FORWARDED_MS) this.#moved.delete(name)
     for (const name of this.#dividedMs.keys()) if (!names.has(name)) this.#dividedMs.delete(name)
     this.#noteSiblings()
-    this.#holds.retain(new Set([...names].flatMap((name) => this.#reached(name).map(claimOf))))
+    this.#stops.retain(new Set([...names].flatMap((name) => this.#reached(name).map(claimOf))))
     for (const name of names) {
       this.review(name)
       if (this.#rivalsOf(name).length === 0) this.#dividedMs.delete(name)
@@ -300,7 +300,7 @@ export class QueueMerging {
     const { queue: name, source } = request
     const queue = queues.get(name)
     if (request.kind === 'end') {
-      if (queue !== undefined) this.#holds.release(queue, source)
+      if (queue !== undefined) this.#stops.release(queue, source)
       this.#endPart(name, source)
       await this.#taken.forget(source)
       return 'done'
@@ -324,9 +324,9 @@ export class QueueMerging {
     }
     if (request.kind === 'jobs') {
       const { jobs, running, staged = [] } = request
-      this.#holds.renew(queue, source)
+      this.#stops.renew(queue, source)
       await moves.takeOverJobs([...staged, ...jobs])
-      if (running !== undefined) this.#holds.outcomesArrived(queue, source, running)
+      if (running !== undefined) this.#stops.outcomesArrived(queue, source, running)
       return 'done'
     }
     return this.#begin(queue, request)
@@ -335,7 +335,7 @@ export class QueueMerging {
   async #begin(queue: Queue, request: MoveRequest & { readonly kind: 'begin' }): Promise<'done'> {
     const { fabric, queues } = this.#deps
     const { queue: name, source } = request
-    this.#holds.expect(queue, source)
+    this.#stops.expect(queue, source)
     const parts = this.#parts.get(name) ?? new Map<string, string>()
     this.#parts.set(name, parts.set(source, request.node))
     this.#restored.get(source)?.()
@@ -369,7 +369,7 @@ export class QueueMerging {
   close(): void {
     this.#stopObserving()
     this.#cancelReviews()
-    this.#holds.close()
+    this.#stops.close()
     for (const cancel of this.#restored.values()) cancel()
     this.#stopping.abort()
   }

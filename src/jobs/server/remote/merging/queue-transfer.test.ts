@@ -4,7 +4,7 @@ import { createVirtualEnv } from '../../../../core/base/index.ts'
 import { TopicExchange } from '../../../../core/pubsub/index.ts'
 import { RawJson } from '../../../../core/wire/index.ts'
 import { QUEUES_PRESETS } from '../../front/config.ts'
-import { Claims } from './claims.ts'
+import { MergeClaims } from './claims.ts'
 import { type MoveRequest, QueueTransfer } from './queue-transfer.ts'
 
 const YEARLY = {
@@ -28,7 +28,7 @@ async function setUp(
     subscriptionsPerOwnerMax: 2,
   })
   const queues = createQueues({ env, exchange }, QUEUES_PRESETS.reliable)
-  const claims = new Claims(env, () => undefined)
+  const claims = new MergeClaims(env, () => undefined)
   queues.create('jobs')
   await claims.claim('jobs')
   if (!isEmpty) queues.send('jobs', 't', 1)

@@ -16,7 +16,7 @@ import type { Queue } from '../../front/queue.ts'
 import type { FollowQueue } from '../../front/subscriptions.ts'
 import type { LocalCatalog } from '../../registry/local-catalog.ts'
 import type { QueueSources } from '../../registry/queue-definitions.ts'
-import type { Claims } from './claims.ts'
+import type { MergeClaims } from './claims.ts'
 import type { AskNode } from './node-questions.ts'
 import { AWAY_MS_MAX, claimOf } from './ownership.ts'
 import { SentSources } from './sent-sources.ts'
@@ -77,7 +77,7 @@ export interface QueueTransferDeps {
     readonly catalog: Pick<FabricHost['catalog'], 'functionsNamed'>
   }
   readonly queues: LocalCatalog
-  readonly claims: Claims
+  readonly claims: MergeClaims
   readonly ask: AskNode
   /** Announces a queue again after its metadata has changed. */
   announce(queue: Queue): void
@@ -361,8 +361,8 @@ export class QueueTransfer {
   ): Promise<MoveAnswer | undefined> {
     const { ask, fabric } = this.#deps
     while (!this.#stopping.aborted && !this.#isDeleted) {
-      const isHeld = !this.#isForced && (this.#isUndecided || this.#isLasting)
-      if (!isHeld && fabric.nodeProblem(this.target) !== undefined) return undefined
+      const mustWait = !this.#isForced && (this.#isUndecided || this.#isLasting)
+      if (!mustWait && fabric.nodeProblem(this.target) !== undefined) return undefined
       const request = requestNow()
       if (request.kind === 'messages') this.#isUndecided = true
       const answer = await ask(this.target, request, payloads)

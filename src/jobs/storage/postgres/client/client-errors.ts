@@ -3,7 +3,7 @@
  */
 import { StorageError } from '../../../../core/storage/errors.ts'
 import {
-  sharedError,
+  asStorageError,
   sqlStateOf,
   URL_SETTING,
 } from '../../../../core/storage/postgres/postgres-error.ts'
@@ -14,7 +14,9 @@ const POOLER_ERROR = '08P01'
 const REFUSED_LOGIN =
   /authentication failed|login rejected|no such (?:user|database)|(?:role|database) ".*" does not exist/
 
-/** Like {@link sharedError}, it returns an error unchanged if it indicates a bug in this code. */
+/**
+ * Like {@link asStorageError}, it returns an error unchanged if it indicates a bug in this code.
+ */
 export function clientError(
   error: unknown,
   { option, place }: { readonly option: string; readonly place: string },
@@ -28,7 +30,7 @@ export function clientError(
       `${place} refuses this client (${(error as Error).message}): check the user, password and database in ${option}`,
       { cause: error },
     )
-  const failure = sharedError(error, place)
+  const failure = asStorageError(error, place)
   if (!(failure instanceof StorageError)) return failure
   const message = failure.message
     .replaceAll(URL_SETTING, option)

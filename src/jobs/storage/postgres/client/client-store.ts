@@ -1,15 +1,17 @@
 /** The queue tables of one cluster, as a client without a node uses them. */
 import { StorageError } from '../../../../core/storage/errors.ts'
 import type { Query } from '../../../../core/storage/postgres/query.ts'
-import { PostgresQueueTables, type SharedQueueStore } from '../queues.ts'
-import type { SharedQueueDefinition, SharedQueueState } from '../shared-queue-store.ts'
+import type { PostgresQueueDefinition, PostgresQueueState } from '../queue-store-types.ts'
+import { type PostgresQueueStore, PostgresQueueTables } from '../queues.ts'
 import { findDefinition, findQueue, listClusters, listQueueNames } from '../statements/queues.ts'
 import { CLIENT } from '../wakes.ts'
 import { ClientWakes } from './client-wakes.ts'
 import { ageMs, type Moment, now } from './moment.ts'
 import type { SchemaCheck } from './schema-check.ts'
 
-export type FoundQueue = SharedQueueDefinition | (SharedQueueState & { readonly blocked: number })
+export type FoundQueue =
+  | PostgresQueueDefinition
+  | (PostgresQueueState & { readonly blocked: number })
 
 interface Reading {
   readonly found: FoundQueue
@@ -52,7 +54,7 @@ export class ClientKnowledge {
 }
 
 export class ClientStore {
-  readonly tables: SharedQueueStore
+  readonly tables: PostgresQueueStore
   readonly wakes: Pick<ClientWakes, 'blocked' | 'sent'>
   readonly cluster: string
   readonly #query: Query

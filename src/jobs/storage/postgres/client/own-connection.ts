@@ -5,7 +5,7 @@
  * because it may have taken effect.
  */
 import { chooseServer } from '../../../../core/storage/postgres/choose-server.ts'
-import { Connection } from '../../../../core/storage/postgres/connection.ts'
+import { PostgresConnection } from '../../../../core/storage/postgres/connection.ts'
 import { leavesConnectionUsable } from '../../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../../core/storage/postgres/query.ts'
 import { type Servers, serversOf } from '../../../../core/storage/postgres/servers.ts'
@@ -29,7 +29,7 @@ export class OwnConnection implements Connector {
   readonly place: string
   readonly #servers: Servers
   readonly #onWarning: (text: string) => void
-  #current: Connection | undefined
+  #current: PostgresConnection | undefined
   #used: Moment = now()
   #hasWarned = false
 
@@ -59,7 +59,7 @@ export class OwnConnection implements Connector {
     await last?.end()
   }
 
-  async #tested(): Promise<Connection | undefined> {
+  async #tested(): Promise<PostgresConnection | undefined> {
     const connection = this.#current
     const idleMs = ageMs(this.#used)
     if (connection === undefined || idleMs < TRUSTED_MS) return connection
@@ -68,10 +68,12 @@ export class OwnConnection implements Connector {
     return undefined
   }
 
-  async #open(): Promise<Connection> {
+  async #open(): Promise<PostgresConnection> {
     const { hasApplicationName, warnings } = this.#servers
     const name = hasApplicationName ? undefined : 'mpreg client'
-    const [, connection] = await chooseServer(this.#servers, (one) => Connection.open(one, name))
+    const [, connection] = await chooseServer(this.#servers, (one) =>
+      PostgresConnection.open(one, name),
+    )
     const { client } = connection
     const lost = (): void => this.#drop(connection)
     client.on('error', lost).on('end', lost)
@@ -84,14 +86,14 @@ export class OwnConnection implements Connector {
     return connection
   }
 
-  #drop(connection: Connection): void {
+  #drop(connection: PostgresConnection): void {
     if (this.#current !== connection) return
     this.#current = undefined
     connection.client.connection.stream.destroy()
   }
 }
 
-function answers({ client }: Connection, limitMs: number): Promise<boolean> {
+function answers({ client }: PostgresConnection, limitMs: number): Promise<boolean> {
   return client.query({ text: 'SELECT', query_timeout: limitMs }).then(
     () => true,
     () => false,

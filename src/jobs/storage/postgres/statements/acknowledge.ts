@@ -9,7 +9,7 @@ import { batchOf } from './batches.ts'
 import { TIMEOUT_SECONDS } from './deliveries.ts'
 
 /** The columns of the acknowledgements. See batches.ts. */
-export interface Claims {
+export interface ClaimColumns {
   readonly queues: readonly (number | null)[]
   readonly ids: readonly string[]
   readonly attempts: readonly (number | null)[]
@@ -104,7 +104,7 @@ export const SETTLING = {
 
 export type Settling = keyof typeof SETTLING
 
-const alone = (settling: Settling): Statement<Claims, { readonly body: string }> =>
+const alone = (settling: Settling): Statement<ClaimColumns, { readonly body: string }> =>
   statement(`WITH ${SETTLING[settling]} SELECT body FROM settled`)
 
 export const settle = { acknowledge: alone('acknowledge'), complete: alone('complete') } as const

@@ -2,7 +2,7 @@
 
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
-import type { SharedChoice, SharedWaiting } from '../shared-queue-store.ts'
+import type { PostgresChoice, PostgresWaiting } from '../queue-store-types.ts'
 import { DELAYED, READY } from './message-states.ts'
 import { type Bounds, locked, readyIn, spansOf, TIMED } from './spans.ts'
 
@@ -34,7 +34,7 @@ export const expireMessages = statement<Bounds & { queue: number; lifetimeSecond
     LIMIT ${EXPIRED_AT_ONCE}))
   RETURNING id`)
 
-export const peekMessages = statement<Bounds & { queue: number; max: number }, SharedWaiting>(`
+export const peekMessages = statement<Bounds & { queue: number; max: number }, PostgresWaiting>(`
   SELECT body, attempt AS attempts, extract(epoch FROM due)::float8 AS "readyAt"
   FROM (
     (SELECT ready.*
@@ -70,7 +70,7 @@ export const deleteWaiting = statement<{ queue: number; ids: readonly string[] }
   RETURNING id`)
 
 export const reserveMessages = statement<
-  Move & SharedChoice & { max: number; seconds: number },
+  Move & PostgresChoice & { max: number; seconds: number },
   { body: string }
 >(`
   WITH chosen AS (

@@ -6,7 +6,7 @@
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { OWN_DELIVERIES_MAX } from '../functions/fragments.ts'
-import type { SharedLetter, SharedLetterNote, SharedMessage } from '../shared-queue-store.ts'
+import type { PostgresLetter, PostgresLetterNote, PostgresMessage } from '../queue-store-types.ts'
 import type { MovedIds } from './backlog.ts'
 import { DEAD } from './message-states.ts'
 
@@ -24,14 +24,14 @@ const LETTER_COLUMNS = `body, reason, detail, attempt AS attempts,
 const UNRESERVED =
   "NOT (coalesce(starts_with(reporter, '(operator) '), false) AND reported > now())"
 
-export const listLetters = statement<Selection, SharedLetter>(`
+export const listLetters = statement<Selection, PostgresLetter>(`
   SELECT ${LETTER_COLUMNS}
   FROM mpreg.message
   WHERE queue = @queue AND ${DEAD} AND (@ids::text[] IS NULL OR name = ANY (@ids))
   ORDER BY died, id
   LIMIT @max`)
 
-export const listLetterErrors = statement<{ queue: number }, SharedLetterNote>(`
+export const listLetterErrors = statement<{ queue: number }, PostgresLetterNote>(`
   SELECT name AS id, reason, detail, extract(epoch FROM died)::float8 AS "diedAt"
   FROM mpreg.message
   WHERE queue = @queue AND ${DEAD}
@@ -43,7 +43,7 @@ export const deleteLetters = statement<{ queue: number; ids: readonly string[] }
     AND ${UNRESERVED}
   RETURNING id`)
 
-export const reserveLetters = statement<MovedIds & { seconds: number }, SharedLetter>(`
+export const reserveLetters = statement<MovedIds & { seconds: number }, PostgresLetter>(`
   WITH reserved AS (
     UPDATE mpreg.message
     SET reporter = @mover::text, reported = now() + @seconds::float8 * interval '1 s'
@@ -63,7 +63,7 @@ export const releaseLetters = statement<MovedIds>(`
   UPDATE mpreg.message SET reporter = NULL, reported = NULL
   WHERE ${RESERVED}`)
 
-export const insertLetter = statement<SharedMessage & SharedLetter & { queue: number }>(`
+export const insertLetter = statement<PostgresMessage & PostgresLetter & { queue: number }>(`
   INSERT INTO mpreg.message (
     queue, name, topic, rank, key, fair_key, body, job_facts,
     deliveries_max, pulled_for, pushed_for, attempt, reason, detail,

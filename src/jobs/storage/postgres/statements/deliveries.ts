@@ -6,19 +6,19 @@ import { JOB_PROGRESS_KEPT } from '../../../wire/index.ts'
 import { JOB_PARTS, JOB_POSTPONED_SECONDS } from '../../job-table.ts'
 import { REPLACED_GRACE } from '../key-schema.ts'
 import type {
-  Claim,
-  SharedFailure,
-  SharedHeld,
-  SharedNote,
-  SharedOutcome,
-} from '../shared-queue-store.ts'
+  PostgresClaim,
+  PostgresFailure,
+  PostgresInFlight,
+  PostgresNote,
+  PostgresOutcome,
+} from '../queue-store-types.ts'
 import { IN_FLIGHT } from './message-states.ts'
 import { type Bounds, locked, TIMED } from './spans.ts'
 
 /** One statement changes at most this many overdue messages of each queue. */
 const OVERDUE_AT_ONCE = 1_000
 
-export interface Claimed extends Claim {
+export interface Claimed extends PostgresClaim {
   readonly queue: number
   /** The id of this run of this node. */
   readonly owner: string
@@ -61,33 +61,33 @@ const BACKOFF_SECONDS = `CASE
  */
 const DUE_IF_REPLACED = `CASE WHEN m.is_replaced THEN now() + ${REPLACED_GRACE} END`
 
-/** The mark keeps a late or repeated statement from touching a later delivery of a message. */
-const MARKED = 'owner = @owner::text AND reporter = ANY (@marks::text[])'
+/** The token keeps a late or repeated statement from touching a later delivery of a message. */
+const OF_FETCHES = 'owner = @owner::text AND reporter = ANY (@tokens::text[])'
 
-interface Marked {
+interface OfFetches {
   readonly owner: string
-  readonly marks: readonly string[]
+  readonly tokens: readonly string[]
 }
 
 /** Returns messages that these fetches of this node have taken, and that no handler got. */
-const returnMarked = (condition: string): string => `
+const returnFetched = (condition: string): string => `
   UPDATE mpreg.message m
   SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = ${DUE_IF_REPLACED}
   WHERE ${condition}
-    AND ${MARKED} AND consumers IS NOT NULL AND died IS NULL AND deliveries_max > 0
+    AND ${OF_FETCHES} AND consumers IS NOT NULL AND died IS NULL AND deliveries_max > 0
   RETURNING queue, replace_key AS "replaceKey"`
 
 export const returnUndelivered = statement<
-  Marked & { queue: number; ids: readonly string[] },
+  OfFetches & { queue: number; ids: readonly string[] },
   LeftFlight
->(returnMarked('queue = @queue AND name = ANY (@ids::text[])'))
+>(returnFetched('queue = @queue AND name = ANY (@ids::text[])'))
 
-export const returnLost = statement<Marked & Sweep, LeftFlight>(
-  returnMarked(`id = ANY (ARRAY(
+export const returnLost = statement<OfFetches & Sweep, LeftFlight>(
+  returnFetched(`id = ANY (ARRAY(
       SELECT lost.id
       FROM mpreg.queue q, LATERAL (
         SELECT id FROM mpreg.message
-        WHERE queue = q.number AND ${TIMED} AND ${MARKED}
+        WHERE queue = q.number AND ${TIMED} AND ${OF_FETCHES}
         OFFSET 0) lost
       WHERE q.cluster = @cluster))`),
 )
@@ -107,7 +107,10 @@ export const extendDeadline = statement<Claimed & { seconds: number | undefined 
   WHERE ${CLAIMED}
   RETURNING m.id`)
 
-export const listHeld = statement<{ queue: number; consumer: string; max: number }, SharedHeld>(`
+export const listInFlight = statement<
+  { queue: number; consumer: string; max: number },
+  PostgresInFlight
+>(`
   SELECT name AS id, attempt, attempt >= deliveries_max AS "isLast"
   FROM mpreg.message
   WHERE queue = @queue AND due IS NOT NULL AND @consumer::text = ANY (consumers) AND died IS NULL
@@ -132,7 +135,7 @@ export const recordProgress = statement<
     RETURNING name)
   SELECT EXISTS (SELECT FROM kept) AS "isJob" FROM noted`)
 
-export const listProgress = statement<{ queue: number; max: number }, SharedNote>(`
+export const listProgress = statement<{ queue: number; max: number }, PostgresNote>(`
   SELECT name AS id, reporter AS consumer, attempt, progress,
     extract(epoch FROM reported)::float8 AS "reportedAt"
   FROM mpreg.message
@@ -173,7 +176,7 @@ const APPLY_FAILURES = `
   FROM cancelled`
 
 /** The stored error gets the same time as the entry that a trigger adds to the log of attempts. */
-export const failDelivery = statement<Claimed & SharedFailure, SharedOutcome & LeftFlight>(`
+export const failDelivery = statement<Claimed & PostgresFailure, PostgresOutcome & LeftFlight>(`
   WITH failure AS MATERIALIZED (
     SELECT m.id, allowed AS deliveries_max, m.attempt,
       NOT @requeue::boolean OR m.attempt >= allowed AS dies,
@@ -212,7 +215,7 @@ const lockOverdue = (condition: string, columns: string): string => `LATERAL (
  * Fails the deliveries that no consumer acknowledged in time. Deliveries of a dead replica have no
  * owner, and are retried without back-off because they have already waited.
  */
-export const reclaimOverdue = statement<Sweep, SharedOutcome & LeftFlight>(`
+export const reclaimOverdue = statement<Sweep, PostgresOutcome & LeftFlight>(`
   WITH failure AS MATERIALIZED (
     SELECT m.id, m.deliveries_max,
       m.attempt >= m.deliveries_max AS dies,

@@ -61,8 +61,8 @@ const build = (hasIds: boolean, settling?: Settling): Statement<Fetch & Offered,
     INSERT INTO mpreg.message (queue, ${NAMES}, attempt, owner, reporter, token, consumers, due)
     SELECT @queue, ${NAMES}, (turn <= places)::integer,
       CASE WHEN turn <= places THEN @owner::text END,
-      CASE WHEN turn <= places THEN @mark::text END,
-      CASE WHEN turn <= places THEN @mark::text END,
+      CASE WHEN turn <= places THEN @token::text END,
+      CASE WHEN turn <= places THEN @token::text END,
       CASE WHEN turn <= places THEN ${consumerAt('found + turn')} END,
       CASE WHEN turn <= places THEN now() + pulled_for * interval '1 s' END
     FROM room, sent

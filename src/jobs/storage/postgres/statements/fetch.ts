@@ -3,8 +3,8 @@
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
 import { inSlotStages } from '../job-slots.ts'
-import type { SharedTaken } from '../shared-queue-store.ts'
-import { type Claims, SETTLING, type Settling } from './acknowledge.ts'
+import type { PostgresTaken } from '../queue-store-types.ts'
+import { type ClaimColumns, SETTLING, type Settling } from './acknowledge.ts'
 import { READY } from './message-states.ts'
 import { locked, readyIn } from './spans.ts'
 
@@ -29,7 +29,7 @@ export interface Fetch {
   readonly lifetimeSeconds: number | null
   readonly owner: string
   /** Identifies this fetch. It stays in the column `reporter` until the first progress report. */
-  readonly mark: string
+  readonly token: string
   readonly perSecond: number | null
   readonly keyPerSecond: number | null | undefined
   readonly keyInFlight: number | null | undefined
@@ -39,7 +39,7 @@ export interface Fetch {
  * A fetched message. A rate-limited fetch that finds no message returns one row in which only
  * `wait` is set.
  */
-export interface Fetched extends SharedTaken {
+export interface Fetched extends PostgresTaken {
   readonly place: number | null
   readonly hasKey: boolean | null
   /** The seconds until the rate allows another delivery. */
@@ -90,8 +90,8 @@ export const DELIVER = `
     SET attempt = m.attempt + 1,
         owner = @owner::text,
         progress = NULL,
-        reporter = @mark::text,
-        token = @mark::text,
+        reporter = @token::text,
+        token = @token::text,
         consumers = CASE
           WHEN @consumers::text[] IS NULL THEN '{}'::text[]
           ELSE ${consumerAt('place')}
@@ -149,7 +149,7 @@ const rateLimited = (hasKeys: boolean): Statement<Fetch, Fetched> =>
 export const SETTLED_ROW = `
   SELECT -2 AS place, 0 AS attempt, body, false AS "hasKey", 0::float8 AS wait FROM settled`
 
-const afterSettling = (settling: Settling): Statement<Fetch & Claims, Fetched> =>
+const afterSettling = (settling: Settling): Statement<Fetch & ClaimColumns, Fetched> =>
   statement(`
   WITH ${SETTLING[settling]},
   next AS (${lockNext('@max::bigint', false)}),
@@ -184,6 +184,6 @@ export const fetchCancelling = statement<Fetch, Fetched>(`
 /** The function serves the keys of a fair queue in turn. */
 export const fetchFairly = statement<Fetch, Fetched>(`
   SELECT * FROM mpreg.take_in_turn(
-    @queue, @max, @consumers, @topics, @lifetimeSeconds, @owner::text || ' ' || @mark::text,
+    @queue, @max, @consumers, @topics, @lifetimeSeconds, @owner::text || ' ' || @token::text,
     @perSecond, @keyPerSecond, @keyInFlight)
   ORDER BY place`)

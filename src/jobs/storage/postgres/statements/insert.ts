@@ -2,7 +2,7 @@
 
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { REPLACEABLE, UNDELIVERED } from '../key-schema.ts'
-import type { SharedAdded, SharedMessage } from '../shared-queue-store.ts'
+import type { PostgresAdded, PostgresMessage } from '../queue-store-types.ts'
 import { batchOf, column, jsonTexts } from './batches.ts'
 
 type Columns = Readonly<Record<string, unknown>>
@@ -31,7 +31,7 @@ export const NEW_MESSAGES = {
 
 export type NewMessages = ReturnType<typeof columnsOf>
 
-export function columnsOf(messages: readonly SharedMessage[]) {
+export function columnsOf(messages: readonly PostgresMessage[]) {
   return {
     newIds: messages.map(({ id }) => id),
     newTopics: column(messages, ({ topic }) => topic),
@@ -138,7 +138,7 @@ export const insertChecked = statement<Columns, Inserted>(`
 /** Finds the existing message that caused a new one to be rejected as a duplicate or a repeat. */
 export const findOriginal = statement<
   { queue: number; fingerprint: string | undefined; repeatKey: string | undefined },
-  SharedAdded
+  PostgresAdded
 >(`
   SELECT message AS id, false AS "isNew", text IS NOT DISTINCT FROM @repeatKey::text AS "isRepeated"
   FROM mpreg.fingerprint

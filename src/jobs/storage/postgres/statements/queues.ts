@@ -1,13 +1,13 @@
 /** Statements about queues as a whole: their definitions, routes, schedules and statistics. */
 
 import { statement } from '../../../../core/storage/postgres/statement.ts'
-import { HELD, inSlotStages } from '../job-slots.ts'
+import { inSlotStages, WAITING_STAGES } from '../job-slots.ts'
 import type {
-  SharedQueueDefinition,
-  SharedQueueState,
-  SharedSchedule,
-  SharedService,
-} from '../shared-queue-store.ts'
+  PostgresQueueDefinition,
+  PostgresQueueState,
+  PostgresSchedule,
+  PostgresService,
+} from '../queue-store-types.ts'
 import { DEAD } from './message-states.ts'
 import { type Bounds, readyIn, spansOf, TIMED } from './spans.ts'
 
@@ -37,7 +37,7 @@ const STATES = `
     delayed,
     delayed + (SELECT count(*) FROM ${readyIn('q.number', spansOf('q.number'), 'id')}) AS waiting,
     (SELECT count(*) FROM mpreg.message WHERE queue = q.number AND ${DEAD}) AS dead,
-    (SELECT count(*) FROM ${inSlotStages('q.number', HELD)}) AS held,
+    (SELECT count(*) FROM ${inSlotStages('q.number', WAITING_STAGES)}) AS held,
     EXISTS (SELECT FROM ${inSlotStages('q.number', "'cancelling'")}) AS "hasCancelling",
     (
       SELECT coalesce(
@@ -58,17 +58,17 @@ const STATES = `
 
 export const listQueues = statement<
   Bounds & { cluster: string; queue: number | undefined },
-  SharedQueueState
+  PostgresQueueState
 >(`${STATES}
   WHERE cluster = @cluster AND (@queue::integer IS NULL OR number = @queue)
   ORDER BY number`)
 
-export const findQueue = statement<Bounds & Named, SharedQueueState & { blocked: number }>(`
+export const findQueue = statement<Bounds & Named, PostgresQueueState & { blocked: number }>(`
   SELECT *, (SELECT count(*) FROM mpreg.job WHERE queue = number AND state = 'blocked') AS blocked
   FROM (${STATES}
     WHERE cluster = @cluster AND name = @name) named`)
 
-export const findDefinition = statement<Named, SharedQueueDefinition>(`
+export const findDefinition = statement<Named, PostgresQueueDefinition>(`
   SELECT ${DEFINITION}
   FROM mpreg.queue
   WHERE cluster = @cluster AND name = @name`)
@@ -132,7 +132,7 @@ export const setRoute = statement<{
  * An unchanged schedule keeps its due time, because every replica that starts declares it again,
  * and must neither skip nor repeat a tick.
  */
-export const upsertSchedule = statement<SharedSchedule & { queue: number }>(`
+export const upsertSchedule = statement<PostgresSchedule & { queue: number }>(`
   INSERT INTO mpreg.schedule AS s (queue, name, due, body)
   VALUES (@queue, @name, @dueMs, @body)
   ON CONFLICT (queue, name) DO UPDATE
@@ -178,7 +178,7 @@ export const countDeliveries = statement<{
   JOIN mpreg.queue ON number = d.queue
   ON CONFLICT (queue, node, consumer, since) DO UPDATE SET taken = s.taken + excluded.taken`)
 
-export const listConsumers = statement<Bounds & { cluster: string }, SharedService>(`
+export const listConsumers = statement<Bounds & { cluster: string }, PostgresService>(`
   SELECT queue, node, consumer, sum(taken)::bigint AS taken, sum(held)::bigint AS "inFlight"
   FROM (
     SELECT s.queue, node, consumer, taken, 0 AS held

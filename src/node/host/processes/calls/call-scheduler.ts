@@ -11,7 +11,12 @@ import type { Command, RpcRequest } from '../../../../core/wire/index.ts'
 import type { CallCosts } from './call-costs.ts'
 import { CallQueue } from './call-queue.ts'
 import type { CallJournal } from './journal.ts'
-import { CallCounts, interruptedAnswer, type MachineCall, type Outcome } from './machine-call.ts'
+import {
+  CallCounts,
+  interruptedAnswer,
+  type MachineCall,
+  type MachineCallOutcome,
+} from './machine-call.ts'
 import type { OutgoingLink } from './outgoing-link.ts'
 
 export interface CallSchedulerDeps {
@@ -94,7 +99,7 @@ export class CallScheduler {
   }
 
   /** Continues a call that was at another process, according to its outcome there. */
-  settle(call: MachineCall, outcome: Outcome): void {
+  settle(call: MachineCall, outcome: MachineCallOutcome): void {
     if (call.origin.isClosed) return
     if (outcome === 'not_begun') this.submit(call)
     else if (outcome === 'maybe_begun') {

@@ -22,7 +22,12 @@ import {
 } from '../../../../core/wire/index.ts'
 import type { CallScheduler } from './call-scheduler.ts'
 import type { CallJournal, CallStream } from './journal.ts'
-import { type CallOrigin, type MachineCall, newTicket, type Outcome } from './machine-call.ts'
+import {
+  type CallOrigin,
+  type MachineCall,
+  type MachineCallOutcome,
+  newStreamTicket,
+} from './machine-call.ts'
 
 /**
  * How a client connected: to one process's own port, to the port that the processes share, or
@@ -48,12 +53,12 @@ export interface ClientCallsDeps {
   /** Returns the node ids of the machine's processes. */
   urls(): readonly string[]
   /** Finds out what happened to a call that was at a process that has exited. */
-  inquire(ticket: string, seq: number, settle: (outcome: Outcome) => void): void
+  inquire(ticket: string, seq: number, settle: (outcome: MachineCallOutcome) => void): void
   closed(calls: ClientCalls): void
 }
 
 /** A request that the executor is running. */
-interface Run {
+interface RunningRequest {
   readonly request: RpcRequest
   /** The start time on the monotonic clock. */
   readonly startedMs: number
@@ -131,7 +136,7 @@ export class ClientCalls implements CallOrigin {
    */
   move(nowMs: number, isUrgent: boolean): void {
     const { connection } = this.#session
-    const running = (this.#session.inFlight.values() as Run[]).filter(
+    const running = (this.#session.inFlight.values() as RunningRequest[]).filter(
       ({ request }) => !request.cmds.every(({ fun }) => this.#deps.isWaiting(fun)),
     )
     if (this.#state === 'serving') {
@@ -168,7 +173,7 @@ export class ClientCalls implements CallOrigin {
     const { journal, processId, urls } = this.#deps
     if (this.stream !== undefined) return
     this.#isMarked = true
-    this.stream = journal.openStream(newTicket(processId))
+    this.stream = journal.openStream(newStreamTicket(processId))
     // Clients that connect through a web server are not told the nodes' addresses, which are not
     // public.
     const shown = this.#port === 'web' ? [] : urls()
@@ -180,7 +185,7 @@ export class ClientCalls implements CallOrigin {
     if (typeof text !== 'string' || typeof ticket !== 'string' || numberIn(seq) === 0)
       throw new TypeError('a repeated call needs request, ticket and seq')
     const request = decodeRpcRequest(parseFrame(text), text)
-    const settle = (outcome: Outcome): void => {
+    const settle = (outcome: MachineCallOutcome): void => {
       this.#deferred--
       if (outcome !== 'maybe_begun') scheduler.counts.rescued++
       // The call gets no sequence number here, because a call is repeated only once.

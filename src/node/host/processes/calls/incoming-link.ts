@@ -9,7 +9,7 @@ import { decodeRpcRequest, parseFrame } from '../../../../core/wire/index.ts'
 import type { CallScheduler } from './call-scheduler.ts'
 import type { CallJournal, CallStream } from './journal.ts'
 import { FROM_RUNNER, LineSocket, TO_RUNNER } from './line-socket.ts'
-import type { CallOrigin, Outcome } from './machine-call.ts'
+import type { CallOrigin, MachineCallOutcome } from './machine-call.ts'
 
 export interface IncomingLinkDeps {
   readonly executor: Pick<Executor, 'abandon'>
@@ -17,7 +17,7 @@ export interface IncomingLinkDeps {
   readonly scheduler: CallScheduler
   /** Registers the link that will answer future queries about the given process's calls. */
   introduced(processId: number, link: IncomingLink): void
-  collect(processId: number, number: number, settle: (outcome: Outcome) => void): void
+  collect(processId: number, number: number, settle: (outcome: MachineCallOutcome) => void): void
 }
 
 /** A call that has not been answered yet. */
@@ -25,7 +25,7 @@ interface PendingCall extends CallOrigin, RequestSource {
   isClosed: boolean
   hasBegun: boolean
   /** If set, this callback receives the reply instead of the link. */
-  collector: ((outcome: Outcome) => void) | undefined
+  collector: ((outcome: MachineCallOutcome) => void) | undefined
 }
 
 /**
@@ -57,7 +57,7 @@ export class IncomingLink {
   }
 
   /** Called only after the process at the other end has exited. */
-  collect(number: number, settle: (outcome: Outcome) => void): void {
+  collect(number: number, settle: (outcome: MachineCallOutcome) => void): void {
     this.close()
     const answer = this.#answers.get(number)
     const running = this.#open.get(number)
@@ -167,7 +167,7 @@ export class IncomingLink {
     this.#deps.executor.abandon(open)
   }
 
-  #reply(number: number, outcome: Outcome): void {
+  #reply(number: number, outcome: MachineCallOutcome): void {
     if (outcome === 'not_begun') this.#socket.send(FROM_RUNNER.returned, number)
     else if (outcome === 'maybe_begun') this.#socket.send(FROM_RUNNER.unknown, number)
     else this.#socket.send(FROM_RUNNER.answer, number, outcome.answer)

@@ -23,12 +23,12 @@ export interface CallStream {
   floor: number
 }
 
-export interface Handover {
+export interface CallHandover {
   readonly processId: number
   readonly number: number
 }
 
-export type CallFate = 'not_begun' | 'maybe_begun' | Handover
+export type CallFate = 'not_begun' | 'maybe_begun' | CallHandover
 
 /** The maximum number of call lines in one file, which is about 200 kB. */
 const LINES_MAX = 20_000
@@ -73,7 +73,7 @@ export class CallJournal {
   }
 
   /** Buffers the line for a handover. The call must not be sent before {@link flush}. */
-  handOver(stream: CallStream, seq: number, { number, processId }: Handover): void {
+  handOver(stream: CallStream, seq: number, { number, processId }: CallHandover): void {
     this.#handovers += `${stream.index} ${seq} ${processId} ${number}\n`
     this.#lines++
     if (seq > stream.floor) stream.floor = seq

@@ -36,7 +36,7 @@ export interface MachineCall {
 }
 
 /** The outcome of a call at another process. */
-export type Outcome = { readonly answer: string } | 'not_begun' | 'maybe_begun'
+export type MachineCallOutcome = { readonly answer: string } | 'not_begun' | 'maybe_begun'
 
 export class CallCounts {
   /** Calls from this process's clients that were handed to other processes. */
@@ -53,7 +53,7 @@ export class CallCounts {
  * Creates a ticket, which lets its holder collect the replies of a stream. It starts with the id of
  * the process that owns the journal.
  */
-export function newTicket(processId: number): string {
+export function newStreamTicket(processId: number): string {
   return `${processId}-${randomBytes(16).toString('hex')}`
 }
 

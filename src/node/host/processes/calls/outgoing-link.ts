@@ -1,16 +1,21 @@
 /** The link over which this process hands calls to one other process. */
 import { connect } from 'node:net'
 import type { ProcessFiles } from '../machine-files.ts'
-import { type Handover, readJournal } from './journal.ts'
+import { type CallHandover, readJournal } from './journal.ts'
 import { FROM_RUNNER, LineSocket, TO_RUNNER } from './line-socket.ts'
-import { type CallOrigin, type MachineCall, newTicket, type Outcome } from './machine-call.ts'
+import {
+  type CallOrigin,
+  type MachineCall,
+  type MachineCallOutcome,
+  newStreamTicket,
+} from './machine-call.ts'
 
 interface PendingCall {
   /** Undefined when collecting a call that came from a process that has exited. */
   readonly call: MachineCall | undefined
   /** The call's contribution to the backlog. It counts until the call has started. */
   costMs: number
-  settle(outcome: Outcome): void
+  settle(outcome: MachineCallOutcome): void
 }
 
 /** How long a process gets no more calls after it has handed one back. */
@@ -31,7 +36,7 @@ export class OutgoingLink {
   constructor(ownId: number, processId: number, files: ProcessFiles, onRoom: () => void) {
     this.processId = processId
     this.#files = files
-    this.#ticket = newTicket(processId)
+    this.#ticket = newStreamTicket(processId)
     this.#socket = new LineSocket(connect(files.socket), {
       line: (kind, number, text) => {
         this.#receive(kind, number, text)
@@ -56,7 +61,7 @@ export class OutgoingLink {
   }
 
   /** The process id and number that will identify the next call handed over. */
-  get nextHandover(): Handover {
+  get nextHandover(): CallHandover {
     return { processId: this.processId, number: this.#lastNumber + 1 }
   }
 
@@ -123,7 +128,7 @@ export class OutgoingLink {
     asked.costMs = 0
   }
 
-  #settle(number: number, outcome: Outcome): void {
+  #settle(number: number, outcome: MachineCallOutcome): void {
     const asked = this.#pending.get(number)
     this.#release(asked)
     this.#pending.delete(number)

@@ -2,9 +2,9 @@
 import type { Finding, ToolRun } from '../../tool.ts'
 import type { LabOptions } from '../lab.ts'
 
-export interface ScenarioOptions extends ToolRun {
+export interface FabricScenarioOptions extends ToolRun {
   /** The options for the fabric, with the size and topology from the command line. */
   readonly lab: LabOptions
 }
 
-export type Scenario = (options: ScenarioOptions) => Promise<Finding>
+export type Scenario = (options: FabricScenarioOptions) => Promise<Finding>

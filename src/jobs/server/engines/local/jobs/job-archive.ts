@@ -47,7 +47,7 @@ export class JobArchive {
   /** The number of ended jobs within the limits. It is exact after each round of pruning. */
   kept = 0
   /** The number of ended jobs that remain only because of a hold. It is exact after `tidy`. */
-  #held = 0
+  #setAside = 0
   /** The number of jobs that were pruned before their time, to make room. */
   dropped = 0
   #isPruning = false
@@ -62,7 +62,7 @@ export class JobArchive {
   }
 
   get endedJobs(): number {
-    return this.kept + this.#held
+    return this.kept + this.#setAside
   }
 
   get isDurable(): boolean {
@@ -122,7 +122,7 @@ export class JobArchive {
 
   /** Prunes, and also counts the held jobs, which would take too long for every round. */
   tidy(): void {
-    this.#needsCount = this.#held > 0
+    this.#needsCount = this.#setAside > 0
     this.#prune()
   }
 
@@ -135,7 +135,7 @@ export class JobArchive {
   pruneNow(): void {
     const { name } = this.#init
     this.#count(this.now.pruneJobs(name, this.#limits()), 0)
-    this.#held = this.now.countHeld(name)
+    this.#setAside = this.now.countSetAside(name)
   }
 
   async #pruneStored(): Promise<void> {
@@ -149,7 +149,7 @@ export class JobArchive {
         this.#count(pruned, this.kept - before)
         isMore = pruned.isMore
       }
-      if (this.#needsCount) this.#held = await this.table.countHeld(name)
+      if (this.#needsCount) this.#setAside = await this.table.countSetAside(name)
       this.#needsCount = false
     } catch {
       // The journal already reports storage failures, and the next round prunes what is left.
@@ -166,7 +166,7 @@ export class JobArchive {
 
   #count({ dropped, kept, spared }: PrunedJobs, endedSince: number): void {
     this.kept = kept + endedSince
-    this.#held += spared
+    this.#setAside += spared
     this.dropped += dropped
   }
 }

@@ -44,7 +44,7 @@ import { storedText } from '../../../front/message-format.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
 import { JobArchive, type JobArchiveInit } from './job-archive.ts'
 import { ARRIVING, replaces } from './job-transfer.ts'
-import { type AttemptStart, RunningAttempts } from './running-attempts.ts'
+import { type AttemptStart, RunningJobAttempts } from './running-attempts.ts'
 
 /** Release 0.3.0 stored jobs under these keys: the queue's name, a line break, and the job's id. */
 export const JOBS = 'queue.jobs'
@@ -125,7 +125,7 @@ export interface JobDeadlines extends Pick<JobSlots, 'jobChanged'> {
 export class JobRecords {
   readonly #init: JobRecordsInit
   readonly archive: JobArchive
-  readonly attempts: RunningAttempts
+  readonly attempts: RunningJobAttempts
   readonly watchers: JobWatchers
   /** {@link LocalJobs} sets these three before the first message enters. */
   deadlines: JobDeadlines | undefined
@@ -162,7 +162,7 @@ export class JobRecords {
     const nowMs = () => this.nowMs()
     this.#init = init
     this.archive = new JobArchive({ ...init, nowMs })
-    this.attempts = new RunningAttempts(env.timers, this.archive, nowMs)
+    this.attempts = new RunningJobAttempts(env.timers, this.archive, nowMs)
     this.watchers = new JobWatchers(name)
     if (place === undefined) return
     this.#migrate(place)

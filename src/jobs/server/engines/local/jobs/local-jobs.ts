@@ -36,7 +36,7 @@ import {
 } from '../../../front/jobs/job-store.ts'
 import type { StepClaim } from '../../../front/jobs/step-store.ts'
 import { storedText } from '../../../front/message-format.ts'
-import type { Acknowledgements } from '../acknowledgements.ts'
+import type { LocalAcknowledgements } from '../acknowledgements.ts'
 import type { LocalContents } from '../contents.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { MessageLifecycle } from '../message-lifecycle.ts'
@@ -59,7 +59,7 @@ export class LocalJobs implements JobStore, JobMessages {
   readonly #turns: JobTurns
   readonly #deadlines: LocalDeadlines
   readonly #lifecycle: MessageLifecycle
-  readonly #acknowledgements: Acknowledgements
+  readonly #acknowledgements: LocalAcknowledgements
   readonly #contents: LocalContents
   /** Set only if the queue is durable. */
   readonly #backlog: Backlog | undefined
@@ -71,7 +71,7 @@ export class LocalJobs implements JobStore, JobMessages {
     state: LocalQueueState,
     pending: PendingMessages,
     lifecycle: MessageLifecycle,
-    acknowledgements: Acknowledgements,
+    acknowledgements: LocalAcknowledgements,
     contents: LocalContents,
     backlog: Backlog | undefined,
   ) {

@@ -1,6 +1,7 @@
 /**
- * The slots of a queue that one node has. Each run that holds or wants one has a {@link Ticket},
- * which is written in the same transaction as the job's row, and counts only while the job is open.
+ * The slots of a queue that one node has. Each run that holds or wants one has a
+ * {@link SlotTicket}, which is written in the same transaction as the job's row, and counts only
+ * while the job is open.
  */
 
 import { readIntact } from '../../../../../core/storage/index.ts'
@@ -16,9 +17,9 @@ import {
 import {
   ADVANCED_AT_ONCE,
   HOLDERS_LISTED,
-  type Hold,
   JOINED_LATELY_MS,
   type SlotStore,
+  type SlotWait,
   SUSPECTS_AT_ONCE,
 } from '../../../front/jobs/slot-store.ts'
 import { NO_KEY } from '../../../front/key-options.ts'
@@ -30,12 +31,12 @@ import { ARRIVING } from './job-transfer.ts'
 import type { JobTurns } from './job-turns.ts'
 import type { LocalSteps } from './local-steps.ts'
 import {
-  type Admission,
   earliestFirst,
-  isHeld,
   type Loans,
+  type SlotGrant,
   SlotLines,
-  type Ticket,
+  type SlotTicket,
+  waitsForSlot,
 } from './slot-lines.ts'
 
 export class LocalSlots implements SlotStore, JobSlots {
@@ -46,7 +47,7 @@ export class LocalSlots implements SlotStore, JobSlots {
   readonly #pending: PendingMessages
   readonly #lines = new SlotLines()
   /** The tickets that a merge has brought ahead of their jobs. */
-  readonly #arriving = new Map<string, Ticket>()
+  readonly #arriving = new Map<string, SlotTicket>()
   /** The rest of the present pass over the suspects. */
   #suspects: string[] = []
   #lastOrder = 0
@@ -64,7 +65,7 @@ export class LocalSlots implements SlotStore, JobSlots {
     this.#steps = steps
     this.#pending = pending
     const { archive, blocked } = this.#records
-    const tickets: Ticket[] = []
+    const tickets: SlotTicket[] = []
     for (const { state: ofJob, value } of archive.now.openParts(state.name, JOB_PARTS.ticket)) {
       const ticket = this.#ticketIn(value)
       if (ticket === undefined || isRetry(blocked.get(ticket.id))) continue
@@ -81,7 +82,7 @@ export class LocalSlots implements SlotStore, JobSlots {
 
   async advance(): ReturnType<SlotStore['advance']> {
     const limit = this.#state.config.max_open_per_key ?? Number.POSITIVE_INFINITY
-    const begin = ({ borrowed, ticket }: Admission) =>
+    const begin = ({ borrowed, ticket }: SlotGrant) =>
       this.#turns.withRow(ticket.id, (job) => {
         if (this.#lines.get(ticket.id) !== ticket) return
         // A retry of the run must not get the name of a slot that its borrowers still have.
@@ -106,7 +107,7 @@ export class LocalSlots implements SlotStore, JobSlots {
       const isEntering = this.#records.blocked.has(id)
       const [part] = isEntering ? await this.#turns.parts(id, JOB_PARTS.loans) : []
       const [ticket, blocked] = [this.#lines.get(id), this.#records.blocked.get(id)]
-      if (ticket !== undefined && isHeld(ticket))
+      if (ticket !== undefined && waitsForSlot(ticket))
         this.#write({ ...ticket, loans: withRelay(ticket.fairKey, ticket.loans) })
       else if (ticket === undefined && blocked !== undefined) {
         const loans = withRelay(blocked.key, part && JSON.parse(part.value))
@@ -121,7 +122,7 @@ export class LocalSlots implements SlotStore, JobSlots {
   async admit(id: string): Promise<void> {
     await this.#turns.withRow(id, (job) => {
       const ticket = this.#lines.get(id)
-      if (ticket === undefined || !isHeld(ticket) || ticket.replaceKey !== undefined) return
+      if (ticket === undefined || !waitsForSlot(ticket) || ticket.replaceKey !== undefined) return
       this.#write({ ...ticket, stage: 'begun' })
       if (ticket.stage === 'waiting') this.#records.wake(job)
     })
@@ -131,7 +132,7 @@ export class LocalSlots implements SlotStore, JobSlots {
   async expedite(id: string): Promise<void> {
     await this.#turns.withRow(id, (job) => {
       if (job === undefined || hasEnded(job)) return
-      const wasHeld = this.#isHeld(id)
+      const wasHeld = this.#waitsForSlot(id)
       const known = this.#lines.get(id) ?? (isRetry(job) ? this.#storedTicket(id) : undefined)
       this.#write({ ...(known ?? this.#ticketOfBegun(job)), stage: 'cancelling' })
       if (wasHeld) this.#records.wake(job)
@@ -150,14 +151,14 @@ export class LocalSlots implements SlotStore, JobSlots {
   }
 
   hasSlot(id: string): boolean {
-    return this.#lines.get(id) !== undefined && !this.#isHeld(id)
+    return this.#lines.get(id) !== undefined && !this.#waitsForSlot(id)
   }
 
-  holdOf(id: string): Promise<Hold | undefined> {
+  slotWaitOf(id: string): Promise<SlotWait | undefined> {
     return this.#turns.inTurn(id, async () => {
       const job = await this.#turns.row(id)
       const ticket = this.#lines.get(id)
-      if (ticket === undefined || !isHeld(ticket)) return undefined
+      if (ticket === undefined || !waitsForSlot(ticket)) return undefined
       const { hasRivals, holders } = this.#lines.holdersFor(ticket)
       return {
         holders: holders.slice(0, HOLDERS_LISTED).map((holder) => holder.id),
@@ -228,10 +229,10 @@ export class LocalSlots implements SlotStore, JobSlots {
   }
 
   keepsSuspended(job: JobRow): boolean {
-    if (!this.#isHeld(job.id)) return false
+    if (!this.#waitsForSlot(job.id)) return false
     if (job.wakeMs !== null && job.wakeMs <= Math.ceil(this.#state.env.clock.wall() * 1000)) {
       this.#records.set({ ...job, wakeMs: null })
-      this.#write({ ...(this.#lines.get(job.id) as Ticket), stage: 'waiting' })
+      this.#write({ ...(this.#lines.get(job.id) as SlotTicket), stage: 'waiting' })
     }
     return true
   }
@@ -253,16 +254,16 @@ export class LocalSlots implements SlotStore, JobSlots {
 
   // --- tickets ---
 
-  #isHeld(id: string): boolean {
-    return isHeld(this.#lines.get(id))
+  #waitsForSlot(id: string): boolean {
+    return waitsForSlot(this.#lines.get(id))
   }
 
-  #write(ticket: Ticket): void {
+  #write(ticket: SlotTicket): void {
     this.#records.archive.write(['jobPart', ticket.id, JOB_PARTS.ticket, JSON.stringify(ticket)])
     this.#index(ticket)
   }
 
-  #index(ticket: Ticket): void {
+  #index(ticket: SlotTicket): void {
     this.#lastOrder = Math.max(this.#lastOrder, ticket.order)
     this.#lines.set(ticket)
     this.#listener?.()
@@ -280,11 +281,11 @@ export class LocalSlots implements SlotStore, JobSlots {
     return this.#storedTicket(id)?.order ?? (isOlder ? submittedMs : undefined)
   }
 
-  #ticketOfBegun({ id, key, submittedMs }: JobRow): Ticket {
+  #ticketOfBegun({ id, key, submittedMs }: JobRow): SlotTicket {
     return { id, order: submittedMs, fairKey: key ?? NO_KEY, stage: 'begun' }
   }
 
-  #storedTicket(id: string): Ticket | undefined {
+  #storedTicket(id: string): SlotTicket | undefined {
     return this.#ticketIn(this.#storedPart(id, JOB_PARTS.ticket))
   }
 
@@ -293,10 +294,10 @@ export class LocalSlots implements SlotStore, JobSlots {
     return this.#records.archive.partNow(id, name)
   }
 
-  #ticketIn(text: string | undefined): Ticket | undefined {
+  #ticketIn(text: string | undefined): SlotTicket | undefined {
     if (text === undefined) return undefined
     const { log, name } = this.#state
-    return readIntact(log, `a slot of queue ${name}`, () => JSON.parse(text) as Ticket)
+    return readIntact(log, `a slot of queue ${name}`, () => JSON.parse(text) as SlotTicket)
   }
 }
 

@@ -23,7 +23,7 @@ import { blockedParts } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import type { Appended, StepClaim, StepStore } from '../../../front/jobs/step-store.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
-import type { Acknowledgements } from '../acknowledgements.ts'
+import type { LocalAcknowledgements } from '../acknowledgements.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { JobRecords } from './job-records.ts'
 import type { JobTurns } from './job-turns.ts'
@@ -38,7 +38,7 @@ export class LocalSteps implements StepStore {
   readonly #state: LocalQueueState
   readonly #records: JobRecords
   readonly #turns: JobTurns
-  readonly #acknowledgements: Acknowledgements
+  readonly #acknowledgements: LocalAcknowledgements
   /** The place after the last list that was stored for a message. */
   readonly #places = new WeakMap<StoredMessage, number>()
   /** No job is due before this time, in Unix milliseconds. */
@@ -46,7 +46,7 @@ export class LocalSteps implements StepStore {
   #cancelTimer: Cancel | undefined
   #isWaking = false
 
-  constructor(state: LocalQueueState, turns: JobTurns, acknowledgements: Acknowledgements) {
+  constructor(state: LocalQueueState, turns: JobTurns, acknowledgements: LocalAcknowledgements) {
     this.#state = state
     this.#records = state.jobs
     this.#turns = turns

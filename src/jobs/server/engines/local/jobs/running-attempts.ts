@@ -41,7 +41,7 @@ interface Running {
   failure: { readonly error: string; readonly thrown: StoredError | undefined } | undefined
 }
 
-export class RunningAttempts {
+export class RunningJobAttempts {
   readonly #timers: Env['timers']
   readonly #archive: JobArchive
   readonly #nowMs: () => number

@@ -3,7 +3,7 @@ import { LINES_AT_ONCE, type WaitingLine } from '../../../front/jobs/slot-store.
 import { NO_KEY } from '../../../front/key-options.ts'
 
 /** It is stored as JSON in the part `JOB_PARTS.ticket`. */
-export interface Ticket {
+export interface SlotTicket {
   readonly id: string
   /**
    * The time of the run's first start in Unix microseconds, which increases within one queue. For a
@@ -30,37 +30,37 @@ export interface Loan {
 }
 
 /** A run that may begin, with the slot that it borrows unless one is free. */
-export interface Admission {
-  readonly ticket: Ticket
-  readonly borrowed?: Required<Pick<Ticket, 'depth' | 'slot'>>
+export interface SlotGrant {
+  readonly ticket: SlotTicket
+  readonly borrowed?: Required<Pick<SlotTicket, 'depth' | 'slot'>>
 }
 
 /** The runs that share a slot. */
 interface Slot {
   /** The run that has got the slot last. */
-  top: Ticket
+  top: SlotTicket
   /** Whether its first run has ended. */
   isInherited: boolean
 }
 
 interface Line {
-  readonly holders: Set<Ticket>
+  readonly holders: Set<SlotTicket>
   /** The earliest start comes first. */
-  readonly waiting: Ticket[]
+  readonly waiting: SlotTicket[]
   delayed: number
 }
 
 const NO_LIMIT = Number.POSITIVE_INFINITY
 
 export class SlotLines {
-  readonly #tickets = new Map<string, Ticket>()
+  readonly #tickets = new Map<string, SlotTicket>()
   readonly #lines = new Map<string, Line>()
   /** The tickets of each replace key. The earliest start comes first. */
-  readonly #rivals = new Map<string, Ticket[]>()
+  readonly #rivals = new Map<string, SlotTicket[]>()
   /** Those lists of rivals that have more than one ticket. */
-  readonly #contests = new Set<Ticket[]>()
+  readonly #contests = new Set<SlotTicket[]>()
   /** The waiting runs to which each run would lend its slot. The earliest start comes first. */
-  readonly #borrowers = new Map<string, Ticket[]>()
+  readonly #borrowers = new Map<string, SlotTicket[]>()
   /** The fair keys of which a run may be able to begin. */
   readonly #changed = new Set<string>()
   #held = 0
@@ -69,11 +69,11 @@ export class SlotLines {
     return this.#held
   }
 
-  get(id: string): Ticket | undefined {
+  get(id: string): SlotTicket | undefined {
     return this.#tickets.get(id)
   }
 
-  set(ticket: Ticket): void {
+  set(ticket: SlotTicket): void {
     const { fairKey, id, replaceKey, stage } = ticket
     this.delete(id)
     this.#tickets.set(id, ticket)
@@ -82,7 +82,7 @@ export class SlotLines {
     if (stage === 'delayed') line.delayed++
     else if (stage === 'waiting') insert(line.waiting, ticket)
     else line.holders.add(ticket)
-    if (isHeld(ticket)) this.#held++
+    if (waitsForSlot(ticket)) this.#held++
     for (const lender of lendersOf(ticket)) {
       const borrowers = this.#borrowers.get(lender) ?? []
       this.#borrowers.set(lender, borrowers)
@@ -105,9 +105,9 @@ export class SlotLines {
     if (stage === 'delayed') line.delayed--
     else if (stage === 'waiting') line.waiting.splice(line.waiting.indexOf(ticket), 1)
     else line.holders.delete(ticket)
-    if (isHeld(ticket)) this.#held--
+    if (waitsForSlot(ticket)) this.#held--
     for (const lender of lendersOf(ticket)) {
-      const borrowers = this.#borrowers.get(lender) as Ticket[]
+      const borrowers = this.#borrowers.get(lender) as SlotTicket[]
       borrowers.splice(borrowers.indexOf(ticket), 1)
       if (borrowers.length === 0) this.#borrowers.delete(lender)
     }
@@ -127,7 +127,7 @@ export class SlotLines {
   }
 
   /** Yields the runs that may begin. It yields them again until their tickets have changed. */
-  *admissible(limit: number): Generator<Admission> {
+  *admissible(limit: number): Generator<SlotGrant> {
     for (const key of this.#changed) {
       const line = this.#lines.get(key)
       let isEmpty = true
@@ -140,10 +140,11 @@ export class SlotLines {
     }
   }
 
-  *#admissibleIn({ holders, waiting }: Line, limit: number): Generator<Admission> {
+  *#admissibleIn({ holders, waiting }: Line, limit: number): Generator<SlotGrant> {
     const slots = limit === NO_LIMIT ? new Map<string, Slot>() : slotsOf(holders)
-    const chosen = new Set<Ticket>()
-    const mayBegin = (ticket: Ticket) => !chosen.has(ticket) && this.#rivalsOf(ticket).length < 2
+    const chosen = new Set<SlotTicket>()
+    const mayBegin = (ticket: SlotTicket) =>
+      !chosen.has(ticket) && this.#rivalsOf(ticket).length < 2
     for (const ticket of waiting) {
       if (slots.size + chosen.size >= limit) break
       if (!mayBegin(ticket)) continue
@@ -151,7 +152,7 @@ export class SlotLines {
       yield { ticket }
     }
     for (const [slot, { isInherited, top }] of slots) {
-      const isDue = (ticket: Ticket) =>
+      const isDue = (ticket: SlotTicket) =>
         !isInherited ||
         ticket === waiting[0] ||
         loansOf(ticket).some(({ isFirm, lender }) => isFirm && lender === top.id)
@@ -179,7 +180,7 @@ export class SlotLines {
     return this.#rivalsOf({ replaceKey }).at(-1)?.fairKey === fairKey
   }
 
-  holdersFor(ticket: Ticket): { holders: Ticket[]; hasRivals: boolean } {
+  holdersFor(ticket: SlotTicket): { holders: SlotTicket[]; hasRivals: boolean } {
     const { fairKey, stage } = ticket
     const rivals = this.#rivalsOf(ticket).filter((other) => other !== ticket)
     const hasRivals = rivals.length > 0
@@ -190,7 +191,7 @@ export class SlotLines {
   }
 
   /** See `SlotStore.blockersOf`. */
-  blockersOf(ticket: Ticket): Ticket[] {
+  blockersOf(ticket: SlotTicket): SlotTicket[] {
     if (ticket.stage !== 'waiting' || this.#changed.has(ticket.fairKey)) return []
     const { hasRivals, holders } = this.holdersFor(ticket)
     return hasRivals && holders.some(({ stage }) => stage !== 'cancelling') ? [] : holders
@@ -209,42 +210,44 @@ export class SlotLines {
    * @param lateOrder The order from which a run has joined lately.
    */
   longLines(lateOrder: number): WaitingLine[] {
-    const long: Ticket[][] = []
+    const long: SlotTicket[][] = []
     for (const [key, { waiting }] of this.#lines)
       if (waiting.length > 1 && key !== NO_KEY) long.push(waiting)
-    const isIdle = (line: Ticket[]) => Number((line.at(-1) as Ticket).order < lateOrder)
+    const isIdle = (line: SlotTicket[]) => Number((line.at(-1) as SlotTicket).order < lateOrder)
     return long
-      .sort((a, b) => isIdle(a) - isIdle(b) || earliestFirst(a[0] as Ticket, b[0] as Ticket))
+      .sort(
+        (a, b) => isIdle(a) - isIdle(b) || earliestFirst(a[0] as SlotTicket, b[0] as SlotTicket),
+      )
       .slice(0, LINES_AT_ONCE)
       .map((line) => {
-        const { fairKey: key, id: head } = line[0] as Ticket
+        const { fairKey: key, id: head } = line[0] as SlotTicket
         return { key, count: line.length, head }
       })
   }
 
-  #rivalsOf({ replaceKey }: Pick<Ticket, 'replaceKey'>): Ticket[] {
+  #rivalsOf({ replaceKey }: Pick<SlotTicket, 'replaceKey'>): SlotTicket[] {
     return (replaceKey === undefined ? undefined : this.#rivals.get(replaceKey)) ?? []
   }
 }
 
-export function isHeld(ticket: Ticket | undefined): boolean {
+export function waitsForSlot(ticket: SlotTicket | undefined): boolean {
   return ticket?.stage === 'waiting' || ticket?.stage === 'delayed'
 }
 
-export function earliestFirst(a: Ticket, b: Ticket): number {
+export function earliestFirst(a: SlotTicket, b: SlotTicket): number {
   return a.order - b.order
 }
 
-function loansOf({ loans = {} }: Ticket): Loan[] {
+function loansOf({ loans = {} }: SlotTicket): Loan[] {
   return Object.values(loans).flat()
 }
 
-function lendersOf(ticket: Ticket): Iterable<string> {
+function lendersOf(ticket: SlotTicket): Iterable<string> {
   if (ticket.stage !== 'waiting' || ticket.loans === undefined) return []
   return new Set(loansOf(ticket).map(({ lender }) => lender))
 }
 
-function slotsOf(holders: Iterable<Ticket>): Map<string, Slot> {
+function slotsOf(holders: Iterable<SlotTicket>): Map<string, Slot> {
   const slots = new Map<string, Slot>()
   for (const ticket of holders) {
     const { depth = 0, id, slot: name = id } = ticket
@@ -256,6 +259,6 @@ function slotsOf(holders: Iterable<Ticket>): Map<string, Slot> {
   return slots
 }
 
-function insert(tickets: Ticket[], ticket: Ticket): void {
+function insert(tickets: SlotTicket[], ticket: SlotTicket): void {
   tickets.splice(tickets.findLastIndex(({ order }) => order <= ticket.order) + 1, 0, ticket)
 }

@@ -10,7 +10,7 @@
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import type { Cancel, Env, LogScope } from '../../../../core/base/index.ts'
 import type { Queue } from '../../front/queue.ts'
-import type { Claims } from './claims.ts'
+import type { MergeClaims } from './claims.ts'
 import { AWAY_MS_MAX } from './ownership.ts'
 
 /** How long a queue waits for the next request of a node whose queue is to be merged into it. */
@@ -21,14 +21,14 @@ const FIRST_LINK_POLL_MS = 25
 /** Stands for the queues that a restarted node has not heard of yet. No claim has this form. */
 const UNKNOWN_SOURCE = ''
 
-export interface MergeHoldsDeps {
+export interface MergeStopsDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
   readonly fabric: Pick<FabricHost, 'siblings' | 'synced'>
-  readonly claims: Claims
+  readonly claims: MergeClaims
 }
 
-export class MergeHolds {
-  readonly #deps: MergeHoldsDeps
+export class MergeStops {
+  readonly #deps: MergeStopsDeps
   readonly #log: LogScope
   /** The timer that ends each hold, by queue and by the claim of the other queue. */
   readonly #holds = new Map<Queue, Map<string, Cancel>>()
@@ -36,7 +36,7 @@ export class MergeHolds {
   readonly #seenMs = new Map<string, number>()
   #isClosed = false
 
-  constructor(deps: MergeHoldsDeps) {
+  constructor(deps: MergeStopsDeps) {
     this.#deps = deps
     this.#log = deps.env.log.scope('queue.manager')
   }

@@ -1,9 +1,9 @@
-/** The request and result types of the queue store that several nodes share. */
+/** The request and result types of the queue store in PostgreSQL. */
 
 /** @param state The state after the previous decision, or null if this is the first one. */
 export type Decide = (state: string | null) => { readonly choice: string; readonly state: string }
 
-export interface SharedQueueDefinition {
+export interface PostgresQueueDefinition {
   /** The queue's number. This database never reuses it, not even for a queue with the same name. */
   readonly number: number
   /** An id that is unique across databases. */
@@ -15,7 +15,7 @@ export interface SharedQueueDefinition {
   readonly isPaused: boolean
 }
 
-export interface SharedQueueState extends SharedQueueDefinition {
+export interface PostgresQueueState extends PostgresQueueDefinition {
   /** How many runs wait for a slot, and whether any is being cancelled. */
   readonly held: number
   readonly hasCancelling: boolean
@@ -23,7 +23,7 @@ export interface SharedQueueState extends SharedQueueDefinition {
   readonly routes: string
   /** A JSON object that says, for each topic pattern, how the queue shares it with other queues. */
   readonly shares: string
-  /** A JSON list of {@link SharedSchedule}. */
+  /** A JSON list of {@link PostgresSchedule}. */
   readonly schedules: string
   /** The number of waiting messages, including delayed ones. */
   readonly waiting: number
@@ -34,7 +34,7 @@ export interface SharedQueueState extends SharedQueueDefinition {
   readonly nowMs: number
 }
 
-export interface SharedSchedule {
+export interface PostgresSchedule {
   readonly name: string
   /** When the next tick is due, in Unix milliseconds. */
   readonly dueMs: number
@@ -45,7 +45,7 @@ export interface SharedSchedule {
   readonly keepsDue?: boolean
 }
 
-export interface SharedMessage {
+export interface PostgresMessage {
   readonly id: string
   readonly topic: string
   /** A safe integer. Messages with a higher rank are delivered first. */
@@ -60,7 +60,7 @@ export interface SharedMessage {
   readonly mustReplace?: boolean | undefined
   readonly body: string
   /** Set if the message is a job. */
-  readonly jobFacts?: SharedJobFacts | undefined
+  readonly jobFacts?: PostgresJobFacts | undefined
   readonly delaySeconds: number
   readonly deliveriesMax: number
   /**
@@ -76,7 +76,7 @@ export interface SharedMessage {
 }
 
 /** The values that the triggers copy from a message to the columns of its job. */
-export interface SharedJobFacts {
+export interface PostgresJobFacts {
   readonly trace?: string | undefined
   /** The reference to the job that will wait for this one. */
   readonly parent?: string | undefined
@@ -88,7 +88,7 @@ export interface SharedJobFacts {
   readonly timeoutMs?: number | undefined
 }
 
-export interface SharedAdded {
+export interface PostgresAdded {
   /** The id of the added message, or of the existing message with the same fingerprint or id. */
   readonly id: string
   /** Whether the message was added. It is false if the message already existed. */
@@ -105,7 +105,7 @@ export interface SharedAdded {
 }
 
 /** A message that was removed because a newer one with the same key replaced it. */
-export interface SharedReplaced {
+export interface PostgresReplaced {
   /** Whether it was a dead letter. Otherwise it was waiting. */
   readonly wasDead?: boolean
   readonly queue: number
@@ -113,12 +113,12 @@ export interface SharedReplaced {
 }
 
 /** The limits for each key of a fair queue. Null means no limit. */
-export interface SharedKeyLimits {
+export interface PostgresKeyLimits {
   readonly inFlight: number | null
   readonly perSecond: number | null
 }
 
-export interface SharedHeldKey {
+export interface PostgresHeldKey {
   readonly key: string
   readonly messages: number
   /** True if the in-flight limit holds the messages back, and false if the rate limit does. */
@@ -127,7 +127,7 @@ export interface SharedHeldKey {
   readonly total: number
 }
 
-export interface SharedRequest {
+export interface PostgresRequest {
   /** If true, only runs that are being cancelled are fetched, and no rate or key limit applies. */
   readonly onlyCancelling?: boolean
   readonly max: number
@@ -149,19 +149,19 @@ export interface SharedRequest {
    * Set only for a fair queue, whose keys take turns. All requests for one queue must use the same
    * value.
    */
-  readonly keyLimits?: SharedKeyLimits | undefined
+  readonly keyLimits?: PostgresKeyLimits | undefined
 }
 
-export interface SharedTakes {
+export interface PostgresTakes {
   /** The messages, in delivery order. */
-  readonly messages: readonly SharedTaken[]
+  readonly messages: readonly PostgresTaken[]
   /** How long until the rate limit may allow more messages. */
   readonly waitSeconds: number
-  /** Identifies the fetch, so that its messages can be given back. It is also their token. */
-  readonly mark: string
+  /** The token of these deliveries. It identifies the fetch, so that they can be given back. */
+  readonly token: string
 }
 
-export interface SharedTaken {
+export interface PostgresTaken {
   /** The number of deliveries, including this one. */
   readonly attempt: number
   readonly body: string
@@ -170,9 +170,9 @@ export interface SharedTaken {
 }
 
 /** Identifies the delivery that a consumer acknowledges, fails or otherwise updates. */
-export interface Claim {
+export interface PostgresClaim {
   readonly id: string
-  /** The consumer, as in {@link SharedRequest}. */
+  /** The consumer, as in {@link PostgresRequest}. */
   readonly consumer: string | undefined
   /** The attempt number. Undefined matches whichever attempt is running. */
   readonly attempt: number | undefined
@@ -182,13 +182,13 @@ export interface Claim {
   readonly result?: string
 }
 
-export interface SharedHeld {
+export interface PostgresInFlight {
   readonly id: string
   readonly attempt: number
   readonly isLast: boolean
 }
 
-export interface SharedRemoved {
+export interface PostgresRemoved {
   /** How long the consumer held the message. */
   readonly ms: number
   /**
@@ -208,7 +208,7 @@ export interface SharedRemoved {
     | undefined
 }
 
-export interface SharedFailure {
+export interface PostgresFailure {
   readonly reason: string
   readonly detail: string | null
   /** If false, the message is not delivered again. */
@@ -223,7 +223,7 @@ export interface SharedFailure {
   readonly errorJson?: string | undefined
 }
 
-export interface SharedOutcome {
+export interface PostgresOutcome {
   readonly queue: number
   readonly id: string
   /** Whether the message has become a dead letter. Otherwise it is delivered again. */
@@ -232,21 +232,21 @@ export interface SharedOutcome {
   readonly isCancelled: boolean
 }
 
-export interface SharedChanges {
+export interface PostgresChanges {
   /** The deliveries that were not acknowledged in time. */
-  readonly failed: readonly SharedOutcome[]
+  readonly failed: readonly PostgresOutcome[]
   /** Queues with messages whose delay is over. */
   readonly ready: readonly number[]
 }
 
-export interface SharedWaiting {
+export interface PostgresWaiting {
   readonly body: string
   readonly attempts: number
   /** When the delay ends, in Unix seconds, or null if the message is not delayed. */
   readonly readyAt: number | null
 }
 
-export interface SharedNote {
+export interface PostgresNote {
   readonly id: string
   readonly consumer: string
   readonly attempt: number
@@ -255,7 +255,7 @@ export interface SharedNote {
   readonly reportedAt: number
 }
 
-export interface SharedLetter {
+export interface PostgresLetter {
   readonly body: string
   readonly reason: string
   readonly detail: string | null
@@ -267,7 +267,7 @@ export interface SharedLetter {
 }
 
 /** Selects waiting messages for a move. */
-export interface SharedChoice {
+export interface PostgresChoice {
   /** The id of the move operation. */
   readonly move: string
   /** Only messages sent up to this time are selected. It is in Unix seconds. */
@@ -279,19 +279,19 @@ export interface SharedChoice {
 }
 
 /** The failure details of a dead letter, without its body. */
-export interface SharedLetterNote extends Pick<SharedLetter, 'detail' | 'diedAt' | 'reason'> {
+export interface PostgresLetterNote extends Pick<PostgresLetter, 'detail' | 'diedAt' | 'reason'> {
   readonly id: string
 }
 
 /** The number of messages delivered to one consumer. */
-export interface SharedDeliveries {
+export interface PostgresDeliveryCount {
   readonly queue: number
   /** The consumer's id, or an empty string for the subscribers of the node. */
   readonly consumer: string
   readonly taken: number
 }
 
-export interface SharedService extends SharedDeliveries {
+export interface PostgresService extends PostgresDeliveryCount {
   /** The id of the node that made the deliveries, or an empty string if it is no longer known. */
   readonly node: string
   readonly inFlight: number
