@@ -2,13 +2,13 @@
  * Tells the queue how each message of a consumer has ended. It acknowledges messages and completes
  * jobs in batches, gives failed ones back, and falls back to what older releases understand.
  */
-
 import { backOff, describeThrown, IS_BROWSER_BUILD } from '../../core/base/index.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import { POSTPONED_MAX, spreadOut } from '../../core/client/retry-after.ts'
 import { SendBufferFullError } from '../../core/transport/browser.ts'
 import {
   CONSUMER_STOPPED,
+  frameOf,
   type JobFailureReport,
   type RawJson,
   RPC_CODES,
@@ -23,7 +23,6 @@ import { lacksJobs } from './job-followers.ts'
 import { JobMessage } from './job-message.ts'
 import { problemText } from './problem-texts.ts'
 import type { HandledMessage } from './queued-message.ts'
-import { RejectionFrames } from './rejection-frames.ts'
 import type { DeliveryClaim, Work } from './work-extender.ts'
 
 /** A job whose handler has returned, and whose result has not been sent. */
@@ -334,4 +333,35 @@ function withToken(entry: unknown[], { token }: DeliveryClaim): unknown[] {
 
 function hasQueueFailed(error: unknown): boolean {
   return error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed
+}
+
+const UNKNOWN_FRAME = "unexpected keyword argument 'frame'"
+
+/**
+ * Adds to a message's rejection the stack frame in which its handler threw. Earlier releases refuse
+ * that argument, so it is sent only after a node has said that it takes it.
+ */
+class RejectionFrames {
+  readonly #calls: ConsumerCalls
+  /** What the answer to the latest rejection has said. */
+  #isTaken = false
+
+  constructor(calls: ConsumerCalls) {
+    this.#calls = calls
+  }
+
+  /** Calls `queue_nack`, and returns its answer. */
+  async reject(kwargs: Readonly<Record<string, unknown>>, thrown: unknown): Promise<unknown> {
+    const frame = this.#isTaken ? frameOf(storedError(thrown)) : undefined
+    try {
+      const answer = await this.#calls.ask('queue_nack', frame ? { ...kwargs, frame } : kwargs)
+      this.#isTaken = (answer as { readonly takes_frame?: boolean }).takes_frame === true
+      return answer
+    } catch (error) {
+      if (!frame || !describeThrown(error).message.includes(UNKNOWN_FRAME)) throw error
+      // The client has moved to a node of an earlier release since its latest rejection.
+      this.#isTaken = false
+      return this.#calls.ask('queue_nack', kwargs)
+    }
+  }
 }

@@ -3,15 +3,41 @@
  * because `LISTEN` works neither behind a pooler nor in a frozen process. So it turns each long
  * poll into one read, followed by a pause if there is no news.
  */
-import { type Env, macroTurn, unlessAborted, withTimeLimit } from '../../core/base/index.ts'
+
+import type { SystemFunction } from '../../cluster/contract/index.ts'
+import {
+  type Cancel,
+  type Clock,
+  type Env,
+  macroTurn,
+  type Timers,
+  unlessAborted,
+  withTimeLimit,
+} from '../../core/base/index.ts'
 import {
   ClientClosedError,
   RequestTimeoutError,
   TooManyPendingError,
 } from '../../core/client/errors.ts'
 import type { CallOptions } from '../../core/client/options.ts'
-import { ownCall, ownCaller } from '../../core/rpc/index.ts'
-import { InvalidOptionError } from '../../core/wire/index.ts'
+import {
+  bindArguments,
+  type Call,
+  declaredParameters,
+  ownCall,
+  ownCaller,
+  signatureOf,
+} from '../../core/rpc/index.ts'
+import {
+  encodeJson,
+  encodeValidated,
+  InvalidOptionError,
+  isLossy,
+  parseJson,
+  RawJson,
+  refuseUnfit,
+  wholeCharacters,
+} from '../../core/wire/index.ts'
 import { type ProgramOptions, SendingClient } from '../api/sending-client.ts'
 import type { Job, SubmitOptions } from '../client/job-api.ts'
 import type { SendOptions } from '../client/queue-sender.ts'
@@ -19,9 +45,7 @@ import { transactionOfCall } from '../client/transactional-send.ts'
 import { ClientQueues } from '../server/for-clients.ts'
 import type { ClientDatabase } from '../storage/for-clients.ts'
 import type { JobReference, OutputPage } from '../wire/index.ts'
-import { DormantTimers } from './dormant-timers.ts'
 import { callError, rethrowSendError } from './errors.ts'
-import { type Arguments, copiedArguments, runFunction } from './run-function.ts'
 
 const CALLS_MAX = 10_000
 /** `startOrSignal` validates its signal, and then its input. */
@@ -197,4 +221,70 @@ function needsNode(what: string): InvalidOptionError {
   return new InvalidOptionError(
     `${what} needs a node, and the client of mpreg/postgres has only the database: call it in your worker, or on a client of mpreg/client`,
   )
+}
+
+interface Arguments {
+  readonly args: readonly unknown[]
+  readonly kwargs: Readonly<Record<string, unknown>>
+}
+
+/**
+ * Copies the arguments, so that the caller may change its values while the call waits.
+ * @throws {EncodingError} If one cannot be encoded as JSON.
+ */
+function copiedArguments({ args, kwargs }: Arguments): Arguments {
+  const named = Object.entries(kwargs).filter(([, value]) => value !== undefined)
+  return {
+    args: args.map(copied),
+    kwargs: Object.fromEntries(named.map(([name, value]) => [name, copied(value)])),
+  }
+}
+
+function copied(value: unknown): unknown {
+  const text = wholeCharacters(encodeValidated(encodeJson, value)).toWellFormed()
+  refuseUnfit(text, '')
+  return isLossy(text) ? new RawJson(text) : JSON.parse(text)
+}
+
+/** Runs a function of the queue system with the values that it would get from a frame. */
+async function runFunction(
+  { name, options, run }: SystemFunction,
+  call: Call,
+  { args, kwargs }: Arguments,
+): Promise<unknown> {
+  const signature = signatureOf(name, declaredParameters(options.params ?? {}), true)
+  const bound = bindArguments(signature, args, kwargs, options.raw)
+  return parseJson(encodeJson(await (run as (...values: unknown[]) => unknown)(call, ...bound)))
+}
+
+/** Timers for the queue system in a process that may end or be frozen after any call. */
+class DormantTimers implements Timers {
+  readonly #clock: Clock
+  readonly #periodic = new Set<{ readonly periodMs: number; run(): void; ranMs: number }>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** The timer does not keep the process alive. The call that waits for it does. */
+  after(ms: number, run: () => void): Cancel {
+    const timer = setTimeout(run, ms).unref()
+    return () => clearTimeout(timer)
+  }
+
+  /** The callback runs only within {@link runDue}. */
+  every(periodMs: number, run: () => void): Cancel {
+    const entry = { periodMs, run, ranMs: this.#clock.monotonic() }
+    this.#periodic.add(entry)
+    return () => void this.#periodic.delete(entry)
+  }
+
+  runDue(): void {
+    const nowMs = this.#clock.monotonic()
+    for (const entry of this.#periodic) {
+      if (nowMs - entry.ranMs < entry.periodMs) continue
+      entry.ranMs = nowMs
+      entry.run()
+    }
+  }
 }

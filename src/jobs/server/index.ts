@@ -31,6 +31,5 @@ export type { QueueFederationSnapshot, RemoteSendInit } from './remote/federatio
 export type { GlobalSubscriptionInit } from './remote/global-subscriptions.ts'
 export { LostQueues } from './remote/lost-queues.ts'
 export type { QueueSystemSnapshot } from './serving/metrics.ts'
-export type { PortCall } from './serving/port-call.ts'
-export type { QueueApi } from './serving/queue-api.ts'
+export type { PortCall, QueueApi } from './serving/queue-api.ts'
 export { queueSystem } from './system.ts'

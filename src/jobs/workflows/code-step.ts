@@ -1,10 +1,16 @@
 /** A step that runs code: the function of `run.step`, or the call of `run.call`. */
-
 import {
+  callerLabel,
+  closeScope,
   currentContext,
+  foldIds,
   type InContext,
   IS_BROWSER_BUILD,
+  type NestedWork,
+  runInScope,
   runOwningRejections,
+  type WorkScope,
+  WorkSite,
 } from '../../core/base/index.ts'
 import { DeliveryEndedError } from '../../core/client/errors.ts'
 import { isNonRetryable } from '../../core/client/non-retryable.ts'
@@ -33,7 +39,6 @@ import type { Permit } from './permit.ts'
 import { attributesOfAttempt } from './run-attributes.ts'
 import type { RunningAttempt } from './running-attempts.ts'
 import { type FailedAttempt, retryAfterFailure } from './step-retries.ts'
-import { StepScope } from './step-scope.ts'
 import { storedResult } from './stored-result.ts'
 import type { Step, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
@@ -313,5 +318,38 @@ function withoutOwnFrames({ cause, stack = '', ...rest }: StoredError): StoredEr
     ...rest,
     ...(own.length > 1 && { stack: own.slice(1) }),
     ...(cause && { cause: withoutOwnFrames(cause) }),
+  }
+}
+
+/** Makes an attempt of a step the `caller` of the work that its code starts. */
+class StepScope implements WorkScope {
+  site: WorkSite | undefined
+  nested: NestedWork | undefined
+  isFollowed = false
+  readonly outer: WorkScope
+  readonly startedMs: number
+
+  /** @param outer The scope of the run's delivery. */
+  constructor(outer: WorkScope) {
+    this.outer = outer
+    this.startedMs = outer.now()
+  }
+
+  now(): number {
+    return this.outer.now()
+  }
+
+  run<T>(workflow: string, step: string, work: () => T): T {
+    const site = new WorkSite(
+      callerLabel({ kind: 'step', name: `${workflow}/${foldIds(step)}` }),
+      this.outer.site?.env,
+    )
+    return runInScope(this, site, work)
+  }
+
+  /** Returns the time that the attempt has waited for nested work, if it started any. */
+  close(hasSucceeded = false): number | undefined {
+    closeScope(this, hasSucceeded)
+    return this.nested && Math.round(this.nested.unionMs(this.now() - this.startedMs))
   }
 }

@@ -2,14 +2,13 @@
  * What an execution does when nothing is left to do at once: it waits for its steps, its storage or
  * a timer, or it suspends the run.
  */
-
 import { describeThrown, macroTurn } from '../../core/base/index.ts'
 import { problemText } from '../client/problem-texts.ts'
+import { RUN_WAIT_NAMES_MAX, type RunWait } from '../wire/browser.ts'
 import type { Agenda } from './agenda.ts'
 import { BUSY_SIGNAL } from './history.ts'
-import { NEVER, type RunDeps } from './open-step.ts'
+import { NEVER, type OpenStep, type RunDeps } from './open-step.ts'
 import type { RunStore } from './run-store.ts'
-import { waitAmong } from './run-wait.ts'
 
 /** A shorter wait keeps its worker, because a suspension would take about as long. */
 const SUSPENDED_MS_MIN = 100
@@ -170,5 +169,32 @@ export class Idling {
         const why = describeThrown(error).message
         env.log.scope('client.api').error(problemText('run stays suspended', id, why))
       })
+  }
+}
+
+/** Of waits that began together, the first of these kinds says most. A timer is often a timeout. */
+const KINDS: readonly RunWait['kind'][] = ['limit', 'request', 'signal', 'job', 'retry', 'timer']
+
+/**
+ * Says what a run waits for, so that operators can see it while the run is suspended.
+ *
+ * Describes the wait that the function began last, because older ones may have lost a race. A
+ * missing queue comes before all others, because the doctor must learn of it.
+ */
+function waitAmong(paused: Iterable<OpenStep>): RunWait | undefined {
+  const waits = [...paused].flatMap(({ after, awaited, latest }) =>
+    latest === undefined ? [] : [{ ...awaited, after, since: latest.record.started_at }],
+  )
+  const [latest] = waits.sort(
+    (a, b) => b.after - a.after || KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind),
+  )
+  const main = waits.find(({ kind }) => kind === 'queue') ?? latest
+  if (main === undefined) return undefined
+  const signals = new Set(waits.flatMap(({ kind, names }) => (kind === 'signal' ? names : [])))
+  return {
+    kind: main.kind,
+    names: main.names.slice(0, RUN_WAIT_NAMES_MAX),
+    since: main.since,
+    signals: signals.size > RUN_WAIT_NAMES_MAX ? [] : [...signals],
   }
 }

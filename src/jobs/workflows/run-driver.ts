@@ -1,5 +1,4 @@
 /** Gives each delivery of one worker to an {@link Execution}, and stores how it has ended. */
-
 import { currentScope, IS_BROWSER_BUILD } from '../../core/base/index.ts'
 import { DeliveryEndedError } from '../../core/client/errors.ts'
 import { InvalidOptionError, SchemaError } from '../../core/wire/browser.ts'
@@ -13,7 +12,6 @@ import { conclude } from './conclusion.ts'
 import { handleEndedRun } from './ended-runs.ts'
 import type { Execution, Verdict } from './execution.ts'
 import type { HandBack } from './execution-state.ts'
-import { handBack } from './hand-back.ts'
 import { HISTORY_CHARACTERS_MAX } from './history.ts'
 import type { Misfit } from './misfit.ts'
 import type { RunDeps } from './open-step.ts'
@@ -189,4 +187,34 @@ function describeRun({ client, scopes }: RunDeps, store: RunStore, end: Verdict 
 function misfitIn(end: Verdict | HandBack): Misfit | undefined {
   const why = end !== 'suspended' && 'handBack' in end ? end.handBack : undefined
   return why === 'stopping' ? undefined : why
+}
+
+/**
+ * Any worker may get the run next, so it comes back often while both versions are likely to run.
+ */
+const PAUSE_SECONDS = { min: 0.05, max: 30 }
+/** The pause is this share of the time for which the run has been waiting. */
+const PAUSE_SHARE = 0.25
+
+/**
+ * Leaves a run to another worker. The run is suspended for a moment, so this uses none of its
+ * deliveries, and the next one does not count as following a crash.
+ */
+async function handBack(
+  deps: RunDeps,
+  store: RunStore,
+  { handBack: why }: HandBack,
+): Promise<void> {
+  if (why === 'stopping') {
+    store.note('interrupted')
+    return store.handBack(0)
+  }
+  const { change, kind, reason } = why
+  const since = store.history.handedBackAt ?? store.note('unfit').record.at
+  if (kind === 'certain')
+    deps.adviseOnce('code does not fit', { run: store.message.messageId, change, reason })
+  const { max, min } = PAUSE_SECONDS
+  const longest = Math.min(max, Math.max(min, PAUSE_SHARE * (store.now() - since)))
+  const wakeAt = store.now() + longest * (1 - deps.env.random.next() / 4)
+  await store.handBack(wakeAt, { kind: 'code', names: [change], since, signals: [] })
 }

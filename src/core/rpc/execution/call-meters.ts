@@ -18,13 +18,13 @@ import {
   messageWithCause,
   RPC_CODES,
   RpcError,
+  type WorkLabels,
 } from '../../wire/index.ts'
 import type { Caller, RunningCall } from '../call.ts'
 import { knownIdentity } from '../forwarding/remote-caller.ts'
 import { NotAuthorized } from '../functions/authorize.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { CallExamples } from './call-examples.ts'
-import { CredentialLabels } from './credential-labels.ts'
 
 export interface CallMetersOptions {
   readonly env: Pick<Env, 'clock'>
@@ -215,4 +215,32 @@ function calledFunction(error: unknown): string | undefined {
   const { command } = (error.details ?? {}) as { readonly command?: unknown }
   const { fun = command } = (error.explanation ?? {}) as { readonly fun?: unknown }
   return typeof fun === 'string' ? fun : undefined
+}
+
+/** Each credential needs a row of its own, so further ones share a row without a `key`. */
+const CREDENTIALS_MAX = 8
+/** Credentials are forgotten after this time, so that retired ones make room. */
+const KEPT_MS = 3_600_000
+
+/**
+ * Tells apart the callers that run one application under different credentials, such as the
+ * customers of an SDK. Otherwise one customer's bad input would look like a failing function.
+ */
+class CredentialLabels {
+  #byOrigin = new WeakMap<WorkOrigin, Map<string, WorkLabels>>()
+  #untilMs = 0
+
+  /** Returns the origin, with the credential as `key` once the origin has shown several. */
+  of(origin: WorkOrigin, caller: Caller, nowMs: number): WorkLabels {
+    const key = knownIdentity(caller)
+    if (key === null) return origin
+    if (nowMs >= this.#untilMs) {
+      this.#byOrigin = new WeakMap()
+      this.#untilMs = nowMs + KEPT_MS
+    }
+    const known = this.#byOrigin.get(origin)
+    if (known === undefined) this.#byOrigin.set(origin, new Map([[key, { ...origin, key }]]))
+    else if (!known.has(key) && known.size < CREDENTIALS_MAX) known.set(key, { ...origin, key })
+    return (known !== undefined && known.size > 1 && known.get(key)) || origin
+  }
 }

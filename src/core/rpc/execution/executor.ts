@@ -30,8 +30,13 @@ import type { Reporter } from './partial-results.ts'
 import { createRequestTimes } from './request-times.ts'
 import { isTracked, type OpenCall, type RequestRun, type RunHost } from './run.ts'
 import type { RequestSource, RunDeps, RunOptions } from './run-deps.ts'
-import { type CommandOutcome, CommandRun, SingleRun } from './single-run.ts'
-import { type ValueCall, ValueRun } from './value-run.ts'
+import {
+  type CommandOutcome,
+  CommandRun,
+  SingleRun,
+  type ValueCall,
+  ValueRun,
+} from './single-run.ts'
 
 /** The longest time that a caller can allow a stream or a wait: 24 days, which one timer spans. */
 const OWN_LIMIT_MS_MAX = 24 * 86_400_000

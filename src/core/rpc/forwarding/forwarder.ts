@@ -11,11 +11,11 @@
  * outgoing-calls.ts handles the calls that start here, incoming-requests.ts the calls that run
  * here, replies.ts the answers, and bundles.ts the calls that are sent together.
  */
-
 import type { Env, LogScope, Tracer } from '../../base/index.ts'
 import {
   type BundleScan,
   type CallBundle,
+  type Command,
   commandOf,
   encodeCall,
   type FabricHeaders,
@@ -25,14 +25,16 @@ import {
   type FunctionEntry,
   metadataOfHops,
   type OutboundFrame,
+  type RawJson,
   traceContextIn,
   traceHopsIn,
 } from '../../wire/index.ts'
+import type { RunningCall } from '../call.ts'
 import { selectorOf } from '../functions/selector.ts'
 import { forwardSpan } from '../spans.ts'
 import { Bundles } from './bundles.ts'
 import { CallerNames, namesUser } from './caller-names.ts'
-import type { RemoteFunction } from './command-targets.ts'
+import type { RemoteFunction, RemoteOutcome } from './command-targets.ts'
 import {
   type Answerable,
   crossing,
@@ -58,7 +60,6 @@ import { type HeaderRefusal, mayLeaveCluster, nextHeaders } from './headers.ts'
 import { IncomingRequests } from './incoming-requests.ts'
 import { OutgoingCalls, type OutgoingCallsSnapshot } from './outgoing-calls.ts'
 import type { Plan } from './plan.ts'
-import { RemoteEndpoint } from './remote-endpoint.ts'
 import { reportIn } from './remote-partial-results.ts'
 import { Replies } from './replies.ts'
 
@@ -435,4 +436,46 @@ function forwardFailed(
   reason: string,
 ): Readonly<Record<string, unknown>> {
   return { error: 'fabric_forward_failed', command, target_cluster: targetCluster, reason }
+}
+
+/** A function on one specific other node. Placement returns it for a command to call. */
+class RemoteEndpoint implements RemoteFunction {
+  readonly remote = true
+  readonly #calls: OutgoingCalls
+  readonly #entry: FunctionEntry
+  /** Whether calls must run on this endpoint, without failover to another node. */
+  readonly #isOnly: boolean
+
+  constructor(calls: OutgoingCalls, entry: FunctionEntry, isOnly: boolean) {
+    this.#calls = calls
+    this.#entry = entry
+    this.#isOnly = isOnly
+  }
+
+  get name(): string {
+    return this.#entry.identity.name
+  }
+
+  get versionText(): string {
+    return this.#entry.identity.version
+  }
+
+  get clusterId(): string {
+    return this.#entry.cluster_id
+  }
+
+  call(
+    cmd: Command,
+    args: readonly unknown[],
+    kwargs: Readonly<Record<string, unknown>>,
+    call: RunningCall,
+  ): Promise<RawJson> {
+    return new Promise((resolve, reject) =>
+      this.start({ ...cmd, args, kwargs }, call, { resolve, reject }),
+    )
+  }
+
+  start(cmd: Command, call: RunningCall, outcome: RemoteOutcome): void {
+    this.#calls.start(this.#entry, this.#isOnly, cmd, call, outcome)
+  }
 }

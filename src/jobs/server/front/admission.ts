@@ -21,16 +21,16 @@ import {
   queueRefusal,
   type RawJson,
 } from '../../../core/wire/index.ts'
-import type { QueueSendResult } from '../../wire/index.ts'
+import type { QueueMessage, QueueSendResult } from '../../wire/index.ts'
 import { andThen } from './and-then.ts'
 import { fingerprintOf } from './deduplication.ts'
-import { deliverAtOnce } from './fire-and-forget.ts'
 import type { Admitted, Intake, LookedUp, MaybePromise, OutgoingMessage, Send } from './intake.ts'
 import { isJob } from './jobs/job-store.ts'
 import type { BlockingEngine } from './queue-engine.ts'
 import type { QueueState } from './queue-state.ts'
 import { rawOf } from './raw-payload.ts'
 import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from './room.ts'
+import { sendResult } from './send-result.ts'
 import { slotClaimOf } from './slot-claim.ts'
 
 type Answer = MaybePromise<QueueSendResult>
@@ -288,4 +288,29 @@ export class Admission {
       this.#waitingSends.splice(0, decided)
     }
   }
+}
+
+/**
+ * Delivers a `fire_and_forget` message. Such messages are not stored, so only the current
+ * subscribers get them.
+ */
+function deliverAtOnce(state: QueueState, message: QueueMessage): QueueSendResult {
+  const { env, log, name, subscriptions, tally } = state
+  const { message_id: id, topic } = message
+  const delivered: string[] = []
+  const failed: string[] = []
+  for (const { deliver, subscriberId } of subscriptions.targets(topic)) {
+    try {
+      const answer = deliver?.({ ...message, attempt: 1 })
+      if (isThenable(answer))
+        answer.then(undefined, (error: unknown) =>
+          log.warn(`subscriber ${subscriberId} of queue ${name} failed: ${errorLine(error)}`),
+        )
+      delivered.push(subscriberId)
+    } catch (error) {
+      failed.push(`${subscriberId}: ${errorLine(error)}`)
+    }
+  }
+  tally.deliveredAtOnce(message, delivered.length)
+  return { ...sendResult(env.clock, id, null, delivered), failed_deliveries: failed }
 }

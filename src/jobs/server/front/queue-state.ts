@@ -2,7 +2,6 @@
  * The state that a queue has on every storage, and that both its front and its engine use: the
  * configuration, the consumers, the gate and the tally. Each part changes only through its methods.
  */
-
 import { copiedText, type Env, type LogScope } from '../../../core/base/index.ts'
 import { type QueueRefusal, queueRefusal, RawJson } from '../../../core/wire/index.ts'
 import type {
@@ -17,7 +16,6 @@ import { Arrivals } from './arrivals.ts'
 import { defaultOptions, deliveriesMax, sendOptions } from './config.ts'
 import { type QueueObserver, QueueTally } from './counts/queue-tally.ts'
 import { Deduplication } from './deduplication.ts'
-import { DeliveryGate } from './delivery-gate.ts'
 import { IdempotentSends } from './idempotent-sends.ts'
 import { type BlockedJob, PLAIN_JOB } from './jobs/job-store.ts'
 import { isFair } from './key-options.ts'
@@ -202,5 +200,40 @@ export class QueueState {
   refused(messageId: string, refusal: QueueRefusal): QueueSendResult {
     this.tally.refused(refusal)
     return sendResult(this.env.clock, messageId, refusal, this.clusterIds)
+  }
+}
+
+type StopReason =
+  /** An operator has paused the queue. */
+  | 'paused'
+  /** The node is being taken out of service. */
+  | 'held'
+  /** The messages are moving to the queue of another node. */
+  | 'transferring'
+  /** Another queue of the name may know outcomes of the jobs that wait here. */
+  | 'merging'
+  /** The delivery of a possible poison message is being written to the store. */
+  | 'recording'
+  | 'closed'
+
+/** Records the reasons why a queue has temporarily stopped delivering, even if it has messages. */
+class DeliveryGate {
+  readonly #reasons = new Set<StopReason>()
+
+  get isOpen(): boolean {
+    return this.#reasons.size === 0
+  }
+
+  is(reason: StopReason): boolean {
+    return this.#reasons.size > 0 && this.#reasons.has(reason)
+  }
+
+  stop(reason: StopReason): void {
+    this.#reasons.add(reason)
+  }
+
+  /** Withdraws one reason. The queue delivers again when no other is left. */
+  lift(reason: StopReason): void {
+    this.#reasons.delete(reason)
   }
 }

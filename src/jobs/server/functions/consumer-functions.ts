@@ -2,24 +2,33 @@
  * The functions for consumers, which receive messages and then acknowledge or reject each one.
  * Consumers with long-running work can extend their deadline and report progress.
  */
-
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
+import { copiedText, type NestedStep, STEPS_MAX } from '../../../core/base/index.ts'
 import { type Call, originOf, RunningCall } from '../../../core/rpc/index.ts'
 import {
+  checkedAttributes,
   checkedStoredError,
+  encodeJson,
   frameOf,
   type JobFailureReport,
   programIn,
+  quoted,
   RawJson,
 } from '../../../core/wire/index.ts'
-import { QUEUE_RECEIVE_MAX, QUEUE_WAIT_SECONDS_MAX, type QueueInput } from '../../wire/index.ts'
+import {
+  type ConcreteQueueOptions,
+  QUEUE_RECEIVE_MAX,
+  QUEUE_WAIT_SECONDS_MAX,
+  type QueueInput,
+  type ReceivedQueueMessage,
+} from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
+import type { MessageMeters } from '../front/counts/message-meters.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkCount } from '../front/request-checks.ts'
 import type { MessageAttempt } from '../front/stored-message.ts'
 import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
-import { createReceivedText } from './received-text.ts'
 
 /** The part of a call's timeout that is reserved for the reply to reach the consumer. */
 const ANSWER_MS = 1_000
@@ -165,4 +174,70 @@ function reject(
     meters?.threwAt(queue.name, message_id, undefined)
     return { rejected }
   })
+}
+
+/**
+ * Serialises messages for the reply to a consumer. These replies are most of what a busy queue
+ * sends, so the JSON is built by hand, field by field.
+ */
+function createReceivedText(): (messages: readonly ReceivedQueueMessage[]) => RawJson {
+  /** Most messages use their queue's default options, so the encoded options are cached. */
+  let latest: { readonly options: ConcreteQueueOptions; readonly text: string } | undefined
+
+  function messageText(message: ReceivedQueueMessage): string {
+    const { options, payload } = message
+    if (latest?.options !== options) latest = { options, text: encodeJson(options) }
+    return `{"message_id":${quoted(message.message_id)},"topic":${quoted(message.topic)},"payload":${payload.text},"delivery_guarantee":"${message.delivery_guarantee}","options":${latest.text},"created_at":${message.created_at},"attempt":${message.attempt},"token":"${message.token}"}`
+  }
+
+  return (messages) => {
+    // Concatenate instead of using `join`, which would copy all payloads once more.
+    let list = ''
+    for (const message of messages) list += `${list === '' ? '' : ','}${messageText(message)}`
+    return new RawJson(`[${list}]`)
+  }
+}
+
+const TEXT_CHARACTERS_MAX = 300
+
+/**
+ * Lets a consumer report the calls and sends that its handler made, and the attributes of that
+ * work, just before it acknowledges.
+ */
+export function noteFunction(
+  access: QueueAccess,
+  meters: MessageMeters | undefined,
+): SystemFunction {
+  return operation('queue_note_work', (input, call) => {
+    const { attributes, local_only: isLocal, queue_name: queue, ...others } = input
+    // Earlier releases refuse an argument that they do not know.
+    const kwargs = () => ({ ...others, ...(attributes !== null && { attributes }) })
+    return access.at(queue, isLocal, call, kwargs, ({ name }) => {
+      meters?.noted(name, input.message_id.slice(0, TEXT_CHARACTERS_MAX), {
+        nestedMs: millisecondsIn(input.nested_ms),
+        steps: input.steps.slice(0, STEPS_MAX).map(checkedStep),
+        attributes: attributes === null ? undefined : checkedAttributes(attributes),
+      })
+      return {}
+    })
+  })
+}
+
+function checkedStep(given: unknown): NestedStep {
+  const { error, id, ms, name, offset_ms } = (given ?? {}) as Readonly<Record<string, unknown>>
+  return {
+    id: textIn(id),
+    name: textIn(name),
+    offset_ms: millisecondsIn(offset_ms),
+    ms: ms === null ? null : millisecondsIn(ms),
+    error: textIn(error),
+  }
+}
+
+function textIn(value: unknown): string {
+  return typeof value === 'string' ? copiedText(value, TEXT_CHARACTERS_MAX) : ''
+}
+
+function millisecondsIn(value: unknown): number {
+  return Number.isFinite(value) ? Math.max(0, value as number) : 0
 }

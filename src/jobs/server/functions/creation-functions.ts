@@ -10,7 +10,7 @@ import type { QueueConfig, QueueCreated } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
 import { ownerAmong, targetOf } from '../remote/merging/ownership.ts'
 import type { QueueAccess, QueueArguments, QueueFunctionsDeps } from '../serving/queue-access.ts'
-import { NoQueueNodeError } from './declarations/no-queue-node-error.ts'
+import { NoQueueNodeError } from './declarations/queue-nodes.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
 
 /**

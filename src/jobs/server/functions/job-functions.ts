@@ -1,8 +1,7 @@
 /**
- * The functions for jobs: submit a job, query or await its outcome, cancel it, and complete it with
- * a result.
+ * The functions for jobs: submit a job, query or await its outcome, cancel it, complete it with
+ * a result, and fork a run.
  */
-
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import { type Call, originOf, ownCall } from '../../../core/rpc/index.ts'
 import { encodeJson } from '../../../core/wire/index.ts'
@@ -15,14 +14,14 @@ import {
 } from '../../wire/index.ts'
 import { checkMessageId, isMessageId } from '../front/config.ts'
 import { measuredSend } from '../front/counts/measured-sends.ts'
-import { JobArgumentError } from '../front/jobs/job-errors.ts'
+import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { jobReport } from '../front/jobs/job-store.ts'
 import { rawOf } from '../front/raw-payload.ts'
 import { checkCount, checkSeconds } from '../front/request-checks.ts'
+import { type ForkOrder, forkRun } from '../jobs/fork-run.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { checkParentDelivery } from '../jobs/parent-delivery.ts'
 import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
-import { forkFunction } from './fork-function.ts'
 import { jobRepairFunctions } from './job-repair-functions.ts'
 import { APPEARING_MS, isMissing, notFound, waitMsOf, whyMissing } from './job-requests.ts'
 import { outputFunctions } from './output-functions.ts'
@@ -208,5 +207,32 @@ function referencesIn(queue: string, given: readonly unknown[]): JobReference[] 
     if (typeof queueName !== 'string' || !isMessageId(id))
       throw new JobArgumentError(queue, 'after', wanted)
     return { queue_name: queueName, job_id: id }
+  })
+}
+
+/** The function that forks a run. */
+function forkFunction(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  { meters }: JobFunctionsDeps,
+): SystemFunction {
+  return operation('queue_job_fork', (input, call) => {
+    const { job_id: id, local_only: _, queue_name: name, ...kwargs } = input
+    access.checkSender(call)
+    return jobs.at(input, call, kwargs, async (queue) => {
+      // During a merge, another queue of this name may already have the fork.
+      if (access.isMerging(queue)) throw new JobMovingError(name, id)
+      const answer = await forkRun(queue, id, {
+        step: input.step,
+        id: input.fork_id ?? jobs.newId(),
+        repeatKey: jobs.newId(),
+        copiesSignals: input.copy_signals,
+        timeoutMs: input.timeout_ms ?? undefined,
+        headers: (input.headers ?? undefined) as ForkOrder['headers'],
+        isDryRun: input.dry_run,
+      })
+      if (answer.is_new) meters?.runs.started(name, answer.job_id, originOf(call))
+      return answer
+    })
   })
 }

@@ -23,8 +23,8 @@ import {
   type QueueOutput,
   type QueueParameter,
 } from '../../wire/index.ts'
-import type { Port, PortCall } from '../serving/port-call.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
+import type { Port, PortCall } from '../serving/queue-api.ts'
 import { implementationOf } from './queue-operation.ts'
 
 const asItIs = <T>(answer: T): T => answer

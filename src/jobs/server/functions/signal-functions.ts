@@ -1,5 +1,4 @@
-/** The functions with which runs are signalled. */
-
+/** The functions with which callers send signals and requests to runs. */
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import { backoffMs, type Env, KeyedMutex } from '../../../core/base/index.ts'
 import { originOf } from '../../../core/rpc/index.ts'
@@ -12,6 +11,7 @@ import {
   type JobState,
   LENDERS_SIGNAL,
   type QueueInput,
+  REQUEST_NAME_CHARACTERS_MAX,
   REQUEST_SIGNAL_PREFIX,
 } from '../../wire/index.ts'
 import { isMessageId } from '../front/config.ts'
@@ -20,11 +20,11 @@ import type { SignalOutcome } from '../front/jobs/job-life-cycle.ts'
 import type { Queue } from '../front/queue.ts'
 import { rawOf } from '../front/raw-payload.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
+import { outcomeOf, outcomeOrLoss, sendRequest } from '../jobs/run-answers.ts'
 import { startOrSignal } from '../jobs/start-or-signal.ts'
 import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
 import { APPEARING_MS, checkPlaces, isMissing, notFound } from './job-requests.ts'
 import { operation, operationAtQueue, parsed } from './queue-operation.ts'
-import { requestFunction } from './request-function.ts'
 
 const NAME_CHARACTERS_MAX = 255
 /** How long a signal waits for the delivery of a closed run to end. */
@@ -202,4 +202,42 @@ function checkedSignal(input: QueueInput<'queue_job_signal'>, inputCharacters = 
   if (key !== null && !isMessageId(key))
     throw refuse('signal_id', '1 to 128 visible ASCII characters')
   return value
+}
+
+/** The function with which a caller sends a request to a run, and reads its outcome. */
+function requestFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
+  return operation(
+    'queue_job_request',
+    (given, call) => {
+      const {
+        checks_loss,
+        is_sent,
+        job_id: run,
+        name,
+        queue_name: queueName,
+        request_id: id,
+      } = given
+      const input = encodeJson(given.value)
+      const refuse = (argument: string, wanted: string) =>
+        new JobArgumentError(queueName, argument, wanted)
+      if (name === '' || name.length > REQUEST_NAME_CHARACTERS_MAX)
+        throw refuse('the name of a request', `1 to ${REQUEST_NAME_CHARACTERS_MAX} characters`)
+      if (!isMessageId(id)) throw refuse('the id of a request', '1 to 128 visible ASCII characters')
+      if (input.length > JOB_RESULT_CHARACTERS_MAX)
+        throw refuse('a request', `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`)
+      const kwargs = { name, request_id: id, value: new RawJson(input), is_sent, checks_loss }
+      return jobs.at(given, call, kwargs, async (queue) => {
+        const request = { run, name: name.toWellFormed(), id, input }
+        const wasMerging = access.isMerging(queue)
+        const read = checks_loss ? outcomeOrLoss : outcomeOf
+        const report = await (is_sent ? read(queue.jobs, request) : sendRequest(queue, request))
+        // A run that is on its way may lack some of its parts.
+        const isMissing = report.outcome === 'unknown' || report.outcome === 'unanswered'
+        if (isMissing && (wasMerging || access.isMerging(queue)))
+          throw new JobMovingError(queueName, run)
+        return report
+      })
+    },
+    { raw: true },
+  )
 }

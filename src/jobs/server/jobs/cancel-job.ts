@@ -2,6 +2,9 @@
  * Cancels a job. In a queue with `unwind_cancelled_jobs`, a job that has begun is only asked to
  * end: it gets a signal, cleans up, and its worker then calls `queue_job_unwound`.
  */
+
+import type { Cancel, Env } from '../../../core/base/index.ts'
+import { errorLine } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
 import {
   CANCEL_SIGNAL,
@@ -10,6 +13,7 @@ import {
   JOB_RETRY_HEADER,
   type JobState,
   RUN_INSTANCE_HEADER,
+  RUN_TIMED_OUT,
 } from '../../wire/index.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
@@ -42,4 +46,20 @@ export async function cancelJob(
     await jobs.cancel(id, reason)
   else await jobs.slots.expedite(id)
   return true
+}
+
+/**
+ * Cancels the runs whose `timeoutMs` is over. The node does that, and not a worker, because a run
+ * may spend all of its time in the backlog or in the line for a slot.
+ *
+ * A cancellation that fails is repeated, because the store reports the run again.
+ */
+export function cancelOverdueRuns({ log }: Pick<Env, 'log'>, queue: Queue): Cancel {
+  return queue.jobs.followOverdue((id) => {
+    cancelJob(queue, id, RUN_TIMED_OUT).catch((error: unknown) =>
+      log
+        .scope('queue')
+        .debug(`overdue run not cancelled queue=${queue.name} id=${id} ${errorLine(error)}`),
+    )
+  })
 }

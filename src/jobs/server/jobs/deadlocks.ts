@@ -1,7 +1,7 @@
 /**
  * Finds runs that wait for each other's slots, and cancels one child so that the others go on.
  *
- * A job points to the jobs of which one must move before it can (obstacles.ts). A deadlock is a
+ * A job points to the jobs of which one must move before it can (`obstaclesOf`). A deadlock is a
  * knot in that graph: jobs that all reach each other, and no job that can move by itself. That is
  * the OR model of Knapp, "Deadlock detection in distributed databases" (1987). The graph spans
  * queues and nodes, and is not read at one moment, so a knot counts only if a second reading finds
@@ -11,10 +11,18 @@
  * the queue of that victim acts.
  */
 import type { Cancel, Env } from '../../../core/base/index.ts'
-import { errorLine, workflowOfQueue } from '../../../core/wire/index.ts'
-import { type JobObstacles, type JobReference, referenceText } from '../../wire/index.ts'
+import { errorLine, WAIT_FOR_SLOT, workflowOfQueue } from '../../../core/wire/index.ts'
+import {
+  type JobObstacles,
+  type JobReference,
+  type Obstacle,
+  referenceText,
+} from '../../wire/index.ts'
+import type { JobStore, StoredJob } from '../front/jobs/job-store.ts'
+import { isJobWait } from '../front/jobs/run-waits.ts'
 import type { Queue } from '../front/queue.ts'
 import { cancelJob } from './cancel-job.ts'
+import { openSteps } from './step-history.ts'
 
 const SWEEP_MS = 2_000
 /** A sweep is followed by a rest of this many times its duration, up to `REST_MS_MAX`. */
@@ -208,4 +216,37 @@ function nameOf({ job: { job_id, queue_name } }: Waiter): string {
   return workflow === undefined
     ? `job ${job_id} of queue ${queue_name}`
     : `run ${job_id} of workflow ${workflow}`
+}
+
+/**
+ * Tells which other jobs a job cannot go on without.
+ * @returns Null if the job may go on while all other jobs stay as they are.
+ */
+export async function obstaclesOf({ jobs, name }: Queue, id: string): Promise<JobObstacles | null> {
+  const job = await jobs.stored(id)
+  if (job === undefined) return null
+  const obstacles = await awaitedBy(jobs, name, job)
+  if (obstacles.length === 0) return null
+  return {
+    obstacles,
+    is_held: job.waitReason === WAIT_FOR_SLOT,
+    submitted_at: job.submittedMs / 1000,
+  }
+}
+
+async function awaitedBy(store: JobStore, queue: string, job: StoredJob): Promise<Obstacle[]> {
+  const { id, state, waitReason } = job
+  if (state === 'blocked') return [...((await store.reports([id]))[0]?.waits_for ?? [])]
+  if (state !== 'suspended') return []
+  if (waitReason === WAIT_FOR_SLOT)
+    return (await store.slots.blockersOf(id)).map((job_id) => ({ queue_name: queue, job_id }))
+  if (!isJobWait(waitReason)) return []
+  const obstacles: Obstacle[] = []
+  for (const step of await openSteps(store, id)) {
+    // The function may be in a race, so any timer or signal can end its whole wait.
+    if (step.job === undefined || !step.is_submitted || step.wake_at !== undefined) return []
+    const isAside = !step.is_tied && step.lent === undefined
+    obstacles.push({ ...step.job, ...(isAside && { is_aside: true }) })
+  }
+  return obstacles
 }

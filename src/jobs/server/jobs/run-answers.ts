@@ -12,8 +12,8 @@ import {
   type StepRecord,
 } from '../../wire/index.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
+import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
-import { numberedParts } from '../front/jobs/numbered-parts.ts'
 import type { Queue } from '../front/queue.ts'
 
 export interface RunRequest {

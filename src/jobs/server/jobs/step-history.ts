@@ -11,8 +11,8 @@ import {
   type SignalRecord,
   type StepRecord,
 } from '../../wire/index.ts'
+import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
-import { numberedParts } from '../front/jobs/numbered-parts.ts'
 import type { RunOrigin } from './run-origin.ts'
 
 /** The details of a job must fit in one reply, so these limits cap what they include. */

@@ -10,8 +10,8 @@ import {
   type SignalRecord,
   type StepRecord,
 } from '../../wire/index.ts'
+import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
-import { numberedParts } from '../front/jobs/numbered-parts.ts'
 import type { Queue } from '../front/queue.ts'
 
 export interface UnusedSignal {

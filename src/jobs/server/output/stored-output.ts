@@ -8,8 +8,8 @@
 import { JOB_PARTS, numberedPart } from '../../storage/index.ts'
 import type { JobReport, OutputChange, OutputPosition, StepRecord } from '../../wire/index.ts'
 import { OUTPUT_BYTES_MAX } from '../../wire/index.ts'
+import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
-import { numberedParts } from '../front/jobs/numbered-parts.ts'
 import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'
 import {
   type ChunkBatch,

@@ -1,19 +1,30 @@
 /** Adds the admitted messages of a queue to PostgreSQL, which recognises repeats and duplicates. */
 
-import { encodeJson, errorLine, queueRefusal } from '../../../../core/wire/index.ts'
-import type { PostgresMessage } from '../../../storage/index.ts'
-import type {
-  ConcreteQueueOptions,
-  QueueMessage,
-  QueueMessageGuarantee,
-  QueueSendOptions,
-  QueueSendResult,
+import { storableText } from '../../../../core/storage/index.ts'
+import {
+  encodeJson,
+  errorLine,
+  ownerOfJob,
+  type QueueRefusal,
+  queueRefusal,
+} from '../../../../core/wire/index.ts'
+import type { PostgresJobFacts, PostgresMessage } from '../../../storage/index.ts'
+import {
+  type ConcreteQueueOptions,
+  JOB_WAITER_HEADER,
+  type QueueMessage,
+  type QueueMessageGuarantee,
+  type QueueSendOptions,
+  type QueueSendResult,
+  RUN_NESTED_HEADER,
+  RUN_REPLACES_HEADER,
 } from '../../../wire/index.ts'
 import { sendOptions } from '../../front/config.ts'
 import { fingerprintOf } from '../../front/deduplication.ts'
 import { SharedQueueError } from '../../front/errors.ts'
 import { REPEAT_WINDOW_MS } from '../../front/idempotent-sends.ts'
 import type { Admitted, Intake, LookedUp, Send } from '../../front/intake.ts'
+import { timeoutMsOf, traceIdOf } from '../../front/jobs/job-parts.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
 import { isFair, orderKeyIn } from '../../front/key-options.ts'
 import { storedText } from '../../front/message-format.ts'
@@ -21,11 +32,9 @@ import type { SentMessage } from '../../front/message-operations.ts'
 import type { PreparedSend, SharedView } from '../../front/queue.ts'
 import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from '../../front/room.ts'
 import { type SlotClaim, type SlotLine, slotClaimOf, slotNeedOf } from '../../front/slot-claim.ts'
-import { jobFactsOf, rivalsOf } from './job-facts.ts'
 import type { PostgresDeliveries } from './postgres-deliveries.ts'
 import type { PostgresRows } from './postgres-rows.ts'
 import { PUSH_GRACE_SECONDS } from './pushed-messages.ts'
-import { unstorableRefusal } from './unstorable-text.ts'
 
 export class PostgresIntake implements Intake {
   readonly recognisesSends = true
@@ -301,5 +310,51 @@ export function checkPostgresGuarantee(queue: string, guarantee: QueueMessageGua
   if (guarantee !== 'broadcast' && guarantee !== 'quorum') return
   throw new SharedQueueError(
     `queue ${queue} is kept in PostgreSQL, which does not support ${guarantee} delivery, because a node does not know the subscribers of other nodes. Send with at_least_once, or keep the queue on a node with persistence mode sqlite`,
+  )
+}
+
+/** An index holds the replace key, so its size is bounded. */
+const REPLACES_CHARACTERS_MAX = 2_300
+
+/**
+ * PostgreSQL keeps some facts of a job in columns. A client states them in the job's headers.
+ *
+ * For the messages of older nodes, `mpreg.facts_in_headers` finds the same values.
+ */
+function jobFactsOf({ message_id: id, options }: QueueMessage): PostgresJobFacts {
+  const { [JOB_WAITER_HEADER]: waiter, [RUN_REPLACES_HEADER]: replaces } = options.headers
+  return {
+    trace: traceIdOf(options) ?? undefined,
+    parent: waiter ? storableText(waiter.toWellFormed()) : undefined,
+    rivals: rivalsOf(id, replaces),
+    timeoutMs: timeoutMsOf(options),
+    isNested: RUN_NESTED_HEADER in options.headers || undefined,
+  }
+}
+
+/** Returns the replace key of a run together with its owner, encoded as in its id. */
+function rivalsOf(id: string, replaces: string | undefined): string | undefined {
+  if (!replaces) return undefined
+  const key = storableText(replaces.slice(0, REPLACES_CHARACTERS_MAX).toWellFormed())
+  return `${key} ${encodeURIComponent(ownerOfJob(id)?.id ?? '')}`
+}
+
+/**
+ * Refuses a message with U+0000 in a text that has a column of its own. PostgreSQL would answer
+ * with an error, which aborts the application's transaction. The payload and the headers are stored
+ * as JSON, which escapes the character.
+ */
+function unstorableRefusal(topic: string, options: ConcreteQueueOptions): QueueRefusal | undefined {
+  const columns = {
+    topic,
+    'order key': options.order_key,
+    'fair key': options.fair_key,
+    'replace key': options.replace_key,
+  }
+  const [name] = Object.entries(columns).find(([, text]) => text?.includes('\0')) ?? []
+  if (name === undefined) return undefined
+  return queueRefusal(
+    'storage_failed',
+    `The ${name} of the message contains U+0000, which PostgreSQL cannot store: remove that character`,
   )
 }

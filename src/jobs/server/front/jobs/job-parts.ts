@@ -1,7 +1,6 @@
 /** The formats of the parts that a job keeps beside its row, which all storages share. */
-
 import { RawJson, type StoredError } from '../../../../core/wire/index.ts'
-import { JOB_PARTS, type JobPart } from '../../../storage/index.ts'
+import { JOB_PARTS, type JobPart, numberedPart } from '../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
   type DependencyOutcome,
@@ -12,7 +11,7 @@ import {
   referenceText,
 } from '../../../wire/index.ts'
 import { messageIn } from '../message-format.ts'
-import type { JobHold, StoredJobMessage } from './job-store.ts'
+import type { JobHold, JobStore, StoredJobMessage } from './job-store.ts'
 
 /**
  * A dependency's outcome is stored as its result or, if it has none, as this marker followed by
@@ -114,4 +113,19 @@ export function traceIdOf({ headers }: QueueSendOptions): string | null {
 export function timeoutMsOf({ headers }: QueueSendOptions): number | undefined {
   const text = headers?.[RUN_TIMEOUT_HEADER]
   return text !== undefined && /^\d{1,13}$/.test(text) ? Number(text) : undefined
+}
+
+/** Yields the values of a job's numbered parts, from a place on. */
+export async function* numberedParts(
+  store: JobStore,
+  id: string,
+  prefix: string,
+  first = 0,
+): AsyncGenerator<string> {
+  for (let place = first; ; ) {
+    const parts = await store.parts(id, prefix, place === 0 ? '' : numberedPart(prefix, place - 1))
+    if (parts.length === 0) return
+    place += parts.length
+    for (const { value } of parts) yield value
+  }
 }

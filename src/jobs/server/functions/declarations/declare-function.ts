@@ -11,8 +11,7 @@ import { checkName } from '../../registry/queue-name.ts'
 import { operation } from '../queue-operation.ts'
 import type { ClusterDeclaration } from './cluster-declaration.ts'
 import type { CreatorChoice } from './creator-choice.ts'
-import { NoQueueNodeError } from './no-queue-node-error.ts'
-import { askToDeclare, queueNodes, STORAGE_TAG } from './queue-nodes.ts'
+import { askToDeclare, NoQueueNodeError, queueNodes, STORAGE_TAG } from './queue-nodes.ts'
 import type { StandingDeclarations } from './standing-declarations.ts'
 
 /** The part of the queue system that declarations use. */

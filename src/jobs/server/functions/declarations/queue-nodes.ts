@@ -1,8 +1,13 @@
 /** Finds and calls the nodes to which a declaration can be passed. */
-
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import type { Call } from '../../../../core/rpc/index.ts'
-import { type FunctionEntry, RawJson, RPC_CODES, RpcError } from '../../../../core/wire/index.ts'
+import {
+  type FunctionEntry,
+  MpregError,
+  RawJson,
+  RPC_CODES,
+  RpcError,
+} from '../../../../core/wire/index.ts'
 import type { QueueDeclared, QueueKwargs } from '../../../wire/index.ts'
 
 /** The tag of `queue_declare` on a node whose queues survive a restart. */
@@ -51,4 +56,16 @@ export async function askToDeclare(
   if ('status' in answer) return answer
   const message = `${entry.node_id} could not declare the queue: ${answer.error}`
   throw new RpcError({ code: RPC_CODES.executionFailed, message })
+}
+
+/** No node of a cluster can create a queue. */
+export class NoQueueNodeError extends MpregError {
+  override readonly name = 'NoQueueNodeError'
+  readonly code = 'no_queue_node'
+
+  constructor(cluster: string) {
+    super(
+      `this node knows no node of cluster ${cluster} that has queues enabled; start one with --enable-queue, or set target_cluster to a cluster that has one`,
+    )
+  }
 }
