@@ -4,8 +4,9 @@
  */
 import { signal } from '@preact/signals'
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import type { Subject, SystemRow, SystemTable } from '../../src/core/wire/monitoring/management.ts'
+import type { Subject } from '../../src/core/wire/monitoring/management.ts'
 import type { ManagementAnswer } from '../../src/core/wire/monitoring/management-answers.ts'
+import type { SystemRow, SystemTable } from '../../src/core/wire/monitoring/management-systems.ts'
 import { link } from './address.ts'
 import { ask } from './data/api.ts'
 import {

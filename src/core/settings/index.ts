@@ -8,6 +8,7 @@
  * {@link readRoutingSettings} reads the settings that a running node can reload.
  */
 
+export type { DiscoveryScope } from './access-structures.ts'
 export { type ChangedSettings, changedSettings } from './changed-settings.ts'
 export { fabricLimits, UNPROVED } from './credential-rules.ts'
 export { hasLastingName } from './database-rules.ts'
@@ -35,6 +36,7 @@ export {
   resolveSettings,
   settingsDocument,
 } from './resolve.ts'
+export type { RouteKeyProvider, RouteKeyRefresh } from './route-structures.ts'
 export * from './routing-settings.ts'
 export type {
   FederationConfig,
@@ -45,5 +47,4 @@ export type {
   Subsystem,
 } from './schema.ts'
 export * from './shown-settings.ts'
-export type { DiscoveryScope, RouteKeyProvider, RouteKeyRefresh } from './structures.ts'
 export * from './watched-file.ts'

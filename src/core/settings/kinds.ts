@@ -626,3 +626,10 @@ export function isObject(raw: unknown): raw is Record<string, unknown> {
 function itself(value: unknown): unknown {
   return value
 }
+
+/** Returns the value that an object has if none of its fields is given. */
+export function defaultsOf<Value, Input>(kind: Kind<Value, Input>): Value {
+  return Object.fromEntries(
+    Object.entries(kind.fields ?? {}).map(([key, field]) => [key, field.default]),
+  ) as Value
+}

@@ -9,6 +9,7 @@ import { checkCredentials } from './credential-rules.ts'
 import { withDatabase } from './database-rules.ts'
 import { withDevelopment } from './development-rules.ts'
 import { withEnvironmentDefaults } from './environment.ts'
+import { strictIsolation } from './federation-structures.ts'
 import { type AnySetting, checkFields, isObject, showFields } from './kinds.ts'
 import { camelCase, keyIn, Place, snakeCase } from './report.ts'
 import { checkAreaPolicy, checkKeyRegistry, securityWarnings } from './routing-rules.ts'
@@ -20,7 +21,6 @@ import {
   sections,
   settingFields,
 } from './schema.ts'
-import { strictIsolation } from './structures.ts'
 import { checkTls } from './tls-rules.ts'
 
 export interface ResolveOptions {

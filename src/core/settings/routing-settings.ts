@@ -10,9 +10,9 @@
 import { parseSettings, type SettingsFormat, settingsTable } from './document.ts'
 import { checkFields, isObject, list, oneOf } from './kinds.ts'
 import { camelCase, Place, snakeCase } from './report.ts'
+import { routeKeyRegistry } from './route-structures.ts'
 import { checkAreaPolicy, checkKeyRegistry } from './routing-rules.ts'
 import { type Settings, settingFields } from './schema.ts'
-import { routeKeyRegistry } from './structures.ts'
 
 export const routingSettingNames = [
   'fabricRoutePolicy',

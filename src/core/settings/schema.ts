@@ -10,6 +10,16 @@
  */
 import { logLevels } from '../telemetry/index.ts'
 import {
+  coordinationRight,
+  namespaceRule,
+  optionalScope,
+  scopeList,
+  tenantCredential,
+  tokenRight,
+} from './access-structures.ts'
+import { notifierConfig } from './alert-structures.ts'
+import { federation, strictIsolation } from './federation-structures.ts'
+import {
   addressOrRange,
   bearerToken,
   boolean,
@@ -44,17 +54,7 @@ import { namespaces } from './name-kinds.ts'
 import type { Place } from './report.ts'
 import {
   areaPolicy,
-  autoDiscovery,
-  coordinationRight,
-  databaseUrl,
-  federation,
   linkCosts,
-  namespaceRule,
-  noSources,
-  notifierConfig,
-  optionalScope,
-  peerUrl,
-  persistence,
   routeKeyProvider,
   routeKeyRegistry,
   routePolicy,
@@ -62,11 +62,9 @@ import {
   routeSecurity,
   routeSigner,
   routeStability,
-  scopeList,
-  strictIsolation,
-  tenantCredential,
-  tokenRight,
-} from './structures.ts'
+} from './route-structures.ts'
+import { autoDiscovery, noSources, peerUrl } from './source-structures.ts'
+import { databaseUrl, persistence } from './storage-structures.ts'
 
 const MIB = 1024 * 1024
 

@@ -16,13 +16,13 @@ import type {
 } from './transport.ts'
 import { parseDialUrl } from './url.ts'
 import { dialOnBun, IS_BUN, refuseBun } from './websocket/bun.ts'
+import { dialWebSocket } from './websocket/websocket-dialer.ts'
 import {
   acceptUpgrades,
-  dialWebSocket,
   listenWebSocket,
   type UpgradeOptions,
   type Upgrades,
-} from './websocket/websocket.ts'
+} from './websocket/websocket-listener.ts'
 
 export interface NetworkSnapshot extends Readonly<TransportCounters> {
   readonly listeners: readonly {

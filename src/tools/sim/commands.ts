@@ -6,7 +6,7 @@
  *     partition n0 n1 | n2 n3 · cut n0 n1 · heal · flap n0 n1
  *     stall n1 5s · skew n1 -600 · drift n1 200
  */
-import type { Fabric } from './sim-fabric.ts'
+import type { Fabric } from './fabric-api.ts'
 
 export class CommandError extends Error {
   override readonly name = 'CommandError'

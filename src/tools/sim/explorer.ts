@@ -9,10 +9,11 @@
  */
 import type { SettingsInput } from '../../node/app/index.ts'
 import { CommandError, inflict, nodesNamed, durationMs as parseDuration } from './commands.ts'
+import type { Fabric, FabricDeps } from './fabric-api.ts'
 import { Invariants } from './invariants.ts'
 import { type Failing, minimise } from './minimise.ts'
 import { type Action, drawPlan } from './plan.ts'
-import { createFabric, type Fabric, type FabricDeps, simUrl } from './sim-fabric.ts'
+import { createFabric, simUrl } from './sim-fabric.ts'
 import { Workload, type WorkloadCounters } from './workload.ts'
 import type { Fault } from './world.ts'
 

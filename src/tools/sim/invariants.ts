@@ -5,8 +5,9 @@
  * Deadlines for when a node must know something take faults into account: time only counts while
  * the network is calm, meaning that there are no cuts, partitions or stalls.
  */
+
+import type { Fabric } from './fabric-api.ts'
 import { functionKey } from './node-view.ts'
-import type { Fabric } from './sim-fabric.ts'
 import { simUrl } from './sim-fabric.ts'
 
 /**

@@ -19,7 +19,8 @@
  */
 import { CommandError, durationMs, inflict, nodeIndex } from './commands.ts'
 import type { Conditions, Latency } from './conditions.ts'
-import { createFabric, type Fabric, type FabricDeps } from './sim-fabric.ts'
+import type { Fabric, FabricDeps } from './fabric-api.ts'
+import { createFabric } from './sim-fabric.ts'
 import { SimulationFaultError } from './world.ts'
 
 /**

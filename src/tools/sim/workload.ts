@@ -4,7 +4,7 @@
  * typed error, and each message reaches a subscriber at most once.
  */
 import { matchesTopicGlob, type Random } from '../../core/base/index.ts'
-import type { Fabric, SimClient } from './sim-fabric.ts'
+import type { Fabric, SimClient } from './fabric-api.ts'
 
 /**
  * The longest time that a call may remain unanswered: 30 s for dialling, 35 s for the reply, and a

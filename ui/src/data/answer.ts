@@ -4,11 +4,11 @@
  */
 import { type ReadonlySignal, type Signal, useComputed, useSignal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
-import type { SystemRow } from '../../../src/core/wire/monitoring/management.ts'
 import type {
   ManagementAnswer,
   ManagementPath,
 } from '../../../src/core/wire/monitoring/management-answers.ts'
+import type { SystemRow } from '../../../src/core/wire/monitoring/management-systems.ts'
 import { actionsDone } from './actions.ts'
 import { ask, type Question, Refusal } from './api.ts'
 import { connection, isPaused } from './live.ts'

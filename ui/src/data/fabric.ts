@@ -13,10 +13,10 @@ import type {
   Problem,
   ProblemSeverity,
   Subject,
-  SystemPage,
   Whoami,
 } from '../../../src/core/wire/monitoring/management.ts'
 import type { NodeColumns } from '../../../src/core/wire/monitoring/management-answers.ts'
+import type { SystemPage } from '../../../src/core/wire/monitoring/management-systems.ts'
 import { rankOf } from '../../../src/core/wire/monitoring/problem-rank.ts'
 
 /**

@@ -1,6 +1,8 @@
 /** The cache page shows whether the cache is effective, and on which nodes it is not. */
 import type { CacheNumbers } from '../../../src/cache/server/monitoring/columns.ts'
-import type { Problem, SystemRow, Timeline } from '../../../src/core/wire/monitoring/management.ts'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
+import type { Timeline } from '../../../src/core/wire/monitoring/management-history.ts'
+import type { SystemRow } from '../../../src/core/wire/monitoring/management-systems.ts'
 import { useAnswer, useSystemList } from '../data/answer.ts'
 import { isWell, nodeOf, problems } from '../data/fabric.ts'
 import { Asked } from '../parts/asked.tsx'

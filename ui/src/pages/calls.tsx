@@ -1,5 +1,5 @@
 /** The calls page shows why calls were refused, failed or were slow. */
-import type { CallRow } from '../../../src/core/wire/monitoring/management.ts'
+import type { CallRow } from '../../../src/core/wire/monitoring/management-history.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'

@@ -1,7 +1,7 @@
 /**
  * The changes page shows what changed before something broke, who changed it, and how to undo it.
  */
-import type { AuditRecord, Change } from '../../../src/core/wire/monitoring/management.ts'
+import type { AuditRecord, Change } from '../../../src/core/wire/monitoring/management-history.ts'
 import type { ListedChange } from '../../../src/core/wire/monitoring/management-work.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'

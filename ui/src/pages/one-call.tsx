@@ -2,7 +2,7 @@
  * Shows one call as a timeline with a bar for each span and node, so that the user can see where
  * the time was spent.
  */
-import type { CallSpan } from '../../../src/core/wire/monitoring/management.ts'
+import type { CallSpan } from '../../../src/core/wire/monitoring/management-history.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'
 import { Asked } from '../parts/asked.tsx'

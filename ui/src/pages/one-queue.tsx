@@ -2,7 +2,8 @@
  * The page for one queue. It shows why and since when the queue is not draining, when it will be
  * full, and why there are dead letters.
  */
-import type { Problem, QueueDetail } from '../../../src/core/wire/monitoring/management.ts'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
+import type { QueueDetail } from '../../../src/core/wire/monitoring/management-queues.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { isWell, mayOperate, now, problems, problemsOf, statusWith } from '../data/fabric.ts'

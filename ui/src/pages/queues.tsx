@@ -2,7 +2,7 @@
  * The queues page shows which queues are not draining. Each row describes the queue's state in
  * words before it gives the numbers.
  */
-import type { QueueRow } from '../../../src/core/wire/monitoring/management.ts'
+import type { QueueRow } from '../../../src/core/wire/monitoring/management-queues.ts'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { BADNESS, isWell, nameOf, now, statusWith } from '../data/fabric.ts'

@@ -2,7 +2,7 @@
  * The page for an additional system of the nodes. The system's definition specifies what the page
  * is about and which tables it shows.
  */
-import type { SystemPage } from '../../../src/core/wire/monitoring/management.ts'
+import type { SystemPage } from '../../../src/core/wire/monitoring/management-systems.ts'
 import { Filter } from '../parts/filter.tsx'
 import { SystemTables } from '../parts/system-table.tsx'
 import { visible } from '../words.ts'

@@ -1,5 +1,5 @@
 /** Which workflows exist, and how many of their runs are open? */
-import type { QueueRow } from '../../../src/core/wire/monitoring/management.ts'
+import type { QueueRow } from '../../../src/core/wire/monitoring/management-queues.ts'
 import { useAnswer } from '../data/answer.ts'
 import { statusWith } from '../data/fabric.ts'
 import { Asked } from '../parts/asked.tsx'

@@ -3,7 +3,8 @@
  * can also be viewed as a table.
  */
 import { useSignal } from '@preact/signals'
-import type { Problem, Timeline } from '../../../src/core/wire/monitoring/management.ts'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
+import type { Timeline } from '../../../src/core/wire/monitoring/management-history.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'
 import { faults, now } from '../data/fabric.ts'

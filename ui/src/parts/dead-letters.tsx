@@ -3,8 +3,8 @@
  * those with a given error, or the selected ones.
  */
 import { useSignal } from '@preact/signals'
-import type { QueueDetail } from '../../../src/core/wire/monitoring/management.ts'
 import type { DeadLetterGroup } from '../../../src/core/wire/monitoring/management-messages.ts'
+import type { QueueDetail } from '../../../src/core/wire/monitoring/management-queues.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'
 import { mayOperate, now, who } from '../data/fabric.ts'

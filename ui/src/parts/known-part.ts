@@ -1,5 +1,5 @@
 /** A helper for the time series that charts and sparklines draw. */
-import type { Timeline } from '../../../src/core/wire/monitoring/management.ts'
+import type { Timeline } from '../../../src/core/wire/monitoring/management-history.ts'
 
 /** Removes the part of a timeline from before the serving node started observing. */
 export function knownPart(timeline: Timeline): Timeline {

@@ -2,7 +2,7 @@
  * Defines the title and format of each chart metric, and the threshold above which it indicates a
  * problem.
  */
-import type { TimelineMetric } from '../../../src/core/wire/monitoring/management.ts'
+import type { TimelineMetric } from '../../../src/core/wire/monitoring/management-history.ts'
 import { systems } from '../data/fabric.ts'
 import { amount, capitalized, megabytes, percent, plainNumber, visible, whole } from '../words.ts'
 

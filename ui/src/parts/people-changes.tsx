@@ -2,7 +2,7 @@
  * Shows the audit log of the last weeks: who changed, or tried to change, what on the cluster's
  * nodes.
  */
-import type { AuditRecord } from '../../../src/core/wire/monitoring/management.ts'
+import type { AuditRecord } from '../../../src/core/wire/monitoring/management-history.ts'
 import { actionOf } from '../data/actions.ts'
 import { useAnswer } from '../data/answer.ts'
 import { nameOf, now } from '../data/fabric.ts'

@@ -2,7 +2,7 @@
  * Shows what is keeping a queue's messages from its consumers: per-key limits, and jobs that are
  * waiting for other jobs.
  */
-import type { QueueDetail } from '../../../src/core/wire/monitoring/management.ts'
+import type { QueueDetail } from '../../../src/core/wire/monitoring/management-queues.ts'
 import { counted, named, whole } from '../words.ts'
 import { JobName } from './job-parts.tsx'
 import { Name } from './links.tsx'

@@ -4,12 +4,12 @@
  */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
-import type { QueueDetail } from '../../../src/core/wire/monitoring/management.ts'
 import type { OfferedAction } from '../../../src/core/wire/monitoring/management-actions.ts'
 import type {
   DeadLetterRow,
   MessageRow,
 } from '../../../src/core/wire/monitoring/management-messages.ts'
+import type { QueueDetail } from '../../../src/core/wire/monitoring/management-queues.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'
 import { clock, counted, duration, named, visible, whole } from '../words.ts'

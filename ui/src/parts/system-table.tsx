@@ -3,12 +3,12 @@
  * All of these are declared in the system's definition.
  */
 import type { ComponentChildren } from 'preact'
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import type {
-  Problem,
   SystemPage,
   SystemRow,
   SystemTable,
-} from '../../../src/core/wire/monitoring/management.ts'
+} from '../../../src/core/wire/monitoring/management-systems.ts'
 import { link } from '../address.ts'
 import { canActOn } from '../data/actions.ts'
 import { useSystemList } from '../data/answer.ts'

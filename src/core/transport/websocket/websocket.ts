@@ -1,5 +1,6 @@
 /**
- * WebSocket transport (`ws`, `wss`): listener and dialer.
+ * A connection of the WebSocket transport (`ws`, `wss`). websocket-listener.ts and
+ * websocket-dialer.ts create it.
  *
  * The `ws` library does the handshake, the control frames, and the inbound frames that
  * frame-reader.ts leaves to it. Outbound messages bypass its sender: they are framed in
@@ -7,42 +8,23 @@
  * events provide. Every frame is written whole and nothing is compressed, so the two writers can
  * not interleave within a frame.
  *
- * Any path is accepted, queries are ignored, and subprotocols serve only a browser's login
- * (subprotocols.ts). Messages are sent as binary and accepted as binary or text.
+ * Messages are sent as binary and accepted as binary or text.
  */
-
 import { isUtf8 } from 'node:buffer'
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Duplex } from 'node:stream'
-import type { TLSSocket } from 'node:tls'
-import {
-  type ClientOptions,
-  type RawData,
-  type ServerOptions,
-  WebSocket,
-  WebSocketServer,
-} from 'ws'
-import { asOwnTraffic, hostForUrl } from '../../base/index.ts'
+import { type RawData, WebSocket } from 'ws'
 import { SIZE_LIMIT_TEXT } from '../../wire/index.ts'
 import {
   CLOSE_ABNORMAL,
   CLOSE_INVALID_TEXT,
   CLOSE_KEEPALIVE_TIMEOUT,
   CLOSE_PROTOCOL_ERROR,
-  CLOSE_TIMEOUT_MS,
   CLOSE_TOO_BIG,
-  CONNECTIONS_MAX,
-  HANDSHAKE_TIMEOUT_MS,
   HEARTBEAT_TIMEOUT_MS,
-  PING_INTERVAL_MS,
-  PONG_TIMEOUT_MS,
   UNREAD_BYTES,
 } from '../constants.ts'
 import type { TransportContext } from '../context.ts'
-import { DialAttempt } from '../dial-attempt.ts'
 import {
-  dialTimeout,
   firstLine,
   ProtocolViolationError,
   SlowConsumerError,
@@ -51,43 +33,11 @@ import {
   TransportTimeoutError,
 } from '../errors.ts'
 import type { KeepAliveSubject } from '../keep-alive.ts'
-import { AcceptedConnections, startListener } from '../listening.ts'
-import { nodeHeader } from '../node-header.ts'
-import { programHeader } from '../program-header.ts'
-import { DEFAULT_ACCESS, refusalResponse } from '../security/access.ts'
-import { showSecrets } from '../security/handshake-credentials.ts'
-import { clientUsesTls } from '../security/proxies.ts'
-import { clientCertificateName, dialError, loadClientTls, loadServerTls } from '../security/tls.ts'
-import {
-  type ConnectionInit,
-  NO_HEADERS,
-  NO_IDENTITY,
-  SocketConnection,
-} from '../socket-connection.ts'
+import { type ConnectionInit, SocketConnection } from '../socket-connection.ts'
 import { collectStream } from '../stream-source.ts'
-import type {
-  AccessRefused,
-  AccessRequest,
-  Connection,
-  DialOptions,
-  Limits,
-  Listener,
-  ListenOptions,
-  RemoteIdentity,
-  StreamSource,
-} from '../transport.ts'
-import { withoutQuery } from '../url.ts'
+import type { Limits, StreamSource } from '../transport.ts'
 import { closeReason } from './close-reason.ts'
-import { deniedError } from './denied-dials.ts'
-import { initialPayloadMax, limitPayload, readAheadOf, receiverOf } from './frame-reader.ts'
-import { createHttpServer, createHttpsServer } from './http-servers.ts'
-import {
-  offersRenewal,
-  RENEWS_HEADER,
-  wantsRefusalMessage,
-  withOfferedToken,
-} from './login-headers.ts'
-import { ADMITTING, CLOSE_REFUSED, REFUSING } from './subprotocols.ts'
+import { limitPayload, readAheadOf, receiverOf } from './frame-reader.ts'
 import { clientFraming, serverFraming } from './websocket-frames.ts'
 
 interface WebSocketInit extends ConnectionInit {
@@ -99,7 +49,7 @@ interface WebSocketInit extends ConnectionInit {
  * A `ws` socket with a reference to our connection. This lets the event listeners be shared
  * functions instead of five closures per connection.
  */
-class OwnedWebSocket extends WebSocket {
+export class OwnedWebSocket extends WebSocket {
   connection: WebSocketConnection | undefined = undefined
 
   /**
@@ -120,7 +70,7 @@ const SILENT = -1
  */
 const PINGS_SKIPPED_MAX = 8
 
-class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
+export class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
   readonly pingIntervalMs: number
   readonly pongTimeoutMs: number
   roundTripMs: number | undefined = undefined
@@ -334,7 +284,7 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
   }
 }
 
-function receivedBytesMaxOf({
+export function receivedBytesMaxOf({
   messageBytesMax,
   receivedBytesMax = messageBytesMax,
 }: Limits): number {
@@ -357,331 +307,9 @@ function onClose(this: WebSocket, code: number, reason: Buffer): void {
   ;(this as OwnedWebSocket).connection?.socketClosed(code, reason.toString())
 }
 
-/** The options of a listener, without those of the server that listens. */
-export type UpgradeOptions = Omit<ListenOptions, 'host' | 'port' | 'tls'>
-
-/** Turns the upgrade requests of an HTTP server into connections. */
-export interface Upgrades {
-  readonly connections: AcceptedConnections
-  /** Handles the server's `upgrade` event by either accepting or refusing the connection. */
-  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void
-}
-
-/** How long a refused browser may take to confirm the close. */
-const REFUSAL_TIMEOUT_MS = 1_000
-
-/** The listener state that is needed to set up each accepted connection. */
-interface AcceptContext {
-  readonly context: TransportContext
-  readonly options: UpgradeOptions
-  readonly protocol: 'ws' | 'wss'
-  readonly limits: Limits
-  readonly connections: AcceptedConnections
-  /** Completes the handshakes of refused browsers, only to tell them the reason. */
-  readonly refusing: WebSocketServer
-  accept(connection: Connection): void
-}
-
-export async function listenWebSocket(
-  context: TransportContext,
-  options: ListenOptions,
-  accept: (connection: Connection) => void,
-): Promise<Listener> {
-  const protocol = options.protocol === 'wss' ? 'wss' : 'ws'
-  const server = asOwnTraffic(await createServer(protocol, options))
-  const upgrades = acceptUpgrades(context, options, accept)
-  server.on('upgrade', upgrades.upgrade)
-  server.on('clientError', ({ code }: NodeJS.ErrnoException, socket: Duplex) => {
-    const status =
-      code === 'HPE_HEADER_OVERFLOW' ? '431 Request Header Fields Too Large' : '400 Bad Request'
-    if (socket.writable)
-      socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`, () => socket.destroy())
-    else socket.destroy()
-  })
-  return startListener(context, server, { ...options, protocol }, upgrades.connections, () =>
-    server.closeAllConnections(),
-  )
-}
-
-export function acceptUpgrades(
-  context: TransportContext,
-  options: UpgradeOptions,
-  accept: (connection: Connection) => void,
-): Upgrades {
-  const protocol = options.protocol === 'wss' ? 'wss' : 'ws'
-  const limits: Limits = { ...context.limits, ...options.limits }
-  const connections = new AcceptedConnections()
-  const serverOptions: ServerOptions<typeof OwnedWebSocket> & WithCloseTimeout = {
-    noServer: true,
-    perMessageDeflate: false,
-    clientTracking: false,
-    maxPayload: initialPayloadMax(receivedBytesMaxOf(limits)),
-    // The connection checks each message itself, while it decodes it.
-    skipUTF8Validation: true,
-    closeTimeout: CLOSE_TIMEOUT_MS,
-    handleProtocols: (offered) => ADMITTING.find((name) => offered.has(name)) ?? false,
-    WebSocket: OwnedWebSocket,
-  }
-  const sockets = new WebSocketServer(serverOptions)
-  const refusingOptions: ServerOptions & WithCloseTimeout = {
-    noServer: true,
-    clientTracking: false,
-    maxPayload: 1,
-    closeTimeout: REFUSAL_TIMEOUT_MS,
-    handleProtocols: (offered) => REFUSING.find((name) => offered.has(name)) ?? false,
-  }
-  const refusing = new WebSocketServer(refusingOptions)
-  const accepting = { context, options, protocol, limits, connections, refusing, accept } as const
-  return {
-    connections,
-    upgrade: (request, socket, head) =>
-      upgrade(accepting, sockets, request, socket as Socket, head),
-  }
-}
-
-async function createServer(protocol: 'ws' | 'wss', { tls }: ListenOptions): Promise<Server> {
-  const httpOptions = {
-    // Without these timeouts, a request that never completes would hold its socket for ever.
-    headersTimeout: HANDSHAKE_TIMEOUT_MS,
-    requestTimeout: HANDSHAKE_TIMEOUT_MS,
-    connectionsCheckingInterval: HANDSHAKE_TIMEOUT_MS / 2,
-    noDelay: true,
-    keepAlive: true,
-  }
-  if (protocol === 'ws') return createHttpServer(httpOptions, onPlainRequest)
-  const tlsOptions = await loadServerTls(protocol, tls)
-  return createHttpsServer(
-    { ...httpOptions, handshakeTimeout: HANDSHAKE_TIMEOUT_MS, ...tlsOptions },
-    onPlainRequest,
-  )
-}
-
-/** Answers a client's handshake by either accepting or refusing the connection. */
-function upgrade(
-  accepting: AcceptContext,
-  sockets: WebSocketServer,
-  request: IncomingMessage,
-  socket: Socket,
-  head: Buffer,
-): void {
-  const { options, protocol } = accepting
-  if (isFull(accepting, { request, socket, head })) return
-  const access = options.access ?? DEFAULT_ACCESS
-  const peer = socket.remoteAddress ?? ''
-  const address = access.proxies?.addressOf(peer, request.headers) ?? peer
-  const asked: AccessRequest = {
-    remoteAddress: address,
-    headers: withOfferedToken(request.headers) as Record<string, string>,
-    path: request.url ?? '/',
-    usesTls: clientUsesTls(socket, request.headers),
-    clientCertificate: protocol === 'wss' ? clientCertificateName(socket as TLSSocket) : undefined,
-  }
-  const handshake: Handshake = { address, request, socket, head }
-  const later = access.checkSigned?.(asked)
-  if (later === undefined) return admit(accepting, sockets, handshake, access.check(asked))
-  socket.on('error', ignore)
-  void later.then((identity) => {
-    socket.off('error', ignore)
-    if (!isFull(accepting, handshake)) admit(accepting, sockets, handshake, identity)
-  })
-}
-
-interface Handshake {
-  /** The address of the client, which may be behind a trusted proxy. */
-  readonly address: string
-  readonly request: IncomingMessage
-  readonly socket: Socket
-  readonly head: Buffer
-}
-
-type Upgrade = Omit<Handshake, 'address'>
-
-/**
- * Refuses the connection and returns true if the listener is closing or has reached its connection
- * limit.
- */
-function isFull(accepting: AcceptContext, asked: Upgrade): boolean {
-  const { connections, options } = accepting
-  if (connections.isClosing) refuse(accepting, asked, { status: 503, reason: 'shutting down' })
-  else if (connections.size >= (options.connectionsMax ?? CONNECTIONS_MAX))
-    refuse(accepting, asked, { status: 503, reason: 'too many connections' })
-  else return false
-  return true
-}
-
-function admit(
-  accepting: AcceptContext,
-  sockets: WebSocketServer,
-  handshake: Handshake,
-  identity: RemoteIdentity | AccessRefused,
-): void {
-  if ('status' in identity) return refuse(accepting, handshake, identity)
-  const { accept, connections, context, limits, options, protocol } = accepting
-  const { address, head, request, socket } = handshake
-  // A user's headers are not kept, because they hold the login and name no tenant or application.
-  const headers = identity.login === undefined ? keptHeaders(request) : NO_HEADERS
-  const remote = `${hostForUrl(address)}:${socket.remotePort}`
-  sockets.handleUpgrade(request, socket, head, (ws) => {
-    const connection = new WebSocketConnection(context, ws as OwnedWebSocket, socket, {
-      kind: options.kind ?? 'client',
-      protocol,
-      dialed: false,
-      remote,
-      headers,
-      identity,
-      limits,
-      onClosed: connections.onClosed,
-      pingIntervalMs: options.pingIntervalMs ?? PING_INTERVAL_MS,
-      pongTimeoutMs: options.pongTimeoutMs ?? PONG_TIMEOUT_MS,
-    })
-    connections.add(connection)
-    context.counters.accepted++
-    accept(connection)
-    connection.holdUntilAttached()
-  })
-}
-
-function refuse(
-  { context: { counters, log }, refusing }: AcceptContext,
-  { head, request, socket }: Upgrade,
-  { reason, status }: AccessRefused,
-): void {
-  counters.refused++
-  if (log.debugOn) log.debug(`Refused ${socket.remoteAddress}: ${status} ${reason}`)
-  socket.on('error', ignore)
-  if (!wantsRefusalMessage(request.headers)) {
-    socket.end(refusalResponse(status, reason), () => socket.destroy())
-    return
-  }
-  refusing.handleUpgrade(request, socket, head, (ws) => {
-    ws.on('error', ignore)
-    ws.send(reason)
-    ws.close(CLOSE_REFUSED + status)
-  })
-}
-
 /** The `ws` library supports this option, but its type definitions do not include it yet. */
-interface WithCloseTimeout {
+export interface WithCloseTimeout {
   readonly closeTimeout: number
 }
 
-function onPlainRequest(_request: IncomingMessage, response: ServerResponse): void {
-  const body = 'This port speaks WebSocket.\n'
-  response.writeHead(426, {
-    Upgrade: 'websocket',
-    Connection: 'Upgrade, close',
-    'Content-Type': 'text/plain',
-    'Content-Length': body.length,
-  })
-  response.end(body)
-}
-
-/**
- * Headers that matter only during the handshake. They are discarded, so that thousands of idle
- * connections do not keep them in memory.
- */
-const FORGOTTEN_HEADERS = new Set([
-  'host',
-  'connection',
-  'upgrade',
-  'origin',
-  'cookie',
-  'pragma',
-  'cache-control',
-  'user-agent',
-  'accept',
-  'accept-encoding',
-  'accept-language',
-  'content-length',
-  'x-mpreg-node',
-])
-
-function keptHeaders(request: IncomingMessage): Readonly<Record<string, string>> {
-  let kept: Record<string, string> | undefined
-  if (offersRenewal(request.headers)) kept = { [RENEWS_HEADER]: '1' }
-  for (const name in request.headers) {
-    if (FORGOTTEN_HEADERS.has(name) || name.startsWith('sec-')) continue
-    const value = request.headers[name]
-    kept ??= {}
-    if (value !== undefined) kept[name] = Array.isArray(value) ? value.join(', ') : value
-  }
-  return kept ?? NO_HEADERS
-}
-
-function ignore(): void {}
-
-export async function dialWebSocket(
-  context: TransportContext,
-  url: URL,
-  options: DialOptions,
-  onClosed: (connection: Connection) => void,
-): Promise<Connection> {
-  const { signal } = options
-  signal?.throwIfAborted()
-  const shown = withoutQuery(url)
-  const limits: Limits = { ...context.limits, ...options.limits }
-  const target = new URL(url)
-  const isSecure = url.protocol === 'wss:'
-  const host = url.hostname.replace(/^\[|\]$/g, '')
-  let wasAccepted = false
-  const clientOptions: ClientOptions & WithCloseTimeout = {
-    perMessageDeflate: false,
-    maxPayload: initialPayloadMax(receivedBytesMaxOf(limits)),
-    skipUTF8Validation: true,
-    closeTimeout: CLOSE_TIMEOUT_MS,
-    headers: {
-      ...showSecrets(options, target),
-      ...(options.renews === true && { [RENEWS_HEADER]: '1' }),
-      ...nodeHeader(options.node),
-      ...programHeader(options.program, process.uptime()),
-    },
-    finishRequest(request) {
-      request.once('socket', (opened) =>
-        opened.once('connect', () => {
-          wasAccepted = true
-        }),
-      )
-      request.end()
-    },
-    ...(isSecure ? await loadClientTls(host, options.tls) : {}),
-  }
-  signal?.throwIfAborted()
-
-  return new Promise((resolve, reject) => {
-    const ws = new OwnedWebSocket(target, clientOptions)
-    let socket: Socket | undefined
-    const attempt = new DialAttempt(context, options, {
-      discard() {
-        ws.on('error', ignore)
-        ws.terminate()
-      },
-      timeoutError: () => dialTimeout(`WebSocket connection timeout: ${shown}`, wasAccepted),
-      reject,
-    })
-    ws.once('upgrade', (response) => {
-      socket = response.socket
-    })
-    ws.once('unexpected-response', (_request, response) =>
-      attempt.fail(deniedError(shown, response, options.authToken)),
-    )
-    ws.once('error', (error) => attempt.fail(dialError('WebSocket', shown, error)))
-    ws.once('open', () => {
-      if (socket === undefined || !attempt.settle()) return
-      ws.removeAllListeners()
-      const connection = new WebSocketConnection(context, ws, socket, {
-        kind: options.kind ?? 'client',
-        protocol: isSecure ? 'wss' : 'ws',
-        dialed: true,
-        remote: url.host,
-        headers: NO_HEADERS,
-        identity: NO_IDENTITY,
-        limits,
-        onClosed,
-        pingIntervalMs: options.pingIntervalMs ?? PING_INTERVAL_MS,
-        pongTimeoutMs: options.pongTimeoutMs ?? PONG_TIMEOUT_MS,
-      })
-      connection.holdUntilAttached()
-      resolve(connection)
-    })
-  })
-}
+export function ignore(): void {}

@@ -2,10 +2,6 @@
 import type { TSchema } from 'typebox'
 import { linkStateBody } from './link-state.ts'
 import {
-  auditRecord,
-  callRow,
-  callSpan,
-  change,
   clusterEdge,
   clusterRow,
   drainState,
@@ -15,25 +11,24 @@ import {
   nodeDetail,
   nodeRow,
   problem,
-  queueDetail,
-  queueRow,
   resolution,
   routeAnswer,
-  systemPage,
-  timeline,
   topicRow,
   whoami,
 } from './management.ts'
 import { actionResult, offeredAction, REFUSAL_REASONS } from './management-actions.ts'
 import { clientRow } from './management-clients.ts'
 import { healthOf } from './management-health.ts'
+import { auditRecord, callRow, callSpan, change, timeline } from './management-history.ts'
 import { investigation } from './management-investigation.ts'
 import { jobCounts, jobDetail, jobOutput, jobRow } from './management-jobs.ts'
 import { deadLetterGroup, deadLetterRow, messageRow } from './management-messages.ts'
 import { profile } from './management-profiles.ts'
+import { queueDetail, queueRow } from './management-queues.ts'
 import { releaseCheck } from './management-release.ts'
 import { nodeSettings, settingDifference } from './management-settings.ts'
 import { silence } from './management-silences.ts'
+import { systemPage } from './management-systems.ts'
 import { tokenRow } from './management-tokens.ts'
 import {
   listedChange,

@@ -8,8 +8,9 @@
  * `gap` event and must reload everything.
  */
 
-import type { Change, FabricHealth, NodeRow, Problem } from './management.ts'
+import type { FabricHealth, NodeRow, Problem } from './management.ts'
 import type { NodeColumns } from './management-answers.ts'
+import type { Change } from './management-history.ts'
 
 interface Payloads {
   /** The first event of a stream. The client's data is current as of this event. */

@@ -1,0 +1,150 @@
+/** Past calls, changes, audit records and timelines, as tools read them under `/mgmt/v1`. */
+
+import { subject } from './management.ts'
+import { actionCall } from './management-actions.ts'
+import {
+  amount,
+  count,
+  list,
+  mapOf,
+  nullable,
+  oneOf,
+  optional,
+  type ReadOnly,
+  record,
+  text,
+  time,
+} from './monitoring-fields.ts'
+
+export const CALL_OUTCOMES = ['refused', 'failed', 'slow'] as const
+export type CallOutcomeKind = (typeof CALL_OUTCOMES)[number]
+
+export const callRow = record({
+  /** The id of the request. `/timelines/{id}` returns its timeline. */
+  id: text,
+  trace_id: nullable(text),
+  at: time,
+  function: text,
+  caller: text,
+  /** The node on which the call ran, or null if it did not run. */
+  node_id: nullable(text),
+  outcome: oneOf(CALL_OUTCOMES),
+  duration_ms: nullable(amount),
+  /** The error, or what made the call slow. */
+  reason: text,
+})
+export type CallRow = ReadOnly<typeof callRow>
+
+/** A span of a call: one stretch of its time on one node. */
+export const callSpan = record({
+  node_id: text,
+  node_name: text,
+  name: text,
+  started_at: time,
+  duration_ms: amount,
+  /** The nesting depth of the span within the call. */
+  depth: count,
+  error: text,
+})
+export type CallSpan = ReadOnly<typeof callSpan>
+
+/** The extra members of a change or audit record that was caused by an action. */
+const actionMembers = {
+  /** The action as `GET /actions` lists it, such as `queue.purge`. */
+  action: optional(text),
+  /** The reason that the user gave for the action. */
+  reason: optional(nullable(text)),
+  /** The action that undoes this one, ready to be sent, or null if there is none. */
+  undo_call: optional(nullable(actionCall)),
+  /** The id of the resource that the action was applied to, as used in API paths. */
+  target: optional(text),
+  /**
+   * The audit record of the action that undid this one. It is absent if the action has not been
+   * undone.
+   */
+  taken_back: optional(record({ id: text, at: time, actor: text })),
+} as const
+
+/** An entry in the change history, for something that the fabric did or that a user did to it. */
+export const change = record({
+  event_id: text,
+  type: text,
+  at: time,
+  /** A one-sentence description of the change. */
+  text,
+  subjects: list(subject),
+  cluster_id: nullable(text),
+  node_id: nullable(text),
+  /** The number of similar changes that this entry combines, as in `30 nodes were restarted`. */
+  count,
+  /** Who made the change, or null if the fabric made it by itself. */
+  actor: nullable(text),
+  /** The CLI command that undoes the change. */
+  undo: nullable(text),
+  /** The problem, if any, that began within five minutes after the change. */
+  problem_id: nullable(text),
+  ...actionMembers,
+})
+export type Change = ReadOnly<typeof change>
+
+export const AUDIT_OUTCOMES = ['done', 'refused'] as const
+export type AuditOutcome = (typeof AUDIT_OUTCOMES)[number]
+
+/** An entry in the audit log, for a change that a user made or attempted. */
+export const auditRecord = record({
+  id: text,
+  at: time,
+  actor: text,
+  /**
+   * The address from which the request came, or an empty string if it came from the node itself.
+   */
+  address: text,
+  /** The node that forwarded the request, or null if it was made directly at `node_id`. */
+  through: nullable(text),
+  outcome: oneOf(AUDIT_OUTCOMES),
+  /** A one-sentence description of the change. */
+  text,
+  subjects: list(subject),
+  cluster_id: nullable(text),
+  /** The node on which the change was recorded. */
+  node_id: text,
+  /** The CLI command that undoes the change. */
+  undo: nullable(text),
+  /** The id of the audit record whose change this one undid. */
+  reverts: optional(text),
+  ...actionMembers,
+})
+export type AuditRecord = ReadOnly<typeof auditRecord>
+
+/** Several metric series that share one time axis. */
+export const timeline = record({
+  /** `fabric`, `cluster:ID`, `node:ID`, `queue:CLUSTER/NAME` or `system:NAME`. */
+  scope: text,
+  /** The earliest time for which there is data. */
+  known_since: time,
+  step_seconds: amount,
+  times: list(time),
+  /**
+   * The series by metric name. Each has the same length as `times`, with null for a missing value.
+   */
+  series: mapOf(list(nullable(amount))),
+})
+export type Timeline = ReadOnly<typeof timeline>
+
+/**
+ * The metrics that `/metrics/timeline` accepts, in addition to the `metrics` of a node. The first
+ * four are available for every scope except `queue`.
+ */
+export const TIMELINE_METRICS = [
+  'calls_per_second',
+  'failed_percent',
+  'p95_ms',
+  'messages_waiting',
+  'loop_delay_ms',
+  'cpu_percent',
+  'memory_bytes',
+  'sent_per_second',
+  'acknowledged_per_second',
+  'dead_letters',
+] as const
+export type TimelineMetric = (typeof TIMELINE_METRICS)[number]
