@@ -61,9 +61,7 @@ export const mutations: readonly Mutation[] = [
     bug: 'a request that was sent is sent again elsewhere when the link is lost',
     kinds: ['executed_twice'],
     file: 'src/core/rpc/forwarding/outgoing-calls.ts',
-    original:
-      // biome-ignore lint/suspicious/noTemplateCurlyInString: source text
-      'this.#fail(call, new NodeLostError(`${why} before ${call.target} answered; ${outcome}`))',
+    original: 'this.#fail(call, new NodeLostError(message, call.target, call.hop))',
     planted: "this.#notExecuted(call, 'unsent', forwardFailed(call, why))",
     seed: 8,
   },
