@@ -8,6 +8,7 @@
 import { compileFunction } from 'node:vm'
 import type { OutputChunk } from 'rolldown'
 import { parseAst } from 'rolldown/parseAst'
+import { requireLoadedNow } from './loaded-now.ts'
 
 type Statement = ReturnType<typeof parseAst>['body'][number]
 type Import = Extract<Statement, { type: 'ImportDeclaration' }>
@@ -25,11 +26,12 @@ export function commonJsName(name: string): string {
 /** @param mayAwait Allows top-level `await`, for a program that no other file imports. */
 export function asCommonJs(code: string, fileName: string, { mayAwait = false } = {}): string {
   const { body } = parseAst(code)
-  const converted = replaceStatements(code, body, (statement) => {
+  const withRequires = replaceStatements(code, body, (statement) => {
     if (statement.type === 'ImportDeclaration')
       return bindings(statement, loading(statement.source.value))
     return isExportList(statement) ? '' : undefined
   })
+  const converted = requireLoadedNow(withRequires, loading)
     .concat(exporting(body, fileName))
     .replace(DYNAMIC_IMPORT, (_, name: string) => `Promise.resolve().then(() => ${loading(name)})`)
     .replace(REQUIRE_DEFINITION, '$1undefined;')

@@ -18,6 +18,7 @@ import { root } from './bootstrap.mjs'
 import { embedDashboard, embedJose, embedThreads, hasEmbeddedThread } from './embedded-files.ts'
 import { inAscii } from './in-ascii.ts'
 import { loadGroups } from './load-groups.ts'
+import { markLoadedNow } from './loaded-now.ts'
 import { withOneCopyInNext } from './one-copy-in-next.ts'
 
 /** The prefix of a placeholder for the path that a module had before it was bundled. */
@@ -106,6 +107,7 @@ async function bundleForServers(dist: string, modules: readonly string[]): Promi
       embedDashboard(dist),
       embedJose(),
       omitSchemaValidator(),
+      markLoadedNow(),
       keepModulePaths(dist),
     ],
   })

@@ -23,8 +23,6 @@ export const NODE_MODULES: readonly string[] = [
   'observe/silences/silences',
   'cluster/tokens/node-tokens',
   'cluster/commands/running-commands',
-  'federation/discovery/running-discovery',
-  'federation/dns/running-dns',
   'jobs/server/running-queues',
 ]
 

@@ -139,7 +139,7 @@ export {
   zoneLatencyMs,
   zoneOf,
   zonePath,
-} from './federation/hubs/index.ts'
+} from './federation/hubs/formulas.ts'
 export {
   type Attachment,
   type AttachOptions,

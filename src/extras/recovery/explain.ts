@@ -11,7 +11,8 @@ import {
   type Explanation,
   nearestName,
 } from '../../core/telemetry/index.ts'
-import { type Condition, isUsable, type Judgement, type SeenNode, troubleOf } from './judgement.ts'
+import { REASONS } from './conditions.ts'
+import { isUsable, type Judgement, type SeenNode, troubleOf } from './judgement.ts'
 import type { Recovery } from './recovery.ts'
 import type { Sightings } from './sightings.ts'
 
@@ -20,18 +21,6 @@ export interface RecoveryExplainerDeps {
   readonly ownCluster: string
   readonly recoveries: ReadonlyMap<string, Recovery>
   readonly sightings: Pick<Sightings, 'read' | 'subjectOf'>
-}
-
-/** The description of each condition. The cluster is not named, and is referred to as "it". */
-export const REASONS: Readonly<Record<Condition, string>> = {
-  healthy: 'its nodes answer',
-  slow: 'it answers, but slowly',
-  partial: 'some of its nodes cannot be reached',
-  rerouted: 'it has no direct link, but can be reached through another cluster',
-  refused: 'its nodes refuse the link',
-  silent: 'its link is open, but it does not answer',
-  unreachable: 'none of its nodes can be reached, directly or through another cluster',
-  awaited: 'its links are down, and only its own nodes can reconnect',
 }
 
 /**

@@ -4,6 +4,7 @@
  * them and does not control them.
  */
 import type { DialExplanation } from '../../cluster/fabric/index.ts'
+import type { Condition } from './conditions.ts'
 
 /** The recovery strategies, named as in the Python implementation. */
 export const STRATEGIES = [
@@ -14,18 +15,6 @@ export const STRATEGIES = [
   'failover',
 ] as const
 export type Strategy = (typeof STRATEGIES)[number]
-
-export const CONDITIONS = [
-  'healthy',
-  'slow',
-  'partial',
-  'rerouted',
-  'refused',
-  'silent',
-  'unreachable',
-  'awaited',
-] as const
-export type Condition = (typeof CONDITIONS)[number]
 
 /** A node of the other cluster, as this node sees it. */
 export interface SeenNode {

@@ -1,6 +1,6 @@
 /** Metrics for the recovery steps taken for other clusters, and for their outcomes. */
 import { counterBy, gaugeBy, type MetricSection } from '../../core/telemetry/index.ts'
-import { CONDITIONS } from './judgement.ts'
+import { CONDITIONS } from './conditions.ts'
 import type { RunningRecovery } from './running-recovery.ts'
 
 export type RecoverySnapshot = ReturnType<RunningRecovery['snapshot']>

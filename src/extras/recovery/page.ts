@@ -3,7 +3,7 @@
  * done, and what happens next.
  */
 import type { SystemPage, SystemTableRow } from '../../cluster/contract/index.ts'
-import { REASONS } from './explain.ts'
+import { REASONS } from './conditions.ts'
 import type { Recovery } from './recovery.ts'
 
 export const recoveryPage: SystemPage = {

@@ -1,7 +1,8 @@
 /**
  * Types that describe a cluster's recovery, both as stored internally and as applications see it.
  */
-import type { Condition, Judgement, SeenNode, Strategy } from './judgement.ts'
+import type { Condition } from './conditions.ts'
+import type { Judgement, SeenNode, Strategy } from './judgement.ts'
 
 /** Reports on a node's links to other clusters, for applications in the same process. */
 export interface NodeRecovery {

@@ -26,7 +26,7 @@ export const discoveryActions = [
     endsWithProcess: true,
     isRare: true,
     preview({ status }, { name }) {
-      const { enabled, entry_counts: counts } = status.resolver()
+      const { enabled, entry_counts: counts } = status().resolver()
       if (!enabled) throw notResolver(name)
       const entries = Object.values(counts).reduce((sum, count) => sum + count, 0)
       return `the resolver of ${name} drops its copy of ${counted(entries, 'announced thing')}, and makes a new one`

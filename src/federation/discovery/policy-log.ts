@@ -12,7 +12,6 @@ import type { LogScope } from '../../core/base/index.ts'
 import { readIntact, type StateStorage, StorageError } from '../../core/storage/index.ts'
 import { namespaceRule, type PolicyAuditEntry, policyAuditEntry } from '../../core/wire/index.ts'
 
-const LOG = 'namespace_policy'
 /** The number of audit entries that are retained. */
 const ENTRIES_MAX = 500
 
@@ -24,10 +23,16 @@ interface State {
   readonly rules: readonly unknown[]
 }
 
+/** Where the log is stored. */
+export interface PolicyLogPlace {
+  readonly name: string
+  storage(): Pick<StateStorage, 'logs'> | undefined
+}
+
 export class PolicyLog {
   readonly #policy: NamespacePolicy
   readonly #log: LogScope
-  readonly #storage: () => Pick<StateStorage, 'logs'> | undefined
+  readonly #place: PolicyLogPlace
   /** The rules from the settings, in serialized form. */
   readonly #configured: string
 
@@ -35,11 +40,11 @@ export class PolicyLog {
   constructor(
     policy: NamespacePolicy,
     log: LogScope,
-    storage: () => Pick<StateStorage, 'logs'> | undefined,
+    place: PolicyLogPlace,
   ) {
     this.#policy = policy
     this.#log = log
-    this.#storage = storage
+    this.#place = place
     this.#configured = stateText('', policy)
   }
 
@@ -52,10 +57,10 @@ export class PolicyLog {
     readonly entries: readonly PolicyAuditEntry[]
     readonly isApplied: boolean
   }> {
-    const { logs } = this.#storage() ?? {}
+    const { logs } = this.#place.storage() ?? {}
     if (logs === undefined) return { entries: [], isApplied: false }
-    const { next, state } = await logs.bounds(LOG)
-    const texts = await logs.read(LOG, next - ENTRIES_MAX, ENTRIES_MAX)
+    const { next, state } = await logs.bounds(this.#place.name)
+    const texts = await logs.read(this.#place.name, next - ENTRIES_MAX, ENTRIES_MAX)
     const entryOf = (text: string) =>
       policyAuditEntry.read(JSON.parse(text), { text, now: 0, dropped: [] }, 0)
     const entries = texts.flatMap(
@@ -80,13 +85,13 @@ export class PolicyLog {
    * @param applied The rules that result from the entry, if it changes them.
    */
   async write(entry: PolicyAuditEntry, applied?: PolicySettings): Promise<void> {
-    const { logs } = this.#storage() ?? {}
+    const { logs } = this.#place.storage() ?? {}
     if (logs === undefined) return
-    const { first, next } = await logs.write(LOG, {
+    const { first, next } = await logs.write(this.#place.name, {
       entries: [policyAuditEntry.write(entry)],
       state: applied && stateText(this.#configured, applied),
     })
-    if (next - first > 2 * ENTRIES_MAX) await logs.trim(LOG, next - ENTRIES_MAX)
+    if (next - first > 2 * ENTRIES_MAX) await logs.trim(this.#place.name, next - ENTRIES_MAX)
   }
 }
 

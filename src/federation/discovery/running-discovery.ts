@@ -1,6 +1,6 @@
 /**
- * The discovery system of a running node: its query functions, and the streams that it publishes
- * and follows.
+ * The running code of discovery: its query functions, and the streams that it publishes and
+ * follows. on-demand.ts loads it.
  */
 
 import {
@@ -8,17 +8,16 @@ import {
   type PolicySettings,
   viewerDenial,
 } from '../../cluster/authorization/index.ts'
-import type { FabricHost, System, SystemHost } from '../../cluster/contract/index.ts'
+import type { FabricHost, SystemHost } from '../../cluster/contract/index.ts'
 import { float } from '../../core/wire/index.ts'
-import type { DiscoverySystemSnapshot } from './metrics.ts'
-import { PolicyLog } from './policy-log.ts'
+import { PolicyLog, type PolicyLogPlace } from './policy-log.ts'
 import { createCatalogQuery } from './queries/catalog-query.ts'
 import { createClusterMapQuery } from './queries/cluster-map.ts'
 import { createDescribe } from './queries/describe.ts'
 import { Functions } from './queries/functions.ts'
 import { Namespaces } from './queries/namespaces.ts'
 import { areaOf, type Command, type QueryContext } from './queries/query-context.ts'
-import { type QueryName, queryFunctions } from './queries/query-function.ts'
+import type { QueryName } from './queries/query-function.ts'
 import { SummaryQueries } from './queries/summary-queries.ts'
 import { type DiscoveryStatus, discoveryStatus } from './status.ts'
 import { DiscoveryStreams } from './streams/streams.ts'
@@ -32,7 +31,7 @@ export interface Discovery {
    * from the settings.
    */
   policyAppliedAt(): number | undefined
-  readonly status: DiscoveryStatus
+  status(): DiscoveryStatus
   /** The policy that is currently in effect. */
   readonly policy: PolicySettings
   readonly replaceRules: Namespaces['replaceRules']
@@ -51,11 +50,16 @@ const KEPT_QUESTION_CHARACTERS_MAX = 4_096
 
 type Commands<Name extends QueryName> = Readonly<Record<Name, Command>>
 
-export function createRunningDiscovery(
-  host: SystemHost,
-): System<Discovery, DiscoverySystemSnapshot> {
-  const { env, settings, storage, visibility } = host
-  const { access, policy } = visibility
+export interface RunningDiscovery extends Pick<Discovery, 'policyAppliedAt' | 'resync'> {
+  readonly commands: Commands<QueryName>
+  readonly namespaces: Namespaces
+  readonly status: DiscoveryStatus
+  readonly streams: DiscoveryStreams
+  join(fabric: FabricHost): void
+}
+
+export function createRunningDiscovery(host: SystemHost, logPlace: PolicyLogPlace): RunningDiscovery {
+  const { env, settings, visibility } = host
   let joined: FabricHost | undefined
   let policyAppliedAt: number | undefined
   /** Throws if the node has not started yet. */
@@ -73,11 +77,7 @@ export function createRunningDiscovery(
     log:
       settings.persistenceConfig === null
         ? undefined
-        : new PolicyLog(policy, env.log.scope('server'), () => {
-            // A replica never returns, so it leaves its rules to those that start later.
-            const own = storage()
-            return own?.isDurable === true ? own : (own?.cluster ?? own)
-          }),
+        : new PolicyLog(visibility.policy, env.log.scope('server'), logPlace),
     onApplied() {
       policyAppliedAt = env.clock.wall()
       // Cached results could reveal entries that the new rules hide.
@@ -86,21 +86,15 @@ export function createRunningDiscovery(
     },
   })
   return {
-    api: {
-      policyReport: namespaces.report,
-      policyAppliedAt: () => policyAppliedAt,
-      status,
-      policy,
-      replaceRules: namespaces.replaceRules,
-      checkRules: namespaces.checkRules,
-      resync() {
-        streams.resolver?.resync()
-        return streams.resolver && entriesIn(status)
-      },
+    namespaces,
+    status,
+    streams,
+    policyAppliedAt: () => policyAppliedAt,
+    resync() {
+      streams.resolver?.resync()
+      return streams.resolver && entriesIn(status)
     },
-    ruledTopics: streams.ruledTopics,
-    catalogCopy: () => streams.resolver?.source,
-    functions: queryFunctions({
+    commands: {
       ...throughHub(host, () => joined?.hubs, catalogCommands(host, fabric, streams)),
       list_peers: peerList(host, fabric),
       namespace_status: namespaces.status,
@@ -110,19 +104,11 @@ export function createRunningDiscovery(
       namespace_policy_audit: namespaces.policyAudit,
       discovery_access_audit: namespaces.accessAudit,
       ...resolverCommands(host, status, streams),
-    }),
-    restore: () => namespaces.restore(),
+    },
     join(host) {
       joined = host
       streams.follow()
-      return {}
     },
-    start: () => streams.startExport(),
-    stop: () => streams.stop(),
-    snapshot: () => ({
-      discovery: { policy_rules: policy.rules.length, ...access.snapshot() },
-      streams: streams.snapshot(),
-    }),
   }
 }
 

@@ -4,6 +4,7 @@ import type { ChangesOf, SystemDefinition } from '../../cluster/contract/index.t
 import { type QueryFields, queryText } from '../../core/wire/index.ts'
 import { discoveryActions } from './discovery-actions.ts'
 import { type DiscoverySystemSnapshot, discoveryMetrics } from './metrics.ts'
+import { discoveryOnDemand } from './on-demand.ts'
 import { DISCOVERY_FUNCTIONS } from './queries/query-function.ts'
 import type { Discovery } from './running-discovery.ts'
 
@@ -31,5 +32,5 @@ export const discoverySystem: SystemDefinition<Discovery, DiscoverySystemSnapsho
   functions: DISCOVERY_FUNCTIONS,
   changes: { namespace_policy_apply: rulesChange },
   actions: discoveryActions,
-  load: async () => (await import('./running-discovery.ts')).createRunningDiscovery,
+  create: discoveryOnDemand,
 }

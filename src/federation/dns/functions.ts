@@ -1,15 +1,22 @@
 /** The functions that clients call to register and find services. */
 
-import type { SystemFunction, SystemHost } from '../../cluster/contract/index.ts'
-import { type Call, requestFunction } from '../../core/rpc/index.ts'
+import type { SystemHost } from '../../cluster/contract/index.ts'
+import type { Call } from '../../core/rpc/index.ts'
 import { float, QueryError, type QueryFields, queryText, RawJson } from '../../core/wire/index.ts'
 import type { Registry } from './registry.ts'
 import { type Service, serviceOf } from './service.ts'
 
-export function dnsFunctions(
+export type DnsCommands = Readonly<
+  Record<
+    'dns_describe' | 'dns_list' | 'dns_register' | 'dns_unregister',
+    (request: QueryFields, call: Call) => Promise<object>
+  >
+>
+
+export function dnsCommands(
   host: Pick<SystemHost, 'env' | 'registry' | 'visibility'>,
   services: Registry,
-): SystemFunction[] {
+): DnsCommands {
   const { env, visibility } = host
   const { access, viewers } = visibility
   const now = () => float(env.clock.wall())
@@ -38,20 +45,13 @@ export function dnsFunctions(
     return rest
   }
 
-  return [
-    requestFunction(
-      'dns_register',
-      'Registers a service: a server with a name, in the fabric or beside it.',
-      async (request, call) => {
+  return {
+    async dns_register(request, call) {
         admitChange('dns_register', request, call)
         const { id, service } = await services.keep(serviceOf(request))
         return { registration_id: id, service: shown(service), registered_at: now() }
       },
-    ),
-    requestFunction(
-      'dns_unregister',
-      'Removes a service that was registered at this node.',
-      async (request, call) => {
+    async dns_unregister(request, call) {
         admitChange('dns_unregister', request, call)
         const { name, namespace, port, protocol } = request
         const service = {
@@ -62,10 +62,9 @@ export function dnsFunctions(
         }
         return { removed: await services.remove(service), generated_at: now() }
       },
-    ),
-    requestFunction('dns_list', 'Services of the fabric, page by page.', find),
-    requestFunction('dns_describe', 'The same as dns_list.', find),
-  ]
+    dns_list: find,
+    dns_describe: find,
+  }
 }
 
 function shown(service: Service): object {

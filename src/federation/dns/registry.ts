@@ -22,11 +22,12 @@ export interface RegistryDeps {
   readonly clock: Pick<Clock, 'wall'>
   readonly random: Pick<Random, 'ulid'>
   readonly log: LogScope
+  /** The namespace in which services are stored. */
+  readonly namespace: string
   /** Returns the node's storage, or undefined if registrations are not persisted. */
   storage(): Pick<StateStorage, 'keys'> | undefined
 }
 
-const NAMESPACE = 'mpreg:services'
 /** The maximum number of services per node. Every node in the fabric keeps them all in memory. */
 const SERVICES_MAX = 10_000
 
@@ -40,10 +41,10 @@ export class Registry {
     this.#deps = deps
   }
 
-  async restore(): Promise<void> {
-    const { clock, log, random, storage } = this.#deps
-    const kept = await storage()?.keys.list(NAMESPACE, '', clock.wall() * 1000)
-    for (const { key, value } of kept ?? []) {
+  /** Registers the services that an earlier run of the node stored. */
+  restore(stored: readonly { readonly key: string; readonly value: string }[]): void {
+    const { clock, log, random } = this.#deps
+    for (const { key, value } of stored) {
       // A service that the application registered before startup takes precedence over the stored
       // one.
       if (this.#all.has(key)) continue
@@ -79,7 +80,7 @@ export class Registry {
   async keep(service: Service): Promise<Registered> {
     this.#checkCapacity(service)
     const { keys } = this.#deps.storage() ?? {}
-    await keys?.put(NAMESPACE, serviceKey(service), JSON.stringify(service), null)
+    await keys?.put(this.#deps.namespace, serviceKey(service), JSON.stringify(service), null)
     return this.add(service)
   }
 
@@ -104,7 +105,7 @@ export class Registry {
   async remove(service: Parameters<typeof serviceKey>[0]): Promise<boolean> {
     const key = serviceKey(service)
     if (!this.#all.has(key)) return false
-    await this.#deps.storage()?.keys.remove(NAMESPACE, key)
+    await this.#deps.storage()?.keys.remove(this.#deps.namespace, key)
     const known = this.#all.get(key)
     if (known !== undefined) this.end(known.service)
     return true

@@ -1,22 +1,38 @@
 /** Runs a node's service registry, and its DNS gateway if one is enabled. */
 
 import type { Viewer } from '../../cluster/authorization/index.ts'
-import type { FabricHost, System, SystemHost } from '../../cluster/contract/index.ts'
+import type { FabricHost, SystemHost, SystemTableRow } from '../../cluster/contract/index.ts'
 import type { Settings } from '../../core/settings/index.ts'
 import type { DnsGatewayStatus } from '../../core/wire/index.ts'
 import { explainOneService } from './explain.ts'
-import { dnsFunctions } from './functions.ts'
+import { type DnsCommands, dnsCommands } from './functions.ts'
 import type { Gateway } from './gateway.ts'
-import type { DnsSnapshot } from './metrics.ts'
+import type { Explanation } from '../../core/telemetry/index.ts'
 import { createNodeServices, type NodeServices } from './node-services.ts'
-import { GATEWAY_CAPABILITY } from './page.ts'
 import { Registry } from './registry.ts'
 import { gatewayRows, serviceRows } from './rows.ts'
 
-export function createRunningDns(host: SystemHost): System<NodeServices, DnsSnapshot> {
+export interface RunningDns {
+  readonly registry: Registry
+  readonly services: NodeServices
+  readonly commands: DnsCommands
+  status(): DnsGatewayStatus
+  gatewayCounts(): Gateway['counts'] | undefined
+  rows(
+    type: string,
+    options: { readonly isOfFabric: boolean; readonly isTakenOut: boolean },
+  ): readonly SystemTableRow[]
+  explain(fabric: FabricHost, name: string): Explanation
+  join(fabric: FabricHost): void
+  start(): Promise<void>
+  stop(): Promise<void>
+}
+
+/** @param namespace The namespace in which services are stored. */
+export function createRunningDns(host: SystemHost, namespace: string): RunningDns {
   const { env, settings, storage } = host
   const { clock, random, timers } = env
-  const registry = new Registry({ clock, random, log: env.log.scope('dns'), storage })
+  const registry = new Registry({ clock, random, log: env.log.scope('dns'), namespace, storage })
   const ownHost = () => new URL(host.nodeId()).hostname.replace(/^\[|\]$/g, '')
   const services = createNodeServices(timers, registry, ownHost)
   const viewer = {
@@ -25,27 +41,20 @@ export function createRunningDns(host: SystemHost): System<NodeServices, DnsSnap
   }
   let fabric: FabricHost | undefined
   let gateway: Gateway | undefined
-  let isTakenOut = false
   return {
-    api: services,
-    functions: dnsFunctions(host, registry),
-    offers: { services: () => registry.offers() },
-    paths: { dns: () => statusOf(settings, gateway) },
-    capabilities: () => (settings.dnsGatewayEnabled ? [GATEWAY_CAPABILITY] : []),
-    takeOut: (isOut) => (isTakenOut = isOut),
-    rows: (type, isOfFabric) =>
+    registry,
+    services,
+    commands: dnsCommands(host, registry),
+    status: () => statusOf(settings, gateway),
+    gatewayCounts: () => gateway?.counts,
+    rows: (type, { isOfFabric, isTakenOut }) =>
       type === 'dns_gateways'
         ? gatewayRows(statusOf(settings, gateway))
         : serviceRows({ host, registry, viewer, isTakenOut }, isOfFabric ? fabric : undefined),
-    restore: () => registry.restore(),
+    explain: (joined, name) => explainOneService(joined, settings.clusterId, registry, name),
     join(joined) {
       fabric = joined
       registry.join(joined.announcer)
-      return {
-        explanations: {
-          service: (name) => explainOneService(joined, settings.clusterId, registry, name),
-        },
-      }
     },
     async start() {
       if (settings.dnsGatewayEnabled && fabric !== undefined)
@@ -55,20 +64,6 @@ export function createRunningDns(host: SystemHost): System<NodeServices, DnsSnap
       services.stop()
       await gateway?.close()
     },
-    snapshot() {
-      const announced = registry.offers().length
-      return {
-        services: { announced, unhealthy: registry.list().length - announced },
-        gateway: gateway?.counts,
-      }
-    },
-    facts: () => ({
-      unhealthy_services: registry
-        .list()
-        .flatMap(({ service: { name, namespace, port }, trouble }) =>
-          trouble === undefined ? [] : [{ name, namespace, port, ...trouble }],
-        ),
-    }),
   }
 }
 

@@ -5,6 +5,7 @@ import { queryText } from '../../core/wire/index.ts'
 import { dnsDoctor } from './doctor.ts'
 import { type DnsSnapshot, dnsMetrics } from './metrics.ts'
 import type { NodeServices } from './node-services.ts'
+import { dnsOnDemand } from './on-demand.ts'
 import { servicesPage } from './page.ts'
 
 function serviceChange(done: string): ChangesOf {
@@ -38,5 +39,5 @@ export const dnsSystem: SystemDefinition<NodeServices, DnsSnapshot> = {
   ],
   page: servicesPage,
   doctor: dnsDoctor,
-  load: async () => (await import('./running-dns.ts')).createRunningDns,
+  create: dnsOnDemand,
 }

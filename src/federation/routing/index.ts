@@ -15,7 +15,7 @@ export {
 } from './path-vector/route-control.ts'
 export type { RouteCandidate, RouteExplanation } from './path-vector/route-explanation.ts'
 export type { PolicyDirectory, RoutePolicy } from './path-vector/route-policy.ts'
-export type { RouteStatistics } from './path-vector/route-statistics.ts'
+export type { RouteStatistics } from './statistics.ts'
 export { Planner } from './planner/planner.ts'
 export { createFileKeyProvider, type KeyProvider } from './security/key-provider.ts'
 export type { KeyExplanation } from './security/key-registry.ts'

@@ -35,12 +35,12 @@ export const DISCOVERY_FUNCTIONS = Object.fromEntries(
   Object.keys(SUMMARIES).map((name) => [name, 'where_it_arrives' as const]),
 )
 
-export function queryFunctions(commands: Readonly<Record<QueryName, Command>>): SystemFunction[] {
+export function queryFunctions(commands: () => Readonly<Record<QueryName, Command>>): SystemFunction[] {
   return Object.entries(SUMMARIES).map(([name, summary]) =>
     requestFunction(
       name,
       summary,
-      (request, call) => commands[name as QueryName](request, call.caller, call),
+      (request, call) => commands()[name as QueryName](request, call.caller, call),
       name === 'list_peers' ? 'list[dict]' : 'dict',
     ),
   )

@@ -8,7 +8,6 @@ import type { FabricHost, SystemHost } from '../../../cluster/contract/index.ts'
 import type { Cancel } from '../../../core/base/index.ts'
 import type { RuledTopics } from '../../../core/pubsub/index.ts'
 import {
-  DISCOVERY_PREFIX,
   encodeJson,
   type Message,
   type ServiceSummary,
@@ -40,7 +39,7 @@ export class DiscoveryStreams {
   /** The summaries of other clusters, or undefined if this node does not follow them. */
   readonly store: SummaryStore | undefined
   readonly exporter: SummaryExport
-  readonly ruledTopics: RuledTopics
+  readonly ruledTopics: Pick<RuledTopics, 'replay' | 'shownTo'>
   readonly #host: SystemHost
   /** Returns the fabric. Throws if the node has not started yet. */
   readonly #fabric: () => FabricHost
@@ -85,8 +84,6 @@ export class DiscoveryStreams {
     const { policy } = visibility
     const guard = new StreamGuard(env.clock, policy)
     this.ruledTopics = {
-      prefix: DISCOVERY_PREFIX,
-      isKept: (topic) => topic !== SUMMARY_TOPIC && !topic.startsWith(`${SUMMARY_TOPIC}.`),
       replay: ({ backlogSeconds, patterns }) => this.#storeForward.replay(patterns, backlogSeconds),
       shownTo(message, subscriber) {
         const viewer = policy.enabled ? host.viewerOf(subscriber) : undefined
@@ -106,8 +103,8 @@ export class DiscoveryStreams {
   }
 
   /**
-   * Starts following the catalog. Call it before the fabric starts, so that no catalog change is
-   * missed.
+   * Starts following the catalog. If there is a resolver or a subscriber, call it before the fabric
+   * starts, so that they miss no change.
    */
   follow(): void {
     const { env, nodeId, settings } = this.#host

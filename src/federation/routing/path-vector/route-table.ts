@@ -37,7 +37,7 @@ import {
   type RouteStatistics,
   routeStatistics,
   type TrackedDestination,
-} from './route-statistics.ts'
+} from '../statistics.ts'
 
 export interface RouteTableDeps {
   readonly clock: Clock

@@ -601,7 +601,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       this.#fabric = running
       this.#examine = createSelfExamination(running, (wanted) => this.#facts(wanted))
       // Restore the route keys before any neighbour sends routes that must be verified with them.
-      const restoringKeys = running.fabric.routing.restore()
+      const restoringKeys = running.fabric.routingOnDemand.ifCreated?.restore()
       if (restoringKeys !== undefined) await restoringKeys
       if (supervised !== undefined) await supervised.join(running)
       await this.#listeners.open((connection) => running.accept(connection, 'own'))

@@ -5,6 +5,7 @@ import type {
   MemberSummary,
   ReconnectHistory,
 } from '../../../cluster/fabric/index.ts'
+import { noRouteStatistics } from '../../../federation/routing/statistics.ts'
 import { SOFTWARE_VERSION } from '../../../core/base/index.ts'
 import type { Registry } from '../../../core/rpc/index.ts'
 import type {
@@ -93,7 +94,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
       fabric_catalog_ttl_seconds: settings.fabricCatalogTtlSeconds,
       fabric_route_announce_interval_seconds: settings.fabricRouteAnnounceIntervalSeconds,
       fabric_route_ttl_seconds: settings.fabricRouteTtlSeconds,
-      require_signatures: fabric.routing.snapshot().trust.signatures.config.requireSignatures,
+      require_signatures: fabric.routingOnDemand.ifCreated?.snapshot().trust.signatures.config.requireSignatures ?? false,
       send_buffer_bytes_max: settings.sendBufferBytesMax,
     },
     process: {
@@ -320,20 +321,22 @@ function dialFacts(dial: DialExplanation | undefined): PeerDialFacts | null {
   }
 }
 
-function routeFacts({ catalog, routing }: Fabric, own: string, wanted: FactsWanted): RouteFacts {
-  const { statistics } = routing.snapshot().routes
+function routeFacts(fabric: Fabric, own: string, wanted: FactsWanted): RouteFacts {
+  const { catalog } = fabric
+  const routing = fabric.routingOnDemand.ifCreated
+  const statistics = routing?.routes.table.statistics() ?? noRouteStatistics()
   const nodes = new Map<string, number>()
   for (const { cluster_id } of catalog.nodes())
     nodes.set(cluster_id, (nodes.get(cluster_id) ?? 0) + 1)
   const clusters = new Set([...nodes.keys(), ...Object.keys(statistics.routes_per_destination)])
   clusters.delete(own)
-  const foreignAreas = routing.foreignAreas()
+  const foreignAreas = routing?.foreignAreas() ?? []
   return {
     ...(foreignAreas.length > 0 && { foreign_areas: foreignAreas }),
     routes_active: statistics.routes_active_total,
     rejection_reasons: statistics.rejection_reasons,
     destinations: [...clusters].sort().map((cluster): DestinationFacts => {
-      const suppressed = routing.routes.table
+      const suppressed = fabric.routing.routes.table
         .dampened(cluster)
         .filter(({ reason }) => reason === 'suppressed')
       const known = {
@@ -344,7 +347,7 @@ function routeFacts({ catalog, routing }: Fabric, own: string, wanted: FactsWant
       }
       if (!wanted.plans(cluster, known.routes))
         return { ...known, plan_reason: 'ok', planned_path: [] }
-      const { forwarding_plan: plan } = routing.explain(cluster)
+      const { forwarding_plan: plan } = fabric.routing.explain(cluster)
       // Routing falls back to a neighbour when the only known route has too many hops. The message
       // will still run out of hops, so that is what is reported.
       const tooLong =
@@ -360,8 +363,8 @@ function routeFacts({ catalog, routing }: Fabric, own: string, wanted: FactsWant
   }
 }
 
-function keyFacts({ routing }: Fabric): KeyFacts | null {
-  const clusters = routing.keys()
+function keyFacts({ routingOnDemand }: Fabric): KeyFacts | null {
+  const clusters = routingOnDemand.ifCreated?.keys()
   if (clusters === undefined) return null
   return {
     clusters: clusters.flatMap(({ cluster_id, keys, pinned, standing }) =>

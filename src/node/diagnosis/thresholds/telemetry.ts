@@ -227,8 +227,8 @@ export class NodeTelemetry {
 
   /** Reports an event whenever the route to another cluster changes or is lost. */
   #followRoutes(): void {
-    this.#stops.push(
-      this.#running.fabric.routing.routes.observe(({ best, destination, reason }) =>
+    this.#running.fabric.routingOnDemand.whenCreated(({ routes }) => this.#stops.push(
+      routes.observe(({ best, destination, reason }) =>
         this.#meters.events.report({
           kind: 'route_change',
           id: `route ${destination}`,
@@ -237,6 +237,6 @@ export class NodeTelemetry {
           reason,
         }),
       ),
-    )
+    ))
   }
 }

@@ -40,19 +40,23 @@ import {
   comparableNodeUrl,
   isDnsPeerUrl,
   isSameNodeUrl,
+  type OnDemand,
 } from '../../../core/base/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { Connection, Network } from '../../../core/transport/index.ts'
 import type { GoodbyeReason, GossipMessage, SyncMessage } from '../../../core/wire/index.ts'
 import { BATCH_LIMIT_BYTES, hubFrame } from '../../../core/wire/index.ts'
-import { Hubs, hubRole, hubSeeds } from '../../../federation/hubs/index.ts'
+import { loadNow } from '../../../core/platform/load-now.ts'
+import type { Hubs } from '../../../federation/hubs/index.ts'
+import { noRouteStatistics } from '../../../federation/routing/statistics.ts'
 import type { NodeHost } from '../core/node-host.ts'
 import type { DialedSessions } from '../sessions/dialed-sessions.ts'
 import { createCatalogGuard } from './catalog-guard.ts'
 import { LinkDialer } from './link-dialer.ts'
 import { logPeers } from './membership-log.ts'
 import { ownStatus } from './own-status.ts'
-import { Routing } from './routing.ts'
+import type { Routing } from './routing.ts'
+import { routingOnDemand } from './routing-on-demand.ts'
 import { SwimNetwork } from './swim-network.ts'
 
 /**
@@ -117,7 +121,8 @@ export class Fabric {
   readonly announcer: Announcer
   readonly sync: Sync
   readonly dialing: Dialing
-  readonly routing: Routing
+  /** Periodic work reads the routing through this, so that it does not load it. */
+  readonly routingOnDemand: OnDemand<Routing>
   /** See {@link detach}. */
   isDetached = false
   /** Cancels a pending detach. Undefined if the node has already detached or is not about to. */
@@ -151,7 +156,7 @@ export class Fabric {
       links: network,
       directory: network,
       onRoundTrip: (id, ms) => this.peers.noteRoundTrip(id, ms),
-      onProbe: (record) => this.routing.probed(record),
+      onProbe: (record) => this.routingOnDemand.ifCreated?.probed(record),
     })
     const { membership } = this
     this.peers = this.#createPeers(deps, seeds)
@@ -179,7 +184,7 @@ export class Fabric {
       },
     )
     this.dialing = this.#createDialing(deps, seeds)
-    this.routing = new Routing({
+    this.routingOnDemand = routingOnDemand({
       host,
       nodeId,
       peers,
@@ -193,6 +198,11 @@ export class Fabric {
     network.connect({ peers, sync, ordinary })
     this.#dialer.connect({ peers, hubs, dialing, catalog, seeds: seeds.all })
     this.#observeParts()
+  }
+
+  /** Reading this loads the routing, if nothing has needed it before. */
+  get routing(): Routing {
+    return this.routingOnDemand.get()
   }
 
   /** Returns false for a node that was declared dead or has left. */
@@ -229,7 +239,7 @@ export class Fabric {
     this.sync.start()
     this.membership.start()
     this.announcer.start()
-    this.routing.start()
+    this.routingOnDemand.whenCreated((routing) => routing.start())
     this.hubs?.start()
     const pruningSeconds = Math.max(1, settings.fabricCatalogTtlSeconds / PRUNINGS_PER_TTL)
     this.#cancels.push(
@@ -279,7 +289,7 @@ export class Fabric {
     // than this node's own, so its departure notice wins. From now on it neither refutes nor
     // suspects.
     this.membership.stop()
-    this.routing.stop(true)
+    this.routingOnDemand.ifCreated?.stop(true)
     const goodbye = this.peers.goodbye(reason)
     // This must happen in the same turn, because a peer closes the link when it gets the goodbye.
     this.announcer.depart()
@@ -297,7 +307,7 @@ export class Fabric {
     this.dialing.stop()
     this.announcer.stop()
     this.membership.stop()
-    this.routing.stop(false)
+    this.routingOnDemand.whenCreated((routing) => routing.stop(false))
     this.gossip.stop()
     this.sync.stop()
     this.peers.stop()
@@ -343,7 +353,7 @@ export class Fabric {
         catalog: this.catalog,
         local: ownStatus(this.#host, nodeId, offers, {
           monitoringUrl,
-          routes: () => this.routing.status(),
+          routes: () => this.routingOnDemand.ifCreated?.status() ?? noRouteStatistics(),
         }),
         handlers: {
           get: (name) => this.#roles.get(name),
@@ -386,6 +396,7 @@ export class Fabric {
   #createHubs(role: HubRole, seeds: readonly string[]): Hubs {
     const { membership, nodeId, peers } = this
     const { env, settings } = this.#host
+    const { Hubs } = loadHubs()
     return new Hubs(
       {
         env,
@@ -483,7 +494,7 @@ export class Fabric {
 
   /** Passes each component's events to the other components that need them. */
   #observeParts(): void {
-    const { catalog, dialing, gossip, hubs, membership, peers, routing, sync } = this
+    const { catalog, dialing, gossip, hubs, membership, peers, sync } = this
     this.#roles.set('fabric-gossip', (from, frame, text) => {
       if (text === undefined) gossip.receive(from, frame.payload as GossipMessage)
       else gossip.receiveFrame(from, frame as PayloadFrame, text)
@@ -503,8 +514,8 @@ export class Fabric {
       this.#endRecord(id)
       const cluster = peers.sender.clusterOf(id)
       if (cluster === undefined || !peers.sender.isConnected(id)) return
-      if (state === 'failed') routing.connectionLost(id, cluster)
-      else if (previous === 'failed') routing.connected(id, cluster)
+      if (state === 'failed') this.#routingFor(cluster)?.connectionLost(id, cluster)
+      else if (previous === 'failed') this.#routingFor(cluster)?.connected(id, cluster)
     })
     // The catalog takes no entries of a process during the grace period after its goodbye.
     catalog.observe(({ delta, source }) => {
@@ -532,7 +543,7 @@ export class Fabric {
     else membership.reportAlive(peer, 'linked')
     if (!isLeafLink || hubs?.role === 'leaf') gossip.onConnected(peer)
     if (!isLeafLink) this.sync.onConnected(peer)
-    this.routing.connected(peer, cluster)
+    this.#routingFor(cluster)?.connected(peer, cluster)
   }
 
   /**
@@ -551,7 +562,15 @@ export class Fabric {
     this.gossip.onLost(peer)
     this.sync.onLost(peer)
     this.dialing.linkLost(peer)
-    this.routing.connectionLost(peer, cluster)
+    this.#routingFor(cluster)?.connectionLost(peer, cluster)
+  }
+
+  /**
+   * Returns the routing if it must be told about a link to a node of the cluster. Links within the
+   * node's own cluster matter only once there are routes to share.
+   */
+  #routingFor(cluster: string): Routing | undefined {
+    return cluster === this.#host.settings.clusterId ? this.routingOnDemand.ifCreated : this.routing
   }
 
   #onGoodbye({ delta, departure }: DepartureEvent): void {
@@ -607,11 +626,15 @@ interface Seeds {
   readonly all: readonly string[]
 }
 
+function loadHubs() {
+  return loadNow<typeof import('../../../federation/hubs/index.ts')>('../../../federation/hubs/index.ts', import.meta.url)
+}
+
 function seedsOf(settings: Settings, nodeId: string): Seeds {
   const { clusterId, connect, coordinationMembers, fabricHubs, peers, raftMembers } = settings
   const ownUrls = [nodeId, ...settings.advertisedUrls]
-  const role = hubRole(fabricHubs, ownUrls)
-  const hubs = role === undefined ? [] : hubSeeds(role, clusterId, fabricHubs, ownUrls)
+  const role = fabricHubs.length === 0 ? undefined : loadHubs().hubRole(fabricHubs, ownUrls)
+  const hubs = role === undefined ? [] : loadHubs().hubSeeds(role, clusterId, fabricHubs, ownUrls)
   // Members of a Raft group are dialed directly, because they cannot wait to be discovered.
   const members = [...coordinationMembers, ...raftMembers].filter(
     (url) => !ownUrls.some((own) => isSameNodeUrl(own, url)),

@@ -50,9 +50,9 @@ export class NextHops {
     visited: readonly string[],
     cluster = this.#fabric.catalog.node(target)?.cluster_id,
   ): string | undefined {
-    const { hubs, peers, routing } = this.#fabric
+    const { hubs, peers } = this.#fabric
     if (cluster !== undefined && cluster !== this.#clusterId) {
-      const plan = routing.plan({ targetCluster: cluster, visitedNodes: visited })
+      const plan = this.#fabric.routing.plan({ targetCluster: cluster, visitedNodes: visited })
       return plan.next_peer_url ?? undefined
     }
     // A leaf does not know the nodes of other clusters, such as one that is waiting for a reply, so

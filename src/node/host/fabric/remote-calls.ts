@@ -14,7 +14,8 @@ import {
 } from '../../../core/rpc/index.ts'
 import { remoteCall } from '../../../core/telemetry/index.ts'
 import { hubFrame } from '../../../core/wire/index.ts'
-import { createHubCalls, type HubCalls } from '../../../federation/hub-calls/index.ts'
+import { loadNow } from '../../../core/platform/load-now.ts'
+import type { HubCalls } from '../../../federation/hub-calls/index.ts'
 import type { NodeHost } from '../core/node-host.ts'
 import { type Admission, createAdmission } from '../sessions/admission.ts'
 import { createCallerTrust } from '../sessions/caller-trust.ts'
@@ -163,7 +164,7 @@ export class RemoteCalls {
 
   #createForwarder(): Forwarder {
     const { env, executor, meters, refusals, registry, settings, tracer } = this.#host
-    const { dialing, hubs, peers, routing } = this.#fabric
+    const { dialing, hubs, peers } = this.#fabric
     return new Forwarder(env, {
       place: this.#place,
       links: this.links,
@@ -171,7 +172,7 @@ export class RemoteCalls {
         isRoutingEnabled: settings.fabricRoutingEnabled,
         nextHop: (target, visited) => this.hops.towards(target, visited),
         detour: (id) => this.hops.detour(id),
-        plan: (request) => routing.plan(request),
+        plan: (request) => this.#fabric.routing.plan(request),
         connect: (id, context) => this.hops.connect(id, context),
         dial: (id) => dialing.dial(id, 'rpc_remote_execute').then(({ kind }) => kind === 'linked'),
         isHub: hubs?.role === 'leaf' ? (id) => hubs.isHub(id) : undefined,
@@ -199,6 +200,7 @@ export class RemoteCalls {
     const { env, settings } = this.#host
     const { hubs, sync } = this.#fabric
     if (hubs?.role !== 'leaf') return undefined
+    const { createHubCalls } = loadNow<typeof import('../../../federation/hub-calls/index.ts')>('../../../federation/hub-calls/index.ts', import.meta.url)
     return createHubCalls({
       env,
       clusterId: settings.clusterId,

@@ -1,17 +1,7 @@
 /** Converts route settings into the form that the routing module expects. */
-import { type Env, nameSet } from '../../../core/base/index.ts'
-import {
-  type RoutingSettings,
-  readRouteKeys,
-  type Settings,
-  watchedFile,
-} from '../../../core/settings/index.ts'
-import {
-  createFileKeyProvider,
-  type KeyProvider,
-  type PolicyDirectory,
-  type RoutePolicy,
-} from '../../../federation/routing/index.ts'
+import { nameSet } from '../../../core/base/index.ts'
+import type { RoutingSettings } from '../../../core/settings/index.ts'
+import type { PolicyDirectory, RoutePolicy } from '../../../federation/routing/index.ts'
 
 /** Returns the operator's route policies. Those that are undefined are left unchanged. */
 export function routePolicies(settings: RoutingSettings) {
@@ -23,19 +13,6 @@ export function routePolicies(settings: RoutingSettings) {
     stability: settings.fabricRouteStability,
     tags: settings.fabricRouteTags,
   }
-}
-
-/** Returns the provider of route keys other than those in the settings. */
-export function keyProviderOf(
-  env: Env,
-  { fabricRouteKeyFile: path, fabricRouteKeyProvider: given }: Settings,
-): KeyProvider | null {
-  if (given !== null || path === null) return given
-  return createFileKeyProvider({
-    file: watchedFile(path),
-    log: env.log.scope('fabric.route_control'),
-    parse: (text) => readRouteKeys(text, path),
-  })
 }
 
 type PolicySetting = RoutingSettings['fabricRoutePolicy']

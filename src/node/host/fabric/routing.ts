@@ -5,14 +5,16 @@
  */
 
 import type { Catalog, Gossip, Peers, ProbeRecord } from '../../../cluster/fabric/index.ts'
-import type { Cancel, LogScope } from '../../../core/base/index.ts'
+import type { Cancel, Env, LogScope } from '../../../core/base/index.ts'
 import type { Plan, PlanRequest } from '../../../core/rpc/index.ts'
-import type { RoutingSettings, Settings } from '../../../core/settings/index.ts'
+import { type RoutingSettings, readRouteKeys, type Settings, watchedFile } from '../../../core/settings/index.ts'
 import type { Refusal } from '../../../core/telemetry/index.ts'
-import { createEd25519, ROUTE_SENDER_TEXT } from '../../../core/wire/index.ts'
+import { createEd25519, type LinkStateUpdate, ROUTE_SENDER_TEXT, type RouteKeyAnnouncement } from '../../../core/wire/index.ts'
 import type { Hubs } from '../../../federation/hubs/index.ts'
 import {
+  createFileKeyProvider,
   creatorOf,
+  type KeyProvider,
   type DampenedRoute,
   isWithdrawal,
   type KeyExplanation,
@@ -29,7 +31,7 @@ import {
 import type { NodeHost } from '../core/node-host.ts'
 import { NeighborGraph } from './neighbor-graph.ts'
 import { NeighborLinks } from './neighbor-links.ts'
-import { keyProviderOf, routePolicies } from './route-settings.ts'
+import { routePolicies } from './route-settings.ts'
 
 export interface RoutingDeps {
   readonly host: NodeHost
@@ -109,7 +111,6 @@ export class Routing {
       map: () => this.#linkState?.map,
     })
     this.#planner = this.#createPlanner()
-    this.#handleGossip()
   }
 
   get linkState(): LinkState | undefined {
@@ -185,6 +186,22 @@ export class Routing {
   /** Records the result of a probe of a linked node. */
   probed(record: ProbeRecord): void {
     this.#neighborGraph.probed(record)
+  }
+
+  receiveKeys(announcement: RouteKeyAnnouncement, senderId: string): void {
+    this.#trust.receiveKeys(announcement, senderId)
+  }
+
+  /** Returns true if gossip should pass the update on to other nodes. */
+  receiveLinkState(
+    message: Parameters<typeof creatorOf>[0],
+    update: LinkStateUpdate,
+    senderId: string,
+  ): boolean {
+    if (this.#linkState === undefined) return false
+    const creatorId = creatorOf(message, update)
+    const refusal = this.#linkState.receive(update, { senderId, creatorId })
+    return refusal === undefined || refusal === 'area'
   }
 
   connected(id: string, cluster: string): void {
@@ -294,7 +311,7 @@ export class Routing {
     }
   }
 
-  #createTrust(provider: ReturnType<typeof keyProviderOf>): RouteTrust {
+  #createTrust(provider: KeyProvider | null): RouteTrust {
     const { gossip, host, keyStore, peers } = this.#deps
     const settings = this.#settings
     return new RouteTrust(
@@ -437,32 +454,6 @@ export class Routing {
     )
   }
 
-  /**
-   * Each node announces its own view of the routes, and does not forward the announcements of
-   * others.
-   */
-  #handleGossip(): void {
-    const { gossip } = this.#deps
-    for (const type of ['route_advertisement', 'route_withdrawal'] as const) {
-      gossip.handle(type, ({ payload }, from) => {
-        this.routes.receive(payload, from)
-        return 'keep'
-      })
-    }
-    gossip.handle('route_key_announcement', ({ payload }, from) => {
-      this.#trust.receiveKeys(payload, from)
-      return 'keep'
-    })
-    gossip.handle('link_state_update', (message, from) => {
-      if (this.#linkState === undefined) return 'keep'
-      const refusal = this.#linkState.receive(message.payload, {
-        senderId: from,
-        creatorId: creatorOf(message, message.payload),
-      })
-      return refusal === undefined || refusal === 'area' ? undefined : 'keep'
-    })
-  }
-
   #recordRefusal(refusal: RouteRefusalRecord): void {
     const { advertiser, destination, detail, reason, sender } = refusal
     if (ORDINARY_REFUSALS.has(reason)) return
@@ -476,6 +467,19 @@ export class Routing {
       { node: sender, code: reason === 'signature' ? detail : undefined },
     )
   }
+}
+
+/** Returns the provider of route keys other than those in the settings. */
+function keyProviderOf(
+  env: Env,
+  { fabricRouteKeyFile: path, fabricRouteKeyProvider: given }: Settings,
+): KeyProvider | null {
+  if (given !== null || path === null) return given
+  return createFileKeyProvider({
+    file: watchedFile(path),
+    log: env.log.scope('fabric.route_control'),
+    parse: (text) => readRouteKeys(text, path),
+  })
 }
 
 /**

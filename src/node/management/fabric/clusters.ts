@@ -52,7 +52,7 @@ function statusOf(
 
 export interface EdgeDeps {
   readonly clusterId: string
-  readonly fabric: Pick<Fabric, 'peers' | 'routing'>
+  readonly fabric: Pick<Fabric, 'peers' | 'routingOnDemand'>
 }
 
 /**
@@ -61,7 +61,7 @@ export interface EdgeDeps {
  */
 export function clusterEdges({
   clusterId: own,
-  fabric: { peers, routing },
+  fabric: { peers, routingOnDemand },
 }: EdgeDeps): ClusterEdge[] {
   const edges = new Map<string, ClusterEdge>()
 
@@ -92,8 +92,9 @@ export function clusterEdges({
       continue
     add(own, cluster, { status: 'down', latency_ms: null, since: last_lost_at, known_by: 'link' })
   }
-  for (const destination of routing.routes.table.destinations()) {
-    const path = routing.routes.table.select(destination)?.path ?? []
+  const table = routingOnDemand.ifCreated?.routes.table
+  for (const destination of table?.destinations() ?? []) {
+    const path = table?.select(destination)?.path ?? []
     for (const [at, cluster] of path.entries()) {
       if (at > 0)
         add(path[at - 1] as string, cluster, {

@@ -159,7 +159,7 @@ export class NodeManagement {
       nodes: () => table.rows(),
       clusters: () => clusterRows(table.rows(), nodeId),
       edges,
-      linkState: () => linkStateOf(fabric.routing.linkState),
+      linkState: () => linkStateOf(fabric.routingOnDemand.ifCreated?.linkState),
       changes: (since, until) => this.#changesBetween(since, until),
       events,
       pages: () => pagesOfNeighbours({ nodeId, peers: fabric.peers, nameOf: details.nameOf }),

@@ -108,7 +108,7 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
         .map(({ count, detail, last_at, reason }) => ({ reason, detail, count, last_at })),
     }),
     routeMetrics: () => fabric.routing.routes.table.statistics(),
-    linkState: () => fabric.routing.linkState?.status(),
+    linkState: () => fabric.routingOnDemand.ifCreated?.linkState?.status(),
     explain: {
       ...explain,
       peer: (id) => management.explainPeer(id),
@@ -181,13 +181,13 @@ function alertViews({ problems, running, telemetry }: ViewsDeps): MonitorViews['
 
 function discoveryViews({ policyReport, status }: Discovery): Partial<MonitorViews> {
   return {
-    discoverySummary: status.summaryExport,
+    discoverySummary: () => status().summaryExport(),
     discoveryCache: () => ({
-      resolver_cache: status.resolver(),
-      summary_cache: status.summaryCache(),
+      resolver_cache: status().resolver(),
+      summary_cache: status().summaryCache(),
     }),
     discoveryPolicy: policyReport,
-    discoveryLag: status.lag,
+    discoveryLag: () => status().lag(),
   }
 }
 

@@ -20,7 +20,7 @@ export function changedByHand(
   settings: Settings,
 ): Partial<Settings> {
   const { debugScopes: logDebugScopes, level: logLevel } = lasting
-  return differing({ ...fabric.routing.policies, logDebugScopes, logLevel }, settings)
+  return differing({ ...fabric.routingOnDemand.ifCreated?.policies, logDebugScopes, logLevel }, settings)
 }
 
 /** Returns the changes to settings that a settings file can change only through a restart. */
@@ -33,7 +33,7 @@ export function changedUntilRestart(
   const isGiven = isDeepStrictEqual(rules, readRules(given).rules)
   return differing(
     {
-      fabricLinkStateMode: fabric.routing.linkStateMode,
+      fabricLinkStateMode: fabric.routingOnDemand.ifCreated?.linkStateMode ?? 'disabled',
       discoveryPolicyEnabled: enabled,
       discoveryPolicyDefaultAllow: defaultAllow,
       discoveryPolicyRules: isGiven ? given : rules.map(settingOf),

@@ -2,7 +2,7 @@
  * The counters of route messages and the statistics of the route table, as reported in a node's
  * status.
  */
-import type { RouteRefusal } from './route-checks.ts'
+import type { RouteRefusal } from './path-vector/route-checks.ts'
 
 export type RouteStatistics = ReturnType<typeof routeStatistics>
 
@@ -53,4 +53,9 @@ export function routeStatistics(counters: RouteCounters, tracked: readonly Track
       seconds.length === 0 ? 0 : seconds.reduce((sum, value) => sum + value, 0) / seconds.length,
     convergence_seconds_max: seconds.reduce((most, value) => Math.max(most, value), 0),
   }
+}
+
+/** Returns the statistics of a node that has never received a route. */
+export function noRouteStatistics(): RouteStatistics {
+  return routeStatistics(createRouteCounters(), [])
 }
