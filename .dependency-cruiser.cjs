@@ -30,7 +30,7 @@ const faces = [
   `^src/${anyModule}/(?:default-group/)?system\\.ts$`,
   '^src/node/host/systems/definitions\\.ts$',
   // Every node needs these, but not the rest of their modules.
-  '^src/federation/(?:hubs/formulas|routing/statistics)\\.ts$',
+  '^src/federation/(?:hubs/formulas/index|routing/statistics)\\.ts$',
   // The rule `older-queue-api-for-applications-only` narrows this to one file.
   legacyQueues,
   '^src/jobs/(?:storage|server)/for-clients\\.ts$',

@@ -1,11 +1,12 @@
 /**
  * Measures the start-up of a node from an installed package. The benchmark runs `npm pack`,
  * installs the result into an empty folder with `npm install`, and then times `mpreg server start`,
- * as a user would type it, until it prints its URL. The baseline is a Node.js process that prints
- * one line, which is the lower bound for any Node.js program.
+ * as a user would type it, until it prints its URL. It also times a program that starts a node and
+ * runs one job. The baseline is a Node.js process that prints one line, which is the lower bound
+ * for any Node.js program.
  */
 import { spawn } from 'node:child_process'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { freePorts } from '../src/tools/testing/free-ports.ts'
@@ -29,6 +30,24 @@ const MOMENTS = {
 
 const BARE = ['-e', 'console.log("ready"); setInterval(() => {}, 1000)']
 
+const JOB_PROGRAM = `import { createNode } from 'mpreg'
+
+const node = await createNode({ port: 0, logLevel: 'ERROR' })
+await node.start()
+await node.declareQueue('pages')
+node.consume('pages', ({ payload }) => payload.toUpperCase())
+const job = await node.submit('pages', 'done')
+console.log(await job.result())
+`
+
+/** A way to start a node, and the output at which its clock stops. */
+interface Case {
+  readonly command: string
+  readonly args: readonly string[]
+  readonly sign: RegExp
+  readonly target: string
+}
+
 export async function benchStartup({ runs }: BenchOptions): Promise<void> {
   const report = new Report('startup')
   const folder = await mkdtemp(path.join(tmpdir(), 'mpreg-bench-'))
@@ -48,7 +67,15 @@ async function measure(report: Report, installed: string, runs: number): Promise
   // The first start fills the compile cache, as it does once on a user's machine.
   const first = await start(command, args, MOMENTS.complete.sign)
   report.result('first_start', 'ms', summarize([first.ms]))
-  for (const [name, { sign, target }] of Object.entries(MOMENTS)) {
+  const program = path.join(installed, '..', '..', 'job.mjs')
+  await writeFile(program, JOB_PROGRAM)
+  const cases: Readonly<Record<string, Case>> = {
+    startup: { command, args, ...MOMENTS.startup },
+    complete: { command, args, ...MOMENTS.complete },
+    // Unlike the command, a program has no compile cache unless it turns one on.
+    job: { command: process.execPath, args: [program], sign: /^DONE$/m, target: '<= 3' },
+  }
+  for (const [name, { sign, target, ...started }] of Object.entries(cases)) {
     const memory = { mpreg: [] as number[], node: [] as number[] }
     const noted = (side: keyof typeof memory, { ms, rssMb }: Started): number => {
       memory[side].push(rssMb)
@@ -56,7 +83,7 @@ async function measure(report: Report, installed: string, runs: number): Promise
     }
     const outcome = await measurePairs(
       runs,
-      async () => noted('mpreg', await start(command, args, sign)),
+      async () => noted('mpreg', await start(started.command, started.args, sign)),
       async () => noted('node', await start(process.execPath, BARE, /ready/)),
     )
     report.pair(`${name}_vs_node`, 'ms', [`${name}_mpreg`, `${name}_node`], outcome, target)

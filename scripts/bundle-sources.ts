@@ -26,6 +26,7 @@ import type { PluginContext } from 'rolldown'
 import { compileCache, pinnedNode, root, typeboxFile } from './bootstrap.mjs'
 import { inAscii } from './in-ascii.ts'
 import { NODE_MODULES } from './load-groups.ts'
+import { loadingFromBundle } from './loaded-now.ts'
 
 const CACHE = path.join(root, 'node_modules', '.cache')
 const PREFIX = 'sources-'
@@ -86,6 +87,7 @@ export function sourcesFolder(): string {
     'package-lock.json',
     'scripts/bundle-sources.ts',
     'scripts/load-groups.ts',
+    'scripts/loaded-now.ts',
     ...sourceFiles(),
   ]
   for (const file of files) hash.update(`\0${file}\0`).update(readFileSync(path.join(root, file)))
@@ -136,7 +138,10 @@ async function writeBundle(folder: string): Promise<void> {
         name: 'places-of-the-sources',
         transform: (code, id) =>
           id.startsWith(path.join(root, 'src')) && code.includes('import.meta.url')
-            ? code.replaceAll('import.meta.url', JSON.stringify(pathToFileURL(id).href))
+            ? loadingFromBundle(code).replaceAll(
+                'import.meta.url',
+                JSON.stringify(pathToFileURL(id).href),
+              )
             : undefined,
       },
     ],

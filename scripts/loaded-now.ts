@@ -5,7 +5,8 @@
 import type { Plugin } from 'rolldown'
 
 const MARK = 'globalThis.LOADED_NOW'
-const CALL = /\bloadNow\(\s*'([^']+)\.ts',\s*import\.meta\.url,?\s*\)/g
+const CALL =
+  /\bloadNow\(\s*'([^']+)\.ts',\s*import\.meta\.url,\s*\(\) =>\s*require\('\1\.ts'\),?\s*\)/g
 /** If the module shares its file with others, the bundler picks it from the file's exports. */
 const MARKED_IMPORT =
   /globalThis\.LOADED_NOW\(import\("([^"]+)"\)(?:\.then\(\((\w+)\) => \2(\.[\w$]+)\))?\)/g
@@ -15,11 +16,17 @@ export function markLoadedNow(): Plugin {
     name: 'mark-loaded-now',
     transform: (code) =>
       code.includes('loadNow(')
-        ? code
-            .replace(CALL, `${MARK}(import('$1.js'))`)
-            .replace(/^import \{ loadNow \} .*$/m, '')
+        ? code.replace(CALL, `${MARK}(import('$1.js'))`).replace(/^import \{ loadNow \} .*$/m, '')
         : undefined,
   }
+}
+
+/** Makes each call use its `require`, for a bundle that keeps the URLs of the sources. */
+export function loadingFromBundle(code: string): string {
+  return code.replace(
+    /('[^']+\.ts',\s*)import\.meta\.url(?=,\s*\(\) =>\s*require\()/g,
+    '$1undefined',
+  )
 }
 
 /** @param loading Returns the expression that loads a file of the package. */

@@ -139,7 +139,7 @@ export {
   zoneLatencyMs,
   zoneOf,
   zonePath,
-} from './federation/hubs/formulas.ts'
+} from './federation/hubs/formulas/index.ts'
 export {
   type Attachment,
   type AttachOptions,

@@ -30,6 +30,7 @@ export function discoveryOnDemand(host: SystemHost): System<Discovery, Discovery
     loadNow<typeof import('./running-discovery.ts')>(
       './running-discovery.ts',
       import.meta.url,
+      () => require('./running-discovery.ts'),
     ).createRunningDiscovery(host, { name: POLICY_LOG, storage: policyStorage }),
   )
   if (

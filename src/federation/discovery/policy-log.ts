@@ -37,11 +37,7 @@ export class PolicyLog {
   readonly #configured: string
 
   /** @param policy The policy, which must still be as the settings define it. */
-  constructor(
-    policy: NamespacePolicy,
-    log: LogScope,
-    place: PolicyLogPlace,
-  ) {
+  constructor(policy: NamespacePolicy, log: LogScope, place: PolicyLogPlace) {
     this.#policy = policy
     this.#log = log
     this.#place = place

@@ -58,7 +58,10 @@ export interface RunningDiscovery extends Pick<Discovery, 'policyAppliedAt' | 'r
   join(fabric: FabricHost): void
 }
 
-export function createRunningDiscovery(host: SystemHost, logPlace: PolicyLogPlace): RunningDiscovery {
+export function createRunningDiscovery(
+  host: SystemHost,
+  logPlace: PolicyLogPlace,
+): RunningDiscovery {
   const { env, settings, visibility } = host
   let joined: FabricHost | undefined
   let policyAppliedAt: number | undefined

@@ -47,21 +47,21 @@ export function dnsCommands(
 
   return {
     async dns_register(request, call) {
-        admitChange('dns_register', request, call)
-        const { id, service } = await services.keep(serviceOf(request))
-        return { registration_id: id, service: shown(service), registered_at: now() }
-      },
+      admitChange('dns_register', request, call)
+      const { id, service } = await services.keep(serviceOf(request))
+      return { registration_id: id, service: shown(service), registered_at: now() }
+    },
     async dns_unregister(request, call) {
-        admitChange('dns_unregister', request, call)
-        const { name, namespace, port, protocol } = request
-        const service = {
-          name: queryText(name),
-          namespace: queryText(namespace),
-          protocol: queryText(protocol) || 'tcp',
-          port: Number(port),
-        }
-        return { removed: await services.remove(service), generated_at: now() }
-      },
+      admitChange('dns_unregister', request, call)
+      const { name, namespace, port, protocol } = request
+      const service = {
+        name: queryText(name),
+        namespace: queryText(namespace),
+        protocol: queryText(protocol) || 'tcp',
+        port: Number(port),
+      }
+      return { removed: await services.remove(service), generated_at: now() }
+    },
     dns_list: find,
     dns_describe: find,
   }

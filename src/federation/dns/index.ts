@@ -6,7 +6,7 @@
  */
 export { resolveDns } from './client.ts'
 export { DnsClientError } from './errors.ts'
-export type { DnsClientOptions, DnsResult } from './query.ts'
 export { nodeIdOf, nodeLabel } from './names.ts'
 export type { NodeServices, OwnService, ServiceCheck, ServiceInit } from './node-services.ts'
+export type { DnsClientOptions, DnsResult } from './query.ts'
 export type { Registered } from './registry.ts'

@@ -25,9 +25,8 @@ const SUMMARIES: Readonly<Record<keyof DnsCommands, string>> = {
 export function dnsOnDemand(host: SystemHost): System<NodeServices, DnsSnapshot> {
   const { env, settings } = host
   const running = new OnDemand(() =>
-    loadNow<typeof import('./running-dns.ts')>(
-      './running-dns.ts',
-      import.meta.url,
+    loadNow<typeof import('./running-dns.ts')>('./running-dns.ts', import.meta.url, () =>
+      require('./running-dns.ts'),
     ).createRunningDns(host, NAMESPACE),
   )
   if (settings.dnsGatewayEnabled) running.get()

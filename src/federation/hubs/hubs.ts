@@ -37,14 +37,14 @@ import {
   MISSED_HEARTBEATS_MAX,
   REPLACEMENT_INTERVALS,
 } from './constants.ts'
-import { hubsInOrder } from './hub-role.ts'
 import {
   healthAfterAnswer,
   healthAfterFailure,
   isAnswering,
   NEW_HUB_HEALTH,
   type RegisteredHealth,
-} from './registry-rules.ts'
+} from './formulas/registry-rules.ts'
+import { hubsInOrder } from './hub-role.ts'
 
 export interface HubsDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>

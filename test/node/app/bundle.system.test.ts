@@ -30,6 +30,9 @@ async function main() {
   await node.start()
   const client = await connect(node.url)
   said.sum = await client.call('add', 40, 2)
+  said.peers = await client.call('list_peers')
+  said.services = (await client.call('dns_list')).items
+  said.route = node.explainRoute('bergen').selected
   for (const page of ['/health', '/openapi.json', '/metrics/prometheus']) {
     const answer = await fetch(node.monitoringUrl + page)
     said[page] = answer.status
@@ -69,6 +72,9 @@ describe('an application bundled into one file', () => {
       expect(JSON.parse(stdout)).toEqual({
         refused: expect.stringContaining("leave 'mpreg' out of it"),
         sum: 42,
+        peers: [],
+        services: [],
+        route: null,
         version,
         '/health': 200,
         '/openapi.json': 200,

@@ -24,7 +24,7 @@ const ALWAYS_LOADED = [
   /^coordination\/server\/election-strategies\.ts$/,
   /^extras\/proposals\/node-proposals\.ts$/,
   /^federation\/dns\/client\.ts$/,
-  /^federation\/hubs\/(formulas|geography|hierarchy-rules|interest|registry-rules|zones)\.ts$/,
+  /^federation\/hubs\/formulas\//,
   // The methods with which the node's client reaches other nodes.
   /^(cache|coordination)\/(client|wire)\//,
 ]

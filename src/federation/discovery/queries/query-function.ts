@@ -35,7 +35,9 @@ export const DISCOVERY_FUNCTIONS = Object.fromEntries(
   Object.keys(SUMMARIES).map((name) => [name, 'where_it_arrives' as const]),
 )
 
-export function queryFunctions(commands: () => Readonly<Record<QueryName, Command>>): SystemFunction[] {
+export function queryFunctions(
+  commands: () => Readonly<Record<QueryName, Command>>,
+): SystemFunction[] {
   return Object.entries(SUMMARIES).map(([name, summary]) =>
     requestFunction(
       name,

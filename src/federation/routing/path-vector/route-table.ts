@@ -15,6 +15,13 @@
 import type { Clock, LogScope } from '../../../core/base/index.ts'
 import type { RouteAnnouncement, RouteMetrics, RouteWithdrawal } from '../../../core/wire/index.ts'
 import type { LinkMetrics } from '../neighbor.ts'
+import {
+  countRejection,
+  createRouteCounters,
+  type RouteStatistics,
+  routeStatistics,
+  type TrackedDestination,
+} from '../statistics.ts'
 import { DESTINATIONS_MAX, LIFETIME_TTLS_MAX, ROUTES_PER_DESTINATION_MAX } from './constants.ts'
 import { DestinationQuota } from './destination-quota.ts'
 import { type DampenedRoute, FlapDampening, type RouteStability } from './flap-dampening.ts'
@@ -31,13 +38,6 @@ import { explainSelection, type RouteExplanation } from './route-explanation.ts'
 import { areValidMetrics, boundMetrics, extendMetrics } from './route-metrics.ts'
 import { exceedsHops, policyRefusal, type RoutePolicy } from './route-policy.ts'
 import { createRouteOrder, routeScore } from './route-score.ts'
-import {
-  countRejection,
-  createRouteCounters,
-  type RouteStatistics,
-  routeStatistics,
-  type TrackedDestination,
-} from '../statistics.ts'
 
 export interface RouteTableDeps {
   readonly clock: Clock

@@ -5,6 +5,7 @@
  */
 
 import { isThenable } from '../../../core/base/index.ts'
+import { loadNow } from '../../../core/platform/load-now.ts'
 import type { TopicExplanation, TopicNodeReason } from '../../../core/pubsub/index.ts'
 import type { Plan } from '../../../core/rpc/index.ts'
 import {
@@ -17,7 +18,6 @@ import {
   reasonWords,
 } from '../../../core/telemetry/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
-import { loadNow } from '../../../core/platform/load-now.ts'
 import type { DampenedRoute, RouteCandidate } from '../../../federation/routing/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { unfitCandidate } from '../../host/index.ts'
@@ -103,7 +103,9 @@ function explainRoute(
     since: verdict === 'no_way' && failed.length > 0 ? Math.min(...failed) : null,
     candidates: inOrderOfChoice([
       ...candidates.map((route) => routeCandidate(route, selected, plan)),
-      ...(fabric.hubs === undefined ? [] : loadHubCalls().hubCandidates(fabric.hubs, plan, env.clock.wall())),
+      ...(fabric.hubs === undefined
+        ? []
+        : loadHubCalls().hubCandidates(fabric.hubs, plan, env.clock.wall())),
       ...stepCandidates(plan),
       ...refused.map(({ count, detail, first_at, last_at, reason: code }) => {
         const facts = { refused_total: count, first_at, last_at }
@@ -185,7 +187,11 @@ function stepCandidates({ steps }: Plan): ExplainedCandidate[] {
 }
 
 function loadHubCalls() {
-  return loadNow<typeof import('../../../federation/hub-calls/index.ts')>('../../../federation/hub-calls/index.ts', import.meta.url)
+  return loadNow<typeof import('../../../federation/hub-calls/index.ts')>(
+    '../../../federation/hub-calls/index.ts',
+    import.meta.url,
+    () => require('../../../federation/hub-calls/index.ts'),
+  )
 }
 
 /**

@@ -5,7 +5,6 @@ import type {
   MemberSummary,
   ReconnectHistory,
 } from '../../../cluster/fabric/index.ts'
-import { noRouteStatistics } from '../../../federation/routing/statistics.ts'
 import { SOFTWARE_VERSION } from '../../../core/base/index.ts'
 import type { Registry } from '../../../core/rpc/index.ts'
 import type {
@@ -23,6 +22,7 @@ import type {
   RouteFacts,
 } from '../../../core/telemetry/index.ts'
 import type { WorkSpan } from '../../../core/wire/index.ts'
+import { noRouteStatistics } from '../../../federation/routing/statistics.ts'
 import type { QueueNodeFacts } from '../../../jobs/server/index.ts'
 import type { Fabric, LostNodes, NodeHost, RunningFabric } from '../../host/index.ts'
 import type { NodeTelemetry } from '../thresholds/telemetry.ts'
@@ -94,7 +94,9 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
       fabric_catalog_ttl_seconds: settings.fabricCatalogTtlSeconds,
       fabric_route_announce_interval_seconds: settings.fabricRouteAnnounceIntervalSeconds,
       fabric_route_ttl_seconds: settings.fabricRouteTtlSeconds,
-      require_signatures: fabric.routingOnDemand.ifCreated?.snapshot().trust.signatures.config.requireSignatures ?? false,
+      require_signatures:
+        fabric.routingOnDemand.ifCreated?.snapshot().trust.signatures.config.requireSignatures ??
+        false,
       send_buffer_bytes_max: settings.sendBufferBytesMax,
     },
     process: {

@@ -227,16 +227,18 @@ export class NodeTelemetry {
 
   /** Reports an event whenever the route to another cluster changes or is lost. */
   #followRoutes(): void {
-    this.#running.fabric.routingOnDemand.whenCreated(({ routes }) => this.#stops.push(
-      routes.observe(({ best, destination, reason }) =>
-        this.#meters.events.report({
-          kind: 'route_change',
-          id: `route ${destination}`,
-          destination,
-          nextHop: best?.nextHop ?? null,
-          reason,
-        }),
+    this.#running.fabric.routingOnDemand.whenCreated(({ routes }) =>
+      this.#stops.push(
+        routes.observe(({ best, destination, reason }) =>
+          this.#meters.events.report({
+            kind: 'route_change',
+            id: `route ${destination}`,
+            destination,
+            nextHop: best?.nextHop ?? null,
+            reason,
+          }),
+        ),
       ),
-    ))
+    )
   }
 }

@@ -42,11 +42,11 @@ import {
   isSameNodeUrl,
   type OnDemand,
 } from '../../../core/base/index.ts'
+import { loadNow } from '../../../core/platform/load-now.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { Connection, Network } from '../../../core/transport/index.ts'
 import type { GoodbyeReason, GossipMessage, SyncMessage } from '../../../core/wire/index.ts'
 import { BATCH_LIMIT_BYTES, hubFrame } from '../../../core/wire/index.ts'
-import { loadNow } from '../../../core/platform/load-now.ts'
 import type { Hubs } from '../../../federation/hubs/index.ts'
 import { noRouteStatistics } from '../../../federation/routing/statistics.ts'
 import type { NodeHost } from '../core/node-host.ts'
@@ -627,7 +627,11 @@ interface Seeds {
 }
 
 function loadHubs() {
-  return loadNow<typeof import('../../../federation/hubs/index.ts')>('../../../federation/hubs/index.ts', import.meta.url)
+  return loadNow<typeof import('../../../federation/hubs/index.ts')>(
+    '../../../federation/hubs/index.ts',
+    import.meta.url,
+    () => require('../../../federation/hubs/index.ts'),
+  )
 }
 
 function seedsOf(settings: Settings, nodeId: string): Seeds {

@@ -3,6 +3,7 @@
  * the node has joined the fabric.
  */
 import { MessageRouter, type PeerSender } from '../../../cluster/fabric/index.ts'
+import { loadNow } from '../../../core/platform/load-now.ts'
 import { PubsubForwarding } from '../../../core/pubsub/index.ts'
 import {
   type CallNode,
@@ -14,7 +15,6 @@ import {
 } from '../../../core/rpc/index.ts'
 import { remoteCall } from '../../../core/telemetry/index.ts'
 import { hubFrame } from '../../../core/wire/index.ts'
-import { loadNow } from '../../../core/platform/load-now.ts'
 import type { HubCalls } from '../../../federation/hub-calls/index.ts'
 import type { NodeHost } from '../core/node-host.ts'
 import { type Admission, createAdmission } from '../sessions/admission.ts'
@@ -200,7 +200,11 @@ export class RemoteCalls {
     const { env, settings } = this.#host
     const { hubs, sync } = this.#fabric
     if (hubs?.role !== 'leaf') return undefined
-    const { createHubCalls } = loadNow<typeof import('../../../federation/hub-calls/index.ts')>('../../../federation/hub-calls/index.ts', import.meta.url)
+    const { createHubCalls } = loadNow<typeof import('../../../federation/hub-calls/index.ts')>(
+      '../../../federation/hub-calls/index.ts',
+      import.meta.url,
+      () => require('../../../federation/hub-calls/index.ts'),
+    )
     return createHubCalls({
       env,
       clusterId: settings.clusterId,

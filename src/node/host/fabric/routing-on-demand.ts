@@ -9,7 +9,9 @@ import type { Routing, RoutingDeps } from './routing.ts'
 
 export function routingOnDemand(deps: RoutingDeps): OnDemand<Routing> {
   const routing = new OnDemand(() => {
-    const loaded = loadNow<typeof import('./routing.ts')>('./routing.ts', import.meta.url)
+    const loaded = loadNow<typeof import('./routing.ts')>('./routing.ts', import.meta.url, () =>
+      require('./routing.ts'),
+    )
     return new loaded.Routing(deps)
   })
   handleGossip(deps, routing)

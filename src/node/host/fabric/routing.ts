@@ -7,17 +7,27 @@
 import type { Catalog, Gossip, Peers, ProbeRecord } from '../../../cluster/fabric/index.ts'
 import type { Cancel, Env, LogScope } from '../../../core/base/index.ts'
 import type { Plan, PlanRequest } from '../../../core/rpc/index.ts'
-import { type RoutingSettings, readRouteKeys, type Settings, watchedFile } from '../../../core/settings/index.ts'
+import {
+  type RoutingSettings,
+  readRouteKeys,
+  type Settings,
+  watchedFile,
+} from '../../../core/settings/index.ts'
 import type { Refusal } from '../../../core/telemetry/index.ts'
-import { createEd25519, type LinkStateUpdate, ROUTE_SENDER_TEXT, type RouteKeyAnnouncement } from '../../../core/wire/index.ts'
+import {
+  createEd25519,
+  type LinkStateUpdate,
+  ROUTE_SENDER_TEXT,
+  type RouteKeyAnnouncement,
+} from '../../../core/wire/index.ts'
 import type { Hubs } from '../../../federation/hubs/index.ts'
 import {
   createFileKeyProvider,
   creatorOf,
-  type KeyProvider,
   type DampenedRoute,
   isWithdrawal,
   type KeyExplanation,
+  type KeyProvider,
   type KeySnapshotStore,
   LinkState,
   type LinkStateStatus,

@@ -20,7 +20,10 @@ export function changedByHand(
   settings: Settings,
 ): Partial<Settings> {
   const { debugScopes: logDebugScopes, level: logLevel } = lasting
-  return differing({ ...fabric.routingOnDemand.ifCreated?.policies, logDebugScopes, logLevel }, settings)
+  return differing(
+    { ...fabric.routingOnDemand.ifCreated?.policies, logDebugScopes, logLevel },
+    settings,
+  )
 }
 
 /** Returns the changes to settings that a settings file can change only through a restart. */

@@ -2,8 +2,8 @@
  * Aggregates the subscriptions of a hub's clusters, and finds the clusters that subscribe to a
  * topic.
  */
-import { matchesTopicGlob } from '../../core/base/index.ts'
-import { compareCodePoints } from '../../core/wire/index.ts'
+import { matchesTopicGlob } from '../../../core/base/index.ts'
+import { compareCodePoints } from '../../../core/wire/index.ts'
 
 /** Topic patterns by cluster, or by child hub. */
 export type PatternsOf = ReadonlyMap<string, readonly string[]>
