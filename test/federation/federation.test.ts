@@ -4,6 +4,7 @@
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createEd25519 } from '../../src/core/wire/index.ts'
+import { createTestFabric } from '../../src/testing.ts'
 import { type ClusterPlan, createFederation, type Federation } from '../cluster/fabric/clusters.ts'
 
 async function federationOf(plan: ClusterPlan): Promise<Federation> {
@@ -39,6 +40,27 @@ describe('calls between clusters', () => {
     })
     expect(routing(federation, second)?.planner.by_step).toEqual({ path_vector: 2 })
     expect(federation.sum((snapshot) => snapshot.reach?.rpc.loops)).toBe(0)
+  })
+
+  it('have a route on a node with default settings, once another node of its cluster announces one', async () => {
+    const federationConfig = { federationMode: 'permissive_bridging' } as const
+    const settings = [
+      { clusterId: 'alpha' },
+      { clusterId: 'alpha', federationConfig, peers: ['ws://n0:7000', 'ws://n2:7000'] },
+      { clusterId: 'beta', federationConfig },
+    ]
+    const fabric = await createTestFabric({
+      nodes: 3,
+      seed: 1,
+      settings: (index) => settings[index] ?? {},
+    })
+    onTestFinished(() => fabric.close())
+    // Asking the node loads its routing, so it is asked only once.
+    await fabric.until(() => false, 5_000)
+    expect(fabric.node(0).explainRoute('beta').forwarding_plan).toMatchObject({
+      reason: 'ok',
+      next_peer_url: 'ws://n1:7000',
+    })
   })
 
   it('do not reach a cluster two hops away on a budget of one hop, and the result says so', async () => {

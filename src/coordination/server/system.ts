@@ -12,6 +12,11 @@ import { COORDINATION_FUNCTIONS } from './functions/function-names.ts'
 import { type RaftSnapshot, raftMetrics } from './metrics.ts'
 import { coordinationPage } from './page.ts'
 
+type Create = NonNullable<(typeof raftSystem)['create']>
+
+/** The implementations that nodes of this process have needed. The nodes may differ in that. */
+const loaded: { onRaft?: Create; inDatabase?: Create } = {}
+
 export const raftSystem: SystemDefinition<Coordination, RaftSnapshot | undefined> = {
   name: 'coordination',
   settings: 'raft',
@@ -58,12 +63,15 @@ export const raftSystem: SystemDefinition<Coordination, RaftSnapshot | undefined
   doctor: raftDoctor,
   isOn: ({ coordinationMembers, databaseUrl }) =>
     coordinationMembers.length > 0 || databaseUrl !== null,
-  async load() {
-    const { createRunningCoordination } = await import('./running-coordination.ts')
-    const { createDatabaseCoordination } = await import('./database/database-coordination.ts')
+  async load(settings) {
+    // Without settings, the code must serve any node.
+    if (settings === undefined || settings.databaseUrl === null)
+      loaded.onRaft = (await import('./running-coordination.ts')).createRunningCoordination
+    if (settings?.databaseUrl !== null)
+      loaded.inDatabase = (
+        await import('./database/database-coordination.ts')
+      ).createDatabaseCoordination
     return (host) =>
-      host.settings.databaseUrl === null
-        ? createRunningCoordination(host)
-        : createDatabaseCoordination(host)
+      (loaded[host.settings.databaseUrl === null ? 'onRaft' : 'inDatabase'] as Create)(host)
   },
 }
