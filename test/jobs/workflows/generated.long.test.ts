@@ -7,7 +7,7 @@ import {
   isPostgresNeeded,
   type PostgresServer,
 } from '../../node/storage/postgres-server.ts'
-import { seeds } from '../../support/sweeps.ts'
+import { seeds, share } from '../../support/sweeps.ts'
 import { CASE_SIZE, checkSeed } from './generated/explore.ts'
 import { inPostgres, inSqlite, simulated } from './generated/worlds.ts'
 
@@ -42,7 +42,8 @@ describe('generated programs end as the interpreter does', () => {
     })
     it.each(seedsFor(500))('with seed %i', (seed) => checkSeed(inPostgres(server.url), seed))
 
-    it('after some of their runs were delivered on insert', async () => {
+    // A sample may have only cases whose queues do not deliver on insert.
+    it.runIf(share(500) >= 500)('after some of their runs were delivered on insert', async () => {
       const { rows } = await admin.query<{ last_value: number }>(
         'SELECT last_value::integer FROM public.delivered',
       )
