@@ -55,6 +55,19 @@ export function routeStatistics(counters: RouteCounters, tracked: readonly Track
   }
 }
 
+/** What the metrics show of a node's routing. */
+export interface RoutingFigures {
+  readonly routes: { readonly statistics: RouteStatistics }
+  readonly planner: {
+    readonly plans_total: number
+    readonly by_reason: Readonly<Partial<Record<string, number>>>
+  }
+}
+
+export function noRoutingFigures(): RoutingFigures {
+  return { routes: { statistics: noRouteStatistics() }, planner: { plans_total: 0, by_reason: {} } }
+}
+
 /** Returns the statistics of a node that has never received a route. */
 export function noRouteStatistics(): RouteStatistics {
   return routeStatistics(createRouteCounters(), [])

@@ -24,7 +24,7 @@ export {
   type OwnAsking,
   reportFunction,
 } from './fabric/node-queries.ts'
-export { type NodeSnapshot, partsSnapshot } from './fabric/node-snapshot.ts'
+export { type MeasuredSnapshot, type NodeSnapshot, partsSnapshot } from './fabric/node-snapshot.ts'
 export { routePolicyOf } from './fabric/route-settings.ts'
 export type { RouteTrace } from './fabric/routing.ts'
 export { reloadRouting, takeUpRouting } from './fabric/routing-reload.ts'

@@ -26,8 +26,8 @@ const ALWAYS_LOADED = [
 ]
 
 /**
- * Runs a job on a node in a new process, and then the statements in `use`. The node's periodic work
- * runs too, because its timers are a hundred times as fast.
+ * Runs a job on a node in a new process, scrapes its metrics, and runs the statements in `use`. The
+ * node's periodic work runs too, because its timers are a hundred times as fast.
  * @returns The other files that the process has loaded from these features.
  */
 export async function runningCode(settings: object, use = ''): Promise<string[]> {
@@ -48,6 +48,7 @@ await node.start()
 await node.declareQueue('pages')
 node.consume('pages', ({ payload }) => payload.toUpperCase())
 await (await node.submit('pages', 'one')).result()
+if (!(await fetch(node.monitoringUrl + '/metrics/prometheus')).ok) throw new Error('no metrics')
 ${use}
 await new Promise((resolve) => timers.after(700, resolve))
 await node.stop()

@@ -83,6 +83,7 @@ import {
   joiningOf,
   Listeners,
   leaveService,
+  type MeasuredSnapshot,
   mainProtocol,
   NodeHost,
   type NodeQueues,
@@ -516,6 +517,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   snapshot(): NodeSnapshot {
+    return { ...this.#measuredSnapshot(), fabric: this.#fabric?.fabric.snapshot() }
+  }
+
+  #measuredSnapshot(): MeasuredSnapshot {
     return {
       node_id: this.url,
       instance_id: this.instanceId,
@@ -659,7 +664,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       }),
       isRunning: () => this.#state === 'running' && this.isApplicationReady,
       monitoringUrl: () => this.#monitoringUrl,
-      snapshot: () => this.snapshot(),
+      snapshot: () => this.#measuredSnapshot(),
       diagnosis: () => this.diagnosis(),
       endpoints: () => this.#listeners.endpoints,
       network: () =>

@@ -48,7 +48,7 @@ import type { Connection, Network } from '../../../core/transport/index.ts'
 import type { GoodbyeReason, GossipMessage, SyncMessage } from '../../../core/wire/index.ts'
 import { BATCH_LIMIT_BYTES, hubFrame } from '../../../core/wire/index.ts'
 import type { Hubs } from '../../../federation/hubs/index.ts'
-import { noRouteStatistics } from '../../../federation/routing/statistics.ts'
+import { noRouteStatistics, noRoutingFigures } from '../../../federation/routing/statistics.ts'
 import type { NodeHost } from '../core/node-host.ts'
 import type { DialedSessions } from '../sessions/dialed-sessions.ts'
 import { createCatalogGuard } from './catalog-guard.ts'
@@ -94,6 +94,7 @@ export interface FabricDeps {
   readonly dialedSessions: Pick<DialedSessions, 'closed'>
 }
 
+export type FabricFigures = ReturnType<Fabric['figures']>
 export type FabricSnapshot = ReturnType<Fabric['snapshot']>
 
 /**
@@ -326,6 +327,11 @@ export class Fabric {
   }
 
   snapshot() {
+    return { ...this.figures(), routing: this.routing.snapshot() }
+  }
+
+  /** Returns the part of the snapshot that metrics need, without loading the routing. */
+  figures() {
     return {
       catalog: this.catalog.snapshot(),
       peers: this.peers.snapshot(),
@@ -334,7 +340,7 @@ export class Fabric {
       membership: this.membership.snapshot(),
       dialing: this.dialing.snapshot(),
       announcer: this.announcer.snapshot(),
-      routing: this.routing.snapshot(),
+      routing: this.routingOnDemand.ifCreated?.figures() ?? noRoutingFigures(),
     }
   }
 

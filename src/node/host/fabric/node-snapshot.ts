@@ -16,7 +16,7 @@ import type { OtlpSnapshot } from '../../../observe/tracing/index.ts'
 import type { NodeHost } from '../core/node-host.ts'
 import type { WorkerPoolSnapshot } from '../placement/worker-pool.ts'
 import type { FrameCounters } from '../sessions/session-records.ts'
-import type { FabricSnapshot } from './fabric.ts'
+import type { FabricFigures, FabricSnapshot } from './fabric.ts'
 import type { RemoteCallsSnapshot } from './remote-calls.ts'
 import type { RunningFabric } from './running-fabric.ts'
 
@@ -44,6 +44,11 @@ export interface NodeSnapshot {
   readonly tracing: OtlpSnapshot | undefined
 }
 
+/** The snapshot from which metrics are read. Taking it loads no code. */
+export interface MeasuredSnapshot extends Omit<NodeSnapshot, 'fabric'> {
+  readonly fabric: FabricFigures | undefined
+}
+
 /** Counters for the traffic between this node and other nodes. */
 export interface ReachSnapshot extends RemoteCallsSnapshot {
   readonly queues: QueueFederationSnapshot
@@ -64,7 +69,7 @@ export function partsSnapshot(host: NodeHost, running: RunningFabric | undefined
     pubsub: exchange.snapshot(),
     queues,
     ...systems.of(discoverySystem).snapshot(),
-    fabric: running?.fabric.snapshot(),
+    fabric: running?.fabric.figures(),
     reach: running &&
       federation && {
         ...running.remote.snapshot(),

@@ -38,6 +38,7 @@ import {
   type RouteStatistics,
   RouteTrust,
 } from '../../../federation/routing/index.ts'
+import type { RoutingFigures } from '../../../federation/routing/statistics.ts'
 import type { NodeHost } from '../core/node-host.ts'
 import { NeighborGraph } from './neighbor-graph.ts'
 import { NeighborLinks } from './neighbor-links.ts'
@@ -308,6 +309,11 @@ export class Routing {
     this.#cancelSaves?.()
     if (this.#isStarted) void this.#trust.save()
     this.#isStarted = false
+  }
+
+  figures(): RoutingFigures {
+    const statistics = this.routes.table.statistics()
+    return { routes: { statistics }, planner: this.#planner.snapshot() }
   }
 
   snapshot() {

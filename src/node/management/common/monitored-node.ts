@@ -1,7 +1,7 @@
 import type { EndpointDetails, NetworkSnapshot } from '../../../core/transport/index.ts'
 import type { FindHolder } from '../../../observe/http-api/index.ts'
 import type { Explainer, NodeFacts } from '../../diagnosis/index.ts'
-import type { NodeSnapshot, Restart, SettingsInForce, WorkerPool } from '../../host/index.ts'
+import type { MeasuredSnapshot, Restart, SettingsInForce, WorkerPool } from '../../host/index.ts'
 
 /** The view of a running node that its monitoring uses. All values are read on demand. */
 export interface MonitoredNode {
@@ -13,7 +13,7 @@ export interface MonitoredNode {
   readonly restart: Restart
   isRunning(): boolean
   monitoringUrl(): string | null
-  snapshot(): NodeSnapshot
+  snapshot(): MeasuredSnapshot
   diagnosis(): NodeFacts
   network(): NetworkSnapshot | undefined
   /**
