@@ -85,7 +85,7 @@ interface Outbox {
   messages: PendingMessage[]
   characters: number
   /** Set while the messages wait for the answer to a probe. */
-  waits: boolean
+  isProbing: boolean
 }
 
 interface SendAnswer {
@@ -156,14 +156,14 @@ export class QueueSender {
   }
 
   #openOutbox(queue: string): Outbox {
-    const outbox: Outbox = { messages: [], characters: 0, waits: false }
+    const outbox: Outbox = { messages: [], characters: 0, isProbing: false }
     this.#outboxes.set(queue, outbox)
     queueMicrotask(() => this.#drain(queue, outbox))
     return outbox
   }
 
   #drain(queue: string, outbox: Outbox, { mayHold } = { mayHold: true }): void {
-    if ((outbox.waits && mayHold) || this.#outboxes.get(queue) !== outbox) return
+    if ((outbox.isProbing && mayHold) || this.#outboxes.get(queue) !== outbox) return
     const { messages } = outbox
     if (mayHold && this.#charactersMax === undefined && messages.length > 1)
       return this.#probe(queue, outbox)
@@ -181,7 +181,7 @@ export class QueueSender {
   #probe(queue: string, outbox: Outbox): void {
     const batch = batchAt(outbox.messages, 0, PROBE_CHARACTERS)
     outbox.messages = outbox.messages.slice(batch.length)
-    outbox.waits = true
+    outbox.isProbing = true
     // There is no second probe after a failure: each would wait for a timeout of its own.
     void this.#sendTogether(queue, batch).then(() => this.#drain(queue, outbox, { mayHold: false }))
   }

@@ -339,8 +339,8 @@ export class Execution implements StepHost {
   /** A cleanup does not begin beside the work that it is meant to undo. */
   #nextMoveOf(step: OpenStep): StepMove {
     const mustWait = step.cancellation === undefined && !step.isLeft && step.branch.isAborting
-    if (mustWait) step.waits = true
-    else if (step.waits) step.release()
+    if (mustWait) step.isDeferred = true
+    else if (step.isDeferred) step.release()
     return mustWait ? { to: 'pause', until: NEVER } : this.moveOf(step)
   }
 

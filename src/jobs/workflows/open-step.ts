@@ -130,10 +130,8 @@ export abstract class OpenStep implements Member {
   isLeft = false
   /** The place up to which the step's records belong to an earlier try that was cancelled. */
   #forgottenPlace = -1
-  /**
-   * Whether the step is a cleanup that waits for the work that it undoes. The execution sets it.
-   */
-  waits = false
+  /** Whether the step is a cleanup that has had to wait. The execution sets it. */
+  isDeferred = false
   /** Gives the storage's time once that has been read after the step began. */
   protected time: () => number | undefined
   readonly #settled = Promise.withResolvers<unknown>()
@@ -221,9 +219,9 @@ export abstract class OpenStep implements Member {
     return this.#forgottenPlace !== place
   }
 
-  /** Lets a step begin that had to wait. Its sleep or its timeout counts from now on. */
+  /** Lets a step begin that was deferred. Its sleep or its timeout counts from now on. */
   release(): void {
-    this.waits = false
+    this.isDeferred = false
     this.time = this.host.store.timeFromNowOn()
   }
 
