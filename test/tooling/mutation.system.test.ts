@@ -78,7 +78,9 @@ it('finds the tests of a file, and tells the faults that they notice from the ot
   expect(own.stdout).toContain('src/core/platform/program-name.test.ts reaches 2 of 2')
   expect(own.stdout).toContain('2 of 2 noticed, 0 of them by a confirmed hang')
   const unrelated = await mutate(...sample, '--tests', 'src/core/base/random.test.ts')
-  expect(unrelated.stdout).toMatch(/Not reached.*:\nsrc\/platform\/program-name\.ts:\d+: .+ => /)
+  expect(unrelated.stdout).toMatch(
+    /Not reached.*:\nsrc\/core\/platform\/program-name\.ts:\d+: .+ => /,
+  )
   expect(unrelated.stdout).toContain('0 of 2 noticed')
 })
 

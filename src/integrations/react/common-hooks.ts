@@ -51,7 +51,7 @@ export function createCommonHooks<C extends HookClient>(
     if (provided !== undefined)
       return isHydrating ? { ...provided, connection: CONNECTING } : provided
     throw new InvalidOptionError(
-      'this hook needs an <MpregProvider> above its component, from the same call of createHooks',
+      'this hook needs an <MpregProvider> above its component, from the same call of createHooks or createLiteHooks',
     )
   }
 

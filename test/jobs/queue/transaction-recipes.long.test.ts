@@ -137,7 +137,7 @@ const TYPES = `
   import type { Knex } from 'knex'
   import type { PoolClient } from 'pg'
   import type { EntityManager } from 'typeorm'
-  import type { LibraryTransaction, SqlTransaction } from '../../../src/client/queue/transaction-forms.ts'
+  import type { LibraryTransaction, SqlTransaction } from '../../../src/jobs/client/transaction-forms.ts'
   import type { PrismaClient } from './prisma-client/index.js'
   declare function take(transaction: LibraryTransaction | SqlTransaction): Promise<void>
   declare const [prisma, knex, manager, client]: [PrismaClient, Knex, EntityManager, PoolClient]

@@ -5,7 +5,7 @@ import { defineContract, type Node, type WorkflowRun } from '../../../src/index.
 import { createTestFabric, exportRun, replay } from '../../../src/testing.ts'
 import { type Code, hold, holdAndShip, order, ordersOn, quote, release, ship } from './orders.ts'
 
-const inThisFile = expect.stringMatching(/^test\/replay\/replay\.test\.ts:\d+$/)
+const inThisFile = expect.stringMatching(/^test\/jobs\/replay\/replay\.test\.ts:\d+$/)
 const NOTHING = { differences: [], warnings: [] }
 
 describe('a replay of the same code', () => {

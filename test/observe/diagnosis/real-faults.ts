@@ -159,7 +159,7 @@ function run(
   command: string,
   place: readonly string[] = [],
 ): Promise<{ readonly code: number; readonly output: string }> {
-  const bin = join(dirname(fileURLToPath(import.meta.url)), '../..', '../..', 'bin')
+  const bin = join(dirname(fileURLToPath(import.meta.url)), '../../../bin')
   const PATH = [bin, dirname(process.execPath), process.env.PATH].join(':')
   return new Promise((resolve) => {
     const [program = 'sh', ...words] = [...place, 'sh', '-c', command]
