@@ -1,7 +1,7 @@
 /**
  * The client module, which applications use. This entry point runs in browsers: it connects with
- * the platform's own WebSocket and imports nothing from Node.js. Start reading at api.ts, then
- * client.ts. For the cluster client, see cluster-api.ts.
+ * the platform's own WebSocket and imports nothing from Node.js. Start reading at api.ts in
+ * src/node/client, then client.ts. For the cluster client, see cluster/cluster-api.ts there.
  */
 
 import { connectOptions } from './core/client/check-options.ts'

@@ -1,6 +1,6 @@
 /**
  * The rest of the code knows a system only through its declaration. Apart from the system's own
- * files, only the files that docs/architecture.md lists under "Adding a system" may refer to it.
+ * files, only those that docs/advanced/systems.md#add-a-system-to-mpreg lists may refer to it.
  */
 import { globSync, readFileSync } from 'node:fs'
 import path from 'node:path'

@@ -1,9 +1,9 @@
 /**
- * The systems/contract module defines, as types, the contract between a node and its systems
+ * The contract module defines, as types, the contract between a node and its systems
  * (queue, discovery, …). A definition is a single value that describes everything a system
  * provides. Documentation, settings, log scopes and metrics are derived from it without a running
  * node. Start reading at definition.ts. hosts.ts describes what a system gets from the node, and
- * docs/architecture.md shows how to add a system.
+ * docs/advanced/systems.md shows how to add a system.
  */
 export {
   type ActionDefinition,

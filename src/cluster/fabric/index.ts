@@ -4,8 +4,8 @@
  * top of `Env`, so the same code runs on real sockets and in simulations with hundreds of nodes.
  *
  * Start reading at catalog/catalog.ts (which node offers what). Continue with peers/ (links to
- * other nodes), gossip/ and sync/ (how the catalog spreads), membership/ (which nodes are alive),
- * dialing/ (which nodes to connect to) and routing/ (how messages reach other clusters).
+ * other nodes), gossip/ and sync/ (how the catalog spreads), membership/ (which nodes are alive)
+ * and dialing/ (which nodes to connect to). Routes to other clusters are in src/federation/routing.
  */
 
 // catalog

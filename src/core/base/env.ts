@@ -2,10 +2,10 @@
  * `Env` provides the clock, timers, randomness and the log to code that must not use those of the
  * platform directly.
  *
- * Everything under base/, fabric/, rpc/, pubsub/ and telemetry/ receives an `Env` and uses no other
- * clock, timers or randomness. Production code passes {@link createRealEnv}. A test or simulation
- * passes a virtual one, and the same code then runs in virtual time, with every decision determined
- * by a seed.
+ * Every module that scripts/modules.ts marks as pure receives an `Env` and uses no other clock,
+ * timers or randomness. Production code passes {@link createRealEnv}. A test or simulation passes a
+ * virtual one, and the same code then runs in virtual time, with every decision determined by a
+ * seed.
  */
 
 /**

@@ -3,7 +3,8 @@
  * code leaves that history. It uses the real engine, with a queue that only reads an export.
  *
  * Start reading at replay-run.ts. A rehearsal (rehearsal.ts) is one call of the function, and
- * findings.ts judges what the rehearsals have shown. deploy-check.ts does that for many runs.
+ * thrown-findings.ts and step-findings.ts judge what the rehearsals have shown. deploy-check.ts
+ * does that for many runs.
  */
 export { lineIn } from './code-lines.ts'
 export { checkDeploy, type DeployCheck, type FindingGroup } from './deploy-check.ts'

@@ -191,7 +191,7 @@ export const JOB_PARTS = {
   loans: 'input/loans',
   /** The deadline of a run. PostgreSQL has a column for it. */
   deadline: 'input/deadline',
-  /** See systems/queue/jobs/checkpoints.ts. */
+  /** See jobs/server/jobs/checkpoints.ts. */
   checkpoint: 'input/checkpoint/',
   /** The running delivery, if its consumer can outlive the node. PostgreSQL has the message. */
   delivery: 'input/delivery',
@@ -202,11 +202,11 @@ export const JOB_PARTS = {
   signal: 'signal/',
   /** Marks the key of a signal as taken. */
   signalKey: 'signalled/',
-  /** The outcome of a request. See systems/queue/jobs/run-answers.ts. */
+  /** The outcome of a request. See jobs/server/jobs/run-answers.ts. */
   answer: 'answer/',
   /** The number of signals. PostgreSQL has a column for it. */
   signalCount: 'signals',
-  /** See systems/queue/output/stored-output.ts. */
+  /** See jobs/server/output/stored-output.ts. */
   outputChunks: 'stream/chunks/',
   outputMark: 'stream/marks/',
 } as const

@@ -1,6 +1,6 @@
 /**
  * The output of a job is a log of chunks, which its attempts write and its readers follow.
- * docs/architecture.md describes the protocol.
+ * src/jobs/README.md describes the protocol.
  */
 import type { JobState } from './jobs.ts'
 

@@ -1,7 +1,7 @@
 /**
  * The steps of `run.answer`. The first one waits for a request as for any signal, and the second
  * one stores the answer. A request that gets no answer is ended by a note, so that no step follows
- * a failure and stands in the way of a retry. See wire/systems/run-answers.ts.
+ * a failure and stands in the way of a retry. See jobs/wire/run-answers.ts.
  */
 import { describeThrown, isThenable } from '../../core/base/index.ts'
 import { conformReceived, SchemaError, workflowQueue } from '../../core/wire/browser.ts'

@@ -1,5 +1,5 @@
 /**
- * The node module turns settings into a running node, and is what applications see of it. It
+ * The app module turns settings into a running node, and is what applications see of it. It
  * creates the host, adds diagnosis and management, and starts and stops them. No module below it
  * imports it.
  *

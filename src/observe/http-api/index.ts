@@ -4,7 +4,7 @@
  *
  * It depends on base, wire and telemetry. The node supplies everything else as
  * {@link MonitorViews}, which are plain functions that return records defined in
- * wire/monitoring*.ts. Start reading at service.ts (life cycle), then http.ts (conventions for
+ * core/wire/monitoring. Start reading at service.ts (life cycle), then http.ts (conventions for
  * every path) and routes/ (one file per group of paths). prometheus/ contains the catalogue of
  * metrics and its text formats.
  */

@@ -1,4 +1,4 @@
-/** Stores the requests to runs, and finds their outcomes. See wire/systems/run-answers.ts. */
+/** Stores the requests to runs, and finds their outcomes. See jobs/wire/run-answers.ts. */
 
 import { encodeJson, parseJson } from '../../../core/wire/index.ts'
 import { INTERRUPTED_NOTE, JOB_PARTS, type JobPart, numberedPart } from '../../storage/index.ts'

@@ -1,5 +1,5 @@
 /**
- * The systems of every node. To add one, add its definition here; docs/architecture.md shows how.
+ * The systems of every node. docs/advanced/systems.md shows how to add one to this list.
  * Importing a definition does not load the running system, so the command line and the
  * documentation use this list too.
  */

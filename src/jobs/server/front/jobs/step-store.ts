@@ -1,6 +1,6 @@
 /**
  * Stores the steps of jobs, and suspends jobs that wait. The records are described in
- * wire/systems/job-steps.ts. local-steps.ts and postgres-steps.ts implement the store.
+ * jobs/wire/job-steps.ts. local-steps.ts and postgres-steps.ts implement the store.
  *
  * A suspended job has no message. It is a stored row that becomes a message again when its time
  * comes or a signal arrives, so until then it is in no backlog and uses no attempt.
