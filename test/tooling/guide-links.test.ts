@@ -3,10 +3,17 @@ import path from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 
+const readmes = globSync('src/**/README.md', { cwd: root })
 const guides = globSync(
   ['*.md', 'docs/**/*.md', 'bench/*.md', 'examples/*.md', 'skills/*/*.md', 'llms.txt'],
   { cwd: root },
-)
+).concat(readmes)
+const forMaintainers = [
+  'CONTRIBUTING.md',
+  'docs/architecture.md',
+  'docs/advanced/systems.md',
+  ...readmes,
+]
 
 const textOf = (file: string) => readFileSync(path.join(root, file), 'utf8')
 const withoutCode = (page: string) => page.replace(/^(`{3,}).*?^\1$/gms, '')
@@ -36,17 +43,32 @@ function brokenLinks(file: string, page: string): string[] {
     })
 }
 
+/** Returns the paths from the root that the page names in backticks, and that do not exist. */
+function missingPaths(page: string): string[] {
+  const named = page.matchAll(/`((?:bin|docs|examples|lint|scripts|src|test|ui)\/[\w./-]+)`/g)
+  return Array.from(named, ([, file = '']) => file).filter(
+    (file) => !/NAME|FEATURE/.test(file) && !existsSync(path.join(root, file)),
+  )
+}
+
 describe('links in the guides', () => {
   it.each(guides)('lead to pages and headings that exist: %s', (file) => {
     expect(brokenLinks(file, textOf(file))).toEqual([])
   })
 
-  it('and file names refer to files that exist', () => {
-    const named = ['docs/architecture.md', 'CONTRIBUTING.md'].flatMap((file) => [
-      ...textOf(file).matchAll(/`((?:examples|lint|scripts|src|test|ui)\/[\w./-]+\.\w+)`/g),
-    ])
-    const files = named.map(([, file = '']) => file).filter((file) => !file.includes('NAME'))
-    expect(files.filter((file) => !existsSync(path.join(root, file)))).toEqual([])
+  it.each(forMaintainers)('and paths refer to files and folders that exist: %s', (file) => {
+    expect(missingPaths(textOf(file))).toEqual([])
+  })
+
+  it('and file names without a folder refer to files below their README', () => {
+    const named = readmes.flatMap((file) => {
+      const own = globSync('**/*.ts', { cwd: path.join(root, path.dirname(file)) })
+      const names = new Set(own.map((each) => path.basename(each)))
+      const found = textOf(file).matchAll(/`([\w-]+\.ts)`/g)
+      return Array.from(found, ([, name = '']) => ({ file, name, exists: names.has(name) }))
+    })
+    expect(named.length).toBeGreaterThan(10)
+    expect(named.filter(({ exists }) => !exists)).toEqual([])
   })
 
   it('and the pages that messages and comments name exist, with their headings', () => {
@@ -66,6 +88,10 @@ describe('links in the guides', () => {
       'docs/none.md',
       '#none',
       'docs/reference/cli.md#none',
+    ])
+    expect(missingPaths('`src/index.ts` `src/none.ts` `src/jobs/` `src/none/`')).toEqual([
+      'src/none.ts',
+      'src/none/',
     ])
   })
 })
