@@ -48,7 +48,26 @@ const pages = [
   },
   {
     file: join(docs, 'architecture.md'),
-    render: (old: string) => fill(fill(old, 'features', featureTable()), 'edges', edgeTable()),
+    // The package has this page but not the sources, so links would lead nowhere.
+    render: (old: string) =>
+      fill(
+        fill(
+          old,
+          'features',
+          featureTable((name) => `\`src/${name}/README.md\``),
+        ),
+        'edges',
+        edgeTable(),
+      ),
+  },
+  {
+    file: join(docs, '../src/README.md'),
+    render: (old: string) =>
+      fill(
+        old,
+        'features',
+        featureTable((name) => `[\`${name}\`](${name}/README.md)`),
+      ),
   },
   ...Object.entries(features).map(([name, feature]) => ({
     file: join(docs, `../src/${name}/README.md`),

@@ -1,12 +1,10 @@
 /** Renders scripts/modules.ts for docs/architecture.md and for the READMEs of the features. */
 import { type Feature, features } from './modules.ts'
 
-export function featureTable(): string {
-  const rows = Object.entries(features).map(([name, { holds }]) => [
-    `[\`${name}\`](../src/${name}/README.md)`,
-    holds,
-  ])
-  return table(['Folder', 'What it contains'], rows)
+/** @param nameOf Returns the text that leads to the README of a feature. */
+export function featureTable(nameOf: (feature: string) => string): string {
+  const rows = Object.entries(features).map(([name, { holds }]) => [nameOf(name), holds])
+  return table(['Feature', 'What it contains'], rows)
 }
 
 export function edgeTable(): string {
