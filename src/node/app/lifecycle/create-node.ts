@@ -63,7 +63,7 @@ import {
   type Urls,
 } from '../../host/systems/definitions.ts'
 import { refuseLeftStorage } from '../multiprocess/left-storage.ts'
-import { refuseInProduction } from './development.ts'
+import { isProduction, refuseInProduction } from './development.ts'
 import type { Node, NodeDeps } from './node-api.ts'
 import { RunningNode } from './running-node.ts'
 import type { TypedNode } from './typed-node.ts'
@@ -151,7 +151,19 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
   const declarations = declarationsOf(deps.systems)
   const originOf: SettingOrigin = (path) =>
     (memberAt(input, ...path.map(camelCase)) ?? null) === null ? null : 'the program'
-  return assemble({ ...resolveSettings(input, declarations), originOf }, declarations, deps)
+  const resolved = resolveSettings(input, declarations)
+  const warnings = [...resolved.warnings, ...missingDatabase(input, resolved.settings, deps)]
+  return assemble({ ...resolved, warnings, originOf }, declarations, deps)
+}
+
+/** Notices a deploy that lacks the variable from which the program reads its database's URL. */
+function missingDatabase(input: SettingsInput, settings: Settings, deps: NodeDeps): string[] {
+  const isMissing = 'databaseUrl' in input && input.databaseUrl === undefined
+  if (!isMissing || settings.persistenceConfig !== null) return []
+  if (!isProduction(deps.environment ?? process.env)) return []
+  return [
+    'databaseUrl is undefined although NODE_ENV is production, so queues, jobs and runs are kept in memory, and are lost when this process ends: set the variable that the program reads, or leave the option out',
+  ]
 }
 
 /**
