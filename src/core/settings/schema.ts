@@ -130,7 +130,7 @@ const node = {
   drainSeconds: setting(
     seconds({ min: 0 }),
     0,
-    'Maximum time that a stopping node spends draining. It finishes its running work while other nodes take the new work. With 0, it stops immediately.',
+    'Maximum time that a stopping node spends draining. It finishes its running work while other nodes take the new work. With 0, it does not drain, but its own handlers and steps still get 30 seconds.',
   ),
   supervised: optional(
     nullable(boolean()),
