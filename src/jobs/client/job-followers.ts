@@ -4,7 +4,13 @@
  */
 import { type Cancel, type Env, isTransientError, LongPolls } from '../../core/base/index.ts'
 import { CommandNotFoundError, TooManyPendingError } from '../../core/client/errors.ts'
-import { MISSING_FUNCTION_TEXT, RPC_CODES, RpcError } from '../../core/wire/browser.ts'
+import {
+  encodeJson,
+  MISSING_FUNCTION_TEXT,
+  parseJson,
+  RPC_CODES,
+  RpcError,
+} from '../../core/wire/browser.ts'
 import { isOpenJob, type JobReport } from '../wire/browser.ts'
 import type { JobId } from './job-api.ts'
 
@@ -100,7 +106,12 @@ export class JobFollowers {
       const reports = (await this.#call(options, 'queue_job_status')) as JobReport<unknown>[]
       this.#isFailing = false
       const byId = new Map(reports.map((report) => [report.job_id, report]))
-      for (const follower of followers) this.#deliverReport(queue, follower, byId.get(follower.id))
+      const isShared = kwargs.job_ids.length < followers.length
+      for (const follower of followers) {
+        // Callers that wait for the same job must not see each other's changes to its result.
+        const report = byId.get(follower.id)
+        this.#deliverReport(queue, follower, isShared ? report && copyOf(report) : report)
+      }
     } catch (error) {
       for (const follower of followers)
         if (!isRetryable(error, follower.wasSeen) && this.#remove(queue, follower))
@@ -133,6 +144,10 @@ export class JobFollowers {
  * Returns the version of each job that its followers have seen. An empty version never matches the
  * queue's, so the queue then answers immediately.
  */
+function copyOf(report: JobReport<unknown>): JobReport<unknown> {
+  return { ...report, result: parseJson(encodeJson(report.result)) }
+}
+
 function versionsOf(followers: readonly Follower[]): Record<string, string> {
   const versions = new Map<string, string>()
   for (const { id, listener, version, wasSeen } of followers)
