@@ -35,7 +35,8 @@ export function requireLoadedNow(code: string, loading: (file: string) => string
     MARKED_IMPORT,
     (_call, file: string, _parameter, member = '') => `${loading(file)}${member}`,
   )
-  const left = /.*(?:LOADED_NOW|\bloadNow\().*/.exec(replaced)
+  // Without the anchor, a line as long as the embedded dashboard would take minutes.
+  const left = /^.*(?:LOADED_NOW|\bloadNow\().*/m.exec(replaced)
   if (left !== null) throw new Error(`this use of loadNow cannot be bundled: ${left[0].trim()}`)
   return replaced
 }
