@@ -32,7 +32,7 @@ const BARE = ['-e', 'console.log("ready"); setInterval(() => {}, 1000)']
 
 const JOB_PROGRAM = `import { createNode } from 'mpreg'
 
-const node = await createNode({ port: 0, logLevel: 'ERROR' })
+const node = await createNode({ defaults: '0.6', port: 0, logLevel: 'ERROR' })
 await node.start()
 await node.declareQueue('pages')
 node.consume('pages', ({ payload }) => payload.toUpperCase())

@@ -42,10 +42,10 @@ describe('calls between clusters', () => {
     expect(federation.sum((snapshot) => snapshot.reach?.rpc.loops)).toBe(0)
   })
 
-  it('have a route on a node with default settings, once another node of its cluster announces one', async () => {
+  it('have a route on a node with the recommended defaults, once another node of its cluster announces one', async () => {
     const federationConfig = { federationMode: 'permissive_bridging' } as const
     const settings = [
-      { clusterId: 'alpha' },
+      { clusterId: 'alpha', defaults: '0.6' as const },
       { clusterId: 'alpha', federationConfig, peers: ['ws://n0:7000', 'ws://n2:7000'] },
       { clusterId: 'beta', federationConfig },
     ]

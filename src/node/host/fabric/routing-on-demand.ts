@@ -1,6 +1,7 @@
 /**
  * Decides when a node loads its routing. A node that accepts no other cluster and has no route keys
- * has nothing to announce, so it waits until it receives a route or is asked for one.
+ * has nothing to announce. With the recommended defaults, it waits until it receives a route or is
+ * asked for one.
  */
 import { OnDemand } from '../../../core/base/index.ts'
 import { loadNow } from '../../../core/platform/load-now.ts'
@@ -19,8 +20,10 @@ export function routingOnDemand(deps: RoutingDeps): OnDemand<Routing> {
   return routing
 }
 
+/** The graph monitor samples from the moment of the load, which `/topology/analysis` shows. */
 function isNeededAtStart(settings: Settings): boolean {
   return (
+    settings.defaults === null ||
     settings.federationConfig.federationMode !== 'strict_isolation' ||
     settings.fabricLinkStateMode !== 'disabled' ||
     settings.fabricRouteSecurityConfig !== null ||
