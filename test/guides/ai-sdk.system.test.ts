@@ -36,7 +36,10 @@ async function serveGuide(providerUrl: string): Promise<string> {
   writeFileSync(input, ENTRY)
   await using bundle = await rolldown({ input, platform: 'browser', logLevel: 'silent' })
   const [{ code, imports, moduleIds }] = (await bundle.generate()).output
-  expect([...imports, ...moduleIds.filter((id) => /src.(?:ai|node)[\\/]/.test(id))]).toEqual([])
+  expect([
+    ...imports,
+    ...moduleIds.filter((id) => /src.(?:integrations.ai|node.(?!client)\w+)[\\/]/.test(id)),
+  ]).toEqual([])
   const { server, url } = await serve(({ url }, response) =>
     url === '/app.js'
       ? response.setHeader('content-type', 'text/javascript; charset=utf-8').end(code)

@@ -1,6 +1,6 @@
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { consumerId, programIn } from '../wire/index.ts'
-import { programOf } from './program-name.ts'
+import { ownProgram, programOf } from './program-name.ts'
 
 it.each([
   ['/srv/billing/mailer.mjs', 'mailer'],
@@ -10,6 +10,13 @@ it.each([
   [undefined, 'node'],
 ])('an application started as %s is named %s', (file, name) => {
   expect(programOf(file)).toBe(name)
+})
+
+it('names this process after the file that Node.js runs', () => {
+  const { argv } = process
+  onTestFinished(() => void Object.assign(process, { argv }))
+  process.argv = ['/usr/bin/node', '/srv/billing/mailer.mjs', '--verbose']
+  expect(ownProgram()).toMatchObject({ program: 'mailer', pid: process.pid })
 })
 
 it('a consumer id identifies its application if the application is known', () => {
