@@ -45,6 +45,7 @@ export class ResponseBody {
   #bytesRead: number | undefined
   #isSilent = false
   #hasLasted = false
+  #hasEnded = false
   #cancelLook: Cancel | undefined
 
   constructor(options: BodyOptions) {
@@ -52,7 +53,8 @@ export class ResponseBody {
     this.#isStream = STREAM_TYPES.test(options.contentType)
     this.beganMs = options.env.clock.monotonic()
     this.#awaitedMs = this.beganMs
-    this.#lookAfter(FIRST_LOOK_MS)
+    // A small body ends in the callback that brought its headers, and then needs no timer.
+    void Promise.resolve().then(() => this.#hasEnded || this.#lookAfter(FIRST_LOOK_MS))
   }
 
   /** Whether the application waits for the rest of a finite body, and the host sends nothing. */
@@ -68,6 +70,7 @@ export class ResponseBody {
 
   /** Returns when the host's part ended, given that the body has ended now. */
   end(): number {
+    this.#hasEnded = true
     this.#cancelLook?.()
     return this.#unreadLooks > 1 ? this.#awaitedMs : this.#options.env.clock.monotonic()
   }
