@@ -17,9 +17,9 @@ function node(entries?: number) {
     replaceRules: namespaces.replaceRules,
     checkRules: namespaces.checkRules,
     resync: () => entries,
-    status: {
+    status: () => ({
       resolver: () => ({ enabled: entries !== undefined, entry_counts: { functions: 3 } }),
-    },
+    }),
   } as unknown as Discovery
   return { action: triedActions(discoveryActions, discovery), policy: deps.policy }
 }

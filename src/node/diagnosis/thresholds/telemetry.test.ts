@@ -116,7 +116,7 @@ function telemetryBesidePeers(
             return { verdict: PEERS[id]?.verdict }
           },
         },
-        routing: { routes: { observe: () => () => {} } },
+        routingOnDemand: { whenCreated() {} },
         membership: { observe: () => () => {} },
       },
     } as unknown as RunningFabric,

@@ -70,7 +70,7 @@ function setup() {
           sender: { connected: () => [], clusterOf: () => undefined },
           federationAllows: () => ({ verdict: 'authorized' }),
         },
-        routing: { routes: { observe: () => () => {} } },
+        routingOnDemand: { whenCreated() {} },
         membership: { observe: () => () => {} },
       },
     } as unknown as RunningFabric,

@@ -13,7 +13,10 @@ it('namespace rules are shown as settings, whether they came from a file or an o
   const policy = new NamespacePolicy({ enabled: true, defaultAllow: true, rules })
   const { discoveryPolicyDefaultAllow: defaultAllow, fabricLinkStateMode: linkStateMode } = settings
   policy.apply({ enabled: true, defaultAllow, rules })
-  const running = { fabric: { routing: { linkStateMode } }, host: { visibility: { policy } } }
+  const running = {
+    fabric: { routingOnDemand: { ifCreated: { linkStateMode } } },
+    host: { visibility: { policy } },
+  }
   const changed = () => changedUntilRestart(running as never, settings)
   expect(changed()).toEqual({})
 
