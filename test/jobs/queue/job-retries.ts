@@ -58,7 +58,7 @@ export function jobRetryPromises(nodes: () => readonly [Node, Node]): void {
       const begunMs = consume([refusal(1), refusal(1), refusal(1_000), new Error('no')])
       const job = await client.submit(queue, 1)
       await expect.poll(() => begunMs.length, { timeout: 20_000 }).toBeGreaterThan(2)
-      await client.declareQueue(queue, { deadLetterMaxReceives: 2 })
+      await client.declareQueue(queue, { deadLetterMaxReceives: 2, retryBackoffSeconds: 0 })
       await job.result()
       expect(begunMs).toHaveLength(5)
     })
