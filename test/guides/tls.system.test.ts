@@ -8,7 +8,10 @@ import type { Running } from '../support/run-mpreg.ts'
 import { PageProject } from './page-project.ts'
 import { servePage } from './serve-page.ts'
 
-const project = await PageProject.open('docs/reference/tls.md', [7401, 7402, 7403, 7481, 7482, 7483])
+const project = await PageProject.open(
+  'docs/reference/tls.md',
+  [7401, 7402, 7403, 7481, 7482, 7483],
+)
 const inProject = (file: string) => path.join(project.folder, file)
 let nodes: Running[]
 

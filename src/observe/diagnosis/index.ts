@@ -27,7 +27,6 @@ export { /** @internal */ diagnose, findingsOf, nodesToAsk } from './doctor/diag
 export { Investigator } from './investigation/investigator.ts'
 export type { InvestigationSources, QueuedJob } from './investigation/sources.ts'
 export { type ComparedFindings, comparedFindings } from './problems/known-findings.ts'
-/** @internal Tests of other modules use this. */
 export { PROBLEMS_KEPT_SECONDS, ProblemBook } from './problems/problem-book.ts'
 export { findingId } from './problems/problem-id.ts'
 export { type SilencedThing, silenceOf } from './problems/silenced.ts'
