@@ -4,13 +4,7 @@
  */
 import { type Cancel, type Env, isTransientError, LongPolls } from '../../core/base/index.ts'
 import { CommandNotFoundError, TooManyPendingError } from '../../core/client/errors.ts'
-import {
-  encodeJson,
-  MISSING_FUNCTION_TEXT,
-  parseJson,
-  RPC_CODES,
-  RpcError,
-} from '../../core/wire/browser.ts'
+import { MISSING_FUNCTION_TEXT, RPC_CODES, RpcError } from '../../core/wire/browser.ts'
 import { isOpenJob, type JobReport } from '../wire/browser.ts'
 import type { JobId } from './job-api.ts'
 
@@ -110,7 +104,7 @@ export class JobFollowers {
       for (const follower of followers) {
         // Callers that wait for the same job must not see each other's changes to its result.
         const report = byId.get(follower.id)
-        this.#deliverReport(queue, follower, isShared ? report && copyOf(report) : report)
+        this.#deliverReport(queue, follower, isShared ? copyOf(report) : report)
       }
     } catch (error) {
       for (const follower of followers)
@@ -144,10 +138,6 @@ export class JobFollowers {
  * Returns the version of each job that its followers have seen. An empty version never matches the
  * queue's, so the queue then answers immediately.
  */
-function copyOf(report: JobReport<unknown>): JobReport<unknown> {
-  return { ...report, result: parseJson(encodeJson(report.result)) }
-}
-
 function versionsOf(followers: readonly Follower[]): Record<string, string> {
   const versions = new Map<string, string>()
   for (const { id, listener, version, wasSeen } of followers)
@@ -177,4 +167,11 @@ export function lacksJobs(error: unknown): boolean {
     ?.missing_function
   // A node of release 0.3.0 names the function only in its message.
   return String(named ?? MISSING_FUNCTION_TEXT.read(error.message)).startsWith('queue_job_')
+}
+
+/** Copies parsed JSON. Not every runtime of clients has `structuredClone`. */
+function copyOf<T>(value: T): T {
+  if (typeof value !== 'object' || value === null) return value
+  if (Array.isArray(value)) return value.map(copyOf) as T
+  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, copyOf(one)])) as T
 }
