@@ -92,10 +92,13 @@ export function startWorker(
       ...(unwinds && { cancellation: 'unwind' }),
     })
   })
+  const ready = Promise.all(workers.map((worker) => worker.ready))
+  // A worker that is stopped before its queue is declared never becomes ready.
+  ready.catch(() => {})
   return {
     client,
     release,
-    ready: Promise.all(workers.map(({ ready }) => ready)),
+    ready,
     stop: () => Promise.all(workers.map((worker) => worker.stop())),
   }
 }
