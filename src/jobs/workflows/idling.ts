@@ -172,7 +172,10 @@ export class Idling {
   }
 }
 
-/** Of waits that began together, the first of these kinds says most. A timer is often a timeout. */
+/**
+ * If several waits began together, the kind that comes first in this list is shown. A timer comes
+ * last, because it is often only the timeout of another wait.
+ */
 const KINDS: readonly RunWait['kind'][] = ['limit', 'request', 'signal', 'job', 'retry', 'timer']
 
 /**
