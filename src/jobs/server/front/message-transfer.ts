@@ -55,8 +55,11 @@ export interface MessageTransfer {
   hasOpenJob(ids?: readonly string[]): boolean
   /** Stops or resumes deliveries. See merging/merge-stops.ts. */
   hold(isHeld: boolean): void
-  /** Rejects with StorageError or JobMovingError. The other node then sends the entries again. */
-  takeOverJobs(entries: readonly JobEntry[]): Promise<void>
+  /**
+   * Rejects with StorageError or JobMovingError. The other node then sends the entries again.
+   * @param source The claim of the queue that sends them.
+   */
+  takeOverJobs(entries: readonly JobEntry[], source: string): Promise<void>
   /**
    * Accepts the messages of another queue, except those that their senders have already repeated
    * here.

@@ -148,7 +148,7 @@ describe('jobs of a durable queue', () => {
     await younger.submit('a')
     await younger.queue.jobs.cancel('a', 'no')
     for await (const entry of younger.queue.moves.endedJobs(10_000))
-      await older.queue.moves.takeOverJobs(JSON.parse(JSON.stringify([entry])))
+      await older.queue.moves.takeOverJobs(JSON.parse(JSON.stringify([entry])), 'source')
     expect(await older.states('a')).toEqual(['cancelled'])
     expect(await older.queue.receive({ subscriberId: 'c' })).toEqual([])
   })

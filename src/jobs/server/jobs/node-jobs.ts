@@ -7,6 +7,7 @@ import type { Cancel, Env } from '../../../core/base/index.ts'
 import { type Call, ownCall, ownCaller } from '../../../core/rpc/index.ts'
 import { StorageError } from '../../../core/storage/index.ts'
 import { errorLine, type QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
+import { JOB_PARTS } from '../../storage/index.ts'
 import {
   type DependencyFailurePolicy,
   isOpenJob,
@@ -298,7 +299,7 @@ export class NodeJobs {
     const job = await queue.jobs.stored(id)
     if (job === undefined || !isRetryableJob(job.state as JobState)) return { retried: false }
     if (cause !== undefined && job.cause !== referenceText(cause)) return { retried: false }
-    if (queue.moves?.isLeaving === true)
+    if (await this.#isInTwoQueues(queue, id))
       throw new JobNotYetRetryableError(
         queue.name,
         id,
@@ -329,6 +330,13 @@ export class NodeJobs {
     const parents = await parentsOf(queue.jobs, id)
     await Promise.allSettled(parents.map((parent) => this.#resume(parent, self)))
     return { retried: true }
+  }
+
+  /** Until a merge has ended, the queue that leaves still reports the outcomes that it has sent. */
+  async #isInTwoQueues(queue: Queue, id: string): Promise<boolean> {
+    if (queue.moves?.isLeaving === true) return true
+    if (!this.#access.isMerging(queue)) return false
+    return (await queue.jobs.partSizes(id, JOB_PARTS.merged)).length > 0
   }
 
   /** See {@link JobDependencies.releaseIfFree}. */

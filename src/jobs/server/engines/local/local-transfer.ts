@@ -163,13 +163,13 @@ export class LocalTransfer implements MessageTransfer {
     if (!isHeld && !isClosed) rounds.schedule()
   }
 
-  async takeOverJobs(entries: readonly JobEntry[]): Promise<void> {
+  async takeOverJobs(entries: readonly JobEntry[], source: string): Promise<void> {
     const { jobs, journal, messages, name, reserved } = this.#state
     await journal?.flushed()
     while (entries.some(([id]) => messages.get(id)?.place === 'recording')) await journal?.written()
     const [movingId] = entries.find(([id]) => reserved.has(id)) ?? []
     if (movingId !== undefined) throw new JobMovingError(name, movingId)
-    jobs.takeOver(entries)
+    jobs.takeOver(entries, source)
     await journal?.written()
   }
 

@@ -325,7 +325,7 @@ export class QueueMerging {
     if (request.kind === 'jobs') {
       const { jobs, running, staged = [] } = request
       this.#stops.renew(queue, source)
-      await moves.takeOverJobs([...staged, ...jobs])
+      await moves.takeOverJobs([...staged, ...jobs], source)
       if (running !== undefined) this.#stops.outcomesArrived(queue, source, running)
       return 'done'
     }

@@ -72,6 +72,8 @@ export interface EventDetails {
   readonly isStored?: true
 }
 
+type MergeListener = (entries: readonly JobEntry[], source: string) => void
+
 interface Postponements {
   readonly count: number
   /** When the job was first told to wait, in Unix milliseconds. */
@@ -146,7 +148,7 @@ export class JobRecords {
   readonly #postponements = new Map<string, Postponements>()
   #onEnded: ((id: string) => void) | undefined
   #blockedListener: BlockedListener | undefined
-  #onMerged: ((entries: readonly JobEntry[]) => void) | undefined
+  #onMerged: MergeListener | undefined
   #onTidy: (() => void) | undefined
   #onClose: (() => void) | undefined
   #isClosed = false
@@ -382,12 +384,12 @@ export class JobRecords {
   // --- merging ---
 
   /** Sets the listener that decides about jobs from another queue. It may remove messages. */
-  onMerged(listener: (entries: readonly JobEntry[]) => void): void {
+  onMerged(listener: MergeListener): void {
     this.#onMerged = listener
   }
 
-  takeOver(entries: readonly JobEntry[]): void {
-    this.#onMerged?.(entries)
+  takeOver(entries: readonly JobEntry[], source: string): void {
+    this.#onMerged?.(entries, source)
   }
 
   // --- changes ---

@@ -45,9 +45,33 @@ export function replaces(
   return (hasEnded(own) || hasEnded(other)) && other.sinceMs > own.sinceMs
 }
 
+/**
+ * Like {@link replaces}, but considers the outcome that the other queue has sent before. That queue
+ * keeps its copy until the merge has ended. It may therefore send the outcome again after the job
+ * was retried here, or retry the job itself after it has given the merge up. The copy that has
+ * changed since then wins.
+ * @param sent The result of {@link outcomeText} for that earlier outcome.
+ */
+export function replacesSince(
+  sent: string | undefined,
+  other: JobRow,
+  own: JobRow | undefined,
+): boolean {
+  if (own === undefined || own.state === ARRIVING) return true
+  if (outcomeText(other) === sent) return false
+  return outcomeText(own) === sent || replaces(other, own)
+}
+
+/** Identifies one outcome of a job. It is the value of a part {@link JOB_PARTS.merged}. */
+export function outcomeText({ sinceMs, state }: JobRow): string {
+  return JSON.stringify([state, sinceMs])
+}
+
+const HISTORY = [JOB_PARTS.attempt, JOB_PARTS.parent, JOB_PARTS.hold, JOB_PARTS.merged]
+
 /** These parts of both copies are kept. All others belong to one run, and must not be mixed. */
 export function isHistory({ name }: Pick<JobPart, 'name'>): boolean {
-  return [JOB_PARTS.attempt, JOB_PARTS.parent, JOB_PARTS.hold].some((one) => name.startsWith(one))
+  return HISTORY.some((one) => name.startsWith(one))
 }
 
 /** Reads the jobs of a queue that leaves, as entries of about `bytesMax` bytes at most. */

@@ -43,7 +43,7 @@ import type { MessageLifecycle } from '../message-lifecycle.ts'
 import type { PendingMessages } from '../pending-messages.ts'
 import type { Backlog } from '../storage/backlog.ts'
 import type { JobMessages, JobRecords } from './job-records.ts'
-import { ARRIVING, isHistory, replaces } from './job-transfer.ts'
+import { ARRIVING, isHistory, outcomeText, replacesSince } from './job-transfer.ts'
 import { JobTurns } from './job-turns.ts'
 import { LocalDeadlines } from './local-deadlines.ts'
 import { LocalSignals } from './local-signals.ts'
@@ -94,7 +94,7 @@ export class LocalJobs implements JobStore, JobMessages {
       this.#deadlines.close()
     })
     this.#records.onTidy(() => this.#endLost(this.#records.queued.keys()))
-    this.#records.onMerged((entries) => this.#takeOver(entries))
+    this.#records.onMerged((entries, source) => this.#takeOver(entries, source))
   }
 
   noteRead(id: string): void {
@@ -382,12 +382,15 @@ export class LocalJobs implements JobStore, JobMessages {
   }
 
   /** Adds the jobs of a queue that is merged into this one. See job-transfer.ts. */
-  #takeOver(entries: readonly JobEntry[]): void {
+  #takeOver(entries: readonly JobEntry[], source: string): void {
     const records = this.#records
+    const name = JOB_PARTS.merged + source
     for (const entry of entries) {
       const { parts, row } = readEntry(entry)
       const own = records.getNow(row.id)
-      if (!replaces(row, own)) {
+      const sent = own && records.archive.partNow(row.id, name)
+      if (hasEnded(row) && entry[1].isStaged !== true) parts.push({ name, value: outcomeText(row) })
+      if (!replacesSince(sent, row, own)) {
         records.archive.writeParts(row.id, parts.filter(isHistory))
         continue
       }

@@ -26,6 +26,9 @@ import type { JobArchive } from './job-archive.ts'
 import type { JobRecords } from './job-records.ts'
 import type { JobTurns } from './job-turns.ts'
 
+/** The parts that a new run takes over from the ended run with the same id. */
+const KEPT_BY_NEW_RUN = [JOB_PARTS.signalKey, JOB_PARTS.answer, JOB_PARTS.merged]
+
 export class LocalSignals implements SignalStore {
   readonly #state: LocalQueueState
   readonly #records: JobRecords
@@ -99,7 +102,7 @@ export class LocalSignals implements SignalStore {
       const problem = this.#state.blockProblem(records.blocked.size, job)
       if (problem !== undefined) return { isNew: false, problem }
       for (const part of parts)
-        if (!part.name.startsWith(JOB_PARTS.signalKey) && !part.name.startsWith(JOB_PARTS.answer))
+        if (!KEPT_BY_NEW_RUN.some((prefix) => part.name.startsWith(prefix)))
           records.archive.write(['jobPart', id, part.name, null])
       ageSignalKeys(records.archive, id, keys)
       const { options } = job
