@@ -59,6 +59,9 @@ export type LiteClient<A = unknown> = Pick<TypedClient<A>, 'call' | 'close' | 's
 interface Request {
   readonly text: string
   isSent: boolean
+  /** Set once a node has refused the call because it is stopping. */
+  refusal?: ResponseFrame
+  cancelResend?: () => void
   /** Upkeep restores or ends a subscription, and makes sense only on the current connection. */
   readonly kind: 'call' | 'ack' | 'upkeep'
   answer(frame: ResponseFrame): void
@@ -163,6 +166,7 @@ export class LiteNodeClient {
     const request: Request = { text, isSent: false, kind, answer: resolve, fail: reject }
     const cancel = this.env.timers.after(timeoutMs, () => {
       const what = `${this.#url} within ${timeoutMs / 1000} s`
+      if (request.refusal !== undefined && !request.isSent) return resolve(request.refusal)
       reject(
         request.isSent
           ? new RequestTimeoutError(`no answer from ${what}`)
@@ -173,6 +177,7 @@ export class LiteNodeClient {
     this.#send(request)
     return unlessAborted(promise, signal).finally(() => {
       cancel()
+      request.cancelResend?.()
       this.#requests.delete(u)
     })
   }
@@ -225,7 +230,9 @@ export class LiteNodeClient {
       // The next connection takes the call. A connection over HTTP does not end with its node, so
       // the call is also repeated on this one.
       request.isSent = false
-      this.env.timers.after(RESEND_MS, () => this.#requests.has(u) && this.#send(request))
+      request.refusal = frame
+      request.cancelResend?.()
+      request.cancelResend = this.env.timers.after(RESEND_MS, () => this.#send(request))
     } else request?.answer(frame)
   }
 

@@ -5,7 +5,13 @@
 
 import { valueIn } from '../../core/client/answer.ts'
 import { encodeCall } from '../../core/client/call-frame.ts'
-import { checkName, checkOptions } from '../../core/client/check-options.ts'
+import {
+  checkCallback,
+  checkFunctionName,
+  checkName,
+  checkOptions,
+  checkPatterns,
+} from '../../core/client/check-options.ts'
 import type {
   WorkflowChunk,
   WorkflowName,
@@ -96,16 +102,20 @@ class LiteJobNodeClient extends LiteNodeClient {
     this.#jobs = new JobHandles(this.env, (given, fun) => this.#callQueue(given, fun), this.#checks)
   }
 
-  override call(fun: string, ...args: unknown[]): Promise<unknown> {
+  override async call(fun: string, ...args: unknown[]): Promise<unknown> {
+    checkFunctionName(fun)
     const plain: CallWith = (_options, name, ...values) => super.call(name, ...values)
     return (this.#checks?.richCalls?.calling(plain) ?? plain)({}, fun, ...args)
   }
 
-  override subscribe(
+  override async subscribe(
     patterns: string | readonly string[],
     receive: (message: Message) => void,
-    options?: SubscribeOptions,
+    options: SubscribeOptions = {},
   ): Promise<Subscription> {
+    checkPatterns(patterns)
+    checkCallback('the receiver of messages', receive)
+    checkOptions('subscribe', options)
     return super.subscribe(patterns, this.#checks?.receiving(receive) ?? receive, options)
   }
 

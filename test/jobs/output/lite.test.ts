@@ -59,6 +59,13 @@ async function startRun() {
   return { ...site, logIn, run }
 }
 
+function refuseAsStopping(this: WebSocket, frame: unknown): void {
+  const { u } = JSON.parse(Buffer.from(frame as Uint8Array).toString())
+  const error = { code: 503, message: 'Overloaded', details: NODE_STOPPING }
+  const data = JSON.stringify({ r: null, error, u })
+  queueMicrotask(() => this.dispatchEvent(new MessageEvent('message', { data })))
+}
+
 describe('the lite client', () => {
   it('follows a run through a lost connection, and shows each chunk once', async () => {
     const { logIn, node, run } = await startRun()
@@ -107,14 +114,33 @@ describe('the lite client', () => {
     const { logIn, run } = await startRun()
     const client = await logIn('ada')
     using send = vi.spyOn(WebSocket.prototype, 'send')
-    send.mockImplementationOnce(function (this: WebSocket, frame) {
-      const { u } = JSON.parse(Buffer.from(frame as Uint8Array).toString())
-      const error = { code: 503, message: 'Overloaded', details: NODE_STOPPING }
-      const data = JSON.stringify({ r: null, error, u })
-      queueMicrotask(() => this.dispatchEvent(new MessageEvent('message', { data })))
-    })
+    send.mockImplementationOnce(refuseAsStopping)
     expect(await client.workflows.get('report', run.id).status()).toHaveProperty('state')
     expect(send).toHaveBeenCalledTimes(2)
+  })
+
+  it('reports the refusal of a stopping node if no other node takes the call in time', async () => {
+    const client = await open({ url: (await startSite()).node.url, timeoutMs: 200 })
+    using _send = vi.spyOn(WebSocket.prototype, 'send').mockImplementation(refuseAsStopping)
+    await expect(client.call('echo', 1)).rejects.toThrow(NODE_STOPPING)
+  })
+
+  it('refuses the same arguments of calls and subscriptions as the full client', async () => {
+    const { url } = (await startSite()).node
+    const [lite, full] = [await open({ url }), await connect(url)]
+    onTestFinished(() => full.close())
+    const mistakes = [
+      ['call', undefined],
+      ['subscribe', 'a'],
+      ['subscribe', [], () => {}],
+      ['subscribe', 'a', () => {}, { backlogSeconds: 'x' }],
+    ] as const
+    for (const [method, ...args] of mistakes) {
+      const errorOf = (client: typeof lite | typeof full) =>
+        Reflect.apply(client[method], client, args).catch(String)
+      expect(await errorOf(lite)).toMatch(/^InvalidOptionError/)
+      expect(await errorOf(lite)).toBe(await errorOf(full))
+    }
   })
 
   it('rejects with the error of a failed job, and checks its arguments', async () => {
