@@ -3,6 +3,7 @@ import { createNode } from '../../../src/index.ts'
 
 it.each([
   ['production', { databaseUrl: undefined }, 1],
+  ['production', { databaseUrl: '' }, 1],
   ['production', {}, 0],
   ['production', { databaseUrl: undefined, persistenceConfig: { mode: 'memory' } }, 0],
   ['test', { databaseUrl: undefined }, 0],

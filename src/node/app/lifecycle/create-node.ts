@@ -158,11 +158,11 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
 
 /** Notices a deploy that lacks the variable from which the program reads its database's URL. */
 function missingDatabase(input: SettingsInput, settings: Settings, deps: NodeDeps): string[] {
-  const isMissing = 'databaseUrl' in input && input.databaseUrl === undefined
+  const isMissing = 'databaseUrl' in input && (input.databaseUrl ?? '') === ''
   if (!isMissing || settings.persistenceConfig !== null) return []
   if (!isProduction(deps.environment ?? process.env)) return []
   return [
-    'databaseUrl is undefined although NODE_ENV is production, so queues, jobs and runs are kept in memory, and are lost when this process ends: set the variable that the program reads, or leave the option out',
+    'databaseUrl is undefined or empty although NODE_ENV is production, so queues, jobs and runs are kept in memory, and are lost when this process ends: set the variable that the program reads, or leave the option out',
   ]
 }
 
