@@ -28,8 +28,8 @@ export interface MessageOperations {
   redrive(ids: readonly string[]): Promise<number>
   /** @returns The number of removed dead letters. */
   removeLetters(ids: readonly string[]): Promise<number>
-  /** Returns up to {@link IN_FLIGHT_MAX} messages that a consumer holds. */
-  inFlightAt(consumer: string): Promise<readonly InFlightMessage[]>
+  /** Returns up to {@link IN_FLIGHT_MAX} messages that are in flight at a consumer. */
+  heldBy(consumer: string): Promise<readonly InFlightMessage[]>
   /**
    * Removes waiting messages.
    * @returns The number of removed messages.

@@ -40,7 +40,7 @@ import { Judges } from './judges.ts'
 import { changesAt, isHandover, isRowBatch, type RowBatch } from './messages.ts'
 import { RowInbox } from './row-inbox.ts'
 import { RowSender } from './row-sender.ts'
-import { PostgresRows } from './shared-rows.ts'
+import { SharedRows } from './shared-rows.ts'
 import { storeBaselines, storedBaselines } from './stored-baselines.ts'
 
 /** The messages that nodes of one cluster send each other. Both return whether they were taken. */
@@ -78,7 +78,7 @@ export class NodeDegradations {
   readonly #judge: WorkJudge
   readonly #handovers: Handovers
   readonly #limits = new LimitDetector()
-  readonly #shared = new PostgresRows()
+  readonly #shared = new SharedRows()
   readonly #sender = new RowSender()
   readonly #inbox = new RowInbox()
   #judges: Judges | undefined

@@ -4,7 +4,7 @@ import { Judges } from './judges.ts'
 import { isHandover, isRowBatch, type RowBatch } from './messages.ts'
 import { RowInbox } from './row-inbox.ts'
 import { RowSender } from './row-sender.ts'
-import { PostgresRows } from './shared-rows.ts'
+import { SharedRows } from './shared-rows.ts'
 
 const nodes = Array.from({ length: 100 }, (_, index) => `ws://n${index}`)
 const judges = new Judges(nodes)
@@ -54,7 +54,7 @@ it('counts a silent node as missing, unless it has said that its work ended or h
 })
 
 it('sends the resources of an idle node only when they change, and its open work if there is any', () => {
-  const chooser = new PostgresRows()
+  const chooser = new SharedRows()
   const level = (kind: WorkRow['kind'], name: string, amount: number, labels = {}): WorkRow => ({
     ...{ kind, name, labels },
     cell: { count: 0, level: amount },

@@ -7,7 +7,7 @@ const GROWN_FACTOR = 1.02
 /** It also reports them if its event loop is delayed by this much on average. */
 const DELAYED_MS = 10
 
-export class PostgresRows {
+export class SharedRows {
   /** The levels of the resources in the previous interval. */
   #levels = new Map<string, number | undefined>()
 

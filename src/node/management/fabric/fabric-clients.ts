@@ -58,7 +58,7 @@ export class FabricClients {
     this.#own = new OwnClients(running, name)
     const heldBy: ClientAnswers['heldBy'] = async ({ consumer, queue }, cluster) =>
       cluster === host.settings.clusterId
-        ? host.systems.of(queueSystem).api?.get(queue)?.operations.inFlightAt(consumer)
+        ? host.systems.of(queueSystem).api?.get(queue)?.operations.heldBy(consumer)
         : undefined
     this.answers = {
       clients: (question, cluster) =>

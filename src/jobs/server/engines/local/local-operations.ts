@@ -71,7 +71,7 @@ export class LocalOperations implements MessageOperations {
     return this.#forgetLetters(ids.filter((id) => !deadLetters.isReserved(id)))
   }
 
-  async inFlightAt(consumer: string): Promise<readonly InFlightMessage[]> {
+  async heldBy(consumer: string): Promise<readonly InFlightMessage[]> {
     return this.#state.messages
       .values()
       .filter(

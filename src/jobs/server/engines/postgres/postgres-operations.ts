@@ -81,7 +81,7 @@ export class PostgresOperations implements MessageOperations {
     return removed
   }
 
-  inFlightAt(consumer: string): Promise<readonly InFlightMessage[]> {
+  heldBy(consumer: string): Promise<readonly InFlightMessage[]> {
     const { number, store } = this.#deps
     return store.inFlightAt(number, consumer, IN_FLIGHT_MAX)
   }
