@@ -61,7 +61,9 @@ export async function ensureInstalled({ runtimeOnly = false, onChild = () => {} 
       if (!isCurrent(runtimeOnly)) await install(runtimeOnly, onChild)
     })
   }
-  if (!existsSync(path.join(root, 'dist'))) importSources()
+  // An update of the checkout may have added or moved entry points.
+  if (entryPoints().some((name) => !existsSync(path.join(root, 'dist', `${name}.js`))))
+    importSources()
   // A failure is ignored: without the bundle, the library is loaded module by module.
   if (!existsSync(typeboxFile))
     spawnSync(pinnedNode, [path.join(root, 'scripts', 'bundle-typebox.ts')], { stdio: 'ignore' })
@@ -74,8 +76,7 @@ export async function ensureInstalled({ runtimeOnly = false, onChild = () => {} 
 export function importSources() {
   const dist = path.join(root, 'dist')
   rmSync(dist, { recursive: true, force: true })
-  const { exports } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'))
-  for (const [, name] of JSON.stringify(exports).matchAll(/"\.\/dist\/([^"]+)\.js"/g)) {
+  for (const name of entryPoints()) {
     const file = path.join(dist, name)
     const source = path
       .relative(path.dirname(file), path.join(root, 'src', `${name}.ts`))
@@ -86,6 +87,12 @@ export function importSources() {
       writeFileSync(file + extension, `export * from '${source}'\n`)
     writeFileSync(`${file}.cjs`, `module.exports = require('${source}')\n`)
   }
+}
+
+/** Returns the package's entry points, as paths in dist/ without their extension. */
+function entryPoints() {
+  const { exports } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'))
+  return [...JSON.stringify(exports).matchAll(/"\.\/dist\/([^"]+)\.js"/g)].map(([, name]) => name)
 }
 
 /**
