@@ -111,7 +111,7 @@ async function main(args: string[]): Promise<void> {
   const words = suite === undefined ? args : args.slice(1)
   // Only the first word can name a feature, because a later one may be the value of an option.
   const [first = '', ...rest] = words
-  const isFeature = Object.hasOwn(features, first)
+  const isFeature = suite !== 'sample' && Object.hasOwn(features, first)
   const selection = isFeature ? [...foldersOf(first), ...rest] : words
   const isEverything = suite === undefined && selection.length === 0
   const wanted = checks.filter(({ late }) => isEverything || (suite === 'quick' && !late))
@@ -146,11 +146,17 @@ function runSuite(suite: Suite | undefined, selection: readonly string[]): Promi
   return runVitest(CONFIG, ['--project=system', ...workers, ...selection])
 }
 
-function runSample(selection: readonly string[]): Promise<Totals> {
+function runSample(words: readonly string[]): Promise<Totals> {
   const variables = sampleVariables()
   console.log(`To repeat this sample: SWEEP_SEED=${variables.SWEEP_SEED} npm run test:sample`)
   Object.assign(process.env, variables)
-  return runVitest('vitest.long.config.ts', [...SAMPLED_TESTS, '--fileParallelism', ...selection])
+  // Vitest would add the files that match a pattern to the sample, so the pattern is applied here.
+  const [first = '', ...rest] = words
+  const hasPattern = first !== '' && !first.startsWith('-')
+  const files = SAMPLED_TESTS.filter((file) => !hasPattern || file.includes(first))
+  if (files.length === 0) throw new Error(`no sampled test has '${first}' in its path`)
+  const options = ['--fileParallelism', ...(hasPattern ? rest : words)]
+  return runVitest('vitest.long.config.ts', [...files, ...options])
 }
 
 /**

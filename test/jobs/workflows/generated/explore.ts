@@ -30,7 +30,10 @@ export async function checkSeed(
 ): Promise<void> {
   const given = generateCase(seed, programs, { isReleased: false, features: featuresOf(seed) })
   const [violation] = await runCase(open, given)
-  if (violation) throw new Error(await shrink(open, given, violation))
+  if (violation === undefined) return
+  // On a real storage, shrinking takes minutes, and may outlast the test's time limit.
+  console.log(`Shrinking the case of seed ${seed}, which has failed: ${violation.message}`)
+  throw new Error(await shrink(open, given, violation))
 }
 
 async function shrink(open: OpenWorld, given: Case, first: Violation): Promise<string> {
