@@ -262,7 +262,7 @@ describe('the packed package', () => {
       const code = files.map((file) => readFileSync(path.join(dist, file), 'utf8')).join()
       return advice.map((text) => code.includes(text))
     }
-    expect(found('{client,parts}/*.js')).toEqual([false, true])
+    expect(found('{client,lite,parts/*}.js')).toEqual([false, true])
     expect(found('parts/*.cjs')[0]).toBe(true)
   })
 

@@ -118,7 +118,10 @@ async function expectOneNodeAndOneSetOfClasses(url: string): Promise<void> {
 async function build(command = BUILD): Promise<void> {
   rmSync(path.join(project.folder, '.mpreg'), { recursive: true, force: true })
   const output = await project.run(command, production)
-  expect(output).not.toMatch(/warning|error|⚠|node started|mpreg: /i)
+  // If the variable CI is set, Next.js remarks that the build has no cache.
+  expect(output.replace('⚠ No build cache', '')).not.toMatch(
+    /warning|error|⚠|node started|mpreg: /i,
+  )
   expect(existsSync(path.join(project.folder, '.mpreg'))).toBe(false)
 }
 
@@ -244,7 +247,9 @@ describe('the application of the tutorial', { shuffle: false }, () => {
     await server.printed(/request began/)
 
     const ended = server.signal('SIGTERM')
-    await expect.poll(() => fetch(server.url).then(Boolean, () => false)).toBe(false)
+    // Next.js goes on serving a connection that was busy when the signal came, so none is reused.
+    const headers = { connection: 'close' }
+    await expect.poll(() => fetch(server.url, { headers }).then(Boolean, () => false)).toBe(false)
     project.write({ '../request': '' })
     expect(await (await request).text()).toBe('running')
     await server.printed(/Next.js exits/)
