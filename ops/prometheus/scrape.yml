@@ -2,7 +2,7 @@
 #
 #     prometheus --config.file=ops/prometheus/scrape.yml
 #
-# A node whose monitoring listens beyond its own machine wants its monitoring_token as a bearer token.
+# A node whose monitoring listens beyond its own machine needs a reader's token as a bearer token.
 
 global:
   scrape_interval: 15s

@@ -1,4 +1,4 @@
-/** Declares hubs as a system of a node. The implementation is in fabric/hubs. */
+/** Declares hubs as a system of a node. The implementation is in federation/hubs. */
 
 import type { FabricHubs, SystemDefinition } from '../../cluster/contract/index.ts'
 import type { HubsSnapshot, HubView } from '../../cluster/fabric/index.ts'
