@@ -106,7 +106,7 @@ export class TutorialProject {
   /** The variables of the test runner are left out, because Next.js would act on them. */
   #options(variables: Variables) {
     const inherited = Object.entries(process.env).filter(
-      ([name]) => !/^(?:NODE_(?:ENV|OPTIONS)|VITEST|TEST$|MPREG_|DATABASE_URL)/.test(name),
+      ([name]) => !/^(?:NODE_(?:ENV|OPTIONS)|VITEST|TEST$|CI$|MPREG_|DATABASE_URL)/.test(name),
     )
     const env = {
       ...Object.fromEntries(inherited),

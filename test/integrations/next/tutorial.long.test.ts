@@ -118,10 +118,7 @@ async function expectOneNodeAndOneSetOfClasses(url: string): Promise<void> {
 async function build(command = BUILD): Promise<void> {
   rmSync(path.join(project.folder, '.mpreg'), { recursive: true, force: true })
   const output = await project.run(command, production)
-  // If the variable CI is set, Next.js remarks that the build has no cache.
-  expect(output.replace('⚠ No build cache', '')).not.toMatch(
-    /warning|error|⚠|node started|mpreg: /i,
-  )
+  expect(output).not.toMatch(/warning|error|⚠|node started|mpreg: /i)
   expect(existsSync(path.join(project.folder, '.mpreg'))).toBe(false)
 }
 
