@@ -2,65 +2,80 @@
  * A queue that leaves may send the outcome of a job more than once, and may stay after it has sent
  * it. These tests check, in virtual time, that no copy of an outcome undoes a later retry.
  */
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { MessageTransfer } from '../../../src/jobs/server/front/message-transfer.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 
 const QUEUE = 'workflow.print'
 
-/**
- * Two nodes declare the queue while they are apart, so that of node 1 will be merged into that of
- * node 0. The run `slow` keeps that merge from ending, and the run `x` ends during it.
- */
-async function setUp(ending: 'cancelled' | 'failed') {
+/** Each node declares the queue while it is alone. Later queues are merged into earlier ones. */
+async function divided(nodes: number) {
   const fabric = await createTestFabric({
-    nodes: 2,
+    nodes,
     seed: 1,
     start: false,
     monitored: true,
     settings: { monitoringEnabled: false, persistenceConfig: { mode: 'memory' } },
   })
   onTestFinished(() => fabric.close())
-  fabric.partition([0], [1])
-  for (const index of [0, 1]) {
+  const indexes = [...Array(nodes).keys()]
+  fabric.partition(...indexes.map((index) => [index]))
+  for (const index of indexes) {
     await fabric.start(index)
-    const options = { maxRetries: 0, defaultVisibilityTimeoutSeconds: 3_600 }
+    const options = { maxRetries: 0, defaultVisibilityTimeoutSeconds: 3_600, fairShare: true }
     await fabric.settle(fabric.node(index).declareQueue(QUEUE, options))
     await fabric.advance(1_000)
   }
-  const [slow, x] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-  const source = fabric.node(1)
-  for (const id of ['slow', 'x']) await fabric.settle(source.submit(QUEUE, id, { messageId: id }))
-  const consumer = source.consume(QUEUE, ({ payload }) => (payload === 'x' ? x : slow).promise, {
-    concurrency: 2,
-    onError() {},
-  })
-  await fabric.advance(1_000)
-  void consumer.stop().catch(() => {})
-  fabric.heal()
-  expect(
-    await fabric.until(() => source.queues?.get(QUEUE)?.moves?.isLeaving === true, 60_000),
-  ).toBe(true)
-  await fabric.advance(1_000)
+  const queue = (index: number) => fabric.node(index).queues?.get(QUEUE)
   const job = (index: number) => fabric.node(index).job(QUEUE, 'x')
+  const until = async (holds: () => boolean) =>
+    expect(await fabric.until(holds, 4_000_000)).toBe(true)
+  return {
+    fabric,
+    job,
+    queue,
+    stateAt: async (index: number) => (await fabric.settle(job(index).status())).state,
+    copyAt: (index: number) => fabric.settle(Promise.resolve(queue(index)?.jobs.stored('x'))),
+    leaves: (index: number) => until(() => queue(index)?.moves?.isLeaving === true),
+    merged: (index: number) => until(() => queue(index) === undefined),
+    /** Submits a job to the queue of this node, and runs it until the caller settles it. */
+    async running(index: number, id: string) {
+      const work = Promise.withResolvers<void>()
+      const node = fabric.node(index)
+      await fabric.settle(node.submit(QUEUE, id, { messageId: id, fairKey: id }))
+      const consumer = node.consume(QUEUE, () => work.promise, { onError() {} })
+      await fabric.advance(1_000)
+      void consumer.stop()
+      return work
+    },
+  }
+}
+
+type World = Awaited<ReturnType<typeof divided>>
+
+/** The job `slow` keeps the merge of node 1's queue from ending, and `x` ends during that merge. */
+async function setUp(ending: 'cancelled' | 'failed', beforeMerge?: (world: World) => unknown) {
+  const world = await divided(2)
+  const { copyAt, fabric, job, leaves, merged, queue, running, stateAt } = world
+  const [slow, x] = [await running(1, 'slow'), await running(1, 'x')]
+  await beforeMerge?.(world)
+  fabric.heal()
+  await leaves(1)
+  await fabric.advance(1_000)
   if (ending === 'cancelled') await fabric.settle(job(1).cancel())
   x.reject(new Error('no paper'))
   await fabric.advance(5_000)
-  const copy = await fabric.settle(
-    Promise.resolve(fabric.node(0).queues?.get(QUEUE)?.jobs.stored('x')),
-  )
-  expect(copy?.state).toBe(ending)
+  expect((await copyAt(0))?.state).toBe(ending)
 
-  const stateAt = async (index: number) => (await fabric.settle(job(index).status())).state
-  /** Resolves with the state of the job, and the dead letters that it has, after the merge. */
+  /** Resolves with the state of the job, and the number of its dead letters, after the merge. */
   async function afterMerge() {
     slow.resolve()
-    const isMerged = () => fabric.node(1).queues?.get(QUEUE) === undefined
-    expect(await fabric.until(isMerged, 4_000_000)).toBe(true)
+    await merged(1)
     await fabric.advance(5_000)
-    const letters = fabric.node(0).queues?.get(QUEUE)?.deadLetters()
+    const letters = queue(0)?.deadLetters()
     return [await stateAt(0), letters?.filter(({ message }) => message.message_id === 'x').length]
   }
-  return { afterMerge, fabric, job, stateAt }
+  return { ...world, afterMerge }
 }
 
 describe.each(['cancelled', 'failed'] as const)('a %s job of a queue that is merged', (ending) => {
@@ -82,7 +97,7 @@ describe.each(['cancelled', 'failed'] as const)('a %s job of a queue that is mer
   })
 
   it('keeps its new run if the leaving node returns and sends the old outcome again', async () => {
-    const { afterMerge, fabric } = await setUp(ending)
+    const { afterMerge, copyAt, fabric } = await setUp(ending)
     fabric.crash(1)
     await fabric.advance(300_000)
     const { workflows } = fabric.node(0)
@@ -92,6 +107,7 @@ describe.each(['cancelled', 'failed'] as const)('a %s job of a queue that is mer
     expect(run.isNew).toBe(true)
     await fabric.start(1)
     expect(await afterMerge()).toEqual(['waiting', 0])
+    expect((await copyAt(0))?.attemptLog).toEqual([])
   })
 
   it('stays retried if its queue gave the merge up, and is merged later', async () => {
@@ -102,4 +118,89 @@ describe.each(['cancelled', 'failed'] as const)('a %s job of a queue that is mer
     await fabric.start(0)
     expect(await afterMerge()).toEqual(['waiting', 0])
   })
+})
+
+describe('a retried job', () => {
+  it('gets no dead letter that was still on its way', async () => {
+    const { afterMerge, fabric, job } = await setUp('failed', ({ fabric, queue }) => {
+      const moves = queue(0)?.moves as MessageTransfer
+      const takeOverJobs = moves.takeOverJobs.bind(moves)
+      const spy = vi.spyOn(moves, 'takeOverJobs').mockImplementation(async (entries, source) => {
+        await takeOverJobs(entries, source)
+        if (entries.length === 0) return
+        fabric.partition([0], [1])
+        spy.mockRestore()
+      })
+    })
+    await fabric.advance(300_000)
+    expect(await fabric.settle(job(0).retry())).toBe(true)
+    fabric.heal()
+    expect(await afterMerge()).toEqual(['waiting', 0])
+  })
+
+  it('keeps its id if a handler of the cancelled copy still runs in the other queue', async () => {
+    let copy: PromiseWithResolvers<void> | undefined
+    const { afterMerge, fabric, job, leaves } = await setUp('cancelled', async ({ running }) => {
+      copy = await running(0, 'x')
+    })
+    fabric.partition([0], [1])
+    await fabric.advance(300_000)
+    expect(await fabric.settle(job(1).retry())).toBe(true)
+    fabric.heal()
+    await leaves(1)
+    await fabric.advance(10_000)
+    copy?.resolve()
+    expect(await afterMerge()).toEqual(['waiting', 0])
+    fabric.node(0).consume(QUEUE, () => 'printed')
+    await fabric.advance(5_000)
+    expect((await fabric.settle(job(0).status())).result).toBe('printed')
+  })
+
+  it('is not cancelled by the old outcome if that comes through a third queue', async () => {
+    const { copyAt, fabric, job, leaves, merged, queue, running, stateAt } = await divided(4)
+    // Node 0 only introduces the others to each other.
+    await fabric.call(0, 'queue_delete', QUEUE)
+    expect(queue(0)).toBeUndefined()
+    const [slow, x] = [await running(3, 'slow'), await running(3, 'x')]
+    await fabric.settle(job(3).cancel())
+    x.resolve()
+    fabric.heal()
+    fabric.partition([0, 1, 3], [2])
+    await leaves(3)
+    await fabric.advance(5_000)
+    fabric.heal()
+    fabric.partition([1], [0, 2, 3])
+    await fabric.advance(300_000)
+    expect(await fabric.settle(job(1).retry())).toBe(true)
+    slow.resolve()
+    await merged(3)
+    expect((await copyAt(2))?.state).toBe('cancelled')
+    fabric.heal()
+    await merged(2)
+    expect(await stateAt(1)).toBe('waiting')
+  })
+})
+
+it('a job from an earlier merge can be retried while another queue is merged', async () => {
+  const { fabric, job, leaves, merged, running } = await divided(3)
+  await fabric.settle(fabric.node(1).submit(QUEUE, 'x', { messageId: 'x' }))
+  await fabric.settle(job(1).cancel())
+  await running(2, 'slow')
+  fabric.heal()
+  fabric.partition([0, 1], [2])
+  await merged(1)
+  fabric.heal()
+  await leaves(2)
+  await fabric.advance(5_000)
+  expect(await fabric.settle(job(0).retry())).toBe(true)
+})
+
+it('a result outlasts an older copy of its job from the queue that had sent it', async () => {
+  const { copyAt, fabric, queue } = await divided(1)
+  const moves = queue(0)?.moves as MessageTransfer
+  const sinceMs = fabric.env(0).clock.wall() * 1000
+  await fabric.settle(moves.takeOverJobs([['x', { state: 'completed', sinceMs }]], 'claim'))
+  const restored = { state: 'queued', sinceMs: sinceMs - 5_000, isStaged: true } as const
+  await fabric.settle(moves.takeOverJobs([['x', restored]], 'claim'))
+  expect((await copyAt(0))?.state).toBe('completed')
 })

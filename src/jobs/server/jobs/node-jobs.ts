@@ -34,6 +34,7 @@ import type { Queue } from '../front/queue.ts'
 import { isRepeat } from '../front/send-result.ts'
 import { NodeOutputs } from '../output/node-outputs.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
+import { claimOf } from '../remote/merging/ownership.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { cancelJob, cancelOverdueRuns } from './cancel-job.ts'
 import { DeadlockFinder, obstaclesOf } from './deadlocks.ts'
@@ -336,7 +337,12 @@ export class NodeJobs {
   async #isInTwoQueues(queue: Queue, id: string): Promise<boolean> {
     if (queue.moves?.isLeaving === true) return true
     if (!this.#access.isMerging(queue)) return false
-    return (await queue.jobs.partSizes(id, JOB_PARTS.merged)).length > 0
+    const sources = this.#access
+      .announced(queue.name)
+      .filter(({ node_id }) => this.#access.problemOf(node_id) === undefined)
+      .map((entry) => JOB_PARTS.merged + claimOf(entry))
+    const sent = await queue.jobs.partSizes(id, JOB_PARTS.merged)
+    return sent.some(({ name }) => sources.includes(name))
   }
 
   /** See {@link JobDependencies.releaseIfFree}. */

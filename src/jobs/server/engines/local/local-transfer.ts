@@ -188,6 +188,7 @@ export class LocalTransfer implements MessageTransfer {
   }
 
   async takeOverLetter(letter: DeadLetter): Promise<void> {
+    if (!this.#state.jobs.admitsLetter(letter.message)) return
     const number = (await this.#store?.addDeadLetter(letter)) ?? -++this.#deadLettersTaken
     this.#lifecycle.keepLetter(letter, number)
   }

@@ -93,7 +93,12 @@ export class JobArchive {
 
   /** Blocks the process. It misses a change that the journal has not written yet. */
   partNow(id: string, name: string): string | undefined {
-    return this.now.jobParts(this.#init.name, id, name, '')[0]?.value
+    return this.partsNow(id, name)[0]?.value
+  }
+
+  /** Like {@link partNow}, for the first page of the parts with a prefix. */
+  partsNow(id: string, prefix: string): readonly JobPart[] {
+    return this.now.jobParts(this.#init.name, id, prefix, '')
   }
 
   /** Reads the message of a queued job from the store of a durable queue. */

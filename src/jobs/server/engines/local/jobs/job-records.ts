@@ -234,6 +234,18 @@ export class JobRecords {
     return !isJob(message) || replaces(other, this.getNow(message.message_id))
   }
 
+  /**
+   * Returns false for a dead letter of another queue if its job's failure has arrived before it,
+   * and the job has been retried since, or had a result here. It may block the process.
+   */
+  admitsLetter(message: QueueMessage): boolean {
+    if (!isJob(message)) return true
+    const { message_id: id } = message
+    const state = this.getNow(id)?.state ?? ARRIVING
+    if ([ARRIVING, 'failed', 'expired'].includes(state)) return true
+    return this.archive.partNow(id, JOB_PARTS.merged) === undefined
+  }
+
   /** Returns whether the parts of the message's job have come ahead of it. */
   expects(message: QueueMessage): boolean {
     return isJob(message) && this.getNow(message.message_id)?.state === ARRIVING

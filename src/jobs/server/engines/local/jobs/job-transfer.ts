@@ -46,25 +46,40 @@ export function replaces(
 }
 
 /**
- * Like {@link replaces}, but considers the outcome that the other queue has sent before. That queue
- * keeps its copy until the merge has ended. It may therefore send the outcome again after the job
- * was retried here, or retry the job itself after it has given the merge up. The copy that has
- * changed since then wins.
- * @param sent The result of {@link outcomeText} for that earlier outcome.
+ * The outcomes of one job that other queues have sent to this one. Such a queue keeps its copy
+ * until its merge has ended. It may therefore send the outcome again after the job was retried
+ * here, or retry the job itself after it has given the merge up. The copy that has changed since
+ * then wins.
  */
-export function replacesSince(
-  sent: string | undefined,
-  other: JobRow,
-  own: JobRow | undefined,
-): boolean {
-  if (own === undefined || own.state === ARRIVING) return true
-  if (outcomeText(other) === sent) return false
-  return outcomeText(own) === sent || replaces(other, own)
-}
+export class SentOutcomes {
+  readonly #parts: readonly JobPart[]
 
-/** Identifies one outcome of a job. It is the value of a part {@link JOB_PARTS.merged}. */
-export function outcomeText({ sinceMs, state }: JobRow): string {
-  return JSON.stringify([state, sinceMs])
+  /** @param parts The job's parts with the prefix {@link JOB_PARTS.merged}. */
+  constructor(parts: readonly JobPart[]) {
+    this.#parts = parts
+  }
+
+  /** @param source The claim of the queue that sends the outcome. */
+  static partFor(source: string, { sinceMs, state }: JobRow): JobPart {
+    return { name: JOB_PARTS.merged + source, value: JSON.stringify([state, sinceMs]) }
+  }
+
+  /** Returns whether this outcome has arrived before, from any queue. */
+  has(job: JobRow): boolean {
+    const { value } = SentOutcomes.partFor('', job)
+    return this.#parts.some((part) => part.value === value)
+  }
+
+  /** Like {@link replaces}, for a copy that comes from the queue with this claim. */
+  replaces(source: string, other: JobRow, own: JobRow | undefined): boolean {
+    if (own === undefined || own.state === ARRIVING) return true
+    if (this.has(other)) return false
+    const { name, value } = SentOutcomes.partFor(source, own)
+    const isFromSource = this.#parts.some((part) => part.name === name && part.value === value)
+    // Both times then come from the clock of that queue, which may have been restored from a
+    // backup.
+    return (isFromSource && other.sinceMs >= own.sinceMs) || replaces(other, own)
+  }
 }
 
 const HISTORY = [JOB_PARTS.attempt, JOB_PARTS.parent, JOB_PARTS.hold, JOB_PARTS.merged]

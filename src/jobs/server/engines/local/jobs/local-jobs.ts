@@ -43,7 +43,7 @@ import type { MessageLifecycle } from '../message-lifecycle.ts'
 import type { PendingMessages } from '../pending-messages.ts'
 import type { Backlog } from '../storage/backlog.ts'
 import type { JobMessages, JobRecords } from './job-records.ts'
-import { ARRIVING, isHistory, outcomeText, replacesSince } from './job-transfer.ts'
+import { ARRIVING, isHistory, SentOutcomes } from './job-transfer.ts'
 import { JobTurns } from './job-turns.ts'
 import { LocalDeadlines } from './local-deadlines.ts'
 import { LocalSignals } from './local-signals.ts'
@@ -384,16 +384,22 @@ export class LocalJobs implements JobStore, JobMessages {
   /** Adds the jobs of a queue that is merged into this one. See job-transfer.ts. */
   #takeOver(entries: readonly JobEntry[], source: string): void {
     const records = this.#records
-    const name = JOB_PARTS.merged + source
     for (const entry of entries) {
       const { parts, row } = readEntry(entry)
       const own = records.getNow(row.id)
-      const sent = own && records.archive.partNow(row.id, name)
-      if (hasEnded(row) && entry[1].isStaged !== true) parts.push({ name, value: outcomeText(row) })
-      if (!replacesSince(sent, row, own)) {
-        records.archive.writeParts(row.id, parts.filter(isHistory))
+      const sent = new SentOutcomes(own ? records.archive.partsNow(row.id, JOB_PARTS.merged) : [])
+      if (hasEnded(row) && entry[1].isStaged !== true) parts.push(SentOutcomes.partFor(source, row))
+      if (!sent.replaces(source, row, own)) {
+        // The attempts of an outcome that comes again may belong to an earlier run of this id.
+        const isKept = (part: JobPart): boolean =>
+          isHistory(part) && !(sent.has(row) && part.name.startsWith(JOB_PARTS.attempt))
+        records.archive.writeParts(row.id, parts.filter(isKept))
         continue
       }
+      // A cancelled job keeps its message, and so its id, while a handler with its key still runs.
+      const hasMessage = this.#state.messages.get(row.id) !== undefined
+      if (own?.state === 'cancelled' && hasMessage && !hasEnded(row))
+        throw new JobMovingError(this.#state.name, row.id)
       if (own !== undefined && own.state !== ARRIVING) this.#giveUp(own, row)
       if (entry[1].isStaged === true) {
         records.set({ ...row, state: ARRIVING, sinceMs: records.nowMs() }, parts)
