@@ -15,6 +15,10 @@ const ONE = new RawJson('1')
 const after = [{ queue_name: 'q', job_id: 'a' }]
 const blocked = { repeatKey: 'k', topic: 'q', payload: '1', options: {}, after }
 
+async function afterTicks(count: number): Promise<void> {
+  for (let tick = 0; tick < count; tick++) await Promise.resolve()
+}
+
 /**
  * A run of a node with one queue.
  * @param writesLeft the storage loses all writes after so many, as if the node had been killed
@@ -151,6 +155,27 @@ describe('jobs of a durable queue', () => {
       await older.queue.moves.takeOverJobs(JSON.parse(JSON.stringify([entry])), 'source')
     expect(await older.states('a')).toEqual(['cancelled'])
     expect(await older.queue.receive({ subscriberId: 'c' })).toEqual([])
+  })
+
+  it('keep their signals if another one is sent at any moment of their arrival', async () => {
+    const signal = (name: string) => ({ key: name, name, value: 'null' })
+    const younger = start().queue
+    await younger.jobs.block('b', blocked)
+    await younger.jobs.signals.add('b', signal('first'), 'sender')
+    const entries = await Array.fromAsync(younger.moves.remainingJobs(10_000))
+    const outcomes = new Set<string>()
+    for (let lead = -40; lead <= 40; lead++) {
+      const { jobs, moves } = start().queue
+      const [{ outcome }] = await Promise.all([
+        afterTicks(lead).then(() => jobs.signals.add('b', signal('second'), 'sender')),
+        afterTicks(-lead).then(() => moves.takeOverJobs(entries, 'source')),
+      ])
+      outcomes.add(outcome)
+      const { signals } = await jobs.steps.history('b', 0, 0)
+      const names = signals.map((text) => JSON.parse(text).name)
+      expect(names).toEqual(outcome === 'stored' ? ['first', 'second'] : ['first'])
+    }
+    expect(outcomes).toEqual(new Set(['stored', 'refused']))
   })
 
   it('are cancelled, purged and expire while their messages are in the store only', async () => {

@@ -4,7 +4,6 @@ import { workflowOfQueue } from '../../../../core/wire/index.ts'
 import { hasEnded } from '../../../storage/index.ts'
 import { type DeadLetter, JOB_RELAY_PREFIX, type QueueMessage } from '../../../wire/index.ts'
 import type { JobEntry } from '../../front/jobs/job-entries.ts'
-import { JobMovingError } from '../../front/jobs/job-errors.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
 import { messageBytes } from '../../front/message-size.ts'
 import type { LeavingMessage, MessageTransfer } from '../../front/message-transfer.ts'
@@ -163,14 +162,8 @@ export class LocalTransfer implements MessageTransfer {
     if (!isHeld && !isClosed) rounds.schedule()
   }
 
-  async takeOverJobs(entries: readonly JobEntry[], source: string): Promise<void> {
-    const { jobs, journal, messages, name, reserved } = this.#state
-    await journal?.flushed()
-    while (entries.some(([id]) => messages.get(id)?.place === 'recording')) await journal?.written()
-    const [movingId] = entries.find(([id]) => reserved.has(id)) ?? []
-    if (movingId !== undefined) throw new JobMovingError(name, movingId)
-    jobs.takeOver(entries, source)
-    await journal?.written()
+  takeOverJobs(entries: readonly JobEntry[], source: string): Promise<void> {
+    return this.#state.jobs.takeOver(entries, source)
   }
 
   takeOver(messages: readonly QueueMessage[], tried?: ReadonlySet<string>): Promise<void> {

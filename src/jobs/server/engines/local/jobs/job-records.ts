@@ -72,7 +72,7 @@ export interface EventDetails {
   readonly isStored?: true
 }
 
-type MergeListener = (entries: readonly JobEntry[], source: string) => void
+type MergeListener = (entries: readonly JobEntry[], source: string) => Promise<void>
 
 interface Postponements {
   readonly count: number
@@ -400,8 +400,8 @@ export class JobRecords {
     this.#onMerged = listener
   }
 
-  takeOver(entries: readonly JobEntry[], source: string): void {
-    this.#onMerged?.(entries, source)
+  async takeOver(entries: readonly JobEntry[], source: string): Promise<void> {
+    await this.#onMerged?.(entries, source)
   }
 
   // --- changes ---

@@ -29,6 +29,11 @@ export class JobTurns {
     return turn
   }
 
+  /** Returns the latest change of the first of these jobs that has an unfinished one. */
+  latestOf(ids: readonly string[]): Promise<unknown> | undefined {
+    return ids.map((id) => this.#turns.get(id)).find((turn) => turn !== undefined)
+  }
+
   /** Calls `change` with the job's current row, between the job's other changes. */
   withRow(id: string, change: (job: JobRow | undefined) => void): Promise<void> {
     return this.inTurn(id, async () => change(await this.row(id)))

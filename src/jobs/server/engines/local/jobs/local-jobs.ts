@@ -2,7 +2,6 @@
 
 import { type Cancel, copiedText } from '../../../../../core/base/index.ts'
 import {
-  hasEnded,
   JOB_PARTS,
   type JobPart,
   type JobPartSize,
@@ -19,7 +18,7 @@ import {
   type JobsSummary,
   referenceText,
 } from '../../../../wire/index.ts'
-import { blockedParts, type JobEntry, newRow, readEntry } from '../../../front/jobs/job-entries.ts'
+import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import { jobMessageIn, keyOf, placeOf, traceIdOf } from '../../../front/jobs/job-parts.ts'
 import {
@@ -42,8 +41,9 @@ import type { LocalQueueState } from '../local-queue-state.ts'
 import type { MessageLifecycle } from '../message-lifecycle.ts'
 import type { PendingMessages } from '../pending-messages.ts'
 import type { Backlog } from '../storage/backlog.ts'
+import { ArrivingJobs } from './arriving-jobs.ts'
 import type { JobMessages, JobRecords } from './job-records.ts'
-import { ARRIVING, isHistory, SentOutcomes } from './job-transfer.ts'
+import { ARRIVING } from './job-transfer.ts'
 import { JobTurns } from './job-turns.ts'
 import { LocalDeadlines } from './local-deadlines.ts'
 import { LocalSignals } from './local-signals.ts'
@@ -94,7 +94,11 @@ export class LocalJobs implements JobStore, JobMessages {
       this.#deadlines.close()
     })
     this.#records.onTidy(() => this.#endLost(this.#records.queued.keys()))
-    this.#records.onMerged((entries, source) => this.#takeOver(entries, source))
+    const arrivals = new ArrivingJobs(state, this.#turns, this, {
+      wakeBy: (wakeMs) => this.steps.wakeBy(wakeMs),
+      failedParent: () => this.#onFailedParent?.(),
+    })
+    this.#records.onMerged((entries, source) => arrivals.takeOver(entries, source))
   }
 
   noteRead(id: string): void {
@@ -379,55 +383,6 @@ export class LocalJobs implements JobStore, JobMessages {
       outcomes_dropped: archive.dropped,
       waits: oldest.map((id) => ({ job_id: id, waits_for: this.#waitsOf(id) })),
     }
-  }
-
-  /** Adds the jobs of a queue that is merged into this one. See job-transfer.ts. */
-  #takeOver(entries: readonly JobEntry[], source: string): void {
-    const records = this.#records
-    for (const entry of entries) {
-      const { parts, row } = readEntry(entry)
-      const own = records.getNow(row.id)
-      const sent = new SentOutcomes(own ? records.archive.partsNow(row.id, JOB_PARTS.merged) : [])
-      if (hasEnded(row) && entry[1].isStaged !== true) parts.push(SentOutcomes.partFor(source, row))
-      if (!sent.replaces(source, row, own)) {
-        // The attempts of an outcome that comes again may belong to an earlier run of this id.
-        const isKept = (part: JobPart): boolean =>
-          isHistory(part) && !(sent.has(row) && part.name.startsWith(JOB_PARTS.attempt))
-        records.archive.writeParts(row.id, parts.filter(isKept))
-        continue
-      }
-      // A cancelled job keeps its message, and so its id, while a handler with its key still runs.
-      const hasMessage = this.#state.messages.get(row.id) !== undefined
-      if (own?.state === 'cancelled' && hasMessage && !hasEnded(row))
-        throw new JobMovingError(this.#state.name, row.id)
-      if (own !== undefined && own.state !== ARRIVING) this.#giveUp(own, row)
-      if (entry[1].isStaged === true) {
-        records.set({ ...row, state: ARRIVING, sinceMs: records.nowMs() }, parts)
-        continue
-      }
-      records.set(row, parts)
-      if (hasEnded(row)) records.archive.countEnded()
-      if (row.state === 'suspended') {
-        records.suspended++
-        this.steps.wakeBy(row.wakeMs)
-      }
-      if (row.cause !== null) this.#onFailedParent?.()
-    }
-  }
-
-  /** Removes the message and the run of a job whose copy from another queue replaces it. */
-  #giveUp(own: JobRow, other: JobRow): void {
-    const { deadLetters, name } = this.#state
-    const { archive, attempts } = this.#records
-    const { id } = own
-    attempts.end(id, 'the job had already ended in a merged queue')
-    if (own.state === 'suspended') this.#records.suspended--
-    this.#records.set({ ...own, state: ARRIVING, sinceMs: this.#records.nowMs(), row: null })
-    this.withdrawMessage(own)
-    for (const part of archive.now.jobPartSizes(name, id, ''))
-      if (!isHistory(part)) archive.write(['jobPart', id, part.name, null])
-    // A dead letter of a failed job may be the one that came from the other queue.
-    if (other.state !== 'failed' && !deadLetters.isReserved(id)) this.dropDeadLetter(id)
   }
 
   /** Returns the table once it has all changes so far. */

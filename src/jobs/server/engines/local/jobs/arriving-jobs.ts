@@ -1,0 +1,98 @@
+/** Adds the jobs of a queue that is merged into this one, by the rules of job-transfer.ts. */
+import { hasEnded, JOB_PARTS, type JobPart, type JobRow } from '../../../../storage/index.ts'
+import { type JobEntry, readEntry } from '../../../front/jobs/job-entries.ts'
+import { JobMovingError } from '../../../front/jobs/job-errors.ts'
+import type { LocalQueueState } from '../local-queue-state.ts'
+import type { JobMessages } from './job-records.ts'
+import { ARRIVING, isHistory, SentOutcomes } from './job-transfer.ts'
+import type { JobTurns } from './job-turns.ts'
+
+interface ArrivalListener {
+  /** A suspended job has arrived, and is due at this time. */
+  wakeBy(wakeMs: number | null): void
+  /** A job has arrived that has failed because of a dependency. */
+  failedParent(): void
+}
+
+export class ArrivingJobs {
+  readonly #state: LocalQueueState
+  readonly #turns: JobTurns
+  readonly #messages: JobMessages
+  readonly #listener: ArrivalListener
+
+  constructor(
+    state: LocalQueueState,
+    turns: JobTurns,
+    messages: JobMessages,
+    listener: ArrivalListener,
+  ) {
+    this.#state = state
+    this.#turns = turns
+    this.#messages = messages
+    this.#listener = listener
+  }
+
+  /**
+   * Rejects with `StorageError` or `JobMovingError`.
+   * @param source The claim of the queue that sends the entries.
+   */
+  async takeOver(entries: readonly JobEntry[], source: string): Promise<void> {
+    const { journal, messages, name, reserved } = this.#state
+    const ids = entries.map(([id]) => id)
+    for (;;) {
+      await journal?.flushed()
+      // A change that has read a job before its arrival would write over the parts that it brings.
+      const change = this.#turns.latestOf(ids)
+      if (change !== undefined) await Promise.allSettled([change])
+      else if (ids.some((id) => messages.get(id)?.place === 'recording')) await journal?.written()
+      else break
+    }
+    const movingId = ids.find((id) => reserved.has(id))
+    if (movingId !== undefined) throw new JobMovingError(name, movingId)
+    for (const entry of entries) this.#add(entry, source)
+    await journal?.written()
+  }
+
+  #add(entry: JobEntry, source: string): void {
+    const { jobs: records, messages, name } = this.#state
+    const { parts, row } = readEntry(entry)
+    const isStaged = entry[1].isStaged === true
+    const own = records.getNow(row.id)
+    const sent = new SentOutcomes(own ? records.archive.partsNow(row.id, JOB_PARTS.merged) : [])
+    if (hasEnded(row) && !isStaged) parts.push(SentOutcomes.partFor(source, row))
+    if (!sent.replaces(source, row, own)) {
+      // The attempts of an outcome that comes again may belong to an earlier run of this id.
+      const isKept = (part: JobPart): boolean =>
+        isHistory(part) && !(sent.has(row) && part.name.startsWith(JOB_PARTS.attempt))
+      records.archive.writeParts(row.id, parts.filter(isKept))
+      return
+    }
+    // A cancelled job keeps its message, and so its id, while a handler with its key still runs.
+    if (own?.state === 'cancelled' && messages.get(row.id) !== undefined && !hasEnded(row))
+      throw new JobMovingError(name, row.id)
+    if (own !== undefined && own.state !== ARRIVING) this.#giveUp(own, row)
+    records.set(isStaged ? { ...row, state: ARRIVING, sinceMs: records.nowMs() } : row, parts)
+    if (isStaged) return
+    if (hasEnded(row)) records.archive.countEnded()
+    if (row.state === 'suspended') {
+      records.suspended++
+      this.#listener.wakeBy(row.wakeMs)
+    }
+    if (row.cause !== null) this.#listener.failedParent()
+  }
+
+  /** Removes the message and the run of a job whose copy from another queue replaces it. */
+  #giveUp(own: JobRow, other: JobRow): void {
+    const { deadLetters, jobs: records, name } = this.#state
+    const { archive, attempts } = records
+    const { id } = own
+    attempts.end(id, 'the job had already ended in a merged queue')
+    if (own.state === 'suspended') records.suspended--
+    records.set({ ...own, state: ARRIVING, sinceMs: records.nowMs(), row: null })
+    this.#messages.withdrawMessage(own)
+    for (const part of archive.now.jobPartSizes(name, id, ''))
+      if (!isHistory(part)) archive.write(['jobPart', id, part.name, null])
+    // A dead letter of a failed job may be the one that came from the other queue.
+    if (other.state !== 'failed' && !deadLetters.isReserved(id)) this.#messages.dropDeadLetter(id)
+  }
+}
