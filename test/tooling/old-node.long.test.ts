@@ -24,6 +24,8 @@ const TOO_OLD = ['18', '20', '22.17.1']
 const ENTRIES = Object.keys(manifest.exports)
   .filter((entry) => !entry.endsWith('.json'))
   .map((entry) => path.posix.join('mpreg', entry))
+/** These are meant for browsers, and so do not check the version of Node.js. */
+const BROWSER_ENTRIES = ['mpreg/lite', 'mpreg/ai/client', 'mpreg/react']
 const COMMAND = path.join('node_modules', 'mpreg', 'bin', 'mpreg')
 const SENTENCE = /^mpreg: needs Node\.js 22\.18 [^\n]*npm install node@24[^\n]*\n$/
 /** Matches the compiler errors for an unknown module, export, member, option or argument. */
@@ -93,8 +95,10 @@ describe(`the package on Node.js ${OLDEST}`, () => {
     expect(stdout).toContain(path.join(types, 'node', 'sqlite.d.ts'))
     expect(stdout).not.toContain(path.join(root, 'node_modules', '@types', 'node'))
     const unknown = stdout.split('\n').filter((line) => UNKNOWN_NAME.test(line))
-    // The release has this method, but its types do not declare it.
-    expect(unknown.filter((line) => !line.includes("'setReturnArrays'"))).toEqual([])
+    // The release has the first method, but its types do not declare it. The second one is called
+    // only where it exists.
+    const isAllowed = (line: string) => /'setReturnArrays'|probe.*'threadCpuUsage'/.test(line)
+    expect(unknown.filter((line) => !isAllowed(line))).toEqual([])
   })
 
   it('supports import and require for each entry point', async () => {
@@ -199,7 +203,7 @@ describe(`the package on Node.js ${OLDEST}`, () => {
 })
 
 describe.for(TOO_OLD)('the package on Node.js %s', (version) => {
-  it.for(ENTRIES)(
+  it.for(ENTRIES.filter((entry) => !BROWSER_ENTRIES.includes(entry)))(
     'stops an application that imports %s with a one-sentence error',
     async (entry) => {
       writeFileSync(
