@@ -1,7 +1,7 @@
 /** Compares a run with the interpreter, which follows the order of the outcomes that it stored. */
 import { isDeepStrictEqual } from 'node:util'
 import type { JobStatus } from '../../../../src/index.ts'
-import type { SignalRecord, StepRecord } from '../../../../src/jobs/wire/index.ts'
+import { isOpenJob, type SignalRecord, type StepRecord } from '../../../../src/jobs/wire/index.ts'
 import { WRITES_MAX } from './faulty-client.ts'
 import { Interpreter, type OpenStep, type Outcome } from './interpreter.ts'
 import type { Attempt, GenerationObservations, RunObservations } from './observations.ts'
@@ -38,17 +38,21 @@ export class Judge {
 
   /** @throws {Violation} If the run has had effects on both paths of a change. */
   constructor(evidence: Evidence) {
-    const { generation, isRemoved, part, records, seen, unwinds } = evidence
+    const { generation, isRemoved, part, records, seen, status, unwinds } = evidence
     this.#evidence = evidence
     this.#seen = seen.generation(generation)
     for (const earlier of seen.generations.values()) pathsTaken(part, earlier, [])
     const taken = pathsTaken(part, this.#seen, records)
-    const noted = records.flatMap(({ name, note }) =>
-      note === 'patch' ? name.slice(name.indexOf(':') + 2) : [],
-    )
+    const isNoted = (answer: StepRecord['note'], change: string) =>
+      records.some(
+        ({ name, note }) => note === answer && name.slice(name.indexOf(':') + 2) === change,
+      )
+    // A worker may try the answer false in a replay, and discard it before it stores the other one.
+    const isDenied = (change: string) =>
+      this.#seen.denied.has(change) && (!isOpenJob(status.state) || isNoted('unpatched', change))
     // A path without steps leaves no trace except for the answer of `patched`.
     const isPatched = (change: string) =>
-      taken.get(change) ?? (noted.includes(change) || (isRemoved && !this.#seen.denied.has(change)))
+      taken.get(change) ?? (isNoted('patch', change) || (isRemoved && !isDenied(change)))
     this.#model = new Interpreter(part, { generation, isPatched, unwinds })
   }
 
