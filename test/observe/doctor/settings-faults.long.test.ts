@@ -1,8 +1,8 @@
 /**
- * Tests mistakes of operators and callers, where requests, policies and settings do not match. The
- * faults are injected into one fabric, one at a time.
+ * Tests mistakes of operators and callers, where requests, policies and settings do not match. Each
+ * fault gets a new fabric, because the doctor would also report the restarts of the earlier ones.
  */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type CallOptions, connect } from '../../../src/client-node.ts'
 import { endLeftovers, mpreg } from '../../support/run-mpreg.ts'
 import { eventually, prove } from './fault.ts'
@@ -17,11 +17,11 @@ import {
 
 let fabric: OperatorFabric
 
-beforeAll(async () => {
+beforeEach(async () => {
   fabric = await createOperatorFabric()
 }, START_WITHIN_MS)
 
-afterAll(async () => {
+afterEach(async () => {
   endLeftovers()
   await fabric?.close()
 })
