@@ -6,6 +6,7 @@
  * the network is calm, meaning that there are no cuts, partitions or stalls.
  */
 
+import { NODE_STOPPING } from '../../core/wire/index.ts'
 import type { Fabric } from './fabric-api.ts'
 import { functionKey } from './node-view.ts'
 import { simUrl } from './sim-fabric.ts'
@@ -250,7 +251,8 @@ function checkRoute(fabric: Fabric, from: string, to: string, body: string | obj
 
 /** Returns the request id in an RPC reply. In a reply, the id is followed only by null members. */
 function answerOf(text: string): string | undefined {
-  if (!text.startsWith('{"r":')) return undefined
+  // A stopping node has not begun a call that it refuses, so the client sends that call again.
+  if (!text.startsWith('{"r":') || text.includes(NODE_STOPPING)) return undefined
   const at = text.lastIndexOf('"u":"')
   return at < 0 ? undefined : text.slice(at + 5, text.indexOf('"', at + 5))
 }

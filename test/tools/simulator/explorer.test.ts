@@ -37,6 +37,11 @@ describe('the explorer', () => {
     expect((await logOf(12, 4)).log).not.toBe(first.log)
   })
 
+  it('does not count the refusal of a stopping node as an answer', async () => {
+    // With this seed, a client repeats such a call once its node has started again.
+    expect((await explore(deps, { seed: 6, nodes: 6, stormMs: 30_000 })).faults).toEqual([])
+  })
+
   it('behaves the same with a plan that was printed and parsed again', async () => {
     const { result } = await logOf(13, 4)
     const again = await explore(deps, {
