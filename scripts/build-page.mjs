@@ -8,6 +8,9 @@ import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import path from 'node:path'
 import { importSources, root, withLock } from './bootstrap.mjs'
 
+// With any other value, such as that of a test runner, Vite makes a larger build for debugging.
+process.env.NODE_ENV = 'production'
+
 const dist = path.join(root, 'dist')
 // Other code assumes that dist/ contains the package's entry modules if the folder exists.
 if (!existsSync(dist)) importSources()
