@@ -322,7 +322,7 @@ const byPage: Means = {
   async undo(record, { action, subject }) {
     // Restores the state from before the first of the two actions.
     if (Object.values(OFFERED_AFTER).includes(action) && subject === 'node') return
-    await visitor?.page.getByRole('button', { name: 'Take back', exact: true }).click()
+    await visitor?.page.getByRole('button', { name: 'Undo', exact: true }).click()
     await vi.waitFor(async () => {
       const { records } = (await oak.json('/mgmt/v1/audit', { headers: credential() })).body
       const found = records.find((one: { readonly id: string }) => one.id === record)
