@@ -39,7 +39,7 @@ describe('the explorer', () => {
 
   it('does not count the refusal of a stopping node as an answer', async () => {
     // With this seed, a client repeats such a call once its node has started again.
-    expect((await explore(deps, { seed: 6, nodes: 6, stormMs: 30_000 })).faults).toEqual([])
+    expect((await explore(deps, { seed: 6, nodes: 6 })).violation).toBeUndefined()
   })
 
   it('behaves the same with a plan that was printed and parsed again', async () => {
