@@ -102,7 +102,7 @@ describe.each(['cancelled', 'failed'] as const)('a %s job of a queue that is mer
     await fabric.advance(300_000)
     const { workflows } = fabric.node(0)
     const run = await fabric.settle(
-      workflows.startOrSignal('print', 'x', { id: 'x', signal: 'go' }),
+      workflows.startOrSignal('print', 'x', { id: 'x', signal: 'go', value: null }),
     )
     expect(run.isNew).toBe(true)
     await fabric.start(1)

@@ -7,6 +7,7 @@ import { RawJson } from '../../../core/wire/index.ts'
 import { createMemoryData, openMemoryStorage } from '../../storage/index.ts'
 import { isOpenJob, JOB_HEADER, type QueueConfig } from '../../wire/index.ts'
 import { QUEUES_PRESETS } from '../front/config.ts'
+import type { JobEntry } from '../front/jobs/job-entries.ts'
 import { jobOptions } from '../front/jobs/job-store.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { JobHolds } from './job-holds.ts'
@@ -162,7 +163,8 @@ describe('jobs of a durable queue', () => {
     const younger = start().queue
     await younger.jobs.block('b', blocked)
     await younger.jobs.signals.add('b', signal('first'), 'sender')
-    const entries = await Array.fromAsync(younger.moves.remainingJobs(10_000))
+    const entries: JobEntry[] = []
+    for await (const entry of younger.moves.remainingJobs(10_000)) entries.push(entry)
     const outcomes = new Set<string>()
     for (let lead = -40; lead <= 40; lead++) {
       const { jobs, moves } = start().queue
