@@ -337,11 +337,14 @@ export class NodeJobs {
   async #isInTwoQueues(queue: Queue, id: string): Promise<boolean> {
     if (queue.moves?.isLeaving === true) return true
     if (!this.#access.isMerging(queue)) return false
+    const sent = await queue.jobs.partSizes(id, JOB_PARTS.merged)
+    if (sent.length === 0) return false
+    // The other queue may have gone a moment ago.
+    await this.#access.joined?.fabric.synced()
     const sources = this.#access
       .announced(queue.name)
       .filter(({ node_id }) => this.#access.problemOf(node_id) === undefined)
       .map((entry) => JOB_PARTS.merged + claimOf(entry))
-    const sent = await queue.jobs.partSizes(id, JOB_PARTS.merged)
     return sent.some(({ name }) => sources.includes(name))
   }
 
