@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import type { Env } from '../../../src/core/base/index.ts'
+import { createRealEnv, type Env, silentLog } from '../../../src/core/base/index.ts'
 import type { Alert, MonitoringEvent } from '../../../src/core/wire/index.ts'
 import { bridgedTo, waitUntil } from '../../../src/testing.ts'
 import { openSession } from '../../core/interop/wire-session.ts'
@@ -133,6 +133,8 @@ describe('a real node', () => {
   })
 
   it('shows itself, its peer and their link in the topology', async () => {
+    // Accelerated time stands still while timers run, so every round trip might measure as zero.
+    env = createRealEnv({ log: silentLog })
     const a = await started({ clusterId: 'oak' })
     const b = await started({ clusterId: 'oak', peers: [a.node.url] })
     const { edges, nodes, summary } = await waitUntil('they are linked', async () => {
