@@ -5,6 +5,7 @@ it.each([
   ['production', { databaseUrl: undefined }, 1],
   ['production', { databaseUrl: '' }, 1],
   ['production', {}, 0],
+  ['production', { databaseUrl: null }, 0],
   ['production', { databaseUrl: undefined, persistenceConfig: { mode: 'memory' } }, 0],
   ['test', { databaseUrl: undefined }, 0],
 ] as const)('with NODE_ENV=%s and %o, logs %i warnings', async (NODE_ENV, settings, count) => {

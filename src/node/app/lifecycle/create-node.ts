@@ -158,7 +158,8 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
 
 /** Notices a deploy that lacks the variable from which the program reads its database's URL. */
 function missingDatabase(input: SettingsInput, settings: Settings, deps: NodeDeps): string[] {
-  const isMissing = 'databaseUrl' in input && (input.databaseUrl ?? '') === ''
+  const { databaseUrl: url } = input
+  const isMissing = 'databaseUrl' in input && (url === undefined || url === '')
   if (!isMissing || settings.persistenceConfig !== null) return []
   if (!isProduction(deps.environment ?? process.env)) return []
   return [

@@ -235,8 +235,8 @@ export class JobRecords {
   }
 
   /**
-   * Returns false for a dead letter of another queue if its job's failure has arrived before it,
-   * and the job has been retried since, or had a result here. It may block the process.
+   * Returns whether a dead letter of another queue is still needed. It is not if the job's failure
+   * has already arrived, and the job is no longer failed here. This may block the process.
    */
   admitsLetter(message: QueueMessage): boolean {
     if (!isJob(message)) return true

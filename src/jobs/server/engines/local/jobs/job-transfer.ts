@@ -60,13 +60,13 @@ export class SentOutcomes {
   }
 
   /** @param source The claim of the queue that sends the outcome. */
-  static partFor(source: string, { sinceMs, state }: JobRow): JobPart {
-    return { name: JOB_PARTS.merged + source, value: JSON.stringify([state, sinceMs]) }
+  static partFor(source: string, job: JobRow): JobPart {
+    return { name: JOB_PARTS.merged + source, value: outcomeText(job) }
   }
 
   /** Returns whether this outcome has arrived before, from any queue. */
   has(job: JobRow): boolean {
-    const { value } = SentOutcomes.partFor('', job)
+    const value = outcomeText(job)
     return this.#parts.some((part) => part.value === value)
   }
 
@@ -76,10 +76,14 @@ export class SentOutcomes {
     if (this.has(other)) return false
     const { name, value } = SentOutcomes.partFor(source, own)
     const isFromSource = this.#parts.some((part) => part.name === name && part.value === value)
-    // Both times then come from the clock of that queue, which may have been restored from a
-    // backup.
+    // A queue that was restored from a backup may send a copy from before that outcome. Both times
+    // come from its clock, so they can be compared.
     return (isFromSource && other.sinceMs >= own.sinceMs) || replaces(other, own)
   }
+}
+
+function outcomeText({ sinceMs, state }: JobRow): string {
+  return JSON.stringify([state, sinceMs])
 }
 
 const HISTORY = [JOB_PARTS.attempt, JOB_PARTS.parent, JOB_PARTS.hold, JOB_PARTS.merged]
