@@ -56,6 +56,7 @@ export type { Completion, WakeCause, WakeLinks } from './postgres/wakes.ts'
 export type { LocalQueueStorage, PostgresQueueStorage, QueueStorage } from './queue-storage.ts'
 export type {
   Added,
+  NewJob,
   NewMessage,
   QueueChange,
   QueueStore,

@@ -1,4 +1,4 @@
-import type { JobChange, JobRow } from './job-table.ts'
+import type { JobChange, JobPart, JobRow } from './job-table.ts'
 
 /**
  * Stores queue messages so that they survive a restart of their node.
@@ -98,8 +98,20 @@ export interface NewMessage {
    * If set, the message replaces the latest message with the same key. See {@link Added.previous}.
    */
   readonly replaceable?: Replaceable | undefined
-  /** The row of a new job. It is stored together with the message, whose id becomes its `row`. */
-  readonly job?: JobRow | undefined
+  readonly job?: NewJob | undefined
+}
+
+/** The first record of a job. It is stored together with its message, whose id becomes `row.row`. */
+export interface NewJob {
+  readonly row: JobRow
+  readonly parts: readonly JobPart[]
+}
+
+export function changesFor({ parts, row }: NewJob, messageId: number): JobChange[] {
+  return [
+    ['job', row.id, '', { ...row, row: messageId }],
+    ...parts.map(({ name, value }): JobChange => ['jobPart', row.id, name, value]),
+  ]
 }
 
 export interface Replaceable {

@@ -5,7 +5,7 @@ import { createQueue } from '../../../../test/support/queues.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import { createMemoryData, openMemoryStorage } from '../../storage/index.ts'
-import { isOpenJob, JOB_HEADER, type QueueConfig } from '../../wire/index.ts'
+import { isOpenJob, JOB_HEADER, type QueueConfig, RUN_TIMEOUT_HEADER } from '../../wire/index.ts'
 import { QUEUES_PRESETS } from '../front/config.ts'
 import type { JobEntry } from '../front/jobs/job-entries.ts'
 import { jobOptions } from '../front/jobs/job-store.ts'
@@ -83,6 +83,22 @@ describe('jobs of a durable queue', () => {
     }
     expect(writes).toBeGreaterThan(6)
   })
+
+  it.each(['stops', 'is killed'])(
+    'are known at once after a restart, if their node %s right after storing the message',
+    async (how) => {
+      const first = start(undefined, how === 'stops' ? undefined : 1)
+      const submitted = first.submit('a', { headers: { [RUN_TIMEOUT_HEADER]: '5000' } })
+      if (how === 'stops') first.queue.close()
+      expect((await submitted).success).toBe(true)
+      const { env, queue } = start(first.data)
+      const deadline = queue.jobs.summary().next_wake_at
+      const signal = { key: 'go', name: 'go', value: 'null' }
+      const signalled = await queue.jobs.signals.add('a', signal, 'sender')
+      expect(signalled).toEqual({ outcome: 'stored', state: 'waiting' })
+      expect(deadline).toBe(env.clock.wall() + 5)
+    },
+  )
 
   it('report no outcome and keep no blocked job that the storage has refused', async () => {
     const { allowWrites, env, queue, states, submit } = start()

@@ -2,18 +2,19 @@ import { nothingToReplace, queueEnded } from '../../../core/storage/errors.ts'
 import type { KeyValueStore } from '../../../core/storage/key-value-store.ts'
 import { JOB_PARTS } from '../job-table.ts'
 import { firstIdOf, idAfter, sentMsOf } from '../message-id.ts'
-import type {
-  Added,
-  Fingerprint,
-  NewMessage,
-  PreviousMessage,
-  QueueChange,
-  QueueStore,
-  Replaceable,
-  StoredLetter,
-  StoredQueue,
-  Taken,
-  TakenMessage,
+import {
+  type Added,
+  changesFor,
+  type Fingerprint,
+  type NewMessage,
+  type PreviousMessage,
+  type QueueChange,
+  type QueueStore,
+  type Replaceable,
+  type StoredLetter,
+  type StoredQueue,
+  type Taken,
+  type TakenMessage,
 } from '../queue-store.ts'
 import type { MemoryJobs } from './jobs.ts'
 
@@ -80,7 +81,8 @@ export class MemoryQueues implements QueueStore {
   add(queue: string, message: NewMessage): Added {
     const added = this.#add(queue, message.body, message)
     const { job } = message
-    if (job !== undefined) this.#jobs.change(queue, ['job', job.id, '', { ...job, row: added.id }])
+    if (job !== undefined)
+      for (const change of changesFor(job, added.id)) this.#jobs.change(queue, change)
     return added
   }
 

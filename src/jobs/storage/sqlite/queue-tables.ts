@@ -7,18 +7,19 @@ import type { DatabaseSync } from 'node:sqlite'
 import { nothingToReplace, queueEnded } from '../../../core/storage/errors.ts'
 import { prepared } from '../../../core/storage/sqlite/database.ts'
 import { firstIdOf, idAfter, sentMsOf } from '../message-id.ts'
-import type {
-  Added,
-  Fingerprint,
-  NewMessage,
-  PreviousMessage,
-  QueueChange,
-  QueueStore,
-  Replaceable,
-  StoredLetter,
-  StoredQueue,
-  Taken,
-  TakenMessage,
+import {
+  type Added,
+  changesFor,
+  type Fingerprint,
+  type NewMessage,
+  type PreviousMessage,
+  type QueueChange,
+  type QueueStore,
+  type Replaceable,
+  type StoredLetter,
+  type StoredQueue,
+  type Taken,
+  type TakenMessage,
 } from '../queue-store.ts'
 import { SqliteJobTables } from './job-tables.ts'
 import { ReplaceKeys } from './replace-keys.ts'
@@ -390,7 +391,8 @@ export class SqliteQueueTables implements QueueStore {
 
   #placeAndReplace(of: Served, id: number, message: Omit<NewMessage, 'body'>): Added {
     const { job } = message
-    if (job !== undefined) this.jobs.change(of.number, ['job', job.id, '', { ...job, row: id }])
+    if (job !== undefined)
+      for (const change of changesFor(job, id)) this.jobs.change(of.number, change)
     const added = this.#place(of, id, message)
     const previous = message.replaceable && this.#replace(of, id, message.replaceable)
     return previous === undefined ? added : { ...added, previous }

@@ -220,9 +220,7 @@ export class Enqueuer implements Intake {
     job?: JobRow,
   ): QueueSendResult {
     const result = this.#state.accepted(message)
-    // Only the release of a blocked job has a key that is not its id.
-    const isRelease = repeatKey !== undefined && repeatKey !== message.message_id
-    this.#enter(message, added, isRelease ? 'released' : 'sent', job)
+    this.#enter(message, added, isRelease(message, repeatKey) ? 'released' : 'sent', job)
     return result
   }
 
@@ -262,8 +260,7 @@ export class Enqueuer implements Intake {
   async #storeAndEnqueue(store: MessageStore, admitted: Admitted): Promise<QueueSendResult> {
     const { arrivals, jobs, journal } = this.#state
     const { message, repeatKey, replaceKey } = admitted
-    // A message without a repeat key has a generated id, so no job has that id yet.
-    const job = repeatKey === undefined ? jobs.firstRowOf(message) : undefined
+    const job = isRelease(message, repeatKey) ? undefined : jobs.firstRecordOf(message)
     arrivals.begin(admitted)
     if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, 1)
     let added: Added
@@ -275,7 +272,9 @@ export class Enqueuer implements Intake {
       arrivals.end(admitted)
       if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, -1)
     }
-    const result = this.#enqueue(message, added, repeatKey, job)
+    // A message without a repeat key has a generated id, so nothing else can have written its job.
+    const isComplete = repeatKey === undefined && job?.parts.length === 0
+    const result = this.#enqueue(message, added, repeatKey, isComplete ? job.row : undefined)
     // Errors are ignored because the journal retries a failed removal, and the new message is
     // already stored.
     if (this.#replacePredecessors(admitted, added)) await journal?.written().catch(() => {})
@@ -397,4 +396,9 @@ export class Enqueuer implements Intake {
     this.#enter(message, added, 'redriven')
     this.#replacements.returned(message)
   }
+}
+
+/** Only the release of a blocked job has a key that is not its id. */
+function isRelease(message: QueueMessage, repeatKey: string | undefined): boolean {
+  return repeatKey !== undefined && repeatKey !== message.message_id
 }

@@ -16,6 +16,7 @@ import {
   JOB_POSTPONED_SECONDS,
   type JobPart,
   type JobRow,
+  type NewJob,
   numberedPart,
 } from '../../../../storage/index.ts'
 import {
@@ -251,19 +252,32 @@ export class JobRecords {
     return isJob(message) && this.getNow(message.message_id)?.state === ARRIVING
   }
 
-  /** Returns the row of a job whose id is new, unless the job begins with more than its row. */
-  firstRowOf(message: QueueMessage): JobRow | undefined {
+  /**
+   * Returns the record to store together with the message of a new job. If the node ends before
+   * {@link entered} has written its own, the job is then still known after the restart.
+   */
+  firstRecordOf(message: QueueMessage): NewJob | undefined {
     const { message_id: id, options } = message
-    if (!isJob(message) || RUN_TIMEOUT_HEADER in options.headers) return undefined
-    if (announcedHolds(options).length > 0) return undefined
+    if (!isJob(message) || this.peek(id)) return undefined
     const row = newRow(id, 'queued', this.nowMs())
-    return { ...row, key: keyOf(options), traceId: traceIdOf(options) }
+    return {
+      row: { ...row, key: keyOf(options), traceId: traceIdOf(options) },
+      parts: this.#firstPartsOf(message),
+    }
+  }
+
+  #firstPartsOf(message: QueueMessage): JobPart[] {
+    const parts = announcedHolds(message.options)
+    if (RUN_TIMEOUT_HEADER in message.options.headers)
+      parts.push(...(this.deadlines?.partsFor(message) ?? []))
+    return parts
   }
 
   /**
    * Called when a message enters the queue, whether it is new, redriven or from another queue.
    * @param row The message's id in the store.
-   * @param first The result of {@link firstRowOf}, if it was stored together with the message.
+   * @param first The job's row, if it was stored together with the message and is all there is
+   *   to store.
    */
   entered(message: QueueMessage, row: number | undefined, first?: JobRow): void {
     if (!isJob(message)) return
@@ -279,9 +293,7 @@ export class JobRecords {
     const nowMs = this.nowMs()
     const { progress = [], progressCount = 0, submittedMs = nowMs } = this.blocked.get(id) ?? {}
     const job = { ...newRow(id, 'queued', nowMs), progress, progressCount, submittedMs }
-    const parts = announcedHolds(options)
-    if (RUN_TIMEOUT_HEADER in options.headers)
-      parts.push(...(this.deadlines?.partsFor(message) ?? []))
+    const parts = this.#firstPartsOf(message)
     // The caller has asked `admits`, which knows more than the row that may be in memory.
     this.apply('enqueue', { ...job, key, traceId, row: row ?? null }, { parts, from: 'waiting' })
   }

@@ -5,7 +5,7 @@
  */
 
 import { type Outcome, readIntact } from '../../../../../core/storage/index.ts'
-import type { Added, JobRow, NewMessage, TakenMessage } from '../../../../storage/index.ts'
+import type { Added, NewJob, NewMessage, TakenMessage } from '../../../../storage/index.ts'
 import type { DeadLetter, QueueConfig, QueueMessage } from '../../../../wire/index.ts'
 import { REPEAT_WINDOW_MS } from '../../../front/idempotent-sends.ts'
 import { messageIn, storedText } from '../../../front/message-format.ts'
@@ -130,9 +130,9 @@ export class MessageStore {
   /**
    * Stores a message, and resolves when it is durable. Rejects with `StorageError` if the write
    * fails.
-   * @param job The row of a new job, which is stored in the same transaction.
+   * @param job The record of a new job, which is stored in the same transaction.
    */
-  async add(message: QueueMessage, keys: DuplicateKeys, job?: JobRow): Promise<Added> {
+  async add(message: QueueMessage, keys: DuplicateKeys, job?: NewJob): Promise<Added> {
     const plain = this.#rowOf(message, keys)
     const row = job === undefined ? plain : { ...plain, job }
     return this.#noted(await this.#storage.queues.add(this.#state.name, row), row)
