@@ -366,7 +366,7 @@ export class QueueConsumer<T> implements Consumer {
     const { env } = this.#deps
     const checks = checksOwnPayload(this.#options) ? undefined : this.#deps.checks
     return new FailureHandler({
-      timers: env.timers,
+      env,
       queue: this.queue,
       ask: (fun, kwargs) => this.#calls.askQueue(fun, kwargs),
       onFailed: (job) =>

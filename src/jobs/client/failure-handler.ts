@@ -7,6 +7,7 @@ import { RPC_CODES, RpcError, thrownClassOf } from '../../core/wire/browser.ts'
 import { JOB_FAILURE_LEASE_SECONDS, type JobFailure } from '../wire/browser.ts'
 import type { FailedJob } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
+import { onceMoved } from './job-handle.ts'
 import { isStorageFailure } from './storage-failures.ts'
 
 const PAUSE_MS = 1_000
@@ -15,7 +16,7 @@ const EARLY_ERRORS_MAX = 10
 const RENEWAL_MS = (JOB_FAILURE_LEASE_SECONDS * 1000) / 3
 
 export interface FailureHandlerDeps {
-  readonly timers: Env['timers']
+  readonly env: Pick<Env, 'random' | 'timers'>
   readonly queue: string
   ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
   onFailed(job: FailedJob): unknown
@@ -64,16 +65,16 @@ export class FailureHandler {
 
   /** If the handler throws, the lease runs out, and the queue hands the failure out again. */
   async #handle(failure: JobFailure<unknown>): Promise<void> {
-    const { ask, onError, onFailed, queue, timers } = this.#deps
+    const { ask, env, onError, onFailed, queue } = this.#deps
     const { attempts, job_id: id, payload, receipt } = failure
     const settle = (isHandled: boolean) =>
       ask('queue_job_settle_failure', { job_id: id, receipt, is_handled: isHandled })
     const error = jobErrorOf(queue, failure)
-    const stopRenewing = timers.every(RENEWAL_MS, () => void settle(false).catch(() => {}))
+    const stopRenewing = env.timers.every(RENEWAL_MS, () => void settle(false).catch(() => {}))
     this.isBusy = true
     try {
       await onFailed({ queue, id, payload, attempts, error })
-      await settle(true)
+      await onceMoved(env, () => settle(true))
     } catch (thrown) {
       onError(thrown)
     }
@@ -84,7 +85,7 @@ export class FailureHandler {
   async #pause(ms: number): Promise<void> {
     if (this.#isStopping) return
     const { promise, resolve } = Promise.withResolvers<void>()
-    const cancel = this.#deps.timers.after(ms, resolve)
+    const cancel = this.#deps.env.timers.after(ms, resolve)
     this.#endPause = resolve
     await promise
     cancel()

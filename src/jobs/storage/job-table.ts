@@ -174,7 +174,7 @@ export const JOB_PARTS = {
   hold: 'hold/',
   /** The hold for a waiter that has been announced. Its value is the name of that parent's part. */
   announcedHold: 'hold/ announced',
-  /** For each queue that was merged into this one, the last outcome of the job that it has sent. */
+  /** For each queue that was merged into this one, the last copy of the job that it has sent. */
   merged: 'merged/',
   /** Parts with this prefix are deleted when the job completes or is removed. */
   input: 'input/',

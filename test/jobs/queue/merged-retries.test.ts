@@ -2,56 +2,9 @@
  * A queue that leaves may send the outcome of a job more than once, and may stay after it has sent
  * it. These tests check, in virtual time, that no copy of an outcome undoes a later retry.
  */
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import type { MessageTransfer } from '../../../src/jobs/server/front/message-transfer.ts'
-import { createTestFabric } from '../../../src/testing.ts'
-
-const QUEUE = 'workflow.print'
-
-/** Each node declares the queue while it is alone. Later queues are merged into earlier ones. */
-async function divided(nodes: number) {
-  const fabric = await createTestFabric({
-    nodes,
-    seed: 1,
-    start: false,
-    monitored: true,
-    settings: { monitoringEnabled: false, persistenceConfig: { mode: 'memory' } },
-  })
-  onTestFinished(() => fabric.close())
-  const indexes = [...Array(nodes).keys()]
-  fabric.partition(...indexes.map((index) => [index]))
-  for (const index of indexes) {
-    await fabric.start(index)
-    const options = { maxRetries: 0, defaultVisibilityTimeoutSeconds: 3_600, fairShare: true }
-    await fabric.settle(fabric.node(index).declareQueue(QUEUE, options))
-    await fabric.advance(1_000)
-  }
-  const queue = (index: number) => fabric.node(index).queues?.get(QUEUE)
-  const job = (index: number) => fabric.node(index).job(QUEUE, 'x')
-  const until = async (holds: () => boolean) =>
-    expect(await fabric.until(holds, 4_000_000)).toBe(true)
-  return {
-    fabric,
-    job,
-    queue,
-    stateAt: async (index: number) => (await fabric.settle(job(index).status())).state,
-    copyAt: (index: number) => fabric.settle(Promise.resolve(queue(index)?.jobs.stored('x'))),
-    leaves: (index: number) => until(() => queue(index)?.moves?.isLeaving === true),
-    merged: (index: number) => until(() => queue(index) === undefined),
-    /** Submits a job to the queue of this node, and runs it until the caller settles it. */
-    async running(index: number, id: string) {
-      const work = Promise.withResolvers<void>()
-      const node = fabric.node(index)
-      await fabric.settle(node.submit(QUEUE, id, { messageId: id, fairKey: id }))
-      const consumer = node.consume(QUEUE, () => work.promise, { onError() {} })
-      await fabric.advance(1_000)
-      void consumer.stop()
-      return work
-    },
-  }
-}
-
-type World = Awaited<ReturnType<typeof divided>>
+import { divided, QUEUE, type World } from './divided-queues.ts'
 
 /** The job `slow` keeps the merge of node 1's queue from ending, and `x` ends during that merge. */
 async function setUp(ending: 'cancelled' | 'failed', beforeMerge?: (world: World) => unknown) {
@@ -79,12 +32,12 @@ async function setUp(ending: 'cancelled' | 'failed', beforeMerge?: (world: World
 }
 
 describe.each(['cancelled', 'failed'] as const)('a %s job of a queue that is merged', (ending) => {
-  it.each([0, 1])('is retried through node %i only once the other copy is gone', async (index) => {
+  it.each([0, 1])('can be retried and cancelled through node %i meanwhile', async (index) => {
     const { afterMerge, fabric, job, stateAt } = await setUp(ending)
-    await expect(fabric.settle(job(index).retry())).rejects.toThrow('being merged; ask again')
-    expect(await afterMerge()).toEqual([ending, ending === 'failed' ? 1 : 0])
     expect(await fabric.settle(job(index).retry())).toBe(true)
     expect([await stateAt(0), await stateAt(1)]).toEqual(['waiting', 'waiting'])
+    expect(await fabric.settle(job(index).cancel())).toBe(true)
+    expect(await afterMerge()).toEqual(['cancelled', 0])
   })
 
   it('stays retried if the leaving node returns and sends its outcome again', async () => {
@@ -93,6 +46,18 @@ describe.each(['cancelled', 'failed'] as const)('a %s job of a queue that is mer
     await fabric.advance(300_000)
     expect(await fabric.settle(job(0).retry())).toBe(true)
     await fabric.start(1)
+    expect(await afterMerge()).toEqual(['waiting', 0])
+  })
+
+  it.each([0, 1])('is waiting on both nodes after node %i has retried it alone', async (index) => {
+    const { afterMerge, fabric, job, leaves, stateAt } = await setUp(ending)
+    fabric.partition([0], [1])
+    await fabric.advance(300_000)
+    expect(await fabric.settle(job(index).retry())).toBe(true)
+    fabric.heal()
+    await leaves(1)
+    await fabric.advance(5_000)
+    expect([await stateAt(0), await stateAt(1)]).toEqual(['waiting', 'waiting'])
     expect(await afterMerge()).toEqual(['waiting', 0])
   })
 
@@ -118,6 +83,13 @@ describe.each(['cancelled', 'failed'] as const)('a %s job of a queue that is mer
     await fabric.start(0)
     expect(await afterMerge()).toEqual(['waiting', 0])
   })
+})
+
+it('a job that is redriven during a merge is waiting, whichever node is asked', async () => {
+  const { afterMerge, fabric, stateAt } = await setUp('failed')
+  await fabric.call(0, 'queue_redrive', QUEUE)
+  expect([await stateAt(0), await stateAt(1)]).toEqual(['waiting', 'waiting'])
+  expect(await afterMerge()).toEqual(['waiting', 0])
 })
 
 describe('a retried job', () => {

@@ -75,7 +75,8 @@ export class Admission {
       : undefined
     const wanted = slotClaimOf(config, options, id)
     const claim = wanted && this.#intake.slots?.hasSlot(wanted.id) ? undefined : wanted
-    return { topic, payload, guarantee, options, id, repeatKey, fingerprint, claim }
+    const isRelease = message.isRelease === true
+    return { topic, payload, guarantee, options, id, repeatKey, isRelease, fingerprint, claim }
   }
 
   send(send: Send): Answer {
@@ -125,9 +126,10 @@ export class Admission {
 
   #decide(send: Send, found: LookedUp, engine: Pick<Intake, 'add'>): Answer {
     const { deduplication, gate, isClosed, sends } = this.#state
-    const { fingerprint, repeatKey } = send
+    const { fingerprint, isRelease, repeatKey } = send
     if (found.earlier?.isRepeated === true) return this.#state.repeated(found.earlier.id)
-    if (repeatKey !== undefined && sends.has(repeatKey)) return this.#repeat(send, repeatKey)
+    if (repeatKey !== undefined && (isRelease ? sends.hasOwn(repeatKey) : sends.has(repeatKey)))
+      return this.#repeat(send, repeatKey)
     if (isClosed) return this.#refuse(send, queueRefusal('queue_closed'))
     if (
       found.earlier !== undefined ||

@@ -42,7 +42,12 @@ export class IdempotentSends {
 
   /** Whether a message was accepted under this key, or is being stored. */
   has(key: string): boolean {
-    return this.isAcceptedHere(key) || this.#acceptedElsewhere.has(key) || this.#arriving.has(key)
+    return this.hasOwn(key) || this.#acceptedElsewhere.has(key)
+  }
+
+  /** Like {@link has}, without the keys of other queues. */
+  hasOwn(key: string): boolean {
+    return this.isAcceptedHere(key) || this.#arriving.has(key)
   }
 
   /** Returns the pending result for the message with this key, if it is being stored. */

@@ -71,6 +71,11 @@ export interface OutgoingMessage {
    * defaults to `id`.
    */
   readonly repeatKey?: string | undefined
+  /**
+   * Set for the message of a blocked job. A queue that was merged into this one may have sent the
+   * message of its own copy under the same key, and this one is no repeat of that.
+   */
+  readonly isRelease?: boolean
 }
 
 /** A request to send a message, with checked options. */
@@ -83,6 +88,8 @@ export interface Send {
   readonly id: string | undefined
   /** The key under which the sender may repeat the message. */
   readonly repeatKey: string | undefined
+  /** See {@link OutgoingMessage.isRelease}. */
+  readonly isRelease: boolean
   /** Set only if the queue deduplicates. */
   readonly fingerprint: string | undefined
   /** Set only for a run that will be held. */

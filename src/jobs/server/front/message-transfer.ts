@@ -4,6 +4,7 @@
  * acknowledged here. merging/queue-transfer.ts drives the transfer.
  */
 import type { DeadLetter, QueueMessage } from '../../wire/index.ts'
+import type { DescribedCopy } from './jobs/job-copies.ts'
 import type { JobEntry } from './jobs/job-entries.ts'
 import type { StoredMessage } from './stored-message.ts'
 import type { FollowQueue } from './subscriptions.ts'
@@ -51,6 +52,13 @@ export interface MessageTransfer {
    * still end here until then.
    */
   remainingJobs(bytesMax: number): AsyncIterable<JobEntry>
+  /**
+   * Like {@link moved}, for the blocked and suspended jobs among these entries. Ended jobs stay, so
+   * that their ids remain taken if the transfer is given up.
+   */
+  movedJobs(entries: readonly JobEntry[]): Promise<void>
+  /** Describes this queue's copy of each job that it has. It blocks the process for a moment. */
+  copiesOf(ids: readonly string[]): Promise<(DescribedCopy | undefined)[]>
   /** Returns whether one of these jobs, or else any job, is open in this queue. */
   hasOpenJob(ids?: readonly string[]): boolean
   /** Stops or resumes deliveries. See merging/merge-stops.ts. */

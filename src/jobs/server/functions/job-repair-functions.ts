@@ -5,7 +5,7 @@ import type { Env } from '../../../core/base/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import { JOB_STATES, type JobFailure, type JobQuery, type JobReference } from '../../wire/index.ts'
 import { isMessageId } from '../front/config.ts'
-import { JobArgumentError } from '../front/jobs/job-errors.ts'
+import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { errorOfJob, type JobHold } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { HOLDS_AT_ONCE } from '../jobs/job-holds.ts'
@@ -93,6 +93,8 @@ export function jobRepairFunctions(
       const { is_handled: isHandled, job_id: id, receipt } = input
       if (!/^\d{1,15}(\.\d+)?$/.test(receipt))
         throw new JobArgumentError(queue.name, 'receipt', 'the receipt of a failure')
+      if (access.isMerging(queue) && (await queue.moves?.copiesOf([id]))?.[0] === undefined)
+        throw new JobMovingError(queue.name, id)
       await queue.jobs.settleFailure(id, Number(receipt), isHandled ? 'handled' : 'busy')
       if (isHandled) jobs.failingHooks.handled(queue.name, id, receipt)
       return {}

@@ -285,6 +285,7 @@ export class JobDependencies {
         options: jobOptions(options, header),
         id,
         repeatKey,
+        isRelease: true,
       })
     const [header, fallback] = await headersOf(queue, id, job)
     let sent = await send(header)

@@ -5,6 +5,7 @@
 import type { Env } from '../../../core/base/index.ts'
 import { encodeJson, withoutStacks } from '../../../core/wire/index.ts'
 import { isOpenJob, type JobReport } from '../../wire/index.ts'
+import type { DescribedCopy } from '../front/jobs/job-copies.ts'
 import { type JobStore, jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
@@ -32,6 +33,14 @@ export interface StatusRequest {
   readonly skipsReplaced?: boolean
   /** Whether the report of a failed job includes what its handler threw. */
   readonly withErrors?: boolean
+  /** Whether the reports may be compared with those of another queue with the same name. */
+  readonly withCopies?: boolean
+}
+
+/** A report with what decides between two copies of its job. Callers do not get that. */
+export interface CopyReport extends JobReport {
+  /** Set only if the queue has the job, and another queue has its name. */
+  readonly copy?: DescribedCopy | undefined
 }
 
 /** The fixed size of a report, besides its variable-length fields. */
@@ -59,7 +68,7 @@ export class JobReports {
    * Answers a status request. Rejects with `StorageError` or `TooManyJobWaitersError`.
    * @param signal Ends the wait.
    */
-  async status(queue: Queue, request: StatusRequest, signal: AbortSignal): Promise<JobReport[]> {
+  async status(queue: Queue, request: StatusRequest, signal: AbortSignal): Promise<CopyReport[]> {
     const reports =
       request.waitMs === 0
         ? await this.now(queue, request.ids)
@@ -68,7 +77,9 @@ export class JobReports {
     if (request.withErrors === true && sent.some(({ state }) => state === 'failed'))
       sent = fitting(await withErrorDetails(queue.jobs, sent), request.bytesMax)
     for (const { job_id: id, state } of sent) if (state === 'completed') queue.jobs.noteRead?.(id)
-    return sent
+    if (request.withCopies !== true || !this.#access.isDivided(queue)) return sent
+    const copies = await queue.moves?.copiesOf(sent.map(({ job_id }) => job_id))
+    return sent.map((report, at) => (copies?.[at] ? { ...report, copy: copies[at] } : report))
   }
 
   /** Returns the current report for each id. Rejects with `StorageError` if the storage fails. */

@@ -14,17 +14,24 @@ import {
   scanArray,
   sliceAt,
 } from '../../../core/wire/index.ts'
-import { isOpenJob, type JobReport } from '../../wire/index.ts'
+import type { JobReport } from '../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { queueOf } from '../remote/listing.ts'
-import { claimOf } from '../remote/merging/ownership.ts'
+import { type Announced, claimOf } from '../remote/merging/ownership.ts'
 import {
   type QueueAccess,
   QueueFunctionMissingError,
   QueueUnreachableError,
 } from '../serving/queue-access.ts'
-import { endsWait, fitting, type JobReports, type StatusRequest } from './job-reports.ts'
+import {
+  type CopyReport,
+  endsWait,
+  fitting,
+  type JobReports,
+  type StatusRequest,
+} from './job-reports.ts'
+import { type Answer, outweighs, WEIGHTS, weightOf, willMerge } from './report-weights.ts'
 
 const STATUS = 'queue_job_status'
 /**
@@ -32,18 +39,17 @@ const STATUS = 'queue_job_status'
  * this node knowing yet.
  */
 const FIND_MS = 5_000
-/**
- * If there are several reports for a job, the one with the highest weight wins. During a merge, a
- * queue reports jobs that it does not know as waiting.
- */
-const WEIGHTS = { none: 0, unknown: 1, waiting: 2, open: 3, ended: 4 }
 
 /** A queue that may have a job, on this node or on another one. */
 export type Holder = { readonly queue: Queue } | { readonly entry: QueueEntry }
 
+interface HolderAnswer extends Answer {
+  readonly holder: Holder
+}
+
 interface Found {
-  /** The report with the highest weight for each job, by id. */
-  readonly jobs: ReadonlyMap<string, { readonly holder: Holder; readonly report: JobReport }>
+  /** The answer that counts for each job, by id. */
+  readonly jobs: ReadonlyMap<string, HolderAnswer>
   /** The error of a holder that did not answer, or undefined if all of them answered. */
   readonly failure: unknown
 }
@@ -74,12 +80,16 @@ export class JobSearch {
     request: StatusRequest,
   ): Promise<JobReport[]> {
     const holders = await this.#holders(name, isLocal, call, request)
-    const reports = await this.#askAll(holders, call, request)
-    if (isLocal || !reports.some(({ state }) => state === 'unknown')) return reports
+    // The node that asks for this queue alone may be comparing it with others.
+    if (isLocal)
+      return this.#askAll(holders, call, { ...request, withCopies: request.waitMs === 0 })
+    const reports = (await this.#askAll(holders, call, request)).map(withoutCopy)
+    if (!reports.some(({ state }) => state === 'unknown')) return reports
     // A linked node may have a queue with this name whose announcement has not arrived yet.
     await this.#access.joined?.fabric.synced()
     const now = await this.#holders(name, isLocal, call, request)
-    return now.length > holders.length ? this.#askAll(now, call, request) : reports
+    if (now.length <= holders.length) return reports
+    return (await this.#askAll(now, call, request)).map(withoutCopy)
   }
 
   /**
@@ -194,7 +204,7 @@ export class JobSearch {
   /**
    * Asks all holders for the status of the jobs.
    * @param enough Once every job has a report of this weight, the remaining holders are not
-   *   awaited.
+   *   awaited. Queues that are merged are always awaited, because each may have a stale copy.
    */
   async #find(
     holders: readonly Holder[],
@@ -202,17 +212,22 @@ export class JobSearch {
     request: StatusRequest,
     enough: number,
   ): Promise<Found> {
-    const jobs = new Map<string, { holder: Holder; report: JobReport }>()
+    const jobs = new Map<string, HolderAnswer>()
+    const claimOfHolder = (holder: Holder): Announced =>
+      'queue' in holder ? this.#access.ownClaim(holder.queue.name) : holder.entry
+    const withCopies = willMerge(holders.map(claimOfHolder))
     const failures: unknown[] = []
     const allFound = Promise.withResolvers<void>()
     const each = this.#subcall(call, call.signal, Math.min(call.remainingMs(), FIND_MS))
     let answeredByAll = request.ids.length
     const ask = async (holder: Holder): Promise<void> => {
-      const reports = await this.#ask(holder, each, { ...request, waitMs: 0 })
+      const reports = await this.#ask(holder, each, { ...request, waitMs: 0, withCopies })
       answeredByAll = Math.min(answeredByAll, reports.length)
-      for (const report of reports)
-        if (weightOf(report) > weightOf(jobs.get(report.job_id)?.report))
-          jobs.set(report.job_id, { holder, report })
+      for (const report of reports) {
+        const answer = { holder, queue: claimOfHolder(holder), report }
+        if (outweighs(answer, jobs.get(report.job_id))) jobs.set(report.job_id, answer)
+      }
+      if (withCopies) return
       if (request.ids.every((id) => weightOf(jobs.get(id)?.report) >= enough)) allFound.resolve()
     }
     const asked = holders.map((holder) => ask(holder).catch((error) => failures.push(error)))
@@ -243,11 +258,10 @@ export class JobSearch {
   }
 }
 
-function weightOf(report: JobReport | undefined): number {
-  if (report === undefined) return WEIGHTS.none
-  const { state } = report
-  if (state === 'unknown' || state === 'waiting') return WEIGHTS[state]
-  return isOpenJob(state) ? WEIGHTS.open : WEIGHTS.ended
+function withoutCopy(report: CopyReport): JobReport {
+  if (report.copy === undefined) return report
+  const { copy: _, ...rest } = report
+  return rest
 }
 
 /**

@@ -7,7 +7,6 @@ import type { Cancel, Env } from '../../../core/base/index.ts'
 import { type Call, ownCall, ownCaller } from '../../../core/rpc/index.ts'
 import { StorageError } from '../../../core/storage/index.ts'
 import { errorLine, type QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
-import { JOB_PARTS } from '../../storage/index.ts'
 import {
   type DependencyFailurePolicy,
   isOpenJob,
@@ -34,7 +33,6 @@ import type { Queue } from '../front/queue.ts'
 import { isRepeat } from '../front/send-result.ts'
 import { NodeOutputs } from '../output/node-outputs.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
-import { claimOf } from '../remote/merging/ownership.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { cancelJob, cancelOverdueRuns } from './cancel-job.ts'
 import { DeadlockFinder, obstaclesOf } from './deadlocks.ts'
@@ -300,7 +298,8 @@ export class NodeJobs {
     const job = await queue.jobs.stored(id)
     if (job === undefined || !isRetryableJob(job.state as JobState)) return { retried: false }
     if (cause !== undefined && job.cause !== referenceText(cause)) return { retried: false }
-    if (await this.#isInTwoQueues(queue, id))
+    // Once the outcome has reached the other queue, a retry goes there.
+    if (queue.moves?.isLeaving === true)
       throw new JobNotYetRetryableError(
         queue.name,
         id,
@@ -331,21 +330,6 @@ export class NodeJobs {
     const parents = await parentsOf(queue.jobs, id)
     await Promise.allSettled(parents.map((parent) => this.#resume(parent, self)))
     return { retried: true }
-  }
-
-  /** Until a merge has ended, the queue that leaves still reports the outcomes that it has sent. */
-  async #isInTwoQueues(queue: Queue, id: string): Promise<boolean> {
-    if (queue.moves?.isLeaving === true) return true
-    if (!this.#access.isMerging(queue)) return false
-    const sent = await queue.jobs.partSizes(id, JOB_PARTS.merged)
-    if (sent.length === 0) return false
-    // The other queue may have gone a moment ago.
-    await this.#access.joined?.fabric.synced()
-    const sources = this.#access
-      .announced(queue.name)
-      .filter(({ node_id }) => this.#access.problemOf(node_id) === undefined)
-      .map((entry) => JOB_PARTS.merged + claimOf(entry))
-    return sent.some(({ name }) => sources.includes(name))
   }
 
   /** See {@link JobDependencies.releaseIfFree}. */

@@ -23,7 +23,7 @@ import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
 import type { MergeClaims } from '../remote/merging/claims.ts'
 import type { QueueMerging } from '../remote/merging/merging.ts'
-import { targetOf } from '../remote/merging/ownership.ts'
+import { type Announced, targetOf } from '../remote/merging/ownership.ts'
 import type { JoinedQueues } from './joined-queues.ts'
 import { SETTLING, settleAnywhere } from './merging-calls.ts'
 import { ReplacedProcess } from './replaced-process.ts'
@@ -314,6 +314,11 @@ export class QueueAccess {
   /** Returns the claim of this node's queue, if it has one. */
   claimId(queue: string): string | undefined {
     return this.#deps.claims?.idOf(queue)
+  }
+
+  /** Returns what this node announces about the claim of its own queue. */
+  ownClaim(queue: string): Announced {
+    return { ...this.here(), metadata: { ...this.#deps.claims?.announced(queue) } }
   }
 
   /** Returns why a node cannot be reached, or undefined if it can. */

@@ -3,6 +3,7 @@
 import { workflowOfQueue } from '../../../../core/wire/index.ts'
 import { hasEnded } from '../../../storage/index.ts'
 import { type DeadLetter, JOB_RELAY_PREFIX, type QueueMessage } from '../../../wire/index.ts'
+import { ARRIVING, type DescribedCopy, waitsWithoutMessage } from '../../front/jobs/job-copies.ts'
 import type { JobEntry } from '../../front/jobs/job-entries.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
 import { messageBytes } from '../../front/message-size.ts'
@@ -142,9 +143,24 @@ export class LocalTransfer implements MessageTransfer {
         if (entry[0].startsWith(JOB_RELAY_PREFIX) === isRelay) yield entry
   }
 
+  async movedJobs(entries: readonly JobEntry[]): Promise<void> {
+    const { jobs, journal } = this.#state
+    for (const [id, record] of entries)
+      if (waitsWithoutMessage(record) && !record.isStaged) jobs.transferredWithoutMessage(id)
+    await journal?.written()
+  }
+
+  async copiesOf(ids: readonly string[]): Promise<(DescribedCopy | undefined)[]> {
+    const { jobs, journal } = this.#state
+    await journal?.flushed()
+    return ids
+      .map((id) => jobs.getNow(id))
+      .map((job) => (job === undefined || job.state === ARRIVING ? undefined : jobs.copyNow(job)))
+  }
+
   #leavingJobs(bytesMax: number): LeavingJobs {
     const { jobs, journal, name } = this.#state
-    return new LeavingJobs(name, jobs.archive, journal, bytesMax)
+    return new LeavingJobs(name, jobs, journal, bytesMax)
   }
 
   // --- incoming messages ---

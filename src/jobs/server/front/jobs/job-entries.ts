@@ -16,6 +16,10 @@ interface EntryRecord extends Partial<Omit<JobRow, 'id'>> {
   readonly parts?: readonly JobPart[]
   /** The entry only carries parts, and more of the job follows. See job-transfer.ts. */
   readonly isStaged?: true
+  /** See `JobCopy`. */
+  readonly signalCount?: number
+  /** A failure handler has the job's failure at this moment. */
+  readonly isLeased?: true
 }
 
 export function newRow(id: string, state: string, nowMs: number): JobRow {
@@ -34,7 +38,7 @@ export function blockedParts({ after, ...message }: BlockedJob): JobPart[] {
 }
 
 export function readEntry([id, record]: JobEntry): { row: JobRow; parts: JobPart[] } {
-  const { blocked, isStaged: _, parts = [], ...fields } = record
+  const { blocked, isLeased: _, isStaged: __, parts = [], signalCount: ___, ...fields } = record
   const sinceMs = Math.round(record.sinceMs)
   const row = { ...newRow(id, record.state, sinceMs), ...fields, sinceMs }
   if (blocked === undefined) return { row, parts: [...parts] }

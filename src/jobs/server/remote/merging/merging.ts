@@ -18,6 +18,7 @@ import type { UnavailableQueues } from '../unavailable-queues.ts'
 import { MergeStops } from './merge-stops.ts'
 import { EXCHANGE_FUNCTION } from './node-questions.ts'
 import {
+  AWAY_MS_MAX,
   claimOf,
   compareClaims,
   identityOf,
@@ -61,8 +62,8 @@ export class QueueMerging {
    * claim.
    */
   readonly #parts = new Map<string, Map<string, string>>()
-  /** Each ends the wait for a source from before this node's restart, by its claim. */
-  readonly #restored = new Map<string, Cancel>()
+  /** Each ends the wait for a source that may never send again, by its claim. */
+  readonly #partTimers = new Map<string, Cancel>()
   /** The request that is being handled for each source queue, keyed by its claim. */
   readonly #turns = new Map<string, Promise<unknown>>()
   /**
@@ -338,7 +339,7 @@ export class QueueMerging {
     this.#stops.expect(queue, source)
     const parts = this.#parts.get(name) ?? new Map<string, string>()
     this.#parts.set(name, parts.set(source, request.node))
-    this.#restored.get(source)?.()
+    this.#partTimers.get(source)?.()
     // A full disk must not hold up a merge that would otherwise succeed.
     await this.#deps.claims.setSources(name, parts).catch(() => {})
     if (request.is_update) {
@@ -370,7 +371,7 @@ export class QueueMerging {
     this.#stopObserving()
     this.#cancelReviews()
     this.#stops.close()
-    for (const cancel of this.#restored.values()) cancel()
+    for (const cancel of this.#partTimers.values()) cancel()
     this.#stopping.abort()
   }
 
@@ -388,8 +389,24 @@ export class QueueMerging {
     }
     for (const { node_id } of delta.node_removals) {
       for (const [name, parts] of this.#parts)
-        for (const [source, node] of parts) if (node === node_id) this.#endPart(name, source)
+        for (const [source, node] of parts) {
+          if (node !== node_id) continue
+          const isIt = (entry: Pick<QueueEntry, 'node_id' | 'queue_name'>): boolean =>
+            entry.node_id === node && entry.queue_name === name
+          const absent = this.#absent.of(name).map(({ entry }) => entry)
+          // No node remembers a queue that was already hidden, although it may still have jobs.
+          if ([...delta.queue_removals, ...absent].some(isIt)) this.#endPart(name, source)
+          else this.#endPartAfter(AWAY_MS_MAX, name, source)
+        }
     }
+  }
+
+  #endPartAfter(delayMs: number, name: string, source: string): void {
+    this.#partTimers.get(source)?.()
+    this.#partTimers.set(
+      source,
+      this.#deps.env.timers.after(delayMs, () => this.#endPart(name, source)),
+    )
   }
 
   #endPart(name: string, source: string): void {
@@ -405,16 +422,11 @@ export class QueueMerging {
    * note says that a job which is unknown here may yet arrive.
    */
   #restoreParts(name: string): void {
-    const { claims, env } = this.#deps
-    const { from } = claims.of(name) ?? {}
+    const { from } = this.#deps.claims.of(name) ?? {}
     if (from === undefined) return
     this.#parts.set(name, new Map(Object.entries(from)))
     // The source may have ended meanwhile, and does not say so twice.
-    for (const source of Object.keys(from))
-      this.#restored.set(
-        source,
-        env.timers.after(FORWARDED_MS, () => this.#endPart(name, source)),
-      )
+    for (const source of Object.keys(from)) this.#endPartAfter(FORWARDED_MS, name, source)
   }
 
   async #take(

@@ -40,7 +40,7 @@ export interface OwnershipMetadata {
   readonly replaces?: string
 }
 
-type Announced = Pick<QueueEntry, 'metadata' | 'node_id' | 'cluster_id'>
+export type Announced = Pick<QueueEntry, 'metadata' | 'node_id' | 'cluster_id'>
 
 /** Returns the claim of a queue, or undefined if it has none. */
 export function claimOf({ metadata }: Pick<QueueEntry, 'metadata'>): string | undefined {

@@ -345,6 +345,8 @@ export class QueueTransfer {
       const jobs = batch.filter(([, { isStaged }]) => !isStaged)
       const answer = await this.#answerTo(() => ({ ...this.#about('jobs'), jobs, staged }))
       if (answer !== 'done') return false
+      // If the removal cannot be written now, it is retried later.
+      await this.#moves.movedJobs(jobs).catch(() => {})
     }
     return true
   }

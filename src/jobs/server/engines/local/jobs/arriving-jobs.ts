@@ -1,10 +1,11 @@
-/** Adds the jobs of a queue that is merged into this one, by the rules of job-transfer.ts. */
+/** Adds the jobs of a queue that is merged into this one, by the rules of job-copies.ts. */
 import { hasEnded, JOB_PARTS, type JobPart, type JobRow } from '../../../../storage/index.ts'
+import { ARRIVING, SentCopies, waitsWithoutMessage } from '../../../front/jobs/job-copies.ts'
 import { type JobEntry, readEntry } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { JobMessages } from './job-records.ts'
-import { ARRIVING, isHistory, SentOutcomes } from './job-transfer.ts'
+import { isHistory } from './job-transfer.ts'
 import type { JobTurns } from './job-turns.ts'
 
 interface ArrivalListener {
@@ -54,17 +55,25 @@ export class ArrivingJobs {
   }
 
   #add(entry: JobEntry, source: string): void {
-    const { jobs: records, messages, name } = this.#state
+    const { jobs: records, log, messages, name } = this.#state
     const { parts, row } = readEntry(entry)
-    const isStaged = entry[1].isStaged === true
+    const { isLeased, isStaged, signalCount } = entry[1]
+    const other = { ...row, signalCount }
     const own = records.getNow(row.id)
-    const sent = new SentOutcomes(own ? records.archive.partsNow(row.id, JOB_PARTS.merged) : [])
-    if (hasEnded(row) && !isStaged) parts.push(SentOutcomes.partFor(source, row))
-    if (!sent.replaces(source, row, own)) {
+    const ownCopy = own && records.copyNow(own)
+    const sent = new SentCopies(ownCopy?.sent ?? [])
+    if (!isStaged && (hasEnded(row) || waitsWithoutMessage(row)))
+      parts.push(SentCopies.partFor(source, other))
+    if (!sent.replaces(source, other, ownCopy)) {
       // The attempts of an outcome that comes again may belong to an earlier run of this id.
       const isKept = (part: JobPart): boolean =>
-        isHistory(part) && !(sent.has(row) && part.name.startsWith(JOB_PARTS.attempt))
+        isHistory(part) && !(sent.has(other) && part.name.startsWith(JOB_PARTS.attempt))
       records.archive.writeParts(row.id, parts.filter(isKept))
+      const hasSignals = parts.some((part) => part.name === JOB_PARTS.signalCount)
+      if (hasSignals && !hasEnded(row) && !sent.has(other))
+        log.warn(
+          `job ${row.id} of queue ${name} was in both of two merged queues, and the copy of the newer queue is discarded with its signals. Send those again that the job still needs`,
+        )
       return
     }
     // A cancelled job keeps its message, and so its id, while a handler with its key still runs.
@@ -74,6 +83,7 @@ export class ArrivingJobs {
     records.set(isStaged ? { ...row, state: ARRIVING, sinceMs: records.nowMs() } : row, parts)
     if (isStaged) return
     if (hasEnded(row)) records.archive.countEnded()
+    if (isLeased) records.lease(row.id)
     if (row.state === 'suspended') {
       records.suspended++
       this.#listener.wakeBy(row.wakeMs)

@@ -23,6 +23,7 @@ import {
   type ConcreteQueueOptions,
   type DeadLetter,
   isRetryableJob,
+  JOB_FAILURE_LEASE_SECONDS,
   JOB_PROGRESS_KEPT,
   type JobEnd,
   type JobState,
@@ -31,6 +32,13 @@ import {
 } from '../../../../wire/index.ts'
 import type { RunMeters } from '../../../front/counts/run-meters.ts'
 import type { KnownSlots } from '../../../front/intake.ts'
+import {
+  ARRIVING,
+  type DescribedCopy,
+  replaces,
+  SentCopies,
+  waitsWithoutMessage,
+} from '../../../front/jobs/job-copies.ts'
 import { type JobEntry, newRow, readEntry } from '../../../front/jobs/job-entries.ts'
 import {
   type JobEvent,
@@ -44,7 +52,6 @@ import { JobWatchers } from '../../../front/jobs/job-watchers.ts'
 import { storedText } from '../../../front/message-format.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
 import { JobArchive, type JobArchiveInit } from './job-archive.ts'
-import { ARRIVING, replaces } from './job-transfer.ts'
 import { type AttemptStart, RunningJobAttempts } from './running-attempts.ts'
 
 /** Release 0.3.0 stored jobs under these keys: the queue's name, a line break, and the job's id. */
@@ -244,7 +251,7 @@ export class JobRecords {
     const { message_id: id } = message
     const state = this.getNow(id)?.state ?? ARRIVING
     if ([ARRIVING, 'failed', 'expired'].includes(state)) return true
-    return this.archive.partNow(id, JOB_PARTS.merged) === undefined
+    return !new SentCopies(this.archive.partsNow(id, JOB_PARTS.merged)).hasOutcome
   }
 
   /** Returns whether the parts of the message's job have come ahead of it. */
@@ -387,6 +394,14 @@ export class JobRecords {
     if (isJob(message)) this.remove(message.message_id)
   }
 
+  /** Like {@link transferred}, for a blocked or suspended job. It may block the process. */
+  transferredWithoutMessage(id: string): void {
+    const job = this.getNow(id)
+    if (job === undefined || !waitsWithoutMessage(job)) return
+    if (job.state === 'suspended') this.suspended--
+    this.remove(id)
+  }
+
   /** Ends all blocked jobs as `removed` when the queue is purged, and returns their number. */
   removeBlocked(): number {
     const jobs = [...this.blocked.values(), ...this.suspendedJobs()]
@@ -414,6 +429,26 @@ export class JobRecords {
 
   async takeOver(entries: readonly JobEntry[], source: string): Promise<void> {
     await this.#onMerged?.(entries, source)
+  }
+
+  /** Blocks the process, and misses parts that the journal has not written yet. */
+  copyNow(job: JobRow): DescribedCopy {
+    const { id, sinceMs, state } = job
+    const sent = this.archive.partsNow(id, JOB_PARTS.merged)
+    if (!waitsWithoutMessage(job)) return { state, sinceMs, sent }
+    const signalCount = Number(this.archive.partNow(id, JOB_PARTS.signalCount) ?? 0)
+    return { state, sinceMs, signalCount, sent }
+  }
+
+  // --- failure handlers ---
+
+  isLeased(id: string): boolean {
+    return (this.failureLeasesMs.get(id) ?? 0) > this.nowMs()
+  }
+
+  /** Begins or renews the lease of a job's failure. */
+  lease(id: string): void {
+    this.failureLeasesMs.set(id, this.nowMs() + JOB_FAILURE_LEASE_SECONDS * 1000)
   }
 
   // --- changes ---

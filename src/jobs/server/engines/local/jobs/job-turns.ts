@@ -6,10 +6,10 @@ import {
   needsNoInput,
   numberedPart,
 } from '../../../../storage/index.ts'
+import { ARRIVING } from '../../../front/jobs/job-copies.ts'
 import type { StepClaim } from '../../../front/jobs/step-store.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
-import { ARRIVING } from './job-transfer.ts'
 
 export class JobTurns {
   readonly #state: LocalQueueState

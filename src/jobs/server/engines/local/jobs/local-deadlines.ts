@@ -13,10 +13,10 @@ import {
   OVERDUE_AT_ONCE,
 } from '../../../../storage/index.ts'
 import type { QueueMessage } from '../../../../wire/index.ts'
+import { ARRIVING } from '../../../front/jobs/job-copies.ts'
 import { timeoutMsOf } from '../../../front/jobs/job-parts.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { JobDeadlines } from './job-records.ts'
-import { ARRIVING } from './job-transfer.ts'
 import { isRetry } from './local-slots.ts'
 
 /** The value of the part. */

@@ -11,13 +11,13 @@ import {
   waitOf,
 } from '../../../../storage/index.ts'
 import {
-  JOB_FAILURE_LEASE_SECONDS,
   type JobReference,
   type JobReport,
   type JobState,
   type JobsSummary,
   referenceText,
 } from '../../../../wire/index.ts'
+import { ARRIVING } from '../../../front/jobs/job-copies.ts'
 import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import { jobMessageIn, keyOf, placeOf, traceIdOf } from '../../../front/jobs/job-parts.ts'
@@ -43,7 +43,6 @@ import type { PendingMessages } from '../pending-messages.ts'
 import type { Backlog } from '../storage/backlog.ts'
 import { ArrivingJobs } from './arriving-jobs.ts'
 import type { JobMessages, JobRecords } from './job-records.ts'
-import { ARRIVING } from './job-transfer.ts'
 import { JobTurns } from './job-turns.ts'
 import { LocalDeadlines } from './local-deadlines.ts'
 import { LocalSignals } from './local-signals.ts'
@@ -300,7 +299,7 @@ export class LocalJobs implements JobStore, JobMessages {
       this.#part(id, JOB_PARTS.wait),
     ])
     if (row === undefined) return undefined
-    const isLeased = (this.#records.failureLeasesMs.get(id) ?? 0) > this.#records.nowMs()
+    const isLeased = this.#records.isLeased(id)
     const text = kept ?? (await this.#messageText(row))
     return {
       ...this.#withDelivery(row),
@@ -358,14 +357,14 @@ export class LocalJobs implements JobStore, JobMessages {
     for (const [id, endsMs] of leases) if (endsMs <= nowMs) leases.delete(id)
     const jobs = await table.flaggedJobs(this.#state.name, 'isUnhandled', '', leases.size + 1)
     const id = jobs.find((job) => !leases.has(job.id))?.id
-    if (id !== undefined) leases.set(id, nowMs + JOB_FAILURE_LEASE_SECONDS * 1000)
+    if (id !== undefined) this.#records.lease(id)
     return id
   }
 
   async settleFailure(id: string, endedMs: number, status: 'busy' | 'handled'): Promise<void> {
     const [row] = await this.#rows([id])
     if (row?.isUnhandled !== true || row.sinceMs !== endedMs) return
-    this.#records.failureLeasesMs.set(id, this.#records.nowMs() + JOB_FAILURE_LEASE_SECONDS * 1000)
+    this.#records.lease(id)
     if (status === 'busy') return
     this.#records.set({ ...row, isUnhandled: false })
     await this.#state.journal?.written()

@@ -14,6 +14,7 @@ import {
   RUN_INSTANCE_HEADER,
   RUN_REPLACES_HEADER,
 } from '../../../../wire/index.ts'
+import { ARRIVING } from '../../../front/jobs/job-copies.ts'
 import {
   ADVANCED_AT_ONCE,
   HOLDERS_LISTED,
@@ -27,7 +28,6 @@ import { type SlotClaim, type SlotLine, slotNeedOf } from '../../../front/slot-c
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { PendingMessages } from '../pending-messages.ts'
 import type { JobRecords, JobSlots } from './job-records.ts'
-import { ARRIVING } from './job-transfer.ts'
 import type { JobTurns } from './job-turns.ts'
 import type { LocalSteps } from './local-steps.ts'
 import {

@@ -1,0 +1,178 @@
+/**
+ * While two queues are merged, and after that was interrupted, both may have a copy of a job. These
+ * tests check, in virtual time, that its signals and its failure hook are neither lost nor doubled.
+ */
+import { describe, expect, it, vi } from 'vitest'
+import type { MessageTransfer } from '../../../src/jobs/server/front/message-transfer.ts'
+import { divided, QUEUE, type World } from './divided-queues.ts'
+
+type Arrival = (arrive: () => Promise<void>, ids: readonly string[]) => Promise<void>
+
+/** Calls `around` in place of each request that brings suspended jobs to node 0. */
+function onSuspendedJobs({ queue }: World, around: Arrival) {
+  const moves = queue(0)?.moves as MessageTransfer
+  const takeOverJobs = moves.takeOverJobs.bind(moves)
+  return vi.spyOn(moves, 'takeOverJobs').mockImplementation((entries, source) => {
+    const arrive = () => takeOverJobs(entries, source)
+    const whole = entries.filter(([, { isStaged, state }]) => state === 'suspended' && !isStaged)
+    const ids = whole.map(([id]) => id)
+    return ids.length > 0 ? around(arrive, ids) : arrive()
+  })
+}
+
+/** Starts a worker whose runs return the values of their signals, up to the value `end`. */
+function collectSignals({ fabric }: World, index: number, maxOpenPerKey = 10) {
+  return fabric.node(index).workflow(
+    'print',
+    async (run) => {
+      const values: unknown[] = []
+      while (values.at(-1) !== 'end') values.push(await run.waitFor(`next ${values.length}`))
+      return values
+    },
+    { queue: { maxOpenPerKey } },
+  )
+}
+
+describe('a merge that is interrupted', () => {
+  const ids = ['a', 'b', 'c', 'd', 'e']
+  /** Only a few of these fit in one request. */
+  const LARGE = 'x'.repeat(60_000)
+
+  const cases = ['suspended', 'woken', 'held'].flatMap((kind) =>
+    [1, 2].map((batches) => ({ kind, batches })),
+  )
+  it.each(cases)('loses no signal of a $kind run after $batches requests', async (given) => {
+    const world = await divided(2)
+    const { fabric, merged } = world
+    const run = (index: number, id: string) => fabric.node(index).workflows.get('print', id)
+    // A held run waits for the slot of an earlier one, so a signal does not change its state.
+    const maxOpenPerKey = given.kind === 'held' ? 1 : ids.length
+    const worker = collectSignals(world, 1, maxOpenPerKey)
+    for (const id of ids)
+      await fabric.settle(fabric.node(1).workflows.start('print', LARGE, { id, fairKey: 'k' }))
+    await fabric.advance(5_000)
+    if (given.kind === 'woken') await fabric.settle(worker.stop())
+
+    const arrivals: (readonly string[])[] = []
+    onSuspendedJobs(world, async (arrive, arriving) => {
+      await arrive()
+      if (arrivals.push(arriving) !== given.batches) return
+      // On its own, node 0 would give a slot to its copy of a held run, and so change it.
+      if (given.kind === 'held') fabric.crash(0)
+      else fabric.partition([0], [1])
+    })
+    fabric.heal()
+    expect(await fabric.until(() => arrivals.length === given.batches, 4_000_000)).toBe(true)
+    await fabric.advance(300_000)
+    const accepted: string[] = []
+    for (const id of ids) {
+      const signalled = run(1, id).signal('next 0', 'apart')
+      if (await fabric.settle(signalled.catch(() => false))) accepted.push(id)
+    }
+    await fabric.advance(5_000)
+    // Node 1 keeps every run whose arrival was not confirmed, and no other.
+    const confirmed = arrivals.slice(0, -1).flat()
+    expect(accepted).toEqual(ids.filter((id) => !confirmed.includes(id)))
+
+    if (given.kind === 'held') await fabric.start(0)
+    else fabric.heal()
+    await merged(1)
+    if (given.kind === 'woken') collectSignals(world, 1, maxOpenPerKey)
+    for (const id of ids) {
+      const expected = accepted.includes(id) ? ['apart', 'end'] : ['end']
+      await fabric.settle(run(0, id).signal(`next ${expected.length - 1}`, 'end'))
+      expect(await fabric.settle(run(0, id).result({ timeoutMs: 60_000 }))).toEqual(expected)
+    }
+  })
+
+  it.each([
+    { kind: 'suspended', isHeld: false },
+    { kind: 'woken', isHeld: false },
+    { kind: 'suspended', isHeld: true },
+  ])('keeps the older copy of a run that both queues have changed: %o', async (given) => {
+    const world = await divided(2)
+    const { fabric, merged } = world
+    const run = (index: number, id = 'x') => fabric.node(index).workflows.get('print', id)
+    const start = (index: number, id: string) =>
+      fabric.settle(fabric.node(index).workflows.start('print', null, { id, fairKey: 'k' }))
+    collectSignals(world, 0, 1)
+    const worker = collectSignals(world, 1, 1)
+    // In the older queue, `x` waits for the slot of `first`, so it resumes only after the merge.
+    if (given.isHeld) for (const index of [0, 1]) await start(index, 'first')
+    await start(1, 'x')
+    await fabric.advance(5_000)
+    const arrival = onSuspendedJobs(world, async (arrive) => {
+      await arrive()
+      fabric.partition([0], [1])
+    })
+    fabric.heal()
+    await fabric.until(() => arrival.mock.calls.some(([entries]) => entries.length > 0), 4_000_000)
+    await fabric.advance(300_000)
+    arrival.mockRestore()
+    if (given.kind === 'woken') await fabric.settle(worker.stop())
+    if (given.isHeld) await fabric.settle(run(1, 'first').cancel('no', { force: true }))
+    for (const index of [0, 1]) await fabric.settle(run(index).signal('next 0', index))
+    await fabric.advance(5_000)
+    fabric.heal()
+    await merged(1)
+    await fabric.settle(run(0).signal('next 1', 'end'))
+    expect(await fabric.settle(run(0).result())).toEqual([0, 'end'])
+    expect(world.logged.filter((line) => line.includes('job x of queue'))).toEqual([
+      expect.stringContaining('the copy of the newer queue is discarded with its signals'),
+    ])
+  })
+
+  it('does not call a run unknown while the node that still has it restarts', async () => {
+    const world = await divided(2)
+    const { fabric, merged } = world
+    collectSignals(world, 0)
+    collectSignals(world, 1)
+    await fabric.settle(fabric.node(1).workflows.start('print', null, { id: 'x' }))
+    await fabric.advance(5_000)
+    const arrival = onSuspendedJobs(world, () => Promise.reject(new Error('the disk is busy')))
+    fabric.heal()
+    await world.leaves(1)
+    await fabric.advance(5_000)
+    await fabric.stop(1)
+    await fabric.advance(5_000)
+    arrival.mockRestore()
+    const run = fabric.node(0).workflows.get('print', 'x')
+    expect(await world.stateAt(0)).toBe('waiting')
+    const signalled = run.signal('next 0', 'end')
+    await fabric.start(1)
+    expect(await fabric.settle(signalled)).toBe(true)
+    await merged(1)
+    expect(await fabric.settle(run.result())).toEqual(['end'])
+  })
+})
+
+describe('the merge of a queue', () => {
+  it.each([
+    ['after its job has moved', 20_000],
+    ['before its job has moved', 500],
+  ])('runs a failure hook once if that returns %s', async (_, restMs) => {
+    const { fabric, leaves, merged, queue } = await divided(2)
+    const hook = Promise.withResolvers<void>()
+    const onFailed = vi.fn(() => hook.promise)
+    const onError = vi.fn()
+    for (const index of [0, 1])
+      fabric
+        .node(index)
+        .consume(QUEUE, () => Promise.reject(new Error('no paper')), { onFailed, onError })
+    await fabric.settle(fabric.node(1).submit(QUEUE, null))
+    await fabric.advance(5_000)
+    onError.mockClear()
+    const moves = queue(0)?.moves as MessageTransfer
+    vi.spyOn(moves, 'takeOverJobs')
+      .mockRejectedValueOnce(new Error('the disk is busy'))
+      .mockRejectedValueOnce(new Error('the disk is busy'))
+    fabric.heal()
+    await leaves(1)
+    await fabric.advance(restMs)
+    hook.resolve()
+    await merged(1)
+    await fabric.advance(120_000)
+    expect(onFailed).toHaveBeenCalledTimes(1)
+    expect(onError).not.toHaveBeenCalled()
+  })
+})
