@@ -3,20 +3,18 @@
  * tests check, in virtual time, that its signals and its failure hook are neither lost nor doubled.
  */
 import { describe, expect, it, vi } from 'vitest'
+import type { Job, WorkflowRun } from '../../../src/index.ts'
 import type { MessageTransfer } from '../../../src/jobs/server/front/message-transfer.ts'
 import { divided, QUEUE, type World } from './divided-queues.ts'
 
-type Arrival = (arrive: () => Promise<void>, ids: readonly string[]) => Promise<void>
-
 /** Calls `around` in place of each request that brings suspended jobs to node 0. */
-function onSuspendedJobs({ queue }: World, around: Arrival) {
+function onSuspendedJobs({ queue }: World, around: (arrive: () => Promise<void>) => Promise<void>) {
   const moves = queue(0)?.moves as MessageTransfer
   const takeOverJobs = moves.takeOverJobs.bind(moves)
   return vi.spyOn(moves, 'takeOverJobs').mockImplementation((entries, source) => {
     const arrive = () => takeOverJobs(entries, source)
-    const whole = entries.filter(([, { isStaged, state }]) => state === 'suspended' && !isStaged)
-    const ids = whole.map(([id]) => id)
-    return ids.length > 0 ? around(arrive, ids) : arrive()
+    const hasOne = entries.some(([, { isStaged, state }]) => state === 'suspended' && !isStaged)
+    return hasOne ? around(arrive) : arrive()
   })
 }
 
@@ -53,35 +51,31 @@ describe('a merge that is interrupted', () => {
     await fabric.advance(5_000)
     if (given.kind === 'woken') await fabric.settle(worker.stop())
 
-    const arrivals: (readonly string[])[] = []
-    onSuspendedJobs(world, async (arrive, arriving) => {
+    let arrivals = 0
+    onSuspendedJobs(world, async (arrive) => {
       await arrive()
-      if (arrivals.push(arriving) !== given.batches) return
+      if (++arrivals !== given.batches) return
       // On its own, node 0 would give a slot to its copy of a held run, and so change it.
       if (given.kind === 'held') fabric.crash(0)
       else fabric.partition([0], [1])
     })
     fabric.heal()
-    expect(await fabric.until(() => arrivals.length === given.batches, 4_000_000)).toBe(true)
+    expect(await fabric.until(() => arrivals === given.batches, 4_000_000)).toBe(true)
     await fabric.advance(300_000)
-    const accepted: string[] = []
-    for (const id of ids) {
-      const signalled = run(1, id).signal('next 0', 'apart')
-      if (await fabric.settle(signalled.catch(() => false))) accepted.push(id)
-    }
+    for (const id of ids)
+      expect(await fabric.settle(run(1, id).signal('next 0', 'apart'))).toBe(true)
     await fabric.advance(5_000)
-    // Node 1 keeps every run whose arrival was not confirmed, and no other.
-    const confirmed = arrivals.slice(0, -1).flat()
-    expect(accepted).toEqual(ids.filter((id) => !confirmed.includes(id)))
 
     if (given.kind === 'held') await fabric.start(0)
     else fabric.heal()
     await merged(1)
     if (given.kind === 'woken') collectSignals(world, 1, maxOpenPerKey)
     for (const id of ids) {
-      const expected = accepted.includes(id) ? ['apart', 'end'] : ['end']
-      await fabric.settle(run(0, id).signal(`next ${expected.length - 1}`, 'end'))
-      expect(await fabric.settle(run(0, id).result({ timeoutMs: 60_000 }))).toEqual(expected)
+      await fabric.settle(run(0, id).signal('next 1', 'end'))
+      expect(await fabric.settle(run(0, id).result({ timeoutMs: 60_000 }))).toEqual([
+        'apart',
+        'end',
+      ])
     }
   })
 
@@ -120,6 +114,30 @@ describe('a merge that is interrupted', () => {
     expect(world.logged.filter((line) => line.includes('job x of queue'))).toEqual([
       expect.stringContaining('the copy of the newer queue is discarded with its signals'),
     ])
+  })
+
+  it('fails no job that waits for a run which has reached the other queue', async () => {
+    const world = await divided(2)
+    const { fabric } = world
+    const node = fabric.node(1)
+    collectSignals(world, 1)
+    await fabric.settle(node.declareQueue('mails'))
+    const mails: Job[] = []
+    for (const id of ids) {
+      const run = await fabric.settle(node.workflows.start('print', LARGE, { id }))
+      mails.push(await fabric.settle(node.submit('mails', id, { after: [run] })))
+    }
+    await fabric.advance(5_000)
+    let arrivals = 0
+    onSuspendedJobs(world, async (arrive) => {
+      await arrive()
+      if (++arrivals === 2) fabric.partition([0], [1])
+    })
+    fabric.heal()
+    expect(await fabric.until(() => arrivals === 2, 4_000_000)).toBe(true)
+    await fabric.advance(300_000)
+    const statuses = await fabric.settle(Promise.all(mails.map((mail) => mail.status())))
+    expect(statuses.map(({ state }) => state)).toEqual(ids.map(() => 'blocked'))
   })
 
   it('does not call a run unknown while the node that still has it restarts', async () => {
@@ -175,4 +193,65 @@ describe('the merge of a queue', () => {
     expect(onFailed).toHaveBeenCalledTimes(1)
     expect(onError).not.toHaveBeenCalled()
   })
+
+  it.each([0, 1])('gives a signal through node %i to the copy that stays', async (index) => {
+    const world = await divided(2)
+    const { fabric, leaves, merged } = world
+    const step = Promise.withResolvers<void>()
+    const printing = (work: () => unknown) => async (run: WorkflowRun) => {
+      await run.step('print', work)
+      return run.waitFor('done')
+    }
+    fabric.node(0).workflow(
+      'print',
+      printing(() => null),
+    )
+    fabric.node(1).workflow(
+      'print',
+      printing(() => step.promise),
+    )
+    for (const at of [0, 1])
+      await fabric.settle(fabric.node(at).workflows.start('print', null, { id: 'x' }))
+    await fabric.advance(5_000)
+    fabric.heal()
+    await leaves(1)
+    await fabric.advance(2_000)
+    const run = fabric.node(index).workflows.get('print', 'x')
+    expect(await world.stateAt(index)).toBe('running')
+    expect(await fabric.settle(run.signal('done', 'meanwhile'))).toBe(true)
+    step.resolve()
+    await merged(1)
+    expect(await fabric.settle(run.result({ timeoutMs: 60_000 }))).toBe('meanwhile')
+  })
+
+  it('delays the status of a job by less than a second if the other node freezes', async () => {
+    const { fabric, leaves, running, stateAt } = await divided(2)
+    await fabric.settle(fabric.node(0).submit(QUEUE, null, { messageId: 'x' }))
+    await running(1, 'slow')
+    fabric.heal()
+    await leaves(1)
+    await fabric.advance(2_000)
+    fabric.stall(1, 20_000)
+    const { clock } = fabric.env(0)
+    const askedMs = clock.monotonic()
+    expect(await stateAt(0)).toBe('waiting')
+    expect(clock.monotonic() - askedMs).toBeLessThan(1_000)
+  })
+})
+
+it('a node cancels its own job if separate queues have one with the same id', async () => {
+  const { fabric, merged } = await divided(2)
+  for (const index of [0, 1]) {
+    await fabric.call(index, 'queue_create', 'own', null, null, true)
+    await fabric.settle(fabric.node(index).submit('own', index, { messageId: 'nightly' }))
+  }
+  fabric.heal()
+  await merged(1)
+  await fabric.advance(30_000)
+  expect(await fabric.settle(fabric.node(0).job('own', 'nightly').cancel())).toBe(true)
+  const stored = [0, 1].map((index) =>
+    fabric.node(index).queues?.get('own')?.jobs.stored('nightly'),
+  )
+  const jobs = await fabric.settle(Promise.all(stored))
+  expect(jobs.map((job) => job?.state)).toEqual(['cancelled', 'waiting'])
 })

@@ -93,6 +93,27 @@ it('a job that is redriven during a merge is waiting, whichever node is asked', 
 })
 
 describe('a retried job', () => {
+  it('is waiting if the leaving node describes no copies, like one of release 0.5.0', async () => {
+    const { fabric, job, queue, stateAt } = await setUp('failed')
+    vi.spyOn(queue(1)?.moves as MessageTransfer, 'copiesOf').mockResolvedValue([])
+    expect(await fabric.settle(job(0).retry())).toBe(true)
+    expect(await stateAt(0)).toBe('waiting')
+  })
+
+  it('is not reported from its stale copy if the reply with the other one is too large', async () => {
+    const ids = ['large', 'larger']
+    const { fabric, job } = await setUp('failed', async ({ fabric }) => {
+      for (const id of ids) await fabric.settle(fabric.node(0).submit(QUEUE, id, { messageId: id }))
+      const consumer = fabric.node(0).consume(QUEUE, () => 'r'.repeat(3_000))
+      await fabric.advance(2_000)
+      await fabric.settle(consumer.stop())
+    })
+    await fabric.settle(job(0).retry())
+    const kwargs = { queue_name: QUEUE, job_ids: [...ids, 'x'], max_bytes: 6_000, wait_seconds: 5 }
+    const reports = await fabric.settle(fabric.node(0).callWith({ kwargs }, 'queue_job_status'))
+    expect(reports).toMatchObject([{ job_id: 'large', state: 'completed' }])
+  })
+
   it('gets no dead letter that was still on its way', async () => {
     const { afterMerge, fabric, job } = await setUp('failed', ({ fabric, queue }) => {
       const moves = queue(0)?.moves as MessageTransfer
@@ -112,15 +133,20 @@ describe('a retried job', () => {
 
   it('keeps its id if a handler of the cancelled copy still runs in the other queue', async () => {
     let copy: PromiseWithResolvers<void> | undefined
-    const { afterMerge, fabric, job, leaves } = await setUp('cancelled', async ({ running }) => {
-      copy = await running(0, 'x')
-    })
+    const { afterMerge, fabric, job, leaves, logged } = await setUp(
+      'cancelled',
+      async ({ running }) => {
+        copy = await running(0, 'x')
+      },
+    )
     fabric.partition([0], [1])
     await fabric.advance(300_000)
     expect(await fabric.settle(job(1).retry())).toBe(true)
     fabric.heal()
     await leaves(1)
-    await fabric.advance(10_000)
+    logged.length = 0
+    await fabric.advance(300_000)
+    expect(logged.filter((line) => line.includes('is unreachable'))).toEqual([])
     copy?.resolve()
     expect(await afterMerge()).toEqual(['waiting', 0])
     fabric.node(0).consume(QUEUE, () => 'printed')

@@ -52,11 +52,6 @@ export interface MessageTransfer {
    * still end here until then.
    */
   remainingJobs(bytesMax: number): AsyncIterable<JobEntry>
-  /**
-   * Like {@link moved}, for the blocked and suspended jobs among these entries. Ended jobs stay, so
-   * that their ids remain taken if the transfer is given up.
-   */
-  movedJobs(entries: readonly JobEntry[]): Promise<void>
   /** Describes this queue's copy of each job that it has. It blocks the process for a moment. */
   copiesOf(ids: readonly string[]): Promise<(DescribedCopy | undefined)[]>
   /** Returns whether one of these jobs, or else any job, is open in this queue. */

@@ -9,6 +9,7 @@ import type { DescribedCopy } from '../front/jobs/job-copies.ts'
 import { type JobStore, jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
+import { willMerge } from '../remote/merging/ownership.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { errorDetailsOf } from './job-inspection.ts'
 
@@ -37,9 +38,9 @@ export interface StatusRequest {
   readonly withCopies?: boolean
 }
 
-/** A report with what decides between two copies of its job. Callers do not get that. */
+/** The report that a node gives if it is asked about its own queue alone. */
 export interface CopyReport extends JobReport {
-  /** Set only if the queue has the job, and another queue has its name. */
+  /** Set only if the queue has the job, and is going to be merged with another. */
   readonly copy?: DescribedCopy | undefined
 }
 
@@ -77,9 +78,16 @@ export class JobReports {
     if (request.withErrors === true && sent.some(({ state }) => state === 'failed'))
       sent = fitting(await withErrorDetails(queue.jobs, sent), request.bytesMax)
     for (const { job_id: id, state } of sent) if (state === 'completed') queue.jobs.noteRead?.(id)
-    if (request.withCopies !== true || !this.#access.isDivided(queue)) return sent
-    const copies = await queue.moves?.copiesOf(sent.map(({ job_id }) => job_id))
-    return sent.map((report, at) => (copies?.[at] ? { ...report, copy: copies[at] } : report))
+    return request.withCopies === true ? this.#withCopies(queue, sent, request.bytesMax) : sent
+  }
+
+  async #withCopies(queue: Queue, reports: JobReport[], bytesMax: number): Promise<CopyReport[]> {
+    const { moves, name } = queue
+    if (moves === undefined) return reports
+    if (!willMerge([this.#access.ownClaim(name), ...this.#access.announced(name)])) return reports
+    const copies = await moves.copiesOf(reports.map(({ job_id }) => job_id))
+    const all = reports.map((report, at) => (copies[at] ? { ...report, copy: copies[at] } : report))
+    return fitting(all, bytesMax)
   }
 
   /** Returns the current report for each id. Rejects with `StorageError` if the storage fails. */
@@ -147,11 +155,12 @@ export function endsWait(
 }
 
 /** Returns as many of the first reports as fit in `bytesMax` bytes, but at least one. */
-export function fitting(reports: JobReport[], bytesMax: number): JobReport[] {
+export function fitting(reports: CopyReport[], bytesMax: number): CopyReport[] {
   let bytes = 0
-  const end = reports.findIndex(({ error, error_details, progress, result, waits_for }) => {
+  const end = reports.findIndex(({ copy, error, error_details, progress, result, waits_for }) => {
     bytes += REPORT_BYTES + Buffer.byteLength(encodeJson([error, progress, waits_for]))
     if (error_details !== undefined) bytes += Buffer.byteLength(encodeJson(error_details))
+    if (copy !== undefined) bytes += Buffer.byteLength(encodeJson(copy))
     bytes += Buffer.byteLength(result?.text ?? '')
     return bytes > bytesMax
   })

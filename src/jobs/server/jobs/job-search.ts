@@ -3,7 +3,7 @@
  * There can be several, for example with one queue per machine or before a merge. A job may then be
  * in any of them, so all are asked, and a job is unknown only if all of them say so.
  */
-import { copiedText, type Env } from '../../../core/base/index.ts'
+import { type Cancel, copiedText, type Env } from '../../../core/base/index.ts'
 import { type Call, knownUser, ownCall } from '../../../core/rpc/index.ts'
 import {
   encodeJson,
@@ -14,11 +14,11 @@ import {
   scanArray,
   sliceAt,
 } from '../../../core/wire/index.ts'
-import type { JobReport } from '../../wire/index.ts'
+import type { JobReport, QueueOperationName } from '../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { queueOf } from '../remote/listing.ts'
-import { type Announced, claimOf } from '../remote/merging/ownership.ts'
+import { type Announced, claimOf, willMerge } from '../remote/merging/ownership.ts'
 import {
   type QueueAccess,
   QueueFunctionMissingError,
@@ -31,7 +31,7 @@ import {
   type JobReports,
   type StatusRequest,
 } from './job-reports.ts'
-import { type Answer, outweighs, WEIGHTS, weightOf, willMerge } from './report-weights.ts'
+import { type Answer, outweighs, WEIGHTS, weightOf } from './report-weights.ts'
 
 const STATUS = 'queue_job_status'
 /**
@@ -39,6 +39,13 @@ const STATUS = 'queue_job_status'
  * this node knowing yet.
  */
 const FIND_MS = 5_000
+/** How long the other queue of a merge may take to say that it has a newer copy of a job. */
+const OTHER_COPY_MS = 500
+const SIGNALLING: ReadonlySet<string> = new Set([
+  'queue_job_request',
+  'queue_job_signal',
+  'queue_job_start_or_signal',
+] satisfies QueueOperationName[])
 
 /** A queue that may have a job, on this node or on another one. */
 export type Holder = { readonly queue: Queue } | { readonly entry: QueueEntry }
@@ -204,7 +211,7 @@ export class JobSearch {
   /**
    * Asks all holders for the status of the jobs.
    * @param enough Once every job has a report of this weight, the remaining holders are not
-   *   awaited. Queues that are merged are always awaited, because each may have a stale copy.
+   *   awaited. A queue that is merged gets a moment more, because it may have a newer copy.
    */
   async #find(
     holders: readonly Holder[],
@@ -219,24 +226,28 @@ export class JobSearch {
     const failures: unknown[] = []
     const allFound = Promise.withResolvers<void>()
     const each = this.#subcall(call, call.signal, Math.min(call.remainingMs(), FIND_MS))
+    const isForSignal = SIGNALLING.has(call.fun)
+    let cancelWait: Cancel | undefined
     let answeredByAll = request.ids.length
     const ask = async (holder: Holder): Promise<void> => {
       const reports = await this.#ask(holder, each, { ...request, waitMs: 0, withCopies })
       answeredByAll = Math.min(answeredByAll, reports.length)
       for (const report of reports) {
         const answer = { holder, queue: claimOfHolder(holder), report }
-        if (outweighs(answer, jobs.get(report.job_id))) jobs.set(report.job_id, answer)
+        if (outweighs(answer, jobs.get(report.job_id), isForSignal)) jobs.set(report.job_id, answer)
       }
-      if (withCopies) return
-      if (request.ids.every((id) => weightOf(jobs.get(id)?.report) >= enough)) allFound.resolve()
+      if (!request.ids.every((id) => weightOf(jobs.get(id)?.report) >= enough)) return
+      if (withCopies) cancelWait ??= this.#env.timers.after(OTHER_COPY_MS, allFound.resolve)
+      else allFound.resolve()
     }
     const asked = holders.map((holder) => ask(holder).catch((error) => failures.push(error)))
     await Promise.race([allFound.promise, Promise.all(asked)])
+    cancelWait?.()
     if (failures.length === holders.length) throw failures[0]
     // A reply that hit its size limit omitted the last jobs, so those cannot be reported as
-    // unknown.
+    // unknown, or from a copy that may be stale.
     for (const id of request.ids.slice(answeredByAll))
-      if (jobs.get(id)?.report.state === 'unknown') jobs.delete(id)
+      if (withCopies || jobs.get(id)?.report.state === 'unknown') jobs.delete(id)
     return { jobs, failure: failures.find(mayHideJobs) }
   }
 

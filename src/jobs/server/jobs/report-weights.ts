@@ -2,7 +2,7 @@
 import { hasEnded } from '../../storage/index.ts'
 import { isOpenJob, type JobReport } from '../../wire/index.ts'
 import { SentCopies } from '../front/jobs/job-copies.ts'
-import { type Announced, claimOf, compareOwners } from '../remote/merging/ownership.ts'
+import { type Announced, claimOf, compareOwners, willMerge } from '../remote/merging/ownership.ts'
 import type { CopyReport } from './job-reports.ts'
 
 /** During a merge, a queue reports jobs that it does not know as waiting. */
@@ -20,28 +20,33 @@ export function weightOf(report: JobReport | undefined): number {
   return isOpenJob(state) ? WEIGHTS.open : WEIGHTS.ended
 }
 
-/** Returns whether two of these queues are going to become one. */
-export function willMerge(queues: readonly Announced[]): boolean {
-  const clusters = queues.flatMap((queue) => (claimOf(queue) ? queue.cluster_id : []))
-  return new Set(clusters).size < clusters.length
-}
-
 /**
  * Of two queues that are merged, the copy that will stay counts. Otherwise the report with the
- * higher weight does, and that includes the reports of release 0.5.0, which describe no copies.
+ * higher weight does.
+ * @param isForSignal A signal must outlast the attempt that is running now.
  */
-export function outweighs(answer: Answer, best: Answer | undefined): boolean {
+export function outweighs(answer: Answer, best: Answer | undefined, isForSignal: boolean): boolean {
   if (best === undefined) return true
-  const stays = compareOwners(answer.queue, best.queue) < 0
-  const [staying, leaving] = stays ? [answer, best] : [best, answer]
-  const [own, other] = [staying.report.copy, leaving.report.copy]
-  if (own !== undefined && other !== undefined && willMerge([answer.queue, best.queue])) {
-    const source = claimOf(leaving.queue) as string
-    // The queue that stays waits for an attempt in the other one, and then takes its outcome.
-    const isAwaited = leaving.report.state === 'running' && !hasEnded(own)
-    return (isAwaited || new SentCopies(own.sent).replaces(source, other, own)) !== stays
+  if (willMerge([answer.queue, best.queue])) {
+    const stays = compareOwners(answer.queue, best.queue) < 0
+    const [staying, leaving] = stays ? [answer, best] : [best, answer]
+    const counting = countingCopy(staying, leaving, isForSignal)
+    if (counting !== undefined) return counting === answer
   }
-  const lead = weightOf(answer.report) - weightOf(best.report)
-  // Of two queues that say `waiting`, one may only be expecting the job.
-  return lead === 0 ? answer.report.copy !== undefined : lead > 0
+  return weightOf(answer.report) > weightOf(best.report)
+}
+
+/** Returns undefined if the reports say too little about their copies. */
+function countingCopy(staying: Answer, leaving: Answer, isForSignal: boolean): Answer | undefined {
+  const [{ copy: own }, { copy: other, state }] = [staying.report, leaving.report]
+  // Of two queues that say `waiting`, the one without a copy is only expecting the job.
+  if (own === undefined) return other && staying.report.state === 'waiting' ? leaving : undefined
+  const source = claimOf(leaving.queue) as string
+  const sent = new SentCopies(own.sent)
+  // Release 0.5.0 describes no copies, but it may be repeating an outcome that it has sent.
+  if (other === undefined)
+    return state === 'waiting' || state === sent.stateFrom(source) ? staying : undefined
+  // The queue that stays waits for an attempt in the other one, and then takes its outcome.
+  const isAwaited = state === 'running' && !hasEnded(own) && !isForSignal
+  return isAwaited || sent.replaces(source, other, own) ? leaving : staying
 }

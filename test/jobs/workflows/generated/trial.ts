@@ -313,7 +313,9 @@ class Trial {
         throw new Violation('job left running', `${name} is ${status.state}`)
       // A child that has outlived its parent must still get a slot.
       const isSkipped = isOpenJob(status.state) && this.#case.limit === undefined
-      if (child === undefined || isSkipped || status.state === 'unknown') continue
+      // During a merge, a child that was cancelled before its submission seems to be waiting.
+      const mayBeUnknown = status.state === 'unknown' || (isMerging && isCancelled === true)
+      if (child === undefined || isSkipped || mayBeUnknown) continue
       const run = client.workflows.get(workflowOf(unwinds), job.job_id)
       await this.#followChild(run, { part: child.parts[0], unwinds })
     }

@@ -109,7 +109,7 @@ export class Enqueuer implements Intake {
     let result: QueueSendResult | undefined
     try {
       const added = this.#store?.addNow(admitted.message, admitted)
-      result = this.#enqueue(admitted.message, added, admitted.repeatKey)
+      result = this.#enqueue(admitted.message, added, admitted.isRelease)
       if (this.#replacePredecessors(admitted, added)) this.#state.journal?.writeNow()
       return result
     } catch (error) {
@@ -216,11 +216,11 @@ export class Enqueuer implements Intake {
   #enqueue(
     message: QueueMessage,
     added: Added | undefined,
-    repeatKey?: string,
+    isRelease = false,
     job?: JobRow,
   ): QueueSendResult {
     const result = this.#state.accepted(message)
-    this.#enter(message, added, isRelease(message, repeatKey) ? 'released' : 'sent', job)
+    this.#enter(message, added, isRelease ? 'released' : 'sent', job)
     return result
   }
 
@@ -259,8 +259,8 @@ export class Enqueuer implements Intake {
 
   async #storeAndEnqueue(store: MessageStore, admitted: Admitted): Promise<QueueSendResult> {
     const { arrivals, jobs, journal } = this.#state
-    const { message, repeatKey, replaceKey } = admitted
-    const job = isRelease(message, repeatKey) ? undefined : jobs.firstRecordOf(message)
+    const { isRelease, message, repeatKey, replaceKey } = admitted
+    const job = isRelease ? undefined : jobs.firstRecordOf(message)
     arrivals.begin(admitted)
     if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, 1)
     let added: Added
@@ -274,7 +274,7 @@ export class Enqueuer implements Intake {
     }
     // A message without a repeat key has a generated id, so nothing else can have written its job.
     const isComplete = repeatKey === undefined && job?.parts.length === 0
-    const result = this.#enqueue(message, added, repeatKey, isComplete ? job.row : undefined)
+    const result = this.#enqueue(message, added, isRelease, isComplete ? job.row : undefined)
     // Errors are ignored because the journal retries a failed removal, and the new message is
     // already stored.
     if (this.#replacePredecessors(admitted, added)) await journal?.written().catch(() => {})
@@ -293,7 +293,7 @@ export class Enqueuer implements Intake {
       arrivals.end(one)
       return 'error' in outcome
         ? this.#notStored(one, outcome.error)
-        : this.#enqueue(one.message, outcome.value, one.repeatKey)
+        : this.#enqueue(one.message, outcome.value)
     })
   }
 
@@ -396,9 +396,4 @@ export class Enqueuer implements Intake {
     this.#enter(message, added, 'redriven')
     this.#replacements.returned(message)
   }
-}
-
-/** Only the release of a blocked job has a key that is not its id. */
-function isRelease(message: QueueMessage, repeatKey: string | undefined): boolean {
-  return repeatKey !== undefined && repeatKey !== message.message_id
 }

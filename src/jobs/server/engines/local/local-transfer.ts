@@ -3,7 +3,7 @@
 import { workflowOfQueue } from '../../../../core/wire/index.ts'
 import { hasEnded } from '../../../storage/index.ts'
 import { type DeadLetter, JOB_RELAY_PREFIX, type QueueMessage } from '../../../wire/index.ts'
-import { ARRIVING, type DescribedCopy, waitsWithoutMessage } from '../../front/jobs/job-copies.ts'
+import { ARRIVING, type DescribedCopy } from '../../front/jobs/job-copies.ts'
 import type { JobEntry } from '../../front/jobs/job-entries.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
 import { messageBytes } from '../../front/message-size.ts'
@@ -141,13 +141,6 @@ export class LocalTransfer implements MessageTransfer {
     for (const isRelay of [false, true])
       for await (const entry of jobs.inStates(['blocked', 'suspended']))
         if (entry[0].startsWith(JOB_RELAY_PREFIX) === isRelay) yield entry
-  }
-
-  async movedJobs(entries: readonly JobEntry[]): Promise<void> {
-    const { jobs, journal } = this.#state
-    for (const [id, record] of entries)
-      if (waitsWithoutMessage(record) && !record.isStaged) jobs.transferredWithoutMessage(id)
-    await journal?.written()
   }
 
   async copiesOf(ids: readonly string[]): Promise<(DescribedCopy | undefined)[]> {

@@ -47,10 +47,10 @@ export function replaces(other: JobCopy, own: JobCopy | undefined): boolean {
 }
 
 /**
- * The copies of one job that other queues have sent to this one. Such a queue keeps an outcome
- * until its merge has ended, and an open job until it has the reply. It may therefore send the
- * job again after it was changed here, or change the job itself after it has given the merge up.
- * The copy that has changed since then wins.
+ * The copies of one job that other queues have sent to this one. Such a queue keeps each job that
+ * has no message until its merge has ended, because other jobs there may wait for it. It may
+ * therefore send the job again after it was changed here, or change the job itself after it has
+ * given the merge up. The copy that has changed since then wins.
  */
 export class SentCopies {
   readonly #parts: readonly JobPart[]
@@ -66,7 +66,13 @@ export class SentCopies {
   }
 
   get hasOutcome(): boolean {
-    return this.#parts.some(({ value }) => hasEnded({ state: JSON.parse(value)[0] }))
+    return this.#parts.some((part) => hasEnded({ state: stateIn(part) }))
+  }
+
+  /** Returns the state of the copy that the queue with this claim has sent last. */
+  stateFrom(source: string): string | undefined {
+    const part = this.#parts.find(({ name }) => name === JOB_PARTS.merged + source)
+    return part && stateIn(part)
   }
 
   /** Returns whether this copy has arrived before, from any queue. */
@@ -90,4 +96,8 @@ export class SentCopies {
 function textOf(job: JobCopy): string {
   const { signalCount, sinceMs, state } = job
   return JSON.stringify(waitsWithoutMessage(job) ? [state, sinceMs, signalCount] : [state, sinceMs])
+}
+
+function stateIn({ value }: JobPart): string {
+  return (JSON.parse(value) as [state: string])[0]
 }

@@ -16,8 +16,8 @@ interface EntryRecord extends Partial<Omit<JobRow, 'id'>> {
   readonly parts?: readonly JobPart[]
   /** The entry only carries parts, and more of the job follows. See job-transfer.ts. */
   readonly isStaged?: true
-  /** See `JobCopy`. */
-  readonly signalCount?: number
+  /** The number of signals of a blocked or suspended job. job-copies.ts compares it. */
+  readonly signalCount?: number | undefined
   /** A failure handler has the job's failure at this moment. */
   readonly isLeased?: true
 }

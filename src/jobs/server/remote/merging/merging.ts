@@ -10,8 +10,9 @@
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import type { CatalogChange } from '../../../../cluster/fabric/index.ts'
 import type { Cancel, LogScope } from '../../../../core/base/index.ts'
-import { encodeJson, type QueueEntry, RawJson } from '../../../../core/wire/index.ts'
+import { encodeJson, errorLine, type QueueEntry, RawJson } from '../../../../core/wire/index.ts'
 import type { DividedQueue, HeldQueue } from '../../diagnosis/division-doctor.ts'
+import { JobMovingError } from '../../front/jobs/job-errors.ts'
 import type { MessageTransfer } from '../../front/message-transfer.ts'
 import type { Queue } from '../../front/queue.ts'
 import type { UnavailableQueues } from '../unavailable-queues.ts'
@@ -326,7 +327,13 @@ export class QueueMerging {
     if (request.kind === 'jobs') {
       const { jobs, running, staged = [] } = request
       this.#stops.renew(queue, source)
-      await moves.takeOverJobs([...staged, ...jobs], source)
+      try {
+        await moves.takeOverJobs([...staged, ...jobs], source)
+      } catch (error) {
+        if (!(error instanceof JobMovingError)) throw error
+        this.#log.debug(`queue merge waits name=${name} ${errorLine(error)}`)
+        return 'busy'
+      }
       if (running !== undefined) this.#stops.outcomesArrived(queue, source, running)
       return 'done'
     }
@@ -394,7 +401,8 @@ export class QueueMerging {
           const isIt = (entry: Pick<QueueEntry, 'node_id' | 'queue_name'>): boolean =>
             entry.node_id === node && entry.queue_name === name
           const absent = this.#absent.of(name).map(({ entry }) => entry)
-          // No node remembers a queue that was already hidden, although it may still have jobs.
+          // A hidden queue is not remembered as absent, but it may still have jobs. So this node
+          // waits for the other one to return.
           if ([...delta.queue_removals, ...absent].some(isIt)) this.#endPart(name, source)
           else this.#endPartAfter(AWAY_MS_MAX, name, source)
         }
@@ -411,6 +419,8 @@ export class QueueMerging {
 
   #endPart(name: string, source: string): void {
     const parts = this.#parts.get(name)
+    this.#partTimers.get(source)?.()
+    this.#partTimers.delete(source)
     if (parts?.delete(source) !== true) return
     if (parts.size === 0) this.#parts.delete(name)
     // If this write fails, the next start waits for that source in vain, for a limited time.

@@ -127,3 +127,9 @@ export function ownerAmong<E extends Announced>(entries: readonly E[]): E | unde
   }
   return owner
 }
+
+/** Returns whether two of these queues are going to become one. */
+export function willMerge(queues: readonly Announced[]): boolean {
+  const clusters = queues.flatMap((queue) => (claimOf(queue) ? queue.cluster_id : []))
+  return new Set(clusters).size < clusters.length
+}

@@ -66,10 +66,11 @@ export interface MovedMessage {
 
 /**
  * The target's reply. `no_queue` means that its queue no longer exists. `not_here` means that its
- * messages are being moved elsewhere too.
+ * messages are being moved elsewhere too. `busy` means that one of the jobs is still in use there,
+ * so that the request must be repeated. Release 0.5.0 takes that for no reply, and repeats it too.
  */
 export type MoveAnswer = (typeof MOVE_ANSWERS)[number]
-const MOVE_ANSWERS = ['done', 'no_queue', 'not_here'] as const
+const MOVE_ANSWERS = ['done', 'no_queue', 'not_here', 'busy'] as const
 
 export interface QueueTransferDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
@@ -345,8 +346,6 @@ export class QueueTransfer {
       const jobs = batch.filter(([, { isStaged }]) => !isStaged)
       const answer = await this.#answerTo(() => ({ ...this.#about('jobs'), jobs, staged }))
       if (answer !== 'done') return false
-      // If the removal cannot be written now, it is retried later.
-      await this.#moves.movedJobs(jobs).catch(() => {})
     }
     return true
   }
@@ -371,9 +370,8 @@ export class QueueTransfer {
       if (isMoveAnswer(answer)) {
         this.#silentSinceMs = undefined
         if (request.kind === 'messages') this.#isUndecided = false
-        return answer
-      }
-      if (await this.#givesUp()) return undefined
+        if (answer !== 'busy') return answer
+      } else if (await this.#givesUp()) return undefined
       await this.#pause(RETRY_MS)
     }
     return undefined

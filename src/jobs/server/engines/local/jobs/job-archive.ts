@@ -6,7 +6,6 @@
 import type { Promised } from '../../../../../core/storage/index.ts'
 import {
   JOB_HOLD_SECONDS,
-  JOB_PARTS,
   type JobChange,
   type JobPart,
   type JobRow,
@@ -100,12 +99,6 @@ export class JobArchive {
   /** Like {@link partNow}, for the first page of the parts with a prefix. */
   partsNow(id: string, prefix: string): readonly JobPart[] {
     return this.now.jobParts(this.#init.name, id, prefix, '')
-  }
-
-  /** It misses a signal that the journal has not written yet. */
-  async signalCount(id: string): Promise<number> {
-    const [part] = await this.table.jobParts(this.#init.name, id, JOB_PARTS.signalCount, '')
-    return Number(part?.value ?? 0)
   }
 
   /** Reads the message of a queued job from the store of a durable queue. */

@@ -394,14 +394,6 @@ export class JobRecords {
     if (isJob(message)) this.remove(message.message_id)
   }
 
-  /** Like {@link transferred}, for a blocked or suspended job. It may block the process. */
-  transferredWithoutMessage(id: string): void {
-    const job = this.getNow(id)
-    if (job === undefined || !waitsWithoutMessage(job)) return
-    if (job.state === 'suspended') this.suspended--
-    this.remove(id)
-  }
-
   /** Ends all blocked jobs as `removed` when the queue is purged, and returns their number. */
   removeBlocked(): number {
     const jobs = [...this.blocked.values(), ...this.suspendedJobs()]

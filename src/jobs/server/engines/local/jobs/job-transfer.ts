@@ -69,7 +69,7 @@ export class LeavingJobs {
       )
       const rows = read.filter(isWanted)
       const pages = await Promise.all(rows.map(({ id }) => this.#parts(id, '')))
-      const facts = await Promise.all(rows.map((row) => this.#factsOf(row)))
+      const facts = rows.map((row) => this.#factsOf(row))
       for (const [index, row] of rows.entries())
         for await (const [id, record] of this.#entriesOf(row, pages[index] ?? []))
           yield [id, { ...record, ...facts[index] }]
@@ -77,9 +77,8 @@ export class LeavingJobs {
   }
 
   /** Returns what each entry of a job says besides its row. */
-  async #factsOf(row: JobRow): Promise<Pick<JobEntry[1], 'isLeased' | 'signalCount'>> {
-    if (waitsWithoutMessage(row))
-      return { signalCount: await this.#records.archive.signalCount(row.id) }
+  #factsOf(row: JobRow): Pick<JobEntry[1], 'isLeased' | 'signalCount'> {
+    if (waitsWithoutMessage(row)) return { signalCount: this.#records.copyNow(row).signalCount }
     return this.#records.isLeased(row.id) ? { isLeased: true } : {}
   }
 
