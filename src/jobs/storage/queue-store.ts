@@ -101,7 +101,7 @@ export interface NewMessage {
   readonly job?: NewJob | undefined
 }
 
-/** The first record of a job. It is stored together with its message, whose id becomes `row.row`. */
+/** The first record of a job. Its row gets the id of the message that it is stored with. */
 export interface NewJob {
   readonly row: JobRow
   readonly parts: readonly JobPart[]

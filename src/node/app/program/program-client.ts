@@ -57,7 +57,7 @@ export async function finishHandlers(
       log
         .scope('server')
         .warn(
-          `the node stops with ${counted(running, 'message')} of queue ${queue} still being handled after ${seconds} s; the queue delivers them again. Raise drain_seconds to wait longer`,
+          `the node stops with ${counted(running, 'message')} of queue ${queue} still being handled after ${seconds} s; the queue delivers them again if they have a retry left. Raise drain_seconds to wait longer`,
         )
   })
 }
