@@ -210,9 +210,6 @@ export class NodeJobs {
     const all = jobOptions(options)
     const sent = await queue.enqueue({ topic, payload, options: all, id: id ?? undefined })
     const { error_code, error_message: refusal, message_id: sentId } = sent
-    // Without its record, the job would be unknown after a crash until the node reads its message.
-    const recording = refusal === null ? queue.jobs.recorded?.(sentId) : undefined
-    if (recording !== undefined) await recording
     if (refusal !== null || id === null || !isRepeat(sent) || (await isKnown(queue, sentId)))
       return {
         job_id: sentId,

@@ -6,7 +6,7 @@
 
 import { isNothingToReplace, type Outcome } from '../../../../core/storage/index.ts'
 import { errorLine, queueRefusal } from '../../../../core/wire/index.ts'
-import type { Added, JobRow } from '../../../storage/index.ts'
+import type { Added, NewJob } from '../../../storage/index.ts'
 import type { DeadLetter, QueueMessage, QueueSendResult } from '../../../wire/index.ts'
 import { EarlyDelivery } from '../../front/early-delivery.ts'
 import type { Admitted, Intake, KnownSlots, LookedUp, MaybePromise } from '../../front/intake.ts'
@@ -211,13 +211,13 @@ export class Enqueuer implements Intake {
 
   /**
    * @param added The result from the store, if the queue has one.
-   * @param job The row that was stored together with the message.
+   * @param job The record that was stored together with the message.
    */
   #enqueue(
     message: QueueMessage,
     added: Added | undefined,
     isRelease = false,
-    job?: JobRow,
+    job?: NewJob,
   ): QueueSendResult {
     const result = this.#state.accepted(message)
     this.#enter(message, added, isRelease ? 'released' : 'sent', job)
@@ -234,7 +234,7 @@ export class Enqueuer implements Intake {
     message: QueueMessage,
     added: Added | undefined,
     how: 'sent' | 'released' | 'redriven',
-    job?: JobRow,
+    job?: NewJob,
   ): void {
     const isRedriven = how === 'redriven'
     const delaySeconds = isRedriven ? 0 : message.options.delay_seconds
@@ -259,7 +259,7 @@ export class Enqueuer implements Intake {
 
   async #storeAndEnqueue(store: MessageStore, admitted: Admitted): Promise<QueueSendResult> {
     const { arrivals, jobs, journal } = this.#state
-    const { isRelease, message, repeatKey, replaceKey } = admitted
+    const { isRelease, message, replaceKey } = admitted
     const job = isRelease ? undefined : jobs.firstRecordOf(message)
     arrivals.begin(admitted)
     if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, 1)
@@ -272,9 +272,7 @@ export class Enqueuer implements Intake {
       arrivals.end(admitted)
       if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, -1)
     }
-    // A message without a repeat key has a generated id, so nothing else can have written its job.
-    const isComplete = repeatKey === undefined && job?.parts.length === 0
-    const result = this.#enqueue(message, added, isRelease, isComplete ? job.row : undefined)
+    const result = this.#enqueue(message, added, isRelease, job)
     // Errors are ignored because the journal retries a failed removal, and the new message is
     // already stored.
     if (this.#replacePredecessors(admitted, added)) await journal?.written().catch(() => {})

@@ -50,11 +50,6 @@ export interface JobStore {
    */
   readonly isNew?: ((id: string) => boolean) | undefined
   /**
-   * Resolves when the record of a job that has just entered is stored, and is undefined if it is
-   * stored already. A store that writes every record together with its message lacks it.
-   */
-  readonly recorded?: ((id: string) => Promise<void> | undefined) | undefined
-  /**
    * Returns the ended ones among these jobs, if the store can tell without a read. A watcher then
    * hears of the end of the others, also if that has just happened.
    */

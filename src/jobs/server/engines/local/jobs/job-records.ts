@@ -76,7 +76,7 @@ export interface EventDetails {
   readonly start?: AttemptStart
   /** Set if the caller knows the stage better, because the attempt ran before a restart. */
   readonly from?: JobStage | undefined
-  /** Set if the storage has the new row already. */
+  /** Set if the storage has the new row and its parts already. */
   readonly isStored?: true
 }
 
@@ -260,8 +260,8 @@ export class JobRecords {
   }
 
   /**
-   * Returns the record to store together with the message of a new job. If the node ends before
-   * {@link entered} has written its own, the job is then still known after the restart.
+   * Returns the record to store together with the message of a new job. The job is then known
+   * after a restart, even if the node ends before {@link entered}.
    */
   firstRecordOf(message: QueueMessage): NewJob | undefined {
     const { message_id: id, options } = message
@@ -283,16 +283,16 @@ export class JobRecords {
   /**
    * Called when a message enters the queue, whether it is new, redriven or from another queue.
    * @param row The message's id in the store.
-   * @param first The job's row, if it was stored together with the message and is all there is
-   *   to store.
+   * @param first The result of {@link firstRecordOf}, if it was stored together with the message.
    */
-  entered(message: QueueMessage, row: number | undefined, first?: JobRow): void {
+  entered(message: QueueMessage, row: number | undefined, first?: NewJob): void {
     if (!isJob(message)) return
-    if (first !== undefined) {
-      const stored = { sinceMs: first.sinceMs, row: row ?? null }
-      return void this.apply('enqueue', first, { row: stored, from: 'waiting', isStored: true })
-    }
     const { message_id: id, options } = message
+    // If the sender has chosen the id, another change may have written over the stored record.
+    if (first !== undefined && !this.peek(id)) {
+      const stored = { row: { sinceMs: first.row.sinceMs, row: row ?? null }, parts: first.parts }
+      return void this.apply('enqueue', first.row, { ...stored, from: 'waiting', isStored: true })
+    }
     if (this.queued.get(id)?.row === (row ?? null)) return
     const key = this.peek(id)?.key ?? keyOf(options)
     const traceId = traceIdOf(options)
@@ -522,7 +522,7 @@ export class JobRecords {
     const mayHaveCount = isRetryableJob(job.state as JobState) || (stored?.attempt ?? 0) > 1
     if (this.#postponements.delete(id) || mayHaveCount)
       this.archive.write(['jobPart', id, JOB_PARTS.postponements, null])
-    if (isStored) this.#remember(job, [])
+    if (isStored) this.#remember(job, parts ?? [])
     else this.set(job, parts)
     if (!hasEnded(job)) return
     this.archive.countEnded()
