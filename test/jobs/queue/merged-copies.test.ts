@@ -3,7 +3,7 @@
  * tests check, in virtual time, that its signals and its failure hook are neither lost nor doubled.
  */
 import { describe, expect, it, vi } from 'vitest'
-import type { Job, WorkflowRun } from '../../../src/index.ts'
+import { type Job, NonRetryableError, type WorkflowRun } from '../../../src/index.ts'
 import type { MessageTransfer } from '../../../src/jobs/server/front/message-transfer.ts'
 import { divided, QUEUE, type World } from './divided-queues.ts'
 
@@ -194,36 +194,6 @@ describe('the merge of a queue', () => {
     expect(onError).not.toHaveBeenCalled()
   })
 
-  it.each([0, 1])('gives a signal through node %i to the copy that stays', async (index) => {
-    const world = await divided(2)
-    const { fabric, leaves, merged } = world
-    const step = Promise.withResolvers<void>()
-    const printing = (work: () => unknown) => async (run: WorkflowRun) => {
-      await run.step('print', work)
-      return run.waitFor('done')
-    }
-    fabric.node(0).workflow(
-      'print',
-      printing(() => null),
-    )
-    fabric.node(1).workflow(
-      'print',
-      printing(() => step.promise),
-    )
-    for (const at of [0, 1])
-      await fabric.settle(fabric.node(at).workflows.start('print', null, { id: 'x' }))
-    await fabric.advance(5_000)
-    fabric.heal()
-    await leaves(1)
-    await fabric.advance(2_000)
-    const run = fabric.node(index).workflows.get('print', 'x')
-    expect(await world.stateAt(index)).toBe('running')
-    expect(await fabric.settle(run.signal('done', 'meanwhile'))).toBe(true)
-    step.resolve()
-    await merged(1)
-    expect(await fabric.settle(run.result({ timeoutMs: 60_000 }))).toBe('meanwhile')
-  })
-
   it('delays the status of a job by less than a second if the other node freezes', async () => {
     const { fabric, leaves, running, stateAt } = await divided(2)
     await fabric.settle(fabric.node(0).submit(QUEUE, null, { messageId: 'x' }))
@@ -236,6 +206,52 @@ describe('the merge of a queue', () => {
     const askedMs = clock.monotonic()
     expect(await stateAt(0)).toBe('waiting')
     expect(clock.monotonic() - askedMs).toBeLessThan(1_000)
+  })
+})
+
+describe.each([0, 1])('a run that is open in both queues, asked through node %i', (index) => {
+  /** It is suspended in the older queue, and still runs its first step in the newer one. */
+  async function setUp() {
+    const world = await divided(2)
+    const { fabric } = world
+    const step = Promise.withResolvers<void>()
+    for (const at of [0, 1]) {
+      const print = async (run: WorkflowRun) => {
+        try {
+          await run.step('print', () => (at === 1 ? step.promise : null))
+          return await run.waitFor('done')
+        } finally {
+          if (run.isCancelled) await run.sleep('cool down', 600_000)
+        }
+      }
+      fabric.node(at).workflow('print', print, { cancellation: 'unwind', onError() {} })
+      await fabric.settle(fabric.node(at).workflows.start('print', null, { id: 'x' }))
+    }
+    await fabric.advance(5_000)
+    fabric.heal()
+    await world.leaves(1)
+    await fabric.advance(2_000)
+    expect(await world.stateAt(index)).toBe('running')
+    return { ...world, run: fabric.node(index).workflows.get('print', 'x'), step }
+  }
+
+  it.each(['succeeds', 'fails'])('keeps a signal if the running step %s', async (ending) => {
+    const { fabric, merged, queue, run, step } = await setUp()
+    expect(await fabric.settle(run.signal('done', 'meanwhile'))).toBe(true)
+    await fabric.advance(1_000)
+    if (ending === 'succeeds') step.resolve()
+    else step.reject(new NonRetryableError('no paper'))
+    await merged(1)
+    const history = await fabric.settle(Promise.resolve(queue(0)?.jobs.steps.history('x', 0, 0)))
+    expect(history?.signals.map((text) => JSON.parse(text).value)).toEqual(['meanwhile'])
+  })
+
+  it('stays cancelled if the cleanup of the running copy is suspended', async () => {
+    const { fabric, merged, run, stateAt } = await setUp()
+    expect(await fabric.settle(run.cancel())).toBe(true)
+    await merged(1)
+    await fabric.advance(700_000)
+    expect(await stateAt(0)).toBe('cancelled')
   })
 })
 

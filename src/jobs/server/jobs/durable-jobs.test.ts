@@ -113,14 +113,36 @@ describe('jobs of a durable queue', () => {
     expect(await states('a', 'b')).toEqual(['cancelled', 'unknown'])
   })
 
-  it('keep their outcome when an earlier write that had failed is retried', async () => {
-    const { allowWrites, data, env, queue, submit } = start(undefined, 1)
-    await submit('a')
+  it('keep their record when an earlier write that had failed is retried', async () => {
+    const { allowWrites, data, env, queue, states, submit } = start(undefined, 0)
+    // The job is removed again, and that removal fails too.
+    await expect(queue.jobs.block('b', blocked)).rejects.toThrow()
     await env.advance(0)
     allowWrites(Number.POSITIVE_INFINITY)
-    await queue.jobs.cancel('a', 'no')
+    await submit('b')
+    await env.advance(2_000)
+    expect((await queue.jobs.stored('b'))?.state).toBe('waiting')
+    await queue.jobs.cancel('b', 'no')
     await env.advance(1_000)
-    expect(await start(data).states('a')).toEqual(['cancelled'])
+    expect([await states('b'), await start(data).states('b')]).toEqual([
+      ['cancelled'],
+      ['cancelled'],
+    ])
+  })
+
+  it('are counted right if an outcome arrives at any moment of a submission of its id', async () => {
+    const sinceMs = start().env.clock.wall() * 1000
+    for (let lead = -40; lead <= 40; lead++) {
+      const { queue, states, submit } = start()
+      await Promise.all([
+        afterTicks(lead).then(() => submit('a')),
+        afterTicks(-lead).then(() =>
+          queue.moves.takeOverJobs([['a', { state: 'cancelled', sinceMs }]], 'source'),
+        ),
+      ])
+      const [state] = await states('a')
+      expect(queue.statistics().current_queue_size, `${lead}`).toBe(Number(state === 'waiting'))
+    }
   })
 
   it('are taken over from the keys in which release 0.3.0 stored them', async () => {

@@ -14,7 +14,7 @@ import {
   scanArray,
   sliceAt,
 } from '../../../core/wire/index.ts'
-import type { JobReport, QueueOperationName } from '../../wire/index.ts'
+import type { JobReport } from '../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { queueOf } from '../remote/listing.ts'
@@ -31,7 +31,7 @@ import {
   type JobReports,
   type StatusRequest,
 } from './job-reports.ts'
-import { type Answer, outweighs, WEIGHTS, weightOf } from './report-weights.ts'
+import { type Answer, type Counting, counting, WEIGHTS, weightOf } from './report-weights.ts'
 
 const STATUS = 'queue_job_status'
 /**
@@ -41,11 +41,6 @@ const STATUS = 'queue_job_status'
 const FIND_MS = 5_000
 /** How long the other queue of a merge may take to say that it has a newer copy of a job. */
 const OTHER_COPY_MS = 500
-const SIGNALLING: ReadonlySet<string> = new Set([
-  'queue_job_request',
-  'queue_job_signal',
-  'queue_job_start_or_signal',
-] satisfies QueueOperationName[])
 
 /** A queue that may have a job, on this node or on another one. */
 export type Holder = { readonly queue: Queue } | { readonly entry: QueueEntry }
@@ -56,7 +51,7 @@ interface HolderAnswer extends Answer {
 
 interface Found {
   /** The answer that counts for each job, by id. */
-  readonly jobs: ReadonlyMap<string, HolderAnswer>
+  readonly jobs: ReadonlyMap<string, Counting<HolderAnswer>>
   /** The error of a holder that did not answer, or undefined if all of them answered. */
   readonly failure: unknown
 }
@@ -102,16 +97,22 @@ export class JobSearch {
   /**
    * Returns the queue that has a job, or any of the queues if none has it. It throws in the same
    * cases as {@link status}.
+   * @returns Also the queue of {@link Counting.rival}, if there is one.
    */
-  async holderOf(name: string, isLocal: boolean, call: Call, id: string): Promise<Holder> {
+  async holderOf(
+    name: string,
+    isLocal: boolean,
+    call: Call,
+    id: string,
+  ): Promise<{ readonly holder: Holder; readonly rival?: Holder | undefined }> {
     const holders = await this.#holders(name, isLocal, call)
-    if (holders.length === 1) return holders[0] as Holder
+    if (holders.length === 1) return { holder: holders[0] as Holder }
     const request = { ids: [id], waitMs: 0, versions: {}, bytesMax: 1 }
     const { failure, jobs } = await this.#find(holders, call, request, WEIGHTS.open)
     const found = jobs.get(id)
     if (found === undefined || (found.report.state === 'unknown' && failure !== undefined))
       throw failure
-    return found.holder
+    return { holder: found.holder, rival: found.rival?.holder }
   }
 
   /**
@@ -219,14 +220,13 @@ export class JobSearch {
     request: StatusRequest,
     enough: number,
   ): Promise<Found> {
-    const jobs = new Map<string, HolderAnswer>()
+    const jobs = new Map<string, Counting<HolderAnswer>>()
     const claimOfHolder = (holder: Holder): Announced =>
       'queue' in holder ? this.#access.ownClaim(holder.queue.name) : holder.entry
     const withCopies = willMerge(holders.map(claimOfHolder))
     const failures: unknown[] = []
     const allFound = Promise.withResolvers<void>()
     const each = this.#subcall(call, call.signal, Math.min(call.remainingMs(), FIND_MS))
-    const isForSignal = SIGNALLING.has(call.fun)
     let cancelWait: Cancel | undefined
     let answeredByAll = request.ids.length
     const ask = async (holder: Holder): Promise<void> => {
@@ -234,7 +234,7 @@ export class JobSearch {
       answeredByAll = Math.min(answeredByAll, reports.length)
       for (const report of reports) {
         const answer = { holder, queue: claimOfHolder(holder), report }
-        if (outweighs(answer, jobs.get(report.job_id), isForSignal)) jobs.set(report.job_id, answer)
+        jobs.set(report.job_id, counting(answer, jobs.get(report.job_id)))
       }
       if (!request.ids.every((id) => weightOf(jobs.get(id)?.report) >= enough)) return
       if (withCopies) cancelWait ??= this.#env.timers.after(OTHER_COPY_MS, allFound.resolve)

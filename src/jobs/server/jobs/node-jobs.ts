@@ -16,6 +16,7 @@ import {
   type JobReference,
   type JobReport,
   type JobState,
+  type QueueOperationName,
   type QueueSendOptions,
   RETRY_LATER,
   referenceText,
@@ -41,7 +42,7 @@ import { JobDependencies } from './job-dependencies.ts'
 import { JobHolds, type Waiter } from './job-holds.ts'
 import { parentsOf } from './job-inspection.ts'
 import { JobReports } from './job-reports.ts'
-import { JobSearch } from './job-search.ts'
+import { type Holder, JobSearch } from './job-search.ts'
 import { SlotKeeper } from './slot-keeper.ts'
 import { retryRefusalOf } from './step-history.ts'
 import { reportUnusedSignals } from './unused-signals.ts'
@@ -84,6 +85,12 @@ const ANSWER_MS = 5_000
  * time, no job fails because its dependency is unknown.
  */
 const JOINING_MS = 30_000
+/** These changes must outlast a merge, whichever copy of their job it keeps. */
+const FOR_BOTH_COPIES: ReadonlySet<string> = new Set([
+  'queue_job_cancel',
+  'queue_job_request',
+  'queue_job_signal',
+] satisfies QueueOperationName[])
 
 export class NodeJobs {
   readonly #env: Env
@@ -210,6 +217,9 @@ export class NodeJobs {
     const all = jobOptions(options)
     const sent = await queue.enqueue({ topic, payload, options: all, id: id ?? undefined })
     const { error_code, error_message: refusal, message_id: sentId } = sent
+    // A run that waits for a slot would otherwise lose its place in a crash.
+    const recording = refusal === null ? queue.jobs.recorded?.(sentId) : undefined
+    if (recording !== undefined) await recording
     if (refusal !== null || id === null || !isRepeat(sent) || (await isKnown(queue, sentId)))
       return {
         job_id: sentId,
@@ -280,9 +290,13 @@ export class NodeJobs {
     run: (queue: Queue) => Promise<T>,
   ): Promise<unknown> {
     checkJobId(queueName, id)
-    const holder = await this.search.holderOf(queueName, isLocal, call, id)
-    if ('queue' in holder) return run(holder.queue)
-    return this.search.askNode(holder.entry, call, { job_id: id, ...kwargs })
+    const { holder, rival } = await this.search.holderOf(queueName, isLocal, call, id)
+    const ask = (one: Holder): Promise<unknown> =>
+      'queue' in one
+        ? run(one.queue)
+        : this.search.askNode(one.entry, call, { job_id: id, ...kwargs })
+    if (rival !== undefined && FOR_BOTH_COPIES.has(call.fun)) await ask(rival)
+    return ask(holder)
   }
 
   /**

@@ -20,24 +20,31 @@ export function weightOf(report: JobReport | undefined): number {
   return isOpenJob(state) ? WEIGHTS.open : WEIGHTS.ended
 }
 
+/** The answer that counts for a job. */
+export type Counting<A extends Answer> = A & {
+  /**
+   * The answer of a queue whose copy may yet stay in place of this one. That depends on how the
+   * attempt ends that this one is running.
+   */
+  readonly rival?: A
+}
+
 /**
  * Of two queues that are merged, the copy that will stay counts. Otherwise the report with the
  * higher weight does.
- * @param isForSignal A signal must outlast the attempt that is running now.
  */
-export function outweighs(answer: Answer, best: Answer | undefined, isForSignal: boolean): boolean {
-  if (best === undefined) return true
+export function counting<A extends Answer>(answer: A, best: Counting<A> | undefined): Counting<A> {
+  if (best === undefined) return answer
   if (willMerge([answer.queue, best.queue])) {
     const stays = compareOwners(answer.queue, best.queue) < 0
-    const [staying, leaving] = stays ? [answer, best] : [best, answer]
-    const counting = countingCopy(staying, leaving, isForSignal)
-    if (counting !== undefined) return counting === answer
+    const chosen = stays ? countingCopy<A>(answer, best) : countingCopy<A>(best, answer)
+    if (chosen !== undefined) return chosen
   }
-  return weightOf(answer.report) > weightOf(best.report)
+  return weightOf(answer.report) > weightOf(best.report) ? answer : best
 }
 
 /** Returns undefined if the reports say too little about their copies. */
-function countingCopy(staying: Answer, leaving: Answer, isForSignal: boolean): Answer | undefined {
+function countingCopy<A extends Answer>(staying: A, leaving: A): Counting<A> | undefined {
   const [{ copy: own }, { copy: other, state }] = [staying.report, leaving.report]
   // Of two queues that say `waiting`, the one without a copy is only expecting the job.
   if (own === undefined) return other && staying.report.state === 'waiting' ? leaving : undefined
@@ -46,7 +53,8 @@ function countingCopy(staying: Answer, leaving: Answer, isForSignal: boolean): A
   // Release 0.5.0 describes no copies, but it may be repeating an outcome that it has sent.
   if (other === undefined)
     return state === 'waiting' || state === sent.stateFrom(source) ? staying : undefined
-  // The queue that stays waits for an attempt in the other one, and then takes its outcome.
-  const isAwaited = state === 'running' && !hasEnded(own) && !isForSignal
-  return isAwaited || sent.replaces(source, other, own) ? leaving : staying
+  if (sent.replaces(source, other, own)) return leaving
+  // The queue that stays waits for an attempt in the other one, and takes its outcome if it has
+  // one.
+  return state === 'running' && !hasEnded(own) ? { ...leaving, rival: staying } : staying
 }

@@ -79,9 +79,11 @@ export class Judge {
     return open.every(isStuck) ? [open.at(-1)?.signals ?? []].flat()[0] : undefined
   }
 
-  /** Whether the function has been told that its run is cancelled. */
-  get isCancelled(): boolean {
-    return this.#model.isCancelled
+  /**
+   * Whether a deadline can still cancel the function. After that, only cleanups and shields go on.
+   */
+  get isCancellable(): boolean {
+    return !this.#model.isCancelled && this.#model.ending === undefined
   }
 
   get openSteps(): string[] {

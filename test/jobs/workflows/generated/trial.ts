@@ -212,7 +212,7 @@ class Trial {
 
   /** A run with a deadline gets no help before that, so it hangs if the deadline is not kept. */
   async #help(run: RunHandle, judge: Judge, { timeoutMs }: Judged): Promise<void> {
-    const needed = timeoutMs === undefined || judge.isCancelled ? judge.neededSignal() : undefined
+    const needed = timeoutMs !== undefined && judge.isCancellable ? undefined : judge.neededSignal()
     if (needed?.startsWith(REQUEST_SIGNAL_PREFIX)) this.#request(run, false)
     else if (needed !== undefined) await this.#signal(run, needed)
   }

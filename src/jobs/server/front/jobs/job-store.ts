@@ -50,6 +50,12 @@ export interface JobStore {
    */
   readonly isNew?: ((id: string) => boolean) | undefined
   /**
+   * Resolves when all that was written as a job entered is stored, such as a run's place in its
+   * line. It is undefined if that is stored already. A store that writes it all together with the
+   * message lacks it.
+   */
+  readonly recorded?: ((id: string) => Promise<void> | undefined) | undefined
+  /**
    * Returns the ended ones among these jobs, if the store can tell without a read. A watcher then
    * hears of the end of the others, also if that has just happened.
    */

@@ -38,12 +38,14 @@ export class ArrivingJobs {
    * @param source The claim of the queue that sends the entries.
    */
   async takeOver(entries: readonly JobEntry[], source: string): Promise<void> {
-    const { journal, messages, name, reserved } = this.#state
+    const { journal, messages, name, reserved, sends } = this.#state
     const ids = entries.map(([id]) => id)
     for (;;) {
       await journal?.flushed()
       // A change that has read a job before its arrival would write over the parts that it brings.
-      const change = this.#turns.latestOf(ids)
+      // A job that is being submitted has its record in the storage before it has entered the
+      // queue.
+      const change = this.#turns.latestOf(ids) ?? ids.map((id) => sends.arriving(id)).find(Boolean)
       if (change !== undefined) await Promise.allSettled([change])
       else if (ids.some((id) => messages.get(id)?.place === 'recording')) await journal?.written()
       else break
@@ -72,7 +74,7 @@ export class ArrivingJobs {
       const hasSignals = parts.some((part) => part.name === JOB_PARTS.signalCount)
       if (hasSignals && !hasEnded(row) && !sent.has(other))
         log.warn(
-          `job ${row.id} of queue ${name} was in both of two merged queues, and the copy of the newer queue is discarded with its signals. Send those again that the job still needs`,
+          `job ${row.id} of queue ${name} was in both of two merged queues, and the copy of the newer queue is discarded with its signals. Send again any signals that the job still needs`,
         )
       return
     }

@@ -262,6 +262,7 @@ export class JobRecords {
   /**
    * Returns the record to store together with the message of a new job. The job is then known
    * after a restart, even if the node ends before {@link entered}.
+   * @returns Undefined if the message is no job, or if its job has a record in memory.
    */
   firstRecordOf(message: QueueMessage): NewJob | undefined {
     const { message_id: id, options } = message
@@ -288,8 +289,8 @@ export class JobRecords {
   entered(message: QueueMessage, row: number | undefined, first?: NewJob): void {
     if (!isJob(message)) return
     const { message_id: id, options } = message
-    // If the sender has chosen the id, another change may have written over the stored record.
-    if (first !== undefined && !this.peek(id)) {
+    // Another change of this id may overwrite the stored record, which must then be written again.
+    if (first !== undefined && this.peek(id) === undefined) {
       const stored = { row: { sinceMs: first.row.sinceMs, row: row ?? null }, parts: first.parts }
       return void this.apply('enqueue', first.row, { ...stored, from: 'waiting', isStored: true })
     }

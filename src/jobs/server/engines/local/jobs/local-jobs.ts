@@ -124,6 +124,11 @@ export class LocalJobs implements JobStore, JobMessages {
     return this.#deadlines.follow(listener)
   }
 
+  recorded(id: string): Promise<void> | undefined {
+    const { journal } = this.#state
+    return journal?.unsavedJob(id) === undefined ? undefined : journal.flushed()
+  }
+
   isNew(id: string): boolean {
     return this.#records.peek(id) === null
   }
