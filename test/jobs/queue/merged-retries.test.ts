@@ -40,6 +40,17 @@ describe.each(['cancelled', 'failed'] as const)('a %s job of a queue that is mer
     expect(await afterMerge()).toEqual(['cancelled', 0])
   })
 
+  it('is not reported from the leaving queue while the node that has retried it is down', async () => {
+    const { fabric, job, stateAt } = await setUp(ending)
+    expect(await fabric.settle(job(1).retry())).toBe(true)
+    fabric.crash(0)
+    await fabric.advance(1_000)
+    await expect(stateAt(1)).rejects.toThrow('ws://n0')
+    await fabric.start(0)
+    await fabric.advance(10_000)
+    expect(await stateAt(1)).toBe('waiting')
+  })
+
   it('stays retried if the leaving node returns and sends its outcome again', async () => {
     const { afterMerge, fabric, job } = await setUp(ending)
     fabric.crash(1)

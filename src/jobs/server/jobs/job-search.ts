@@ -15,6 +15,7 @@ import {
   sliceAt,
 } from '../../../core/wire/index.ts'
 import type { JobReport } from '../../wire/index.ts'
+import { jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { queueOf } from '../remote/listing.ts'
@@ -31,7 +32,14 @@ import {
   type JobReports,
   type StatusRequest,
 } from './job-reports.ts'
-import { type Answer, type Counting, counting, WEIGHTS, weightOf } from './report-weights.ts'
+import {
+  type Answer,
+  type Counting,
+  counting,
+  mayBeRetried,
+  WEIGHTS,
+  weightOf,
+} from './report-weights.ts'
 
 const STATUS = 'queue_job_status'
 /**
@@ -227,16 +235,19 @@ export class JobSearch {
     const failures: unknown[] = []
     const allFound = Promise.withResolvers<void>()
     const each = this.#subcall(call, call.signal, Math.min(call.remainingMs(), FIND_MS))
+    const answering = new Set<string>()
+    const isEnough = (found: HolderAnswer | undefined): boolean =>
+      found !== undefined && weightOf(found.report) >= enough && !mayBeRetried(found, answering)
     let cancelWait: Cancel | undefined
     let answeredByAll = request.ids.length
     const ask = async (holder: Holder): Promise<void> => {
       const reports = await this.#ask(holder, each, { ...request, waitMs: 0, withCopies })
+      const queue = claimOfHolder(holder)
+      answering.add(queue.node_id)
       answeredByAll = Math.min(answeredByAll, reports.length)
-      for (const report of reports) {
-        const answer = { holder, queue: claimOfHolder(holder), report }
-        jobs.set(report.job_id, counting(answer, jobs.get(report.job_id)))
-      }
-      if (!request.ids.every((id) => weightOf(jobs.get(id)?.report) >= enough)) return
+      for (const report of reports)
+        jobs.set(report.job_id, counting({ holder, queue, report }, jobs.get(report.job_id)))
+      if (!request.ids.every((id) => isEnough(jobs.get(id)))) return
       if (withCopies) cancelWait ??= this.#env.timers.after(OTHER_COPY_MS, allFound.resolve)
       else allFound.resolve()
     }
@@ -248,7 +259,13 @@ export class JobSearch {
     // unknown, or from a copy that may be stale.
     for (const id of request.ids.slice(answeredByAll))
       if (withCopies || jobs.get(id)?.report.state === 'unknown') jobs.delete(id)
-    return { jobs, failure: failures.find(mayHideJobs) }
+    const failure = failures.find(mayHideJobs)
+    // The callers pass the failure on in place of an unknown job.
+    if (failure !== undefined)
+      for (const [id, found] of jobs)
+        if (mayBeRetried(found, answering))
+          jobs.set(id, { ...found, report: jobReport(id, 'unknown') })
+    return { jobs, failure }
   }
 
   async #ask(holder: Holder, call: Call, request: StatusRequest): Promise<JobReport[]> {

@@ -1,23 +1,37 @@
 /** Decides which report counts if several queues of one name answer for a job. */
 import { hasEnded } from '../../storage/index.ts'
-import { isOpenJob, type JobReport } from '../../wire/index.ts'
+import { isOpenJob, isRetryableJob, type JobReport } from '../../wire/index.ts'
 import { SentCopies } from '../front/jobs/job-copies.ts'
-import { type Announced, claimOf, compareOwners, willMerge } from '../remote/merging/ownership.ts'
+import {
+  type Announced,
+  claimOf,
+  compareOwners,
+  targetOf,
+  willMerge,
+} from '../remote/merging/ownership.ts'
 import type { CopyReport } from './job-reports.ts'
 
 /** During a merge, a queue reports jobs that it does not know as waiting. */
-export const WEIGHTS = { none: 0, unknown: 1, waiting: 2, open: 3, ended: 4 }
+export const WEIGHTS = { unknown: 1, waiting: 2, open: 3, ended: 4 }
 
 export interface Answer {
   readonly queue: Announced
   readonly report: CopyReport
 }
 
-export function weightOf(report: JobReport | undefined): number {
-  if (report === undefined) return WEIGHTS.none
-  const { state } = report
+export function weightOf({ state }: JobReport): number {
   if (state === 'unknown' || state === 'waiting') return WEIGHTS[state]
   return isOpenJob(state) ? WEIGHTS.open : WEIGHTS.ended
+}
+
+/**
+ * Returns whether this outcome may have reached a queue that has not answered, and may have been
+ * retried there.
+ * @param answering The nodes that have answered.
+ */
+export function mayBeRetried({ queue, report }: Answer, answering: ReadonlySet<string>): boolean {
+  const target = targetOf(queue)
+  return target !== undefined && !answering.has(target) && isRetryableJob(report.state)
 }
 
 /** The answer that counts for a job. */
