@@ -149,14 +149,13 @@ export class Admission {
   }
 
   #admitted(send: Send, noRoom: QueueRefusal | undefined): Admitted {
-    const { fingerprint: text, guarantee, isRelease, options, payload, repeatKey, topic } = send
+    const { fingerprint: text, guarantee, options, payload, repeatKey, topic } = send
     const id = this.#intake.freeId(send.id)
     const forMs = this.#state.config.deduplication_window_seconds * 1000
     return {
       message: this.#state.createMessage(id, topic, payload, guarantee, options),
       fingerprint: text === undefined ? undefined : { text, forMs },
       repeatKey,
-      isRelease,
       replaceKey: options.replace_key,
       mustReplace: noRoom !== undefined,
       noRoom,

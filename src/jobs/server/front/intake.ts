@@ -108,7 +108,6 @@ export interface Admitted {
   readonly message: QueueMessage
   readonly fingerprint: { readonly text: string; readonly forMs: number } | undefined
   readonly repeatKey: string | undefined
-  readonly isRelease: boolean
   readonly replaceKey: string | undefined
   /**
    * If true, the queue is full, and the message is added only if it replaces one with the same key.

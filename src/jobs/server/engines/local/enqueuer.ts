@@ -109,7 +109,7 @@ export class Enqueuer implements Intake {
     let result: QueueSendResult | undefined
     try {
       const added = this.#store?.addNow(admitted.message, admitted)
-      result = this.#enqueue(admitted.message, added, admitted.isRelease)
+      result = this.#enqueue(admitted.message, added, admitted.repeatKey)
       if (this.#replacePredecessors(admitted, added)) this.#state.journal?.writeNow()
       return result
     } catch (error) {
@@ -216,11 +216,11 @@ export class Enqueuer implements Intake {
   #enqueue(
     message: QueueMessage,
     added: Added | undefined,
-    isRelease = false,
+    repeatKey?: string,
     job?: NewJob,
   ): QueueSendResult {
     const result = this.#state.accepted(message)
-    this.#enter(message, added, isRelease ? 'released' : 'sent', job)
+    this.#enter(message, added, mayHaveRecord(message, repeatKey) ? 'resent' : 'sent', job)
     return result
   }
 
@@ -233,14 +233,14 @@ export class Enqueuer implements Intake {
   #enter(
     message: QueueMessage,
     added: Added | undefined,
-    how: 'sent' | 'released' | 'redriven',
+    how: 'sent' | 'resent' | 'redriven',
     job?: NewJob,
   ): void {
     const isRedriven = how === 'redriven'
     const delaySeconds = isRedriven ? 0 : message.options.delay_seconds
     const { isClosed, jobs } = this.#state
     if (isClosed && added !== undefined) return
-    const isAdmitted = how === 'released' ? jobs.admitsStored(message) : jobs.admits(message)
+    const isAdmitted = how === 'resent' ? jobs.admitsStored(message) : jobs.admits(message)
     if (!isAdmitted) return this.#unstore(added)
     const mayBeKnown = isRedriven || (isJob(message) && jobs.blocked.has(message.message_id))
     jobs.entered(message, added?.id, job)
@@ -259,8 +259,8 @@ export class Enqueuer implements Intake {
 
   async #storeAndEnqueue(store: MessageStore, admitted: Admitted): Promise<QueueSendResult> {
     const { arrivals, jobs, journal } = this.#state
-    const { isRelease, message, replaceKey } = admitted
-    const job = isRelease ? undefined : jobs.firstRecordOf(message)
+    const { message, repeatKey, replaceKey } = admitted
+    const job = mayHaveRecord(message, repeatKey) ? undefined : jobs.firstRecordOf(message)
     arrivals.begin(admitted)
     if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, 1)
     let added: Added
@@ -272,7 +272,7 @@ export class Enqueuer implements Intake {
       arrivals.end(admitted)
       if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, -1)
     }
-    const result = this.#enqueue(message, added, isRelease, job)
+    const result = this.#enqueue(message, added, repeatKey, job)
     // Errors are ignored because the journal retries a failed removal, and the new message is
     // already stored.
     if (this.#replacePredecessors(admitted, added)) await journal?.written().catch(() => {})
@@ -291,7 +291,7 @@ export class Enqueuer implements Intake {
       arrivals.end(one)
       return 'error' in outcome
         ? this.#notStored(one, outcome.error)
-        : this.#enqueue(one.message, outcome.value)
+        : this.#enqueue(one.message, outcome.value, one.repeatKey)
     })
   }
 
@@ -394,4 +394,12 @@ export class Enqueuer implements Intake {
     this.#enter(message, added, 'redriven')
     this.#replacements.returned(message)
   }
+}
+
+/**
+ * A submission looks its id up first, and uses that id as its key. Any other key belongs to the
+ * release of a blocked job, or to a sender that has not checked whether the id is new.
+ */
+function mayHaveRecord(message: QueueMessage, repeatKey: string | undefined): boolean {
+  return repeatKey !== undefined && repeatKey !== message.message_id
 }
