@@ -44,8 +44,8 @@ export type Counting<A extends Answer> = A & {
 }
 
 /**
- * Of two queues that are merged, the copy that will stay counts. Otherwise the report with the
- * higher weight does.
+ * If the two queues are being merged, this returns the answer whose copy will stay. Otherwise it
+ * returns the one with the higher weight.
  */
 export function counting<A extends Answer>(answer: A, best: Counting<A> | undefined): Counting<A> {
   if (best === undefined) return answer
@@ -60,7 +60,7 @@ export function counting<A extends Answer>(answer: A, best: Counting<A> | undefi
 /** Returns undefined if the reports say too little about their copies. */
 function countingCopy<A extends Answer>(staying: A, leaving: A): Counting<A> | undefined {
   const [{ copy: own }, { copy: other, state }] = [staying.report, leaving.report]
-  // Of two queues that say `waiting`, the one without a copy is only expecting the job.
+  // A merging queue also reports an unknown job as waiting, but describes no copy of it.
   if (own === undefined) return other && staying.report.state === 'waiting' ? leaving : undefined
   const source = claimOf(leaving.queue) as string
   const sent = new SentCopies(own.sent)

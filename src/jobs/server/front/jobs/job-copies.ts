@@ -37,8 +37,8 @@ function isFinal({ state }: JobCopy): boolean {
 
 /**
  * Returns whether the job of another queue replaces the copy in this one. A cancellation or a
- * result wins, because its caller may have acted on it. Of two open copies, this queue keeps its
- * own. Otherwise the later change wins.
+ * result wins, because its caller may have acted on it. If both copies are open, this queue keeps
+ * its own. Otherwise the later change wins.
  */
 export function replaces(other: JobCopy, own: JobCopy | undefined): boolean {
   if (own === undefined || own.state === ARRIVING) return true

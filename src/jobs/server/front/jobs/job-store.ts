@@ -50,9 +50,9 @@ export interface JobStore {
    */
   readonly isNew?: ((id: string) => boolean) | undefined
   /**
-   * Resolves when all that was written as a job entered is stored, such as a run's place in its
-   * line. It is undefined if that is stored already. A store that writes it all together with the
-   * message lacks it.
+   * Resolves when the writes that followed a job's message are durable, such as the slot ticket of
+   * a held run. It returns undefined if there are none. A store that writes everything in the
+   * message's transaction does not have this method.
    */
   readonly recorded?: ((id: string) => Promise<void> | undefined) | undefined
   /**
