@@ -4,8 +4,8 @@
  *
  * State changes are sent immediately, in at most four frames per second. Metrics are sent once a
  * second, and only those that changed. A client that reconnects sends its last event id as
- * `Last-Event-ID` and gets the events that it missed. If they are no longer available, it gets a
- * `gap` event and must reload everything.
+ * `Last-Event-ID` and gets the events that it missed, except `numbers`. If they are no longer
+ * available, it gets a `gap` event and must reload everything.
  */
 
 import type { FabricHealth, NodeRow, Problem } from './management.ts'
@@ -13,7 +13,7 @@ import type { NodeColumns } from './management-answers.ts'
 import type { Change } from './management-history.ts'
 
 interface Payloads {
-  /** The first event of a stream. The client's data is current as of this event. */
+  /** The first event of a stream. It reports every change to what is read after this event. */
   hello: { readonly oldest_event_id: string | null }
   /** Some events have been lost, so the client must reload everything. */
   gap: { readonly oldest_event_id: string | null }

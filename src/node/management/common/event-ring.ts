@@ -3,8 +3,8 @@
  * readers that reconnect.
  *
  * Ids increase, so a reader that supplies the last id it received gets everything after it, even if
- * that event is no longer buffered. `numbers` events are not buffered, because each supersedes the
- * previous one.
+ * that event is no longer buffered. `numbers` events are not buffered, because they would soon
+ * displace all others.
  */
 import { BoundedQueue, type Cancel, type Env } from '../../../core/base/index.ts'
 import type { ManagementEvent, ManagementEventType } from '../../../core/wire/index.ts'

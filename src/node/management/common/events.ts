@@ -1,7 +1,6 @@
 /**
  * Events for subscribers to the fabric's event stream. Node changes are detected only while there
- * is a subscriber, or while a recent one may return, because a hidden browser window closes its
- * stream.
+ * is a subscriber, or while a recent one may return and ask for the events that it missed.
  */
 import type { Env } from '../../../core/base/index.ts'
 import type { EventRing } from './event-ring.ts'

@@ -1,6 +1,9 @@
 /**
  * Publishes node changes to the event stream: state changes as soon as they are detected, and
  * metrics once per second. Nothing runs while there are no subscribers.
+ *
+ * Every version of the table is published, also one that a request caused to be computed. Otherwise
+ * the client of that request could hold a state whose end no event reports.
  */
 
 import type { Cancel, Timers } from '../../../core/base/index.ts'
@@ -33,10 +36,14 @@ const STATES = [
 /** Starts publishing node changes and returns a function that stops it. */
 export function followNodes(timers: Timers, events: FollowedEvents, table: NodeTable): Cancel {
   let known: ReadonlyMap<string, NodeRow> = new Map()
-  let cancel: Cancel | undefined
+  const stops: Cancel[] = []
 
-  function look(): void {
-    if (!events.isFollowed()) return stop()
+  function check(): void {
+    if (events.isFollowed()) table.byId()
+    else stop()
+  }
+
+  function publishChanges(): void {
     const before = known
     known = table.byId()
     // The table reuses the row object of an unchanged node.
@@ -74,13 +81,13 @@ export function followNodes(timers: Timers, events: FollowedEvents, table: NodeT
   }
 
   function stop(): void {
-    cancel?.()
-    cancel = undefined
+    for (const cancel of stops.splice(0)) cancel()
   }
 
   events.onFollowed(() => {
+    stop()
     known = table.byId()
-    cancel ??= timers.every(CHECK_INTERVAL_MS, look)
+    stops.push(table.observe(publishChanges), timers.every(CHECK_INTERVAL_MS, check))
   })
 
   return stop

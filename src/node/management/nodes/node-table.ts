@@ -3,7 +3,7 @@
  * per second, however many readers there are.
  */
 
-import type { Clock } from '../../../core/base/index.ts'
+import type { Cancel, Clock } from '../../../core/base/index.ts'
 import { type Deployment, nodeName } from '../../../core/telemetry/index.ts'
 import type { ManagedStatus, NodeRow, Problem, Vitals } from '../../../core/wire/index.ts'
 import type { Fabric } from '../../host/index.ts'
@@ -63,6 +63,7 @@ export class NodeTable {
   #byId: ReadonlyMap<string, NodeRow> = new Map()
   /** The reports from which {@link byId} was computed. */
   readonly #reports = new Map<string, NodeReport | undefined>()
+  readonly #observers = new Set<() => void>()
   #untilMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: NodeTableDeps) {
@@ -84,6 +85,12 @@ export class NodeTable {
   row(id: string): NodeRow | undefined {
     this.#current()
     return this.#byId.get(id)
+  }
+
+  /** Calls the observer after each recomputation, before any reader gets the new rows. */
+  observe(observer: () => void): Cancel {
+    this.#observers.add(observer)
+    return () => this.#observers.delete(observer)
   }
 
   #compute(): void {
@@ -194,6 +201,7 @@ export class NodeTable {
     if (nowMs < this.#untilMs) return
     this.#untilMs = nowMs + CACHE_TTL_MS
     this.#compute()
+    for (const observer of this.#observers) observer()
   }
 }
 
