@@ -19,7 +19,8 @@ import {
   unwellNodes,
   who,
 } from './data/fabric.ts'
-import { connection, isPaused, togglePause } from './data/live.ts'
+import { connection, togglePause } from './data/live.ts'
+import { isPaused } from './data/updates.ts'
 import { Glyph, type Mark } from './parts/glyph.tsx'
 import { hasRuns } from './parts/job-parts.tsx'
 import { News } from './parts/news.tsx'

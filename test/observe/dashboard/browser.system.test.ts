@@ -5,6 +5,7 @@
 import { describe } from 'vitest'
 import { skipBrowser } from '../../support/chromium.ts'
 import { testActing } from './acting-tests.ts'
+import { testCatchingUp } from './catching-up-tests.ts'
 import { testRealNodes } from './fabric-tests.ts'
 import { looking } from './looking.ts'
 import { testPages } from './pages-tests.ts'
@@ -16,6 +17,7 @@ describe.skipIf(skipBrowser)('the dashboard', () => {
   describe('for a fabric', () => testPages(at))
   describe('on any screen', () => testScreens(at))
   describe('while a user is watching', () => testWatching(at))
+  describe('after it has missed something', () => testCatchingUp(at))
   describe('for operators', () => testActing(at))
   describe('for a running node', () => testRealNodes(at))
 })

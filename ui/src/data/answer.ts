@@ -11,7 +11,8 @@ import type {
 import type { SystemRow } from '../../../src/core/wire/monitoring/management-systems.ts'
 import { actionsDone } from './actions.ts'
 import { ask, type Question, Refusal } from './api.ts'
-import { connection, isPaused } from './live.ts'
+import { connection } from './live.ts'
+import { isPaused } from './updates.ts'
 
 export interface Answered<T> {
   /** The latest response. It is kept when a later request fails. */

@@ -1,7 +1,7 @@
 /**
  * The dashboard's copy of the fabric's state. Each node has its own signal, so a changed number
- * re-renders only the components that show it. live.ts writes this state, and all other code only
- * reads it.
+ * re-renders only the components that show it. updates.ts and live.ts write this state, and all
+ * other code only reads it.
  */
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals'
 import type {

@@ -1,33 +1,21 @@
 /**
- * Keeps the dashboard's copy of the fabric up to date. It loads everything once, and then follows
- * one event stream per window.
+ * Keeps the dashboard connected to its node. It loads everything, and then follows one event stream
+ * per window. Whenever a stream opens, it loads everything again, because the stream does not
+ * repeat all that happened before.
  *
- * A hidden window closes its stream, because browsers limit the connections per host, and later
- * resumes where it left off. While the dashboard is paused, events are buffered, and they are
- * applied when the user clicks "Go on". A frozen node keeps its connections open, so after a few
- * seconds of silence the dashboard checks whether the node still responds.
+ * A hidden window closes its stream, because browsers limit the connections per host. A frozen node
+ * keeps its connections open, so after a few seconds of silence the dashboard checks whether the
+ * node still responds.
  */
-import { batch, signal } from '@preact/signals'
+import { signal } from '@preact/signals'
 import type {
   ManagementEvent,
   ManagementEventType,
 } from '../../../src/core/wire/monitoring/management-events.ts'
 import { actionsDone, readActions } from './actions.ts'
 import { API_ROOT, ask, Refusal, rememberCsrf } from './api.ts'
-import {
-  clusters,
-  edges,
-  health,
-  now,
-  problems,
-  removeNodes,
-  replaceNodes,
-  systems,
-  updateNodes,
-  updateNumbers,
-  updateProblem,
-  who,
-} from './fabric.ts'
+import { now, systems, who } from './fabric.ts'
+import { catchUp, isPaused, receive, refresh, reload, resume } from './updates.ts'
 
 export type Connection =
   | { readonly state: 'connecting' }
@@ -41,7 +29,6 @@ export type Connection =
   | { readonly state: 'locked'; readonly reason: string }
 
 export const connection = signal<Connection>({ state: 'connecting' })
-export const isPaused = signal(false)
 
 const TYPES: readonly ManagementEventType[] = [
   'hello',
@@ -68,22 +55,21 @@ const RETRY_LATER_AFTER_MS = 60_000
 const SUMMARY_EVERY_MS = 10_000
 /** The list of systems is polled because a node with a new kind of system may join. */
 const SYSTEMS_EVERY_MS = 60_000
-const WAITING_MAX = 5_000
 
 let stream: EventSource | undefined
-let lastEventId = ''
 let heardAtMs = 0
 let silentSinceMs = 0
 /** The number of seconds by which the node's clock is ahead of the browser's clock. */
 let clockAhead = 0
-let waiting: ManagementEvent[] = []
 let retry: ReturnType<typeof setTimeout> | undefined
 
 export function start(): void {
   void connect()
   setInterval(tick, 1_000)
   setInterval(() => {
-    if (isVisibleAndLive()) void readSummary().catch(noteFailure)
+    // The node or a proxy may refuse the stream. Then the nodes are polled too.
+    const read = stream?.readyState === EventSource.OPEN ? refresh : reload
+    if (isVisibleAndLive()) void read().catch(noteFailure)
   }, SUMMARY_EVERY_MS)
   setInterval(() => {
     if (isVisibleAndLive()) void readSystems().catch(noteFailure)
@@ -91,7 +77,7 @@ export function start(): void {
   // Reload after each action, so that a user who acknowledges a problem sees the change
   // immediately.
   actionsDone.subscribe((count) => {
-    if (count > 0) void readSummary().catch(noteFailure)
+    if (count > 0) void refresh().catch(noteFailure)
   })
   document.addEventListener('visibilitychange', () => {
     if (document.hidden) closeStream()
@@ -101,21 +87,21 @@ export function start(): void {
 
 /** Pauses or resumes live updates. Events that arrive during the pause are applied on resume. */
 export function togglePause(): void {
-  isPaused.value = !isPaused.value
-  if (isPaused.value) return
-  const late = waiting
-  waiting = []
+  if (!isPaused.value) {
+    isPaused.value = true
+    return
+  }
+  void resume().catch(noteFailure)
   tick()
-  batch(() => late.forEach(apply))
 }
 
-/** Loads the full state, then follows the event stream from that point. */
+/** Loads the state unless it is known, and opens the event stream. */
 export async function connect(): Promise<void> {
   closeStream()
+  // This runs in the background, because nothing else depends on it.
+  void readSystems().catch(noteFailure)
   try {
-    // Events that occur in the meantime can safely be applied on top of this data, because each
-    // event carries the complete new state of what it changes.
-    await Promise.all([readWho(), lastEventId === '' ? readAll() : undefined])
+    await Promise.all([readWho(), catchUp()])
     markLive()
     if (!document.hidden) openStream()
   } catch (error) {
@@ -132,51 +118,21 @@ async function readWho(): Promise<void> {
   void readActions().catch(noteFailure)
 }
 
-async function readAll(): Promise<void> {
-  // This runs in the background, because nothing else depends on it.
-  void readSystems().catch(noteFailure)
-  const [{ columns }] = await Promise.all([
-    ask('/nodes?as=columns', { query: { limit: 10_000 } }),
-    readSummary(),
-  ])
-  replaceNodes(columns)
-}
-
 async function readSystems(): Promise<void> {
   const answer = await ask('/systems')
   systems.value = answer.systems
 }
 
-async function readSummary(): Promise<void> {
-  const [topology, wrong] = await Promise.all([
-    ask('/topology', { query: { level: 'cluster', limit: 1000 } }),
-    ask('/problems', { query: { limit: 1000 } }),
-  ])
-  markLive()
-  if (isPaused.value) return
-  batch(() => {
-    clusters.value = topology.clusters
-    edges.value = topology.edges
-    health.value = wrong.health
-    problems.value = wrong.problems
-  })
-}
-
 function openStream(): void {
-  const query = lastEventId === '' ? '' : `?last_event_id=${encodeURIComponent(lastEventId)}`
-  const opened = new EventSource(`${API_ROOT}/events${query}`)
+  closeStream()
+  const opened = new EventSource(`${API_ROOT}/events`)
   stream = opened
+  opened.addEventListener('open', () => void reload().catch(noteFailure))
   for (const type of TYPES) {
-    opened.addEventListener(type, ({ data, lastEventId: id }: MessageEvent<string>) => {
+    opened.addEventListener(type, ({ data }: MessageEvent<string>) => {
       markLive()
-      // Skip duplicate events. The browser's automatic reconnect never repeats an event, but a
-      // reconnect made by the dashboard might.
-      if (id !== '' && id <= lastEventId) return
-      if (id !== '') lastEventId = id
-      const event = JSON.parse(data) as ManagementEvent
-      if (!isPaused.value) apply(event)
-      else if (waiting.push(event) > WAITING_MAX)
-        waiting = [{ ...event, type: 'gap', payload: { oldest_event_id: null } }]
+      if (type === 'gap') void reload().catch(noteFailure)
+      else receive(JSON.parse(data) as ManagementEvent)
     })
   }
   opened.addEventListener('error', () => {
@@ -191,28 +147,6 @@ function openStream(): void {
 function closeStream(): void {
   stream?.close()
   stream = undefined
-}
-
-function apply(event: ManagementEvent): void {
-  switch (event.type) {
-    case 'gap':
-      void readAll().catch(noteFailure)
-      return
-    case 'problem':
-      batch(() => {
-        updateProblem(event.payload.problem)
-        health.value = event.payload.health
-      })
-      return
-    case 'nodes':
-      return updateNodes(event.payload.nodes)
-    case 'nodes_removed':
-      return removeNodes(event.payload.node_ids)
-    case 'numbers':
-      return updateNumbers(event.payload.columns)
-    default:
-      return
-  }
 }
 
 function markLive(): void {
@@ -243,10 +177,8 @@ async function probe(): Promise<void> {
     if (
       !document.hidden &&
       (wasSilent || stream === undefined || stream.readyState === EventSource.CLOSED)
-    ) {
-      closeStream()
+    )
       openStream()
-    }
   } catch (error) {
     noteFailure(error)
   } finally {
@@ -260,21 +192,20 @@ function noteFailure(error: unknown): void {
     connection.value = { state: 'locked', reason: error.message }
     return
   }
-  // The node responded, so the connection is fine and only this request failed.
-  if (error instanceof Refusal) return
-  if (silentSinceMs === 0) {
+  if (error instanceof Refusal) {
+    // The node responded, so only this request failed. The next poll repeats it.
+    if (connection.value.state === 'live') return
+  } else if (silentSinceMs === 0) {
     silentSinceMs = performance.now()
     const since = heardAtMs === 0 ? now.value : now.value - (silentSinceMs - heardAtMs) / 1_000
     connection.value = { state: 'silent', since }
   }
   if (retry !== undefined) return
-  const isLater = performance.now() - silentSinceMs > RETRY_LATER_AFTER_MS
+  const isLater = silentSinceMs > 0 && performance.now() - silentSinceMs > RETRY_LATER_AFTER_MS
   retry = setTimeout(
     () => {
       retry = undefined
-      // If no event has been received yet, the initial load may not have completed, so load
-      // everything again.
-      void (lastEventId === '' ? connect() : probe())
+      void (stream === undefined ? connect() : probe())
     },
     isLater ? LATER_RETRY_MS : RETRY_MS,
   )

@@ -1,0 +1,108 @@
+/**
+ * Tests that the dashboard ends up with the present state of the fabric, however its reads and its
+ * event stream are delayed, refused or interrupted.
+ */
+import type { Page, Route } from 'playwright-core'
+import { expect, it } from 'vitest'
+import type { NodeRow } from '../../../src/core/wire/index.ts'
+import type { Looking } from './looking.ts'
+import type { ModelServer } from './model-server.ts'
+
+const NODES = /\/mgmt\/v1\/nodes\?as=columns/
+const EVENTS = /\/mgmt\/v1\/events(?:\?|$)/
+
+/** Changes the second node of the model, without an event. */
+function change({ fabric }: ModelServer, values: Partial<NodeRow>): NodeRow {
+  fabric.nodes[1] = { ...(fabric.nodes[1] as NodeRow), ...values }
+  return fabric.nodes[1]
+}
+
+function shows(page: Page, text: string): Promise<void> {
+  return page.getByRole('row', { name: 'alpha-02' }).getByText(text).first().waitFor()
+}
+
+/** Hides or shows the window. A headless browser has no tabs that could cover it. */
+function setHidden(page: Page, isHidden: boolean): Promise<unknown> {
+  return page.evaluate(`
+    Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true })
+    document.dispatchEvent(new Event('visibilitychange'))`)
+}
+
+export function testCatchingUp(at: Looking): void {
+  /** Opens the list of nodes. If `url` is given, `handle` intercepts the requests for it. */
+  async function open(url?: RegExp, handle?: (route: Route) => unknown) {
+    const model = await at.model({ nodes: 5, isTroubled: false })
+    const page = await at.window.open(model, 'settings')
+    if (url !== undefined && handle !== undefined) await page.route(url, handle)
+    await page.goto(`${model.url}nodes`)
+    return { model, page }
+  }
+
+  /** Like `open`, but also waits until the dashboard receives events. */
+  async function openLive() {
+    const { model, page } = await open()
+    await expect
+      .poll(() => {
+        model.report('nodes', { nodes: [change(model, { release: 'live' })] })
+        return page.getByRole('cell', { name: 'live', exact: true }).count()
+      })
+      .toBe(1)
+    return { model, page }
+  }
+
+  it('shows what changed between its first read and the start of its stream', async () => {
+    const held = Promise.withResolvers<Route>()
+    const { model, page } = await open(EVENTS, held.resolve)
+    await shows(page, 'alpha-02')
+    change(model, { status: 'unavailable', reason: 'gone' })
+    await (await held.promise).continue()
+    await shows(page, 'gone since')
+  })
+
+  it('shows the metrics that changed while its window was hidden', async () => {
+    const { model, page } = await openLive()
+    await setHidden(page, true)
+    const { node_id } = change(model, { messages_waiting: 777 })
+    const columns = { node_id: [node_id], observed_at: [null], messages_waiting: [777] }
+    model.report('numbers', { columns })
+    await setHidden(page, false)
+    await shows(page, '777')
+  })
+
+  it('does not replace an event with an older answer that arrives after it', async () => {
+    const { model, page } = await openLive()
+    const held = Promise.withResolvers<Route>()
+    await page.route(NODES, held.resolve, { times: 1 })
+    model.report('gap', { oldest_event_id: null })
+    const route = await held.promise
+    model.fabric.nodes[2] = { ...(model.fabric.nodes[2] as NodeRow), name: 'answered' }
+    const response = await route.fetch()
+    model.report('nodes', { nodes: [change(model, { status: 'unavailable', reason: 'gone' })] })
+    await shows(page, 'gone since')
+    await route.fulfill({ response })
+    await page.getByRole('row', { name: 'answered' }).waitFor()
+    expect(await page.getByRole('row', { name: 'alpha-02' }).innerText()).toContain('gone since')
+  })
+
+  it('repeats a read that the node has refused', async () => {
+    let isRefusing = true
+    const refused = Promise.withResolvers<void>()
+    const { page } = await open(NODES, async (route) => {
+      if (!isRefusing) return route.continue()
+      const error = { code: 'rate_limited', message: 'try again in 1 s' }
+      await route.fulfill({ status: 429, json: { error } })
+      refused.resolve()
+    })
+    await refused.promise
+    await page.getByText(/^(?:Connecting|Live, )/).waitFor()
+    isRefusing = false
+    await shows(page, 'alpha-02')
+  })
+
+  it('polls the nodes while it gets no stream', async () => {
+    const { model, page } = await open(EVENTS, () => {})
+    await shows(page, 'alpha-02')
+    change(model, { status: 'unavailable', reason: 'gone' })
+    await shows(page, 'gone since')
+  })
+}
