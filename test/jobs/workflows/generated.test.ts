@@ -22,6 +22,13 @@ describe('generated programs', () => {
     expect(await runCase(simulated, given)).toEqual([])
   })
 
+  it('continue on an old path that a lost delivery chose, once that path is deployed again', async () => {
+    const features = ['checkpoints', 'rolling-removal', 'inner-steps'] as const
+    const given = generateCase(2_013_306, CASE_SIZE, { isReleased: false, features })
+    expect(given.faults.map(({ kind }) => kind)).toEqual(expect.arrayContaining(['freeze', 'roll']))
+    expect(await runCase(simulated, given)).toEqual([])
+  })
+
   it('shrink to a small program that is printed as TypeScript', () => {
     const hasChild = (given: Parameters<typeof printCase>[0]) =>
       printCase(given).includes('run.child')

@@ -57,6 +57,12 @@ export class Fleet {
     await Promise.all(this.#stops)
   }
 
+  /** Deploys the code with the calls of `patched` again, for the runs that are on an old path. */
+  restoreOldPaths(): void {
+    for (const index of [0, 1])
+      if (this.#workers[index]?.release === 3) this.#roll({ kind: 'roll', atMs: 0, index })
+  }
+
   end(): void {
     for (const { client } of this.#all) client.crash()
   }

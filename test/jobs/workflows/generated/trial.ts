@@ -22,6 +22,8 @@ import { type OpenWorld, pause, type World } from './worlds.ts'
 
 /** A run hangs if no step ends for this long. A merge may hold its queue for half of that. */
 const PATIENCE_MS = 180_000
+/** After this long, an operator notices a run that needs other code. */
+const NOTICED_MS = 60_000
 const POLL_MS = { first: 250, last: 4_000 }
 
 type Judged = Pick<Program, 'part' | 'timeoutMs' | 'unwinds'>
@@ -46,6 +48,16 @@ export async function runCase(open: OpenWorld, given: Case): Promise<Violation[]
     await world.close()
     process.off('unhandledRejection', onRejection)
   }
+}
+
+/**
+ * A lost delivery puts a run on the old path, also during the deploy that removes that path. The
+ * new workers must then hand the run back.
+ */
+function needsOldPath(records: readonly StepRecord[]): boolean {
+  const notes = records.map(({ note }) => note)
+  const wasLost = notes.includes('trial') || notes.includes('interrupted')
+  return wasLost && notes.includes('unpatched') && notes.at(-1) === 'unfit'
 }
 
 class Trial {
@@ -269,6 +281,7 @@ class Trial {
       const isInLine = this.#case.limit !== undefined || records.some(({ refusals }) => refusals)
       const progress = `${generation} ${isInLine ? this.#observations.outcomes : ended}`
       if (progress !== known) [known, quietMs] = [progress, 0]
+      if (quietMs > NOTICED_MS && needsOldPath(records)) this.#fleet.restoreOldPaths()
       if (quietMs > PATIENCE_MS) {
         await this.#blameChildren(records, program)
         const { error, name, state } = records.at(-1) ?? {}
