@@ -255,6 +255,34 @@ describe.each([0, 1])('a run that is open in both queues, asked through node %i'
   })
 })
 
+it.each([0, 1, 2])(
+  'a signal through node %i reaches a run that is open in three queues',
+  async (index) => {
+    const { fabric, leaves, logged, merged, stateAt } = await divided(3)
+    const step = Promise.withResolvers<void>()
+    for (const at of [0, 1, 2]) {
+      fabric.node(at).workflow('print', async (run) => {
+        await run.step('print', () => (at > 0 ? step.promise : null))
+        await run.sleep('dry', 100_000)
+        return run.waitFor('done')
+      })
+      await fabric.settle(fabric.node(at).workflows.start('print', null, { id: 'x' }))
+    }
+    await fabric.advance(5_000)
+    fabric.heal()
+    for (const at of [1, 2]) await leaves(at)
+    await fabric.advance(2_000)
+    const run = fabric.node(index).workflows.get('print', 'x')
+    expect(await fabric.settle(run.signal('done', 'meanwhile'))).toBe(true)
+    step.resolve()
+    for (const at of [1, 2]) await merged(at)
+    await fabric.advance(200_000)
+    expect(await stateAt(0)).toBe('completed')
+    // An operator who followed this warning would send the signal twice.
+    expect(logged.filter((line) => line.includes('discarded with its signals'))).toEqual([])
+  },
+)
+
 it('a node cancels its own job if separate queues have one with the same id', async () => {
   const { fabric, merged } = await divided(2)
   for (const index of [0, 1]) {

@@ -7,6 +7,7 @@ import { encodeMessage, RawJson } from '../../../core/wire/index.ts'
 import { createMemoryData, openMemoryStorage } from '../../storage/index.ts'
 import type { QueueConfig, QueueMessage } from '../../wire/index.ts'
 import { defaultOptions, QUEUES_PRESETS } from './config.ts'
+import { IdempotentSends } from './idempotent-sends.ts'
 
 /** A node whose disk stores new messages when the test says so, and those that run after it. */
 function setUp({ isDurable = true, ...config }: Partial<QueueConfig> & { isDurable?: boolean }) {
@@ -185,6 +186,12 @@ describe('a durable queue', () => {
       })
     if (jobs !== undefined) data.queues.set('jobs', jobs)
     expect((await send(queues, 'a')).success).toBe(true)
+  })
+
+  it('is forgotten if its send has thrown', async () => {
+    const sends = new IdempotentSends(createVirtualEnv({ seed: 1 }).timers)
+    await expect(sends.remember('a', Promise.reject(new Error('broken')))).rejects.toThrow('broken')
+    expect(sends.has('a')).toBe(false)
   })
 
   it('tells the sender once the id is stored, also if a consumer was faster than the disk', async () => {

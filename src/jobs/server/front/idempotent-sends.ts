@@ -66,6 +66,7 @@ export class IdempotentSends {
       if (settled.success) this.accepted(key)
       return settled
     })
+    arriving.catch(() => this.#arriving.delete(key))
     this.#arriving.set(key, arriving)
     return arriving
   }

@@ -105,22 +105,22 @@ export class JobSearch {
   /**
    * Returns the queue that has a job, or any of the queues if none has it. It throws in the same
    * cases as {@link status}.
-   * @returns Also the queue of {@link Counting.rival}, if there is one.
+   * @returns Also the queues of {@link Counting.rivals}.
    */
   async holderOf(
     name: string,
     isLocal: boolean,
     call: Call,
     id: string,
-  ): Promise<{ readonly holder: Holder; readonly rival?: Holder | undefined }> {
+  ): Promise<{ readonly holder: Holder; readonly rivals: readonly Holder[] }> {
     const holders = await this.#holders(name, isLocal, call)
-    if (holders.length === 1) return { holder: holders[0] as Holder }
+    if (holders.length === 1) return { holder: holders[0] as Holder, rivals: [] }
     const request = { ids: [id], waitMs: 0, versions: {}, bytesMax: 1 }
     const { failure, jobs } = await this.#find(holders, call, request, WEIGHTS.open)
     const found = jobs.get(id)
     if (found === undefined || (found.report.state === 'unknown' && failure !== undefined))
       throw failure
-    return { holder: found.holder, rival: found.rival?.holder }
+    return { holder: found.holder, rivals: (found.rivals ?? []).map(({ holder }) => holder) }
   }
 
   /**

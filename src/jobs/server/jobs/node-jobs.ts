@@ -86,7 +86,7 @@ const ANSWER_MS = 5_000
  */
 const JOINING_MS = 30_000
 /** These changes must outlast a merge, whichever copy of their job it keeps. */
-const FOR_BOTH_COPIES: ReadonlySet<string> = new Set([
+const FOR_ALL_COPIES: ReadonlySet<string> = new Set([
   'queue_job_cancel',
   'queue_job_request',
   'queue_job_signal',
@@ -290,12 +290,12 @@ export class NodeJobs {
     run: (queue: Queue) => Promise<T>,
   ): Promise<unknown> {
     checkJobId(queueName, id)
-    const { holder, rival } = await this.search.holderOf(queueName, isLocal, call, id)
+    const { holder, rivals } = await this.search.holderOf(queueName, isLocal, call, id)
     const ask = (one: Holder): Promise<unknown> =>
       'queue' in one
         ? run(one.queue)
         : this.search.askNode(one.entry, call, { job_id: id, ...kwargs })
-    if (rival !== undefined && FOR_BOTH_COPIES.has(call.fun)) await ask(rival)
+    if (FOR_ALL_COPIES.has(call.fun)) for (const rival of rivals) await ask(rival)
     return ask(holder)
   }
 

@@ -37,10 +37,10 @@ export function mayBeRetried({ queue, report }: Answer, answering: ReadonlySet<s
 /** The answer that counts for a job. */
 export type Counting<A extends Answer> = A & {
   /**
-   * The answer of a queue whose copy may yet stay in place of this one. That depends on how the
-   * attempt ends that this one is running.
+   * The answers of the queues whose copies may yet stay in place of this one. That depends on how
+   * the attempt ends that this one is running.
    */
-  readonly rival?: A
+  readonly rivals?: readonly A[]
 }
 
 /**
@@ -58,7 +58,10 @@ export function counting<A extends Answer>(answer: A, best: Counting<A> | undefi
 }
 
 /** Returns undefined if the reports say too little about their copies. */
-function countingCopy<A extends Answer>(staying: A, leaving: A): Counting<A> | undefined {
+function countingCopy<A extends Answer>(
+  staying: Counting<A>,
+  leaving: Counting<A>,
+): Counting<A> | undefined {
   const [{ copy: own }, { copy: other, state }] = [staying.report, leaving.report]
   // A merging queue also reports an unknown job as waiting, but describes no copy of it.
   if (own === undefined) return other && staying.report.state === 'waiting' ? leaving : undefined
@@ -70,5 +73,6 @@ function countingCopy<A extends Answer>(staying: A, leaving: A): Counting<A> | u
   if (sent.replaces(source, other, own)) return leaving
   // The queue that stays waits for an attempt in the other one, and takes its outcome if it has
   // one.
-  return state === 'running' && !hasEnded(own) ? { ...leaving, rival: staying } : staying
+  if (state !== 'running' || hasEnded(own)) return staying
+  return { ...leaving, rivals: [staying, ...(staying.rivals ?? []), ...(leaving.rivals ?? [])] }
 }

@@ -71,8 +71,7 @@ export class ArrivingJobs {
       const isKept = (part: JobPart): boolean =>
         isHistory(part) && !(sent.has(other) && part.name.startsWith(JOB_PARTS.attempt))
       records.archive.writeParts(row.id, parts.filter(isKept))
-      const hasSignals = parts.some((part) => part.name === JOB_PARTS.signalCount)
-      if (hasSignals && !hasEnded(row) && !sent.has(other))
+      if (!hasEnded(row) && !sent.has(other) && this.#lacksSignals(row.id, parts))
         log.warn(
           `job ${row.id} of queue ${name} was in both of two merged queues, and the copy of the newer queue is discarded with its signals. Send again any signals that the job still needs`,
         )
@@ -91,6 +90,18 @@ export class ArrivingJobs {
       this.#listener.wakeBy(row.wakeMs)
     }
     if (row.cause !== null) this.#listener.failedParent()
+  }
+
+  /** Returns whether the parts of another copy may have a signal that this queue's copy lacks. */
+  #lacksSignals(id: string, parts: readonly JobPart[]): boolean {
+    const count = Number(parts.find(({ name }) => name === JOB_PARTS.signalCount)?.value ?? 0)
+    const keys = parts.filter(({ name }) => name.startsWith(JOB_PARTS.signalKey))
+    const { archive } = this.#state.jobs
+    // The keys of a large job may have come in an earlier entry.
+    return (
+      keys.length < count ||
+      (count > 0 && keys.some(({ name }) => archive.partNow(id, name) === undefined))
+    )
   }
 
   /** Removes the message and the run of a job whose copy from another queue replaces it. */
