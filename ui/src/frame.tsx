@@ -20,7 +20,7 @@ import {
   who,
 } from './data/fabric.ts'
 import { connection, togglePause } from './data/live.ts'
-import { isPaused } from './data/updates.ts'
+import { isPaused, refusal } from './data/updates.ts'
 import { Glyph, type Mark } from './parts/glyph.tsx'
 import { hasRuns } from './parts/job-parts.tsx'
 import { News } from './parts/news.tsx'
@@ -30,7 +30,7 @@ import { isNarrow } from './parts/width.ts'
 import { PREFIX } from './prefix.ts'
 import { RANGES, rangeName, rangeTitle } from './range.ts'
 import { openSearch } from './search.tsx'
-import { capitalized, clock, duration, named, whole } from './words.ts'
+import { capitalized, clock, duration, named, visible, whole } from './words.ts'
 
 interface Entry {
   readonly path: string
@@ -305,10 +305,18 @@ function Live() {
   )
 }
 
-/** Shows since when the serving node has not responded, and how old the displayed data is. */
+/**
+ * Shows since when the serving node has not responded, and how old the displayed data is, or else
+ * what the node has refused to send.
+ */
 function Stale() {
   const state = connection.value
-  if (state.state !== 'silent') return null
+  if (state.state !== 'silent')
+    return refusal.value === undefined ? null : (
+      <div class="stale" role="status">
+        {`${visible(refusal.value).replace(/\.$/, '')}. The page keeps asking.`}
+      </div>
+    )
   const name = who.value?.node.name
   const others = who.value?.pages ?? []
   return (

@@ -84,24 +84,35 @@ export function testCatchingUp(at: Looking): void {
     expect(await page.getByRole('row', { name: 'alpha-02' }).innerText()).toContain('gone since')
   })
 
-  it('repeats a read that the node has refused', async () => {
-    let isRefusing = true
-    const refused = Promise.withResolvers<void>()
-    const { page } = await open(NODES, async (route) => {
-      if (!isRefusing) return route.continue()
-      const error = { code: 'rate_limited', message: 'try again in 1 s' }
-      await route.fulfill({ status: 429, json: { error } })
-      refused.resolve()
-    })
-    await refused.promise
-    await page.getByText(/^(?:Connecting|Live, )/).waitFor()
-    isRefusing = false
-    await shows(page, 'alpha-02')
+  it('shows the metrics that changed while its stream was broken', async () => {
+    const { model, page } = await openLive()
+    model.breakStreams()
+    // A client that resumes gets this event again, but not the one with the later number.
+    model.report('nodes', { nodes: [change(model, { release: 'late', messages_waiting: 777 })] })
+    const { node_id } = change(model, { messages_waiting: 555 })
+    const columns = { node_id: [node_id], observed_at: [null], messages_waiting: [555] }
+    model.report('numbers', { columns })
+    await shows(page, '555')
   })
 
-  it('polls the nodes while it gets no stream', async () => {
-    const { model, page } = await open(EVENTS, () => {})
+  it('says that the nodes were refused, shows the rest, and asks again', async () => {
+    let isRefusing = true
+    const error = { code: 'rate_limited', message: 'try again in 1 s' }
+    const { page } = await open(NODES, (route) =>
+      isRefusing ? route.fulfill({ status: 429, json: { error } }) : route.continue(),
+    )
+    const notice = page.getByText('Could not load the nodes: try again in 1 s.')
+    await notice.waitFor()
+    await page.getByRole('link', { name: 'Overview' }).click()
+    await page.getByRole('heading', { name: /^Healthy since/ }).waitFor()
+    isRefusing = false
     await shows(page, 'alpha-02')
+    await notice.waitFor({ state: 'detached' })
+  })
+
+  it('polls the nodes while its stream brings nothing', async () => {
+    const { model, page } = await openLive()
+    model.breakStreams({ staysOpen: true })
     change(model, { status: 'unavailable', reason: 'gone' })
     await shows(page, 'gone since')
   })

@@ -32,6 +32,8 @@ export interface ModelServer {
   freeze(): void
   /** Resumes responding, including to the requests that arrived while the server was frozen. */
   thaw(): void
+  /** Ends the event streams. With `staysOpen`, they only fall silent, as behind a buffering proxy. */
+  breakStreams(options?: { readonly staysOpen: boolean }): void
   /** Sends an event to all clients of the event stream. */
   report<K extends ManagementEventType>(
     type: K,
@@ -171,6 +173,10 @@ export async function startModel(
       thaw = resolve
     },
     thaw: () => thaw(),
+    breakStreams(options) {
+      if (options?.staysOpen !== true) for (const follower of followers) follower.end()
+      followers.clear()
+    },
     report(type, payload) {
       const one = event(type, payload)
       // `numbers` events are not replayed, so a client that reconnects gets only the latest

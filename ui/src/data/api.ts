@@ -28,6 +28,11 @@ export class Refusal extends Error {
     this.reason = reason
     this.suggestions = Array.isArray(details?.suggestions) ? details.suggestions.map(String) : []
   }
+
+  /** Whether the user must sign in, or lacks a permission. */
+  get isAboutAccess(): boolean {
+    return this.status === 401 || this.status === 403
+  }
 }
 
 /** Thrown when the node does not answer. */

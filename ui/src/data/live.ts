@@ -1,7 +1,7 @@
 /**
  * Keeps the dashboard connected to its node. It loads everything, and then follows one event stream
- * per window. Whenever a stream opens, it loads everything again, because the stream does not
- * repeat all that happened before.
+ * per window. Whenever a stream begins, it loads everything again. It never resumes a stream,
+ * because the node does not repeat the events with metrics.
  *
  * A hidden window closes its stream, because browsers limit the connections per host. A frozen node
  * keeps its connections open, so after a few seconds of silence the dashboard checks whether the
@@ -57,8 +57,11 @@ const SUMMARY_EVERY_MS = 10_000
 const SYSTEMS_EVERY_MS = 60_000
 
 let stream: EventSource | undefined
+/** A stream that has failed is not opened again before this time. */
+let reopenAtMs = 0
+let eventAtMs = Number.NEGATIVE_INFINITY
 let heardAtMs = 0
-let silentSinceMs = 0
+let failingSinceMs: number | undefined
 /** The number of seconds by which the node's clock is ahead of the browser's clock. */
 let clockAhead = 0
 let retry: ReturnType<typeof setTimeout> | undefined
@@ -67,8 +70,8 @@ export function start(): void {
   void connect()
   setInterval(tick, 1_000)
   setInterval(() => {
-    // The node or a proxy may refuse the stream. Then the nodes are polled too.
-    const read = stream?.readyState === EventSource.OPEN ? refresh : reload
+    // The node may refuse the stream, or a proxy may hold it back. Then the nodes are polled too.
+    const read = performance.now() - eventAtMs < SUMMARY_EVERY_MS ? refresh : reload
     if (isVisibleAndLive()) void read().catch(noteFailure)
   }, SUMMARY_EVERY_MS)
   setInterval(() => {
@@ -127,20 +130,19 @@ function openStream(): void {
   closeStream()
   const opened = new EventSource(`${API_ROOT}/events`)
   stream = opened
-  opened.addEventListener('open', () => void reload().catch(noteFailure))
   for (const type of TYPES) {
     opened.addEventListener(type, ({ data }: MessageEvent<string>) => {
       markLive()
-      if (type === 'gap') void reload().catch(noteFailure)
+      eventAtMs = heardAtMs
+      if (type === 'hello' || type === 'gap') void reload().catch(noteFailure)
       else receive(JSON.parse(data) as ManagementEvent)
     })
   }
   opened.addEventListener('error', () => {
-    if (stream !== opened) return
-    // The browser reconnects automatically unless the stream was refused. In that case the
-    // dashboard retries, after a delay.
-    if (opened.readyState !== EventSource.CLOSED) void probe()
-    else setTimeout(() => stream === opened && probe(), RETRY_MS)
+    // Otherwise the browser would resume the stream.
+    closeStream()
+    reopenAtMs = performance.now() + RETRY_MS
+    void probe()
   })
 }
 
@@ -151,7 +153,7 @@ function closeStream(): void {
 
 function markLive(): void {
   heardAtMs = performance.now()
-  silentSinceMs = 0
+  failingSinceMs = undefined
   if (connection.value.state !== 'live') connection.value = { state: 'live' }
 }
 
@@ -161,12 +163,14 @@ function isVisibleAndLive(): boolean {
 
 function tick(): void {
   if (!isPaused.value) now.value = Date.now() / 1000 + clockAhead
-  if (isVisibleAndLive() && performance.now() - heardAtMs > SILENCE_MS) void probe()
+  if (!isVisibleAndLive()) return
+  if (performance.now() - heardAtMs > SILENCE_MS) void probe()
+  if (stream === undefined && performance.now() >= reopenAtMs) openStream()
 }
 
 let probing = false
 
-/** Checks whether the node still responds, and if so, reopens the stream when necessary. */
+/** Checks whether the node still responds, and opens a new stream if it had been silent. */
 async function probe(): Promise<void> {
   if (probing) return
   probing = true
@@ -174,11 +178,7 @@ async function probe(): Promise<void> {
     await ask('/whoami', { patienceMs: PROBE_TIMEOUT_MS })
     const wasSilent = connection.value.state === 'silent'
     markLive()
-    if (
-      !document.hidden &&
-      (wasSilent || stream === undefined || stream.readyState === EventSource.CLOSED)
-    )
-      openStream()
+    if (wasSilent && !document.hidden) openStream()
   } catch (error) {
     noteFailure(error)
   } finally {
@@ -187,21 +187,21 @@ async function probe(): Promise<void> {
 }
 
 function noteFailure(error: unknown): void {
-  if (error instanceof Refusal && (error.status === 401 || error.status === 403)) {
+  if (error instanceof Refusal && error.isAboutAccess) {
     closeStream()
     connection.value = { state: 'locked', reason: error.message }
     return
   }
   if (error instanceof Refusal) {
-    // The node responded, so only this request failed. The next poll repeats it.
+    // The node responded, so only this request failed.
     if (connection.value.state === 'live') return
-  } else if (silentSinceMs === 0) {
-    silentSinceMs = performance.now()
-    const since = heardAtMs === 0 ? now.value : now.value - (silentSinceMs - heardAtMs) / 1_000
+  } else if (connection.value.state !== 'silent') {
+    const since = heardAtMs === 0 ? now.value : now.value - (performance.now() - heardAtMs) / 1_000
     connection.value = { state: 'silent', since }
   }
+  failingSinceMs ??= performance.now()
   if (retry !== undefined) return
-  const isLater = silentSinceMs > 0 && performance.now() - silentSinceMs > RETRY_LATER_AFTER_MS
+  const isLater = performance.now() - failingSinceMs > RETRY_LATER_AFTER_MS
   retry = setTimeout(
     () => {
       retry = undefined

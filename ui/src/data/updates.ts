@@ -5,10 +5,9 @@
  * again. The copy therefore counts as stale until a read that began after the loss has succeeded.
  * While the dashboard is paused, events are buffered and answers are discarded.
  */
-import { batch, signal } from '@preact/signals'
-import type { ManagementAnswer } from '../../../src/core/wire/monitoring/management-answers.ts'
+import { batch, computed, signal } from '@preact/signals'
 import type { ManagementEvent } from '../../../src/core/wire/monitoring/management-events.ts'
-import { ask } from './api.ts'
+import { ask, Refusal } from './api.ts'
 import {
   clusters,
   edges,
@@ -25,37 +24,138 @@ export const isPaused = signal(false)
 
 const BUFFERED_MAX = 5_000
 
-let isStale = true
-let reading: Promise<void> | undefined
 /** The events that have arrived during the pause. */
-let buffered: ManagementEvent[] = []
-/** For each read in progress, the events that have been applied since it began. */
-const overtaking = new Set<ManagementEvent[]>()
+const buffered: ManagementEvent[] = []
 
-/** Reads everything again, because events may have been lost. */
+interface Source<T> {
+  /** What the part is called in messages. */
+  readonly name: string
+  read(): Promise<T>
+  storeAnswer(answer: T): void
+  /** It ignores the events about other parts. */
+  storeEvent(event: ManagementEvent): void
+}
+
+/** A part of the copy that is read as a whole. One read runs at a time, so the newest is kept. */
+class Part<T> {
+  /** Says why the node has refused the latest read, if it has. */
+  readonly refusal = signal<string | undefined>()
+  readonly #source: Source<T>
+  #isStale = true
+  #reading: Promise<void> | undefined
+  /** The events that have been applied since the read in progress began. */
+  #overtaking: ManagementEvent[] | undefined
+
+  constructor(source: Source<T>) {
+    this.#source = source
+  }
+
+  markStale(): void {
+    this.#isStale = true
+  }
+
+  apply(event: ManagementEvent): void {
+    this.#overtaking?.push(event)
+    this.#source.storeEvent(event)
+  }
+
+  catchUp(): Promise<void> {
+    this.#reading ??= this.#readWhileStale().finally(() => {
+      this.#reading = undefined
+    })
+    return this.#reading
+  }
+
+  async #readWhileStale(): Promise<void> {
+    while (this.#isStale && !isPaused.value) {
+      this.#isStale = false
+      const events: ManagementEvent[] = []
+      this.#overtaking = events
+      try {
+        const answer = await this.#source.read()
+        if (isPaused.value) this.#isStale = true
+        else batch(() => this.#keep(answer, events))
+      } catch (error) {
+        this.#isStale = true
+        if (!(error instanceof Refusal) || error.isAboutAccess) throw error
+        this.refusal.value = `Could not load the ${this.#source.name}: ${error.message}`
+        return
+      } finally {
+        this.#overtaking = undefined
+      }
+    }
+  }
+
+  /**
+   * Events that overtook the answer may be newer than it, so they are applied again. If they are
+   * older, the events that correct them are on their way.
+   */
+  #keep(answer: T, events: readonly ManagementEvent[]): void {
+    this.refusal.value = undefined
+    this.#source.storeAnswer(answer)
+    for (const event of events) this.#source.storeEvent(event)
+  }
+}
+
+const nodeList = new Part({
+  name: 'nodes',
+  read: () => ask('/nodes?as=columns', { query: { limit: 10_000 } }),
+  storeAnswer: ({ columns }) => replaceNodes(columns),
+  storeEvent(event) {
+    if (event.type === 'nodes') updateNodes(event.payload.nodes)
+    else if (event.type === 'nodes_removed') removeNodes(event.payload.node_ids)
+    else if (event.type === 'numbers') updateNumbers(event.payload.columns)
+  },
+})
+const summary = new Part({
+  name: 'problems and clusters',
+  read: () =>
+    Promise.all([
+      ask('/topology', { query: { level: 'cluster', limit: 1000 } }),
+      ask('/problems', { query: { limit: 1000 } }),
+    ]),
+  storeAnswer([topology, wrong]) {
+    clusters.value = topology.clusters
+    edges.value = topology.edges
+    health.value = wrong.health
+    problems.value = wrong.problems
+  },
+  storeEvent(event) {
+    if (event.type !== 'problem') return
+    updateProblem(event.payload.problem)
+    health.value = event.payload.health
+  },
+})
+const PARTS = [nodeList, summary]
+
+/** Says what the node has refused to send, and why. */
+export const refusal = computed(() => nodeList.refusal.value ?? summary.refusal.value)
+
+/**
+ * Reads the parts that are stale. It rejects only if the node does not answer or denies access.
+ * After any other refusal, the part stays stale until the next call.
+ */
+export async function catchUp(): Promise<void> {
+  await Promise.all(PARTS.map((part) => part.catchUp()))
+}
+
+/** Like {@link catchUp}, but reads everything, because events may have been lost. */
 export function reload(): Promise<void> {
-  isStale = true
+  nodeList.markStale()
+  return refresh()
+}
+
+/** Like {@link catchUp}, but always reads the clusters and the problems. */
+export function refresh(): Promise<void> {
+  summary.markStale()
   return catchUp()
-}
-
-/** Reads everything if the copy is stale. One read runs at a time, so the newest is stored last. */
-export function catchUp(): Promise<void> {
-  reading ??= readWhileStale().finally(() => {
-    reading = undefined
-  })
-  return reading
-}
-
-/** Reads the clusters and the problems, or everything if the copy is stale. */
-export async function refresh(): Promise<void> {
-  await (isStale ? catchUp() : storeAnswer(askSummary(), storeSummary))
 }
 
 export function receive(event: ManagementEvent): void {
   if (!isPaused.value) apply(event)
   else if (buffered.push(event) > BUFFERED_MAX) {
-    buffered = []
-    isStale = true
+    buffered.length = 0
+    for (const part of PARTS) part.markStale()
   }
 }
 
@@ -66,73 +166,8 @@ export function resume(): Promise<void> {
   return catchUp()
 }
 
-async function readWhileStale(): Promise<void> {
-  while (isStale && !isPaused.value) {
-    isStale = false
-    let isStored = false
-    try {
-      const nodes = ask('/nodes?as=columns', { query: { limit: 10_000 } })
-      isStored = await storeAnswer(Promise.all([nodes, askSummary()]), ([{ columns }, summary]) => {
-        replaceNodes(columns)
-        storeSummary(summary)
-      })
-    } finally {
-      isStale ||= !isStored
-    }
-  }
-}
-
-/**
- * Stores an answer, and returns false if the dashboard is paused. Events that overtook the answer
- * may be newer than it, so they are applied again. If they are older, the events that correct them
- * are on their way.
- */
-async function storeAnswer<T>(asked: Promise<T>, store: (answer: T) => void): Promise<boolean> {
-  const events: ManagementEvent[] = []
-  overtaking.add(events)
-  const answer = await asked.finally(() => overtaking.delete(events))
-  if (isPaused.value) return false
-  batch(() => {
-    store(answer)
-    events.forEach(storeEvent)
-  })
-  return true
-}
-
-type Summary = readonly [ManagementAnswer<'/topology'>, ManagementAnswer<'/problems'>]
-
-function askSummary(): Promise<Summary> {
-  return Promise.all([
-    ask('/topology', { query: { level: 'cluster', limit: 1000 } }),
-    ask('/problems', { query: { limit: 1000 } }),
-  ])
-}
-
-function storeSummary([topology, wrong]: Summary): void {
-  clusters.value = topology.clusters
-  edges.value = topology.edges
-  health.value = wrong.health
-  problems.value = wrong.problems
-}
-
 function apply(event: ManagementEvent): void {
-  for (const events of overtaking) events.push(event)
-  batch(() => storeEvent(event))
-}
-
-function storeEvent(event: ManagementEvent): void {
-  switch (event.type) {
-    case 'problem':
-      updateProblem(event.payload.problem)
-      health.value = event.payload.health
-      return
-    case 'nodes':
-      return updateNodes(event.payload.nodes)
-    case 'nodes_removed':
-      return removeNodes(event.payload.node_ids)
-    case 'numbers':
-      return updateNumbers(event.payload.columns)
-    default:
-      return
-  }
+  batch(() => {
+    for (const part of PARTS) part.apply(event)
+  })
 }

@@ -13,7 +13,7 @@ import type { NodeColumns } from './management-answers.ts'
 import type { Change } from './management-history.ts'
 
 interface Payloads {
-  /** The first event of a stream. It reports every change to what is read after this event. */
+  /** The first event of a stream. The stream reports every change that happens after it. */
   hello: { readonly oldest_event_id: string | null }
   /** Some events have been lost, so the client must reload everything. */
   gap: { readonly oldest_event_id: string | null }

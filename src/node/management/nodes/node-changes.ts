@@ -43,9 +43,9 @@ export function followNodes(timers: Timers, events: FollowedEvents, table: NodeT
     else stop()
   }
 
-  function publishChanges(): void {
+  function publishChanges(rows: ReadonlyMap<string, NodeRow>): void {
     const before = known
-    known = table.byId()
+    known = rows
     // The table reuses the row object of an unchanged node.
     const changed = [...known.values()].filter((row) => before.get(row.node_id) !== row)
     const hasNewState = (row: NodeRow): boolean => {

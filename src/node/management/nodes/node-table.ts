@@ -63,7 +63,7 @@ export class NodeTable {
   #byId: ReadonlyMap<string, NodeRow> = new Map()
   /** The reports from which {@link byId} was computed. */
   readonly #reports = new Map<string, NodeReport | undefined>()
-  readonly #observers = new Set<() => void>()
+  readonly #observers = new Set<(rows: ReadonlyMap<string, NodeRow>) => void>()
   #untilMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: NodeTableDeps) {
@@ -87,8 +87,8 @@ export class NodeTable {
     return this.#byId.get(id)
   }
 
-  /** Calls the observer after each recomputation, before any reader gets the new rows. */
-  observe(observer: () => void): Cancel {
+  /** Passes the result of each recomputation to the observer, before any reader gets it. */
+  observe(observer: (rows: ReadonlyMap<string, NodeRow>) => void): Cancel {
     this.#observers.add(observer)
     return () => this.#observers.delete(observer)
   }
@@ -201,7 +201,7 @@ export class NodeTable {
     if (nowMs < this.#untilMs) return
     this.#untilMs = nowMs + CACHE_TTL_MS
     this.#compute()
-    for (const observer of this.#observers) observer()
+    for (const observer of this.#observers) observer(this.#byId)
   }
 }
 
