@@ -16,8 +16,8 @@ export interface Actor {
   /** The rate-limit key. Actors with the same key share one limit. */
   readonly key: string
   /**
-   * Returns false once the actor's token is no longer accepted. It is absent if the actor has no
-   * token.
+   * Returns false once the actor's token is no longer accepted, or its session has ended. It is
+   * absent if the actor has no token.
    */
   readonly isValid?: (() => boolean) | undefined
 }

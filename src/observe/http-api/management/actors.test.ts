@@ -41,6 +41,22 @@ describe('a caller that presents', () => {
   })
 })
 
+describe('the actor of a session, which an event stream keeps,', () => {
+  const visitor = { address: '10.0.0.1' } as Credentials
+
+  it.each(['signs out', 'stays for twelve hours'])(
+    'becomes invalid if its user %s',
+    async (end) => {
+      const { advance, clock } = createVirtualEnv({ seed: 1 })
+      const all = actors({ clock })
+      const { actor, cookie } = await all.signIn('secret', visitor)
+      expect(actor.isValid?.()).toBe(true)
+      await (end === 'signs out' ? all.signOut({ ...visitor, cookie }) : advance(12 * 3_600_000))
+      expect(actor.isValid?.()).toBe(false)
+    },
+  )
+})
+
 describe('after too many wrong tokens from the address of a proxy', () => {
   const LONG = '0123456789abcdef'.repeat(2)
   const visitor = { address: '10.0.0.1' } as Credentials

@@ -94,8 +94,12 @@ export function createSessions(deps: SessionDeps) {
       if (sessions.size < SESSIONS_MAX && clock.monotonic() < untilMs) break
       sessions.delete(old)
     }
-    const actor = { ...holder, csrfToken, key: `session ${csrfToken}` }
-    sessions.set(secret, { actor, untilMs: clock.monotonic() + seconds * 1000, isShared })
+    const untilMs = clock.monotonic() + seconds * 1000
+    // An event stream keeps its actor, and must end with the session.
+    const isValid = () =>
+      sessions.has(secret) && clock.monotonic() < untilMs && holder.isValid?.() !== false
+    const actor = { ...holder, csrfToken, isValid, key: `session ${csrfToken}` }
+    sessions.set(secret, { actor, untilMs, isShared })
     return actor
   }
 
@@ -129,9 +133,8 @@ export function createSessions(deps: SessionDeps) {
      */
     of(credentials: Credentials): Actor | undefined {
       const secret = shown(credentials)
-      const session = secret === undefined ? undefined : sessions.get(secret)
-      if (session === undefined || clock.monotonic() >= session.untilMs) return undefined
-      return session.actor.isValid?.() === false ? undefined : session.actor
+      const actor = secret === undefined ? undefined : sessions.get(secret)?.actor
+      return actor?.isValid?.() === true ? actor : undefined
     },
     /**
      * Opens a session and returns its actor and the cookie to set.
