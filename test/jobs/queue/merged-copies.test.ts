@@ -246,6 +246,15 @@ describe.each([0, 1])('a run that is open in both queues, asked through node %i'
     expect(history?.signals.map((text) => JSON.parse(text).value)).toEqual(['meanwhile'])
   })
 
+  it('does not warn of a signal without an id, which both copies have got', async () => {
+    const { fabric, logged, merged, step } = await setUp()
+    await fabric.call(index, 'queue_job_signal', QUEUE, 'x', 'other', 1)
+    await fabric.advance(200_000)
+    step.resolve()
+    await merged(1)
+    expect(logged.filter((line) => line.includes('discarded with its signals'))).toEqual([])
+  })
+
   it('stays cancelled if the cleanup of the running copy is suspended', async () => {
     const { fabric, merged, run, stateAt } = await setUp()
     expect(await fabric.settle(run.cancel())).toBe(true)

@@ -76,11 +76,13 @@ function signalFunction(
   return operation(
     'queue_job_signal',
     async (input, call) => {
-      const { job_id: id, name, queue_name: queueName, signal_id: key } = input
+      const { job_id: id, name, queue_name: queueName } = input
       const value = checkedSignal(input)
+      // During a merge, each copy of the run gets the signal, and must know it by the same key.
+      const key = input.signal_id ?? jobs.newId()
       const kwargs = { name, value: new RawJson(value), signal_id: key }
       const add = async (queue: Queue) => {
-        const signal = { key: key ?? jobs.newId(), name: name.toWellFormed(), value }
+        const signal = { key, name: name.toWellFormed(), value }
         const { outcome, state } = await queue.jobs.signals.add(
           id,
           signal,
