@@ -20,7 +20,7 @@ import {
   who,
 } from './data/fabric.ts'
 import { connection, togglePause } from './data/live.ts'
-import { isPaused, refusal } from './data/updates.ts'
+import { isPaused, loadFailure } from './data/updates.ts'
 import { Glyph, type Mark } from './parts/glyph.tsx'
 import { hasRuns } from './parts/job-parts.tsx'
 import { News } from './parts/news.tsx'
@@ -307,16 +307,21 @@ function Live() {
 
 /**
  * Shows since when the serving node has not responded, and how old the displayed data is, or else
- * what the node has refused to send.
+ * what could not be loaded.
  */
 function Stale() {
   const state = connection.value
-  if (state.state !== 'silent')
-    return refusal.value === undefined ? null : (
+  if (state.state !== 'silent') {
+    const refusal = state.state === 'connecting' ? state.refusal : undefined
+    const failure = refusal === undefined ? loadFailure.value : `Could not connect: ${refusal}`
+    return failure === undefined ? null : (
       <div class="stale" role="status">
-        {`${visible(refusal.value).replace(/\.$/, '')}. The page keeps asking.`}
+        {`${visible(failure).replace(/\.$/, '')}. The page keeps asking.`}
       </div>
     )
+  }
+  // The dashboard's clock does not advance during a pause.
+  const age = isPaused.value ? 'paused' : `${duration(now.value - state.since)} old`
   const name = who.value?.node.name
   const others = who.value?.pages ?? []
   return (
@@ -325,7 +330,7 @@ function Stale() {
       {` has not answered since ${clock(state.since, now.value, true)}. `}
       {name === undefined
         ? 'Is it running? The page keeps asking.'
-        : `This is ${duration(now.value - state.since)} old, and the page keeps asking. `}
+        : `This is ${age}, and the page keeps asking. `}
       {others.length > 0 && 'Open this page on another node: '}
       {others.map((other, i) => (
         <span key={other.url}>

@@ -33,6 +33,8 @@ export function testCatchingUp(at: Looking): void {
   async function open(url?: RegExp, handle?: (route: Route) => unknown) {
     const model = await at.model({ nodes: 5, isTroubled: false })
     const page = await at.window.open(model, 'settings')
+    // Leave that page, so that `handle` gets none of its requests.
+    await page.goto('about:blank')
     if (url !== undefined && handle !== undefined) await page.route(url, handle)
     await page.goto(`${model.url}nodes`)
     return { model, page }
@@ -43,7 +45,8 @@ export function testCatchingUp(at: Looking): void {
     const { model, page } = await open()
     await expect
       .poll(() => {
-        model.report('nodes', { nodes: [change(model, { release: 'live' })] })
+        // The model stays as it is, so only the event can bring this release.
+        model.report('nodes', { nodes: [{ ...change(model, {}), release: 'live' }] })
         return page.getByRole('cell', { name: 'live', exact: true }).count()
       })
       .toBe(1)
@@ -95,19 +98,41 @@ export function testCatchingUp(at: Looking): void {
     await shows(page, '555')
   })
 
-  it('says that the nodes were refused, shows the rest, and asks again', async () => {
-    let isRefusing = true
-    const error = { code: 'rate_limited', message: 'try again in 1 s' }
-    const { page } = await open(NODES, (route) =>
-      isRefusing ? route.fulfill({ status: 429, json: { error } }) : route.continue(),
-    )
-    const notice = page.getByText('Could not load the nodes: try again in 1 s.')
-    await notice.waitFor()
-    await page.getByRole('link', { name: 'Overview' }).click()
-    await page.getByRole('heading', { name: /^Healthy since/ }).waitFor()
-    isRefusing = false
-    await shows(page, 'alpha-02')
-    await notice.waitFor({ state: 'detached' })
+  const REFUSED = { status: 429, json: { error: { code: 'rate_limited', message: 'try later' } } }
+  it.each([
+    { url: NODES, answer: REFUSED, words: 'Could not load the nodes: try later.' },
+    {
+      url: NODES,
+      answer: { status: 502, body: '<h1>Bad Gateway</h1>' },
+      words: 'Could not load the nodes: the node does not answer.',
+    },
+    { url: /\/mgmt\/v1\/whoami/, answer: REFUSED, words: 'Could not connect: try later.' },
+  ])(
+    'says what it could not load, shows the rest, and asks again (case %#)',
+    async ({ answer, url, words }) => {
+      let isRefusing = true
+      const { page } = await open(url, (route) =>
+        isRefusing ? route.fulfill(answer) : route.continue(),
+      )
+      const notice = page.getByText(words)
+      await notice.waitFor()
+      await page.getByRole('link', { name: 'Overview' }).click()
+      await page.getByRole('heading', { name: /^Healthy since/ }).waitFor()
+      isRefusing = false
+      await shows(page, 'alpha-02')
+      await notice.waitFor({ state: 'detached' })
+    },
+  )
+
+  it('gives up its stream if the browser has no connection left for reads', async () => {
+    const { model, page } = await openLive()
+    await setHidden(page, true)
+    // These stand for five other windows. A browser opens six connections to a host.
+    await page.evaluate(`Promise.all([1, 2, 3, 4, 5].map((one) => new Promise((resolve) =>
+      new EventSource('/mgmt/v1/events?window=' + one).addEventListener('hello', resolve))))`)
+    change(model, { status: 'unavailable', reason: 'gone' })
+    await setHidden(page, false)
+    await shows(page, 'gone since')
   })
 
   it('polls the nodes while its stream brings nothing', async () => {

@@ -38,6 +38,10 @@ export class Refusal extends Error {
 /** Thrown when the node does not answer. */
 export class Silence extends Error {
   override readonly name = 'Silence'
+
+  get isTimeout(): boolean {
+    return (this.cause as Error | undefined)?.name === 'TimeoutError'
+  }
 }
 
 export interface Question {

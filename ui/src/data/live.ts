@@ -13,12 +13,13 @@ import type {
   ManagementEventType,
 } from '../../../src/core/wire/monitoring/management-events.ts'
 import { actionsDone, readActions } from './actions.ts'
-import { API_ROOT, ask, Refusal, rememberCsrf } from './api.ts'
+import { API_ROOT, ask, Refusal, rememberCsrf, Silence } from './api.ts'
 import { now, systems, who } from './fabric.ts'
 import { catchUp, isPaused, receive, refresh, reload, resume } from './updates.ts'
 
 export type Connection =
-  | { readonly state: 'connecting' }
+  /** `refusal` is the node's message if it has refused the latest attempt. */
+  | { readonly state: 'connecting'; readonly refusal?: string }
   | { readonly state: 'live' }
   /**
    * The node does not respond. `since` is the time of its last response, in Unix seconds on the
@@ -55,6 +56,8 @@ const RETRY_LATER_AFTER_MS = 60_000
 const SUMMARY_EVERY_MS = 10_000
 /** The list of systems is polled because a node with a new kind of system may join. */
 const SYSTEMS_EVERY_MS = 60_000
+/** How long a window polls after it has given up its stream to free a connection. */
+const WITHOUT_STREAM_MS = 60_000
 
 let stream: EventSource | undefined
 /** A stream that has failed is not opened again before this time. */
@@ -71,16 +74,16 @@ export function start(): void {
   setInterval(tick, 1_000)
   setInterval(() => {
     // The node may refuse the stream, or a proxy may hold it back. Then the nodes are polled too.
-    const read = performance.now() - eventAtMs < SUMMARY_EVERY_MS ? refresh : reload
-    if (isVisibleAndLive()) void read().catch(noteFailure)
+    const read = isStreaming() ? refresh : reload
+    if (isVisibleAndLive()) void read().catch(noteReadFailure)
   }, SUMMARY_EVERY_MS)
   setInterval(() => {
-    if (isVisibleAndLive()) void readSystems().catch(noteFailure)
+    if (isVisibleAndLive()) void readSystems().catch(noteReadFailure)
   }, SYSTEMS_EVERY_MS)
   // Reload after each action, so that a user who acknowledges a problem sees the change
   // immediately.
   actionsDone.subscribe((count) => {
-    if (count > 0) void refresh().catch(noteFailure)
+    if (count > 0) void refresh().catch(noteReadFailure)
   })
   document.addEventListener('visibilitychange', () => {
     if (document.hidden) closeStream()
@@ -94,17 +97,20 @@ export function togglePause(): void {
     isPaused.value = true
     return
   }
-  void resume().catch(noteFailure)
+  void resume().catch(noteReadFailure)
   tick()
 }
 
-/** Loads the state unless it is known, and opens the event stream. */
+/** Reads what is stale, so that the page need not wait for the stream, and then opens that. */
 export async function connect(): Promise<void> {
   closeStream()
   // This runs in the background, because nothing else depends on it.
-  void readSystems().catch(noteFailure)
+  void readSystems().catch(noteReadFailure)
   try {
-    await Promise.all([readWho(), catchUp()])
+    const read = catchUp().catch((error: unknown) => {
+      if (error instanceof Refusal && error.isAboutAccess) throw error
+    })
+    await Promise.all([readWho(), read])
     markLive()
     if (!document.hidden) openStream()
   } catch (error) {
@@ -118,7 +124,7 @@ async function readWho(): Promise<void> {
   rememberCsrf(answer.csrf_token)
   who.value = answer
   // This runs in the background, because nothing else depends on it.
-  void readActions().catch(noteFailure)
+  void readActions().catch(noteReadFailure)
 }
 
 async function readSystems(): Promise<void> {
@@ -134,7 +140,7 @@ function openStream(): void {
     opened.addEventListener(type, ({ data }: MessageEvent<string>) => {
       markLive()
       eventAtMs = heardAtMs
-      if (type === 'hello' || type === 'gap') void reload().catch(noteFailure)
+      if (type === 'hello' || type === 'gap') void reload().catch(noteReadFailure)
       else receive(JSON.parse(data) as ManagementEvent)
     })
   }
@@ -151,6 +157,10 @@ function closeStream(): void {
   stream = undefined
 }
 
+function isStreaming(): boolean {
+  return stream !== undefined && performance.now() - eventAtMs < SUMMARY_EVERY_MS
+}
+
 function markLive(): void {
   heardAtMs = performance.now()
   failingSinceMs = undefined
@@ -161,8 +171,13 @@ function isVisibleAndLive(): boolean {
   return !document.hidden && connection.value.state === 'live'
 }
 
+/** Returns the present time on the node's clock, in Unix seconds. */
+function nodeTime(): number {
+  return Date.now() / 1000 + clockAhead
+}
+
 function tick(): void {
-  if (!isPaused.value) now.value = Date.now() / 1000 + clockAhead
+  if (!isPaused.value) now.value = nodeTime()
   if (!isVisibleAndLive()) return
   if (performance.now() - heardAtMs > SILENCE_MS) void probe()
   if (stream === undefined && performance.now() >= reopenAtMs) openStream()
@@ -186,6 +201,18 @@ async function probe(): Promise<void> {
   }
 }
 
+/** One request that gets no answer does not prove that the node is silent, so this checks that. */
+function noteReadFailure(error: unknown): void {
+  if (error instanceof Refusal && error.isAboutAccess) noteFailure(error)
+  if (!(error instanceof Silence)) return
+  // A browser opens six connections to a host, and the streams of six windows take them all.
+  if (error.isTimeout && isStreaming()) {
+    closeStream()
+    reopenAtMs = performance.now() + WITHOUT_STREAM_MS
+  }
+  if (connection.value.state === 'live') void probe()
+}
+
 function noteFailure(error: unknown): void {
   if (error instanceof Refusal && error.isAboutAccess) {
     closeStream()
@@ -194,9 +221,11 @@ function noteFailure(error: unknown): void {
   }
   if (error instanceof Refusal) {
     // The node responded, so only this request failed.
+    heardAtMs = performance.now()
     if (connection.value.state === 'live') return
+    connection.value = { state: 'connecting', refusal: error.message }
   } else if (connection.value.state !== 'silent') {
-    const since = heardAtMs === 0 ? now.value : now.value - (performance.now() - heardAtMs) / 1_000
+    const since = nodeTime() - (heardAtMs === 0 ? 0 : (performance.now() - heardAtMs) / 1_000)
     connection.value = { state: 'silent', since }
   }
   failingSinceMs ??= performance.now()

@@ -38,8 +38,8 @@ interface Source<T> {
 
 /** A part of the copy that is read as a whole. One read runs at a time, so the newest is kept. */
 class Part<T> {
-  /** Says why the node has refused the latest read, if it has. */
-  readonly refusal = signal<string | undefined>()
+  /** Says why the latest read has failed, if it has. */
+  readonly failure = signal<string | undefined>()
   readonly #source: Source<T>
   #isStale = true
   #reading: Promise<void> | undefined
@@ -77,9 +77,9 @@ class Part<T> {
         else batch(() => this.#keep(answer, events))
       } catch (error) {
         this.#isStale = true
-        if (!(error instanceof Refusal) || error.isAboutAccess) throw error
-        this.refusal.value = `Could not load the ${this.#source.name}: ${error.message}`
-        return
+        if (!(error instanceof Refusal && error.isAboutAccess))
+          this.failure.value = `Could not load the ${this.#source.name}: ${(error as Error).message}`
+        throw error
       } finally {
         this.#overtaking = undefined
       }
@@ -91,7 +91,7 @@ class Part<T> {
    * older, the events that correct them are on their way.
    */
   #keep(answer: T, events: readonly ManagementEvent[]): void {
-    this.refusal.value = undefined
+    this.failure.value = undefined
     this.#source.storeAnswer(answer)
     for (const event of events) this.#source.storeEvent(event)
   }
@@ -128,13 +128,10 @@ const summary = new Part({
 })
 const PARTS = [nodeList, summary]
 
-/** Says what the node has refused to send, and why. */
-export const refusal = computed(() => nodeList.refusal.value ?? summary.refusal.value)
+/** Says what could not be loaded, and why. */
+export const loadFailure = computed(() => nodeList.failure.value ?? summary.failure.value)
 
-/**
- * Reads the parts that are stale. It rejects only if the node does not answer or denies access.
- * After any other refusal, the part stays stale until the next call.
- */
+/** Reads the parts that are stale. If a read fails, it rejects, and that part stays stale. */
 export async function catchUp(): Promise<void> {
   await Promise.all(PARTS.map((part) => part.catchUp()))
 }
