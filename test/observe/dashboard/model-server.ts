@@ -32,7 +32,7 @@ export interface ModelServer {
   freeze(): void
   /** Resumes responding, including to the requests that arrived while the server was frozen. */
   thaw(): void
-  /** Ends the event streams. With `staysOpen`, they only fall silent, as behind a buffering proxy. */
+  /** Ends the event streams. With `staysOpen`, they stay open and bring no more events. */
   breakStreams(options?: { readonly staysOpen: boolean }): void
   /** Sends an event to all clients of the event stream. */
   report<K extends ManagementEventType>(

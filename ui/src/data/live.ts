@@ -101,7 +101,7 @@ export function togglePause(): void {
   tick()
 }
 
-/** Reads what is stale, so that the page need not wait for the stream, and then opens that. */
+/** Reads what is stale, so that the page need not wait for the stream, and opens the stream. */
 export async function connect(): Promise<void> {
   closeStream()
   // This runs in the background, because nothing else depends on it.
