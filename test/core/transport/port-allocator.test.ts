@@ -245,7 +245,7 @@ describe('the port allocator with unusable lock files', () => {
 })
 
 /** A user who is not root and owns nothing in the temporary directory. */
-const OTHER_USER = { uid: 65_534, gid: 65_534 }
+const OTHER_USER_ID = 65_534
 
 describe.skipIf(process.geteuid?.() !== 0)(
   'the port allocator of a second user (run as root, which plays both users)',
@@ -253,7 +253,7 @@ describe.skipIf(process.geteuid?.() !== 0)(
     beforeEach(() => chmodSync(base, 0o1777))
 
     const asOther = async (count: number) => {
-      const child = fork(program, [base, String(count)], OTHER_USER)
+      const child = fork(program, [base, String(count), String(OTHER_USER_ID)])
       return { ports: await portsOf(child), end: () => child.disconnect() }
     }
 
@@ -270,7 +270,7 @@ describe.skipIf(process.geteuid?.() !== 0)(
       chmodSync(join(base, 'mpreg_port_locks'), 0o755)
       const other = await asOther(2)
       expect(new Set([...mine, ...other.ports]).size).toBe(4)
-      expect(readdirSync(join(base, `mpreg_port_locks_${OTHER_USER.uid}`))).toHaveLength(2)
+      expect(readdirSync(join(base, `mpreg_port_locks_${OTHER_USER_ID}`))).toHaveLength(2)
       other.end()
     })
 
