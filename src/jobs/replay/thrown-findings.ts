@@ -105,18 +105,31 @@ function groundFor(
 
 /** @param cause The stored value that explains the error, if one does. */
 function verdictOn(
-  { assumption, execution, unknown }: Rehearsal,
+  rehearsal: Rehearsal,
   error: unknown,
   ground: Ground,
   cause: string | undefined,
 ): keyof typeof DOUBTS | undefined {
+  const { assumption, execution, unknown } = rehearsal
   if (ground === 'only a stored value') {
     if (cause === undefined) return undefined
     return assumption === undefined ? 'certain' : 'perhaps intended'
   }
+  // If a race has ended sooner than in the history, the stored steps ahead may belong to it. They
+  // then say nothing about the code after the race.
+  const isOnPurpose = cause === undefined && !isMistake(error) && !isOfStep(error)
+  if (isOnPurpose && assumption !== undefined && hasEndedRaceSooner(rehearsal))
+    return 'perhaps intended'
   if (unknown === 'none' || cause !== undefined || error instanceof ReferenceError) return 'certain'
   if (unknown === 'used') return undefined
   return execution?.refused === undefined ? 'assumed' : 'certain'
+}
+
+/** Whether the function has cancelled a step that the run has completed. */
+function hasEndedRaceSooner({ asked }: Rehearsal): boolean {
+  return asked.some(
+    ({ step, stored }) => step.cancellation !== undefined && stored?.state === 'completed',
+  )
 }
 
 function leftOutIn({ execution }: Rehearsal): StepRecord | undefined {
