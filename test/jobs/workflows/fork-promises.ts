@@ -263,8 +263,9 @@ export function forkPromises(): void {
     await done.signal('go', 'done')
     await done.result()
     const open = await sender.workflows.start(name, null, keys)
-    await suspended(open)
     const options = { from: 'go', copySignals: true }
+    // The run may also be suspended before its first step, while it waits for its slot.
+    await expect.poll(() => sender.workflows.previewFork(name, open.id, options)).toBeDefined()
     const forks = [
       await sender.workflows.fork(name, done.id, options),
       await sender.workflows.fork(name, open.id, options),
