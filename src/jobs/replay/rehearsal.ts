@@ -93,7 +93,7 @@ export class Rehearsal {
   unknown: 'none' | 'given' | 'used' = 'none'
   /** The steps whose results were assumed. */
   readonly assumed: string[] = []
-  /** The first event that was assumed. */
+  /** The first event that was assumed before the function ended. */
   assumption: string | undefined
   /**
    * The steps that were open at the end of the history, and how many had been asked for by then.
@@ -228,9 +228,14 @@ export class Rehearsal {
     if (this.#rounds === 1) this.events = firsts.length
     const later = together.length > 0 ? together : timer
     const events = this.#rounds === 1 ? firsts.slice(firstEvent, firstEvent + 1) : later
-    this.assumption ??= events[0]?.words
+    this.#noteAssumption(events[0]?.words)
     for (const event of events) event.happen()
     return events.length > 0
+  }
+
+  /** Once the function has ended, no event can change its outcome. */
+  #noteAssumption(words: string | undefined): void {
+    if (!this.execution?.root.hasEnded) this.assumption ??= words
   }
 
   #eventsOf(asked: AskedStep): Event[] {
@@ -271,7 +276,7 @@ export class Rehearsal {
       ({ record }) =>
         record.after === after && record.kind === step.kind && record.state === 'completed',
     )
-    this.assumption ??= `step '${step.name}' has ended`
+    this.#noteAssumption(`step '${step.name}' has ended`)
     if (step.kind !== 'sleep') this.assumed.push(step.name)
     this.execution?.assume(asked, () => {
       if (step.kind === 'sleep') return undefined

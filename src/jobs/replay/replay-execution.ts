@@ -149,7 +149,8 @@ export class ReplayExecution extends Execution {
     const asked = this.asked.get(step)
     if (asked === undefined) return
     this.#unsettled.delete(asked)
-    this.#reads?.endReaction(this.#seenExported)
+    // A function that has thrown still waits for its open steps. Its last read may be the cause.
+    if (!this.root.hasEnded) this.#reads?.endReaction(this.#seenExported)
     const place = step.latest?.place ?? this.#exportedLength
     const seen = place < this.#exportedLength ? place + 1 : asked.after
     this.#seenExported = Math.max(this.#seenExported, seen)
