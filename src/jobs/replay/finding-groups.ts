@@ -17,8 +17,8 @@ export interface FindingGroup extends ReplayDifference {
 
 interface Part {
   count: number
-  readonly finding: Finding
-  readonly example: string
+  finding: Finding
+  example: string
   /** That of the run that began last. */
   era: RunEra
 }
@@ -57,6 +57,8 @@ export class FindingGroups {
       const part = isReplaced ? { count: 0, finding, example: run.id, era } : known
       group[side] = part
       part.count++
+      if (part.finding.needsAnotherRun && !finding.needsAnotherRun)
+        Object.assign(part, { finding, example: run.id })
       if (era.beganAt > part.era.beganAt) part.era = era
     }
   }
@@ -88,7 +90,8 @@ export class FindingGroups {
   }
 
   /** A run that has really passed the assumed steps is better evidence than their placeholders. */
-  #isCertain({ ifStored, isCertain, unlessPassed }: Finding): boolean {
+  #isCertain({ ifStored, isCertain, needsAnotherRun, unlessPassed }: Finding): boolean {
+    if (needsAnotherRun) return false
     if (isCertain) return unlessPassed === undefined || !this.#passed.hasAll(unlessPassed)
     return ifStored !== undefined && this.#seen.hasAll([ifStored])
   }

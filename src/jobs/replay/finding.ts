@@ -36,6 +36,8 @@ export interface Finding extends ReplayDifference {
   readonly unlessFailedWith?: string
   /** The finding is only a warning if the code has completed a run that has all these steps. */
   readonly unlessPassed?: readonly string[]
+  /** The finding is only a warning, unless it is also found in a run that lacks this flag. */
+  readonly needsAnotherRun?: boolean
   /** The finding is certain if some run has stored this step. It is then not new. */
   readonly ifStored?: string
 }

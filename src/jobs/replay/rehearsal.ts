@@ -55,6 +55,9 @@ interface Event {
   happen(): void
 }
 
+/** What a rehearsal has assumed up to some moment. */
+type Guesses = Pick<Rehearsal, 'assumed' | 'assumption' | 'unknown'>
+
 /** The rounds of events after the end of the history. */
 const ROUNDS_MAX = 4
 /** Each of the events that could come first costs a rehearsal. A timer is always among them. */
@@ -85,6 +88,7 @@ export class Rehearsal {
   #rounds = 0
   #mustCancel: boolean
   #hasLingered = false
+  readonly #guessesBefore = new Map<unknown, Guesses>()
   readonly reads: StoredReads | undefined
   /** It is undefined if the contract has refused the input. */
   execution: ReplayExecution | undefined
@@ -92,7 +96,7 @@ export class Rehearsal {
   /** Whether the function has got a value that the history does not have, and has looked at it. */
   unknown: 'none' | 'given' | 'used' = 'none'
   /** The steps whose results were assumed. */
-  readonly assumed: string[] = []
+  assumed: string[] = []
   /** The first event that was assumed before the function ended. */
   assumption: string | undefined
   /**
@@ -150,6 +154,7 @@ export class Rehearsal {
       })
       .catch((error: unknown): RehearsalEnding => ({ is: 'throws', error }))
     this.ending = await Promise.race([handling, stuck.promise])
+    if (this.ending.is === 'throws') Object.assign(this, this.#guessesBefore.get(this.ending.error))
     stopTicking()
     message.abort(new Error('the replay is over'))
     return this
@@ -171,6 +176,7 @@ export class Rehearsal {
         adviseOnce: (topic, facts = {}) => void this.advice.set(topic, facts),
         createExecution: (deps, store, reading) => {
           this.execution = new ReplayExecution(deps, store, reading, reads)
+          this.execution.onBranchError = (error) => this.#noteBranchError(error)
           if (this.#plan.newSteps === 'at once') this.execution.skip = (step) => this.#skip(step)
           return this.execution
         },
@@ -188,9 +194,12 @@ export class Rehearsal {
     if (hasStepsAhead && (await this.#linger(execution))) return true
     const isCancelled = execution.root.cancellation !== undefined
     // A function that has ended or is cleaning up waits only for steps that end by themselves.
-    const passed = open.filter(({ step, stored }) =>
-      isCancelled ? step.kind !== 'wait' : stored === undefined && hasStepsAhead,
-    )
+    const passed = open
+      .filter(({ step, stored }) =>
+        isCancelled ? step.kind !== 'wait' : stored === undefined && hasStepsAhead,
+      )
+      // An assumed cleanup stays open until the cancelled steps around it have ended.
+      .filter((asked) => !execution.isAssumed(asked))
     if (passed.length > 0 && (hasStepsAhead || this.#plan.cancels !== undefined)) {
       if (!isCancelled) this.inserted ??= passed[0]
       for (const asked of passed)
@@ -236,6 +245,17 @@ export class Rehearsal {
   /** Once the function has ended, no event can change its outcome. */
   #noteAssumption(words: string | undefined): void {
     if (!this.execution?.root.hasEnded) this.assumption ??= words
+  }
+
+  /**
+   * The error of a branch reaches the function only after the other branches have cleaned up. What
+   * is assumed in the meantime cannot be its cause.
+   */
+  #noteBranchError(error: unknown): void {
+    if (this.#guessesBefore.has(error)) return
+    const { assumed, assumption, unknown } = this
+    this.#guessesBefore.set(error, { assumed: [...assumed], assumption, unknown })
+    this.reads?.noteBranchError(error)
   }
 
   #eventsOf(asked: AskedStep): Event[] {

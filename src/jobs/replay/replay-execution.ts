@@ -4,6 +4,7 @@
  */
 
 import type { StepRecord } from '../wire/index.ts'
+import type { Branch, GroupInit } from '../workflows/branches.ts'
 import { Execution } from '../workflows/execution.ts'
 import type { PlacedRecord } from '../workflows/history.ts'
 import { NEVER, type OpenStep, type RunDeps, type StepMove } from '../workflows/open-step.ts'
@@ -37,6 +38,8 @@ export class ReplayExecution extends Execution {
   refused: AskedStep | undefined
   /** If it returns a promise, the function gets that for a new step that precedes stored ones. */
   skip: ((step: OpenStep) => Promise<unknown> | undefined) | undefined
+  /** It is called when a shield or the branch of a race throws. */
+  onBranchError: ((error: unknown) => void) | undefined
   readonly #reads: StoredReads | undefined
   readonly #exportedLength: number
   /** The values of the steps whose outcome is assumed. */
@@ -68,6 +71,16 @@ export class ReplayExecution extends Execution {
     return this.unreached.filter(
       (placed) => this.fit.unreached.isAhead(placed) && !this.#replacedAt.has(placed.record.after),
     )
+  }
+
+  /** Whether the function has got an outcome that the history does not have yet. */
+  get hasGoneFurther(): boolean {
+    return this.asked
+      .keys()
+      .some(
+        ({ latest }) =>
+          latest?.record.state === 'completed' && latest.place >= this.#exportedLength,
+      )
   }
 
   get hasStepsAhead(): boolean {
@@ -107,6 +120,18 @@ export class ReplayExecution extends Execution {
     return promise
   }
 
+  override beginGroup(init: Omit<GroupInit, 'onClosing'>): Promise<unknown> {
+    const defines = init.defines.map(([name, define]) => {
+      const watched = (branch: Branch): unknown => {
+        const result = define(branch)
+        if (result instanceof Promise) result.catch((error) => this.onBranchError?.(error))
+        return result
+      }
+      return [name, watched] as const
+    })
+    return super.beginGroup({ ...init, defines })
+  }
+
   /**
    * Lets a step complete.
    * @param value It is called when the function is about to get the value.
@@ -114,6 +139,10 @@ export class ReplayExecution extends Execution {
   assume({ step }: AskedStep, value: () => unknown): void {
     this.#assumed.set(step, value)
     this.review(step)
+  }
+
+  isAssumed({ step }: AskedStep): boolean {
+    return this.#assumed.has(step)
   }
 
   fingerprintOf({ step }: AskedStep): string | undefined {
@@ -152,7 +181,10 @@ export class ReplayExecution extends Execution {
     // A function that has thrown still waits for its open steps. Its last read may be the cause.
     if (!this.root.hasEnded) this.#reads?.endReaction(this.#seenExported)
     const place = step.latest?.place ?? this.#exportedLength
-    const seen = place < this.#exportedLength ? place + 1 : asked.after
+    // What follows the assumed end of a stored step is beyond the history, and replaces no step.
+    const isBeyond = asked.stored !== undefined && this.#assumed.has(step)
+    const unstored = isBeyond ? this.#exportedLength : asked.after
+    const seen = place < this.#exportedLength ? place + 1 : unstored
     this.#seenExported = Math.max(this.#seenExported, seen)
   }
 }

@@ -95,6 +95,8 @@ function findingFor(run: RunExport, replacement: Replacement): Finding | undefin
       kind: 'repeats',
       message: `The code runs the new step '${step.name}', and never comes to the stored step '${stored.name}'. ${harm}`,
       isCertain: (isSamePlace || run.state === 'completed') && (isSameWork || hasSucceeded),
+      // The new step may be an old one that was running, of which a stopped run has no record.
+      needsAnotherRun: !isSameWork && isStopped(run),
     }
   }
   if (stored.state !== 'completed' || stored.kind !== step.kind || hasEffect(stored))
@@ -114,6 +116,11 @@ function findingFor(run: RunExport, replacement: Replacement): Finding | undefin
     message: `The new step '${step.name}' stands in the place of the stored step '${stored.name}', so the run ${harm}.`,
     isCertain: false,
   }
+}
+
+/** Whether the run was cancelled without its function being told. */
+function isStopped({ records, state }: RunExport): boolean {
+  return state === 'cancelled' && !records.some(({ note }) => note === 'cancellation')
 }
 
 /** `now` and `uuid` are steps too, but have neither work nor attempts. */

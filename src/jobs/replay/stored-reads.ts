@@ -25,12 +25,18 @@ export class StoredReads {
   readonly #missing = new Map<string | undefined, Read>()
   /** The last read of each reaction, by the number of records that the function had seen. */
   readonly #lastAfter = new Map<number, Read>()
+  /** The last read before each error of a branch, by the error's message. */
+  readonly #lastBefore = new Map<string, Read | undefined>()
   readonly #proxies = new WeakMap<object, object>()
 
   /** The function is about to get another outcome. */
   endReaction(seen: number): void {
     if (this.#latest !== undefined) this.#lastAfter.set(seen, this.#latest)
     this.forget()
+  }
+
+  noteBranchError(error: unknown): void {
+    this.#lastBefore.set(describeThrown(error).message, this.#latest)
   }
 
   /** The function has used something else, which may be the cause from now on. */
@@ -68,15 +74,15 @@ export class StoredReads {
   }
 
   /**
-   * Returns a sentence if a read explains the error. That is the last one, one in the same line, or
-   * the last one before the function has left out a stored step.
+   * Returns a sentence if a read explains the error. That is the last one before it, one in the same
+   * line, or the last one before the function has left out a stored step.
    */
   explain(error: unknown, leftOut: StepRecord | undefined): string | undefined {
     const { message } = describeThrown(error)
     const line = lineIn(Object(error).stack)
     const ofLine = line === undefined ? undefined : this.#missing.get(line)
     const beforeGap = leftOut && this.#lastAfter.get(leftOut.after)
-    return [this.#latest, ofLine, beforeGap]
+    return [this.#lastBefore.get(message), this.#latest, ofLine, beforeGap]
       .map((read) => read && sentenceOf(read, message))
       .find(Boolean)
   }

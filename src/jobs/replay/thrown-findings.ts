@@ -60,6 +60,10 @@ export async function thrownFinding(
   if (mayBeAstray && !(await throwingAgain(error, repeat({ isNegative: true }))))
     verdict = 'assumed'
 
+  const mayBeIntended = cause === undefined && !isMistake(error)
+  // After a removal, the stored step stays ahead while the function goes on to its usual end.
+  const isBeyondHistory = mayBeIntended && isOpen(run) && execution?.hasGoneFurther
+  const mayBeOld = ground === 'only a stored value' || isBeyondHistory
   const { message, name } = describeThrown(error)
   const failed = causeOfKind(error, StepFailedError)?.step
   const [next] = execution?.ahead ?? []
@@ -76,10 +80,10 @@ export async function thrownFinding(
       .join(' '),
     remedy: remedyFor(error, cause),
     line,
-    mayBeIntended: cause === undefined && !isMistake(error),
+    mayBeIntended,
     doubt: DOUBTS[verdict],
     isCertain: verdict === 'certain',
-    ...(ground === 'only a stored value' && { unlessFailedWith: comparedPartOf(error) }),
+    ...(mayBeOld && { unlessFailedWith: comparedPartOf(error) }),
     ...(rehearsal.frontier !== undefined && assumed.length > 0 && { unlessPassed: assumed }),
     subject: `${name} ${failed ?? line ?? message}`,
   }

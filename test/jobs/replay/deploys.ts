@@ -22,6 +22,8 @@ export interface Deployed {
   readonly check: DeployCheck
   /** What the deploy has really done to the runs that were open. */
   readonly harms: ReadonlySet<'fails at once' | 'fails later' | 'repeats'>
+  /** Whether the new code has run a step that the old code has begun in no run. */
+  readonly isDiverted: boolean
   readonly description: string
 }
 
@@ -34,9 +36,9 @@ export async function deployEdit(seed: number): Promise<Deployed | undefined> {
   const settings = { enableDefaultQueue: true }
   using fabric = await createTestFabric({ nodes: 1, seed, settings })
   const deploy = new Deploy(fabric, random, part)
-  const { check, harms } = await deploy.play(edit)
+  const outcome = await deploy.play(edit)
   const description = `seed ${seed}, ${deploy.cancellation}, ${JSON.stringify(edit)}: ${printProgram(part)}`
-  return { edit, check, harms, description }
+  return { ...outcome, edit, description }
 }
 
 /** Joins two generated programs with a wait, so that most runs are open at the deploy. */
@@ -67,6 +69,9 @@ class Deploy {
   readonly #repeated = new Set<string>()
   /** The runs in which the new code has run a step. */
   readonly #advanced = new Set<string>()
+  /** The names of the steps that the old code has begun. */
+  readonly #begun = new Set<string>()
+  #isDiverted = false
   #stepsInReplay = 0
 
   constructor(fabric: TestFabric, random: Random, part: Part) {
@@ -77,7 +82,7 @@ class Deploy {
     this.cancellation = pick(random, ['stop', 'unwind', 'unwind'])
   }
 
-  async play(edit: Edit): Promise<Pick<Deployed, 'check' | 'harms'>> {
+  async play(edit: Edit): Promise<Pick<Deployed, 'check' | 'harms' | 'isDiverted'>> {
     const fabric = this.#fabric
     await fabric.settle(this.#serveJobs())
     const old = this.#define(this.#node, undefined, true)
@@ -106,7 +111,7 @@ class Deploy {
         harms.add(this.#advanced.has(id) ? 'fails later' : 'fails at once')
       if (this.#repeated.has(id)) harms.add('repeats')
     }
-    return { check, harms }
+    return { check, harms, isDiverted: this.#isDiverted }
   }
 
   #define(node: Node, edit: Edit | undefined, isWorker: boolean) {
@@ -134,7 +139,9 @@ class Deploy {
     step: Step,
   ) {
     const key = `${id} ${name}`
-    if (edit !== undefined) this.#advanced.add(id)
+    if (edit === undefined) this.#begun.add(name)
+    else this.#advanced.add(id)
+    this.#isDiverted ||= !this.#begun.has(name)
     if (edit !== undefined && this.#effects.has(key)) this.#repeated.add(id)
     await pause(this.#fabric.env(0), work?.ms ?? 0)
     if (step.attempt <= (work?.failures ?? 0)) throw new Error('broken')

@@ -1,5 +1,6 @@
 /** A sample of generated programs. generated.long.test.ts has many more. */
 import { expect, it } from 'vitest'
+import { deployEdit } from './deploys.ts'
 import { replayPrefixes } from './prefixes.ts'
 import { checkEdits } from './sweeps.ts'
 
@@ -13,8 +14,26 @@ it('the check finds the edits that harm an open run, and none of the safe ones',
   expect(safe).toBeGreaterThan(10)
   // These have an inserted step that loses a race, and an error that passes a stored cleanup.
   for (const seed of [187, 773, 2691]) await checkEdits(seed, 1)
-  // Here the code refuses a stored result while other steps are open.
-  expect(await checkEdits(200_425_429, 1)).toEqual({ harmful: 1, safe: 0 })
-  // Here a removed step ends a race sooner, and the code after that race throws on purpose.
-  expect(await checkEdits(200_425_273, 1)).toEqual({ harmful: 0, safe: 1 })
+})
+
+it.each([
+  ['while other steps are open', 200_425_429],
+  ['in a branch of a race, while another branch cleans up', 300_002_816],
+])('the check fails code that refuses a stored result %s', async (_, seed) => {
+  expect(await checkEdits(seed, 1)).toEqual({ harmful: 1, safe: 0 })
+})
+
+it.each([
+  ['ends a race sooner, after which the code throws on purpose', 200_425_273],
+  ['is the last one that some stopped runs have stored', 200_425_886],
+  ['ran beside a step that is still open', 310_002_550],
+  ['comes before a wait and an error with which other runs have failed', 310_001_299],
+  ['runs beside a job, after which other runs have failed in the same way', 300_003_737],
+])('the check passes the removal of a step that %s', async (_, seed) => {
+  expect(await checkEdits(seed, 1)).toEqual({ harmful: 0, safe: 1 })
+})
+
+it('the check fails a removal that leads open runs to a step that no run has begun', async () => {
+  const { check, isDiverted } = (await deployEdit(310_000_427)) ?? {}
+  expect([isDiverted, check?.isSafe]).toEqual([true, false])
 })

@@ -9,7 +9,7 @@ export async function checkEdits(first: number, count: number) {
   for (let seed = first; seed < first + count; seed++) {
     const deployed = await deployEdit(seed)
     if (deployed === undefined) continue
-    const { check, description, edit, harms } = deployed
+    const { check, description, edit, harms, isDiverted } = deployed
     if (harms.has('fails at once') || harms.has('repeats')) {
       expect(check.isSafe, description).toBe(false)
       counts.harmful++
@@ -17,8 +17,10 @@ export async function checkEdits(first: number, count: number) {
       expect([...check.groups, ...harms], description).toEqual([])
       counts.safe++
     } else if (edit.kind === 'insert' || edit.kind === 'remove') {
-      // Such an edit is safe, unless it keeps a run from its cleanup.
-      const others = check.groups.filter((one) => !one.isWarning && one.kind !== 'skips-cleanup')
+      // Such an edit is safe, unless it keeps a run from its cleanup. A removal can also change the
+      // winner of a race. If a step then runs that no run has begun, that is the same as a rename.
+      const fair = ['skips-cleanup', ...(edit.kind === 'remove' && isDiverted ? ['repeats'] : [])]
+      const others = check.groups.filter((one) => !one.isWarning && !fair.includes(one.kind))
       expect(others, description).toEqual([])
       counts.safe += Number(check.isSafe)
     }
