@@ -74,8 +74,8 @@ export class StoredReads {
   }
 
   /**
-   * Returns a sentence if a read explains the error. That is the last one before it, one in the same
-   * line, or the last one before the function has left out a stored step.
+   * Returns a sentence if a read explains the error. That is the last one before it, one in the
+   * same line, or the last one before the function has left out a stored step.
    */
   explain(error: unknown, leftOut: StepRecord | undefined): string | undefined {
     const { message } = describeThrown(error)

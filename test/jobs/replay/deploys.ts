@@ -22,8 +22,8 @@ export interface Deployed {
   readonly check: DeployCheck
   /** What the deploy has really done to the runs that were open. */
   readonly harms: ReadonlySet<'fails at once' | 'fails later' | 'repeats'>
-  /** Whether the new code has run a step that the old code has begun in no run. */
-  readonly isDiverted: boolean
+  /** What the new code has done, and the old code in no run: run a step, or throw an error. */
+  readonly novelties: ReadonlySet<'step' | 'error'>
   readonly description: string
 }
 
@@ -71,7 +71,7 @@ class Deploy {
   readonly #advanced = new Set<string>()
   /** The names of the steps that the old code has begun. */
   readonly #begun = new Set<string>()
-  #isDiverted = false
+  readonly #novelties = new Set<'step' | 'error'>()
   #stepsInReplay = 0
 
   constructor(fabric: TestFabric, random: Random, part: Part) {
@@ -82,7 +82,7 @@ class Deploy {
     this.cancellation = pick(random, ['stop', 'unwind', 'unwind'])
   }
 
-  async play(edit: Edit): Promise<Pick<Deployed, 'check' | 'harms' | 'isDiverted'>> {
+  async play(edit: Edit): Promise<Pick<Deployed, 'check' | 'harms' | 'novelties'>> {
     const fabric = this.#fabric
     await fabric.settle(this.#serveJobs())
     const old = this.#define(this.#node, undefined, true)
@@ -95,6 +95,7 @@ class Deploy {
     }
     await fabric.settle(old.stop())
     const open = await this.#openIds()
+    const failed = await fabric.settle(this.#node.jobs.list(QUEUE, { state: 'failed', limit: 500 }))
 
     const code = new WorkflowCode()
     this.#define(code.createNode({}) as Node, edit, false)
@@ -107,11 +108,13 @@ class Deploy {
     for (const id of open) {
       const { error } = await fabric.settle(this.#node.job(QUEUE, id).status())
       // A parent that fails with the error of its child has not failed by itself.
-      if (EDITED_ERROR.test(error ?? '') && !/step '.*' failed/s.test(error ?? ''))
+      const own = error && !/step '.*' failed/s.test(error) ? error : undefined
+      if (own && EDITED_ERROR.test(own))
         harms.add(this.#advanced.has(id) ? 'fails later' : 'fails at once')
+      if (own && !failed.jobs.some((job) => job.error === own)) this.#novelties.add('error')
       if (this.#repeated.has(id)) harms.add('repeats')
     }
-    return { check, harms, isDiverted: this.#isDiverted }
+    return { check, harms, novelties: this.#novelties }
   }
 
   #define(node: Node, edit: Edit | undefined, isWorker: boolean) {
@@ -141,7 +144,7 @@ class Deploy {
     const key = `${id} ${name}`
     if (edit === undefined) this.#begun.add(name)
     else this.#advanced.add(id)
-    this.#isDiverted ||= !this.#begun.has(name)
+    if (!this.#begun.has(name)) this.#novelties.add('step')
     if (edit !== undefined && this.#effects.has(key)) this.#repeated.add(id)
     await pause(this.#fabric.env(0), work?.ms ?? 0)
     if (step.attempt <= (work?.failures ?? 0)) throw new Error('broken')

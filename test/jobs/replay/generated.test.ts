@@ -33,7 +33,10 @@ it.each([
   expect(await checkEdits(seed, 1)).toEqual({ harmful: 0, safe: 1 })
 })
 
-it('the check fails a removal that leads open runs to a step that no run has begun', async () => {
-  const { check, isDiverted } = (await deployEdit(310_000_427)) ?? {}
-  expect([isDiverted, check?.isSafe]).toEqual([true, false])
+it.each([
+  ['step', 310_000_427],
+  ['error', 330_002_869],
+] as const)('the check fails a removal that leads open runs to a new %s', async (what, seed) => {
+  const { check, novelties } = (await deployEdit(seed)) ?? {}
+  expect([novelties?.has(what), check?.isSafe]).toEqual([true, false])
 })

@@ -9,7 +9,7 @@ export async function checkEdits(first: number, count: number) {
   for (let seed = first; seed < first + count; seed++) {
     const deployed = await deployEdit(seed)
     if (deployed === undefined) continue
-    const { check, description, edit, harms, isDiverted } = deployed
+    const { check, description, edit, harms, novelties } = deployed
     if (harms.has('fails at once') || harms.has('repeats')) {
       expect(check.isSafe, description).toBe(false)
       counts.harmful++
@@ -18,8 +18,10 @@ export async function checkEdits(first: number, count: number) {
       counts.safe++
     } else if (edit.kind === 'insert' || edit.kind === 'remove') {
       // Such an edit is safe, unless it keeps a run from its cleanup. A removal can also change the
-      // winner of a race. If a step then runs that no run has begun, that is the same as a rename.
-      const fair = ['skips-cleanup', ...(edit.kind === 'remove' && isDiverted ? ['repeats'] : [])]
+      // winner of a race, and so lead open runs to a step or an error that no run has come to.
+      const fair = ['skips-cleanup']
+      if (edit.kind === 'remove' && novelties.has('step')) fair.push('repeats')
+      if (edit.kind === 'remove' && novelties.has('error')) fair.push('throws')
       const others = check.groups.filter((one) => !one.isWarning && !fair.includes(one.kind))
       expect(others, description).toEqual([])
       counts.safe += Number(check.isSafe)
