@@ -119,10 +119,10 @@ class WorkflowCheck {
     // A run that has ended without a step has nothing that new code could differ from.
     if (run === undefined || (!isOpen(run) && run.records.length === 0)) return
     if (!hasInput(run)) return void this.#counts.skippedRuns++
-    const { findings } = await replayRun(run, this.#code.workflowOf(run), this.#patienceMs)
-    if (findings.some(({ isCertain, subject }) => isCertain && subject === STUCK))
+    const replayed = await replayRun(run, this.#code.workflowOf(run), this.#patienceMs)
+    if (replayed.findings.some(({ isCertain, subject }) => isCertain && subject === STUCK))
       this.#patienceMs = SHORT_PATIENCE_MS
     this.#counts[isOpen(run) ? 'openRuns' : 'finishedRuns']++
-    this.groups.add(run, findings)
+    this.groups.add(run, replayed)
   }
 }

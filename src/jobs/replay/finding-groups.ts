@@ -1,5 +1,6 @@
 /** Groups the findings about the runs of one workflow, in memory that does not grow with them. */
 import type { Finding, ReplayDifference } from './finding.ts'
+import type { Replayed } from './replay-run.ts'
 import { differenceOf } from './report.ts'
 import { isOpen, type RunExport } from './run-export.ts'
 import { eraOf, type RunEra, SeenRuns } from './seen-runs.ts'
@@ -31,14 +32,18 @@ export class FindingGroups {
   readonly #seen = new SeenRuns()
   /** The completed runs in which nothing was found. */
   readonly #passed = new SeenRuns()
+  /** The stored steps that the code has come to, and that it therefore has not removed. */
+  readonly #reached = new SeenRuns()
   readonly #groups = new Map<string, { open?: Part; finished?: Part }>()
 
   constructor(workflow: string) {
     this.#workflow = workflow
   }
 
-  add(run: RunExport, findings: readonly Finding[]): void {
+  add(run: RunExport, { findings, first }: Replayed): void {
     this.#seen.add(run)
+    const asked = new Set(first.asked.map(({ step }) => step.name))
+    this.#reached.add(run, ({ name }) => asked.has(name))
     if (run.state === 'completed' && findings.length === 0)
       this.#passed.add(run, ({ state }) => state === 'completed')
     for (const finding of findings) {
@@ -71,14 +76,16 @@ export class FindingGroups {
       // A finished run stands for those that will be open at the time of the deploy.
       const part = open ?? (finished && !this.#seen.isOutdated(finished.era) ? finished : undefined)
       if (part === undefined) return []
+      const isWarning =
+        !this.#isCertain(part.finding) && !(finished && this.#isCertain(finished.finding))
+      const doubt = part.finding.doubt ?? (isWarning ? this.#doubtAbout(part.finding) : undefined)
       return {
         workflow: this.#workflow,
-        ...differenceOf(part.finding),
+        ...differenceOf({ ...part.finding, doubt }),
         openRuns: open?.count ?? 0,
         finishedRuns: finished?.count ?? 0,
         example: part.example,
-        isWarning:
-          !this.#isCertain(part.finding) && !(finished && this.#isCertain(finished.finding)),
+        isWarning,
       }
     })
     return groups.sort(
@@ -90,18 +97,30 @@ export class FindingGroups {
   }
 
   /** A run that has really passed the assumed steps is better evidence than their placeholders. */
-  #isCertain({ ifStored, isCertain, needsAnotherRun, unlessPassed }: Finding): boolean {
-    if (needsAnotherRun) return false
+  #isCertain(finding: Finding): boolean {
+    const { ifStored, isCertain, unlessPassed } = finding
+    if (this.#doubtAbout(finding) !== undefined) return false
     if (isCertain) return unlessPassed === undefined || !this.#passed.hasAll(unlessPassed)
     return ifStored !== undefined && this.#seen.hasAll([ifStored])
+  }
+
+  /** Returns a sentence if the other runs make the finding uncertain. */
+  #doubtAbout({ needsAnotherRun, unlessFailedAfter: failure }: Finding): string | undefined {
+    if (needsAnotherRun)
+      return 'Only cancelled runs show this, and they may have been in that step.'
+    if (failure !== undefined && this.#seen.hasFailedWith(failure.message, failure.steps))
+      return 'Another run has stored the same steps, and has then failed with this error.'
+    return undefined
   }
 
   #standing(part: Part | undefined): Part | undefined {
     return part === undefined || this.#isVoid(part.finding) ? undefined : part
   }
 
-  #isVoid({ unlessFailedWith, unlessTogether }: Finding): boolean {
+  #isVoid({ kind, step, unlessFailedWith, unlessTogether }: Finding): boolean {
     if (unlessFailedWith !== undefined && this.#seen.hasFailedWith(unlessFailedWith)) return true
+    // An error that keeps a run from a step which the code still has is no sign of a removal.
+    if (kind === 'throws' && step !== undefined && this.#reached.hasAll([step])) return false
     return unlessTogether !== undefined && this.#seen.hasAll(unlessTogether)
   }
 }

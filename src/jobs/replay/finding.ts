@@ -36,7 +36,9 @@ export interface Finding extends ReplayDifference {
   readonly unlessFailedWith?: string
   /** The finding is only a warning if the code has completed a run that has all these steps. */
   readonly unlessPassed?: readonly string[]
-  /** The finding is only a warning, unless it is also found in a run that lacks this flag. */
+  /** The finding is only a warning if a run has stored these steps, and has then failed so. */
+  readonly unlessFailedAfter?: { readonly message: string; readonly steps: readonly string[] }
+  /** The check only warns if the findings of all runs in the group have this flag. */
   readonly needsAnotherRun?: boolean
   /** The finding is certain if some run has stored this step. It is then not new. */
   readonly ifStored?: string

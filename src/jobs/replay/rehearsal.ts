@@ -55,8 +55,12 @@ interface Event {
   happen(): void
 }
 
-/** What a rehearsal has assumed up to some moment. */
-type Guesses = Pick<Rehearsal, 'assumed' | 'assumption' | 'unknown'>
+interface BranchError {
+  /** What had been assumed when the branch threw. */
+  readonly guesses: Pick<Rehearsal, 'assumed' | 'assumption' | 'unknown'>
+  /** The number of assumed steps at the time when a race or shield last passed the error on. */
+  assumedCount?: number | undefined
+}
 
 /** The rounds of events after the end of the history. */
 const ROUNDS_MAX = 4
@@ -88,7 +92,7 @@ export class Rehearsal {
   #rounds = 0
   #mustCancel: boolean
   #hasLingered = false
-  readonly #guessesBefore = new Map<unknown, Guesses>()
+  readonly #branchErrors = new Map<unknown, BranchError>()
   readonly reads: StoredReads | undefined
   /** It is undefined if the contract has refused the input. */
   execution: ReplayExecution | undefined
@@ -154,7 +158,7 @@ export class Rehearsal {
       })
       .catch((error: unknown): RehearsalEnding => ({ is: 'throws', error }))
     this.ending = await Promise.race([handling, stuck.promise])
-    if (this.ending.is === 'throws') Object.assign(this, this.#guessesBefore.get(this.ending.error))
+    if (this.ending.is === 'throws') Object.assign(this, this.#uncaught(this.ending.error)?.guesses)
     stopTicking()
     message.abort(new Error('the replay is over'))
     return this
@@ -176,7 +180,7 @@ export class Rehearsal {
         adviseOnce: (topic, facts = {}) => void this.advice.set(topic, facts),
         createExecution: (deps, store, reading) => {
           this.execution = new ReplayExecution(deps, store, reading, reads)
-          this.execution.onBranchError = (error) => this.#noteBranchError(error)
+          this.execution.onGroupError = (error, from) => this.#noteGroupError(error, from)
           if (this.#plan.newSteps === 'at once') this.execution.skip = (step) => this.#skip(step)
           return this.execution
         },
@@ -251,11 +255,23 @@ export class Rehearsal {
    * The error of a branch reaches the function only after the other branches have cleaned up. What
    * is assumed in the meantime cannot be its cause.
    */
-  #noteBranchError(error: unknown): void {
-    if (this.#guessesBefore.has(error)) return
+  #noteGroupError(error: unknown, from: 'branch' | 'group'): void {
     const { assumed, assumption, unknown } = this
-    this.#guessesBefore.set(error, { assumed: [...assumed], assumption, unknown })
-    this.reads?.noteBranchError(error)
+    const known = this.#uncaught(error)
+    if (from === 'group') {
+      if (known !== undefined) known.assumedCount = assumed.length
+    } else if (known !== undefined) known.assumedCount = undefined
+    else {
+      this.#branchErrors.set(error, { guesses: { assumed: [...assumed], assumption, unknown } })
+      this.reads?.noteBranchError(error)
+    }
+  }
+
+  /** Returns undefined if the code may have caught the error, and has then got assumed results. */
+  #uncaught(error: unknown): BranchError | undefined {
+    const known = this.#branchErrors.get(error)
+    const { length } = this.assumed
+    return (known?.assumedCount ?? length) === length ? known : undefined
   }
 
   #eventsOf(asked: AskedStep): Event[] {

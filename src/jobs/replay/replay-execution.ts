@@ -38,8 +38,8 @@ export class ReplayExecution extends Execution {
   refused: AskedStep | undefined
   /** If it returns a promise, the function gets that for a new step that precedes stored ones. */
   skip: ((step: OpenStep) => Promise<unknown> | undefined) | undefined
-  /** It is called when a shield or the branch of a race throws. */
-  onBranchError: ((error: unknown) => void) | undefined
+  /** It is told when a branch throws, and when its race or shield passes the error on. */
+  onGroupError: ((error: unknown, from: 'branch' | 'group') => void) | undefined
   readonly #reads: StoredReads | undefined
   readonly #exportedLength: number
   /** The values of the steps whose outcome is assumed. */
@@ -73,8 +73,8 @@ export class ReplayExecution extends Execution {
     )
   }
 
-  /** Whether the function has got an outcome that the history does not have yet. */
-  get hasGoneFurther(): boolean {
+  /** Whether a step has completed in the replay that had not completed in the history. */
+  get hasNewOutcome(): boolean {
     return this.asked
       .keys()
       .some(
@@ -124,12 +124,14 @@ export class ReplayExecution extends Execution {
     const defines = init.defines.map(([name, define]) => {
       const watched = (branch: Branch): unknown => {
         const result = define(branch)
-        if (result instanceof Promise) result.catch((error) => this.onBranchError?.(error))
+        if (result instanceof Promise) result.catch((error) => this.onGroupError?.(error, 'branch'))
         return result
       }
       return [name, watched] as const
     })
-    return super.beginGroup({ ...init, defines })
+    const outcome = super.beginGroup({ ...init, defines })
+    outcome.catch((error) => this.onGroupError?.(error, 'group'))
+    return outcome
   }
 
   /**

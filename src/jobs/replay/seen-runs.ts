@@ -8,6 +8,7 @@ const PATHS_MAX = 500
 const NAMES_MAX = 200_000
 const CHANGES_MAX = 1_000
 const ERRORS_MAX = 200
+const NAMES_PER_ERROR_MAX = 500
 
 /** Tells on which code a run began. */
 export interface RunEra {
@@ -30,7 +31,8 @@ export class SeenRuns {
   /** The names of the steps of some runs. No set is a part of an earlier one. */
   readonly #paths: ReadonlySet<string>[] = []
   #names = 0
-  readonly #errors = new Set<string>()
+  /** The names of the steps of the first run that has failed with each error. */
+  readonly #errors = new Map<string, ReadonlySet<string>>()
   #latest: RunEra | undefined
   /** When the latest run began that has taken each change. */
   readonly #changes = new Map<string, number>()
@@ -42,9 +44,11 @@ export class SeenRuns {
     for (const change of era.changes)
       if (this.#changes.has(change) || this.#changes.size < CHANGES_MAX)
         this.#changes.set(change, Math.max(era.beganAt, this.#changes.get(change) ?? 0))
-    if (run.state === 'failed' && this.#errors.size < ERRORS_MAX) this.#errors.add(run.error ?? '')
-    if (this.#paths.length >= PATHS_MAX || this.#names >= NAMES_MAX) return
     const names = run.records.filter(isWanted).map(({ name }) => name)
+    const error = run.error ?? ''
+    if (run.state === 'failed' && this.#errors.size < ERRORS_MAX && !this.#errors.has(error))
+      this.#errors.set(error, new Set(names.slice(-NAMES_PER_ERROR_MAX)))
+    if (this.#paths.length >= PATHS_MAX || this.#names >= NAMES_MAX) return
     if (this.hasAll(names)) return
     this.#paths.push(new Set(names))
     this.#names += names.length
@@ -55,8 +59,12 @@ export class SeenRuns {
     return this.#paths.some((path) => names.every((name) => path.has(name)))
   }
 
-  hasFailedWith(message: string): boolean {
-    return message !== '' && this.#errors.values().some((error) => error.includes(message))
+  /** Whether one run has stored all of these steps, and has failed with this message. */
+  hasFailedWith(message: string, steps: readonly string[] = []): boolean {
+    if (message === '') return false
+    return this.#errors
+      .entries()
+      .some(([error, names]) => error.includes(message) && steps.every((one) => names.has(one)))
   }
 
   /** Whether a run began on earlier code than the latest runs, so that no new run is like it. */

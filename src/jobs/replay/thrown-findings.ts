@@ -61,9 +61,10 @@ export async function thrownFinding(
     verdict = 'assumed'
 
   const mayBeIntended = cause === undefined && !isMistake(error)
-  // After a removal, the stored step stays ahead while the function goes on to its usual end.
-  const isBeyondHistory = mayBeIntended && isOpen(run) && execution?.hasGoneFurther
-  const mayBeOld = ground === 'only a stored value' || isBeyondHistory
+  // After a removal, stored steps stay ahead while the function goes on to an error at its end.
+  const mayFollowRemoval =
+    ground === 'went on' && mayBeIntended && isOpen(run) && execution?.hasNewOutcome
+  const stepsAhead = execution?.ahead.map(({ record }) => record.name) ?? []
   const { message, name } = describeThrown(error)
   const failed = causeOfKind(error, StepFailedError)?.step
   const [next] = execution?.ahead ?? []
@@ -83,7 +84,10 @@ export async function thrownFinding(
     mayBeIntended,
     doubt: DOUBTS[verdict],
     isCertain: verdict === 'certain',
-    ...(mayBeOld && { unlessFailedWith: comparedPartOf(error) }),
+    ...(ground === 'only a stored value' && { unlessFailedWith: comparedPartOf(error) }),
+    ...(mayFollowRemoval && {
+      unlessFailedAfter: { message: comparedPartOf(error), steps: stepsAhead },
+    }),
     ...(rehearsal.frontier !== undefined && assumed.length > 0 && { unlessPassed: assumed }),
     subject: `${name} ${failed ?? line ?? message}`,
   }
@@ -119,21 +123,9 @@ function verdictOn(
     if (cause === undefined) return undefined
     return assumption === undefined ? 'certain' : 'perhaps intended'
   }
-  // If a race has ended sooner than in the history, the stored steps ahead may belong to it. They
-  // then say nothing about the code after the race.
-  const isOnPurpose = cause === undefined && !isMistake(error) && !isOfStep(error)
-  if (isOnPurpose && assumption !== undefined && hasEndedRaceSooner(rehearsal))
-    return 'perhaps intended'
   if (unknown === 'none' || cause !== undefined || error instanceof ReferenceError) return 'certain'
   if (unknown === 'used') return undefined
   return execution?.refused === undefined ? 'assumed' : 'certain'
-}
-
-/** Whether the function has cancelled a step that the run has completed. */
-function hasEndedRaceSooner({ asked }: Rehearsal): boolean {
-  return asked.some(
-    ({ step, stored }) => step.cancellation !== undefined && stored?.state === 'completed',
-  )
 }
 
 function leftOutIn({ execution }: Rehearsal): StepRecord | undefined {
