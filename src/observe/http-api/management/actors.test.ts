@@ -114,3 +114,23 @@ it('keeps a session ended, although the store could not remove it', async () => 
   await replica.followSession({ ...visitor, cookie })
   expect(() => replica.identify({ ...visitor, cookie })).toThrow(/session/)
 })
+
+it.each([
+  ['signs out at another process', undefined, false],
+  ['stays while the store is down', 'unavailable', true],
+] as const)('the actor of a stream notices that its user %s', async (_, record, isValid) => {
+  const { advance, clock } = createVirtualEnv({ seed: 1 })
+  const sharedSessions = {
+    put: async () => true,
+    get: async () => record,
+    remove: async () => true,
+  }
+  const visitor = { address: '10.0.0.1', host: 'localhost', prefix: '' } as Credentials
+  const { actor } = await actors({ clock, sharedSessions }).signIn('secret', visitor)
+  const atHeartbeats: unknown[] = []
+  for (let beat = 0; beat < 2; beat++) {
+    await advance(15_000)
+    atHeartbeats.push(actor.isValid?.())
+  }
+  expect(atHeartbeats).toEqual([true, isValid])
+})

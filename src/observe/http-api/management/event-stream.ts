@@ -19,7 +19,7 @@ export interface EventFilter {
   readonly clusters: readonly string[]
   readonly nodes: readonly string[]
   /**
-   * Returns false once the client's token is no longer accepted. If it is absent, the client is
+   * Returns false once the client's token or session has ended. If it is absent, the client is
    * always allowed.
    */
   readonly isAllowed?: (() => boolean) | undefined

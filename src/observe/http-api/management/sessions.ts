@@ -58,6 +58,7 @@ export type Sessions = ReturnType<typeof createSessions>
 
 const LIFE_SECONDS = 12 * 3_600
 const SESSIONS_MAX = 1_000
+const RECHECK_MS = 10_000
 const SECRET_BYTES = 24
 
 function sessionCookies({ port, sharedSessions }: SessionDeps) {
@@ -72,6 +73,19 @@ function sessionCookies({ port, sharedSessions }: SessionDeps) {
       const found = cookie.split(';').find((one) => one.trimStart().startsWith(start))
       return found?.trim().slice(start.length)
     },
+  }
+}
+
+/**
+ * Returns a function that reads a session's shared record in the background, unless it has just
+ * done so. An event stream sends no request that would reveal a sign-out at another process.
+ */
+function watchRecord({ clock, sharedSessions }: SessionDeps, secret: string, onGone: () => void) {
+  let checkedAtMs = clock.monotonic()
+  return (): void => {
+    if (clock.monotonic() - checkedAtMs < RECHECK_MS) return
+    checkedAtMs = clock.monotonic()
+    void sharedSessions?.get(secret).then((shared) => shared ?? onGone())
   }
 }
 
@@ -95,9 +109,12 @@ export function createSessions(deps: SessionDeps) {
       sessions.delete(old)
     }
     const untilMs = clock.monotonic() + seconds * 1000
+    const recheck = isShared ? watchRecord(deps, secret, () => sessions.delete(secret)) : undefined
     // An event stream keeps its actor, and must end with the session.
-    const isValid = () =>
-      sessions.has(secret) && clock.monotonic() < untilMs && holder.isValid?.() !== false
+    const isValid = (): boolean => {
+      recheck?.()
+      return sessions.has(secret) && clock.monotonic() < untilMs && holder.isValid?.() !== false
+    }
     const actor = { ...holder, csrfToken, isValid, key: `session ${csrfToken}` }
     sessions.set(secret, { actor, untilMs, isShared })
     return actor
