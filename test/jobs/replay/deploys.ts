@@ -69,9 +69,10 @@ class Deploy {
   readonly #repeated = new Set<string>()
   /** The runs in which the new code has run a step. */
   readonly #advanced = new Set<string>()
-  /** The names of the steps that the old code has begun. */
+  /** The names of the steps and jobs that the old code has begun. */
   readonly #begun = new Set<string>()
   readonly #novelties = new Set<'step' | 'error'>()
+  #isDeployed = false
   #stepsInReplay = 0
 
   constructor(fabric: TestFabric, random: Random, part: Part) {
@@ -102,6 +103,7 @@ class Deploy {
     const check = await checkDeploy(this.#node, code, { workflows: [WORKFLOW], finished: 50 })
     if (this.#stepsInReplay > 0) throw new Error('the check has run a step')
 
+    this.#isDeployed = true
     this.#define(this.#node, edit, true)
     await this.#finishAll()
     const harms = new Set<Deployed['harms'] extends ReadonlySet<infer Harm> ? Harm : never>()
@@ -142,9 +144,8 @@ class Deploy {
     step: Step,
   ) {
     const key = `${id} ${name}`
-    if (edit === undefined) this.#begun.add(name)
-    else this.#advanced.add(id)
-    if (!this.#begun.has(name)) this.#novelties.add('step')
+    this.#noteBegun(name)
+    if (edit !== undefined) this.#advanced.add(id)
     if (edit !== undefined && this.#effects.has(key)) this.#repeated.add(id)
     await pause(this.#fabric.env(0), work?.ms ?? 0)
     if (step.attempt <= (work?.failures ?? 0)) throw new Error('broken')
@@ -153,10 +154,17 @@ class Deploy {
     return { amount: 1 }
   }
 
+  #noteBegun(name: string): void {
+    if (!this.#isDeployed) this.#begun.add(name)
+    else if (!this.#begun.has(name)) this.#novelties.add('step')
+  }
+
   async #serveJobs(): Promise<void> {
     for (const queue of ['roomy', 'tight']) {
       await this.#node.declareQueue(queue)
-      const handle = async ({ payload: { work } }: { payload: { work: Work } }) => {
+      const handle = async ({ payload }: { payload: { name: string; work: Work } }) => {
+        const { name, work } = payload
+        this.#noteBegun(name)
         await pause(this.#fabric.env(0), work.ms)
         if (work.failures > 0) throw new Error('broken')
       }

@@ -35,8 +35,12 @@ it.each([
 
 it.each([
   ['step', 310_000_427],
+  ['step', 340_001_858],
   ['error', 330_002_869],
-] as const)('the check fails a removal that leads open runs to a new %s', async (what, seed) => {
-  const { check, novelties } = (await deployEdit(seed)) ?? {}
-  expect([novelties?.has(what), check?.isSafe]).toEqual([true, false])
-})
+] as const)(
+  'the check fails a removal that leads open runs to a new %s (%i)',
+  async (what, seed) => {
+    const { check, novelties } = (await deployEdit(seed)) ?? {}
+    expect([novelties?.has(what), check?.isSafe]).toEqual([true, false])
+  },
+)
