@@ -150,6 +150,8 @@ class Comparison {
     // A send that may be refused waits for the earlier ones, which the consumer may take meanwhile.
     const plain = given.map((send) => {
       const { fair_key: _, replace_key: __, ...options } = send.options
+      // An order key belongs to one fair key, which matters if the queue becomes fair later.
+      if (options.order_key !== undefined) options.order_key = 'order_key of nobody'
       return { ...send, options, isFireAndForget: false }
     })
     const receiving = this.#queue.receive({ subscriberId: CONSUMER, max })
