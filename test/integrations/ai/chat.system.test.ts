@@ -439,8 +439,13 @@ describe('tools', () => {
     }
     async function outcomeOf(change: object) {
       const runId = await client.call('chat.send', JSON.stringify({ ...valid, ...change }))
-      for await (const event of client.job('workflow.chat', String(runId)).output())
-        if (event.type === 'chunk') return JSON.parse(String(event.value)).errorText
+      const run = client.job('workflow.chat', String(runId))
+      const errors: string[] = []
+      for await (const event of run.output())
+        if (event.type === 'chunk') errors.push(JSON.parse(String(event.value)).errorText)
+      // The error is written before the run ends, and until then the chat takes no question.
+      await run.result().catch(() => {})
+      return errors[0]
     }
     for (const replies of [
       [{ toolCallId: 'own', approval }],
