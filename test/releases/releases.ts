@@ -23,6 +23,7 @@ const COMMITS: Readonly<Record<string, string>> = {
   '0.3.0': '963e9f59fe6ef3c6f39ec2c62a96a19fc33ae405',
   '0.4.0': 'af2f30ba35d7586786b82e389861e6cff9f908c9',
   '0.5.0': 'e407c6bde9e8c72c5c3842f0c9852ac99d793866',
+  '0.6.0': 'f17809fcc1ee849d6e9b7b266b971d9ee6a86969',
 }
 
 /** The versions, oldest first. */

@@ -8,7 +8,7 @@ import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres
 import { buildRelease } from './releases.ts'
 import { NAMES, PRESENT, startLoad, startTrio } from './rolling-upgrade.ts'
 
-it.runIf(isPostgresNeeded).each(['0.2.0', '0.3.0', '0.4.0', '0.5.0'])(
+it.runIf(isPostgresNeeded).each(['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'])(
   'an upgrade from %s migrates the database under load, and loses no message and no job',
   async (version) => {
     const server = await createPostgresServer()

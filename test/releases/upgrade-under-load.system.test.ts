@@ -13,6 +13,7 @@ it.runIf(isPostgresNeeded).each([
   ['0.3.0', 'send,submit,transaction'],
   ['0.4.0', 'send,submit,transaction,workflow,lock'],
   ['0.5.0', 'send,submit,transaction,workflow,lock'],
+  ['0.6.0', 'send,submit,transaction,workflow,lock'],
 ])('a rolling upgrade from %s shows no error to any caller of %s', async (version, kinds) => {
   const server = await createPostgresServer()
   onTestFinished(() => server.dispose())
