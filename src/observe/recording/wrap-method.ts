@@ -39,3 +39,9 @@ export function wrapMethod<This>(prototype: object, name: string, wrapper: Wrapp
     stopSuccessor?.()
   }
 }
+
+/** Returns the link of an object's prototype chain that defines a member, or else its last link. */
+export function ownerOf(object: object, name: string): object {
+  const parent: object | null = Object.getPrototypeOf(object)
+  return parent === null || Object.hasOwn(object, name) ? object : ownerOf(parent, name)
+}

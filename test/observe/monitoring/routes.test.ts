@@ -1,6 +1,7 @@
 import 'reflect-metadata'
 import { Console } from 'node:console'
 import { randomBytes } from 'node:crypto'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import {
   cpSync,
@@ -241,6 +242,51 @@ it('learns the error from a router of Express that publishes nothing, as before 
     'HTTP 500: RangeError: no such column',
     'HTTP 503',
   ])
+})
+
+describe('Express in a bundle, which is not among the loaded modules', () => {
+  function bundledShop() {
+    const { cache } = createRequire(import.meta.url)
+    for (const [file, module] of Object.entries(cache).filter(([one]) => /layer\.js$/.test(one))) {
+      delete cache[file]
+      onTestFinished(() => void Object.assign(cache, { [file]: module }))
+    }
+    const orders = express
+      .Router()
+      .get(['/first', '/:order'], () => Promise.reject(new Error('no')))
+    return express().set('env', 'test').use('/shops/:shop', orders)
+  }
+  const MEASURED = { name: 'GET /shops/:shop/:order', errors: expect.anything() }
+
+  it("has patterns and errors from the first request, if it is the server's listener", async () => {
+    const { rows } = await start()
+    await ask((await serve(bundledShop())).url, '/shops/a/1')
+    expect(rows('route')).toMatchObject([MEASURED])
+    expect(errorsOf(rows('route'))).toEqual(['HTTP 500: Error: no'])
+  })
+
+  it('has them from the second request, if another function calls it', async () => {
+    const { rows } = await start()
+    const app = bundledShop()
+    await ask((await serve((...args) => app(...args))).url, '/nothing', '/shops/a/1')
+    expect(rows('route')).toMatchObject([MEASURED])
+    expect(errorsOf(rows('route'))).toEqual(['HTTP 500: Error: no'])
+  })
+})
+
+it("leaves Fastify's early status in place for another subscriber of its channel", async () => {
+  const statuses: number[] = []
+  const other = (event: unknown) => statuses.push(Object(event).reply.statusCode)
+  const app = fastify().setErrorHandler((_error, _request, reply) => reply.redirect('/login'))
+  app.get('/', () => Promise.reject(Object.assign(new Error('who?'), { statusCode: 401 })))
+  await app.ready()
+  const { url } = await serve(app.server)
+  const status = async () => (await fetch(url, { redirect: 'manual' })).status
+  await start()
+  expect(await status()).toBe(302)
+  subscribe('tracing:fastify.request.handler:error', other)
+  onTestFinished(() => void unsubscribe('tracing:fastify.request.handler:error', other))
+  expect([await status(), statuses]).toEqual([401, [401]])
 })
 
 describe('an error that is logged with console.error', () => {

@@ -5,14 +5,11 @@
 import type { ChannelListener } from 'node:diagnostics_channel'
 import { type Cancel, currentScope } from '../../../core/base/index.ts'
 import { wrapMethod } from '../wrap-method.ts'
-import type { ServedRequests } from './framework-channels.ts'
-import { ServedRequest } from './served-request.ts'
+import { ServedRequest, type ServedRequests } from './served-request.ts'
 
 const { createRequire } = process.getBuiltinModule('node:module')
 const util = process.getBuiltinModule('node:util')
 
-/** The layers of Express 4, and of the router of Express 5. */
-const LAYER_FILE = /[\\/](?:express[\\/]lib[\\/]router|router[\\/]lib)[\\/]layer\.js$/
 const NEST_FOLDER = /^.*[\\/]@nestjs[\\/]core[\\/]/
 const FRAMES_MAX = 40
 /** The stacks of this many answers, and of as many failures, are searched for NestJS. */
@@ -27,30 +24,6 @@ export const LOGGED_ERRORS: [string, ChannelListener] = [
     if (served instanceof ServedRequest && served.state === 'waiting') served.logged = error
   },
 ]
-
-/** Express has no tracing channel before its router 2.3, but all its errors pass through `next`. */
-export function watchUntracedExpress(requests: ServedRequests): Cancel[] {
-  const { cache } = createRequire(process.execPath)
-  const files = Object.keys(cache).filter(
-    (file) => LAYER_FILE.test(file) && !(file.replace(/layer\.js$/, 'tracing.js') in cache),
-  )
-  return files.flatMap((file) => {
-    const prototype = Object(cache[file]?.exports?.prototype)
-    const name = ['handle_request', 'handleRequest'].find((one) => Object.hasOwn(prototype, one))
-    if (name === undefined) return []
-    return wrapMethod(prototype, name, (layer, args, handle) => {
-      const [request, , next] = args
-      const served = requests.get(request)
-      if (served !== undefined && typeof next === 'function')
-        args[2] = function (this: unknown, ...given: unknown[]): unknown {
-          const [error] = given
-          if (error && error !== 'route' && error !== 'router') served.error = error
-          return next.apply(this, given)
-        }
-      return handle.apply(layer, args)
-    })
-  })
-}
 
 /**
  * NestJS passes every error to its `ExceptionsHandler`. It is an ES module, and Node.js does not

@@ -5,8 +5,7 @@
  * path.
  */
 import { type Cancel, describeThrown, type LogScope } from '../../../core/base/index.ts'
-import type { ServedRequests } from './framework-channels.ts'
-import type { ServedRequest } from './served-request.ts'
+import type { ServedRequest, ServedRequests } from './served-request.ts'
 
 const { existsSync, realpathSync } = process.getBuiltinModule('node:fs')
 const { createRequire } = process.getBuiltinModule('node:module')

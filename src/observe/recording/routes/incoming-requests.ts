@@ -8,10 +8,12 @@
  */
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { EventEmitter } from 'node:events'
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { type Cancel, closeScope, enterScope, isOwnTraffic } from '../../../core/base/index.ts'
-import { LOGGED_ERRORS, NestErrors, watchUntracedExpress } from './caught-errors.ts'
-import { frameworkListeners } from './framework-channels.ts'
+import { ownerOf, wrapMethod } from '../wrap-method.ts'
+import { LOGGED_ERRORS, NestErrors } from './caught-errors.ts'
+import { ExpressRouters } from './express.ts'
+import { fastifyListeners } from './fastify.ts'
 import { honoError, watchHono } from './hono.ts'
 import { RouteNames } from './route-names.ts'
 import { type RouteRecorder, ServedRequest } from './served-request.ts'
@@ -19,7 +21,12 @@ import { type RouteRecorder, ServedRequest } from './served-request.ts'
 interface RequestStart {
   readonly request: IncomingMessage
   readonly response: ServerResponse
-  readonly server: object
+  readonly server: Server
+}
+
+interface Wrappers {
+  readonly express: ExpressRouters
+  readonly stops: readonly Cancel[]
 }
 
 const SENDING_METHODS = ['write', 'end', 'flushHeaders'] as const
@@ -28,14 +35,14 @@ const REQUESTS_MAX = 100_000
 
 /** The nodes of the process, in the order in which they started. */
 let recorders: readonly RouteRecorder[] = []
-/** Undoes the wrapping, which waits for the first request because many processes have no server. */
-let unwrap: Cancel | undefined
+/** They wait for the first request, because many processes have no server. */
+let wrappers: Wrappers | undefined
 let namesOfServers = new WeakMap<object, RouteNames>()
 const requests = new Map<IncomingMessage, ServedRequest>()
 
 const LISTENERS: [string, ChannelListener][] = [
   ['http.server.request.start', began as ChannelListener],
-  ...frameworkListeners(requests),
+  ...fastifyListeners(requests),
   LOGGED_ERRORS,
 ]
 
@@ -48,8 +55,8 @@ export function watchIncomingRequests(recorder: RouteRecorder): Cancel {
       if (served.recorder === recorder) forget(request, served)
     if (recorders.length > 0) return
     for (const [name, listener] of LISTENERS) unsubscribe(name, listener)
-    unwrap?.()
-    unwrap = undefined
+    for (const stop of wrappers?.stops ?? []) stop()
+    wrappers = undefined
     namesOfServers = new WeakMap()
   }
 }
@@ -70,11 +77,12 @@ export function unansweredRequests(recorder: RouteRecorder): ServedRequest[] {
 function began({ request, response, server }: RequestStart): void {
   const [recorder] = recorders
   if (recorder === undefined || isOwnTraffic(server) || requests.size >= REQUESTS_MAX) return
-  unwrap ??= wrap(recorder)
+  wrappers ??= wrap(recorder)
   let names = namesOfServers.get(server)
   if (names === undefined) {
     names = new RouteNames()
     namesOfServers.set(server, names)
+    wrappers.express.findFor(server)
   }
   const served = new ServedRequest(recorder, names, request)
   requests.set(request, served)
@@ -129,36 +137,35 @@ function forget(request: IncomingMessage, served: ServedRequest): void {
   served.memo = undefined
 }
 
-function wrap({ env }: RouteRecorder): Cancel {
+function wrap({ env }: RouteRecorder): Wrappers {
+  const express = new ExpressRouters(requests)
   const nest = new NestErrors(requests)
   const stops = [
-    ...SENDING_METHODS.map((method) => wrapSending(method, nest)),
-    ...watchUntracedExpress(requests),
+    ...SENDING_METHODS.map((method) => wrapSending(method, nest, express)),
     watchHono(requests, env.log.scope('server')),
+    () => express.close(),
     () => nest.close(),
   ]
-  return () => {
-    for (const stop of stops) stop()
-  }
+  return { express, stops }
 }
 
-/** `ServerResponse` inherits these methods, and another tool may wrap them in either class. */
-function wrapSending(method: (typeof SENDING_METHODS)[number], nest: NestErrors): Cancel {
+/**
+ * `ServerResponse` inherits these methods, and another tool may wrap them in either class. A new
+ * member of `ServerResponse` would change what `for…in` finds in a response.
+ */
+function wrapSending(
+  method: (typeof SENDING_METHODS)[number],
+  nest: NestErrors,
+  express: ExpressRouters,
+): Cancel {
   const { prototype } = process.getBuiltinModule('node:http').ServerResponse
-  const inherited: ServerResponse = Object.getPrototypeOf(prototype)
-  const own = Object.hasOwn(prototype, method) ? prototype[method] : undefined
-  function send(this: ServerResponse, ...args: unknown[]): unknown {
-    const result: unknown = Reflect.apply(own ?? inherited[method], this, args)
-    const served = requests.get(this.req)
+  return wrapMethod<ServerResponse>(ownerOf(prototype, method), method, (response, args, send) => {
+    const result = send.apply(response, args)
+    const served = requests.get(response.req)
     if (served?.state !== 'waiting') return result
-    if (served.isOfApplication) nest.answering(this.statusCode)
-    answered(served, this.statusCode)
+    if (served.isOfApplication) nest.answering(response.statusCode)
+    express.findIn(Reflect.get(response, 'app'))
+    answered(served, response.statusCode)
     return result
-  }
-  Object.defineProperty(prototype, method, { value: send, configurable: true, writable: true })
-  return () => {
-    if ((prototype[method] as unknown) !== send) return
-    if (own === undefined) Reflect.deleteProperty(prototype, method)
-    else Reflect.set(prototype, method, own)
-  }
+  })
 }

@@ -37,7 +37,7 @@ export function mountedRoute(
 }
 
 /**
- * Express without a tracing channel does not keep the pattern under which a router is mounted. It
+ * Before its router 2.3, Express does not keep the pattern under which a router is mounted. It
  * also resets `baseUrl` when an error leaves the router, so the segments are counted if possible.
  */
 function mountOf(pattern: string, baseUrl: unknown, target: string): string[] {

@@ -15,6 +15,9 @@ import {
 import { mountedRoute, routeOnRequest } from './request-patterns.ts'
 import { OTHER_PATHS, type RouteNames } from './route-names.ts'
 
+/** Finds a request by its `IncomingMessage`. */
+export type ServedRequests = Pick<ReadonlyMap<unknown, ServedRequest>, 'get'>
+
 /** The node that records a request. */
 export interface RouteRecorder {
   readonly env: Env
