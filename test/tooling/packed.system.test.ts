@@ -254,16 +254,13 @@ describe('the packed package', () => {
 
   describeCheckoutTools(() => project.folder)
 
-  it('leaves the code for servers out of the copy for browsers, and of no other', () => {
+  it('gives browsers the same workflow engine as Node.js', () => {
     const dist = path.join(project.folder, 'node_modules', 'mpreg', 'dist')
-    const advice = ['Use run.race to abort the losers', 'A worker on Node.js explains']
-    const found = (pattern: string) => {
+    for (const pattern of ['{client,lite,parts/*}.js', 'parts/*.cjs']) {
       const files = globSync(pattern, { cwd: dist })
       const code = files.map((file) => readFileSync(path.join(dist, file), 'utf8')).join()
-      return advice.map((text) => code.includes(text))
+      expect(code.includes('Use run.race to abort the losers'), pattern).toBe(true)
     }
-    expect(found('{client,lite,parts/*}.js')).toEqual([false, true])
-    expect(found('parts/*.cjs')[0]).toBe(true)
   })
 
   it('includes the help text of each setting for editors', () => {

@@ -11,7 +11,6 @@
 export { isAnswered, markAnswered } from './answered-errors.ts'
 export type { CallEnding, Replica } from './balancing/replica.ts'
 export * from './balancing/replica-balancer.ts'
-export { IS_BROWSER_BUILD } from './build.ts'
 export * from './call-graph/attributes.ts'
 export * from './call-graph/caller-label.ts'
 export * from './call-graph/nested-work.ts'

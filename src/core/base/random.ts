@@ -6,7 +6,6 @@
  * state is initialised from the seed with splitmix32. It needs only additions and shifts, so it is
  * fast in JavaScript and gives the same sequence on every machine. Do not use it for secrets.
  */
-import { IS_BROWSER_BUILD } from './build.ts'
 import type { Random } from './env.ts'
 import { createUlidFactory } from './ulid.ts'
 
@@ -36,7 +35,7 @@ export function createRandom(next32: () => number, nowMs: () => number): Random 
     const want = Math.max(0, Math.min(k, list.length))
     // Gossip usually picks a few elements from a long list. In that case, drawing again after a
     // duplicate is cheaper than copying the list.
-    if (!IS_BROWSER_BUILD && want * 4 < list.length) {
+    if (want * 4 < list.length) {
       const drawn = new Set<number>()
       while (drawn.size < want) drawn.add(int(list.length))
       return Array.from(drawn, (index) => list[index] as T)

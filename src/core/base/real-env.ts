@@ -7,7 +7,6 @@
  * the owner of a timer must cancel it when closing.
  */
 
-import { IS_BROWSER_BUILD } from './build.ts'
 import { createSharedTicks, LONG_TICK_MS, TICK_MS } from './env/shared-ticks.ts'
 import type { Cancel, Clock, Env, LogScope, Random, Timers, UncaughtErrors } from './env.ts'
 import { createRandom } from './random.ts'
@@ -29,17 +28,19 @@ export interface RealEnvOptions {
  * `monotonic()` is never affected by one.
  */
 export function createRealEnv(options: RealEnvOptions): Env {
-  return { ...createLiteEnv(options), uncaught: IS_BROWSER_BUILD ? undefined : UNCAUGHT }
+  const env = createLiteEnv(options)
+  return { ...env, timers: withSharedTicks(env, options), uncaught: UNCAUGHT }
 }
 
-/** Like {@link createRealEnv}, without what only workers need. It keeps `mpreg/lite` small. */
+/**
+ * Like {@link createRealEnv}, without what only workers and programs with many timers need. It
+ * keeps `mpreg/lite` small.
+ */
 export function createLiteEnv(options: RealEnvOptions): Env {
-  const random = createSystemRandom()
-  const timers = createTimers(options, random)
   return {
     clock: realClock,
-    timers,
-    random,
+    timers: createTimers(options.log),
+    random: createSystemRandom(),
     log: options.log,
     ...('ononline' in globalThis && { onOnline }),
   }
@@ -133,7 +134,7 @@ export const realClock: Clock = {
  */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
-function createTimers({ bind = (run) => run, log }: RealEnvOptions, random: Random): Timers {
+function createTimers(log: LogScope): Timers {
   const after = (ms: number, fn: () => void): Cancel => {
     let rest = ms
     // The platform cuts delays to whole milliseconds: rounding up ensures that no timer fires
@@ -148,30 +149,8 @@ function createTimers({ bind = (run) => run, log }: RealEnvOptions, random: Rand
     return () => clearTimeout(handle)
   }
 
-  let wakeUpLateMs = 0
-  const woken = (lateMs: number): void => {
-    wakeUpLateMs = lateMs
-  }
-  // A browser aligns the timers of its pages by itself.
-  const sharedTick =
-    !IS_BROWSER_BUILD &&
-    createSharedTicks({
-      clock: realClock,
-      after,
-      phaseMs: random.next() * LONG_TICK_MS,
-      woken,
-    })
-
   const every = (ms: number, fn: () => void): Cancel => {
-    const run = (): void => {
-      try {
-        fn()
-      } catch (error) {
-        log.scope('tasks').error('A periodic callback failed; it stays scheduled', error)
-      }
-    }
-    if (sharedTick && ms >= TICK_MS) return sharedTick(ms, bind(run))
-    const handle = setInterval(run, Math.ceil(ms))
+    const handle = setInterval(logged(log, fn), Math.ceil(ms))
     return () => clearInterval(handle)
   }
 
@@ -179,10 +158,40 @@ function createTimers({ bind = (run) => run, log }: RealEnvOptions, random: Rand
     after,
     every,
     nextTurn: macroTurn,
+    // Node.js recalculates its next wake-up only after a timer has fired, so fire an empty one.
+    forgetCancelled: () => void setTimeout(() => {}, 1),
+  }
+}
+
+function withSharedTicks(
+  { clock, log, random, timers }: Env,
+  { bind = (run) => run }: RealEnvOptions,
+): Timers {
+  let wakeUpLateMs = 0
+  const sharedTick = createSharedTicks({
+    clock,
+    after: timers.after,
+    phaseMs: random.next() * LONG_TICK_MS,
+    woken(lateMs) {
+      wakeUpLateMs = lateMs
+    },
+  })
+  return {
+    ...timers,
+    every: (ms, fn) =>
+      ms >= TICK_MS ? sharedTick(ms, bind(logged(log, fn))) : timers.every(ms, fn),
     get wakeUpLateMs() {
       return wakeUpLateMs
     },
-    // Node.js recalculates its next wake-up only after a timer has fired, so fire an empty one.
-    forgetCancelled: () => void setTimeout(() => {}, 1),
+  }
+}
+
+function logged(log: LogScope, periodic: () => void): () => void {
+  return () => {
+    try {
+      periodic()
+    } catch (error) {
+      log.scope('tasks').error('A periodic callback failed; it stays scheduled', error)
+    }
   }
 }

@@ -6,7 +6,6 @@
  * keep all other rejections from ending the process, and the application's own listener, which
  * usually exits, would still be called.
  */
-import { IS_BROWSER_BUILD } from './build.ts'
 
 export interface RejectionOwner {
   /** Without it, the owner only marks its async context, and rejections take their usual way. */
@@ -34,14 +33,13 @@ interface NodeProcess {
 }
 
 const { process } = globalThis as unknown as { process?: NodeProcess }
-const hooks = IS_BROWSER_BUILD ? undefined : process?.getBuiltinModule?.('async_hooks')
+const hooks = process?.getBuiltinModule?.('async_hooks')
 /** It is created on first use, because it slows every promise of the process on Node.js 22. */
 let owners: OwnerStorage | undefined
 
 /** Runs `work`. The unhandled rejections of all that it starts go to `owner`. */
 export function runOwningRejections<T>(owner: RejectionOwner | undefined, work: () => T): T {
-  if (IS_BROWSER_BUILD || owner === undefined || process === undefined || hooks === undefined)
-    return work()
+  if (owner === undefined || process === undefined || hooks === undefined) return work()
   owners ??= intercept(process, new hooks.AsyncLocalStorage())
   return owners.run(owner, work)
 }

@@ -1,5 +1,4 @@
 /** Turns a response frame into the result or error of the request that waits for it. */
-import { IS_BROWSER_BUILD } from '../base/index.ts'
 import {
   type MpregError,
   RawJson,
@@ -61,7 +60,7 @@ export function outcomeOf(
   raisesFailures: boolean,
 ): unknown {
   if (kind === 'ack' || kind === 'upkeep') return isAccepted(frame)
-  if (!IS_BROWSER_BUILD && kind === 'batch') return refusedRows(frame)
+  if (kind === 'batch') return refusedRows(frame)
   if (kind === 'traced') return tracedOutcome(frame, text, raisesFailures)
   if (frame.error !== undefined && frame.error !== null) throw errorOf(kind, frame.error)
   const results = frame.r

@@ -9,7 +9,7 @@
  * time. Only if the text of a call contains something like that label does the call use its own id
  * as the label, which no argument can contain.
  */
-import { currentScope, IS_BROWSER_BUILD, listedNames, type TraceContext } from '../base/index.ts'
+import { currentScope, listedNames, type TraceContext } from '../base/index.ts'
 import { CALL_LABEL, encodeJson, encodePlainCall, encodeRpcRequest } from '../wire/browser.ts'
 
 /** An internal option of a call, which names the function or handler that it is made in. */
@@ -35,7 +35,6 @@ export function withTimeLeft<O extends { readonly timeoutMs?: number | undefined
 
 /** Returns the `caller` label for a call that is made now, if it is made inside other work. */
 export function callerOf(options: CallTarget, fun: string): string | undefined {
-  if (IS_BROWSER_BUILD) return undefined
   // Sends are collected and leave later, and consumers poll for themselves.
   if (fun.startsWith('queue_') && fun !== 'queue_job_submit' && fun !== 'queue_job_signal')
     return (options as InternalTarget)[WITHIN]

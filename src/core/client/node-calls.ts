@@ -6,7 +6,6 @@ import {
   backOff,
   currentScope,
   type Env,
-  IS_BROWSER_BUILD,
   inCurrentScope,
   type TraceContext,
 } from '../base/index.ts'
@@ -116,8 +115,7 @@ export class NodeCalls {
     }
     const { signal, timeoutMs = this.#timeoutMs } = options
     const caller = callerOf(options, fun)
-    if (IS_BROWSER_BUILD || caller === undefined)
-      return this.#link.ask(u, text, kind, timeoutMs, signal, fun)
+    if (caller === undefined) return this.#link.ask(u, text, kind, timeoutMs, signal, fun)
     const ask = () => this.#link.ask<T>(u, withCaller(text, caller), kind, timeoutMs, signal, fun)
     // A send or a job is a step of its own, with the id of its message.
     return fun.startsWith('queue_') ? ask() : inCurrentScope(fun, u, ask)

@@ -3,7 +3,7 @@
  * client, the cluster client and nodes themselves all share this class.
  */
 
-import { type Env, IS_BROWSER_BUILD, macroTurn, withTimeLimit } from '../../core/base/index.ts'
+import { type Env, macroTurn, withTimeLimit } from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
 import type { CallOptions } from '../../core/client/options.ts'
 import type { ValueWarnings } from '../../core/client/value-warnings.ts'
@@ -73,9 +73,7 @@ export abstract class QueueClient extends SendingClient {
     const consumer = this.#startConsumer(
       queue,
       new HandlerScopes(this.#scopeDeps, queue).single(
-        !IS_BROWSER_BUILD && this.valueWarnings
-          ? samplingResults(this.valueWarnings, queue, tracked)
-          : tracked,
+        this.valueWarnings ? samplingResults(this.valueWarnings, queue, tracked) : tracked,
       ),
       options,
       own,
@@ -171,7 +169,7 @@ export abstract class QueueClient extends SendingClient {
       env: this.#env,
       program: this.#program,
       uniqueId: this.#uniqueId,
-      call: IS_BROWSER_BUILD || spare === undefined ? call : spare.call.bind(spare, call),
+      call: spare === undefined ? call : spare.call.bind(spare, call),
       isInOwnHandler: () => own.isRunning,
       checks: this.checks,
     }

@@ -2,13 +2,7 @@
  * The queue operations that hand work over and follow it. They are apart from those of consumers
  * and workers, so that the client that has only the database does not load that code.
  */
-import {
-  currentScope,
-  type Env,
-  IS_BROWSER_BUILD,
-  inCurrentScope,
-  type TraceSpan,
-} from '../../core/base/index.ts'
+import { currentScope, type Env, inCurrentScope, type TraceSpan } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions, ClientOptions } from '../../core/client/options.ts'
@@ -61,13 +55,12 @@ export abstract class SendingClient {
 
   constructor(env: Env, options: ProgramOptions) {
     this.checks = options.contract?.createChecks(env)
-    if (!IS_BROWSER_BUILD)
-      this.valueWarnings =
-        options[SHARED_WARNINGS] ??
-        new ValueWarnings(
-          env.log.scope('client.api'),
-          (site, name) => this.checks?.covers(site, name) === true,
-        )
+    this.valueWarnings =
+      options[SHARED_WARNINGS] ??
+      new ValueWarnings(
+        env.log.scope('client.api'),
+        (site, name) => this.checks?.covers(site, name) === true,
+      )
     this.#env = env
     this.#tracer = options.tracer
     this.hasNewDefaults = options.defaults === '0.6'
@@ -94,7 +87,7 @@ export abstract class SendingClient {
     checkName('the name of a queue', queue)
     if (asked !== undefined) checkJobOptions('send', asked)
     const options = asked && withPinnedTransaction(asked)
-    if (!IS_BROWSER_BUILD) this.valueWarnings?.sample('a message for queue', queue, payload)
+    this.valueWarnings?.sample('a message for queue', queue, payload)
     const span = sendSpan(this.#tracer, queue)
     if (span === undefined && currentScope() === undefined)
       return this.#send(queue, payload, options)
@@ -110,7 +103,7 @@ export abstract class SendingClient {
   async submit<R>(queue: string, payload: unknown, options: SubmitOptions = {}): Promise<Job<R>> {
     checkName('the name of a queue', queue)
     checkJobOptions('submit', options)
-    if (!IS_BROWSER_BUILD) this.valueWarnings?.sample('a message for queue', queue, payload)
+    this.valueWarnings?.sample('a message for queue', queue, payload)
     const marked = MUST_EXIST in options ? { ...options, [IS_RUN]: true } : options
     const owned = withOwner(withPinnedTransaction(marked), this.#env.random)
     const span = sendSpan(this.#tracer, queue)

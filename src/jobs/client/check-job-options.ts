@@ -1,14 +1,9 @@
 /** Validates the options of queues and jobs, before anything is sent. */
-import {
-  IS_BROWSER_BUILD,
-  optionRules as is,
-  type OptionRule,
-  type OptionRules,
-} from '../../core/base/index.ts'
+import { optionRules as is, type OptionRule, type OptionRules } from '../../core/base/index.ts'
 import { checkByRules, type Rules, requireOption } from '../../core/client/check-options.ts'
 import type { ConsumeBatchOptions } from './batch-consumer.ts'
 import type { ConsumeOptions } from './consumer-api.ts'
-import type { JobCancelOptions, JobWaitOptions, SubmitOptions } from './job-api.ts'
+import type { SubmitOptions } from './job-api.ts'
 import type { RouteOptions, ScheduleOptions } from './management-api.ts'
 import type { SendOptions } from './queue-sender.ts'
 import { runnerOf } from './transaction-forms.ts'
@@ -25,7 +20,8 @@ const CONSUME: OptionRules<ConsumeOptions> = {
 
 export const transaction: OptionRule = {
   holds: (value) => runnerOf(value) !== undefined,
-  wanted: `${IS_BROWSER_BUILD ? '' : 'the transaction of your library, or '}an object with query(text, values) or sql(parts, ...values); not a pool`,
+  wanted:
+    'the transaction of your library, or an object with query(text, values) or sql(parts, ...values); not a pool',
 }
 const SEND: OptionRules<SendOptions> = {
   topic: is.text,
@@ -55,19 +51,6 @@ const RULES = {
   } satisfies OptionRules<ConsumeBatchOptions>,
   send: SEND,
   submit: SUBMIT,
-  cancel: { force: is.flag } satisfies OptionRules<JobCancelOptions>,
-  result: {
-    signal: is.abortSignal,
-    timeoutMs: is.milliseconds,
-  } satisfies OptionRules<JobWaitOptions>,
-  progress: { signal: is.abortSignal },
-  output: {
-    after: {
-      holds: (value) => Number.isSafeInteger(value) && (value as number) >= 0,
-      wanted: '0 or the offset of an event, as a number',
-    },
-    signal: is.abortSignal,
-  },
   schedule: {
     cron: is.text,
     timeZone: is.text,

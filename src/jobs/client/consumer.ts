@@ -7,7 +7,7 @@
  * message's visibility timeout. The client keeps extending that timeout while the handler runs.
  */
 
-import { backoffMs, IS_BROWSER_BUILD, withTimeLimit } from '../../core/base/index.ts'
+import { backoffMs, withTimeLimit } from '../../core/base/index.ts'
 import { checksOwnPayload } from '../../core/client/contract/own-payload.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import { isNonRetryable } from '../../core/client/non-retryable.ts'
@@ -255,8 +255,7 @@ export class QueueConsumer<T> implements Consumer {
     }
     const hasKey = options.order_key !== undefined || options.fair_key !== undefined
     const job = headers[JOB_HEADER] === undefined ? undefined : this.#jobOf(given, work)
-    if (!IS_BROWSER_BUILD && job && options.priority && workflowOfQueue(this.queue))
-      job.priority = options.priority
+    if (job && options.priority && workflowOfQueue(this.queue)) job.priority = options.priority
     const message = job ?? new HandledMessage(given)
     work.handled = message
     try {

@@ -2,7 +2,7 @@
  * Runs the handlers of a queue so that their calls, sends and publications are linked to the queue
  * and, where there is a tracer, continue the trace of the message's sender.
  */
-import { type Env, IS_BROWSER_BUILD, type Tracer } from '../../core/base/index.ts'
+import type { Env, Tracer } from '../../core/base/index.ts'
 import { processTraced } from '../../core/client/traced-call.ts'
 import type { BatchHandler } from './batch-consumer.ts'
 import { HandlerReports } from './handler-reports.ts'
@@ -36,12 +36,11 @@ export class HandlerScopes {
 
   #run(messages: readonly QueuedMessage[], handle: () => unknown): unknown {
     const { callGraph, tracer } = this.#deps
-    const work = callGraph && !IS_BROWSER_BUILD ? () => this.#runInScope(messages, handle) : handle
+    const work = callGraph ? () => this.#runInScope(messages, handle) : handle
     return tracer === undefined ? work() : processTraced(tracer, this.#queue, messages, work)
   }
 
   #runInScope(messages: readonly QueuedMessage[], handle: () => unknown): unknown {
-    if (IS_BROWSER_BUILD) return undefined
     this.#reports ??= new HandlerReports(this.#deps, this.#queue)
     return this.#reports.run(messages, handle)
   }

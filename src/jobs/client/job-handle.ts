@@ -12,7 +12,7 @@ import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import { RequestTimeoutError } from '../../core/client/errors.ts'
 import { InvalidOptionError, thrownClassOf, userJobId } from '../../core/wire/browser.ts'
 import { isOpenJob, type JobReport } from '../wire/browser.ts'
-import { checkJobOptions } from './check-job-options.ts'
+import { checkHandleOptions } from './check-handle-options.ts'
 import type {
   Job,
   JobCancelOptions,
@@ -96,7 +96,7 @@ class JobHandle<R> implements Job<R> {
   }
 
   async result(options: JobWaitOptions = {}): Promise<R> {
-    checkJobOptions('result', options)
+    checkHandleOptions('result', options)
     return inCurrentScope(`wait for a job of ${this.queue}`, '', () => this.#awaitResult(options))
   }
 
@@ -161,12 +161,12 @@ class JobHandle<R> implements Job<R> {
   }
 
   output(options: OutputOptions = {}): AsyncIterableIterator<OutputEvent> {
-    checkJobOptions('output', options)
+    checkHandleOptions('output', options)
     return readOutput(this.#jobs, this, options)
   }
 
   async *#reports(options: Pick<JobWaitOptions, 'signal'>): AsyncGenerator<JobReport<unknown>> {
-    checkJobOptions('progress', options)
+    checkHandleOptions('progress', options)
     /** Only the latest report is kept, because it includes the most recent progress texts. */
     let latest: JobReport<unknown> | undefined
     let failure: { readonly error: unknown } | undefined
@@ -196,7 +196,7 @@ class JobHandle<R> implements Job<R> {
 
   async cancel(reason?: string, options: JobCancelOptions = {}): Promise<boolean> {
     if (reason !== undefined) checkName('the reason of cancel', reason)
-    checkJobOptions('cancel', options)
+    checkHandleOptions('cancel', options)
     const force = options.force === true && { force: true }
     const kwargs = { queue_name: this.queue, job_id: this.id, reason: reason ?? null, ...force }
     const answer = await onceMoved(this.#jobs.env, () =>

@@ -106,7 +106,7 @@ export class JobMessage<T> extends HandledMessage<T> {
   /** It differs after each retry of the job, and is undefined before the first one. */
   readonly retryKey: string | undefined
   observer: JobObserver | undefined
-  /** It is set only for a run whose priority is not 0, and not in a browser. */
+  /** It is set only for a run whose priority is not 0. */
   declare priority?: number
 
   constructor(message: MessageFields<T>, link: JobLink) {

@@ -4,9 +4,9 @@
  * {@link JobSubmitter.flush} before any other request or message, so nothing overtakes them.
  *
  * Batches begin once a node has invited them in the answer to a single job. Nodes of release 0.3.0
- * never do, and no node invites a logged-in user. The build for browsers therefore has no batches.
+ * never do, and no node invites a logged-in user.
  */
-import { currentScope, IS_BROWSER_BUILD, outsideScopes } from '../../core/base/index.ts'
+import { currentScope, outsideScopes } from '../../core/base/index.ts'
 import { CommandNotFoundError } from '../../core/client/errors.ts'
 import {
   encodeJson,
@@ -72,7 +72,7 @@ export class JobSubmitter {
   /** @param isPlain Whether the job has nothing but a payload. */
   submit(kwargs: SubmitArguments, isPlain: boolean): Promise<ReceivedSubmitAnswer> {
     // The call graph links a call to the function that makes it, so those jobs leave at once.
-    if (IS_BROWSER_BUILD || !isPlain || this.#charactersMax === 0 || currentScope() !== undefined)
+    if (!isPlain || this.#charactersMax === 0 || currentScope() !== undefined)
       return this.#submitAlone(kwargs)
     const payload = new RawJson(encodeValidated(encodeJson, kwargs.payload))
     if (!fitsInList(payload.text)) return this.#submitAlone(kwargs)
@@ -92,7 +92,7 @@ export class JobSubmitter {
 
   flush(): void {
     const jobs = this.#pending
-    if (IS_BROWSER_BUILD || jobs.length === 0) return
+    if (jobs.length === 0) return
     this.#pending = []
     this.#characters = 0
     outsideScopes(() =>
@@ -105,7 +105,7 @@ export class JobSubmitter {
     const answer = (await this.#deps.call(options, 'queue_job_submit')) as ReceivedSubmitAnswer
     const { frame_bytes_max: bytes } = answer
     // A character takes up to three bytes.
-    if (!IS_BROWSER_BUILD && bytes !== undefined && !this.#isRefused)
+    if (bytes !== undefined && !this.#isRefused)
       this.#charactersMax = Math.max(0, Math.min(CHARACTERS_MAX, (bytes - ENVELOPE_BYTES) / 3))
     return answer
   }

@@ -1,6 +1,6 @@
 /** Submits jobs. */
 
-import { backoffMs, currentOwner, type Env, IS_BROWSER_BUILD } from '../../core/base/index.ts'
+import { backoffMs, currentOwner, type Env } from '../../core/base/index.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
 import { InvalidOptionError } from '../../core/wire/browser.ts'
@@ -63,7 +63,6 @@ export class Jobs extends JobHandles {
       ...(MUST_EXIST in options && { must_exist: true }),
     }
     const isPlain =
-      !IS_BROWSER_BUILD &&
       (messageId ?? topic ?? policy) === undefined &&
       after.length + Object.keys(kwargs.options).length === 0
     const answer = await (FIRST_SIGNAL in options
@@ -79,7 +78,7 @@ export class Jobs extends JobHandles {
     signal: object,
   ): Promise<ReceivedSubmitAnswer> {
     const { clock, random, timers } = this.env
-    const is_from_hook = !IS_BROWSER_BUILD && currentOwner()?.hookOf === `${queue_name} ${job_id}`
+    const is_from_hook = currentOwner()?.hookOf === `${queue_name} ${job_id}`
     const request = {
       kwargs: { queue_name, job_id, payload, options, is_from_hook, ...signal },
       idempotent: true,

@@ -2,7 +2,7 @@
  * Tells whether code runs inside a consumer's own handler, where waiting for the consumer's
  * handlers to end would never finish.
  */
-import { IS_BROWSER_BUILD, isThenable } from '../../core/base/index.ts'
+import { isThenable } from '../../core/base/index.ts'
 
 interface HandlerCall {
   readonly owner: OwnHandler
@@ -21,7 +21,7 @@ interface NodeProcess {
 
 const { process } = globalThis as { process?: NodeProcess }
 /** Before Node.js 24, the storage slows every promise of the process once it has been used. */
-const isStorageCheap = !IS_BROWSER_BUILD && Number.parseInt(process?.versions?.node ?? '', 10) >= 24
+const isStorageCheap = Number.parseInt(process?.versions?.node ?? '', 10) >= 24
 const hooks = isStorageCheap ? process?.getBuiltinModule?.('async_hooks') : undefined
 const storage = hooks && new hooks.AsyncLocalStorage()
 

@@ -1,8 +1,4 @@
-/**
- * The long errors and warnings of workers, consumers and transactions. Few web pages have any of
- * these, so the build for browsers has only the topic and the values of each.
- */
-import { IS_BROWSER_BUILD } from '../../core/base/index.ts'
+/** The long errors and warnings of workers, consumers and transactions. */
 import { JOB_RESULT_CHARACTERS_MAX, JOB_STEPS_MAX } from '../wire/browser.ts'
 
 const TEXTS = {
@@ -119,6 +115,5 @@ export function problemText<Topic extends keyof typeof TEXTS>(
   topic: Topic,
   ...values: Parameters<(typeof TEXTS)[Topic]>
 ): string {
-  if (IS_BROWSER_BUILD) return [topic, ...values].join(': ')
   return (TEXTS[topic] as (...given: typeof values) => string)(...values)
 }

@@ -3,13 +3,7 @@
  * of its callbacks has thrown outside its promise. Such a promise usually never settles, and the
  * consumer would extend the message for ever.
  */
-import {
-  type Cancel,
-  type Env,
-  errorFrom,
-  IS_BROWSER_BUILD,
-  isThenable,
-} from '../../core/base/index.ts'
+import { type Cancel, type Env, errorFrom, isThenable } from '../../core/base/index.ts'
 import { HandlerTimeoutError } from '../../core/wire/browser.ts'
 
 export interface HandlerRun {
@@ -54,7 +48,7 @@ export function runHandler({ timers, uncaught }: HandlerEnv, run: HandlerRun): u
       cancelGrace ??= timers.after(UNCAUGHT_GRACE_MS, () => giveUp(errorFrom(error)))
   }
 
-  const isTraced = !IS_BROWSER_BUILD && uncaught?.areSurvived() === true
+  const isTraced = uncaught?.areSurvived() === true
   const result = isTraced ? uncaught.trace(handle, onUncaught) : handle()
   if (!isThenable(result)) return result
   const outcome = Promise.withResolvers()

@@ -2,7 +2,7 @@
  * Tells the queue how each message of a consumer has ended. It acknowledges messages and completes
  * jobs in batches, gives failed ones back, and falls back to what older releases understand.
  */
-import { backOff, describeThrown, IS_BROWSER_BUILD } from '../../core/base/index.ts'
+import { backOff, describeThrown } from '../../core/base/index.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import { POSTPONED_MAX, spreadOut } from '../../core/client/retry-after.ts'
 import { SendBufferFullError } from '../../core/transport/browser.ts'
@@ -67,13 +67,11 @@ export class Settler<T> {
 
   /** Acknowledges a message, together with the others of this turn. */
   acknowledge(work: Work): void {
-    if (IS_BROWSER_BUILD) void this.#acknowledgeAlone(work).then(() => this.#end(work))
-    else if (this.#handled.push(work) === 1) queueMicrotask(() => this.#acknowledge())
+    if (this.#handled.push(work) === 1) queueMicrotask(() => this.#acknowledge())
   }
 
   /** Sends the acknowledgements and results that wait for the end of this turn. */
   flush(): void {
-    if (IS_BROWSER_BUILD) return
     this.#acknowledge()
     this.#sendCompletions()
   }
@@ -120,7 +118,6 @@ export class Settler<T> {
       ...retry,
     }
     if (!(message instanceof JobMessage)) {
-      if (IS_BROWSER_BUILD) return this.#settle('queue_nack', rejection)
       this.#frames ??= new RejectionFrames(this.#calls)
       const frames = this.#frames
       return this.#settle('queue_nack', rejection, false, () => frames.reject(rejection, error))
@@ -163,7 +160,6 @@ export class Settler<T> {
     const { result, work } = completion
     if (job.isOver)
       return void this.letGo(work, hasKey && job.fate === 'withdrawn').then(() => this.#end(work))
-    if (IS_BROWSER_BUILD) return void this.#completeAlone(completion).then(() => this.#end(work))
     const characters = COMPLETION_CHARACTERS + work.messageId.length + result.text.length
     if (this.#completedCharacters + characters > COMPLETION_CHARACTERS_MAX) this.#sendCompletions()
     this.#completedCharacters += characters

@@ -2,7 +2,6 @@
  * The objects that the option `transaction` accepts, and how each of them runs a statement. The
  * transactions of libraries are recognised by their members, so that none of them is imported.
  */
-import { IS_BROWSER_BUILD } from '../../core/base/index.ts'
 
 /**
  * A PostgreSQL connection on which the application has begun a transaction: a `pg` client, or
@@ -62,7 +61,6 @@ export function runnerOf(given: unknown): RunStatement | undefined {
   if (has('query')) return (parts, values) => it.query(textOf(parts), values)
   if (has('sql'))
     return (parts, values) => it.sql(Object.assign([...parts], { raw: parts }), ...values)
-  if (IS_BROWSER_BUILD) return undefined
   if (has('execute') && has('rollback'))
     return (parts, values) => it.execute(forDrizzle(textOf(parts), values))
   if (has('executeQuery') && it.isTransaction === true)

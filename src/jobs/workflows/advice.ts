@@ -1,5 +1,4 @@
 /** The warnings with which a worker tells the author of a workflow what to change. */
-import { IS_BROWSER_BUILD } from '../../core/base/index.ts'
 
 /** What a warning is about. Each topic uses some of these. */
 export interface AdviceFacts {
@@ -52,8 +51,6 @@ const TEXTS = {
 
 export type AdviceTopic = keyof typeof TEXTS
 
-/** Few web pages run workflows, so the others are spared the download of these texts. */
 export function adviceText(topic: AdviceTopic, facts: AdviceFacts): string {
-  if (!IS_BROWSER_BUILD) return TEXTS[topic](facts)
-  return `${topic} ${JSON.stringify(facts)}. A worker on Node.js explains this warning in full`
+  return TEXTS[topic](facts)
 }

@@ -6,7 +6,6 @@
  * Nothing of the tree is stored. The function gets its outcomes in the stored order, so each replay
  * builds and cancels the same branches.
  */
-import { IS_BROWSER_BUILD } from '../../core/base/index.ts'
 import { awaitWorkflow } from './await-probe.ts'
 import { CancelledError, isCancellation } from './workflow-errors.ts'
 
@@ -51,21 +50,16 @@ export class Branch {
   constructor(group?: Pick<GroupInit, 'isShield' | 'parent'>) {
     this.isInRace = group !== undefined && (!group.isShield || group.parent.isInRace)
     this.#inherited = group === undefined ? [] : group.parent.#cancellations
-    this.#lingering = IS_BROWSER_BUILD || group === undefined ? [] : group.parent.#lingering
+    this.#lingering = group === undefined ? [] : group.parent.#lingering
   }
 
   /** Whether its cleanup must wait, because work that was cancelled around it may still go on. */
   get isAborting(): boolean {
-    return (
-      this.#cancellations.some(hasOpenSteps) ||
-      (!IS_BROWSER_BUILD && this.#lingering.some(hasOpenSteps))
-    )
+    return this.#cancellations.some(hasOpenSteps) || this.#lingering.some(hasOpenSteps)
   }
 
   /** Its further steps wait until those have ended that are left in a branch of a settled group. */
   outwait(ended: Branch): void {
-    // Only inner steps can be left, and a browser has none.
-    if (IS_BROWSER_BUILD) return
     const own =
       ended.cancellation === undefined || ended.members.size === 0 ? [] : [ended.cancellation]
     this.#lingering = [...this.#lingering, ...ended.#lingering, ...own].filter(hasOpenSteps)

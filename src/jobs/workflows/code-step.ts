@@ -5,7 +5,6 @@ import {
   currentContext,
   foldIds,
   type InContext,
-  IS_BROWSER_BUILD,
   type NestedWork,
   runInScope,
   runOwningRejections,
@@ -60,9 +59,9 @@ export class CodeStep extends OpenStep {
   constructor(init: StepInit, work: (step: Step) => unknown, options: StepOptions & GateOptions) {
     super(init)
     this.#work = work
-    if (!IS_BROWSER_BUILD) this.work = work
+    this.work = work
     this.#options = options
-    this.#heldLimits = IS_BROWSER_BUILD ? [] : limitsHeldIn(this, options.limit)
+    this.#heldLimits = limitsHeldIn(this, options.limit)
     this.#gate = LimitGate.of(init.host, options)
   }
 
@@ -77,8 +76,7 @@ export class CodeStep extends OpenStep {
   }
 
   override open(): Promise<unknown> {
-    if (!IS_BROWSER_BUILD && this.latest?.record.state !== 'completed')
-      this.#inContext = currentContext()
+    if (this.latest?.record.state !== 'completed') this.#inContext = currentContext()
     return super.open()
   }
 
@@ -148,7 +146,7 @@ export class CodeStep extends OpenStep {
     permit: Permit | undefined,
   ): Promise<StepChange | undefined> {
     const { deps, store } = this.host
-    const delivery = IS_BROWSER_BUILD ? undefined : deps.scopes.get(store.message)
+    const delivery = deps.scopes.get(store.message)
     const scope = delivery && new StepScope(delivery)
     const started_at = store.now()
     const output = new AttemptOutput(store.message, store.storedLists)
@@ -174,7 +172,7 @@ export class CodeStep extends OpenStep {
       // A compensation must not run beside an attempt that has timed out.
       if (failure.state === 'failed') await this.#attempt?.over
       const change = { ...failure, started_at, attempt, nested_ms }
-      return IS_BROWSER_BUILD ? change : described(change, this.host, scope)
+      return described(change, this.host, scope)
     }
     const nested_ms = scope?.close(true)
     const result = this.#encoded(value)
@@ -186,7 +184,7 @@ export class CodeStep extends OpenStep {
       result,
       output: output.id,
     }
-    return IS_BROWSER_BUILD ? change : described(change, this.host, scope)
+    return described(change, this.host, scope)
   }
 
   /**
@@ -212,13 +210,11 @@ export class CodeStep extends OpenStep {
         return attempt.signal
       },
     }
-    const owner = IS_BROWSER_BUILD
-      ? undefined
-      : new OuterAttempt(host, {
-          step: this,
-          running: attempt,
-          heldLimits: this.#heldLimits,
-        })
+    const owner = new OuterAttempt(host, {
+      step: this,
+      running: attempt,
+      heldLimits: this.#heldLimits,
+    })
     const owned = async () => runOwningRejections(owner, callStepWork.bind(null, this.#work, step))
     const work = () => scope?.run(deps.workflow, this.name, owned) ?? owned()
     const { promise, reject, resolve } = Promise.withResolvers()
@@ -277,7 +273,7 @@ export class CodeStep extends OpenStep {
     const { client, hasExactTypes, workflow } = this.host.deps
     if (Object.prototype.toString.call(value).endsWith('Generator]'))
       this.host.deps.adviseOnce('returned a generator', { step: this.name })
-    else if (!IS_BROWSER_BUILD && !hasExactTypes)
+    else if (!hasExactTypes)
       client.valueWarnings?.sample('a step result of workflow', workflow, value)
     return storedResult(
       this.name,

@@ -1,6 +1,6 @@
 /** Stores what the history must say about the end of a run. */
 
-import { backOff, IS_BROWSER_BUILD } from '../../core/base/index.ts'
+import { backOff } from '../../core/base/index.ts'
 import { JOB_PLACE_MAX } from '../wire/browser.ts'
 import type { Execution, Verdict } from './execution.ts'
 import type { RunEnd } from './execution-state.ts'
@@ -62,7 +62,7 @@ async function restart(execution: Execution, next: NextInput): Promise<Verdict> 
   const { deps, store } = execution
   const [start] = await Promise.allSettled([nextStart(deps, store.history, next)])
   if (start.status === 'rejected') return conclude(execution, { error: start.reason })
-  if (!IS_BROWSER_BUILD) declineAbandoned(store)
+  declineAbandoned(store)
   await store.restart(start.value)
   return 'suspended'
 }

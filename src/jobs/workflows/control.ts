@@ -1,4 +1,4 @@
-/** Forks runs and controls schedules. The build for browsers drops this file. */
+/** Forks runs and controls schedules. */
 import { optionRules as is, type OptionRule, optionProblem } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import { InvalidOptionError } from '../../core/wire/browser.ts'

@@ -8,7 +8,7 @@
  * never learns of that: its promises just stay pending.
  */
 
-import { IS_BROWSER_BUILD, runOwningRejections } from '../../core/base/index.ts'
+import { runOwningRejections } from '../../core/base/index.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { StepRecord } from '../wire/browser.ts'
 import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
@@ -71,7 +71,7 @@ export class Execution implements StepHost {
   readonly #agenda = new Agenda()
   readonly #idling: Idling
   readonly #names: StepNames
-  readonly #rejections: RunRejections | undefined
+  readonly #rejections: RunRejections
   protected readonly fit: HistoryFit
   /** The races and shields that have not settled, oldest first, and whether each is closing. */
   readonly #groups = new Map<Group, boolean>()
@@ -91,7 +91,7 @@ export class Execution implements StepHost {
     this.lastWaits = new LastWaits(store)
     this.#idling = new Idling(deps, store)
     this.#names = new StepNames(store.history)
-    if (!IS_BROWSER_BUILD) this.#rejections = new RunRejections(deps, store.message.messageId)
+    this.#rejections = new RunRejections(deps, store.message.messageId)
     this.fit = new HistoryFit(deps, store, reading)
     this.fit.catchUp(this.#names)
     store.onChange = this.#storeChanged
@@ -114,9 +114,7 @@ export class Execution implements StepHost {
 
   /** The other readings of `patched` under which the history might fit this code. */
   trials(): Reading[] {
-    return IS_BROWSER_BUILD
-      ? this.fit.answers.trials()
-      : this.fit.work.trials(this.fit.answers.trials())
+    return this.fit.work.trials(this.fit.answers.trials())
   }
 
   start(work: () => unknown): void {
@@ -126,7 +124,7 @@ export class Execution implements StepHost {
   /** Returns the step's promise. It stays pending if the step cannot begin. */
   begin(step: OpenStep): Promise<unknown> {
     if (step.branch.isClosed) return this.#refused(step.branch)
-    const earlier = IS_BROWSER_BUILD ? undefined : this.#names.earlier(step)
+    const earlier = this.#names.earlier(step)
     if (earlier !== undefined && this.#agenda.has(earlier)) {
       earlier.outer = step.outer
       return earlier.outcome
@@ -305,7 +303,7 @@ export class Execution implements StepHost {
     if (step.isLeft && !step.isInsideAttempt) this.#close(step)
     else if (await this.#settle(step, outcome)) this.#close(step)
     else agenda.review(step)
-    if (IS_BROWSER_BUILD || !(step instanceof WaitStep && step.mayHaveWastedSignal)) return true
+    if (!(step instanceof WaitStep && step.mayHaveWastedSignal)) return true
     await this.#react()
     if (agenda.begun === begun && this.#state.is === 'running')
       this.deps.adviseOnce('lost wait', { run: this.store.message.messageId, step: step.name })
@@ -363,7 +361,7 @@ export class Execution implements StepHost {
           agenda.pause(step, move)
           break
         case 'leave':
-          if (!IS_BROWSER_BUILD) step.outer?.running.abort(ENDED.error)
+          step.outer?.running.abort(ENDED.error)
           this.#close(step)
           break
         default:
@@ -446,7 +444,7 @@ export class Execution implements StepHost {
     if (this.#state.is === 'over') return
     const { after, inside, kind, name, unasked } = step
     const is_inserted = step.isInserted || undefined
-    if (!IS_BROWSER_BUILD && change) change = { ...change, ...storedWorkOf(step), ...step.marks }
+    if (change) change = { ...change, ...storedWorkOf(step), ...step.marks }
     const placed =
       change && this.store.append({ ...change, name, kind, after, is_inserted, unasked, inside })
     if (placed !== undefined && step.latest !== placed)
@@ -507,7 +505,7 @@ export class Execution implements StepHost {
    */
   #haltIfStopping(): number {
     const agenda = this.#agenda
-    if (IS_BROWSER_BUILD || agenda.acting.size === 0 || !this.#names.hasInnerSteps) return NEVER
+    if (agenda.acting.size === 0 || !this.#names.hasInnerSteps) return NEVER
     const waiting = new Set<OpenStep>()
     for (const paused of agenda.pausedSteps)
       for (let { outer } = paused; outer !== undefined; outer = outer.step.outer)
@@ -524,7 +522,7 @@ export class Execution implements StepHost {
     await windDown(this, halt, this.#agenda.acting, this.#idling)
     this.#state = { is: 'over' }
     this.#idling.finish()
-    if (!IS_BROWSER_BUILD) this.#rejections?.end()
+    this.#rejections.end()
     await this.store.flush()
     // What is a mistake in this code may be none in the code for which the run is meant.
     const misfit = 'error' in halt && this.fit.needsCheck ? this.fit.misfit([]) : undefined
@@ -547,7 +545,7 @@ export class Execution implements StepHost {
   }
 
   #leave(step: OpenStep): void {
-    if (!IS_BROWSER_BUILD && this.#agenda.acting.has(step) && !this.#isFailing)
+    if (this.#agenda.acting.has(step) && !this.#isFailing)
       this.deps.adviseOnce('left step', { run: this.store.message.messageId, step: step.name })
     step.isLeft = true
     this.#hasLeftSteps = true
@@ -569,7 +567,7 @@ export class Execution implements StepHost {
     this.root.isClosed = true
     this.#state = { is: 'over' }
     this.fit.warnOfReplacedStep(cancelled === undefined && 'result' in ending)
-    const unhandled = IS_BROWSER_BUILD ? [] : (this.#rejections?.conclude() ?? [])
+    const unhandled = this.#rejections.conclude()
     if ('error' in ending && !(cancelled !== undefined && isCancellation(ending.error)))
       return ending
     for (const error of unhandled) return { error }

@@ -9,7 +9,6 @@
  *
  * Compare `patched` and `deprecatePatch` of Temporal, which needs one more deploy instead.
  */
-import { IS_BROWSER_BUILD } from '../../core/base/index.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { StepRecord } from '../wire/browser.ts'
 import type { History, PlacedRecord } from './history.ts'
@@ -34,10 +33,8 @@ export class HistoryFit implements Changes {
   readonly #history: History
   readonly answers: PatchAnswers
   readonly unreached = new UnreachedSteps()
-  /** Browsers cannot tell that a step has begun inside another one. */
-  readonly #inner: InnerFit | undefined
-  /** The build for browsers has none. */
-  declare readonly work: WorkFit
+  readonly #inner: InnerFit
+  readonly work: WorkFit
   /** The number of records that `unreached` knows of. */
   #readLength = 0
   /** The first step with an effect that was inserted at each value of `after`. */
@@ -54,7 +51,6 @@ export class HistoryFit implements Changes {
     this.#history = store.history
     this.answers = new PatchAnswers(store, reading)
     this.#isOnTrial = reading.is === 'trial'
-    if (IS_BROWSER_BUILD) return
     this.#inner = new InnerFit(deps, store, this)
     this.work = new WorkFit(deps, store.history, this)
   }
@@ -70,7 +66,7 @@ export class HistoryFit implements Changes {
     if (this.#isOnTrial || this.answers.unconfirmed.size > 0) return true
     if (unasked.size > 0 && this.unreached.size > 0) return true
     for (const change of changes.keys()) if (this.isForeign(change)) return true
-    return !IS_BROWSER_BUILD && (this.#inner?.hasOtherSteps === true || this.work.hasOtherSteps)
+    return this.#inner.hasOtherSteps || this.work.hasOtherSteps
   }
 
   /** Takes note of the records that other executions have stored. */
@@ -80,8 +76,8 @@ export class HistoryFit implements Changes {
       // Once a reopened wait has its signal, the function may pass by the waits that had followed
       // it.
       if (reopened_for !== undefined) this.unreached.drop(name)
-      else if (!IS_BROWSER_BUILD && inside !== undefined && note === undefined && !begun.has(name))
-        this.#inner?.add(placed)
+      else if (inside !== undefined && note === undefined && !begun.has(name))
+        this.#inner.add(placed)
       // A replay does not ask for the steps inside a step that has ended.
       if ((note ?? followed_by ?? inside ?? reopened_for) === undefined && !begun.has(name))
         this.unreached.add(placed)
@@ -93,8 +89,8 @@ export class HistoryFit implements Changes {
   reach(step: OpenStep): void {
     const stored = this.#history.lastRecord(step.name)
     if (stored !== undefined) this.unreached.reach(stored)
-    if (!IS_BROWSER_BUILD) this.#inner?.reach(step.name)
-    if (!IS_BROWSER_BUILD) this.work.reach(step)
+    this.#inner.reach(step.name)
+    this.work.reach(step)
     step.isInserted = stored === undefined ? this.nextStored !== undefined : !!stored.is_inserted
     step.unasked = stored?.unasked
     step.storesBeginning = step.after === this.#patchedAfter
@@ -117,9 +113,9 @@ export class HistoryFit implements Changes {
   patched(change: string, seen: number, asking: Omit<Asking, 'mayHavePassed'>): boolean {
     const { knownChanges } = this.#deps
     if (knownChanges.size < KNOWN_CHANGES_MAX) knownChanges.add(change)
-    const passed = IS_BROWSER_BUILD ? undefined : this.work.passedStep(change)
+    const passed = this.work.passedStep(change)
     const step = asking.inside ?? passed
-    if (!IS_BROWSER_BUILD && step !== undefined && !this.answers.has(change))
+    if (step !== undefined && !this.answers.has(change))
       this.#deps.adviseOnce('patched inside a step', { change, step })
     this.#patchedAfter = seen
     const mayHavePassed = this.#mayHavePassed(seen) || passed !== undefined
@@ -128,7 +124,7 @@ export class HistoryFit implements Changes {
 
   /** Call it when {@link misfit} has found nothing, and the run goes on with these answers. */
   confirm(): void {
-    if (!IS_BROWSER_BUILD && this.#isOnTrial && this.#inner?.awaitsAttempt) return
+    if (this.#isOnTrial && this.#inner.awaitsAttempt) return
     this.#isOnTrial = false
     this.answers.confirm()
   }
@@ -139,12 +135,7 @@ export class HistoryFit implements Changes {
    */
   misfit(steps: Iterable<OpenStep>): Misfit | undefined {
     const open = [...steps]
-    if (IS_BROWSER_BUILD)
-      return (
-        (this.#isOnTrial ? undefined : this.#unlessOverruled(this.#misfitOfCode(open))) ??
-        this.#misreading()
-      )
-    const passed = this.#inner?.passedStep(open)
+    const passed = this.#inner.passedStep(open)
     if (this.#isOnTrial)
       return (
         this.#misreading() ??
@@ -155,7 +146,7 @@ export class HistoryFit implements Changes {
       this.#unlessOverruled(passed) ??
       this.#unlessOverruled(this.#misfitOfCode(open)) ??
       this.#misreading() ??
-      this.#unlessOverruled(this.#inner?.hiddenStep()) ??
+      this.#unlessOverruled(this.#inner.hiddenStep()) ??
       this.#unlessOverruled(this.work.misreading()) ??
       this.work.otherWork(this.answers) ??
       this.work.doubt((misfit) => this.#unlessOverruled(misfit))
@@ -207,7 +198,7 @@ export class HistoryFit implements Changes {
   #mayHideLostStep({ after, inside, latest, name }: OpenStep): boolean {
     const { interruptedAt } = this.#history
     if (inside !== undefined || (latest?.place ?? after) > interruptedAt) return false
-    return !latest || (!IS_BROWSER_BUILD && this.#inner?.hasUnreachedIn(name) === true)
+    return !latest || this.#inner.hasUnreachedIn(name)
   }
 
   /** Warns if a step stands where the run has another one, which is how a renamed step looks. */

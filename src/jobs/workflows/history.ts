@@ -9,7 +9,6 @@
  * Each record is parsed from the text that is stored, so the first execution sees exactly what a
  * replay will see.
  */
-import { IS_BROWSER_BUILD } from '../../core/base/index.ts'
 import { parseJson } from '../../core/wire/browser.ts'
 import {
   CANCEL_SIGNAL,
@@ -180,7 +179,7 @@ export class History {
       name.startsWith(JOB_RELAY_PREFIX) &&
       name !== CANCEL_SIGNAL &&
       name !== BUSY_SIGNAL &&
-      (IS_BROWSER_BUILD || !name.startsWith(REQUEST_SIGNAL_PREFIX))
+      !name.startsWith(REQUEST_SIGNAL_PREFIX)
     const offers = new Set(this.#lenders.values())
     const spent = this.#signals.filter(
       (one) => this.#used.has(one.place) || (isOutcome(one.name) && !offers.has(one)),
@@ -226,7 +225,7 @@ export class History {
     this.trials = record.note === 'trial' ? this.trials + 1 : 0
     if (record.output !== undefined) this.outputs.set(record.name, record.output)
     if (record.signal !== undefined) this.useSignal(record.signal)
-    if (!IS_BROWSER_BUILD && record.answer !== undefined)
+    if (record.answer !== undefined)
       this.answeredKeys = (this.answeredKeys ?? new Set<string>()).add(record.answer.key)
     if (record.retry !== this.retryKey)
       this.#seenBeforeRetry = Math.max(this.#seenBeforeRetry, record.after)

@@ -6,7 +6,7 @@
  * other one, and which the node turns into a signal with its outcome.
  */
 
-import { backoffMs, defined, describeThrown, IS_BROWSER_BUILD } from '../../core/base/index.ts'
+import { backoffMs, defined, describeThrown } from '../../core/base/index.ts'
 import { ClientClosedError, OperationRefusedError } from '../../core/client/errors.ts'
 import {
   SchemaError,
@@ -87,7 +87,7 @@ export class ChildJobStep extends OpenStep {
   constructor(init: StepInit, job: JobInit) {
     super(init)
     this.#init = job
-    if (!IS_BROWSER_BUILD) this.work = job.queue
+    this.work = job.queue
     if (workflowOfQueue(job.queue) !== undefined)
       this.#lending = new Lending(init.host.store, job.isDetached)
   }

@@ -2,13 +2,12 @@
  * An attempt of a step, as the steps see it that its work begins. Such *inner* steps are stored
  * like any other, so a later attempt of the outer step gets their outcomes as a replay would.
  */
-import { currentOwner, IS_BROWSER_BUILD, type RejectionOwner } from '../../core/base/index.ts'
+import { currentOwner, type RejectionOwner } from '../../core/base/index.ts'
 import type { OpenStep, StepHost } from './open-step.ts'
 import type { RunningAttempt } from './running-attempts.ts'
 
 /** Returns the attempt of this execution whose work is calling, if any. */
 export function outerAttemptOf(host: StepHost): OuterAttempt | undefined {
-  if (IS_BROWSER_BUILD) return undefined
   const owner = currentOwner()
   return owner instanceof OuterAttempt && owner.host === host ? owner : undefined
 }

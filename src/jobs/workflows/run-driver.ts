@@ -1,5 +1,5 @@
 /** Gives each delivery of one worker to an {@link Execution}, and stores how it has ended. */
-import { currentScope, IS_BROWSER_BUILD } from '../../core/base/index.ts'
+import { currentScope } from '../../core/base/index.ts'
 import { DeliveryEndedError } from '../../core/client/errors.ts'
 import { InvalidOptionError, SchemaError } from '../../core/wire/browser.ts'
 import type { HandlerScope } from '../client/handler-reports.ts'
@@ -79,7 +79,7 @@ export class RunDriver {
   async handle(message: QueuedMessage): Promise<unknown> {
     if (!(message instanceof JobMessage))
       throw new InvalidOptionError(problemText('message is not a run'))
-    if (!IS_BROWSER_BUILD) this.#deps.scopes.set(message, currentScope())
+    this.#deps.scopes.set(message, currentScope())
     let verdict: Verdict
     try {
       verdict = await this.#execute(message)
@@ -103,7 +103,7 @@ export class RunDriver {
 
   async #execute(message: JobMessage<unknown>): Promise<Verdict> {
     const { messageId: id } = message
-    const candidate = IS_BROWSER_BUILD ? undefined : this.#kept.get(id)
+    const candidate = this.#kept.get(id)
     this.#kept.delete(id)
     const kept = (await candidate?.store.continueWith(message)) ? candidate : undefined
     const store = kept?.store ?? (await this.#load(message))
@@ -116,7 +116,7 @@ export class RunDriver {
     return this.#deps.trials.run(store, async () => {
       const execution = kept ?? (await this.#start(store, { is: 'first' }))
       const end = await execution.proceed()
-      if (end === 'suspended' && !IS_BROWSER_BUILD) this.#keep(id, execution)
+      if (end === 'suspended') this.#keep(id, execution)
       const misfit = misfitIn(end)
       if (misfit === undefined || misfit.kind === 'blind') return this.#finish(execution, end)
       return this.#reread(execution, misfit)
@@ -138,7 +138,7 @@ export class RunDriver {
 
   async #finish(execution: Execution, end: Verdict | HandBack): Promise<Verdict> {
     if (end === 'suspended') return end
-    if (!IS_BROWSER_BUILD) describeRun(this.#deps, execution.store, end)
+    describeRun(this.#deps, execution.store, end)
     if (!('handBack' in end)) return conclude(execution, end)
     await handBack(this.#deps, execution.store, end)
     return 'suspended'

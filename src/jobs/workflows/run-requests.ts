@@ -1,6 +1,6 @@
 /** The requests with which one delivery of a run reads and stores its steps. */
 
-import { describeThrown, IS_BROWSER_BUILD } from '../../core/base/index.ts'
+import { describeThrown } from '../../core/base/index.ts'
 import { RpcError, thrownClassOf } from '../../core/wire/browser.ts'
 import { DeliveryRequests, isUnknownToNode, mayPass } from '../client/delivery-requests.ts'
 import type { JobMessage } from '../client/job-message.ts'
@@ -55,7 +55,7 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
   ): Promise<number> {
     const { signals = 0 } = await this.confirming(async () => {
       const kwargs = { place, records }
-      const answer = await (!IS_BROWSER_BUILD && hasAnswer
+      const answer = await (hasAnswer
         ? this.askNewer<Written>('queue_job_answer', kwargs, tooOldFor('the answer to a request'))
         : this.ask<Written>('queue_job_step', kwargs))
       return answer.stored && answer

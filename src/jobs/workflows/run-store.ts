@@ -3,7 +3,7 @@
  * background, and the execution looks at their results whenever `onChange` is called.
  */
 
-import { defined, describeThrown, type Env, IS_BROWSER_BUILD } from '../../core/base/index.ts'
+import { defined, describeThrown, type Env } from '../../core/base/index.ts'
 import { encodeJson } from '../../core/wire/browser.ts'
 import { isPassingOrLost } from '../client/delivery-requests.ts'
 import type { JobMessage } from '../client/job-message.ts'
@@ -130,7 +130,6 @@ export class RunStore {
    * run has been retried or has started over, or its id now belongs to another run.
    */
   async continueWith(message: JobMessage<unknown>): Promise<boolean> {
-    if (IS_BROWSER_BUILD) return false
     if (message.retryKey !== this.history.retryKey || this.failure !== undefined) return false
     await this.#reading
     this.#requests = this.#requestsFor(message)
@@ -171,9 +170,7 @@ export class RunStore {
     const json = encodeJson(this.message.payload)
     const input = json.slice(0, RUN_INPUT_KEPT).toWellFormed()
     this.#forOperators = { ...this.#forOperators, input }
-    const origin = IS_BROWSER_BUILD
-      ? undefined
-      : storedOriginOf(json, this.message.headers, this.message.priority)
+    const origin = storedOriginOf(json, this.message.headers, this.message.priority)
     if (origin !== undefined) this.#forOperators = { ...this.#forOperators, origin }
   }
 
@@ -207,14 +204,12 @@ export class RunStore {
     // A later record would get a place of the old history.
     this.#canWrite = false
     const first = { ...this.#noteOf('start'), result: start, generation: start.generation }
-    if (!IS_BROWSER_BUILD && this.history.answeredKeys)
+    if (this.history.answeredKeys)
       Object.assign(first, { answered: this.history.answeredKeys.size })
-    if (!IS_BROWSER_BUILD) {
-      const { headers, priority } = this.message
-      const { fork_of } = this.history.records[0]?.record.origin ?? {}
-      const origin = storedOriginOf('', headers, priority)
-      Object.assign(first, { origin: fork_of === undefined ? origin : { ...origin, fork_of } })
-    }
+    const { headers, priority } = this.message
+    const { fork_of } = this.history.records[0]?.record.origin ?? {}
+    const origin = storedOriginOf('', headers, priority)
+    Object.assign(first, { origin: fork_of === undefined ? origin : { ...origin, fork_of } })
     const records = `[${this.#textOf(first)}]`
     const isOver = await this.#requests.restart(records, this.history.spentSignals())
     if (!isOver) await this.#requests.suspend(JOB_PLACE_MAX, 0)
@@ -306,7 +301,6 @@ export class RunStore {
     const texts = this.#unstored.splice(0, end === -1 ? this.#unstored.length : end)
     const list = `[${texts.join(',')}]`
     const hasAnswer =
-      !IS_BROWSER_BUILD &&
       this.history.answeredKeys !== undefined &&
       texts.some((_, at) => this.history.records[this.storedLength + at]?.record.answer)
     const signalCount = await this.#requests.write(this.#lists, list, { hasAnswer })

@@ -1,6 +1,6 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
 
-import { defined, IS_BROWSER_BUILD, type User } from '../../core/base/index.ts'
+import { defined, type User } from '../../core/base/index.ts'
 import type { CallTarget } from '../../core/client/call-frame.ts'
 import { checkCallback, checkName, checkOptions } from '../../core/client/check-options.ts'
 import { InvalidOptionError, ownerOfJob, workflowQueue } from '../../core/wire/browser.ts'
@@ -75,19 +75,12 @@ export class BranchRun {
 
   readonly step = (name: string, work: (step: Step) => unknown, options: StepOptions = {}) => {
     checkCallback('the second argument of step', work)
-    if (
-      !IS_BROWSER_BUILD &&
-      typeof options === 'object' &&
-      options !== null &&
-      'checkpoint' in options
-    ) {
+    if (typeof options === 'object' && options !== null && 'checkpoint' in options) {
       const { checkpoint, ...others } = options
       checkStepOptions(others)
       const all = this.#withDefaults(others)
       return this.#begin(name, 'step', (init) => new ResumableStep(init, work, all, checkpoint))
     }
-    if (IS_BROWSER_BUILD && (options as { checkpoint?: unknown })?.checkpoint !== undefined)
-      needsNode('a checkpoint')
     checkStepOptions(options)
     return this.#begin(
       name,
@@ -115,9 +108,7 @@ export class BranchRun {
     const call = ({ signal }: Step) =>
       client.callFunction({ signal, ...target, timeoutMs: options.timeoutMs }, fun, ...args)
     return this.#begin(name, 'call', (init) =>
-      IS_BROWSER_BUILD
-        ? new CodeStep(init, call, options)
-        : Object.assign(new CodeStep(init, call, options), { work: fun }),
+      Object.assign(new CodeStep(init, call, options), { work: fun }),
     )
   }
 
@@ -133,19 +124,13 @@ export class BranchRun {
     checkWorkflowOptions('waitFor', options)
     const { step = names.join(' or '), timeoutMs = NEVER } = options
     const { waits } = this.#execution
-    if (
-      !IS_BROWSER_BUILD &&
-      !this.#branch.isClosed &&
-      haltsForSignals(this.#execution, step, names)
-    )
+    if (!this.#branch.isClosed && haltsForSignals(this.#execution, step, names))
       return new Promise(() => {})
     return this.#begin(step, 'wait', (init) => new WaitStep(init, { signals, timeoutMs, waits }))
   }
 
   readonly answer = (...given: Parameters<typeof answerRequest>[2]) =>
-    IS_BROWSER_BUILD
-      ? needsNode('answer')
-      : answerRequest(this.#execution, (...step) => this.#begin(...step), given)
+    answerRequest(this.#execution, (...step) => this.#begin(...step), given)
 
   readonly job = (name: string, queue: string, payload: unknown, given: StepJobOptions = {}) => {
     checkName('the queue of a step, which follows the name of the step,', queue)
@@ -234,10 +219,6 @@ export class BranchRun {
     const skipsPause = given.limit === undefined && this.#branch.isCleaningUp
     return { ...this.#execution.deps.defaults, ...defined(given), skipsPause }
   }
-}
-
-function needsNode(what: string): never {
-  throw new InvalidOptionError(`${what} needs a worker on Node.js`)
 }
 
 export const UNRETURNED = problemText('continueAsNew is not returned')

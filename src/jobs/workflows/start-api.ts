@@ -164,7 +164,7 @@ export interface ForkOptions extends JobOwner {
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
 
-/** These methods need Node.js. In a browser, they reject with an `InvalidOptionError`. */
+/** Forks runs and controls schedules. */
 export interface WorkflowControl<A = unknown> {
   /**
    * Starts a new run with the input of another, and with a copy of the steps that had ended before

@@ -1,6 +1,5 @@
 /** The names of the steps that one execution has begun, and the rules for another one. */
 
-import { IS_BROWSER_BUILD } from '../../core/base/index.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { JOB_STEPS_MAX, type StepKind } from '../wire/browser.ts'
 import { HISTORY_CHARACTERS_MAX, type History } from './history.ts'
@@ -26,7 +25,7 @@ export class StepNames {
 
   /** Returns the same step as it was begun by an earlier attempt of its outer step. */
   earlier({ name, outer }: OpenStep): OpenStep | undefined {
-    if (IS_BROWSER_BUILD || outer === undefined || !outer.take(name)) return undefined
+    if (outer === undefined || !outer.take(name)) return undefined
     const earlier = this.#inner.get(name)
     return earlier?.outer?.step.name === outer.step.name ? earlier : undefined
   }
@@ -44,7 +43,7 @@ export class StepNames {
     if (stored === undefined && isFull)
       return problemText('run has too many steps', name, HISTORY_CHARACTERS_MAX)
     this.#names.add(name)
-    if (!IS_BROWSER_BUILD && step.outer !== undefined) this.#inner.set(name, step)
+    if (step.outer !== undefined) this.#inner.set(name, step)
     return undefined
   }
 }

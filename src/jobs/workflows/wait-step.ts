@@ -5,7 +5,6 @@
  * Of several waits for one signal, the oldest gets it. But a wait that has lost a plain
  * `Promise.race` is still open, and it gives way to any newer one.
  */
-import { IS_BROWSER_BUILD } from '../../core/base/index.ts'
 import { SchemaError, workflowQueue } from '../../core/wire/browser.ts'
 import type { StepRecord } from '../wire/browser.ts'
 import { AwaitProbe } from './await-probe.ts'
@@ -46,7 +45,6 @@ export class WaitStep extends OpenStep {
 
   /** Whether the step has probably used up a signal that was meant for another one. */
   get mayHaveWastedSignal(): boolean {
-    if (IS_BROWSER_BUILD) return false
     const hasRival = this.signalNames.some((name) => this.#init.waits.has(name))
     return this.#checked !== undefined && !this.#isAwaited && (this.#wasAwaited || hasRival)
   }

@@ -1,11 +1,6 @@
 /** Declares and consumes the queue of one workflow. A {@link RunDriver} handles the deliveries. */
 
-import {
-  backOff,
-  describeThrown,
-  IS_BROWSER_BUILD,
-  isTransientError,
-} from '../../core/base/index.ts'
+import { backOff, describeThrown, isTransientError } from '../../core/base/index.ts'
 import { CHECKS_OWN_PAYLOAD } from '../../core/client/contract/own-payload.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import { thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
@@ -120,9 +115,9 @@ export class Worker implements WorkflowWorker {
       ...CHECKS_OWN_PAYLOAD,
     }
     const isFull = () => (this.#consumer?.running ?? 0) >= concurrency
-    const spare = IS_BROWSER_BUILD ? undefined : new SpareReceives(this.#deps.env.timers, isFull)
+    const spare = new SpareReceives(this.#deps.env.timers, isFull)
     const handle = (message: QueuedMessage) => {
-      spare?.check()
+      spare.check()
       return driver.handle(message)
     }
     const consume = (more: object) =>

@@ -259,7 +259,7 @@ export interface RunContext<A = unknown, W = string, Exact extends boolean = fal
   extends WorkflowRun<A, W, Exact> {
   /**
    * Runs a long function that saves checkpoints, from which its next attempt goes on. The option
-   * `checkpoint` is the value for the first attempt. It needs a worker on Node.js.
+   * `checkpoint` is the value for the first attempt.
    */
   step<T, Name extends CheckpointStep<A, W>>(
     name: Name,

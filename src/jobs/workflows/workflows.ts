@@ -1,9 +1,9 @@
 /** Starts the runs of workflows, and creates their handles. */
 
-import { type Env, IS_BROWSER_BUILD } from '../../core/base/index.ts'
+import type { Env } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import { OperationRefusedError } from '../../core/client/errors.ts'
-import { InvalidOptionError, thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
+import { thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
 import type { Job, JobOwner, SubmitOptions } from '../client/job-api.ts'
 import { jobErrorOf } from '../client/job-errors.ts'
 import { onceMoved } from '../client/job-handle.ts'
@@ -43,22 +43,27 @@ export class ClientWorkflows implements WorkflowClient {
   readonly #client: WorkflowsClient
   /** The declarations that are under way, so that `start` can follow `workflow` at once. */
   readonly #declaring = new Map<string, Promise<unknown>>()
-  readonly fork: WorkflowControl['fork'] = needsNodeJs
-  readonly previewFork: WorkflowControl['previewFork'] = needsNodeJs
-  readonly pauseSchedule: WorkflowControl['pauseSchedule'] = needsNodeJs
-  readonly resumeSchedule: WorkflowControl['resumeSchedule'] = needsNodeJs
-  readonly triggerSchedule: WorkflowControl['triggerSchedule'] = needsNodeJs
-  readonly backfillSchedule: WorkflowControl['backfillSchedule'] = needsNodeJs
+  readonly fork: WorkflowControl['fork']
+  readonly previewFork: WorkflowControl['previewFork']
+  readonly pauseSchedule: WorkflowControl['pauseSchedule']
+  readonly resumeSchedule: WorkflowControl['resumeSchedule']
+  readonly triggerSchedule: WorkflowControl['triggerSchedule']
+  readonly backfillSchedule: WorkflowControl['backfillSchedule']
 
   constructor(env: Env, client: WorkflowsClient) {
     this.#env = env
     this.#client = client
-    if (IS_BROWSER_BUILD) return
     const ask = async (name: string, fun: string, more: object) => {
       const kwargs = { queue_name: await this.#queue(name), ...more }
       return ofWorkflow(name, client.callWith({ kwargs }, fun))
     }
-    Object.assign(this, controlOf({ ask, get: (...given) => this.get(...given) }))
+    const control = controlOf({ ask, get: (...given) => this.get(...given) })
+    this.fork = control.fork
+    this.previewFork = control.previewFork
+    this.pauseSchedule = control.pauseSchedule
+    this.resumeSchedule = control.resumeSchedule
+    this.triggerSchedule = control.triggerSchedule
+    this.backfillSchedule = control.backfillSchedule
   }
 
   /** Lets requests for a workflow wait until its worker has declared the queue. */
@@ -187,11 +192,6 @@ export class ClientWorkflows implements WorkflowClient {
       retry: () => ofWorkflow(workflow, retry()),
     } satisfies Partial<WorkflowHandle>)
   }
-}
-
-/** Outside of browsers, control.ts replaces the methods that are this function. */
-async function needsNodeJs(): Promise<never> {
-  throw new InvalidOptionError('this method of workflows needs Node.js: call it on your server')
 }
 
 /**

@@ -11,7 +11,6 @@ import {
   createRealEnv,
   DeadlineQueue,
   type Env,
-  IS_BROWSER_BUILD,
   type LogScope,
   maskCredentials,
   TransientMap,
@@ -227,12 +226,11 @@ export class NodeClient extends ClientBase {
     const link: PublisherLink = {
       ask: (u, text) => this.#ask(u, text, 'ack', ACK_TIMEOUT_MS),
       takesBatch: (messages) =>
-        !IS_BROWSER_BUILD &&
         this.#takesBatches &&
         this.#machine?.isHolding !== true &&
         this.#waitingCount + messages <= (this.#options.pendingMax ?? PENDING_MAX),
       askBatch: (u, text, messages) => {
-        if (IS_BROWSER_BUILD || !this.#sendUntracked(text)) return undefined
+        if (!this.#sendUntracked(text)) return undefined
         this.#requestsSent += messages
         return this.#ask(u, undefined, 'batch', ACK_TIMEOUT_MS)
       },
@@ -246,7 +244,7 @@ export class NodeClient extends ClientBase {
    * one.
    */
   get #waitingCount(): number {
-    return this.#pending.size + (IS_BROWSER_BUILD ? 0 : this.#publisher.extraPending)
+    return this.#pending.size + this.#publisher.extraPending
   }
 
   get state(): ClientState {
@@ -351,7 +349,7 @@ export class NodeClient extends ClientBase {
     this.#lastHeard = this.#env.clock.wall()
     let frame: ResponseFrame
     try {
-      const plain = IS_BROWSER_BUILD ? undefined : scanPlainResult(text)
+      const plain = scanPlainResult(text)
       frame = plain ?? (parseJson(text) as ResponseFrame)
     } catch (error) {
       this.#badFrame(error)
@@ -618,7 +616,7 @@ export class NodeClient extends ClientBase {
     const id = frame.role === 'pubsub-ack' ? (frame.operation_id ?? frame.u) : frame.u
     const pending = typeof id === 'string' ? this.#pending.get(id) : undefined
     if (frame.machine === true && this.#machine === undefined) this.#startMachineSession()
-    if (!IS_BROWSER_BUILD && frame.batches === true) this.#takesBatches = true
+    if (frame.batches === true) this.#takesBatches = true
     if (pending === undefined) {
       this.#handleOther(frame, id, text.length)
       return
@@ -656,12 +654,12 @@ export class NodeClient extends ClientBase {
   }
 
   call(fun: string, ...args: unknown[]): Promise<unknown> {
-    if (!IS_BROWSER_BUILD) this.valueWarnings?.sampleCall(fun, args, undefined)
+    this.valueWarnings?.sampleCall(fun, args, undefined)
     return this.#calls.call('value', NO_OPTIONS, fun, args)
   }
 
   callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
-    if (!IS_BROWSER_BUILD) this.valueWarnings?.sampleCall(fun, args, options?.kwargs)
+    this.valueWarnings?.sampleCall(fun, args, options?.kwargs)
     return this.#calls.call('value', options, fun, args)
   }
 
@@ -714,7 +712,7 @@ export class NodeClient extends ClientBase {
     identity?: MessageIdentity,
   ): Promise<void> {
     this.flushSends()
-    if (!IS_BROWSER_BUILD) this.valueWarnings?.sample('an event on', topic, payload)
+    this.valueWarnings?.sample('an event on', topic, payload)
     return this.#publisher.publish(topic, payload, headers, identity)
   }
 

@@ -1,5 +1,4 @@
 /** Runs calls and sends as steps of the function or handler that makes them. */
-import { IS_BROWSER_BUILD } from '../build.ts'
 import { describeThrown } from '../thrown.ts'
 import { NestedWork } from './nested-work.ts'
 import { currentScope, type WorkScope } from './work-scope.ts'
@@ -13,7 +12,7 @@ export function inCurrentScope<T>(
   start: () => Promise<T>,
 ): Promise<T> {
   const scope = currentScope()
-  return IS_BROWSER_BUILD || scope === undefined ? start() : asStep(scope, name, id, start)
+  return scope === undefined ? start() : asStep(scope, name, id, start)
 }
 
 /**

@@ -8,9 +8,8 @@
  * then, and the storage is disabled whenever it follows nothing.
  *
  * The state belongs to the process, because a function may use any client or node in it. Browsers
- * have no such storage, so their build of the client links nothing.
+ * have no such storage, and measure no work.
  */
-import { IS_BROWSER_BUILD } from '../build.ts'
 import type { TraceSpan } from '../env/tracer.ts'
 import { isThenable } from '../thenable.ts'
 import type { NestedWork } from './nested-work.ts'
@@ -78,9 +77,7 @@ interface NodeProcess {
   getBuiltinModule?(name: 'async_hooks'): { AsyncLocalStorage: new () => ScopeStorage }
 }
 
-const hooks = IS_BROWSER_BUILD
-  ? undefined
-  : (globalThis as { process?: NodeProcess }).process?.getBuiltinModule?.('async_hooks')
+const hooks = (globalThis as { process?: NodeProcess }).process?.getBuiltinModule?.('async_hooks')
 const storage = hooks && new hooks.AsyncLocalStorage()
 /** The scope whose function is on the stack now. */
 let running: WorkScope | undefined
@@ -124,7 +121,6 @@ export function closeScope(scope: WorkScope, hasSucceeded = false): void {
 
 /** Returns the open scope that the present code runs in, if there is one. */
 export function currentScope(): WorkScope | undefined {
-  if (IS_BROWSER_BUILD) return undefined
   if (running !== undefined) return running.site && running
   const scope = followedCount === 0 ? undefined : storage?.getStore()
   if (scope?.site === undefined) return undefined
@@ -141,7 +137,7 @@ export function followAllScopes(): void {
 
 /** Runs code that is not part of the present scope, although that scope has set it off. */
 export function outsideScopes<T>(work: () => T): T {
-  if (IS_BROWSER_BUILD || (running === undefined && followedCount === 0)) return work()
+  if (running === undefined && followedCount === 0) return work()
   const outer = running
   running = undefined
   try {

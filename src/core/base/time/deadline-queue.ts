@@ -11,7 +11,6 @@
  * One timer is set for the earliest deadline. Removals do not change the timer. If it fires and
  * finds nothing due, it is set again.
  */
-import { IS_BROWSER_BUILD } from '../build.ts'
 import type { Cancel, Clock, Timers } from '../env.ts'
 
 export interface DeadlineQueueDeps<T> {
@@ -59,13 +58,10 @@ export class DeadlineQueue<T> {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #timers: Timers
   readonly #onExpire: (item: T) => void
-  /** A browser has few deadlines, and keeps them all in the heap. */
-  readonly #lists: SortedList<T>[] = IS_BROWSER_BUILD
-    ? []
-    : Array.from({ length: LISTS }, () => ({
-        head: undefined,
-        tail: undefined,
-      }))
+  readonly #lists: SortedList<T>[] = Array.from({ length: LISTS }, () => ({
+    head: undefined,
+    tail: undefined,
+  }))
   readonly #heap: Entry<T>[] = []
   #size = 0
   #order = 0
@@ -97,8 +93,8 @@ export class DeadlineQueue<T> {
       next: undefined,
       heapIndex: 0,
     }
-    const list = IS_BROWSER_BUILD ? IN_HEAP : this.#listFor(deadlineMs)
-    if (IS_BROWSER_BUILD || list === IN_HEAP) this.#heapPush(entry)
+    const list = this.#listFor(deadlineMs)
+    if (list === IN_HEAP) this.#heapPush(entry)
     else this.#append(list, entry)
     this.#size++
     if (deadlineMs < this.#armedForMs) this.#arm(deadlineMs)
@@ -111,7 +107,7 @@ export class DeadlineQueue<T> {
   remove(handle: DeadlineHandle<T>): boolean {
     const entry = handle as Entry<T>
     if (entry.place === GONE) return false
-    if (IS_BROWSER_BUILD || entry.place === IN_HEAP) this.#heapRemove(entry)
+    if (entry.place === IN_HEAP) this.#heapRemove(entry)
     else this.#unlink(entry)
     entry.place = GONE
     this.#size--
@@ -124,7 +120,6 @@ export class DeadlineQueue<T> {
    * deadlines, most of which are removed.
    */
   settle(): void {
-    if (IS_BROWSER_BUILD) return
     const first = this.#earliest()
     if ((first?.deadlineMs ?? Number.POSITIVE_INFINITY) <= this.#armedForMs) return
     if (first === undefined) this.#disarm()
@@ -179,7 +174,6 @@ export class DeadlineQueue<T> {
 
   #earliest(): Entry<T> | undefined {
     let first = this.#heap[0]
-    if (IS_BROWSER_BUILD) return first
     for (const { head } of this.#lists) {
       if (head !== undefined && (first === undefined || expiresBefore(head, first))) first = head
     }

@@ -6,7 +6,6 @@ import {
   type Clock,
   describeThrown,
   type Env,
-  IS_BROWSER_BUILD,
   isThenable,
   type LogScope,
   matchesTopicGlob,
@@ -191,8 +190,6 @@ export class ContractChecks {
    * @throws SchemaError
    */
   readCheckpoint(workflow: string, step: string, json: unknown): unknown {
-    // Checkpoints need a worker on Node.js.
-    if (IS_BROWSER_BUILD) return json
     const declared = this.#tables.workflows[workflow]?.checkpoints ?? {}
     const schema = Object.hasOwn(declared, step) ? declared[step] : undefined
     return this.#read(workflow, `checkpoint ${step}`, schema, json)
@@ -279,7 +276,6 @@ export class ContractChecks {
    * may have another version of the contract.
    */
   async stripScheduled(queue: string, schedule: string, payload: unknown): Promise<unknown> {
-    if (IS_BROWSER_BUILD) return this.stripMessage(queue, payload)
     try {
       await this.sending(queue, payload ?? null, () => {})
     } catch (error) {
@@ -295,8 +291,6 @@ export class ContractChecks {
    * it does so for events and messages, whose JSON form it validates before they are sent.
    */
   covers(site: ValueSite, name: string): boolean {
-    // Only the warnings about values ask, and browsers have none.
-    if (IS_BROWSER_BUILD) return false
     if (site === 'an event on') return this.#schemaOf(name) !== undefined
     if (site === 'a message for queue') return this.#tables.queues.has(name)
     if (site === 'a step result of workflow') return this.#isRichQueue(workflowQueue(name))
@@ -305,7 +299,7 @@ export class ContractChecks {
 
   /** Returns undefined if the values of this function are plain JSON. */
   richFormOf(fun: string): ValueForm | undefined {
-    return !IS_BROWSER_BUILD && this.#isRichFunction(fun) ? this.#form : undefined
+    return this.#isRichFunction(fun) ? this.#form : undefined
   }
 
   /** Prepares a value for `encodeJson`, so that {@link decodeFor} restores it. */
@@ -331,8 +325,6 @@ export class ContractChecks {
 
   /** Returns undefined if the results of this function leave as they are. */
   resultsOf(fun: string): ResultStripping | undefined {
-    // Only a node runs functions.
-    if (IS_BROWSER_BUILD) return undefined
     const schema = Object.hasOwn(this.#tables.functions, fun)
       ? this.#tables.functions[fun]?.returns
       : undefined

@@ -1,5 +1,5 @@
 /** The caller's side of rich values: it encodes arguments, and decodes results and their parts. */
-import { IS_BROWSER_BUILD, type ResultStream } from '../../base/index.ts'
+import type { ResultStream } from '../../base/index.ts'
 import type { CommandInit } from '../../wire/browser.ts'
 import type { CallTarget } from '../call-frame.ts'
 import { fromTagged, toTagged } from './rich-values.ts'
@@ -57,7 +57,6 @@ export class RichCalls {
 
   /** Does the same for the streams of a node's own application. */
   streaming<O extends CallTarget>(open: OpenStream<O>): OpenStream<O> {
-    if (IS_BROWSER_BUILD) return open
     return (options, fun, ...args) =>
       this.#functions.has(fun)
         ? decodedStream(open(withTaggedKeywords(options), fun, ...args.map((one) => toTagged(one))))

@@ -5,13 +5,7 @@
  * A lone publication is sent without delay. The client calls {@link Publisher.flush} before it
  * sends anything else, so its frames stay in order.
  */
-import {
-  currentScope,
-  type Env,
-  IS_BROWSER_BUILD,
-  type Tracer,
-  TurnCounter,
-} from '../../base/index.ts'
+import { currentScope, type Env, type Tracer, TurnCounter } from '../../base/index.ts'
 import {
   BATCH_CHARACTERS_MAX,
   encodeJson,
@@ -98,7 +92,7 @@ export class Publisher {
   readonly #tracer: Tracer | undefined
   #unsent: Publication[] = []
   #unsentCharacters = 0
-  readonly #turn = IS_BROWSER_BUILD ? undefined : new TurnCounter(() => this.flush())
+  readonly #turn = new TurnCounter(() => this.flush())
   /**
    * The number of messages in unacknowledged batches, minus one for each batch, which already
    * counts as a pending request.
@@ -131,8 +125,7 @@ export class Publisher {
       const span = publishSpan(this.#tracer, topic)
       const all = span === undefined ? headers : { ...traceHeaders(span.context), ...headers }
       const publication = new Publication(topic, payload, all, identity)
-      if (IS_BROWSER_BUILD) this.#sendAlone(publication, false)
-      else this.#add(publication)
+      this.#add(publication)
       return endedWith(span, publication.outcome.promise)
     } catch (error) {
       return Promise.reject(error)
@@ -142,7 +135,7 @@ export class Publisher {
   /** Sends the collected publications now. */
   flush(): void {
     const publications = this.#unsent
-    if (IS_BROWSER_BUILD || publications.length === 0) return
+    if (publications.length === 0) return
     this.#unsent = []
     this.#unsentCharacters = 0
     const areSeveral = publications.length > 1
@@ -159,7 +152,7 @@ export class Publisher {
     const { headersText, payloadText, topic } = publication
     /** The approximate length of the message's row in a batch. */
     const characters = payloadText.length + headersText.length + topic.length
-    const isLone = this.#turn?.add()
+    const isLone = this.#turn.add()
     const hasOtherCaller = this.#unsent[0]?.caller !== publication.caller
     if (hasOtherCaller || this.#unsentCharacters + characters > BATCH_CHARACTERS_MAX) this.flush()
     this.#unsent.push(publication)
@@ -173,9 +166,7 @@ export class Publisher {
     const { outcome, topic } = publication
     const u = this.#env.random.ulid()
     const frame = encodePublish(u, publication)
-    const text = IS_BROWSER_BUILD
-      ? frame
-      : withCaller(offersBatches ? offeringBatches(frame) : frame, publication.caller)
+    const text = withCaller(offersBatches ? offeringBatches(frame) : frame, publication.caller)
     this.#link.ask(u, text).then((isAccepted) => {
       if (isAccepted) outcome.resolve()
       else

@@ -5,7 +5,6 @@
  * TCP. A token is sent as browser-handshake.ts describes, and an API key cannot be sent at all.
  */
 
-import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import { nextConnectionId } from '../connection-id.ts'
 import {
   CLOSE_ABNORMAL,
@@ -135,7 +134,6 @@ class NativeWebSocketConnection implements Connection {
   }
 
   async sendStream(source: StreamSource): Promise<void> {
-    if (IS_BROWSER_BUILD) throw new TransportError('A browser client sends no streams')
     if (!this.#isOpen) throw new TransportConnectionError('WebSocket not connected')
     if (!this.send(await this.#collect(source)))
       throw new TransportConnectionError('WebSocket connection closed')

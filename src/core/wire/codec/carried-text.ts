@@ -4,7 +4,6 @@
  * double, or very deep nesting. The first node that receives such text therefore repairs or rejects
  * it.
  */
-import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import { FrameError } from '../errors.ts'
 import { isLossy, JSON_DEPTH_MAX, RawJson } from './json.ts'
 import { scanArray, scanObject, skipString } from './json-scan.ts'
@@ -53,13 +52,8 @@ export function refuseUnfit(text: string, where: string): void {
   if (mayOverflow(text)) refuseOverflow(text, where)
 }
 
-/**
- * Whether a node accepts a JSON text as one element of a list, such as an argument of a call. The
- * build for browsers does without the exact checks, and answers false where it is in doubt.
- */
+/** Whether a node accepts a JSON text as one element of a list, such as an argument of a call. */
 export function fitsInList(text: string): boolean {
-  if (IS_BROWSER_BUILD)
-    return !hasBrackets(text, JSON_DEPTH_MAX - 1) && !/\d[eE]\+?\d{3}|\d{308}/.test(text)
   if (nestsDeeper(text, JSON_DEPTH_MAX - 1)) return false
   try {
     if (mayOverflow(text)) refuseOverflow(text, '')

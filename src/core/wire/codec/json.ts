@@ -7,7 +7,6 @@
  * or relays are therefore kept as {@link RawJson}, a slice of the text in which they arrived. Only
  * code that needs the value parses it.
  */
-import { IS_BROWSER_BUILD } from '../../base/index.ts'
 import { MpregError } from '../errors.ts'
 import { scanObject, skipSpace, skipString, skipValue } from './json-scan.ts'
 
@@ -203,7 +202,7 @@ function encodeAt(value: object, depth: number): string {
 
 function encodeString(value: string): string {
   if (!value.isWellFormed()) return JSON.stringify(value.toWellFormed())
-  return !IS_BROWSER_BUILD && value.length > LONG_TEXT_CHARACTERS && !needsEscapes(value)
+  return value.length > LONG_TEXT_CHARACTERS && !needsEscapes(value)
     ? `"${value}"`
     : JSON.stringify(value)
 }

@@ -3,7 +3,6 @@
  * of the frame: `,"within":["message:orders"]}`. Nodes that do not know the member ignore it. A
  * node that knows it cuts it off first, so that the rest of the frame keeps its fast path.
  */
-import { IS_BROWSER_BUILD } from '../../base/index.ts'
 
 const START = ',"within":["'
 const END = '"]}'
@@ -11,7 +10,7 @@ const LABEL_CHARACTERS_MAX = 200
 const UNSAFE = /[^ !#-[\]-\uffff]/g
 
 export function withCaller(frame: string, label: string | undefined): string {
-  if (IS_BROWSER_BUILD || label === undefined) return frame
+  if (label === undefined) return frame
   const safe = label.slice(0, LABEL_CHARACTERS_MAX).toWellFormed().replace(UNSAFE, '_')
   return `${frame.slice(0, -1)}${START}${safe}${END}`
 }

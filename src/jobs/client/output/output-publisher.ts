@@ -2,7 +2,7 @@
  * Sends the chunks of one consumer's jobs to their live readers. The chunks that are written during
  * one request share the next. Nothing is repeated, because readers find the rest in the storage.
  */
-import { IS_BROWSER_BUILD, type Timers } from '../../../core/base/index.ts'
+import type { Timers } from '../../../core/base/index.ts'
 import { OUTPUT_BATCH_CHARACTERS } from '../../wire/browser.ts'
 
 type Batch = [jobId: string, after: number, lines: string]
@@ -24,7 +24,6 @@ export class OutputPublisher {
 
   /** Returns false if the line is not sent, so that readers get it only once it is stored. */
   add(id: string, after: number, line: string): boolean {
-    if (IS_BROWSER_BUILD) return false
     if (this.#characters + line.length > 4 * OUTPUT_BATCH_CHARACTERS) return false
     const latest = this.#latest.get(id)
     if (latest?.end === after) {
