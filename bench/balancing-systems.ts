@@ -2,11 +2,12 @@
  * Three replicas of the same functions and one caller, on each system that `balancing` compares.
  */
 import { connect as connectNats } from '@nats-io/transport-node'
-import { connectCluster, createNode, type Node } from '../src/index.ts'
+import { connectCluster, type Node } from '../src/index.ts'
 import { freePorts } from '../src/tools/testing/free-ports.ts'
 import { waitUntil } from '../src/tools/testing/index.ts'
 import { createBroker } from './moleculer.ts'
 import { startNatsBroker } from './nats.ts'
+import { createBenchNode } from './node.ts'
 
 export const REPLICAS = [0, 1, 2] as const
 
@@ -46,12 +47,7 @@ export const systems: Readonly<Record<string, Start>> = {
 }
 
 async function startNode(others: readonly Node[]): Promise<Node> {
-  const node = await createNode({
-    port: 0,
-    peers: others.map(({ url }) => url),
-    monitoringEnabled: false,
-    logLevel: 'CRITICAL',
-  })
+  const node = await createBenchNode({ peers: others.map(({ url }) => url) })
   await node.start()
   return node
 }

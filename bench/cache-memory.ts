@@ -2,6 +2,7 @@
  * Measures how much a process grows, relative to `cache_capacity_mb`, when ten times that amount is
  * written to its cache.
  */
+import { WITHOUT_NODE } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { Report } from './report.ts'
 import { startRole } from './role.ts'
@@ -13,6 +14,7 @@ const VALUES = { '100b': 100, '10kb': 10_000 } as const
 
 export async function benchCacheMemory({ only = '', runs }: BenchOptions): Promise<void> {
   const report = new Report('cache-memory')
+  report.note(WITHOUT_NODE)
   for (const [name, valueBytes] of Object.entries(VALUES).filter(([name]) => name.includes(only))) {
     const shares: number[] = []
     while (shares.length < runs) {

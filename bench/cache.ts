@@ -12,6 +12,7 @@ import {
   TRACED_BYTES,
   TRACED_ENTRIES,
 } from '../test/support/cache-traces.ts'
+import { WITHOUT_NODE } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs, outcomeOf } from './pairs.ts'
 import { Report } from './report.ts'
@@ -23,6 +24,7 @@ const TRACED_READS = 400_000
 
 export async function benchCache({ only = '', runs, seconds }: BenchOptions): Promise<void> {
   const report = new Report('cache')
+  report.note(WITHOUT_NODE)
   for (const [name, entries] of Object.entries(SIZES)) {
     const measured = (['get', 'put'] as const).filter((operation) =>
       `${operation}_${name}`.includes(only),

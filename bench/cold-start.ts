@@ -9,6 +9,7 @@ import path from 'node:path'
 import { promisify } from 'node:util'
 import { createPostgresServer } from '../test/node/storage/postgres-server.ts'
 import { packCheckout } from '../test/tooling/packed.ts'
+import { NODE_SETTINGS } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'
@@ -18,7 +19,7 @@ const PREPARE = `
 import { DBOS } from '@dbos-inc/dbos-sdk'
 import { createNode } from 'mpreg'
 const [databaseUrl] = process.argv.slice(2)
-const node = await createNode({ databaseUrl, host: '127.0.0.1', port: 0, monitoringEnabled: false, logLevel: 'ERROR' })
+const node = await createNode({ ...${JSON.stringify(NODE_SETTINGS)}, databaseUrl })
 const worker = node.workflow('import', () => {})
 await node.start()
 await worker.ready

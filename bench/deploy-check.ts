@@ -11,8 +11,9 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { mapConcurrently } from '../src/core/base/index.ts'
-import { createNode, type Node, type WorkflowRun } from '../src/index.ts'
+import type { Node, WorkflowRun } from '../src/index.ts'
 import { createPostgresServer } from '../test/node/storage/postgres-server.ts'
+import { createBenchNode, NODE_SETTINGS } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { Report } from './report.ts'
 import { summarize } from './statistics.ts'
@@ -32,7 +33,7 @@ async function order(run: WorkflowRun, tenth: string): Promise<unknown> {
 const workerWith = (tenth: string): string => `
 import { writeSync } from 'node:fs'
 import { createNode } from '${new URL('../src/index.ts', import.meta.url)}'
-const node = await createNode({ defaults: '0.6' })
+const node = await createNode(${JSON.stringify(NODE_SETTINGS)})
 node.workflow('order', (run) => (${order})(run, '${tenth}'))
 let heapBytes = 0
 setInterval(() => {
@@ -48,8 +49,7 @@ export async function benchDeployCheck({ runs }: BenchOptions): Promise<void> {
   let node: Node | undefined
   try {
     await server.start()
-    const quiet = { host: '127.0.0.1', port: 0, monitoringEnabled: false }
-    node = await createNode({ ...quiet, logLevel: 'ERROR', databaseUrl: server.url })
+    node = await createBenchNode({ databaseUrl: server.url })
     await node.start()
     for (const [at, size] of SIZES.entries()) {
       await openRuns(node, size - (SIZES[at - 1] ?? 0))

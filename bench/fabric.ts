@@ -5,6 +5,7 @@
 import { benchQuiet } from './fabric-quiet.ts'
 import { measureSplice } from './fabric-splice.ts'
 import type { LoadOperations } from './load.ts'
+import { WITHOUT_NODE } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { PAYLOAD } from './payload.ts'
@@ -29,7 +30,10 @@ export async function benchFabric({
   const report = new Report('fabric')
   const parts: Readonly<Record<string, () => unknown>> = {
     hops: () => benchHops(report, runs, seconds),
-    splice: () => measureSplice(report, runs),
+    splice() {
+      report.note(`splice: ${WITHOUT_NODE}`)
+      return measureSplice(report, runs)
+    },
     quiet_node: () => benchQuiet(report, beside),
     discovery: () => benchDiscovery(report),
   }
@@ -48,7 +52,6 @@ async function benchHops(report: Report, runs: number, seconds: number): Promise
     const before = urls.at(-1)
     const neighbours = before === undefined ? [] : [before]
     const input: FabricNodeInput = {
-      gossipInterval: 1,
       peers: neighbours,
       mayDial: neighbours,
       functions,
@@ -128,7 +131,6 @@ async function besideNats(
 async function benchDiscovery(report: Report): Promise<void> {
   for (const size of DISCOVERY_SIZES) {
     const nodes = await startRole<FabricNodes>(role('fabric-node'), {
-      gossipInterval: 5,
       peers: [],
       functions: ['bench.local'],
     } satisfies FabricNodeInput)

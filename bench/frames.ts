@@ -5,6 +5,7 @@
 import * as ws from 'ws'
 import { type LibraryReceiver, readAheadOf } from '../src/core/transport/websocket/frame-reader.ts'
 import { clientFraming } from '../src/core/transport/websocket/websocket-frames.ts'
+import { WITHOUT_NODE } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'
@@ -16,6 +17,7 @@ const CHUNKS = 5_000
 
 export async function benchFrames({ runs }: BenchOptions): Promise<void> {
   const report = new Report('frames')
+  report.note(WITHOUT_NODE)
   for (const bytes of [200, 2_000]) {
     const chunk = chunkOf(bytes)
     const outcome = await measurePairs(

@@ -16,13 +16,12 @@ import type { RawServerInput, RawWsServer } from './roles/raw-ws-server.ts'
 import { summarize } from './statistics.ts'
 
 const CONNECTIONS = 5000
-const RUNS_MAX = 5
 
 export async function benchIdle({ runs }: BenchOptions): Promise<void> {
   const report = new Report('idle')
   const ours: Growth[] = []
   const raw: Growth[] = []
-  for (let i = 0; i < Math.min(runs, RUNS_MAX); i++) {
+  for (let i = 0; i < runs; i++) {
     const node = await startRole<NodeServer>(role('node-server'), null, ['--expose-gc'])
     ours.push(await growth(node, (await node.ask('endpoints', undefined)).ws))
     const server = await startRole<RawWsServer>(

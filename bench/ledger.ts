@@ -2,6 +2,7 @@
  * Benchmarks the ledger. Appending to a long chain is compared with appending to a short one, and
  * verifying signed blocks is compared with verifying only their signatures.
  */
+import { WITHOUT_NODE } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'
@@ -14,6 +15,7 @@ const SIGNED = 5_000
 
 export async function benchLedger({ runs }: BenchOptions): Promise<void> {
   const report = new Report('ledger')
+  report.note(WITHOUT_NODE)
   const role = await startRole<LedgerRole>(new URL('./roles/ledger.ts', import.meta.url))
   await role.ask('prepareLong', { blocks: LONG })
   const added = { blocks: ADDED }

@@ -37,9 +37,14 @@ import { benchUsers } from './users.ts'
 import { benchVersions } from './versions.ts'
 import { benchWorkflows } from './workflows.ts'
 
-const benches: Readonly<
-  Record<string, { readonly about: string; readonly run: (options: BenchOptions) => Promise<void> }>
-> = {
+interface Bench {
+  readonly about: string
+  readonly run: (options: BenchOptions) => Promise<void>
+  /** The default for `--runs`, if the runs are too long for the usual number. */
+  readonly runs?: number
+}
+
+const benches: Readonly<Record<string, Bench>> = {
   rpc: {
     about: 'calls over WebSocket and TCP beside raw sockets, Moleculer and NATS',
     run: benchRpc,
@@ -49,7 +54,7 @@ const benches: Readonly<
     run: benchBalancing,
   },
   frames: { about: 'reading WebSocket frames, beside the ws library alone', run: benchFrames },
-  idle: { about: 'memory of 5,000 idle connections', run: benchIdle },
+  idle: { about: 'memory of 5,000 idle connections', run: benchIdle, runs: 6 },
   startup: {
     about: 'start of an installed package until its URL is printed, and its memory',
     run: benchStartup,
@@ -58,6 +63,7 @@ const benches: Readonly<
   users: {
     about: 'private messages to 10,000 users on two nodes, beside Socket.IO with Redis',
     run: benchUsers,
+    runs: 7,
   },
   queue: {
     about: 'messages through queues, beside BullMQ, JetStream and bare SQLite',
@@ -66,6 +72,7 @@ const benches: Readonly<
   postgres: {
     about: 'messages and jobs in PostgreSQL, beside graphile-worker, pg-boss, BullMQ and DBOS',
     run: benchPostgres,
+    runs: 7,
   },
   workflows: {
     about: 'steps in PostgreSQL beside DBOS, 100,000 waiting runs, and long runs',
@@ -82,6 +89,7 @@ const benches: Readonly<
   streams: {
     about: 'output in PostgreSQL beside DBOS, with slow readers, and in long streams',
     run: benchStreams,
+    runs: 6,
   },
   cache: {
     about:
@@ -156,10 +164,12 @@ ${Object.entries(benches)
   .map(([name, { about }]) => `  ${name.padEnd(15)}${about}`)
   .join('\n')}
 
-  --runs N      runs of each contender, interleaved (${RUNS})
+  --runs N      runs of each contender, interleaved (${RUNS}, or fewer if they are long); an interval takes 6
   --seconds S   length of a run (${SECONDS})
   --minutes M   keeps one system under load for so long, for postgres
   --snapshot    holds a snapshot of the database during those minutes
+  --monitoring-cost
+                adds MPREG without monitoring, for rpc, queue, postgres and workflows
   --beside DIR  the other checkout, for versions, queue, postgres, fabric and coordination
   --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, workflows, streams, cache, fabric, coordination and versions`
 
@@ -172,6 +182,7 @@ async function main(args: string[]): Promise<void> {
       seconds: { type: 'string' },
       minutes: { type: 'string' },
       snapshot: { type: 'boolean' },
+      'monitoring-cost': { type: 'boolean' },
       beside: { type: 'string' },
       only: { type: 'string' },
       help: { type: 'boolean' },
@@ -179,7 +190,7 @@ async function main(args: string[]): Promise<void> {
   })
   const [name = ''] = positionals
   const bench = Object.hasOwn(benches, name) ? benches[name] : undefined
-  const runs = Number(values.runs ?? RUNS)
+  const runs = Number(values.runs ?? bench?.runs ?? RUNS)
   const seconds = Number(values.seconds ?? SECONDS)
   const minutes = values.minutes === undefined ? undefined : Number(values.minutes)
   if (
@@ -195,8 +206,8 @@ async function main(args: string[]): Promise<void> {
     process.exitCode = values.help ? 0 : 2
     return
   }
-  const { beside, only, snapshot } = values
-  await bench.run({ runs, seconds, minutes, snapshot, beside, only })
+  const { beside, 'monitoring-cost': monitoringCost, only, snapshot } = values
+  await bench.run({ runs, seconds, minutes, snapshot, beside, only, monitoringCost })
 }
 
 await main(process.argv.slice(2))

@@ -8,6 +8,8 @@ export interface BenchOptions {
   readonly beside?: string | undefined
   /** Runs only the measurements whose name contains this text. By default, all of them run. */
   readonly only?: string | undefined
+  /** Adds MPREG without monitoring as a further contender, for benchmarks that support it. */
+  readonly monitoringCost?: boolean | undefined
   /** The length of a sustained run, for benchmarks that have one. */
   readonly minutes?: number | undefined
   /** Holds a snapshot of the database during a sustained run, as a long report would. */

@@ -13,6 +13,8 @@ export interface PairOutcome {
   readonly theirs: Summary
   /** The ratio of ours to theirs, computed for each pair. */
   readonly ratio: Summary
+  /** The comparison of ours with the same contender without monitoring, if that took part. */
+  readonly monitoring?: PairOutcome
 }
 
 /** A running contender. */
@@ -32,12 +34,20 @@ const SLICES = 4
 /** The number of warm-up rounds. */
 const WARM_UP_TURNS = 4
 
+/**
+ * @param unmonitored Our contender without monitoring. It runs on the other side of ours than the
+ *   peer does, so that each ratio comes from adjacent runs.
+ */
 export async function measurePairs(
   runs: number,
   ours: () => Promise<number>,
   theirs: () => Promise<number>,
+  unmonitored?: () => Promise<number>,
 ): Promise<PairOutcome> {
-  return outcomeOf(await takePairs(runs, ours, theirs))
+  const samples = await takePairs(runs, ours, theirs, unmonitored)
+  const outcome = outcomeOf(samples)
+  if (unmonitored === undefined) return outcome
+  return { ...outcome, monitoring: outcomeOf({ ours: samples.ours, theirs: samples.unmonitored }) }
 }
 
 /**
@@ -83,13 +93,16 @@ async function takePairs(
   runs: number,
   ours: () => Promise<number>,
   theirs: () => Promise<number>,
-): Promise<PairSamples> {
-  const samples = { ours: [] as number[], theirs: [] as number[] }
-  for (let i = 0; i < runs; i++) {
-    if (i % 2 === 0) samples.ours.push(await ours())
-    samples.theirs.push(await theirs())
-    if (i % 2 === 1) samples.ours.push(await ours())
-  }
+  unmonitored?: () => Promise<number>,
+): Promise<PairSamples & { readonly unmonitored: readonly number[] }> {
+  const measures = { unmonitored, ours, theirs }
+  const samples = { unmonitored: [] as number[], ours: [] as number[], theirs: [] as number[] }
+  const order = ['unmonitored', 'ours', 'theirs'] as const
+  for (let i = 0; i < runs; i++)
+    for (const side of i % 2 === 0 ? order : order.toReversed()) {
+      const measure = measures[side]
+      if (measure !== undefined) samples[side].push(await measure())
+    }
   return samples
 }
 

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from 'pg'
 import { root } from '../scripts/bootstrap.mjs'
 import type { PostgresServer } from '../test/node/storage/postgres-server.ts'
+import type { NodeVariant } from './node.ts'
 import type { PostgresRoleInput, Work } from './postgres-role.ts'
 import { processorUs, serverUs } from './processor-time.ts'
 import type { Consumers, Producer } from './queue-load.ts'
@@ -19,7 +20,7 @@ const ROLES = {
   bare_sql: 'postgres-bare',
 } as const
 
-export interface SetUp {
+export interface SetUp extends NodeVariant {
   /** `remote` is MPREG with clients that reach a node in a third process. */
   readonly library: keyof typeof ROLES | 'remote'
   readonly work: Work
@@ -30,8 +31,6 @@ export interface SetUp {
    * one consumes.
    */
   readonly replicas?: number
-  /** The folder of the checkout whose MPREG runs. By default, it is this one. */
-  readonly checkout?: string | undefined
 }
 
 export interface Measured {
@@ -144,10 +143,13 @@ async function handled(consumers: readonly Role<Consumers>[], count: number): Pr
 }
 
 async function startProcesses(setUp: SetUp, url: string): Promise<Processes> {
-  const { inFlight, library, replicas, work } = setUp
+  const { inFlight, library, monitored, replicas, work } = setUp
   const checkout = path.resolve(setUp.checkout ?? root)
   if (library === 'remote') {
-    const { clients, node, stop } = await startQueueNode({ mode: 'postgres', postgresUrl: url })
+    const { clients, node, stop } = await startQueueNode(
+      { mode: 'postgres', postgresUrl: url },
+      { checkout, monitored },
+    )
     const pids = [...clients, node].map(({ pid }) => pid)
     return { producers: [clients[0]], consumers: [clients[1]], pids, stop }
   }
@@ -156,7 +158,7 @@ async function startProcesses(setUp: SetUp, url: string): Promise<Processes> {
     replicas === undefined ? ['consumer', 'producer'] : new Array(replicas).fill('both')
   const all: Role<Consumers & Producer>[] = []
   for (const side of sides) {
-    const input: PostgresRoleInput = { library, side, work, url, inFlight, checkout }
+    const input: PostgresRoleInput = { library, side, work, url, inFlight, checkout, monitored }
     all.push(await startRole(role(ROLES[library]), input))
   }
   return {

@@ -1,4 +1,5 @@
 /** What the roles of the benchmark `postgres` have in common, whichever library they use. */
+import type { NodeVariant } from './node.ts'
 import { consumers, type Handling, producer, queueFor } from './queue-load.ts'
 import { roleInput, serveRole } from './role.ts'
 
@@ -9,14 +10,12 @@ import { roleInput, serveRole } from './role.ts'
  */
 export type Work = 'message' | 'job' | 'result'
 
-export interface PostgresRoleInput {
+export interface PostgresRoleInput extends NodeVariant {
   readonly library: string
   readonly side: 'producer' | 'consumer' | 'both'
   readonly work: Work
   readonly url: string
   readonly inFlight: number
-  /** The folder of the checkout whose sources an MPREG node runs. */
-  readonly checkout: string
 }
 
 export interface Library {

@@ -5,6 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createPostgresServer, type PostgresServer } from '../test/node/storage/postgres-server.ts'
+import { UNMONITORED } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { type Contender, type Measured, type SetUp, startContender } from './postgres-contenders.ts'
 import { sustain } from './postgres-sustained.ts'
@@ -54,7 +55,6 @@ const COMPARISONS: Readonly<Record<string, Comparison>> = {
 }
 
 const SCALES = [1, 3, 10]
-const RUNS_MAX = 7
 const IDLE_SENDS = 15
 const IDLE_MS = 25
 /** All systems of a comparison are connected at once. */
@@ -69,8 +69,19 @@ export async function benchPostgres(options: BenchOptions): Promise<void> {
     const report = new Report('postgres')
     const parts = (options.only ?? '').split(',')
     const isWanted = (name: string): boolean => parts.some((part) => name.includes(part))
-    for (const [name, comparison] of Object.entries(COMPARISONS))
-      if (isWanted(name)) await compare(server, report, name, comparison, options)
+    for (const [name, comparison] of Object.entries(COMPARISONS)) {
+      const wanted = Object.entries(comparison.others).filter(([system]) =>
+        isWanted(`${name}_vs_${system}`),
+      )
+      if (wanted.length > 0)
+        await compare(
+          server,
+          report,
+          name,
+          { ...comparison, others: Object.fromEntries(wanted) },
+          options,
+        )
+    }
     for (const replicas of SCALES)
       if (isWanted(`scale_${replicas}`)) await measureScale(server, report, replicas, options)
     report.print()
@@ -84,11 +95,17 @@ async function compare(
   report: Report,
   name: string,
   { isLatency, others, target, ...comparison }: Comparison,
-  { beside, runs, seconds }: BenchOptions,
+  { beside, monitoringCost, runs, seconds }: BenchOptions,
 ): Promise<void> {
   console.error(`measuring ${name}`)
   const ours: SetUp = { library: 'mpreg', ...comparison.ours }
-  const changes = { mpreg: {}, ...others, ...(beside && { beside: { checkout: beside } }) }
+  // The contender without monitoring comes first, so that its runs are adjacent to MPREG's.
+  const changes = {
+    ...(monitoringCost && { unmonitored: UNMONITORED }),
+    mpreg: {},
+    ...others,
+    ...(beside && { beside: { checkout: beside } }),
+  }
   const setUps = Object.values(changes).map((change) => ({ ...ours, ...change }))
   const samples = await inTurns<Measured | number>(server, setUps, runs, (contender) =>
     isLatency ? latencyOf(contender) : contender.measure(seconds),
@@ -111,8 +128,9 @@ async function compare(
     if (theirs.length > 0) report.ratio(`${name}_vs_${label}`, summarize(ratios), aim)
   }
   const rivals = Object.keys(others).filter((system) => system !== 'bare_sql')
-  ratio(rivals.length === 1 ? `${rivals[0]}` : 'best_peer', rivals, target)
-  for (const system of ['bare_sql', 'beside']) ratio(system, [system], 'none')
+  if (rivals.length > 1) ratio('best_peer', rivals, target)
+  for (const system of rivals) ratio(system, [system], rivals.length === 1 ? target : 'none')
+  for (const system of ['bare_sql', 'beside', 'unmonitored']) ratio(system, [system], 'none')
 }
 
 /** Measures what a job costs the server when more replicas share it. */
@@ -143,7 +161,7 @@ async function inTurns<T>(
       await contender.warmUp()
       contender.rest(true)
     }
-    for (let run = 0; run < Math.min(runs, RUNS_MAX); run++)
+    for (let run = 0; run < runs; run++)
       for (const [contender, own] of run % 2 === 0 ? samples : [...samples].reverse()) {
         contender.rest(false)
         await contender.warmUp(0)

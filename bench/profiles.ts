@@ -5,7 +5,7 @@ import { outcomeOf } from './pairs.ts'
 import { PAYLOAD } from './payload.ts'
 import { Report } from './report.ts'
 import { pin, startRole } from './role.ts'
-import type { NodeServer, NodeServerInput } from './roles/node-server.ts'
+import type { NodeServer } from './roles/node-server.ts'
 
 /** As long as an automatic profile, so that its start has the same weight. */
 const LOAD = { seconds: 10, inFlight: 64 }
@@ -13,9 +13,7 @@ const LOAD = { seconds: 10, inFlight: 64 }
 export async function benchProfiles({ runs }: BenchOptions): Promise<void> {
   const report = new Report('profiles')
   const role = (name: string) => new URL(`./roles/${name}.ts`, import.meta.url)
-  const node = await startRole<NodeServer>(role('node-server'), {
-    monitored: true,
-  } satisfies NodeServerInput)
+  const node = await startRole<NodeServer>(role('node-server'))
   const { ws: url } = await node.ask('endpoints', undefined)
   const monitoringUrl = await node.ask('monitoringUrl', undefined)
   const client = await startRole<LoadOperations>(role('node-client'), { url, payload: PAYLOAD })

@@ -92,7 +92,7 @@ async function overALink(report: Report, options: BenchOptions): Promise<void> {
   if (!name.includes(options.only ?? '')) return
   const nodes: Role<FabricNodes>[] = []
   async function startNode(peers: readonly string[]): Promise<string> {
-    const input: FabricNodeInput = { gossipInterval: 1, peers, functions: [] }
+    const input: FabricNodeInput = { peers, functions: [] }
     const node = await startRole<FabricNodes>(role('fabric-node'), input)
     nodes.push(node)
     return node.ask('url', undefined)

@@ -54,14 +54,10 @@ export function queueFor(inFlight: number): string {
   return `bench-${inFlight}`
 }
 
-/** The settings of every MPREG node in these benchmarks. */
-export const NODE_SETTINGS = {
-  host: '127.0.0.1',
-  port: 0,
-  enableDefaultQueue: true,
-  monitoringEnabled: false,
-  logLevel: 'ERROR',
-} as const
+/**
+ * A producer that never pauses can outrun its consumer, and the peers do not limit their backlog.
+ */
+export const QUEUE_OPTIONS = { maxSize: 10_000_000 } as const
 
 export const IN_FLIGHT = [1, 64] as const
 

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { root } from '../scripts/bootstrap.mjs'
 import { startNatsBroker } from './nats.ts'
+import type { NodeVariant } from './node.ts'
 import { type Consumers, IN_FLIGHT, type Producer, type SendInput } from './queue-load.ts'
 import { startRedis } from './redis.ts'
 import { type Role, startRole } from './role.ts'
@@ -60,14 +61,10 @@ async function startClients(
   }
 }
 
-/**
- * @param persistenceConfig Pass null to keep messages in memory.
- * @param checkout The folder of the checkout whose sources are run.
- */
+/** @param persistenceConfig Pass null to keep messages in memory. */
 export async function startQueueNode(
   persistenceConfig: QueueNodeInput['persistenceConfig'],
-  checkout: string = root,
-  { monitored = false } = {},
+  { checkout = root, monitored }: NodeVariant = {},
 ): Promise<QueueNodeSystem> {
   const node = await startRole<QueueNode>(role('queue-node'), {
     checkout,
@@ -86,14 +83,12 @@ export async function startQueueNode(
 
 export async function startSqliteNode(
   sqliteSynchronous: 'NORMAL' | 'FULL',
-  checkout?: string,
-  options?: { readonly monitored: boolean },
+  variant?: NodeVariant,
 ): Promise<QueueNodeSystem> {
   const { folder, remove } = makeFolder()
   const system = await startQueueNode(
     { mode: 'sqlite', dataDir: folder, sqliteSynchronous },
-    checkout,
-    options,
+    variant,
   )
   return {
     ...system,

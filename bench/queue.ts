@@ -4,9 +4,10 @@
  */
 import path from 'node:path'
 import { root } from '../scripts/bootstrap.mjs'
+import { type NodeVariant, UNMONITORED } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
-import { IN_FLIGHT, type SendInput } from './queue-load.ts'
+import { IN_FLIGHT } from './queue-load.ts'
 import {
   makeFolder,
   type QueueSystem,
@@ -26,7 +27,7 @@ const SIZES = [
 ] as const
 const WARM_UP_SECONDS = 1
 
-type Through = (input: SendInput) => Promise<number>
+type Contender = Pick<QueueSystem, 'through' | 'stop'>
 
 /** Two contenders that are measured alternately. */
 interface Match {
@@ -36,16 +37,16 @@ interface Match {
    * The target ratios, keyed by message size and number of messages in flight, such as `100b_64`.
    */
   readonly targets: Readonly<Record<string, string>>
-  /** Starts both contenders. Returns undefined if required software is not installed. */
-  start(
-    report: Report,
-  ): Promise<
-    { readonly ours: Through; readonly theirs: Through; stop(): Promise<void> } | undefined
-  >
+  startOurs(variant?: NodeVariant): Promise<Contender>
+  /** Returns undefined if the program that the peer needs is not installed. */
+  startTheirs(): Promise<Contender | undefined>
+  /** The Debian package of that program. */
+  readonly needs?: string
 }
 
 export async function benchQueue({
   beside,
+  monitoringCost,
   only = '',
   runs,
   seconds,
@@ -58,17 +59,24 @@ export async function benchQueue({
     ).filter(({ suffix }) =>
       wanted.some((part) => `${match.ours}_${suffix} ${match.theirs}_${suffix}`.includes(part)),
     )
-    const started = cells.length === 0 ? undefined : await match.start(report)
-    if (started === undefined) continue
+    if (cells.length === 0) continue
+    const theirs = await match.startTheirs()
+    if (theirs === undefined) {
+      report.note(`${match.theirs} is left out (Debian: apt-get install ${match.needs})`)
+      continue
+    }
+    const ours = await match.startOurs()
+    const unmonitored = monitoringCost ? await match.startOurs(UNMONITORED) : undefined
+    const all = [ours, theirs, unmonitored].filter((side) => side !== undefined)
     try {
       for (const { bytes, inFlight, suffix } of cells) {
         const load = { seconds, inFlight, bytes }
-        for (const side of [started.ours, started.theirs])
-          await side({ ...load, seconds: WARM_UP_SECONDS })
+        for (const side of all) await side.through({ ...load, seconds: WARM_UP_SECONDS })
         const outcome = await measurePairs(
           runs,
-          () => started.ours(load),
-          () => started.theirs(load),
+          () => ours.through(load),
+          () => theirs.through(load),
+          unmonitored && (() => unmonitored.through(load)),
         )
         const names = [`${match.ours}_${suffix}`, `${match.theirs}_${suffix}`] as const
         report.pair(
@@ -80,7 +88,7 @@ export async function benchQueue({
         )
       }
     } finally {
-      await started.stop()
+      for (const side of all) await side.stop()
     }
   }
   report.print()
@@ -92,13 +100,11 @@ function matches(beside: string | undefined): Match[] {
       ours: 'memory',
       theirs: beside === undefined ? 'sqlite_normal' : 'memory_other',
       targets: beside === undefined ? {} : { '100b_1': '>= 1', '100b_64': '>= 1' },
-      start: async () =>
-        both(
-          await startQueueNode(null),
-          beside === undefined
-            ? await startSqliteNode('NORMAL')
-            : await startQueueNode(null, path.resolve(root, beside)),
-        ),
+      startOurs: (variant) => startQueueNode(null, variant),
+      startTheirs: () =>
+        beside === undefined
+          ? startSqliteNode('NORMAL')
+          : startQueueNode(null, { checkout: path.resolve(root, beside) }),
     },
     ...(
       [
@@ -109,30 +115,18 @@ function matches(beside: string | undefined): Match[] {
       ours: `sqlite_${synchronous.toLowerCase()}`,
       theirs: `bullmq_${appendFsync}`,
       targets,
-      async start(report: Report) {
-        const bullMq = await startBullMq(appendFsync)
-        if (bullMq !== undefined) return both(await startSqliteNode(synchronous), bullMq)
-        report.note(
-          `BullMQ is left out: there is no redis-server (Debian: apt-get install redis-server)`,
-        )
-        return undefined
-      },
+      startOurs: (variant?: NodeVariant) => startSqliteNode(synchronous, variant),
+      startTheirs: () => startBullMq(appendFsync),
+      needs: 'redis-server',
     })),
     {
       ours: 'sqlite_normal',
       theirs: 'jetstream',
       targets: { '100b_1': '>= 1.2' },
-      async start(report) {
-        const jetStream = await startJetStream()
-        if (jetStream !== undefined) return both(await startSqliteNode('NORMAL'), jetStream)
-        report.note(
-          'JetStream is left out: there is no nats-server (Debian: apt-get install nats-server)',
-        )
-        return undefined
-      },
+      startOurs: (variant) => startSqliteNode('NORMAL', variant),
+      startTheirs: startJetStream,
+      needs: 'nats-server',
     },
-    // These targets are the results of the prototype of these queues, in which each message
-    // involved more threads waking each other.
     ...(
       [
         ['NORMAL', { '100b_1': '>= 0.016', '100b_64': '>= 0.17' }],
@@ -142,35 +136,22 @@ function matches(beside: string | undefined): Match[] {
       ours: `in_process_${synchronous.toLowerCase()}`,
       theirs: `bare_${synchronous.toLowerCase()}`,
       targets,
-      async start() {
-        const { folder, remove } = makeFolder()
-        const process = await startRole<InProcess>(role('queue-in-process'), {
-          synchronous,
-          folder,
-        } satisfies InProcessInput)
-        return {
-          ours: (input: SendInput) => process.ask('queue', input),
-          theirs: (input: SendInput) => process.ask('bare', input),
-          async stop() {
-            await process.stop()
-            remove()
-          },
-        }
-      },
+      startOurs: (variant?: NodeVariant) => startInProcess('queue', synchronous, variant),
+      startTheirs: () => startInProcess('bare', synchronous),
     })),
   ]
 }
 
-function both(
-  ours: QueueSystem,
-  theirs: QueueSystem,
-): { readonly ours: Through; readonly theirs: Through; stop(): Promise<void> } {
+async function startInProcess(
+  operation: keyof InProcess,
+  synchronous: InProcessInput['synchronous'],
+  variant?: NodeVariant,
+): Promise<Contender> {
+  const { folder, remove } = makeFolder()
+  const input: InProcessInput = { synchronous, folder, ...variant }
+  const process = await startRole<InProcess>(role('queue-in-process'), input)
   return {
-    ours: (input) => ours.through(input),
-    theirs: (input) => theirs.through(input),
-    async stop() {
-      await ours.stop()
-      await theirs.stop()
-    },
+    through: (load) => process.ask(operation, load),
+    stop: () => process.stop().then(remove),
   }
 }

@@ -43,52 +43,40 @@ export class Report {
   ): void {
     this.result(names[0], unit, outcome.ours)
     this.result(names[1], unit, outcome.theirs)
-    this.#ratio(ratioName, outcome.ratio, target)
+    this.ratio(ratioName, outcome.ratio, target)
+    if (outcome.monitoring === undefined) return
+    this.result(`${names[0]}_unmonitored`, unit, outcome.monitoring.theirs)
+    this.ratio(`${names[0]}_vs_unmonitored`, outcome.monitoring.ratio, '')
   }
 
   ratio(name: string, value: Summary, target: string): void {
-    this.#ratio(name, value, target)
+    this.#ratios[name] = Number(value.median.toFixed(3))
+    this.#ratioRows.push([name, describeRatio(value), target, String(value.count)])
   }
 
   note(line: string): void {
     this.#notes.push(line)
   }
 
-  #ratio(
-    name: string,
-    { median, medianInterval, min, max, lower, upper, count }: Summary,
-    target: string,
-  ): void {
-    this.#ratios[name] = Number(median.toFixed(3))
-    const figures = [median, ...medianInterval, lower, upper, min, max].map((value) =>
-      value.toFixed(2),
-    )
-    this.#ratioRows.push([name, ...figures, target, String(count)])
-  }
-
   print(): void {
     printTable(['measure', 'median', '25 %', '75 %', 'min', 'max', 'unit', 'runs'], this.#rows)
     if (this.#ratioRows.length > 0)
-      printTable(
-        [
-          'ratio of pairs',
-          'median',
-          '95 % from',
-          'to',
-          '25 %',
-          '75 %',
-          'min',
-          'max',
-          'target',
-          'pairs',
-        ],
-        this.#ratioRows,
-      )
+      printTable(['ratio of pairs', 'median', 'target', 'pairs'], this.#ratioRows)
     for (const note of this.#notes) console.log(note)
     console.log(
       JSON.stringify({ bench: this.#bench, results: this.#results, ratios: this.#ratios }),
     )
   }
+}
+
+/** Describes a ratio with its 95 % interval. If the interval includes 1, neither side is ahead. */
+function describeRatio({ median, medianInterval }: Summary): string {
+  if (medianInterval === undefined) return `${median.toFixed(2)} (too few pairs for an interval)`
+  const [from, to] = medianInterval
+  const interval = `95 % interval ${from.toFixed(2)} to ${to.toFixed(2)}`
+  return from <= 1 && to >= 1
+    ? `the same (${median.toFixed(2)}, ${interval})`
+    : `${median.toFixed(2)} (${interval})`
 }
 
 function printTable(head: readonly string[], rows: readonly (readonly string[])[]): void {

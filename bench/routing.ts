@@ -2,6 +2,7 @@
  * Benchmarks path-vector routing: route selection, applying announcements with and without
  * signatures, and the memory of a routing table.
  */
+import { WITHOUT_NODE } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'
@@ -13,6 +14,7 @@ const MEMORY_RUNS = 3
 
 export async function benchRouting({ runs, seconds }: BenchOptions): Promise<void> {
   const report = new Report('routing')
+  report.note(WITHOUT_NODE)
   const memory: number[] = []
   for (let i = 0; i < MEMORY_RUNS; i++) {
     const role = await start(['--expose-gc'])

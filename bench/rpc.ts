@@ -6,6 +6,7 @@ import { freePorts } from '../src/tools/testing/free-ports.ts'
 import type { LoadOperations } from './load.ts'
 import type { MoleculerInput } from './moleculer.ts'
 import { startNatsBroker } from './nats.ts'
+import { UNMONITORED } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { PAYLOAD } from './payload.ts'
@@ -28,48 +29,67 @@ interface Contender {
   stop(): Promise<void>
 }
 
-export async function benchRpc({ only = '', runs, seconds }: BenchOptions): Promise<void> {
+export async function benchRpc({
+  monitoringCost,
+  only = '',
+  runs,
+  seconds,
+}: BenchOptions): Promise<void> {
   const report = new Report('rpc')
   const server = await startRole<NodeServer>(role('node-server'))
-  const { ws, tcp } = await server.ask('endpoints', undefined)
-  const frames = await recordFrames(ws)
+  const unmonitoredServer = monitoringCost
+    ? await startRole<NodeServer>(role('node-server'), UNMONITORED)
+    : undefined
+  const frames = await recordFrames((await server.ask('endpoints', undefined)).ws)
   report.note(
     `request frame ${frames.request.length} bytes, response frame ${frames.answer.length} bytes, payload ${PAYLOAD.length} bytes`,
   )
   const rawWs = () => startRaw('raw-ws', frames)
   const comparisons = [
-    ['rpc_ws_vs_raw_ws', '>= 0.9', ws, rawWs],
-    ['rpc_seq_p50_vs_raw_ws', '<= 1.12', ws, rawWs],
-    ['rpc_tcp_vs_raw_tcp', '>= 0.7', tcp, () => startRaw('raw-tcp', frames)],
-    ['rpc_ws_vs_moleculer', '>= 1.5', ws, startMoleculer],
-    ['rpc_ws_vs_nats', '', ws, startNats],
+    ['rpc_ws_vs_raw_ws', '>= 0.9', 'ws', rawWs],
+    ['rpc_seq_p50_vs_raw_ws', '<= 1.12', 'ws', rawWs],
+    ['rpc_tcp_vs_raw_tcp', '>= 0.7', 'tcp', () => startRaw('raw-tcp', frames)],
+    ['rpc_ws_vs_moleculer', '>= 1.5', 'ws', startMoleculer],
+    ['rpc_ws_vs_nats', '', 'ws', startNats],
   ] as const
-  for (const [ratio, target, url, startTheirs] of comparisons) {
+  for (const [ratio, target, transport, startTheirs] of comparisons) {
     if (!ratio.includes(only)) continue
     const theirs = await startTheirs()
     if (theirs === undefined) {
       report.note(`${ratio}: skipped: no nats-server`)
       continue
     }
-    const ours = await startRole<LoadOperations>(role('node-client'), { url, payload: PAYLOAD })
+    const ours = await startClient(server, transport)
+    const unmonitored = unmonitoredServer && (await startClient(unmonitoredServer, transport))
     const isSequential = ratio.includes('_seq_')
     const measure = (client: Role<LoadOperations>, length: number) =>
       isSequential
         ? client.ask('latency', { seconds: length })
         : client.ask('throughput', { seconds: length, inFlight: IN_FLIGHT })
-    for (const client of [ours, theirs.client]) await measure(client, WARM_UP_SECONDS)
+    for (const client of [ours, theirs.client, unmonitored])
+      if (client !== undefined) await measure(client, WARM_UP_SECONDS)
     const outcome = await measurePairs(
       runs,
       () => measure(ours, seconds),
       () => measure(theirs.client, seconds),
+      unmonitored && (() => measure(unmonitored, seconds)),
     )
     const name = `${isSequential ? 'seq_p50_' : ''}${theirs.name}`
     const unit = isSequential ? 'us' : 'calls/s'
     report.pair(ratio, unit, [`mpreg_beside_${name}`, name], outcome, target)
-    await Promise.all([ours.stop(), theirs.stop()])
+    await Promise.all([ours.stop(), theirs.stop(), unmonitored?.stop()])
   }
   await server.stop()
+  await unmonitoredServer?.stop()
   report.print()
+}
+
+async function startClient(
+  server: Role<NodeServer>,
+  transport: 'ws' | 'tcp',
+): Promise<Role<LoadOperations>> {
+  const url = (await server.ask('endpoints', undefined))[transport]
+  return startRole<LoadOperations>(role('node-client'), { url, payload: PAYLOAD })
 }
 
 function role(name: string): URL {

@@ -11,6 +11,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { freePorts } from '../src/tools/testing/free-ports.ts'
 import { installPackage, residentMb } from './installed.ts'
+import { NODE_SETTINGS } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'
@@ -32,7 +33,7 @@ const BARE = ['-e', 'console.log("ready"); setInterval(() => {}, 1000)']
 
 const JOB_PROGRAM = `import { createNode } from 'mpreg'
 
-const node = await createNode({ defaults: '0.6', port: 0, logLevel: 'ERROR' })
+const node = await createNode(${JSON.stringify(NODE_SETTINGS)})
 await node.start()
 await node.declareQueue('pages')
 node.consume('pages', ({ payload }) => payload.toUpperCase())

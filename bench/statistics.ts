@@ -3,6 +3,8 @@
  * does not change the result.
  */
 
+type Interval = readonly [lower: number, upper: number]
+
 export interface Summary {
   readonly median: number
   readonly min: number
@@ -10,8 +12,8 @@ export interface Summary {
   /** The bounds of the interquartile range, which contains the middle half of the measurements. */
   readonly lower: number
   readonly upper: number
-  /** A confidence interval of at least 95 % for the true median. */
-  readonly medianInterval: readonly [lower: number, upper: number]
+  /** A confidence interval of at least 95 % for the true median. It takes six measurements. */
+  readonly medianInterval: Interval | undefined
   readonly count: number
 }
 
@@ -31,9 +33,9 @@ export function summarize(values: readonly number[]): Summary {
 /**
  * Returns a distribution-free confidence interval for the median. It picks the order statistics for
  * which the binomial distribution (p = 0.5) leaves at most 2.5 % in each tail. With fewer than six
- * values, the interval is their full range.
+ * values, even their full range is less certain than that, so there is no interval.
  */
-function medianInterval(sorted: readonly number[]): readonly [lower: number, upper: number] {
+function medianInterval(sorted: readonly number[]): Interval | undefined {
   const count = sorted.length
   let leftOut = 0
   let probability = 0.5 ** count
@@ -41,7 +43,8 @@ function medianInterval(sorted: readonly number[]): readonly [lower: number, upp
     leftOut++
     probability *= (count - leftOut + 1) / leftOut
   }
-  const rank = Math.max(0, leftOut - 1)
+  if (leftOut === 0) return undefined
+  const rank = leftOut - 1
   return [sorted[rank] ?? Number.NaN, sorted[count - 1 - rank] ?? Number.NaN]
 }
 

@@ -31,7 +31,6 @@ interface Load {
 }
 
 const SECONDS = 8
-const RUNS_MAX = 3
 const JOINING_MS = 2_000
 const FULL_SPEED = Number.POSITIVE_INFINITY
 const LOADS = {
@@ -62,7 +61,7 @@ export async function benchStreams({ only = '', runs }: BenchOptions): Promise<v
   async function compare(name: string, sides: Record<string, () => Promise<Figures>>) {
     if (!only.split(',').some((part) => name.includes(part))) return
     const results = Object.keys(sides).map((): Figures[] => [])
-    for (let run = 0; run <= Math.min(runs, RUNS_MAX); run++)
+    for (let run = 0; run <= runs; run++)
       for (const [at, measure] of Object.values(sides).entries()) results[at]?.push(await measure())
     for (const figure of Object.keys(results[0]?.[0] ?? {}) as (keyof Figures)[]) {
       const [ours = [], theirs = []] = results.map((all) =>

@@ -2,6 +2,7 @@
  * Compares topic matching in our trie and in qlobber, with 10,000 wildcard subscriptions and topics
  * that have not been seen before.
  */
+import { WITHOUT_NODE } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'
@@ -15,6 +16,7 @@ const MEMORY_RUNS = 3
 
 export async function benchTopics({ runs, seconds }: BenchOptions): Promise<void> {
   const report = new Report('topics')
+  report.note(WITHOUT_NODE)
   for (const contender of ['trie', 'qlobber'] as const) {
     const values: number[] = []
     for (let i = 0; i < MEMORY_RUNS; i++) {

@@ -99,11 +99,8 @@ async function startLocal(settings: SettingsInput): Promise<Setting> {
 }
 
 async function startHop(settings: SettingsInput): Promise<Setting> {
-  const far = await startNode({ ...settings, gossipInterval: 1 }, ['bench.echo'])
-  const entry = await startNode(
-    { ...settings, gossipInterval: 1, peers: [await far.ask('url', undefined)] },
-    [],
-  )
+  const far = await startNode(settings, ['bench.echo'])
+  const entry = await startNode({ ...settings, peers: [await far.ask('url', undefined)] }, [])
   const client = await startClient(entry)
   // The forwarding node does the most work, so it gets its own processor.
   pin(entry, 0)

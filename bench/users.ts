@@ -20,7 +20,6 @@ const USERS = Number(process.env.USERS ?? 10_000)
 const FEW = USERS / 10
 /** Each run sends this many messages at both sizes. */
 const MESSAGES = 2 * USERS
-const RUNS_MAX = 7
 const SECRET = 'the-secret-of-the-benchmark-0123456789'
 /** After users have connected, the nodes still exchange their subscriptions for a moment. */
 const SETTLE_MS = 2_000
@@ -39,9 +38,9 @@ export async function benchUsers({ runs }: BenchOptions): Promise<void> {
   const [ours, theirs] = both
   try {
     for (const fleet of both) await fleet.grow(FEW)
-    const few = await measure(both, Math.min(runs, RUNS_MAX))
+    const few = await measure(both, runs)
     const [ourMemory, theirMemory] = [await ours.grow(USERS), await theirs.grow(USERS)]
-    const many = await measure(both, Math.min(runs, RUNS_MAX))
+    const many = await measure(both, runs)
     for (const [at, { name }] of both.entries()) {
       const memory = at === 0 ? ourMemory : theirMemory
       const of = (all: Run[][], key: keyof Run) =>

@@ -3,8 +3,8 @@
  * checkout is compared with that of the last release, or of the checkout given by `--beside DIR`.
  *
  * The time of nodes and clients is added up, because a change may move work from one to the other.
- * The other checkout only needs its sources and the roles `node-server`, `node-client`,
- * `node-subscribers`, and `fabric-client`.
+ * The nodes of both checkouts have the same settings. The other checkout only needs its sources
+ * and the roles `node-client`, `node-subscribers` and `fabric-client`.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -27,8 +27,6 @@ import type { HttpApi } from './roles/http-api.ts'
 import type { NodeServer, NodeServerInput } from './roles/node-server.ts'
 import type { SubscribersInput } from './roles/node-subscribers.ts'
 
-/** Nodes measure their work only while monitoring is on, as it is by default. */
-const MONITORED = { monitored: true } as const
 const SUBSCRIBERS = 10
 const WARM_UP_SECONDS = 0.5
 
@@ -85,9 +83,7 @@ async function startCalls(checkout: string, seconds: number): Promise<Contender>
 async function startHop(checkout: string, seconds: number): Promise<Contender> {
   const startNode = (peers: readonly string[], functions: readonly string[]) =>
     startRole<FabricNodes>(role(root, 'fabric-node'), {
-      ...MONITORED,
       checkout,
-      gossipInterval: 1,
       peers,
       functions,
     } satisfies FabricNodeInput)
@@ -131,7 +127,7 @@ async function startPublications(checkout: string, seconds: number): Promise<Con
 
 /** Measures an in-memory queue, in which each message is sent, received and acknowledged. */
 async function startQueue(checkout: string, seconds: number): Promise<Contender> {
-  const { clients, node, through } = await startQueueNode(null, checkout, MONITORED)
+  const { clients, node, through } = await startQueueNode(null, { checkout })
   return contender([node, ...clients], seconds, (length) =>
     through({ seconds: length, inFlight: 64, bytes: 100 }),
   )
@@ -143,7 +139,7 @@ async function startDurableQueue(
   seconds: number,
   withIds = false,
 ): Promise<Contender> {
-  const { clients, node, stop, through } = await startSqliteNode('NORMAL', checkout, MONITORED)
+  const { clients, node, stop, through } = await startSqliteNode('NORMAL', { checkout })
   const measured = contender([node, ...clients], seconds, (length) =>
     through({ seconds: length, inFlight: 64, bytes: 100, withIds }),
   )
@@ -182,8 +178,8 @@ export function contender(
 }
 
 function startNode(checkout: string): Promise<Role<NodeServer>> {
-  return startRole<NodeServer>(role(checkout, 'node-server'), {
-    ...MONITORED,
+  return startRole<NodeServer>(role(root, 'node-server'), {
+    checkout,
   } satisfies NodeServerInput)
 }
 

@@ -5,6 +5,7 @@
  */
 import { Pool } from 'pg'
 import { createPostgresServer } from '../test/node/storage/postgres-server.ts'
+import { type NodeVariant, UNMONITORED } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs, outcomeOf } from './pairs.ts'
 import { makeFolder, role } from './queue-systems.ts'
@@ -19,34 +20,44 @@ const LONG_STEPS = Number(process.env.LONG_STEPS ?? 1_000)
 const IN_FLIGHT = 64
 const WARM_UP_SECONDS = 4
 const STARTS_MAX = 3
-const LONG_RUNS_MAX = 5
+const LONG_RUNS_MAX = 6
 /** A sleep of less than 100 ms would keep its worker, and this one must suspend the run. */
 const SLEEP_MS = 120
 
 export async function benchWorkflows(options: BenchOptions): Promise<void> {
   const report = new Report('workflows')
-  const parts = { dbos: compareWithDbos, waiting: measureWaiting, long: measureLongRuns }
   const wanted = (options.only ?? '').split(',')
-  for (const [name, measure] of Object.entries(parts))
-    if (wanted.some((part) => name.includes(part))) await measure(report, options)
+  const isWanted = (name: string): boolean => wanted.some((part) => name.includes(part))
+  const loads = [IN_FLIGHT, 1].filter((inFlight) => isWanted(`dbos_${inFlight}`))
+  if (loads.length > 0) await compareWithDbos(report, loads, options)
+  if (isWanted('waiting')) await measureWaiting(report, options)
+  if (isWanted('long')) await measureLongRuns(report, options)
   report.print()
 }
 
-async function compareWithDbos(report: Report, { runs, seconds }: BenchOptions): Promise<void> {
+async function compareWithDbos(
+  report: Report,
+  loads: readonly number[],
+  { monitoringCost, runs, seconds }: BenchOptions,
+): Promise<void> {
   const server = await createPostgresServer({ fsync: true })
   await server.start()
   const roles: Role<WorkflowLoad>[] = []
   try {
     const admin = new Pool({ connectionString: server.url })
-    for (const name of ['workflow-node', 'dbos-workflows']) {
-      const database = name.replace('-', '_')
+    async function start(name: string, variant: NodeVariant = {}): Promise<Role<WorkflowLoad>> {
+      const database = `bench_${roles.length}`
       await admin.query(`CREATE DATABASE ${database}`)
       const databaseUrl = server.url.replace(/postgres$/, database)
-      roles.push(await startRole<WorkflowLoad>(role(name), { databaseUrl }))
+      const started = await startRole<WorkflowLoad>(role(name), { databaseUrl, ...variant })
+      roles.push(started)
+      return started
     }
+    const ours = await start('workflow-node')
+    const theirs = await start('dbos-workflows')
+    const unmonitored = monitoringCost ? await start('workflow-node', UNMONITORED) : undefined
     await admin.end()
-    const [ours, theirs] = roles as [Role<WorkflowLoad>, Role<WorkflowLoad>]
-    for (const inFlight of [IN_FLIGHT, 1]) {
+    for (const inFlight of loads) {
       for (const one of roles) await one.ask('throughput', { inFlight, seconds: WARM_UP_SECONDS })
       const measure = (one: Role<WorkflowLoad>) => async () => {
         const rate = await one.ask('throughput', { inFlight, seconds })
@@ -56,7 +67,12 @@ async function compareWithDbos(report: Report, { runs, seconds }: BenchOptions):
         `mpreg_vs_dbos_${inFlight}`,
         inFlight === 1 ? 'ms/step' : 'steps/s',
         [`mpreg_${inFlight}`, `dbos_${inFlight}`],
-        await measurePairs(runs, measure(ours), measure(theirs)),
+        await measurePairs(
+          runs,
+          measure(ours),
+          measure(theirs),
+          unmonitored && measure(unmonitored),
+        ),
         inFlight === 1 ? '<= 1' : '>= 7',
       )
     }

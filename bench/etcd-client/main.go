@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"sync"
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
@@ -58,38 +57,34 @@ func atLeader(endpoints []string) (*clientv3.Client, error) {
 	}
 }
 
-// Requests a second, each answered.
+// rateOf returns the answered requests per second. The requests that are in flight form one transaction, which is etcd's bulk call.
 func rateOf(client *clientv3.Client, asked request) float64 {
 	value := strings.Repeat("x", asked.Bytes)
 	began := time.Now()
 	end := began.Add(time.Duration(asked.Seconds * float64(time.Second)))
-	counts := make([]int, asked.InFlight)
-	var lanes sync.WaitGroup
-	for lane := range counts {
-		lanes.Add(1)
-		go func(lane int) {
-			defer lanes.Done()
-			for at := lane; time.Now().Before(end); at += asked.InFlight {
-				key := fmt.Sprintf("bench/%d", at%asked.Keys)
-				var err error
-				if asked.Operation == "write" {
-					_, err = client.Put(context.Background(), key, value)
-				} else {
-					_, err = client.Get(context.Background(), key)
-				}
-				if err != nil {
-					fail(err)
-				}
-				counts[lane]++
+	count := 0
+	for time.Now().Before(end) {
+		operations := make([]clientv3.Op, asked.InFlight)
+		for at := range operations {
+			key := fmt.Sprintf("bench/%d", (count+at)%asked.Keys)
+			if asked.Operation == "write" {
+				operations[at] = clientv3.OpPut(key, value)
+			} else {
+				operations[at] = clientv3.OpGet(key)
 			}
-		}(lane)
+		}
+		var err error
+		if len(operations) == 1 {
+			_, err = client.Do(context.Background(), operations[0])
+		} else {
+			_, err = client.Txn(context.Background()).Then(operations...).Commit()
+		}
+		if err != nil {
+			fail(err)
+		}
+		count += len(operations)
 	}
-	lanes.Wait()
-	sum := 0
-	for _, count := range counts {
-		sum += count
-	}
-	return float64(sum) / time.Since(began).Seconds()
+	return float64(count) / time.Since(began).Seconds()
 }
 
 func fail(err error) {

@@ -1,17 +1,22 @@
-/** Sends messages to BullMQ, with one call of `add` per message. */
+/** Sends messages to BullMQ, with one call of `addBulk` for all that are in flight. */
 import { Queue } from 'bullmq'
+import { inBulk } from '../bulk.ts'
 import { producer } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 const connection = { host: '127.0.0.1', port: roleInput<{ readonly port: number }>().port }
-const queues = new Map<string, Queue>()
+const senders = new Map<string, (message: object) => Promise<unknown>>()
 
-function queueNamed(name: string): Queue {
-  const known =
-    queues.get(name) ??
-    new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } })
-  queues.set(name, known)
-  return known
+function senderFor(name: string): (message: object) => Promise<unknown> {
+  const known = senders.get(name)
+  if (known !== undefined) return known
+  const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } })
+  const send = inBulk<object>(
+    (message) => queue.add('message', message),
+    (messages) => queue.addBulk(messages.map((data) => ({ name: 'message', data }))),
+  )
+  senders.set(name, send)
+  return send
 }
 
-serveRole(producer((queue, message) => queueNamed(queue).add('message', message)))
+serveRole(producer((queue, message) => senderFor(queue)(message)))

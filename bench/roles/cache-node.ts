@@ -1,14 +1,8 @@
 /** An MPREG node with an in-memory cache. */
-import { createNode } from '../../src/node/app/index.ts'
+import { createBenchNode } from '../node.ts'
 import { serveRole } from '../role.ts'
 
-const node = await createNode({
-  host: '127.0.0.1',
-  port: 0,
-  enableDefaultCache: true,
-  monitoringEnabled: false,
-  logLevel: 'ERROR',
-})
+const node = await createBenchNode({ enableDefaultCache: true })
 node.register('bench.echo', (text: string) => text)
 /** This function receives the same amount of data as the cache, but stores nothing. */
 node.register('bench.length', (text: string) => text.length)

@@ -2,6 +2,7 @@
  * An MPREG node that is a member of a coordination group. It runs from this checkout or from
  * another one.
  */
+import { createBenchNode } from '../node.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 export interface CoordinationMemberInput {
@@ -14,18 +15,15 @@ export interface CoordinationMemberInput {
 }
 
 const { checkout, directory, url, urls } = roleInput<CoordinationMemberInput>()
-const { createNode } = (await import(
-  `${checkout}/src/index.ts`
-)) as typeof import('../../src/index.ts')
-const node = await createNode({
-  host: '127.0.0.1',
-  port: Number(new URL(url).port),
-  name: `member-${new URL(url).port}`,
-  coordinationMembers: [...urls],
-  persistenceConfig: { mode: 'sqlite', dataDir: directory },
-  monitoringEnabled: false,
-  logLevel: 'ERROR',
-})
+const node = await createBenchNode(
+  {
+    port: Number(new URL(url).port),
+    name: `member-${new URL(url).port}`,
+    coordinationMembers: [...urls],
+    persistenceConfig: { mode: 'sqlite', dataDir: directory },
+  },
+  { checkout },
+)
 await node.start()
 
 const operations = {

@@ -1,5 +1,5 @@
 /** An application whose function makes requests with one driver, one after the other. */
-import { createNode } from '../../src/index.ts'
+import { createBenchNode } from '../node.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 export interface DriverUserInput {
@@ -32,7 +32,7 @@ const DRIVERS = {
 }
 
 const { driver, isMeasured, url } = roleInput<DriverUserInput>()
-const node = await createNode({ port: 0, logLevel: 'ERROR', detectDependencies: isMeasured })
+const node = await createBenchNode({ detectDependencies: isMeasured })
 await node.start()
 const request = await DRIVERS[driver](url)
 node.register('work', async () => {

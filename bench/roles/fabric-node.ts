@@ -3,17 +3,12 @@
  * of discovery and of an idle fabric.
  */
 
-import { existsSync } from 'node:fs'
-import { root } from '../../scripts/bootstrap.mjs'
-import type { Network } from '../../src/core/transport/index.ts'
+import { Socket } from 'node:net'
 import type { Node } from '../../src/node/app/index.ts'
+import { createBenchNode, type NodeVariant } from '../node.ts'
 import { roleInput, serveRole } from '../role.ts'
 
-export interface FabricNodeInput {
-  /** The folder of the checkout whose sources are run. By default, it is this one. */
-  readonly checkout?: string
-  readonly monitored?: boolean
-  readonly gossipInterval: number
+export interface FabricNodeInput extends NodeVariant {
   readonly peers: readonly string[]
   /**
    * The nodes that the first node may dial. By default, it may dial any node. Forbidding the
@@ -24,40 +19,24 @@ export interface FabricNodeInput {
   readonly functions: readonly string[]
 }
 
-const {
-  checkout = root,
-  functions,
-  gossipInterval,
-  mayDial,
-  monitored = false,
-  peers,
-} = roleInput<FabricNodeInput>()
-/** Up to release 0.5.0, the modules of the core were directly under src/. */
-const core = existsSync(`${checkout}/src/core`) ? `${checkout}/src/core` : `${checkout}/src`
-const load = (module: string) => import(`${core}/${module}/index.ts`)
-const { createRealEnv, silentLog }: typeof import('../../src/core/base/index.ts') =
-  await load('base')
-const { createNode }: typeof import('../../src/index.ts') = await import(`${checkout}/src/index.ts`)
-const { createSocketNetwork }: typeof import('../../src/core/transport/index.ts') =
-  await load('transport')
-const env = createRealEnv({ log: silentLog })
-const sockets = createSocketNetwork({ env })
-const network: Network = {
-  listen: (options, accept) => sockets.listen(options, accept),
-  async dial(url, options) {
-    if (mayDial !== undefined && !mayDial.includes(url))
-      throw new Error(`${url} is out of reach in this benchmark`)
-    return sockets.dial(url, options)
-  },
+const { functions, mayDial, peers, ...variant } = roleInput<FabricNodeInput>()
+if (mayDial !== undefined) allowOnlyPorts(mayDial.map((url) => Number(new URL(url).port)))
+
+/** Acts as a firewall around this process, so that the node itself runs as it always does. */
+function allowOnlyPorts(ports: readonly number[]): void {
+  const { connect } = Socket.prototype
+  Socket.prototype.connect = function (this: Socket, ...args: unknown[]): Socket {
+    // `net.connect` passes its arguments as one array, which begins with the options.
+    const [{ port }] = args.flat() as [{ readonly port?: number | string }]
+    if (ports.includes(Number(port))) return Reflect.apply(connect, this, args)
+    return this.destroy(new Error(`port ${port} is out of reach in this benchmark`))
+  }
 }
+
 const nodes: Node[] = []
 
 async function startNode(seeds: readonly string[]): Promise<Node> {
-  const node = await createNode(
-    { gossipInterval, peers: [...seeds], monitoringEnabled: monitored, logLevel: 'CRITICAL' },
-    // A node that is given a network takes itself for simulated, and measures nothing.
-    monitored ? { env } : { env, network },
-  )
+  const node = await createBenchNode({ peers: [...seeds] }, variant)
   nodes.push(node)
   return node
 }

@@ -1,4 +1,5 @@
 /** Starts nodes from an installed package, in the way that an application importing it would. */
+import { logSink, NODE_SETTINGS } from '../node.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 export interface InstalledNodeInput {
@@ -13,12 +14,7 @@ const { module, more = 0, peers } = roleInput<InstalledNodeInput>()
 const { createNode } = (await import(module)) as typeof import('../../src/index.ts')
 
 async function start(seeds: readonly string[]): Promise<string> {
-  const node = await createNode({
-    port: 0,
-    peers: [...seeds],
-    monitoringEnabled: false,
-    logLevel: 'CRITICAL',
-  })
+  const node = await createNode({ ...NODE_SETTINGS, peers: [...seeds] }, { logSink })
   node.register('bench.local', (value: unknown) => value)
   await node.start()
   return node.url

@@ -1,6 +1,6 @@
 /**
  * Sends messages to JetStream, with one call of `publish` per message. The stream acknowledges each
- * one.
+ * one. The client writes concurrent messages together, and nats-server 2.9 has no bulk call.
  */
 import { jetstream } from '@nats-io/jetstream'
 import { connect } from '@nats-io/transport-node'

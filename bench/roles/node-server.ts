@@ -1,22 +1,15 @@
-/**
- * An MPREG node from `createNode`, with one WebSocket listener, one TCP listener and one function.
- * Monitoring is enabled if the benchmark asks for it.
- */
-import { createNode } from '../../src/node/app/index.ts'
+/** An MPREG node with one WebSocket listener, one TCP listener and one function. */
+
 import { memoryOperations } from '../memory.ts'
+import { createBenchNode, type NodeVariant } from '../node.ts'
 import { roleInput, serveRole } from '../role.ts'
 
-export interface NodeServerInput {
-  readonly monitored: boolean
-}
+export type NodeServerInput = NodeVariant
 
-const monitoringEnabled = roleInput<NodeServerInput | null>()?.monitored ?? false
-const node = await createNode({
-  host: '127.0.0.1',
-  listen: ['tcp://127.0.0.1:0'],
-  monitoringEnabled,
-  logLevel: 'ERROR',
-})
+const node = await createBenchNode(
+  { listen: ['tcp://127.0.0.1:0'] },
+  roleInput<NodeServerInput | null>() ?? {},
+)
 node.register('bench.echo', (text: string) => text)
 await node.start()
 

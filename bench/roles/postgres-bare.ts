@@ -8,13 +8,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Pool } from 'pg'
 import { gathered } from '../../src/core/storage/postgres/gather.ts'
-import { createNode } from '../../src/index.ts'
+import { createBenchNode } from '../node.ts'
 import { INPUT, QUEUE, RESULT, serveLibrary } from '../postgres-role.ts'
-import { NODE_SETTINGS } from '../queue-load.ts'
 
 const { inFlight, side, url, work } = INPUT
 
-const node = await createNode({ ...NODE_SETTINGS, databaseUrl: url })
+const node = await createBenchNode({ databaseUrl: url })
 await node.start()
 await node.declareQueue(QUEUE)
 await node.stop()

@@ -1,17 +1,13 @@
 /** An application that embeds a node, and sends to a queue in PostgreSQL, consumes it, or both. */
+
+import { createBenchNode } from '../node.ts'
 import { INPUT, QUEUE, RESULT, serveLibrary } from '../postgres-role.ts'
-import { NODE_SETTINGS, noteArrival } from '../queue-load.ts'
+import { noteArrival, QUEUE_OPTIONS } from '../queue-load.ts'
 
-/** The peers never delete a finished job, so the node keeps all that a benchmark can make. */
-const KEPT_JOBS = 1_000_000
-
-const { checkout, inFlight, url, work } = INPUT
-const { createNode } = (await import(
-  `${checkout}/src/index.ts`
-)) as typeof import('../../src/index.ts')
-const node = await createNode({ ...NODE_SETTINGS, databaseUrl: url, jobOutcomesMax: KEPT_JOBS })
+const { inFlight, url, work } = INPUT
+const node = await createBenchNode({ databaseUrl: url }, INPUT)
 await node.start()
-await node.queues?.durable.create(QUEUE, { max_size: 10_000_000 })
+await node.declareQueue(QUEUE, QUEUE_OPTIONS)
 
 const SENDS = {
   message: (message: object) => node.send(QUEUE, message),

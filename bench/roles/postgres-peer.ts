@@ -8,20 +8,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createPostgresBackend, Queue, Worker } from 'bullmq'
 import { Logger, makeWorkerUtils, run, type WorkerEvents } from 'graphile-worker'
 import { PgBoss } from 'pg-boss'
-import { gathered } from '../../src/core/storage/postgres/gather.ts'
+import { inBulk } from '../bulk.ts'
 import { CONNECTIONS, INPUT, type Library, QUEUE, RESULT, serveLibrary } from '../postgres-role.ts'
 import { noteArrival } from '../queue-load.ts'
 
 const { inFlight, library, url, work } = INPUT
 const logError = (error: unknown): void => console.error(`${library}:`, error)
-
-function inBulk(enqueue: (messages: readonly object[]) => Promise<unknown>) {
-  return gathered<object, void>({
-    weightMax: inFlight,
-    weightOf: () => 1,
-    run: (messages) => enqueue(messages).then(() => []),
-  })
-}
 
 const graphileOptions = {
   connectionString: url,
@@ -31,10 +23,9 @@ const graphileOptions = {
 const graphileWorker: Library = {
   async produce() {
     const utils = await makeWorkerUtils(graphileOptions)
-    return inBulk((messages) =>
-      messages.length === 1
-        ? utils.addJob(QUEUE, messages[0])
-        : utils.addJobs(messages.map((payload) => ({ identifier: QUEUE, payload }))),
+    return inBulk<object>(
+      (message) => utils.addJob(QUEUE, message),
+      (messages) => utils.addJobs(messages.map((payload) => ({ identifier: QUEUE, payload }))),
     )
   },
   async consume() {
@@ -66,13 +57,13 @@ async function startBoss(): Promise<PgBoss> {
 const pgBoss: Library = {
   async produce() {
     const boss = await startBoss()
-    return inBulk((messages) =>
-      messages.length === 1
-        ? boss.send(QUEUE, messages[0])
-        : boss.insert(
-            QUEUE,
-            messages.map((data) => ({ data })),
-          ),
+    return inBulk<object>(
+      (message) => boss.send(QUEUE, message),
+      (messages) =>
+        boss.insert(
+          QUEUE,
+          messages.map((data) => ({ data })),
+        ),
     )
   },
   /** Its method `work` does the same, but pauses for half a second after an incomplete batch. */
@@ -98,10 +89,9 @@ const bullMq: Library = {
     const options = { connection, defaultJobOptions: { removeOnComplete: work === 'message' } }
     const jobs = new Queue(QUEUE, options, createPostgresBackend)
     await jobs.waitUntilReady()
-    return inBulk((messages) =>
-      messages.length === 1
-        ? jobs.add('message', messages[0])
-        : jobs.addBulk(messages.map((data) => ({ name: 'message', data }))),
+    return inBulk<object>(
+      (message) => jobs.add('message', message),
+      (messages) => jobs.addBulk(messages.map((data) => ({ name: 'message', data }))),
     )
   },
   async consume() {

@@ -4,27 +4,27 @@
  * process to itself while it runs.
  */
 import { DatabaseSync } from 'node:sqlite'
-import { createNode } from '../../src/node/app/index.ts'
-import { messageOf, NODE_SETTINGS, type SendInput } from '../queue-load.ts'
+import { createBenchNode, type NodeVariant } from '../node.ts'
+import { messageOf, QUEUE_OPTIONS, type SendInput } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'
 
-export interface InProcessInput {
+export interface InProcessInput extends NodeVariant {
   readonly synchronous: 'NORMAL' | 'FULL'
   readonly folder: string
 }
 
 const BARE_BATCH = 64
 
-const { folder, synchronous } = roleInput<InProcessInput>()
-const node = await createNode({
-  ...NODE_SETTINGS,
-  persistenceConfig: { mode: 'sqlite', dataDir: folder, sqliteSynchronous: synchronous },
-})
+const { folder, synchronous, ...variant } = roleInput<InProcessInput>()
+const node = await createBenchNode(
+  { persistenceConfig: { mode: 'sqlite', dataDir: folder, sqliteSynchronous: synchronous } },
+  variant,
+)
 await node.start()
+await node.declareQueue('bench', QUEUE_OPTIONS)
 const { queues } = node
 if (queues === undefined) throw new Error('the node has no queues')
 const { durable } = queues
-await durable.create('bench', { max_size: 10_000_000 })
 const queue = queues.get('bench')
 
 const db = new DatabaseSync(`${folder}/bare.sqlite`)

@@ -4,39 +4,28 @@
  */
 
 import { memoryOperations } from '../memory.ts'
-import { type ConsumeInput, NODE_SETTINGS, queueFor } from '../queue-load.ts'
+import { createBenchNode, loadCheckout, type NodeVariant } from '../node.ts'
+import { type ConsumeInput, QUEUE_OPTIONS, queueFor } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'
 
-export interface QueueNodeInput {
-  /** The folder of the checkout whose sources are run. */
-  readonly checkout: string
+export interface QueueNodeInput extends NodeVariant {
   /** The storage settings, or null to keep the queues in memory. */
   readonly persistenceConfig: Readonly<Record<string, unknown>> | null
   readonly inFlight: readonly number[]
-  readonly monitored?: boolean
 }
 
-const { checkout, inFlight, monitored = false, persistenceConfig } = roleInput<QueueNodeInput>()
-const { createNode } = (await import(
-  `${checkout}/src/index.ts`
-)) as typeof import('../../src/index.ts')
+const { inFlight, persistenceConfig, ...variant } = roleInput<QueueNodeInput>()
+// The sources are loaded first, so that their import does not count as a part of the start.
+await loadCheckout(variant)
 const beganMs = performance.now()
-const node = await createNode({
-  ...NODE_SETTINGS,
-  monitoringEnabled: monitored,
-  ...(persistenceConfig && { persistenceConfig }),
-})
+const node = await createBenchNode(persistenceConfig === null ? {} : { persistenceConfig }, variant)
 node.register('bench.echo', (text: string) => text)
 await node.start()
+for (const each of inFlight) await node.declareQueue(queueFor(each), QUEUE_OPTIONS)
 const startMs = performance.now() - beganMs
 const { queues } = node
 if (queues === undefined) throw new Error('the node has no queues')
 const { durable } = queues
-const config = { max_size: 10_000_000 }
-for (const each of inFlight) {
-  if (persistenceConfig === null) queues.create(queueFor(each), config)
-  else await durable.create(queueFor(each), config)
-}
 
 /** The number of messages that `fill` sends concurrently. */
 const LANES = 1_000

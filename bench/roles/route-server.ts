@@ -4,7 +4,7 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import express from 'express'
 import { fastify } from 'fastify'
-import { createNode } from '../../src/node/app/index.ts'
+import { createBenchNode } from '../node.ts'
 import { PAYLOAD } from '../payload.ts'
 import { roleInput, serveRole } from '../role.ts'
 
@@ -24,7 +24,7 @@ export interface RouteServerInput {
 }
 
 const { detectRoutes, framework } = roleInput<RouteServerInput>()
-const node = await createNode({ host: '127.0.0.1', logLevel: 'ERROR', detectRoutes })
+const node = await createBenchNode({ detectRoutes })
 await node.start()
 const server = createServer(await FRAMEWORKS[framework]())
 await once(server.listen(0, '127.0.0.1'), 'listening')

@@ -2,7 +2,8 @@
  * A node with the settings that a benchmark provides, and with functions that return their
  * argument.
  */
-import { createNode, type SettingsInput } from '../../src/node/app/index.ts'
+import type { SettingsInput } from '../../src/index.ts'
+import { createBenchNode } from '../node.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 export interface SettingsNodeInput {
@@ -11,12 +12,7 @@ export interface SettingsNodeInput {
 }
 
 const { functions, settings } = roleInput<SettingsNodeInput>()
-const node = await createNode({
-  host: '127.0.0.1',
-  monitoringEnabled: false,
-  logLevel: 'ERROR',
-  ...settings,
-})
+const node = await createBenchNode(settings)
 for (const name of functions) node.register(name, (value: unknown) => value)
 await node.start()
 

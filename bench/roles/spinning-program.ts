@@ -2,7 +2,7 @@
  * An application with one function that uses as much processor time as the caller requests. It runs
  * standalone or under `mpreg run`.
  */
-import { createNode } from '../../src/node/app/index.ts'
+import { createBenchNode } from '../node.ts'
 
 /**
  * The number of loop steps (about 2 µs) between two clock readings, each of which costs a system
@@ -15,7 +15,7 @@ function usedUs(): number {
   return system + user
 }
 
-const node = await createNode({ port: Number(process.argv[2]), logLevel: 'WARNING' })
+const node = await createBenchNode({ port: Number(process.argv[2]) })
 node.register('bench.spin', (us: number) => {
   let sum = 0
   for (const endUs = usedUs() + us; usedUs() < endUs; )

@@ -1,6 +1,6 @@
 /** An MPREG replica that writes or reads output, or a client that reads it. */
-import { connect, createNode } from '../../src/index.ts'
-import { NODE_SETTINGS } from '../queue-load.ts'
+import { connect } from '../../src/index.ts'
+import { createBenchNode, NODE_SETTINGS } from '../node.ts'
 import { roleInput, serveRole } from '../role.ts'
 import { streamLoad, type Writing, writeChunks } from '../stream-load.ts'
 
@@ -11,10 +11,12 @@ const { databaseUrl, url, writes } = roleInput<{
 }>()
 const node =
   url === undefined
-    ? await createNode({ ...NODE_SETTINGS, databaseUrl, authTokens: { bench: 'bench' } })
+    ? await createBenchNode({ databaseUrl, authTokens: { bench: 'bench' } })
     : undefined
 await node?.start()
-const { workflows } = node ?? (await connect({ url: url as string, authToken: 'bench' }))
+const { workflows } =
+  node ??
+  (await connect({ url: url as string, authToken: 'bench', defaults: NODE_SETTINGS.defaults }))
 if (writes)
   await node?.workflow(
     'stream',

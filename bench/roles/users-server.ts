@@ -4,6 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { memoryOperations } from '../memory.ts'
+import { createBenchNode } from '../node.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 export type Contender = 'mpreg' | 'socket_io'
@@ -27,15 +28,9 @@ const { contender, peers, redisPort, secret } = roleInput<UsersServerInput>()
 const server = createServer()
 
 async function startMpreg(): Promise<Started> {
-  const { createNode, topic } = await import('../../src/index.ts')
+  const { topic } = await import('../../src/index.ts')
   const credentials = { peerAuthToken: secret, peerAuthTokens: { nodes: secret } }
-  const node = await createNode({
-    ...credentials,
-    peers,
-    port: 0,
-    monitoringPort: 0,
-    logLevel: 'ERROR',
-  })
+  const node = await createBenchNode({ ...credentials, peers })
   node.attach(server, {
     jwt: { secret, grant: ({ id }) => ({ subscribe: [topic`user.${id}.#`] }) },
   })

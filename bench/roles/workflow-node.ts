@@ -1,8 +1,7 @@
 /** An MPREG node that starts workflows and also works on them. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createNode } from '../../src/index.ts'
 import { memoryOperations } from '../memory.ts'
-import { NODE_SETTINGS } from '../queue-load.ts'
+import { createBenchNode, loadCheckout, type NodeVariant } from '../node.ts'
 import { roleInput, serveRole } from '../role.ts'
 import { STEP_RESULT, workflowLoad } from '../workflow-load.ts'
 
@@ -21,8 +20,11 @@ const MONTH_MS = 30 * 86_400_000
 /** The number of runs that `fill` starts concurrently. */
 const LANES = 500
 
+const { monitored, ...storage } = roleInput<WorkflowStorage & Pick<NodeVariant, 'monitored'>>()
+// The sources are loaded first, so that their import does not count as a part of the start.
+await loadCheckout({})
 const beganMs = performance.now()
-const node = await createNode({ ...NODE_SETTINGS, ...roleInput<WorkflowStorage>() })
+const node = await createBenchNode(storage, { monitored })
 await node.start()
 let waits = 0
 const workers = [
