@@ -1,6 +1,6 @@
 /** The API of a node's cache, for applications that run in the node's process. */
 import { type Cancel, type OptionRules, optionProblem, optionRules } from '../../core/base/index.ts'
-import { encodeJson, RawJson } from '../../core/wire/index.ts'
+import { copyValue, encodeJson, RawJson } from '../../core/wire/index.ts'
 import {
   type CacheLevel,
   type CacheMetadata,
@@ -150,8 +150,9 @@ export function createNodeCache(
       return levels.invalidate(pattern, cacheOptionsOf(options))
     },
     fetch: async <T>(key: CacheKeyInit, load: () => T | Promise<T>, options: FetchOptions = {}) =>
-      (await fetching.fetch(cacheKeyOf(key), load, options))?.parse() as T,
-    fetchText: async (key, load, options = {}) => fetching.fetch(cacheKeyOf(key), load, options),
+      (await fetching.fetch(cacheKeyOf(key), load, copyValue(options)))?.parse() as T,
+    fetchText: async (key, load, options = {}) =>
+      fetching.fetch(cacheKeyOf(key), load, copyValue(options)),
   }
 }
 
@@ -195,7 +196,7 @@ function cacheOptionsOf(options: CachePutOptions | undefined): CacheOptions {
     ...ORDINARY,
     consistency_level: options.consistency ?? ORDINARY.consistency_level,
     timeout_ms: options.timeoutMs ?? ORDINARY.timeout_ms,
-    cache_levels: options.levels ?? ORDINARY.cache_levels,
+    cache_levels: copyValue(options.levels) ?? ORDINARY.cache_levels,
     replication_factor: options.replicas ?? ORDINARY.replication_factor,
     prefer_local: options.prefersLocal ?? ORDINARY.prefer_local,
     max_staleness_seconds: options.maxStalenessSeconds ?? ORDINARY.max_staleness_seconds,
@@ -209,7 +210,7 @@ function metadataOf(options: CachePutOptions, clusterId: string): CacheMetadata 
     dependencies: (options.dependsOn ?? []).map(cacheKeyOf),
     ttl_seconds: options.ttlSeconds ?? null,
     replication_policy: options.replication ?? NO_METADATA.replication_policy,
-    geographic_hints: options.regions ?? [],
+    geographic_hints: copyValue(options.regions) ?? [],
     created_by: clusterId,
   }
 }

@@ -6,3 +6,11 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
     typeof (value as { readonly then?: unknown }).then === 'function'
   )
 }
+
+/**
+ * Passes a value to `take` as soon as there is one. Unlike `await`, it lets no other code run first
+ * if the value is not a promise.
+ */
+export function onceResolved<T>(value: unknown, take: (resolved: unknown) => T): T | Promise<T> {
+  return isThenable(value) ? Promise.resolve(value).then(take) : take(value)
+}

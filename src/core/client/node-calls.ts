@@ -11,6 +11,7 @@ import {
 } from '../base/index.ts'
 import {
   type CommandInit,
+  copyValue,
   encodeRpcRequest,
   followedFrame,
   isConsumerTraffic,
@@ -140,7 +141,8 @@ export class NodeCalls {
     receiver?: PartReceiver,
   ): Promise<T> {
     const u = this.#env.random.ulid()
-    const { id, signal, timeoutMs = this.#timeoutMs, waitFor } = options
+    const { id, signal, timeoutMs = this.#timeoutMs } = options
+    const waitFor = copyValue(options.waitFor)
     const plain = encodeCall(u, fun, args, options, trace)
     const caller = callerOf(options, fun)
     const { partsAhead } = receiver ?? {}

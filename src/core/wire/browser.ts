@@ -4,6 +4,7 @@
  */
 
 export { fitsInList } from './codec/carried-text.ts'
+export { copyValue } from './codec/copy-value.ts'
 export {
   EncodingError,
   encodeJson,

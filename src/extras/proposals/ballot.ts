@@ -1,5 +1,5 @@
 /** One proposal and the votes on it. */
-import type { ConsensusProposal } from '../../core/wire/index.ts'
+import { type ConsensusProposal, copyValue } from '../../core/wire/index.ts'
 
 /**
  * A proposal is `pending` until its first vote, and then `proposed` until it is decided. `timeout`
@@ -71,7 +71,7 @@ export function viewOf(ballot: Ballot): ProposalView {
   return {
     id: frame.proposal_id,
     key: frame.state_key,
-    value,
+    value: copyValue(value),
     proposer: frame.proposer_node_id,
     status,
     votesFor: votesOf(ballot, true),

@@ -22,6 +22,7 @@ import {
   type ConsensusVote,
   consensusProposal,
   consensusVote,
+  copyValue,
   encodeJson,
   errorLine,
   type Frame,
@@ -122,7 +123,7 @@ export class RunningProposals implements System<NodeProposals> {
     judge: (keys, judge) => this.#judge(keys, judge),
     settle: (keys, rule) => watch(this.#rules, keys, rule),
     onAgreed: (keys, listener) => watch(this.#listeners, keys, listener),
-    agreed: (key) => this.#settled(key)?.value,
+    agreed: (key) => copyValue(this.#settled(key)?.value),
     list: () => [...this.#ballots.values()].map(viewOf),
   }
 
@@ -407,7 +408,7 @@ export class RunningProposals implements System<NodeProposals> {
     for (const { does, keys } of [...this.#listeners]) {
       if (!coversName([keys], key)) continue
       try {
-        does(result?.value, key)
+        does(copyValue(result?.value), key)
       } catch (error) {
         this.#log.error(`a listener of '${key}' failed: ${errorLine(error)}`, error)
       }

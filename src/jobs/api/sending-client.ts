@@ -8,6 +8,7 @@ import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions, ClientOptions } from '../../core/client/options.ts'
 import { endedWith, sendSpan, traceHeaders } from '../../core/client/traced-call.ts'
 import { SHARED_WARNINGS, ValueWarnings } from '../../core/client/value-warnings.ts'
+import { copyValue } from '../../core/wire/browser.ts'
 import { checkJobOptions } from '../client/check-job-options.ts'
 import type { Job, JobListing, JobOwner, SubmitOptions } from '../client/job-api.ts'
 import { createJobListing } from '../client/job-listing.ts'
@@ -86,7 +87,7 @@ export abstract class SendingClient {
   async send(queue: string, payload: unknown, asked?: SendOptions): Promise<string> {
     checkName('the name of a queue', queue)
     if (asked !== undefined) checkJobOptions('send', asked)
-    const options = asked && withPinnedTransaction(asked)
+    const options = asked && copyValue(withPinnedTransaction(asked), 'keep')
     this.valueWarnings?.sample('a message for queue', queue, payload)
     const span = sendSpan(this.#tracer, queue)
     if (span === undefined && currentScope() === undefined)
@@ -105,7 +106,7 @@ export abstract class SendingClient {
     checkJobOptions('submit', options)
     this.valueWarnings?.sample('a message for queue', queue, payload)
     const marked = MUST_EXIST in options ? { ...options, [IS_RUN]: true } : options
-    const owned = withOwner(withPinnedTransaction(marked), this.#env.random)
+    const owned = withOwner(copyValue(withPinnedTransaction(marked), 'keep'), this.#env.random)
     const span = sendSpan(this.#tracer, queue)
     let isNew: boolean | undefined
     const onAnswer = (answer: boolean | undefined): void => {

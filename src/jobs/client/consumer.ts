@@ -7,7 +7,7 @@
  * message's visibility timeout. The client keeps extending that timeout while the handler runs.
  */
 
-import { backoffMs, withTimeLimit } from '../../core/base/index.ts'
+import { backoffMs, isThenable, withTimeLimit } from '../../core/base/index.ts'
 import { checksOwnPayload } from '../../core/client/contract/own-payload.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import { isNonRetryable } from '../../core/client/non-retryable.ts'
@@ -260,7 +260,9 @@ export class QueueConsumer<T> implements Consumer {
     work.handled = message
     try {
       if (job?.lacksResults === true) await job.prefetchResults()
-      const result = await this.#callHandler(message)
+      const returned = this.#callHandler(message)
+      // The handler of the next message runs before the await ends, and may change this result.
+      const result = await (job && !isThenable(returned) ? job.encoded(returned) : returned)
       work.handled = undefined
       if (job !== undefined) {
         const encoded = job.encoded(result)

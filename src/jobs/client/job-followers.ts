@@ -4,7 +4,7 @@
  */
 import { type Cancel, type Env, isTransientError, LongPolls } from '../../core/base/index.ts'
 import { CommandNotFoundError, TooManyPendingError } from '../../core/client/errors.ts'
-import { MISSING_FUNCTION_TEXT, RPC_CODES, RpcError } from '../../core/wire/browser.ts'
+import { copyValue, MISSING_FUNCTION_TEXT, RPC_CODES, RpcError } from '../../core/wire/browser.ts'
 import { isOpenJob, type JobReport } from '../wire/browser.ts'
 import type { JobId } from './job-api.ts'
 
@@ -104,7 +104,7 @@ export class JobFollowers {
       for (const follower of followers) {
         // Callers that wait for the same job must not see each other's changes to its result.
         const report = byId.get(follower.id)
-        this.#deliverReport(queue, follower, isShared ? copyOf(report) : report)
+        this.#deliverReport(queue, follower, isShared ? copyValue(report) : report)
       }
     } catch (error) {
       for (const follower of followers)
@@ -167,11 +167,4 @@ export function lacksJobs(error: unknown): boolean {
     ?.missing_function
   // A node of release 0.3.0 names the function only in its message.
   return String(named ?? MISSING_FUNCTION_TEXT.read(error.message)).startsWith('queue_job_')
-}
-
-/** Copies parsed JSON. Not every runtime of clients has `structuredClone`. */
-function copyOf<T>(value: T): T {
-  if (typeof value !== 'object' || value === null) return value
-  if (Array.isArray(value)) return value.map(copyOf) as T
-  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, copyOf(one)])) as T
 }

@@ -6,6 +6,7 @@
 import { type Cancel, describeThrown, type Env, type User } from '../../core/base/index.ts'
 import { DeliveryEndedError } from '../../core/client/errors.ts'
 import {
+  copyValue,
   encodeJson,
   MpregError,
   ownerOfJob,
@@ -291,7 +292,7 @@ export class JobMessage<T> extends HandledMessage<T> {
   }
 
   #report(progress: unknown): void {
-    if (this.#unsent.push(progress) > JOB_PROGRESS_KEPT) this.#unsent.shift()
+    if (this.#unsent.push(copyValue(progress)) > JOB_PROGRESS_KEPT) this.#unsent.shift()
     this.#sending ??= this.#sendReports()
   }
 

@@ -6,7 +6,7 @@ import { defined, snakeCased } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import { OperationRefusedError } from '../../core/client/errors.ts'
-import { creationRefusalOf, InvalidOptionError } from '../../core/wire/browser.ts'
+import { copyValue, creationRefusalOf, InvalidOptionError } from '../../core/wire/browser.ts'
 import type {
   ListedQueueMessage,
   QueueDeclared,
@@ -130,7 +130,7 @@ function sources(
           "the name of a schedule comes before its options: schedule('reports', 'nightly', { cron: '0 2 * * *' })",
         )
       checkJobOptions('schedule', options)
-      const { cron, payload, timeZone, topic, ...ofMessage } = options
+      const { cron, payload, timeZone, topic, ...ofMessage } = copyValue(options)
       const { due_at: dueAt } = await ask('queue_schedule', {
         queue_name,
         schedule_name,

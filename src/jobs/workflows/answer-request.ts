@@ -3,10 +3,11 @@ import {
   optionRules as is,
   isThenable,
   type OptionRules,
+  onceResolved,
   optionProblem,
 } from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
-import { InvalidOptionError, workflowQueue } from '../../core/wire/browser.ts'
+import { copyValue, InvalidOptionError, workflowQueue } from '../../core/wire/browser.ts'
 import { REQUEST_NAME_CHARACTERS_MAX, type StepKind } from '../wire/browser.ts'
 import type { Execution } from './execution.ts'
 import { NEVER, type OpenStep, type StepInit } from './open-step.ts'
@@ -40,7 +41,7 @@ export function answerRequest(
   let wait: RequestStep | undefined
 
   async function respond(input: unknown): Promise<unknown> {
-    const value = await handle(input)
+    const value = await onceResolved(handle(input), copyValue)
     const leaving = schema
       ? checks?.leaving(schema, value)
       : (checks?.encodeFor(workflowQueue(deps.workflow), value) ?? value)

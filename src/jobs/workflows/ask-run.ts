@@ -6,7 +6,7 @@
 import { type Env, unlessAborted, withTimeLimit } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
-import { thrownClassOf } from '../../core/wire/browser.ts'
+import { copyValue, thrownClassOf } from '../../core/wire/browser.ts'
 import { mayPass } from '../client/delivery-requests.ts'
 import type { JobId } from '../client/job-api.ts'
 import { jobErrorOf } from '../client/job-errors.ts'
@@ -67,7 +67,8 @@ export async function askRun(
       : new RunRequestError(request, outcome, reason)
 
   async function poll(): Promise<unknown> {
-    const value = checks ? await checks.requesting(workflow, name, input) : input
+    const kept = copyValue(input)
+    const value = checks ? await checks.requesting(workflow, name, kept) : kept
     for (let polls = 0; !isOver; polls++) {
       const reading = { is_sent: true, checks_loss: polls % POLLS_PER_CHECK === 0 }
       const kwargs = { ...address, ...(isSent ? reading : { value: value ?? null }) }

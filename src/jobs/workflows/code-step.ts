@@ -6,6 +6,7 @@ import {
   foldIds,
   type InContext,
   type NestedWork,
+  onceResolved,
   runInScope,
   runOwningRejections,
   type WorkScope,
@@ -14,6 +15,7 @@ import {
 import { DeliveryEndedError } from '../../core/client/errors.ts'
 import { isNonRetryable } from '../../core/client/non-retryable.ts'
 import {
+  copyValue,
   type RawJson,
   type StoredError,
   storedError,
@@ -44,6 +46,8 @@ import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 /** Later attempts, apart from the last one, are stored without a stack trace and not logged. */
 const TRACED_ATTEMPTS = 3
+
+type Encoded = { readonly result: RawJson | undefined } | { readonly error: unknown }
 
 export class CodeStep extends OpenStep {
   readonly #work: (step: Step) => unknown
@@ -113,7 +117,8 @@ export class CodeStep extends OpenStep {
     this.#attempt?.abort(reason, isForced ? this.graceMs : undefined)
   }
 
-  resultOf({ result }: StepRecord): unknown {
+  resultOf(record: StepRecord): unknown {
+    const result = copyValue(record.result)
     const { client, workflow } = this.host.deps
     return client.checks === undefined
       ? result
@@ -152,9 +157,9 @@ export class CodeStep extends OpenStep {
     const output = new AttemptOutput(store.message, store.storedLists)
     // A step that was cancelled has kept its chunks, and runs again after a retry of the run.
     output.replace(store.history.outputs.get(this.name))
-    let value: unknown
+    let encoded: Encoded
     try {
-      value = await this.#run(attempt, scope, output, permit)
+      encoded = await this.#run(attempt, scope, output, permit)
       if (output.complete()) await output.keep()
     } catch (error) {
       const isCancelled = this.cancellation !== undefined
@@ -175,7 +180,8 @@ export class CodeStep extends OpenStep {
       return described(change, this.host, scope)
     }
     const nested_ms = scope?.close(true)
-    const result = this.#encoded(value)
+    if ('error' in encoded) throw encoded.error
+    const { result } = encoded
     const change: StepChange = {
       state: 'completed',
       started_at,
@@ -195,7 +201,7 @@ export class CodeStep extends OpenStep {
     scope: StepScope | undefined,
     output: AttemptOutput,
     permit: Permit | undefined,
-  ): Promise<unknown> {
+  ): Promise<Encoded> {
     const { host } = this
     const { deps, store } = host
     const idempotencyKey = this.#key
@@ -215,7 +221,7 @@ export class CodeStep extends OpenStep {
       running: attempt,
       heldLimits: this.#heldLimits,
     })
-    const owned = async () => runOwningRejections(owner, callStepWork.bind(null, this.#work, step))
+    const owned = async () => onceResolved(runOwningRejections(owner, callStepWork.bind(null, this.#work, step)), (value) => this.#encodeAtOnce(value))
     const work = () => scope?.run(deps.workflow, this.name, owned) ?? owned()
     const { promise, reject, resolve } = Promise.withResolvers()
     const handle = () => {
@@ -230,7 +236,7 @@ export class CodeStep extends OpenStep {
       runHandler(deps.env, { timeoutMs: this.#options.timeoutMs, handle, onGiveUp })
     const outcome = this.#inContext?.(start) ?? start()
     if (this.cancellation !== undefined) attempt.abort(this.cancellation.error, this.graceMs)
-    return outcome as Promise<unknown>
+    return outcome as Promise<Encoded>
   }
 
   async #failed(
@@ -265,6 +271,18 @@ export class CodeStep extends OpenStep {
     const waitMs = Math.max(retry.delayMs, pauseMs)
     const wake_at = waitMs > 0 ? (await store.readTime()) + waitMs / 1000 : store.readAt
     return { state: 'waiting', error, wake_at, postponed: retry.postponed }
+  }
+
+  /**
+   * Encodes a result before other work can change it. An error is kept for later, because it must
+   * not count as a failed attempt.
+   */
+  #encodeAtOnce(value: unknown): Encoded {
+    try {
+      return { result: this.#encoded(value) }
+    } catch (error) {
+      return { error }
+    }
   }
 
   /** @throws {WorkflowDefinitionError} If the value cannot be stored. */

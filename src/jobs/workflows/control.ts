@@ -1,7 +1,7 @@
 /** Forks runs and controls schedules. */
 import { optionRules as is, type OptionRule, optionProblem } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
-import { InvalidOptionError } from '../../core/wire/browser.ts'
+import { copyValue, InvalidOptionError } from '../../core/wire/browser.ts'
 import type { ForkAnswer, ForkPlan, ScheduledJob } from '../wire/browser.ts'
 import type { ForkOptions, WorkflowClient, WorkflowControl } from './start-api.ts'
 
@@ -30,7 +30,7 @@ export function controlOf({ ask, get }: ControlledWorkflows): WorkflowControl {
       fork_id: forkId,
       copy_signals: copySignals,
       timeout_ms: Number.isFinite(options.timeoutMs) ? options.timeoutMs : null,
-      headers: options.headers ?? null,
+      headers: copyValue(options.headers) ?? null,
       dry_run: isDryRun,
     })) as ForkAnswer
   }

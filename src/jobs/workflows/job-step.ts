@@ -9,6 +9,7 @@
 import { backoffMs, defined, describeThrown } from '../../core/base/index.ts'
 import { ClientClosedError, OperationRefusedError } from '../../core/client/errors.ts'
 import {
+  copyValue,
   SchemaError,
   storedError,
   thrownClassOf,
@@ -86,7 +87,7 @@ export class ChildJobStep extends OpenStep {
 
   constructor(init: StepInit, job: JobInit) {
     super(init)
-    this.#init = job
+    this.#init = copyValue(job)
     this.work = job.queue
     if (workflowOfQueue(job.queue) !== undefined)
       this.#lending = new Lending(init.host.store, job.isDetached)
@@ -157,7 +158,8 @@ export class ChildJobStep extends OpenStep {
 
   resultOf({ job, signal = 0 }: StepRecord): unknown {
     const { deps, store } = this.host
-    const { result } = (store.history.signal(signal) as PlacedSignal).value as JobReport<unknown>
+    const report = (store.history.signal(signal) as PlacedSignal).value as JobReport<unknown>
+    const result = copyValue(report.result)
     const { checks } = deps.client
     return checks === undefined
       ? result

@@ -4,7 +4,7 @@
  * a failure and stands in the way of a retry. See jobs/wire/run-answers.ts.
  */
 import { describeThrown, isThenable } from '../../core/base/index.ts'
-import { conformReceived, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
+import { conformReceived, copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
 import { REQUEST_SIGNAL_PREFIX, type RequestSignal, type StepRecord } from '../wire/browser.ts'
 import type { History, PlacedSignal } from './history.ts'
 import { OpenStep, type StepInit, type StepMove, type StepWait } from './open-step.ts'
@@ -72,7 +72,7 @@ export class RequestStep extends WaitStep {
 
   protected override decoded(signal: PlacedSignal): { readonly value: unknown } {
     const { client, workflow } = this.host.deps
-    const input = requestIn(signal)?.input
+    const input = copyValue(requestIn(signal)?.input)
     return {
       value: client.checks ? client.checks.decodeFor(workflowQueue(workflow), input) : input,
     }
@@ -110,7 +110,8 @@ export class AnswerStep extends OpenStep {
     return { to: 'record', change: { state: 'completed', started_at: store.now(), result, answer } }
   }
 
-  resultOf({ result }: StepRecord): unknown {
+  resultOf(record: StepRecord): unknown {
+    const result = copyValue(record.result)
     const { client, workflow } = this.host.deps
     return client.checks ? client.checks.decodeFor(workflowQueue(workflow), result) : result
   }

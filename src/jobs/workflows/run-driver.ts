@@ -1,7 +1,7 @@
 /** Gives each delivery of one worker to an {@link Execution}, and stores how it has ended. */
-import { currentScope } from '../../core/base/index.ts'
+import { onceResolved, currentScope } from '../../core/base/index.ts'
 import { DeliveryEndedError } from '../../core/client/errors.ts'
-import { InvalidOptionError, SchemaError } from '../../core/wire/browser.ts'
+import { copyValue, InvalidOptionError, SchemaError } from '../../core/wire/browser.ts'
 import type { HandlerScope } from '../client/handler-reports.ts'
 import type { FailedJob } from '../client/job-api.ts'
 import { JobCancelledError } from '../client/job-errors.ts'
@@ -128,7 +128,6 @@ export class RunDriver {
     const last: Reading[] = misfit.kind === 'reading' ? [{ is: 'final' }] : []
     let execution = first
     for (const reading of [...first.trials(), ...last]) {
-      // The function may have changed the stored results in the previous copy of the history.
       execution = await this.#start(await this.#load(first.store.message), reading)
       const end = await execution.proceed()
       if (reading.is === 'final' || misfitIn(end) === undefined) return this.#finish(execution, end)
@@ -155,7 +154,10 @@ export class RunDriver {
     const execution = this.#deps.createExecution(this.#deps, store, reading)
     const state: RunState = {}
     execution.start(async () => {
-      const result = await this.#define(new BranchRun(execution, execution.root, state), input)
+      const returned = this.#define(new BranchRun(execution, execution.root, state), input)
+      const result = await onceResolved(returned, (value) =>
+        value instanceof NextGeneration ? value : copyValue(value),
+      )
       if (state.continuation !== undefined && result !== state.continuation)
         execution.halt(UNRETURNED)
       return result

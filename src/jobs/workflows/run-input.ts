@@ -1,6 +1,6 @@
 /** The input of a run, which its contract may refuse only when the run starts. */
 
-import { encodeJson } from '../../core/wire/browser.ts'
+import { copyValue, encodeJson } from '../../core/wire/browser.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { JOB_RESULT_CHARACTERS_MAX, type RunStart } from '../wire/browser.ts'
 import type { History } from './history.ts'
@@ -20,12 +20,10 @@ export async function inputOf(deps: InputDeps, store: RunStore): Promise<unknown
   const { client, unwinds, workflow } = deps
   const { history, message } = store
   const hasBegun = history.size > 0 || history.start !== undefined
-  // The function may change its input, and may be called again with other answers of `patched`.
-  if (hasBegun) return storedInputOf(deps, history, copyOf(message.payload))
+  if (hasBegun) return storedInputOf(deps, history, message.payload)
   store.keepInput()
-  const { validated, value } = (await client.checks?.startInput(workflow, message.payload)) ?? {
-    value: message.payload,
-  }
+  const json = copyValue(message.payload)
+  const { validated, value } = (await client.checks?.startInput(workflow, json)) ?? { value: json }
   // A node cancels a run that has no records without a cleanup, so this precedes the first step.
   if (unwinds || validated !== undefined) store.note('start', { result: fitting({ validated }) })
   await store.flush()
@@ -38,7 +36,8 @@ export async function storedInputOf(
   { start }: History,
   payload: unknown,
 ): Promise<unknown> {
-  const json = start?.generation === undefined ? payload : start.input
+  // The function may change its input, and may be called again with other answers of `patched`.
+  const json = copyValue(start?.generation === undefined ? payload : start.input)
   return client.checks === undefined
     ? json
     : client.checks.replayInput(workflow, json, start?.validated)
@@ -64,10 +63,6 @@ export async function nextStart(
   if (length <= JOB_RESULT_CHARACTERS_MAX)
     return fitting({ generation, input: input ?? null, validated })
   throw new WorkflowDefinitionError(problemText('next input is too large', length))
-}
-
-function copyOf(json: unknown): unknown {
-  return typeof json === 'object' ? structuredClone(json) : json
 }
 
 /** A run can do without the validated form of a large input. */

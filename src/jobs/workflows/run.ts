@@ -3,7 +3,12 @@
 import { defined, type User } from '../../core/base/index.ts'
 import type { CallTarget } from '../../core/client/call-frame.ts'
 import { checkCallback, checkName, checkOptions } from '../../core/client/check-options.ts'
-import { InvalidOptionError, ownerOfJob, workflowQueue } from '../../core/wire/browser.ts'
+import {
+  copyValue,
+  InvalidOptionError,
+  ownerOfJob,
+  workflowQueue,
+} from '../../core/wire/browser.ts'
 import { MUST_EXIST } from '../client/jobs.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { withRunTimeout } from '../client/queue-sender.ts'
@@ -44,7 +49,7 @@ export class NextGeneration implements Continuation {
   readonly input: unknown
 
   constructor(input: unknown) {
-    this.input = input
+    this.input = copyValue(input)
   }
 }
 
@@ -105,8 +110,9 @@ export class BranchRun {
     checkOptions('call', target)
     const options = this.#withDefaults(own)
     const { client } = this.#execution.deps
+    const [keptTarget, keptArgs] = copyValue([target, args] as const)
     const call = ({ signal }: Step) =>
-      client.callFunction({ signal, ...target, timeoutMs: options.timeoutMs }, fun, ...args)
+      client.callFunction({ signal, ...keptTarget, timeoutMs: options.timeoutMs }, fun, ...keptArgs)
     return this.#begin(name, 'call', (init) =>
       Object.assign(new CodeStep(init, call, options), { work: fun }),
     )

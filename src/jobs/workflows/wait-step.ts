@@ -5,7 +5,7 @@
  * Of several waits for one signal, the oldest gets it. But a wait that has lost a plain
  * `Promise.race` is still open, and it gives way to any newer one.
  */
-import { SchemaError, workflowQueue } from '../../core/wire/browser.ts'
+import { copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
 import type { StepRecord } from '../wire/browser.ts'
 import { AwaitProbe } from './await-probe.ts'
 import type { PlacedRecord, PlacedSignal } from './history.ts'
@@ -181,13 +181,17 @@ export class WaitStep extends OpenStep {
     }
   }
 
-  protected async check({ name, value }: PlacedSignal): Promise<{ readonly value: unknown }> {
+  protected async check({
+    name,
+    value: stored,
+  }: PlacedSignal): Promise<{ readonly value: unknown }> {
+    const value = copyValue(stored)
     const { client, workflow } = this.host.deps
     return { value: client.checks ? await client.checks.readSignal(workflow, name, value) : value }
   }
 
   protected decoded({ value }: PlacedSignal): { readonly value: unknown } {
     const { client, workflow } = this.host.deps
-    return { value: client.checks?.decodeFor(workflowQueue(workflow), value) }
+    return { value: client.checks?.decodeFor(workflowQueue(workflow), copyValue(value)) }
   }
 }

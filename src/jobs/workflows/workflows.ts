@@ -3,7 +3,7 @@
 import type { Env } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import { OperationRefusedError } from '../../core/client/errors.ts'
-import { thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
+import { copyValue, thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
 import type { Job, JobOwner, SubmitOptions } from '../client/job-api.ts'
 import { jobErrorOf } from '../client/job-errors.ts'
 import { onceMoved } from '../client/job-handle.ts'
@@ -74,8 +74,8 @@ export class ClientWorkflows implements WorkflowClient {
 
   async start(name: string, input: unknown, options: StartOptions = {}): Promise<RunHandle> {
     checkWorkflowOptions('start', options)
-    const { id: messageId, ...others } = withPinnedTransaction(options)
-    return this.#submit(name, input, { ...others, messageId })
+    const { id: messageId, ...others } = copyValue(withPinnedTransaction(options), 'keep')
+    return this.#submit(name, copyValue(input), { ...others, messageId })
   }
 
   async startOrSignal(
@@ -90,14 +90,15 @@ export class ClientWorkflows implements WorkflowClient {
       signalId = this.#newSignalId(),
       value: given,
       ...others
-    } = options
+    } = copyValue(options)
+    const kept = copyValue(input)
     const { checks } = this.#client
     checkName('the option signal of startOrSignal', signal)
     const value = await (checks
-      ? checks.signalling(name, signal, given, (kept) => kept, 'refuse')
+      ? checks.signalling(name, signal, given, (fitting) => fitting, 'refuse')
       : given)
     const first = { name: signal, value: value ?? null, signal_id: signalId }
-    return this.#submit(name, input, {
+    return this.#submit(name, kept, {
       ...others,
       messageId,
       [FIRST_SIGNAL]: first,
@@ -122,7 +123,7 @@ export class ClientWorkflows implements WorkflowClient {
   async schedule(name: string, schedule: string, options: WorkflowScheduleOptions) {
     checkName('the name of a schedule', schedule)
     checkWorkflowOptions('workflows.schedule', options)
-    const { cron, input = null, timeZone = 'UTC', user, ...others } = options
+    const { cron, input = null, timeZone = 'UTC', user, ...others } = copyValue(options)
     const { checks } = this.#client
     const queue = await this.#queue(name)
     const ofRun = { ...others, headers: { ...others.headers, [JOB_HEADER]: '[]' }, [IS_RUN]: true }
@@ -131,7 +132,7 @@ export class ClientWorkflows implements WorkflowClient {
       schedule_name: schedule,
       cron,
       time_zone: timeZone,
-      topic: (options as ScheduleOptions).topic,
+      topic: (others as ScheduleOptions).topic,
       payload: checks ? await checks.stripScheduled(queue, schedule, input) : input,
       options: { ...messageOptionsOf(withRunTimeout(ofRun)), ...(user !== undefined && { user }) },
     }
@@ -163,7 +164,7 @@ export class ClientWorkflows implements WorkflowClient {
       const { transaction } = withPinnedTransaction(options)
       const ids = { job_id: job.id, signal_id: options.id ?? this.#newSignalId() }
       const send = async (value: unknown) => {
-        const kwargs = { queue_name: job.queue, ...ids, name, value: value ?? null }
+        const kwargs = { queue_name: job.queue, ...ids, name, value: copyValue(value) ?? null }
         const request = { kwargs, idempotent: true, [PREPARED_FOR]: transaction }
         if (transaction === undefined)
           return onceMoved(this.#env, () => client.callWith(request, 'queue_job_signal'))

@@ -45,7 +45,7 @@ import type {
 } from '../../core/client/topics/subscription.ts'
 import { warnOfGap } from '../../core/client/topics/subscription.ts'
 import { tracedReceiver } from '../../core/client/traced-call.ts'
-import type { ClientLoss, Gap } from '../../core/wire/browser.ts'
+import { type ClientLoss, copyValue, type Gap } from '../../core/wire/browser.ts'
 import { QueueClient } from '../../jobs/api/queue-client.ts'
 import type { ProgramOptions } from '../../jobs/api/sending-client.ts'
 import type { Anywhere } from './anywhere.ts'
@@ -190,8 +190,9 @@ export abstract class ClientBase extends QueueClient {
    */
   #checkPublications(checks: ContractChecks): void {
     const unchecked = this.publish.bind(this)
-    const publish: typeof unchecked = async (topic, payload, ...rest) => {
+    const publish: typeof unchecked = async (topic, payload, ...given) => {
       checkName('a topic', topic)
+      const rest = copyValue(given)
       await checks.publishing(topic, payload, (stripped) => unchecked(topic, stripped, ...rest))
     }
     Object.assign(this, { publish })

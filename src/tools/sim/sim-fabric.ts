@@ -8,7 +8,7 @@
  */
 import { defined, type Env, type Random } from '../../core/base/index.ts'
 import type { FunctionOptions } from '../../core/rpc/index.ts'
-import type { Problem } from '../../core/wire/index.ts'
+import { copyValue, type Problem } from '../../core/wire/index.ts'
 import {
   createNode,
   loadMonitoring,
@@ -354,7 +354,8 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     return { instance, opened }
   }
 
-  call(index: number, fun: string, ...args: unknown[]): Promise<unknown> {
+  call(index: number, fun: string, ...given: unknown[]): Promise<unknown> {
+    const args = copyValue(given)
     const place = this.#slot(index)
     const { incarnation } = place.host
     // Open a new client if the node has restarted or was not running. The old client would first

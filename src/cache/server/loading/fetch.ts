@@ -14,6 +14,7 @@ import {
   emptyClock,
   type LogScope,
   type OptionRules,
+  onceResolved,
   optionProblem,
   optionRules,
 } from '../../../core/base/index.ts'
@@ -362,7 +363,7 @@ export class Fetching {
     let value: RawJson
     try {
       const { load } = order
-      value = new RawJson(encodeJson(await load()))
+      value = new RawJson(await onceResolved(load(), encodeJson))
     } catch (error) {
       this.#loads.failed++
       meter?.failed(errorLine(error), this.#clock.monotonic() - startedMs)

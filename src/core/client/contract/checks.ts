@@ -9,11 +9,13 @@ import {
   isThenable,
   type LogScope,
   matchesTopicGlob,
+  onceResolved,
   type StandardSchema,
 } from '../../base/index.ts'
 import {
   type Conforming,
   conformReceived,
+  copyValue,
   encodeJson,
   InvalidOptionError,
   RawJson,
@@ -334,11 +336,13 @@ export class ContractChecks {
       strip: (result) => this.leaving(schema, result),
       reporting(report) {
         const order = new InOrder()
-        return async (part) =>
+        return async (given) => {
+          const part = copyValue(given)
           await order.run(
             () => (schema === undefined ? { value: part } : stripPart(schema, part, form)),
             ({ value }) => report(form.encode(value)),
           )
+        }
       },
     }
   }
@@ -355,7 +359,9 @@ export class ContractChecks {
     const schema = this.#tables.queues.get(queue)?.payload
     if (schema === undefined) return [handle, options]
     const handleAndStrip: Handler<M> = async (message) =>
-      this.leaving(this.#tables.queues.get(queue)?.result, await handle(message))
+      onceResolved(handle(message), (result) =>
+        this.leaving(this.#tables.queues.get(queue)?.result, copyValue(result)),
+      )
     if (checksOwnPayload(options)) return [handleAndStrip, options]
     // Only messages that fail validation skip their retries. A SchemaError thrown by the handler is
     // about other data, and a schema that throws may work next time, so both cases are retried.
@@ -431,11 +437,12 @@ export class ContractChecks {
     // string.
     const form = schema === undefined ? PLAIN_JSON : this.#form
     const check = (): Conforming | Promise<Conforming> => {
-      if (schema === undefined) return { value: payload }
+      if (schema === undefined) return { value: this.pending ? copyValue(payload) : payload }
       const json = form.asReceived(payload)
-      const finish = ({ value: output }: Conforming) =>
-        strip(schema, payload, form, { json, output })
       const checked = conformReceived(schema, json, 'payload', what)
+      // A payload that waits for no schema is encoded before this method returns.
+      const kept = isThenable(checked) || this.pending ? copyValue(payload) : payload
+      const finish = ({ value: output }: Conforming) => strip(schema, kept, form, { json, output })
       return isThenable(checked) ? checked.then(finish) : finish(checked)
     }
     return this.#outgoing.run(check, ({ value }) => pass(form.encode(value)))

@@ -11,7 +11,7 @@
  *    the missing fields that it never read are stripped.
  */
 import { isThenable, type SchemaVerdict, type StandardSchema } from '../../base/index.ts'
-import { type Conforming, RawJson } from '../../wire/browser.ts'
+import { type Conforming, copyValue, RawJson } from '../../wire/browser.ts'
 import { PLAIN_JSON, type ValueForm } from './value-forms.ts'
 
 type Fields = Record<string, unknown>
@@ -25,13 +25,15 @@ type Eventually<T> = T | Promise<T>
  */
 export function strip(
   schema: StandardSchema,
-  value: unknown,
+  given: unknown,
   form: ValueForm = PLAIN_JSON,
   known?: { readonly json: unknown; readonly output: unknown },
 ): Eventually<Conforming> {
-  if (typeof value !== 'object' || value === null) return { value }
+  if (typeof given !== 'object' || given === null) return { value: given }
   const validate = (input: unknown) => schema['~standard'].validate(input)
-  const json = known === undefined ? form.asReceived(value) : known.json
+  const json = known === undefined ? form.asReceived(given) : known.json
+  const first = known === undefined ? validate(json) : { value: known.output }
+  const value = isThenable(first) ? copyValue(given) : given
   const resultOf = (kept: unknown): Conforming => ({
     value: form === PLAIN_JSON ? restore(value, json, kept) : kept,
   })
@@ -43,7 +45,7 @@ export function strip(
     return then(validate(recording(json, reads)), () => resultOf(prune(json, output, isUnread)))
   }
 
-  return then(known === undefined ? validate(json) : { value: known.output }, (verdict) => {
+  return then(first, (verdict) => {
     if (verdict.issues !== undefined) return stripUnread(undefined)
     const kept = prune(json, verdict.value, () => true)
     if (kept === json) return { value }

@@ -2,7 +2,9 @@
  * Two helpers built on a subscription: one returns its messages as an async iterable, and the other
  * returns its first message as a reply.
  */
+
 import type { Random, Timers } from '../../base/index.ts'
+import { copyValue } from '../../wire/browser.ts'
 import { ClientClosedError, RequestTimeoutError } from '../errors.ts'
 import type { MessageHeaders } from '../headers.ts'
 import {
@@ -50,7 +52,7 @@ export function streamOf(
   onDrop?: (message: Message) => void,
 ): AsyncIterableIterator<Message> {
   const inbox = createInbox(options.queueMax, onDrop)
-  const messages = iterate(subscribe, patterns, options, inbox)
+  const messages = iterate(subscribe, copyValue(patterns), options, inbox)
   const { return: finish } = messages
   // Override `return`, because a generator's own `return` would be queued behind a `next` that is
   // waiting for a message.
@@ -100,13 +102,14 @@ export async function replyTo(
   const cancel = timers.after(timeoutMs, () =>
     reply.reject(new RequestTimeoutError(`Reply timeout after ${timeoutMs / 1000} seconds`)),
   )
+  const message = [
+    copyValue(payload),
+    copyValue({ ...options.headers, reply_to: replyTopic }),
+  ] as const
   const subscribed = subscribe(replyTopic, reply.resolve, { onLost: reply.reject })
   try {
     await Promise.race([subscribed, reply.promise])
-    await Promise.race([
-      publish(topic, payload, { ...options.headers, reply_to: replyTopic }),
-      reply.promise,
-    ])
+    await Promise.race([publish(topic, ...message), reply.promise])
     return await reply.promise
   } finally {
     cancel()

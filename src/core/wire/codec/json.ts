@@ -61,7 +61,7 @@ const DEEP = 16
  * The maximum length of an array. No real message has this many elements, but a single assignment
  * to `length` can create such an array.
  */
-const ELEMENTS_MAX = 50_000_000
+export const ELEMENTS_MAX = 50_000_000
 
 /**
  * Searching a string for characters that need escaping is four times as fast as `JSON.stringify`,
@@ -318,7 +318,7 @@ function countDeep(): void {
 }
 
 /** Recognises values created by `JSON.rawJSON`. Not every browser has these two functions. */
-const { isRawJSON: isNativeRaw } = JSON as { isRawJSON?: (value: unknown) => boolean }
+export const { isRawJSON: isNativeRaw } = JSON as { isRawJSON?: (value: unknown) => boolean }
 
 function encodeObject(value: object, depth: number): string {
   if (depth > JSON_DEPTH_MAX)

@@ -3,7 +3,7 @@
  * the same on every storage, because a {@link QueueCatalog} stores the definitions. The only case
  * in which it creates a queue implicitly is a send to an unknown name, if the preset allows that.
  */
-import { errorLine } from '../../../core/wire/index.ts'
+import { copyValue, errorLine } from '../../../core/wire/index.ts'
 import type {
   QueueConfig,
   QueueInfo,
@@ -87,7 +87,8 @@ export class QueueRegistry {
   send(name: string, message: OutgoingMessage, enqueue?: Enqueue): MaybePromise<QueueSendResult> {
     const wait = this.lookFor(name)
     if (wait === undefined) return this.#createAndSend(name, message, enqueue)
-    return wait.then(() => this.#createAndSend(name, message, enqueue))
+    const kept = copyValue(message)
+    return wait.then(() => this.#createAndSend(name, kept, enqueue))
   }
 
   #createAndSend(
@@ -101,8 +102,9 @@ export class QueueRegistry {
     if (message.guarantee !== undefined) checkGuarantee(name, message.guarantee)
     const created = this.#catalog.create(name)
     if (typeof created === 'boolean') return open.send(name, message, enqueue)
+    const kept = copyValue(message)
     return created.then(
-      () => open.send(name, message, enqueue),
+      () => open.send(name, kept, enqueue),
       (error: unknown) => open.refused(errorLine(error)),
     )
   }

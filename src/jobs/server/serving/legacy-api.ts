@@ -5,7 +5,7 @@
  * nothing but types.
  */
 import { withOwnMethods } from '../../../core/base/index.ts'
-import type { RawJson } from '../../../core/wire/index.ts'
+import { copyValue, type RawJson } from '../../../core/wire/index.ts'
 import type {
   DeadLetter,
   QueueConfig,
@@ -99,7 +99,7 @@ export class LegacyQueues implements Queues {
   }
 
   protected scheduleHere(name: string, init: ScheduleInit): QueueSchedule | undefined {
-    return this.#local('schedule').schedule(name, init)
+    return this.#local('schedule').schedule(name, copyValue(init))
   }
 
   readonly create: Queues['create'] = (name, given) => this.createHere(name, given)
@@ -176,7 +176,7 @@ function messageOf(
     throw new TypeError(
       'node.queues.send takes a topic before the payload; use node.send(queue, payload)',
     )
-  return { topic, payload, guarantee, options, id, repeatKey }
+  return { topic, payload, guarantee, options: copyValue(options), id, repeatKey }
 }
 
 /** The registry's catalog must be local, because only then is there no promise. */
@@ -224,7 +224,7 @@ function commonChanges<Answer, Scheduled>(
     shareTopic: (pattern, name, share, guarantee) =>
       queues.route(name, { pattern, guarantee, share }),
     unrouteTopic: (pattern, name) => queues.unroute(name, pattern),
-    schedule: (name, init) => queues.schedule(name, init),
+    schedule: (name, init) => queues.schedule(name, copyValue(init)),
     unschedule: (name, schedule) => queues.unschedule(name, schedule),
   }
 }
@@ -325,7 +325,7 @@ class LocalQueues {
   }
 
   schedule(name: string, init: ScheduleInit): QueueSchedule | undefined {
-    return this.#local.schedule(name, init)
+    return this.#local.schedule(name, copyValue(init))
   }
 
   send(

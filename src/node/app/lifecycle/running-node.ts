@@ -47,7 +47,12 @@ import {
   type Network,
   type SocketNetwork,
 } from '../../../core/transport/index.ts'
-import { type GoodbyeReason, InvalidOptionError, type Problem } from '../../../core/wire/index.ts'
+import {
+  copyValue,
+  type GoodbyeReason,
+  InvalidOptionError,
+  type Problem,
+} from '../../../core/wire/index.ts'
 import { queueSystem } from '../../../jobs/server/system.ts'
 import { createNodeTracing, type NodeTracing } from '../../../observe/tracing/index.ts'
 import type { Anywhere } from '../../client/anywhere.ts'
@@ -378,7 +383,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   #publishChecked(checks: ContractChecks, ...event: Parameters<Node['publish']>): number {
-    const [topic, payload, headers] = event
+    const [topic, payload] = event
+    const headers = copyValue(event[2])
     const outcome = checks.publishing(topic, payload, (kept) =>
       this.#host.publications.own(topic, kept, headers),
     )

@@ -47,8 +47,13 @@ import type { CacheKind } from '../../../core/client/pending-request.ts'
 import type { MessageIdentity } from '../../../core/client/topics/publisher.ts'
 import type { Subscription } from '../../../core/client/topics/subscription.ts'
 import { SHARED_WARNINGS } from '../../../core/client/value-warnings.ts'
-import type { ClientLoss, CommandInit, RawJson } from '../../../core/wire/browser.ts'
-import { RpcError } from '../../../core/wire/browser.ts'
+import {
+  type ClientLoss,
+  type CommandInit,
+  copyValue,
+  type RawJson,
+  RpcError,
+} from '../../../core/wire/browser.ts'
 import type { Functions } from '../api.ts'
 import { type NodeClient, REQUEST_TIMEOUT_MS } from '../client.ts'
 import { ClientBase, type SubscribeArguments } from '../client-base.ts'
@@ -89,6 +94,13 @@ const SENDING: ReadonlySet<string> = new Set([
   'queue_job_submit',
   'queue_job_submit_many',
 ])
+
+/** Makes one attempt of a call. */
+type SendCall<T> = (
+  client: NodeClient,
+  options: CallOptions,
+  args: readonly unknown[],
+) => Promise<T>
 
 /** A request that can be sent to one endpoint after another. */
 interface ClusterRequest {
@@ -492,9 +504,11 @@ class ClusterNodesClient extends ClientBase {
   }
 
   callWith(options: ClusterCallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
-    const send = (client: NodeClient, given: CallOptions) => client.callWith(given, fun, ...args)
-    if (!SENDING.has(fun)) return this.#call(options, fun, send)
-    return this.#tracked(this.#call({ ingress: this.#ingressForMessages(), ...options }, fun, send))
+    const send: SendCall<unknown> = (client, given, kept) => client.callWith(given, fun, ...kept)
+    if (!SENDING.has(fun)) return this.#call(options, fun, args, send)
+    return this.#tracked(
+      this.#call({ ingress: this.#ingressForMessages(), ...options }, fun, args, send),
+    )
   }
 
   /** Queue messages go through one endpoint while any is unanswered, which keeps their order. */
@@ -511,7 +525,9 @@ class ClusterNodesClient extends ClientBase {
   }
 
   callRaw(options: ClusterCallOptions, fun: string, ...args: unknown[]): Promise<RawJson> {
-    return this.#call(options, fun, (client, given) => client.callRaw(given, fun, ...args))
+    return this.#call(options, fun, args, (client, given, kept) =>
+      client.callRaw(given, fun, ...kept),
+    )
   }
 
   callFollowed(
@@ -531,19 +547,23 @@ class ClusterNodesClient extends ClientBase {
     return this.#call(
       options,
       fun,
-      (client, given) => client.callFollowed(given, fun, args, noted),
+      args,
+      (client, given, kept) => client.callFollowed(given, fun, kept, noted),
       () => hasParts,
     )
   }
 
   async #call<T>(
-    options: ClusterCallOptions,
+    asked: ClusterCallOptions,
     fun: string,
-    send: (client: NodeClient, options: CallOptions) => Promise<T>,
+    values: readonly unknown[],
+    send: SendCall<T>,
     hasParts?: () => boolean,
   ): Promise<T> {
     checkFunctionName(fun)
-    checkOptions('call', options)
+    checkOptions('call', asked)
+    // Each attempt encodes the call anew, and may first have to wait for a connection.
+    const [options, args] = copyValue([asked, values] as const)
     const request = {
       what: `'${fun}'`,
       funs: [fun],
@@ -556,7 +576,7 @@ class ClusterNodesClient extends ClientBase {
     }
     try {
       return await this.#run(request, (client, timeoutMs) =>
-        send(client, withTimeLeft(options, timeoutMs)),
+        send(client, withTimeLeft(options, timeoutMs), args),
       )
     } catch (error) {
       if (
@@ -569,7 +589,7 @@ class ClusterNodesClient extends ClientBase {
         try {
           const target = { ...options, targetCluster: cluster }
           return await this.#run({ ...request, first: ingress }, (client, timeoutMs) =>
-            send(client, withTimeLeft(target, timeoutMs)),
+            send(client, withTimeLeft(target, timeoutMs), args),
           )
         } catch (other) {
           if (!(other instanceof CommandNotFoundError)) throw other
@@ -607,20 +627,20 @@ class ClusterNodesClient extends ClientBase {
     cmds: readonly CommandInit[],
     options: ClusterRequestOptions = {},
   ): Promise<Readonly<Record<string, unknown>>> {
-    return this.#request(cmds, options, (client, given) => client.request(cmds, given))
+    return this.#request(cmds, options, (client, kept, given) => client.request(kept, given))
   }
 
   requestFull(
     cmds: readonly CommandInit[],
     options: ClusterRequestOptions = {},
   ): Promise<Response> {
-    return this.#request(cmds, options, (client, given) => client.requestFull(cmds, given))
+    return this.#request(cmds, options, (client, kept, given) => client.requestFull(kept, given))
   }
 
   async #request<T>(
     cmds: readonly CommandInit[],
     options: ClusterRequestOptions,
-    send: (client: NodeClient, options: RequestOptions) => Promise<T>,
+    send: (client: NodeClient, cmds: readonly CommandInit[], options: RequestOptions) => Promise<T>,
   ): Promise<T> {
     checkCommands(cmds)
     checkOptions('request', options)
@@ -634,7 +654,10 @@ class ClusterNodesClient extends ClientBase {
       // If one function of a graph is not found, the graph's other functions may already have run.
       notFoundIsHarmless: cmds.length === 1,
     }
-    return this.#run(request, (client, timeoutMs) => send(client, withTimeLeft(init, timeoutMs)))
+    const kept = copyValue(cmds)
+    return this.#run(request, (client, timeoutMs) =>
+      send(client, kept, withTimeLeft(init, timeoutMs)),
+    )
   }
 
   async askCache<T>(
@@ -650,11 +673,12 @@ class ClusterNodesClient extends ClientBase {
       signal,
       idempotent,
     }
+    const text = members()
     // Prefer the same node for all cache requests, because the node that accepted a write has the
     // value first.
     const first = await this.#topics.home()
     return this.#run({ ...request, notFoundIsHarmless: true, first: [first] }, (client, leftMs) =>
-      client.askCache<T>(kind, members, { timeoutMs: leftMs, ...(signal && { signal }) }),
+      client.askCache<T>(kind, () => text, { timeoutMs: leftMs, ...(signal && { signal }) }),
     )
   }
 
@@ -686,10 +710,11 @@ class ClusterNodesClient extends ClientBase {
       idempotent,
       notFoundIsHarmless: false,
     }
+    const message = copyValue([payload, headers] as const)
     // All publications go through one endpoint, which preserves their order.
     const first = await this.#topics.home()
     await this.#run({ ...request, first: [first] }, (client) =>
-      client.publish(topic, payload, headers, identity),
+      client.publish(topic, ...message, identity),
     )
   }
 

@@ -14,7 +14,12 @@ import {
 } from '../../../core/base/index.ts'
 import { type Executor, ownCaller, resultIn } from '../../../core/rpc/index.ts'
 import type { WorkOrigin } from '../../../core/telemetry/index.ts'
-import { bareRequest, type Command, InvalidOptionError } from '../../../core/wire/index.ts'
+import {
+  bareRequest,
+  type Command,
+  copyValue,
+  InvalidOptionError,
+} from '../../../core/wire/index.ts'
 
 /** Options for a call, including requirements on the function other than its name. */
 export interface CallOptions {
@@ -99,9 +104,10 @@ function commandOf(options: CallOptions, fun: string, args: readonly unknown[]):
   return {
     name: COMMAND,
     fun,
-    args,
-    kwargs: options.kwargs ?? {},
-    locs: options.locs ?? [],
+    // A function of this node gets its arguments without any encoding.
+    args: args.map((one) => copyValue(one, 'keep')),
+    kwargs: copyValue(options.kwargs, 'keep') ?? {},
+    locs: copyValue(options.locs) ?? [],
     function_id: options.functionId ?? null,
     version_constraint: options.versionConstraint ?? null,
     target_cluster: options.targetCluster ?? null,

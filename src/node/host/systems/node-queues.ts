@@ -2,7 +2,7 @@
  * Builds `node.queues`: the node's own queues, the queues of other nodes, and the client's methods.
  */
 import { isThenable, snakeCased } from '../../../core/base/index.ts'
-import type { QueueEntry } from '../../../core/wire/index.ts'
+import { copyValue, type QueueEntry } from '../../../core/wire/index.ts'
 import type { QueueManagement, QueueOptions } from '../../../jobs/client/management-api.ts'
 import type {
   ClusterSendInit,
@@ -185,12 +185,15 @@ export class ApplicationQueues extends LegacyQueues implements NodeQueues {
   // --- the queues of other nodes ---
 
   readonly sendAnywhere: NodeQueues['sendAnywhere'] = async (name, payload, init) => {
-    const kept = this.outgoing(name, payload)
-    return this.#api.measured(name, () => this.#api.anywhere.send(name, kept, init))
+    const [kept, options] = copyValue([this.outgoing(name, payload), init] as const)
+    return this.#api.measured(name, () => this.#api.anywhere.send(name, kept, options))
   }
 
   readonly sendToClusters: NodeQueues['sendToClusters'] = async (name, payload, init) =>
-    this.#api.anywhere.sendToClusters(name, this.outgoing(name, payload), init)
+    this.#api.anywhere.sendToClusters(
+      name,
+      ...copyValue([this.outgoing(name, payload), init] as const),
+    )
 
   readonly subscribeAnywhere: NodeQueues['subscribeAnywhere'] = (init) => {
     const { subscriptions } = this.#api.anywhere.way.federation
