@@ -221,7 +221,10 @@ export class CodeStep extends OpenStep {
       running: attempt,
       heldLimits: this.#heldLimits,
     })
-    const owned = async () => onceResolved(runOwningRejections(owner, callStepWork.bind(null, this.#work, step)), (value) => this.#encodeAtOnce(value))
+    const owned = async () =>
+      onceResolved(runOwningRejections(owner, callStepWork.bind(null, this.#work, step)), (value) =>
+        this.#encodeAtOnce(value),
+      )
     const work = () => scope?.run(deps.workflow, this.name, owned) ?? owned()
     const { promise, reject, resolve } = Promise.withResolvers()
     const handle = () => {

@@ -1,5 +1,5 @@
 /** Gives each delivery of one worker to an {@link Execution}, and stores how it has ended. */
-import { onceResolved, currentScope } from '../../core/base/index.ts'
+import { currentScope, onceResolved } from '../../core/base/index.ts'
 import { DeliveryEndedError } from '../../core/client/errors.ts'
 import { copyValue, InvalidOptionError, SchemaError } from '../../core/wire/browser.ts'
 import type { HandlerScope } from '../client/handler-reports.ts'

@@ -1,5 +1,6 @@
 /** The input of a run, which its contract may refuse only when the run starts. */
 
+import { nextInput, replayInput, startInput } from '../../core/client/contract/run-inputs.ts'
 import { copyValue, encodeJson } from '../../core/wire/browser.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { JOB_RESULT_CHARACTERS_MAX, type RunStart } from '../wire/browser.ts'
@@ -23,7 +24,8 @@ export async function inputOf(deps: InputDeps, store: RunStore): Promise<unknown
   if (hasBegun) return storedInputOf(deps, history, message.payload)
   store.keepInput()
   const json = copyValue(message.payload)
-  const { validated, value } = (await client.checks?.startInput(workflow, json)) ?? { value: json }
+  const { validated, value } = (client.checks &&
+    (await startInput(client.checks, workflow, json))) ?? { value: json }
   // A node cancels a run that has no records without a cleanup, so this precedes the first step.
   if (unwinds || validated !== undefined) store.note('start', { result: fitting({ validated }) })
   await store.flush()
@@ -40,7 +42,7 @@ export async function storedInputOf(
   const json = copyValue(start?.generation === undefined ? payload : start.input)
   return client.checks === undefined
     ? json
-    : client.checks.replayInput(workflow, json, start?.validated)
+    : replayInput(client.checks, workflow, json, start?.validated)
 }
 
 /**
@@ -57,8 +59,11 @@ export async function nextStart(
   const generation = (history.start?.generation ?? 0) + 1
   const { json: input, validated } =
     'json' in next
-      ? { json: next.json, validated: (await checks?.startInput(workflow, next.json))?.validated }
-      : ((await checks?.nextInput(workflow, next.input)) ?? { json: next.input })
+      ? {
+          json: next.json,
+          validated: (checks && (await startInput(checks, workflow, next.json)))?.validated,
+        }
+      : ((checks && (await nextInput(checks, workflow, next.input))) ?? { json: next.input })
   const { length } = encodeJson(input)
   if (length <= JOB_RESULT_CHARACTERS_MAX)
     return fitting({ generation, input: input ?? null, validated })

@@ -306,7 +306,7 @@ const QUEUES: Readonly<Record<string, Case>> = {
   'message.reportProgress': (stage) => progressOf((work) => jobOf(stage, work)),
   async 'message.dependencies'({ node }) {
     inside.work = async ({ dependencies, results }: QueuedMessage) => {
-      spoil(results[0])
+      spoil(results?.[0])
       spoil((await dependencies())[0]?.result)
       return (await dependencies())[0]?.result
     }
@@ -329,7 +329,7 @@ const WORKFLOWS: Readonly<Record<string, Case>> = {
   'workflows.startOrSignal, with an input': async ({ api, name: id }) =>
     resultOf(
       await hand((value, headers) =>
-        api.workflows.startOrSignal('headers', value, { id, signal: 'go', headers }),
+        api.workflows.startOrSignal('headers', value, { id, signal: 'go', value: null, headers }),
       ),
     ),
   'workflows.schedule': (stage) =>
@@ -344,7 +344,9 @@ const WORKFLOWS: Readonly<Record<string, Case>> = {
     await run.result()
     await worker.stop()
     const consumer = node.consume(`workflow.${name}`, withHeaders)
-    const fork = await hand((_, headers) => api.workflows.fork(name, run.id, { from: 'echo', headers }))
+    const fork = await hand((_, headers) =>
+      api.workflows.fork(name, run.id, { from: 'echo', headers }),
+    )
     await fork.result().finally(() => consumer.stop())
     return resultOf(fork)
   },

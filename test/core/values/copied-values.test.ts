@@ -30,7 +30,7 @@ describe.for([
     dataDir = mkdtempSync(path.join(tmpdir(), 'mpreg-values-'))
     const own = {
       port,
-      persistenceConfig: { mode: 'sqlite', dataDir },
+      persistenceConfig: { mode: 'sqlite', dataDir } as const,
       coordinationMembers: [`ws://127.0.0.1:${port}`],
       monitoringEnabled: false,
     }

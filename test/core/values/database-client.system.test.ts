@@ -18,8 +18,7 @@ describe.runIf(isPostgresNeeded)('on PostgreSQL', { timeout: 120_000 }, () => {
   })
   afterAll(() => node.stop())
 
-  describe('a node', () =>
-    walkMethods(() => ({ api: node, node }), /^queues\.send$/))
+  describe('a node', () => walkMethods(() => ({ api: node, node }), /^queues\.send$/))
 
   describe.for([
     { kind: 'without a contract', contract: undefined },

@@ -16,15 +16,12 @@ import {
   type Conforming,
   conformReceived,
   copyValue,
-  encodeJson,
   InvalidOptionError,
-  RawJson,
   SchemaError,
   workflowQueue,
 } from '../../wire/browser.ts'
 import type { Message } from '../topics/subscription.ts'
 import type { ValueSite } from '../value-warnings.ts'
-import { withFirstValues } from './first-values.ts'
 import { InOrder } from './in-order.ts'
 import { checksOwnPayload } from './own-payload.ts'
 import { RichCalls } from './rich-calls.ts'
@@ -46,12 +43,6 @@ export interface ResultStripping {
   strip(result: unknown): unknown
   /** Does the same for the partial results of one call, and keeps their order. */
   reporting(report: Report): Report
-}
-
-export interface StartInput {
-  readonly value: unknown
-  /** The value in a form that can be stored, if the schema has changed it. */
-  readonly validated?: RawJson | undefined
 }
 
 /**
@@ -209,54 +200,8 @@ export class ContractChecks {
     return isThenable(checked) ? checked.then((done) => done.value) : checked.value
   }
 
-  /**
-   * Validates the input with which a run starts. Resolves with undefined if it has no schema.
-   * @throws SchemaError
-   */
-  async startInput(workflow: string, json: unknown): Promise<StartInput | undefined> {
-    const queue = workflowQueue(workflow)
-    const schema = this.#tables.queues.get(queue)?.payload
-    if (schema === undefined) return undefined
-    const before = taggedText(this.#form.decode(json))
-    const { value } = await conformReceived(
-      schema,
-      this.#form.decode(json),
-      'payload',
-      `message of ${queue}`,
-    )
-    const after = taggedText(value)
-    return {
-      value,
-      validated: after === undefined || after === before ? undefined : new RawJson(after),
-    }
-  }
-
-  /**
-   * Returns the input of a run that has begun. The schema may have changed since, so it supplies
-   * its defaults and transformations where it can, but refuses nothing.
-   * @param validated The stored form of what {@link startInput} gave.
-   */
-  async replayInput(workflow: string, json: unknown, validated: unknown): Promise<unknown> {
-    const first = RICH_VALUES.decode(validated)
-    try {
-      const now = await this.startInput(workflow, json)
-      return withFirstValues(now === undefined ? json : now.value, first)
-    } catch {
-      return first ?? this.#form.decode(json)
-    }
-  }
-
-  /**
-   * Validates the input with which a run continues as a new one, and returns its stored forms.
-   * @throws SchemaError, EncodingError
-   */
-  async nextInput(
-    workflow: string,
-    given: unknown,
-  ): Promise<{ json: unknown; validated: unknown }> {
-    const sent = await this.sending(workflowQueue(workflow), given, (kept) => kept)
-    const json = PLAIN_JSON.asReceived(sent)
-    return { json, validated: (await this.startInput(workflow, json))?.validated }
+  payloadSchema(queue: string): StandardSchema | undefined {
+    return this.#tables.queues.get(queue)?.payload
   }
 
   /** Resolves when outgoing messages no longer wait for a schema. Undefined if none does. */
@@ -472,14 +417,5 @@ export class ContractChecks {
   #schemaOf(topic: string): StandardSchema | undefined {
     const exact = this.#tables.topics.get(topic)
     return exact ?? this.#tables.patterns.find(([key]) => matchesTopicGlob(key, topic))?.[1]
-  }
-}
-
-/** Returns undefined for a value that cannot be stored, such as one with a function. */
-function taggedText(value: unknown): string | undefined {
-  try {
-    return encodeJson(RICH_VALUES.encode(value))
-  } catch {
-    return undefined
   }
 }
