@@ -7,5 +7,11 @@
 
 export { reportText, writeReport } from './report.ts'
 export { processTable } from './suite/process-table.ts'
-export { CannotJudgeError, type DebugTool, type Finding, type ToolOption } from './tool.ts'
+export {
+  CannotJudgeError,
+  type DebugTool,
+  type Finding,
+  nameOnLine,
+  type ToolOption,
+} from './tool.ts'
 export { debugTools, type ToolEntry } from './tools.ts'

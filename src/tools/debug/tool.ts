@@ -131,6 +131,11 @@ export function flagsWith(
   return { ...Object.fromEntries(defaults), ...given } as FlagsOf<OptionTable>
 }
 
+/** Returns the name of an option as it is typed, such as `output-dir` for `outputDir`. */
+export function nameOnLine(name: string): string {
+  return name.replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`)
+}
+
 function defaultOf(option: ToolOption): unknown {
   if (option.kind === 'switch') return false
   if (option.kind === 'list') return []

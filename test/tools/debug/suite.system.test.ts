@@ -12,7 +12,7 @@ import { reportText } from '../../../src/tools/debug/report.ts'
 import { evidenceHarness, gatherEvidence } from '../../../src/tools/debug/suite/evidence-harness.ts'
 import { evidenceMatrix } from '../../../src/tools/debug/suite/evidence-matrix.ts'
 import { logDigest } from '../../../src/tools/debug/suite/log-digest.ts'
-import { planOf } from '../../../src/tools/debug/suite/manifest.ts'
+import { planOf, readManifest } from '../../../src/tools/debug/suite/manifest.ts'
 import { manifestCheck } from '../../../src/tools/debug/suite/manifest-check.ts'
 import { orderAudit } from '../../../src/tools/debug/suite/order-audit.ts'
 import { ProcessGroup } from '../../../src/tools/debug/suite/process-group.ts'
@@ -110,6 +110,43 @@ describe('the evidence harness', { concurrent: true }, () => {
       repeat_count: 1,
       timeout_seconds: 1,
     })
+  })
+
+  it('writes to --output-dir, whichever directory the manifest names', async () => {
+    const [named, given] = [join(folder, 'named'), join(folder, 'given')]
+    const file = manifest({
+      tests: [`${MIXED}::passes`],
+      runner_args: runnerArgs,
+      output_dir: named,
+    })
+    const { exitCode } = await useTool(evidenceHarness, { manifest: file, outputDir: given })
+    expect([exitCode, existsSync(named), existsSync(given)]).toEqual([0, false, true])
+  })
+
+  it.for(
+    Object.entries({
+      test: ['a.test.ts'],
+      preset: 'auto20-only',
+      repeat: 2,
+      runMode: 'batch',
+      timeout: 5,
+      runnerArg: ['--bail=1'],
+      env: ['A=1'],
+      stopOnFailure: true,
+      findLeaks: true,
+    }),
+  )('names the key that takes the place of an option in a manifest: %s', async ([name, value]) => {
+    const flags = { manifest: manifest({ tests: ['a.test.ts'] }), [name]: value }
+    const refusal = String(await useTool(evidenceHarness, flags).catch((error: unknown) => error))
+    const [, key = ''] = /set "(\w+)" in the manifest/.exec(refusal) ?? []
+    const { warnings } = await readManifest(manifest({ tests: ['a.test.ts'], [key]: value }))
+    expect(warnings).toEqual([])
+  })
+
+  it('has every key of a manifest in the table of the manual', () => {
+    const page = readFileSync('docs/advanced/debug-tools.md', 'utf8')
+    const keys = Object.keys(planOf({ tests: ['a'] }))
+    expect(keys.filter((key) => !page.includes(`\n| \`${key}\` |`))).toEqual([])
   })
 
   it('names the failed test of a batch and stops there, and the matrix counts only that test as failed', async () => {

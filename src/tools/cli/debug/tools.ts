@@ -7,6 +7,7 @@ import {
   CannotJudgeError,
   type DebugTool,
   debugTools,
+  nameOnLine,
   reportText,
   type ToolOption,
   writeReport,
@@ -141,10 +142,6 @@ function numberOf(text: string, isWhole: boolean): number {
     throw new InvalidArgumentError(`Expected a ${isWhole ? 'whole number' : 'number'}.`)
   }
   return number
-}
-
-function nameOnLine(name: string): string {
-  return name.replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`)
 }
 
 function camelCase(name: string): string {

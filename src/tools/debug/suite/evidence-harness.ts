@@ -11,9 +11,8 @@ import {
   countOption,
   defineTool,
   type Finding,
-  type FlagsOf,
   flagsWith,
-  folderOption,
+  nameOnLine,
   type OptionTable,
   secondsOption,
   type ToolRun,
@@ -37,7 +36,7 @@ const options = {
   manifest: {
     kind: 'text',
     value: 'file',
-    help: 'manifest that lists the tests to run; cannot be combined with other run options',
+    help: 'manifest that lists the tests to run; of the other run options, it allows only --output-dir',
   },
   test: {
     kind: 'list',
@@ -53,7 +52,11 @@ const options = {
     help: 'one process for each test, or one for all',
   },
   timeout: secondsOption('timeout for each run', 120, 1),
-  outputDir: folderOption('directory for the logs and reports', OUTPUT_DIR),
+  outputDir: {
+    kind: 'text',
+    value: 'folder',
+    help: `directory for the logs and reports; default: the manifest's, or ${OUTPUT_DIR}`,
+  },
   runnerArg: {
     kind: 'list',
     value: 'arg',
@@ -68,40 +71,43 @@ const options = {
   },
 } as const satisfies OptionTable
 
+/**
+ * The key of a manifest for each option that defines the experiment. A manifest does not allow
+ * these options, so that it stays a complete record of what was run.
+ */
+const MANIFEST_KEYS = {
+  test: 'tests',
+  preset: 'preset',
+  repeat: 'repeat_count',
+  runMode: 'run_mode',
+  timeout: 'timeout_seconds',
+  runnerArg: 'runner_args',
+  env: 'env_overrides',
+  stopOnFailure: 'stop_on_failure',
+  findLeaks: 'find_leaks',
+} as const satisfies Record<Exclude<keyof typeof options, 'manifest' | 'outputDir'>, keyof Plan>
+
 export const evidenceHarness = defineTool({
   options,
   async run(flags, run) {
-    if (flags.manifest === undefined) return gatherEvidence(planOfFlags(flags), run)
-    const unchanged: Readonly<Record<string, unknown>> = flagsWith(options, {
-      manifest: flags.manifest,
-    })
-    const changed = Object.entries(flags).find(
-      ([name, value]) => String(value) !== String(unchanged[name]),
-    )
-    if (changed !== undefined)
-      throw argumentError(
-        `--manifest cannot be combined with other run options: put ${changed[0]} into the manifest`,
-      )
-    const { plan, warnings } = await readManifest(flags.manifest, { output_dir: OUTPUT_DIR })
+    const { manifest, outputDir } = flags
+    const given: Readonly<Record<string, unknown>> = flags
+    const entries = Object.entries(MANIFEST_KEYS)
+    if (manifest === undefined) {
+      const input = Object.fromEntries(entries.map(([name, key]) => [key, given[name]]))
+      return gatherEvidence(planOf({ ...input, output_dir: outputDir ?? OUTPUT_DIR }), run)
+    }
+    const defaults = flagsWith(options, {})
+    for (const [name, key] of entries)
+      if (String(given[name]) !== String(defaults[name]))
+        throw argumentError(
+          `--manifest cannot be combined with --${nameOnLine(name)}: set "${key}" in the manifest`,
+        )
+    const { plan, warnings } = await readManifest(manifest, { output_dir: OUTPUT_DIR })
     for (const warning of warnings) run.say(`warning: ${warning}`)
-    return gatherEvidence(plan, run)
+    return gatherEvidence({ ...plan, output_dir: outputDir ?? plan.output_dir }, run)
   },
 })
-
-function planOfFlags(flags: FlagsOf<typeof options>): Plan {
-  return planOf({
-    preset: flags.preset ?? null,
-    tests: flags.test,
-    run_mode: flags.runMode,
-    repeat_count: flags.repeat,
-    timeout_seconds: flags.timeout,
-    output_dir: flags.outputDir,
-    runner_args: flags.runnerArg,
-    env_overrides: flags.env,
-    stop_on_failure: flags.stopOnFailure,
-    find_leaks: flags.findLeaks,
-  })
-}
 
 interface Spec {
   readonly run_index: number
