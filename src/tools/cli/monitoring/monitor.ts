@@ -110,7 +110,7 @@ function addHealthCommands(monitor: Command): void {
 
   withWatchOptions(withDetailOptions(monitor.command('health-watch')), 30)
     .description(
-      'Show the health repeatedly; without a monitoring URL, that of the registered clusters.',
+      'Show the health repeatedly; without a monitoring URL, that of the registered clusters, or else of MPREG_URL.',
     )
     .option('-c, --clusters <id>', 'show only this cluster; repeatable', collectNames)
     .option('--registry <file>', 'registry of clusters; default: MPREG_REGISTRY')
@@ -131,7 +131,7 @@ function addMetricsCommands(monitor: Command): void {
 
   withWatchOptions(withSystem(monitor.command('metrics-watch')), 60)
     .description(
-      'Show metrics repeatedly; without a monitoring URL, those of the registered clusters.',
+      'Show metrics repeatedly; without a monitoring URL, those of the registered clusters, or else of MPREG_URL.',
     )
     .option(
       '-c, --clusters <id>',

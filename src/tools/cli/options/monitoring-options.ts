@@ -127,8 +127,7 @@ function monitoringUrl(given: string | undefined): string {
 
 /**
  * Looks up a node's monitoring URL if the user gave only the node's own URL, in MPREG_URL or
- * `--url`. Commands with a `--registry` option ignore MPREG_URL and use the registered clusters
- * instead.
+ * `--url`. Commands with a `--registry` option ignore MPREG_URL if clusters are registered.
  * @throws {CommandFailure} If the node does not answer or has no monitoring service.
  */
 export async function askNode(_command: Command, acting: Command): Promise<void> {
@@ -145,8 +144,7 @@ export async function askNode(_command: Command, acting: Command): Promise<void>
     )
     return
   }
-  const isRegistryMeant = acting.options.some(({ long }) => long === '--registry')
-  const found = isRegistryMeant ? undefined : await serviceOfDefaultNode(timeoutMs)
+  const found = (await isRegistryMeant(acting)) ? undefined : await serviceOfDefaultNode(timeoutMs)
   if (found === undefined) return
   acting.setOptionValue(
     'url',
@@ -165,6 +163,15 @@ export async function findMonitorClient(flags: MonitoringFlags): Promise<Monitor
     ? serviceOfDefaultNode(timeoutMs)
     : namedService(flags.url, timeoutMs))
   return monitorClient(url === undefined ? flags : { ...flags, url })
+}
+
+async function isRegistryMeant(acting: Command): Promise<boolean> {
+  if (!acting.options.some(({ long }) => long === '--registry') || isMonitoringNamed({}))
+    return false
+  const { registry } = acting.opts<{ registry?: string }>()
+  if (registry !== undefined) return true
+  const { readRegistry, registryPath } = await import('../federation/registry-file.ts')
+  return Object.keys(readRegistry(registryPath(undefined))).length > 0
 }
 
 async function namedService(url: string, timeoutMs: number): Promise<string> {
