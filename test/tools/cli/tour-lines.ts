@@ -15,4 +15,8 @@ export const TOUR_LINES: readonly RegExp[] = [
   /^ {2}train\("resnet"\) +-> "resnet, trained on gpu-0"$/m,
   /^ {2}queue_send\("orders"\), to depot +-> \{"success":true\}$/m,
   /^ {2}depot delivers the order +-> \{"order":3,"item":"pear"\}$/m,
+  /^ {4}fabric\.router: .*train.*gamma/m,
+  /^ {2}fulfil\("fig"\), after step charge +-> "suspended"$/m,
+  /^ {2}signal\("collected", "Ada"\) +-> \{"item":"fig","cents":120,"courier":"Ada","charges_since_restart":0\}$/m,
+  /^The page Troubleshooting, docs\/operate\/troubleshooting\.md, /m,
 ]

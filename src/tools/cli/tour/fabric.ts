@@ -3,13 +3,13 @@
  * process exits.
  */
 import { type ChildProcess, fork } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { TOUR_ROLES, type TourNode } from './clusters.ts'
 import type { TourNodeReady } from './node.ts'
-import type { TourNodes } from './tour.ts'
 
 /** How long a node gets to stop cleanly before its process is killed. */
 const STOP_GRACE_MS = 5_000
@@ -24,7 +24,9 @@ const ENTRY = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? './node.ts' : './node.js', import.meta.url),
 )
 
-export class TourFabric implements TourNodes {
+export class TourFabric {
+  /** The monitoring token of all nodes, which a change of their log needs. */
+  readonly token: string = randomBytes(16).toString('hex')
   readonly #running = new Map<TourNode, Running>()
   readonly #directory = mkdtempSync(join(tmpdir(), 'mpreg-tour-'))
 
@@ -32,11 +34,14 @@ export class TourFabric implements TourNodes {
     process.once('exit', () => rmSync(this.#directory, { recursive: true, force: true }))
   }
 
+  /** Starts a node that joins the others. */
   async start(name: TourNode): Promise<TourNodeReady> {
     const seed = TOUR_ROLES[name].seeds
       .map((other) => this.#running.get(other)?.url)
       .find((url) => url !== undefined)
-    const child = fork(ENTRY, [name, this.#directory, ...(seed === undefined ? [] : [seed])])
+    const child = fork(ENTRY, [name, this.#directory, ...(seed === undefined ? [] : [seed])], {
+      env: { ...process.env, MPREG_MONITORING_TOKEN: this.token },
+    })
     const exited = new Promise<void>((resolve) => child.once('exit', () => resolve()))
     const ready = await new Promise<TourNodeReady>((resolve, reject) => {
       child.once('message', (message) => resolve(message as TourNodeReady))
@@ -48,10 +53,12 @@ export class TourFabric implements TourNodes {
     return ready
   }
 
+  /** Kills a node, as a crash would. */
   kill(name: TourNode): Promise<void> {
     return this.#end(name, 'SIGKILL')
   }
 
+  /** Stops a node gracefully, so that it announces its departure. */
   leave(name: TourNode): Promise<void> {
     return this.#end(name, 'SIGTERM')
   }

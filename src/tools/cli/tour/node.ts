@@ -1,6 +1,6 @@
 /**
  * Runs one node of the `npm start` fabric in its own process, and exits when the parent process
- * does. Usage: `node.ts NAME DIRECTORY [SEED_URL]`.
+ * does. Usage: `node.ts NAME DIRECTORY [SEED_URL]`, with the token in MPREG_MONITORING_TOKEN.
  */
 import { createNode } from '../../../node/app/index.ts'
 import { tourChapters } from '../commands.ts'
@@ -25,6 +25,7 @@ try {
   const settings = {
     ...tourSettings(name, directory, await tourChapters()),
     peers: seed === undefined ? [] : [seed],
+    monitoringToken: process.env.MPREG_MONITORING_TOKEN ?? null,
     gossipInterval: GOSSIP_INTERVAL_SECONDS,
   }
   // The tour kills nodes on purpose, and the other nodes log that. Keep their log lines out of the

@@ -22,7 +22,7 @@ const samples: Readonly<Record<TourNode, readonly ((node: Node) => void)[]>> = {
   shop: [registerPrices, registerQuotes, registerStock],
   till: [registerSums, registerStock],
   'gpu-0': [registerWork],
-  depot: [registerStock],
+  depot: [registerStock, registerFulfilment],
 }
 
 export function registerSamples(node: Node, as: TourNode): void {
@@ -75,6 +75,19 @@ function registerStock(node: Node): void {
       doc: 'How many are in stock, and the node that answered.',
     },
   )
+}
+
+/** Registers a workflow that counts its charges, to show that a stored step does not run again. */
+function registerFulfilment(node: Node): void {
+  let charges = 0
+  node.workflow('fulfil', async (run, item: string) => {
+    const cents = await run.step('charge', () => {
+      charges++
+      return netPrice(item)
+    })
+    const courier = await run.waitFor('collected')
+    return run.step('ship', () => ({ item, cents, courier, charges_since_restart: charges }))
+  })
 }
 
 function registerCheckout(node: Node): void {

@@ -11,13 +11,17 @@ import {
   connect,
 } from '../../../client-node.ts'
 import type { RouteTrace } from '../../../node/app/index.ts'
+import { answerFailure, bodyOf } from '../monitoring/answers.ts'
+import { MonitorClient } from '../monitoring/client.ts'
 import { COMMAND_PROGRAM } from '../options/command-program.ts'
+import { listAt, textAt } from '../output/json-value.ts'
+import { printable } from '../output/lines.ts'
 import { isDecorated } from '../output/outcome.ts'
 import { explanationLines } from '../output/rpc-failure.ts'
 import { printEndpoint } from '../server.ts'
 import type { TourChapter } from './chapter.ts'
 import { TOUR_NODES, TOUR_ROLES, type TourNode } from './clusters.ts'
-import type { TourNodeReady } from './node.ts'
+import type { TourFabric } from './fabric.ts'
 
 const colors = createColors(isDecorated(process.stdout))
 /** Width of the left column, which shows the call. */
@@ -28,20 +32,11 @@ const WHAT_WIDTH = 36
  */
 const CONVERGENCE_TIMEOUT_MS = 120_000
 const POLL_INTERVAL_MS = 50
-
-/** Starts and stops the nodes of the tour, independently of how they are hosted. */
-export interface TourNodes {
-  /** Starts a node that joins the others. */
-  start(name: TourNode): Promise<TourNodeReady>
-  /** Kills a node, as a crash would. */
-  kill(name: TourNode): Promise<void>
-  /** Stops a node gracefully, so that it announces its departure. */
-  leave(name: TourNode): Promise<void>
-  urlOf(name: TourNode): string
-}
+const LOG_SCOPE = 'fabric.router'
+const RUN_ID = 'order-7'
 
 export class Tour {
-  readonly #fabric: TourNodes
+  readonly #fabric: TourFabric
   /** The chapters about systems, which follow those about the fabric itself. */
   readonly #systems: readonly TourChapter[]
   /** Aborts the tour between steps. */
@@ -50,7 +45,7 @@ export class Tour {
   /** The monitoring URL of the first node. */
   #frontMonitoring: string | null = null
 
-  constructor(fabric: TourNodes, systems: readonly TourChapter[], signal: AbortSignal) {
+  constructor(fabric: TourFabric, systems: readonly TourChapter[], signal: AbortSignal) {
     this.#fabric = fabric
     this.#systems = systems
     this.#signal = signal
@@ -59,14 +54,17 @@ export class Tour {
   /** Resolves with the addresses of the first node, which stays up. */
   async run(): Promise<{ readonly url: string; readonly monitoringUrl: string | null }> {
     const url = await this.#startNodes()
-    await using client = await connect({ program: COMMAND_PROGRAM, url, reconnect: false })
+    await using client = await this.#connect('front')
     await this.#waitForDiscovery(client)
     await this.#callFunctions(client)
     await this.#runGraph(client)
     await this.#callMissingFunctions(client)
     await this.#followTopic(client)
     await this.#crossClusters(client)
+    await this.#switchOnLogScope(client)
+    await this.#startRun()
     await this.#loseTwoNodes(client)
+    await this.#finishRun()
     for (const { show, title } of this.#systems) {
       this.#chapter(title)
       await show(client, answer)
@@ -87,14 +85,21 @@ export class Tour {
   bin/mpreg client subscribe 'orders.#' --backlog 600 --count 2
   bin/mpreg queue send orders '{"order":5}'
   bin/mpreg queue receive orders --max 10
+  bin/mpreg workflow show fulfil ${RUN_ID} --url ${this.#fabric.urlOf('depot')}
 ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg ${command}`)).join('\n')}
 
   export MPREG_MONITORING_URL=${this.#frontMonitoring}
+  export MPREG_MONITORING_TOKEN=${this.#fabric.token}
   bin/mpreg dashboard
   bin/mpreg doctor            # also lists the calls that failed on purpose
   bin/mpreg top --once
   bin/mpreg explain function train
-  bin/mpreg monitor status`)
+  bin/mpreg monitor status
+
+The page Troubleshooting, docs/operate/troubleshooting.md, shows how to collect evidence by hand. It begins with these:
+
+  bin/mpreg monitor log --scope ${LOG_SCOPE} --for 10m
+  bin/mpreg monitor log-lines`)
     return { url, monitoringUrl: this.#frontMonitoring }
   }
 
@@ -111,7 +116,7 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
       const { cluster, hasQueues, hasSystems, resources } = TOUR_ROLES[name]
       const features = [
         hasSystems && `has ${this.#systems.map(({ has }) => has).join(', ')}`,
-        hasQueues && 'has queues, on disk',
+        hasQueues && 'has queues and workflows, on disk',
         resources.length > 0 && `owns ${resources.join(', ')}`,
       ].filter(Boolean)
       const more = features.map((feature) => `  ${feature}`).join('')
@@ -182,11 +187,7 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
 
   async #followTopic(client: Client): Promise<void> {
     this.#chapter('Subscribe on one node, publish on another')
-    await using elsewhere = await connect({
-      program: COMMAND_PROGRAM,
-      url: this.#fabric.urlOf('depot'),
-      reconnect: false,
-    })
+    await using elsewhere = await this.#connect('depot')
     const messages = client.messages('orders.*.created', { backlogSeconds: 0 })
     const first = messages.next()
     // The subscription must reach the other node first, so publish until a message arrives.
@@ -212,6 +213,40 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
       async () => (await forwardingPlanTo(client, 'gamma')).reason === 'ok',
     )
     sayRoute(await routeTo(client, 'gamma'))
+  }
+
+  async #switchOnLogScope(client: Client): Promise<void> {
+    if (this.#frontMonitoring === null) return
+    this.#chapter(`Turn on the log scope ${LOG_SCOPE} of a running node, and see where a call goes`)
+    const monitor = new MonitorClient({
+      url: this.#frontMonitoring,
+      token: this.#fabric.token,
+      timeoutMs: CONVERGENCE_TIMEOUT_MS,
+    })
+    const switched = await monitor.postJson('/log', { debug_scopes: [LOG_SCOPE] })
+    if (switched.status !== 200) throw answerFailure(switched)
+    answer('train("resnet")', await train(client))
+    await monitor.postJson('/log', { debug_scopes: [] })
+    for (const line of listAt(await bodyOf(monitor, `/log/lines?scope=${LOG_SCOPE}`), 'lines')) {
+      const message = textAt(line, 'message') ?? ''
+      if (message.includes('train')) say(`    ${LOG_SCOPE}: ${printable(message)}`)
+    }
+  }
+
+  async #startRun(): Promise<void> {
+    this.#chapter('Start a workflow on depot. It stores each step, and then waits for a signal')
+    await using client = await this.#connect('depot')
+    await client.workflows.start('fulfil', 'fig', { id: RUN_ID })
+    await this.#until('the run waits', async () => (await runState(client)) === 'suspended')
+    answer('fulfil("fig"), after step charge', await runState(client))
+  }
+
+  async #finishRun(): Promise<void> {
+    this.#chapter('Finish the run that was open when depot was killed. It does not charge again')
+    await using client = await this.#connect('depot')
+    const run = client.workflows.get('fulfil', RUN_ID)
+    await run.signal('collected', 'Ada')
+    answer('signal("collected", "Ada")', await run.result())
   }
 
   async #loseTwoNodes(client: Client): Promise<void> {
@@ -281,6 +316,10 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
   Take the order, and it is healthy again: bin/mpreg queue receive orders --url ${url}`)
   }
 
+  #connect(name: TourNode): Promise<Client> {
+    return connect({ program: COMMAND_PROGRAM, url: this.#fabric.urlOf(name), reconnect: false })
+  }
+
   async #until(what: string, condition: () => Promise<boolean>): Promise<void> {
     const deadline = performance.now() + CONVERGENCE_TIMEOUT_MS
     while (!(await condition())) {
@@ -299,6 +338,10 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
 /** Calls `train`, which needs the resource gpu-0. Only a node in gamma has it. */
 function train(client: Client): Promise<unknown> {
   return client.callWith({ locs: ['gpu-0'] }, 'train', 'resnet')
+}
+
+async function runState(client: Client): Promise<string> {
+  return (await client.workflows.get('fulfil', RUN_ID).status()).state
 }
 
 async function refused(what: string, call: Promise<unknown>): Promise<void> {
