@@ -129,14 +129,16 @@ describe('the command-line examples', { shuffle: false }, () => {
     )
   })
 
-  it('are reached from a help that shows 20 commands, and the others with --all', async () => {
+  it('are reached from a help that shows 24 commands, and the others with --all', async () => {
     const listed = async (...words: string[]) =>
       (await mpreg(words)).stdout.match(/(?<=^ {2})[a-z][\w-]*/gm) ?? []
     const main = await listed('--help')
-    expect(main).toHaveLength(20)
+    expect(main).toHaveLength(24)
     expect(main).toEqual(expect.arrayContaining(['cache', 'trace', 'profile', 'what']))
+    const guide = readFileSync(path.join(root, 'docs/operate/troubleshooting.md'), 'utf8')
+    expect(main).toEqual(expect.arrayContaining(guide.match(/(?<=[` ]mpreg )[a-z]+/g) ?? ['none']))
     const all = await listed('--help', '--all')
-    expect(all.slice(0, 20)).toEqual(main)
+    expect(all.slice(0, 24)).toEqual(main)
     expect(new Set(all)).toEqual(new Set([...examples.keys()].map((name) => name.split(' ')[0])))
     expect((await mpreg(['ledgre'])).stderr).toContain('Did you mean ledger?')
   })
