@@ -101,6 +101,14 @@ await node.start()
 const page = await (await fetch(node.monitoringUrl + '/ui/')).text()
 const [script] = /\\/ui\\/assets\\/[\\w-]+\\.js/.exec(page) ?? []
 console.log((await fetch(node.monitoringUrl + script)).headers.get('content-type'))
+// The scripts name the further files that they load on demand.
+const assets = new Set([script.split('/').at(-1)])
+for (const name of assets) {
+  const response = await fetch(node.monitoringUrl + '/ui/assets/' + name)
+  if (!response.ok) throw new Error('the package lacks ' + name)
+  for (const [one] of (await response.text()).matchAll(/[a-z-]+-[\\w-]{8}\\.(?:js|css)\\b/g)) assets.add(one)
+}
+if (![...assets].some((name) => name.startsWith('other-pages'))) throw new Error('no pages in ' + [...assets])
 await node.stop()
 `
 

@@ -1,130 +1,62 @@
-/** Maps the current URL to a page. */
-import { Component, type ComponentChildren, type FunctionComponent } from 'preact'
+/** Shows the page of the current URL. Only the overview is part of the first download. */
+import { signal } from '@preact/signals'
+import { Component, type ComponentChildren } from 'preact'
+import { useEffect } from 'preact/hooks'
 import { place } from './address.ts'
-import { systems } from './data/fabric.ts'
 import { connection } from './data/live.ts'
-import { ENTRIES, Frame } from './frame.tsx'
-import { Caches } from './pages/caches.tsx'
-import { CallMap } from './pages/call-map.tsx'
-import { Calls } from './pages/calls.tsx'
-import { Changes } from './pages/changes.tsx'
-import { Clients } from './pages/clients.tsx'
-import { Clusters } from './pages/clusters.tsx'
-import { ComparedSettings } from './pages/compared-settings.tsx'
-import { Functions } from './pages/functions.tsx'
-import { Jobs } from './pages/jobs.tsx'
-import { Missing } from './pages/missing.tsx'
-import { Nodes } from './pages/nodes.tsx'
-import { OneCall } from './pages/one-call.tsx'
-import { OneFunction } from './pages/one-function.tsx'
-import { OneInvestigation } from './pages/one-investigation.tsx'
-import { OneJob } from './pages/one-job.tsx'
-import { OneNode } from './pages/one-node.tsx'
-import { OneProblem } from './pages/one-problem.tsx'
-import { OneQueue } from './pages/one-queue.tsx'
-import { OneProgram, OneTopic, OneWork } from './pages/one-work.tsx'
-import { OneWorkflow } from './pages/one-workflow.tsx'
+import { Frame } from './frame.tsx'
 import { Overview } from './pages/overview.tsx'
-import { Problems } from './pages/problems.tsx'
-import { Queues } from './pages/queues.tsx'
-import { Settings } from './pages/settings.tsx'
 import { SignIn } from './pages/sign-in.tsx'
-import { SystemPages } from './pages/system.tsx'
-import { Tokens } from './pages/tokens.tsx'
-import { Topics } from './pages/topics.tsx'
-import { Workflows } from './pages/workflows.tsx'
-import { KeptProfile } from './parts/profile.tsx'
 import { Search } from './search.tsx'
 
+/**
+ * The other pages are fetched after this time even if the user has not asked for one. An open
+ * dashboard then keeps all its pages when its node stops or is upgraded.
+ */
+const PREFETCH_MS = 5_000
+
+const otherPages = signal<typeof import('./other-pages.tsx') | 'loading' | 'failed'>('loading')
+
 export function Page() {
-  if (connection.value.state === 'locked') return <SignIn reason={connection.value.reason} />
   const { path } = place.value
+  const isOverview = path.length === 0
+  useEffect(() => {
+    const timer = setTimeout(loadOtherPages, isOverview ? PREFETCH_MS : 0)
+    return () => clearTimeout(timer)
+  }, [isOverview])
+  if (connection.value.state === 'locked') return <SignIn reason={connection.value.reason} />
   return (
     <>
       <Frame>
-        <Guard key={path.join('/')}>{contentOf(path)}</Guard>
+        <Guard key={path.join('/')}>{isOverview ? <Overview /> : <OtherPage path={path} />}</Guard>
       </Frame>
       <Search />
     </>
   )
 }
 
-const LISTS: ReadonlyMap<string, FunctionComponent> = new Map([
-  ['problems', Problems],
-  ['nodes', Nodes],
-  ['clusters', Clusters],
-  ['functions', Functions],
-  ['topics', Topics],
-  ['queues', Queues],
-  ['workflows', Workflows],
-  ['cache', Caches],
-  ['clients', Clients],
-  ['calls', Calls],
-  ['call-map', CallMap],
-  ['changes', Changes],
-  ['settings', Settings],
-  ['tokens', Tokens],
-])
+async function loadOtherPages(): Promise<void> {
+  otherPages.value = await import('./other-pages.tsx').catch(() => 'failed' as const)
+}
 
-function contentOf(path: readonly string[]): ComponentChildren {
-  const [kind, first, ...rest] = path
-  if (kind === undefined) return <Overview />
-  if (first === undefined) {
-    const List = LISTS.get(kind)
-    if (List !== undefined) return <List />
-    // The pages of additional systems are only known once the serving node has listed them.
-    if (systems.value === undefined) return <p class="lead">Asking the node…</p>
-    const shown = systems.value.filter((system) => system.path === kind)
-    if (shown.length > 0) return <SystemPages systems={shown} />
-  }
-  const nested = kind === 'queues' ? queuePageOf(path.slice(1)) : twoPartPageOf(path)
-  if (nested !== undefined) return nested
-  if (path.join('/') === 'settings/nodes') return <ComparedSettings />
-  if (first !== undefined && rest.length === 0) {
-    switch (kind) {
-      case 'problems':
-        return <OneProblem id={first} />
-      case 'nodes':
-        return <OneNode id={first} />
-      case 'functions':
-        return <OneFunction name={first} />
-      case 'topics':
-        return <OneTopic name={first} />
-      case 'profiles':
-        return (
-          <>
-            <h1>Profile</h1>
-            <KeptProfile id={first} />
-          </>
-        )
-      case 'programs':
-        return <OneProgram name={first} />
-      case 'calls':
-        return <OneCall id={first} />
-    }
-  }
+function OtherPage({ path }: { readonly path: readonly string[] }) {
+  const pages = otherPages.value
+  if (pages === 'loading') return <p class="lead">Loading the page…</p>
+  if (pages !== 'failed') return <>{pages.contentOf(path)}</>
+  // A browser remembers a failed import, and an upgraded node has files with other names.
   return (
-    <Missing
-      what="page"
-      name={`/${path.join('/')}`}
-      known={ENTRIES.map(({ path: known, title }) => ({ name: title, href: known }))}
-    />
+    <p role="alert">
+      This page could not be loaded, because the node does not answer or has been upgraded. <Reload />
+    </p>
   )
 }
 
-function twoPartPageOf([kind, first, name, ...rest]: readonly string[]): ComponentChildren {
-  if (first === undefined || name === undefined || rest.length > 0) return undefined
-  if (kind === 'investigate') return <OneInvestigation kind={first} name={name} />
-  if (kind === 'work') return <OneWork kind={first} name={name} />
-  return kind === 'workflows' ? <OneWorkflow cluster={first} workflow={name} /> : undefined
-}
-
-function queuePageOf([cluster, name, part, id, ...rest]: readonly string[]): ComponentChildren {
-  if (cluster === undefined || name === undefined || rest.length > 0) return undefined
-  const queue = { cluster, name }
-  if (part === undefined) return <OneQueue {...queue} />
-  if (part !== 'jobs') return undefined
-  return id === undefined ? <Jobs {...queue} /> : <OneJob {...queue} id={id} />
+function Reload() {
+  return (
+    <button type="button" onClick={() => location.reload()}>
+      Reload the dashboard
+    </button>
+  )
 }
 
 interface GuardState {
@@ -147,8 +79,7 @@ class Guard extends Component<{ readonly children: ComponentChildren }, GuardSta
     if (error === undefined) return this.props.children
     return (
       <p role="alert">
-        This page failed: {error.message}. <a href={location.href}>Load it again</a>; the other
-        pages work.
+        This page failed: {error.message}. The other pages work. <Reload />
       </p>
     )
   }

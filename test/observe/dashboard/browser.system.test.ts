@@ -7,6 +7,7 @@ import { skipBrowser } from '../../support/chromium.ts'
 import { testActing } from './acting-tests.ts'
 import { testCatchingUp } from './catching-up-tests.ts'
 import { testRealNodes } from './fabric-tests.ts'
+import { testLoading } from './loading-tests.ts'
 import { looking } from './looking.ts'
 import { testPages } from './pages-tests.ts'
 import { testScreens } from './screens-tests.ts'
@@ -15,6 +16,7 @@ import { testWatching } from './watching-tests.ts'
 describe.skipIf(skipBrowser)('the dashboard', () => {
   const at = looking()
   describe('for a fabric', () => testPages(at))
+  describe('while it loads', () => testLoading(at))
   describe('on any screen', () => testScreens(at))
   describe('while a user is watching', () => testWatching(at))
   describe('after it has missed something', () => testCatchingUp(at))

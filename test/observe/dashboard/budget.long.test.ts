@@ -13,9 +13,8 @@ import { endLeftovers, startProgram } from '../../support/run-mpreg.ts'
 import { modelViews, serving } from '../monitoring/model-views.ts'
 import { runMonitor } from '../monitoring/running.ts'
 import { type ModelServer, startModel } from './model-server.ts'
-import { visit } from './visitor.ts'
+import { downloadedBytes, FIRST_LOAD_BYTES_MAX, visit } from './visitor.ts'
 
-const FIRST_LOAD_BYTES_MAX = 80_000
 const NODES_BYTES_MAX = 50_000
 const NODES_CPU_MS_MAX = 5
 const ASKED = 200
@@ -94,9 +93,7 @@ describe.skipIf(skipBrowser)('the dashboard with 2,000 nodes', () => {
       await page.goto(model.url)
       await page.locator('.members .squares').first().waitFor()
       times.push(await page.evaluate<number>('performance.now()'))
-      bytes = await page.evaluate<number>(
-        `performance.getEntries().filter(({ name }) => name.includes('/ui/')).reduce((sum, { encodedBodySize = 0 }) => sum + encodedBodySize, 0)`,
-      )
+      bytes = await downloadedBytes(page)
       await leave()
     }
     const median = times.sort((a, b) => a - b)[Math.floor(TRIES / 2)] as number

@@ -31,7 +31,18 @@ export async function signIn({ page }: Visitor, token: string): Promise<void> {
   await page.getByRole('button', { name: 'Sign out' }).waitFor()
 }
 
-async function enter(browser: Browser, options: BrowserContextOptions = {}): Promise<Visitor> {
+/** The limit for the compressed files that the overview needs. */
+export const FIRST_LOAD_BYTES_MAX = 80_000
+
+/** Returns the compressed size of the dashboard's own files that the page has downloaded. */
+export function downloadedBytes(page: Page): Promise<number> {
+  return page.evaluate<number>(
+    `performance.getEntries().filter(({ name }) => name.includes('/ui/')).reduce((sum, { encodedBodySize = 0 }) => sum + encodedBodySize, 0)`,
+  )
+}
+
+/** Opens an empty window with an empty cache. */
+export async function enter(browser: Browser, options: BrowserContextOptions = {}): Promise<Visitor> {
   const context = await browser.newContext({ viewport: SCREEN, colorScheme: 'light', ...options })
   const page = await context.newPage()
   page.setDefaultTimeout(PATIENCE.timeout)

@@ -178,6 +178,9 @@ function usePlot(data: PlotData, step: number) {
         onPoint: (index) => (at.value = index),
         onZoom: (since, until) => zoom(since, until, latest.current.step),
       })
+    }, () => {
+      if (element.current !== null)
+        element.current.textContent = 'This chart could not be loaded. Reload the dashboard.'
     })
     return () => {
       isRemoved = true
