@@ -6,6 +6,7 @@ import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { compileCache, root, typeboxFile } from './scripts/bootstrap.mjs'
 import { sourcesFolder } from './scripts/bundle-sources.ts'
+import { watchingSetupFiles } from './scripts/testing/setup-files.ts'
 
 const long = '**/*.long.test.ts'
 const system = 'test/**/*.system.test.ts'
@@ -94,6 +95,7 @@ export default defineConfig({
     env,
     setupFiles: [
       ...(isSingleRun ? ['scripts/before-vitest-hooks.mjs'] : []),
+      ...watchingSetupFiles,
       ...(isMeasuringReach ? ['scripts/mutation/name-test-file.ts'] : []),
     ],
     // Processes rather than threads: tests may change directory, listen to signals and count async

@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config'
+import { watchingSetupFiles } from './scripts/testing/setup-files.ts'
 
 /**
  * Soak runs, wide seed sweeps and large clusters: too slow for every change, so `npm run test:long`
@@ -8,6 +9,7 @@ export default defineConfig({
   test: {
     include: ['src/**/*.long.test.ts', 'test/**/*.long.test.ts'],
     environment: 'node',
+    setupFiles: [...watchingSetupFiles],
     pool: 'forks',
     // As in vitest.config.ts: Node.js runs the sources by itself.
     experimental: { viteModuleRunner: false, nodeLoader: false },

@@ -13,7 +13,7 @@
  * that a red run never ends with "0 failed".
  */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, constants, setPriority, tmpdir } from 'node:os'
 import path from 'node:path'
 import { compileCache, root } from './bootstrap.mjs'
@@ -21,6 +21,9 @@ import { bundleSources } from './bundle-sources.ts'
 import { features } from './modules.ts'
 import { killProcessGroup } from './process-group.ts'
 import { SAMPLED_TESTS, sampleVariables } from './test-sample.ts'
+import { HangWatch } from './testing/hang-watch.ts'
+import { endedChildrenMs, processorMs } from './testing/processor-time.ts'
+import { recordTime } from './testing/times.ts'
 import type { Totals } from './totals-reporter.ts'
 
 interface Check {
@@ -33,7 +36,8 @@ interface Check {
 
 interface Outcome {
   readonly ok: boolean
-  readonly seconds: number
+  readonly clockMs: number
+  readonly processorMs: number
   readonly output: string
 }
 
@@ -43,6 +47,8 @@ interface RunOptions {
   readonly mode: OutputMode
   readonly variables?: NodeJS.ProcessEnv
   readonly isLowPriority?: boolean
+  /** Says, when the script has ended, whether to kill the processes that it has left behind. */
+  readonly endsGroup?: () => boolean
 }
 
 const SUITES = ['quick', 'system', 'long', 'sample'] as const
@@ -50,6 +56,8 @@ type Suite = (typeof SUITES)[number]
 /** Each system test starts processes of its own, so fewer of them run at once. */
 const SYSTEM_WORKERS = Math.min(availableParallelism(), 4) + 1
 const CONFIG = 'vitest.config.ts'
+/** How long a worker may be blocked, unless its test has a longer timeout. */
+const HANG_SECONDS = 600
 
 const colour = process.stdout.isTTY === true && !process.env.NO_COLOR
 
@@ -104,6 +112,9 @@ const checks: readonly Check[] = [
 ]
 
 const running = new Set<ChildProcess>()
+const watches = new Set<HangWatch>()
+/** The processor time of the children whose end has been handled. */
+let countedMs = 0
 
 async function main(args: string[]): Promise<void> {
   stopChildrenOnSignal()
@@ -123,6 +134,8 @@ async function main(args: string[]): Promise<void> {
   const tests = await (isDefault ? runDefaultTests(selection) : runSuite(suite, selection))
   const failedChecks = await reportChecks(outcomes)
 
+  const name = args.join(' ') || 'npm test'
+  recordTime({ kind: 'run', name, processorMs: processorMs(), clockMs: performance.now() })
   console.log()
   if (failedChecks.length > 0) console.log(`Failed checks: ${failedChecks.join(', ')}`)
   const failed = tests.failed + failedChecks.length
@@ -207,11 +220,12 @@ function startChecks(todo: readonly Check[]): RunningCheck[] {
 async function reportChecks(checks: readonly RunningCheck[]): Promise<string[]> {
   const failed: string[] = []
   for (const { outcome, title } of checks) {
-    const { ok, output, seconds } = await outcome
+    const { ok, output, ...times } = await outcome
+    recordTime({ kind: 'check', name: title, ...times })
     heading(title)
     if (!ok) failed.push(title)
     if (!ok && output) console.log(output.trimEnd())
-    console.log(`${ok ? paint('ok', 32) : paint('FAILED', 31)} in ${seconds.toFixed(1)} s`)
+    console.log(`${ok ? paint('ok', 32) : paint('FAILED', 31)} in ${(times.clockMs / 1000).toFixed(1)} s`)
   }
   return failed
 }
@@ -254,6 +268,10 @@ async function runVitest(
 ): Promise<Totals & Pick<Outcome, 'output'>> {
   const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-test-'))
   const report = path.join(folder, 'totals.json')
+  const states = path.join(folder, 'workers')
+  mkdirSync(states)
+  const watch = new HangWatch(states, Number(process.env.TEST_HANG_SECONDS ?? HANG_SECONDS))
+  watches.add(watch)
   try {
     const reporters = ['--reporter=default', '--reporter=./scripts/totals-reporter.ts']
     const args = [
@@ -263,12 +281,19 @@ async function runVitest(
       ...reporters,
       ...selection,
     ]
-    const { ok, output } = await runNode(args, { mode, variables: { MPREG_TEST_TOTALS: report } })
+    const { ok, output } = await runNode(args, {
+      mode,
+      variables: { MPREG_TEST_TOTALS: report, MPREG_TEST_WATCH: states },
+      // A killed worker could not stop the servers that its tests had started.
+      endsGroup: () => watch.hangs > 0,
+    })
     const totals: Totals = existsSync(report)
       ? JSON.parse(readFileSync(report, 'utf8'))
       : { passed: 0, failed: 0, skipped: 0 }
-    return { ...totals, failed: Math.max(ok ? 0 : 1, totals.failed), output }
+    return { ...totals, failed: Math.max(ok ? 0 : 1, totals.failed, watch.hangs), output }
   } finally {
+    watch.stop()
+    watches.delete(watch)
     rmSync(folder, { recursive: true, force: true })
   }
 }
@@ -279,7 +304,7 @@ async function runVitest(
  */
 function runNode(
   args: readonly string[],
-  { mode, variables = {}, isLowPriority = false }: RunOptions,
+  { mode, variables = {}, isLowPriority = false, endsGroup }: RunOptions,
 ): Promise<Outcome> {
   const began = performance.now()
   const env = {
@@ -296,6 +321,13 @@ function runNode(
   })
   if (isLowPriority && child.pid !== undefined) lowerPriority(child.pid)
   running.add(child)
+  let childMs = 0
+  child.on('exit', () => {
+    // The kernel adds a child's time to a total when the child ends.
+    childMs = endedChildrenMs() - countedMs
+    countedMs += childMs
+    if (endsGroup?.()) killProcessGroup(child, 'SIGKILL')
+  })
   let output = ''
   const collect = (chunk: Buffer): void => {
     output += chunk
@@ -305,7 +337,7 @@ function runNode(
   return new Promise((resolve) => {
     const end = (ok: boolean): void => {
       running.delete(child)
-      resolve({ ok, seconds: (performance.now() - began) / 1000, output })
+      resolve({ ok, clockMs: performance.now() - began, processorMs: childMs, output })
     }
     child.on('error', (error) => {
       output += error.message
@@ -332,6 +364,8 @@ function lowerPriority(pid: number): void {
 function stopChildrenOnSignal(): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.once(signal, () => {
+      for (const watch of watches)
+        for (const activity of watch.activities()) console.log(`Interrupted: ${activity}`)
       for (const child of running) killProcessGroup(child, signal)
       process.kill(process.pid, signal)
     })
