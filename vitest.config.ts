@@ -6,9 +6,11 @@ import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { compileCache, root, typeboxFile } from './scripts/bootstrap.mjs'
 import { sourcesFolder } from './scripts/bundle-sources.ts'
+import { LATER_TESTS } from './scripts/testing/later-tests.ts'
 import { watchingSetupFiles } from './scripts/testing/setup-files.ts'
 
-const long = '**/*.long.test.ts'
+/** No project has the long tests, and a plain `npm test` also leaves some tests for later. */
+const omitted = ['**/*.long.test.ts', ...(process.env.MPREG_TEST_SHORT ? LATER_TESTS : [])]
 const system = 'test/**/*.system.test.ts'
 /** These files measure or change their process, so each gets a process of its own. */
 const alone = ['node/app/process-probe', 'node/storage/full-disk-journal'].map(testFiles)
@@ -122,7 +124,7 @@ export default defineConfig({
     projects: [
       {
         extends: true,
-        test: { name: 'alone', include: alone, exclude: [long], isolate: true },
+        test: { name: 'alone', include: alone, exclude: omitted, isolate: true },
       },
       {
         extends: true,
@@ -131,7 +133,7 @@ export default defineConfig({
         test: {
           name: 'shared',
           include: ['test/**/*.test.ts'],
-          exclude: [long, system, ...alone, ...simulated],
+          exclude: [...omitted, system, ...alone, ...simulated],
           isolate: isMeasuringReach,
         },
       },
@@ -140,7 +142,7 @@ export default defineConfig({
         test: {
           name: 'simulated',
           include: simulated,
-          exclude: [long, system],
+          exclude: [...omitted, system],
           isolate: isMeasuringReach,
         },
       },
@@ -151,7 +153,7 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['src/**/*.test.ts'],
-          exclude: [long],
+          exclude: omitted,
           isolate: isMeasuringReach,
         },
       },

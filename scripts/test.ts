@@ -1,15 +1,19 @@
 /**
  * Runs the project's checks and tests. Every part runs even when an earlier one fails.
  *
- *   npm test                  the static checks, and the tests that need only Node.js
- *   npm test -- FEATURE       those of these tests that belong to one folder of src/
+ *   npm test                  the quick checks, and most tests that need only Node.js
+ *   npm test -- FEATURE       all such tests that belong to one folder of src/
  *   npm test -- PATTERN …     only the tests whose path matches; other options go to Vitest
  *   npm run check             types, lint, import rules and the tests beside the code
+ *   npm run check:slow        the checks that `npm test` leaves out
+ *   npm run test:more         the tests and the generated cases that `npm test` leaves out
  *   npm run test:system       the tests that need servers, a browser or many processes
  *   npm run test:long         seed sweeps and soak runs
  *   npm run test:sample       a hundredth of the seed sweeps, with a seed that it prints
  *
- * The last line reads `N passed, N failed, N skipped`. A failed check counts as one failed test, so
+ * With `--list`, a command prints its checks and test files, and runs nothing.
+ *
+ * The last line reads `N passed, N failed, N skipped`. Each check counts as one test, so
  * that a red run never ends with "0 failed".
  */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
@@ -21,18 +25,12 @@ import { bundleSources } from './bundle-sources.ts'
 import { features } from './modules.ts'
 import { killProcessGroup } from './process-group.ts'
 import { SAMPLED_TESTS, sampleVariables } from './test-sample.ts'
+import { type Check, checks, colour, RARE_COLLECTIONS } from './testing/checks.ts'
 import { HangWatch } from './testing/hang-watch.ts'
+import { moreTests } from './testing/later-tests.ts'
 import { endedChildrenMs, processorMs } from './testing/processor-time.ts'
 import { recordTime } from './testing/times.ts'
 import type { Totals } from './totals-reporter.ts'
-
-interface Check {
-  readonly title: string
-  /** The script to run on the current Node.js, followed by its arguments. */
-  readonly script: readonly string[]
-  /** If true, the check runs only in `npm test` and not in `npm run check`. */
-  readonly late?: boolean
-}
 
 interface Outcome {
   readonly ok: boolean
@@ -51,65 +49,16 @@ interface RunOptions {
   readonly endsGroup?: () => boolean
 }
 
-const SUITES = ['quick', 'system', 'long', 'sample'] as const
-type Suite = (typeof SUITES)[number]
+const SUITES = ['quick', 'slow-checks', 'more', 'system', 'long', 'sample'] as const
+type Suite = (typeof SUITES)[number] | 'default'
 /** Each system test starts processes of its own, so fewer of them run at once. */
 const SYSTEM_WORKERS = Math.min(availableParallelism(), 4) + 1
 const CONFIG = 'vitest.config.ts'
 /** How long a worker may be blocked, unless its test has a longer timeout. */
 const HANG_SECONDS = 600
 
-const colour = process.stdout.isTTY === true && !process.env.NO_COLOR
-
-/**
- * The number of parallel type checkers. Each checker recomputes the shared types, so the compiler
- * only gets the cores that the tests do not use.
- */
-const checkers = Math.min(4, Math.max(1, availableParallelism() - 2))
-
-/**
- * Returns the command for an incremental type check. The results for unchanged files are kept in
- * the cache file named `cache`.
- */
-const types = (cache: string): string[] => [
-  ...['node_modules/typescript/bin/tsc', '--noEmit', '--pretty', String(colour)],
-  ...['--checkers', String(checkers)],
-  ...['--incremental', '--tsBuildInfoFile', `node_modules/.cache/${cache}.json`],
-]
-
-/**
- * The compiler is a Go program that retains nearly everything it allocates, so it is configured to
- * collect garbage only near a memory limit.
- */
-const RARE_COLLECTIONS = { GOGC: 'off', GOMEMLIMIT: `${1 + 2 * checkers}GiB` }
-
-const checks: readonly Check[] = [
-  { title: 'types', script: types('types') },
-  { title: 'types of the dashboard', script: [...types('types-ui'), '-p', 'ui'] },
-  {
-    title: 'types of the React examples',
-    script: [...types('types-example'), '-p', 'examples'],
-    late: true,
-  },
-  {
-    title: 'lint',
-    script: [
-      'node_modules/@biomejs/biome/bin/biome',
-      'ci',
-      '--error-on-warnings',
-      `--colors=${colour ? 'force' : 'off'}`,
-    ],
-  },
-  { title: 'width of comments', script: ['scripts/comment-width.ts'] },
-  { title: 'import rules', script: ['scripts/import-rules.ts'] },
-  { title: 'dead code', script: ['node_modules/knip/bin/knip.js', '--no-progress'], late: true },
-  {
-    title: 'code that only tests use',
-    script: ['node_modules/knip/bin/knip.js', '--no-progress', '--production'],
-    late: true,
-  },
-  { title: 'generated docs', script: ['scripts/gen-docs.ts', '--check'], late: true },
-]
+const isListing = process.argv.includes('--list')
+const NO_TESTS: Totals = { passed: 0, failed: 0, skipped: 0 }
 
 const running = new Set<ChildProcess>()
 const watches = new Set<HangWatch>()
@@ -118,20 +67,21 @@ let countedMs = 0
 
 async function main(args: string[]): Promise<void> {
   stopChildrenOnSignal()
-  const suite = SUITES.find((name) => args[0] === `--${name}`)
-  const words = suite === undefined ? args : args.slice(1)
-  // Only the first word can name a feature, because a later one may be the value of an option.
-  const [first = '', ...rest] = words
-  const isFeature = suite !== 'sample' && Object.hasOwn(features, first)
-  const selection = isFeature ? [...foldersOf(first), ...rest] : words
-  const isEverything = suite === undefined && selection.length === 0
-  const wanted = checks.filter(({ late }) => isEverything || (suite === 'quick' && !late))
+  // Only a plain `npm test` is short, even if this process has inherited the variable.
+  delete process.env.MPREG_TEST_SHORT
+  const named = SUITES.find((name) => args[0] === `--${name}`)
+  const suite = named ?? 'default'
+  const words = args.slice(named === undefined ? 0 : 1).filter((word) => word !== '--list')
+  const isWhole = words.length === 0 || suite !== 'default'
+  const wanted = checks.filter(({ suites }) => isWhole && suites.some((one) => one === suite))
+  if (isListing) {
+    for (const { title } of wanted) console.log(`check: ${title}`)
+    await runSuite(suite, words)
+    return
+  }
   // The checks run at low priority, so that they use the time in which tests wait.
-  const outcomes = startChecks(wanted.filter(({ script }) => existsSync(script[0] ?? '')))
-  heading(suite === undefined ? 'tests' : `${suite} tests`)
-  const isDefault = isEverything || (suite === undefined && isFeature)
-  if (isDefault || suite === 'system') await prepareSources()
-  const tests = await (isDefault ? runDefaultTests(selection) : runSuite(suite, selection))
+  const outcomes = startChecks(wanted)
+  const tests = await runSuite(suite, words)
   const failedChecks = await reportChecks(outcomes)
 
   const name = args.join(' ') || 'npm test'
@@ -139,7 +89,8 @@ async function main(args: string[]): Promise<void> {
   console.log()
   if (failedChecks.length > 0) console.log(`Failed checks: ${failedChecks.join(', ')}`)
   const failed = tests.failed + failedChecks.length
-  console.log(`${tests.passed} passed, ${failed} failed, ${tests.skipped} skipped`)
+  const passed = tests.passed + wanted.length - failedChecks.length
+  console.log(`${passed} passed, ${failed} failed, ${tests.skipped} skipped`)
   process.exitCode = failed > 0 ? 1 : 0
 }
 
@@ -148,28 +99,56 @@ function foldersOf(feature: string): string[] {
   return ['src', 'test'].map((top) => path.join(root, top, feature, path.sep))
 }
 
-/** Without a suite, the selection may name tests of `npm test` and system tests alike. */
-function runSuite(suite: Suite | undefined, selection: readonly string[]): Promise<Totals> {
-  if (suite === 'sample') return runSample(selection)
-  if (suite === 'long') return runVitest('vitest.long.config.ts', selection)
-  if (suite === undefined) return runVitest(CONFIG, selection)
-  if (suite === 'quick') return runVitest(CONFIG, ['--project=unit', ...selection])
+async function runSuite(suite: Suite, words: readonly string[]): Promise<Totals> {
+  if (suite === 'slow-checks') return NO_TESTS
+  heading(suite === 'default' ? 'tests' : `${suite} tests`)
+  // Only the first word can name a feature, because a later one may be the value of an option.
+  const [first = '', ...rest] = words
+  const isFeature = Object.hasOwn(features, first)
+  const selection = isFeature ? [...foldersOf(first), ...rest] : words
+  switch (suite) {
+    case 'default':
+      if (isFeature) return runOrdinaryTests(selection)
+      // A pattern may name ordinary tests and system tests alike.
+      if (words.length > 0) return runVitest(CONFIG, words)
+      process.env.MPREG_TEST_SHORT = '1'
+      return runOrdinaryTests([])
+    case 'more':
+      return runOrdinaryTests(narrowed(moreTests(), words))
+    case 'quick':
+      return runVitest(CONFIG, ['--project=unit', ...selection])
+    case 'system':
+      await prepareSources()
+      return runVitest(CONFIG, ['--project=system', ...withWorkers(SYSTEM_WORKERS, selection)])
+    case 'long':
+      return runVitest('vitest.long.config.ts', selection)
+    case 'sample':
+      return runSample(words)
+  }
+}
+
+function withWorkers(workers: number, selection: readonly string[]): readonly string[] {
   const hasWorkers = selection.some((word) => word.startsWith('--maxWorkers'))
-  const workers = hasWorkers ? [] : [`--maxWorkers=${SYSTEM_WORKERS}`]
-  return runVitest(CONFIG, ['--project=system', ...workers, ...selection])
+  return hasWorkers ? selection : [`--maxWorkers=${workers}`, ...selection]
+}
+
+/**
+ * Returns the files that match the pattern in the first word, followed by the options. Vitest
+ * itself would add the files that match a pattern to those that it is given.
+ */
+function narrowed(files: readonly string[], words: readonly string[]): string[] {
+  const [first = '', ...rest] = words
+  const hasPattern = first !== '' && !first.startsWith('-')
+  const chosen = files.filter((file) => !hasPattern || file.includes(first))
+  if (chosen.length === 0) throw new Error(`no test of this suite has '${first}' in its path`)
+  return [...chosen, ...(hasPattern ? rest : words)]
 }
 
 function runSample(words: readonly string[]): Promise<Totals> {
   const variables = sampleVariables()
   console.log(`To repeat this sample: SWEEP_SEED=${variables.SWEEP_SEED} npm run test:sample`)
   Object.assign(process.env, variables)
-  // Vitest would add the files that match a pattern to the sample, so the pattern is applied here.
-  const [first = '', ...rest] = words
-  const hasPattern = first !== '' && !first.startsWith('-')
-  const files = SAMPLED_TESTS.filter((file) => !hasPattern || file.includes(first))
-  if (files.length === 0) throw new Error(`no sampled test has '${first}' in its path`)
-  const options = ['--fileParallelism', ...(hasPattern ? rest : words)]
-  return runVitest('vitest.long.config.ts', [...files, ...options])
+  return runVitest('vitest.long.config.ts', [...narrowed(SAMPLED_TESTS, words), '--fileParallelism'])
 }
 
 /**
@@ -177,6 +156,7 @@ function runSample(words: readonly string[]): Promise<Totals> {
  * for example on a syntax error, each process compiles the sources itself.
  */
 async function prepareSources(): Promise<void> {
+  if (isListing) return
   const variables = { NODE_COMPILE_CACHE: compileCache }
   await Promise.allSettled([
     runNode(['scripts/compile-sources.ts'], { mode: 'collect', variables }),
@@ -236,15 +216,16 @@ async function reportChecks(checks: readonly RunningCheck[]): Promise<string[]> 
  * get fewer, because each extra worker would load and optimise the same code again. They use the
  * CPU while the first group is waiting.
  */
-async function runDefaultTests(selection: readonly string[]): Promise<Totals> {
+async function runOrdinaryTests(selection: readonly string[]): Promise<Totals> {
+  await prepareSources()
   // A feature need not have tests in both groups.
-  const chosen = selection.length === 0 ? [] : ['--passWithNoTests', ...selection]
+  const chosen = ['--passWithNoTests', ...selection]
   const workers = Math.max(1, Math.min(availableParallelism(), 4) - 1)
   const [waiting, computing] = await Promise.all([
     runVitest(CONFIG, ['--project=alone', '--project=shared', ...chosen]),
     runVitest(
       CONFIG,
-      ['--project=simulated', '--project=unit', `--maxWorkers=${workers}`, ...chosen],
+      ['--project=simulated', '--project=unit', ...withWorkers(workers, chosen)],
       'collect',
     ),
   ])
@@ -276,7 +257,7 @@ async function runVitest(
     const reporters = ['--reporter=default', '--reporter=./scripts/totals-reporter.ts']
     const args = [
       'node_modules/vitest/vitest.mjs',
-      'run',
+      ...(isListing ? ['list', '--filesOnly'] : ['run']),
       `--config=${config}`,
       ...reporters,
       ...selection,
@@ -289,7 +270,7 @@ async function runVitest(
     })
     const totals: Totals = existsSync(report)
       ? JSON.parse(readFileSync(report, 'utf8'))
-      : { passed: 0, failed: 0, skipped: 0 }
+      : NO_TESTS
     return { ...totals, failed: Math.max(ok ? 0 : 1, totals.failed, watch.hangs), output }
   } finally {
     watch.stop()

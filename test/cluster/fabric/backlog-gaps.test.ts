@@ -7,6 +7,7 @@ import type { Connection } from '../../../src/core/transport/index.ts'
 import { connectWith } from '../../../src/node/client/client.ts'
 import { createFabric } from '../../../src/tools/sim/index.ts'
 import { SimConnection } from '../../../src/tools/sim/sim-connection.ts'
+import { sampled } from '../../support/sampled.ts'
 
 /** Longer than the longest pause between a client's attempts to reconnect. */
 const RECONNECT_MS = 35_000
@@ -148,7 +149,7 @@ async function check(
       world.fabric.close()
     },
   )
-  await fc.assert(property, { numRuns: 20 })
+  await fc.assert(property, { numRuns: sampled(20) })
 }
 
 describe('a subscriber with a backlog', () => {
@@ -198,7 +199,7 @@ describe('a subscriber with a backlog', () => {
       )
       fabric.close()
     })
-    return fc.assert(property, { numRuns: 40 })
+    return fc.assert(property, { numRuns: sampled(40) })
   })
 
   it('gets once what a silent link has withheld from its former node', async () => {

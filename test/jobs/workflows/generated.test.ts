@@ -3,6 +3,7 @@
  * generated.long.test.ts runs many more, also on real storages.
  */
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../support/sampled.ts'
 import { generateCase, printCase, smallerCases } from './generated/cases.ts'
 import { CASE_SIZE, checkSeed } from './generated/explore.ts'
 import { runCase } from './generated/trial.ts'
@@ -10,7 +11,7 @@ import { simulated } from './generated/worlds.ts'
 
 describe('generated programs', () => {
   it('end as the interpreter does', async () => {
-    for (let seed = 1; seed <= 8; seed++) await checkSeed(simulated, seed)
+    for (let seed = 1; seed <= sampled(8); seed++) await checkSeed(simulated, seed)
   })
 
   it('stay known while the target of a merge restarts', async () => {

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../support/sampled.ts'
 import { BAD, HARMLESS, ModelRollout, type Story } from './model-rollout.ts'
 
-const SEEDS = 4
+const SEEDS = sampled(4)
 
 /** Returns the verdicts that differ from the expected one. */
 async function mistakes(story: Story, expected: string, rate?: number): Promise<string[]> {
