@@ -12,11 +12,14 @@ import {
 import path from 'node:path'
 import { promisify } from 'node:util'
 import { rolldown } from 'rolldown'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { startProvider } from '../integrations/ai/mock-provider.ts'
+import { visit } from '../observe/dashboard/visitor.ts'
+import { skipBrowser, startChromium } from '../support/chromium.ts'
 import { PAGES, samplesOf } from '../support/guide-samples.ts'
 import { connectAgent } from '../support/mcp-client.ts'
+import { startProgram } from '../support/run-mpreg.ts'
 import { commonJsProject } from './commonjs-types.ts'
 import { type PackedProject, packCheckout } from './packed.ts'
 import { describeCheckoutTools } from './tools/checkout-tools.ts'
@@ -101,15 +104,19 @@ await node.start()
 const page = await (await fetch(node.monitoringUrl + '/ui/')).text()
 const [script] = /\\/ui\\/assets\\/[\\w-]+\\.js/.exec(page) ?? []
 console.log((await fetch(node.monitoringUrl + script)).headers.get('content-type'))
-// The scripts name the further files that they load on demand.
-const assets = new Set([script.split('/').at(-1)])
-for (const name of assets) {
-  const response = await fetch(node.monitoringUrl + '/ui/assets/' + name)
-  if (!response.ok) throw new Error('the package lacks ' + name)
-  for (const [one] of (await response.text()).matchAll(/[a-z-]+-[\\w-]{8}\\.(?:js|css)\\b/g)) assets.add(one)
-}
-if (![...assets].some((name) => name.startsWith('other-pages'))) throw new Error('no pages in ' + [...assets])
 await node.stop()
+`
+
+/** A script that serves the dashboard under a path of its own web server. */
+const dashboard = `
+import { createServer } from 'node:http'
+import { createNode } from 'mpreg'
+
+const node = await createNode({ port: 0, monitoringPort: 0, monitoringToken: 'of-admins', logLevel: 'ERROR' })
+const server = createServer()
+node.attach(server, { dashboard: '/ops/admin' })
+await node.start()
+server.listen(0, '127.0.0.1', () => console.log('http://127.0.0.1:' + server.address().port))
 `
 
 /** A script that asks twice. The model refuses the first question for good. */
@@ -209,6 +216,22 @@ describe('the packed package', () => {
       ),
     )
     expect(importers).toEqual([])
+  })
+
+  it.skipIf(skipBrowser)('serves the files that its dashboard loads on demand', async () => {
+    const file = path.join(project.folder, 'dashboard.js')
+    writeFileSync(file, dashboard)
+    const server = startProgram(file)
+    onTestFinished(() => void server.process.kill())
+    const [origin] = await server.printed(/http:\S+/)
+    const browser = await startChromium()
+    onTestFinished(() => browser.close())
+    const { complaints, page } = await visit(browser, `${origin}/ops/admin/ui/`)
+    await page.getByLabel('Token').fill('of-admins')
+    await page.getByRole('button', { name: 'Open' }).click()
+    await page.getByRole('link', { name: 'Functions' }).first().click()
+    await page.getByRole('heading', { level: 1, name: 'Functions' }).waitFor()
+    expect(complaints).toEqual([])
   })
 
   it('starts a server from its code cache, and replaces a cache that is damaged', async () => {
