@@ -148,7 +148,10 @@ function runSample(words: readonly string[]): Promise<Totals> {
   const variables = sampleVariables()
   console.log(`To repeat this sample: SWEEP_SEED=${variables.SWEEP_SEED} npm run test:sample`)
   Object.assign(process.env, variables)
-  return runVitest('vitest.long.config.ts', [...narrowed(SAMPLED_TESTS, words), '--fileParallelism'])
+  return runVitest('vitest.long.config.ts', [
+    ...narrowed(SAMPLED_TESTS, words),
+    '--fileParallelism',
+  ])
 }
 
 /**
@@ -205,7 +208,9 @@ async function reportChecks(checks: readonly RunningCheck[]): Promise<string[]> 
     heading(title)
     if (!ok) failed.push(title)
     if (!ok && output) console.log(output.trimEnd())
-    console.log(`${ok ? paint('ok', 32) : paint('FAILED', 31)} in ${(times.clockMs / 1000).toFixed(1)} s`)
+    console.log(
+      `${ok ? paint('ok', 32) : paint('FAILED', 31)} in ${(times.clockMs / 1000).toFixed(1)} s`,
+    )
   }
   return failed
 }
@@ -268,9 +273,7 @@ async function runVitest(
       // A killed worker could not stop the servers that its tests had started.
       endsGroup: () => watch.hangs > 0,
     })
-    const totals: Totals = existsSync(report)
-      ? JSON.parse(readFileSync(report, 'utf8'))
-      : NO_TESTS
+    const totals: Totals = existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')) : NO_TESTS
     return { ...totals, failed: Math.max(ok ? 0 : 1, totals.failed, watch.hangs), output }
   } finally {
     watch.stop()

@@ -35,7 +35,11 @@ export const RARE_COLLECTIONS = { GOGC: 'off', GOMEMLIMIT: `${1 + 2 * checkers}G
 
 export const checks: readonly Check[] = [
   { title: 'types', script: types('types'), suites: ['quick', 'default'] },
-  { title: 'types of the dashboard', script: [...types('types-ui'), '-p', 'ui'], suites: ['quick', 'default'] },
+  {
+    title: 'types of the dashboard',
+    script: [...types('types-ui'), '-p', 'ui'],
+    suites: ['quick', 'default'],
+  },
   {
     title: 'types of the React examples',
     script: [...types('types-example'), '-p', 'examples'],
@@ -51,9 +55,17 @@ export const checks: readonly Check[] = [
     ],
     suites: ['quick', 'slow-checks'],
   },
-  { title: 'width of comments', script: ['scripts/comment-width.ts'], suites: ['quick', 'default'] },
+  {
+    title: 'width of comments',
+    script: ['scripts/comment-width.ts'],
+    suites: ['quick', 'default'],
+  },
   { title: 'import rules', script: ['scripts/import-rules.ts'], suites: ['quick', 'slow-checks'] },
-  { title: 'dead code', script: ['node_modules/knip/bin/knip.js', '--no-progress'], suites: ['slow-checks'] },
+  {
+    title: 'dead code',
+    script: ['node_modules/knip/bin/knip.js', '--no-progress'],
+    suites: ['slow-checks'],
+  },
   {
     title: 'code that only tests use',
     script: ['node_modules/knip/bin/knip.js', '--no-progress', '--production'],

@@ -85,7 +85,9 @@ export class HangWatch {
 }
 
 function isNoticeDue(seconds: number): boolean {
-  return seconds >= FIRST_NOTICE_SECONDS && Number.isInteger(Math.log2(seconds / FIRST_NOTICE_SECONDS))
+  return (
+    seconds >= FIRST_NOTICE_SECONDS && Number.isInteger(Math.log2(seconds / FIRST_NOTICE_SECONDS))
+  )
 }
 
 function print(what: string, { activities }: WorkerState): void {

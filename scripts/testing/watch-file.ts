@@ -6,7 +6,10 @@ import { stateFile } from './worker-state.ts'
 // Some tests start Vitest themselves, on code that hangs on purpose. Those runs are not watched.
 delete process.env.MPREG_TEST_WATCH
 
-const file = path.relative(path.join(import.meta.dirname, '../..'), expect.getState().testPath ?? '')
+const file = path.relative(
+  path.join(import.meta.dirname, '../..'),
+  expect.getState().testPath ?? '',
+)
 
 stateFile?.enter(file, 'importing')
 beforeAll(() => stateFile?.enter(file, 'running'))

@@ -13,7 +13,10 @@ import { filesWithSamples, LATER_TESTS } from '../../scripts/testing/later-tests
 const read = (file: string): string => readFileSync(path.join(root, file), 'utf8')
 const find = (pattern: string): string[] =>
   globSync(pattern, { cwd: root }).map((file) => file.replaceAll(path.sep, '/'))
-const parts = Array.from(read('.ci/run').matchAll(/^npm (?:run )?([\w:]+)/gm), ([, name = '']) => name)
+const parts = Array.from(
+  read('.ci/run').matchAll(/^npm (?:run )?([\w:]+)/gm),
+  ([, name = '']) => name,
+)
 const listed = new Map<string, string[]>()
 
 /** Returns the checks and the test files of an npm script. */

@@ -8,7 +8,10 @@ import { type Running, startProgram } from '../support/run-mpreg.ts'
 
 const HANGS = {
   loop: ["it('passes', () => {}); it('spins', () => { for (;;); })", ' > spins'],
-  microtasks: ["describe('a', () => it('spins', async () => { for (;;) await 0 }))", ' > a > spins'],
+  microtasks: [
+    "describe('a', () => it('spins', async () => { for (;;) await 0 }))",
+    ' > a > spins',
+  ],
   hook: ["beforeAll(() => { for (;;); }); it('passes', () => {})", ', in a hook'],
   import: ['await new Promise(() => setInterval(() => {}, 1000))', ', while it is imported'],
 } as const

@@ -46,7 +46,8 @@ function OtherPage({ path }: { readonly path: readonly string[] }) {
   // A browser remembers a failed import, and an upgraded node has files with other names.
   return (
     <p role="alert">
-      This page could not be loaded, because the node does not answer or has been upgraded. <Reload />
+      This page could not be loaded, because the node does not answer or has been upgraded.{' '}
+      <Reload />
     </p>
   )
 }

@@ -42,7 +42,10 @@ export function downloadedBytes(page: Page): Promise<number> {
 }
 
 /** Opens an empty window with an empty cache. */
-export async function enter(browser: Browser, options: BrowserContextOptions = {}): Promise<Visitor> {
+export async function enter(
+  browser: Browser,
+  options: BrowserContextOptions = {},
+): Promise<Visitor> {
   const context = await browser.newContext({ viewport: SCREEN, colorScheme: 'light', ...options })
   const page = await context.newPage()
   page.setDefaultTimeout(PATIENCE.timeout)

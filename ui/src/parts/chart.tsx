@@ -172,16 +172,19 @@ function usePlot(data: PlotData, step: number) {
   const at = useSignal<number | undefined>(undefined)
   useEffect(() => {
     let isRemoved = false
-    void import('./plot-canvas.ts').then(({ PlotCanvas: Canvas }) => {
-      if (isRemoved || element.current === null) return
-      plot.current = new Canvas(element.current, latest.current.data, {
-        onPoint: (index) => (at.value = index),
-        onZoom: (since, until) => zoom(since, until, latest.current.step),
-      })
-    }, () => {
-      if (element.current !== null)
-        element.current.textContent = 'This chart could not be loaded. Reload the dashboard.'
-    })
+    void import('./plot-canvas.ts').then(
+      ({ PlotCanvas: Canvas }) => {
+        if (isRemoved || element.current === null) return
+        plot.current = new Canvas(element.current, latest.current.data, {
+          onPoint: (index) => (at.value = index),
+          onZoom: (since, until) => zoom(since, until, latest.current.step),
+        })
+      },
+      () => {
+        if (element.current !== null)
+          element.current.textContent = 'This chart could not be loaded. Reload the dashboard.'
+      },
+    )
     return () => {
       isRemoved = true
       plot.current?.remove()
