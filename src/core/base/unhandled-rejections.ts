@@ -10,8 +10,6 @@
 export interface RejectionOwner {
   /** Without it, the owner only marks its async context, and rejections take their usual way. */
   unhandled?(promise: Promise<unknown>, reason: unknown): void
-  /** For the hook of a workflow, the queue and the id of its run, with a space between them. */
-  hookOf?: string | undefined
   /** A promise that was reported as unhandled has now got a handler. */
   handled?(promise: Promise<unknown>): void
 }
@@ -34,6 +32,8 @@ interface NodeProcess {
 
 const { process } = globalThis as unknown as { process?: NodeProcess }
 const hooks = process?.getBuiltinModule?.('async_hooks')
+/** Whether code can tell after an `await` which work it belongs to. Browsers cannot. */
+export const HAS_ASYNC_CONTEXT: boolean = hooks !== undefined
 /** It is created on first use, because it slows every promise of the process on Node.js 22. */
 let owners: OwnerStorage | undefined
 

@@ -3,12 +3,12 @@
  * worker has finished with it, so this also happens if the run's own worker has crashed.
  */
 
-import { runOwningRejections } from '../../core/base/index.ts'
 import { ownerOfJob, storedError, storedErrorText } from '../../core/wire/browser.ts'
 import { mayPass } from '../client/delivery-requests.ts'
 import type { FailedJob } from '../client/job-api.ts'
 import { JobCancelledError } from '../client/job-errors.ts'
 import { problemText } from '../client/problem-texts.ts'
+import { runAsHook } from '../client/running-hooks.ts'
 import { JOB_PLACE_MAX, type JobHistoryPage } from '../wire/browser.ts'
 import { History } from './history.ts'
 import { cancelTiedJob, isMissingQueue } from './job-step.ts'
@@ -39,17 +39,13 @@ export async function handleEndedRun(
     }
   if (hook === undefined) return
   const input = await storedInputOf(deps, history, job.payload)
-  const context = { hookOf: `${job.queue} ${id}` }
   try {
-    await runOwningRejections(context, () =>
+    await runAsHook(job.queue, id, () =>
       hook({ id, input, user: ownerOfJob(id), error: error as EndedRun['error'] }),
     )
   } catch (cause) {
     const why = storedErrorText(storedError(cause))
     throw new Error(problemText('hook has failed', id, why), { cause })
-  } finally {
-    // A timer of the hook may outlive it.
-    context.hookOf = ''
   }
 }
 

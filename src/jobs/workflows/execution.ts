@@ -8,7 +8,7 @@
  * never learns of that: its promises just stay pending.
  */
 
-import { runOwningRejections } from '../../core/base/index.ts'
+import { HAS_ASYNC_CONTEXT, runOwningRejections } from '../../core/base/index.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { StepRecord } from '../wire/browser.ts'
 import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
@@ -41,6 +41,7 @@ import type { Reading } from './patch-answers.ts'
 import { RunRejections } from './run-rejections.ts'
 import type { RunStore } from './run-store.ts'
 import { StepNames } from './step-names.ts'
+import { UntracedSteps } from './untraced-steps.ts'
 import { WaitStep } from './wait-step.ts'
 import { windDown } from './wind-down.ts'
 import { storedWorkOf } from './work-fit.ts'
@@ -71,6 +72,7 @@ export class Execution implements StepHost {
   readonly #agenda = new Agenda()
   readonly #idling: Idling
   readonly #names: StepNames
+  readonly #untraced = HAS_ASYNC_CONTEXT ? undefined : new UntracedSteps()
   readonly #rejections: RunRejections
   protected readonly fit: HistoryFit
   /** The races and shields that have not settled, oldest first, and whether each is closing. */
@@ -90,7 +92,7 @@ export class Execution implements StepHost {
     this.store = store
     this.lastWaits = new LastWaits(store)
     this.#idling = new Idling(deps, store)
-    this.#names = new StepNames(store.history)
+    this.#names = new StepNames(store.history, this.#untraced)
     this.#rejections = new RunRejections(deps, store.message.messageId)
     this.fit = new HistoryFit(deps, store, reading)
     this.fit.catchUp(this.#names)
@@ -149,7 +151,7 @@ export class Execution implements StepHost {
     if (init.parent.isClosed) return this.#refused(init.parent)
     const group = new Group({ ...init, onClosing: () => this.#closing(group) })
     this.#groups.set(group, false)
-    return group.start()
+    return this.#untraced?.guard(group.start()) ?? group.start()
   }
 
   /** Fails the run with a `WorkflowDefinitionError`, which the function cannot catch. */
@@ -300,7 +302,7 @@ export class Execution implements StepHost {
     const outcome = agenda.takeOutcome()
     const { step } = outcome
     const { begun } = agenda
-    if (step.isLeft && !step.isInsideAttempt) this.#close(step)
+    if (step.isLeft && !this.#mayBeInsideAttempt(step)) this.#close(step)
     else if (await this.#settle(step, outcome)) this.#close(step)
     else agenda.review(step)
     if (!(step instanceof WaitStep && step.mayHaveWastedSignal)) return true
@@ -362,6 +364,7 @@ export class Execution implements StepHost {
           break
         case 'leave':
           step.outer?.running.abort(ENDED.error)
+          this.#untraced?.abandon([step], ENDED.error)
           this.#close(step)
           break
         default:
@@ -383,9 +386,13 @@ export class Execution implements StepHost {
     return true
   }
 
+  #mayBeInsideAttempt(step: OpenStep): boolean {
+    return this.#untraced?.mayBeInsideAttempt(step) ?? step.isInsideAttempt
+  }
+
   /** A worker that stops lets its running steps finish, and they may need their inner steps. */
   #mayAct(step: OpenStep): boolean {
-    const isStopping = this.store.message.isConsumerStopping && !step.isInsideAttempt
+    const isStopping = this.store.message.isConsumerStopping && !this.#mayBeInsideAttempt(step)
     return !isStopping && !this.#isCancelRequested && !this.hasHalted
   }
 
@@ -431,8 +438,12 @@ export class Execution implements StepHost {
   /** Never rejects. */
   async #act(step: OpenStep, act: () => Promise<StepChange | undefined>): Promise<void> {
     this.#agenda.acting.add(step)
+    const noteEnd = this.#untraced?.noteAct(step)
     try {
-      const change = await act().finally(() => this.#agenda.acting.delete(step))
+      const change = await act().finally(() => {
+        this.#agenda.acting.delete(step)
+        noteEnd?.()
+      })
       this.#record(step, change, true)
     } catch (error) {
       this.#stopFor(error)
@@ -520,6 +531,7 @@ export class Execution implements StepHost {
     const { halt } = this.#state as Extract<ExecutionState, { readonly is: 'halting' }>
     this.root.isClosed = true
     await windDown(this, halt, this.#agenda.acting, this.#idling)
+    this.#untraced?.abandon(this.#agenda.steps, ENDED.error)
     this.#state = { is: 'over' }
     this.#idling.finish()
     this.#rejections.end()
@@ -592,6 +604,7 @@ export class Execution implements StepHost {
     const { promise, reject } = Promise.withResolvers<never>()
     promise.catch(() => {})
     if (this.root.isClosed && !this.hasHalted) outerAttemptOf(this)?.running.abort(ENDED.error)
+    if (this.root.isClosed && this.#untraced?.isActing) reject(ENDED.error)
     if (!isClosed || this.root.isClosed) return promise
     reject(cancellation?.error)
     this.deps.adviseOnce('late branch', { run: this.store.message.messageId })

@@ -4,14 +4,17 @@ import { problemText } from '../client/problem-texts.ts'
 import { JOB_STEPS_MAX, type StepKind } from '../wire/browser.ts'
 import { HISTORY_CHARACTERS_MAX, type History } from './history.ts'
 import type { OpenStep } from './open-step.ts'
+import type { UntracedSteps } from './untraced-steps.ts'
 
 export class StepNames {
   readonly #history: History
   readonly #names = new Set<string>()
   /** The latest of each of the steps that have begun inside another one. */
   readonly #inner = new Map<string, OpenStep>()
+  readonly #untraced: UntracedSteps | undefined
 
-  constructor(history: History) {
+  constructor(history: History, untraced: UntracedSteps | undefined) {
+    this.#untraced = untraced
     this.#history = history
   }
 
@@ -25,6 +28,7 @@ export class StepNames {
 
   /** Returns the same step as it was begun by an earlier attempt of its outer step. */
   earlier({ name, outer }: OpenStep): OpenStep | undefined {
+    if (this.#untraced !== undefined) return this.#untraced.earlier(name)
     if (outer === undefined || !outer.take(name)) return undefined
     const earlier = this.#inner.get(name)
     return earlier?.outer?.step.name === outer.step.name ? earlier : undefined
@@ -43,6 +47,7 @@ export class StepNames {
     if (stored === undefined && isFull)
       return problemText('run has too many steps', name, HISTORY_CHARACTERS_MAX)
     this.#names.add(name)
+    this.#untraced?.noteBeginning(step)
     if (step.outer !== undefined) this.#inner.set(name, step)
     return undefined
   }

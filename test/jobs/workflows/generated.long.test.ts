@@ -1,4 +1,7 @@
-/** Runs 20,000 generated programs in the simulator, and 500 on each real storage. */
+/**
+ * Runs 20,000 generated programs in the simulator, 5,000 with the bundle for browsers, and 500 on
+ * each real storage.
+ */
 
 import { Client } from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -8,10 +11,13 @@ import {
   type PostgresServer,
 } from '../../node/storage/postgres-server.ts'
 import { seeds, share } from '../../support/sweeps.ts'
+import { withBrowserWorkers } from './generated/browser-workers.ts'
 import { CASE_SIZE, checkSeed } from './generated/explore.ts'
 import { inPostgres, inSqlite, simulated } from './generated/worlds.ts'
 
 const seedsFor = (programs: number) => seeds(programs / CASE_SIZE)
+
+const inBrowsers = await withBrowserWorkers(simulated)
 
 const COUNT_DELIVERED = `
   CREATE SEQUENCE public.delivered;
@@ -22,6 +28,10 @@ const COUNT_DELIVERED = `
 
 describe('generated programs end as the interpreter does', () => {
   it.each(seedsFor(20_000))('in the simulator, with seed %i', (seed) => checkSeed(simulated, seed))
+
+  it.each(seedsFor(5_000))('on the bundle for browsers, with seed %i', (seed) =>
+    checkSeed(inBrowsers, seed),
+  )
 
   it.each(seedsFor(500))('on SQLite, with seed %i', (seed) => checkSeed(inSqlite, seed))
 

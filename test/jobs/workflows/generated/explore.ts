@@ -7,11 +7,13 @@
  *   --features A,B   Each case has exactly these features of features.ts, or `none`.
  *   --mix A,B        These features take turns as they do in the tests.
  *   --storage NAME   The cases run in real time, on `sqlite` or `postgres`.
+ *   --browser        The workers run the bundle for browsers, without an async context.
  *   --released       The programs keep to the steps of release 0.4.0.
  *   --rule TEXT      Only the first violation of this rule is shrunk, and not that of each rule.
  *   --no-shrink      Nothing is shrunk.
  */
 import { parseArgs } from 'node:util'
+import { withBrowserWorkers } from './browser-workers.ts'
 import { type Case, generateCase, printCase, smallerCases } from './cases.ts'
 import { FEATURES, type Feature, featuresOf } from './features.ts'
 import { runCase } from './trial.ts'
@@ -38,7 +40,7 @@ export async function checkSeed(
 
 async function shrink(open: OpenWorld, given: Case, first: Violation): Promise<string> {
   // A try on a real storage may take minutes, and need not go the same way twice.
-  const tries = open === simulated ? SHRINK_TRIES : 10
+  const tries = (open.base ?? open) === simulated ? SHRINK_TRIES : 10
   let [smallest, violation] = [given, first]
   for (let [left, isSmaller] = [tries, true]; isSmaller; ) {
     isSmaller = false
@@ -79,6 +81,7 @@ if (import.meta.main) {
       features: { type: 'string' },
       mix: { type: 'string' },
       storage: { type: 'string', default: 'simulated' },
+      browser: { type: 'boolean', default: false },
       released: { type: 'boolean', default: false },
       shrink: { type: 'boolean', default: true },
       rule: { type: 'string' },
@@ -89,17 +92,18 @@ if (import.meta.main) {
   const mix = values.mix === undefined ? all : parseFeatures(values.mix)
   const exact = values.features === undefined ? undefined : parseFeatures(values.features)
   await using storage = await openStorage(values.storage)
+  const open = values.browser ? await withBrowserWorkers(storage.open) : storage.open
   const counts = new Map<string, number>()
   for (let seed = from; seed <= to; seed++) {
     const features = exact ?? featuresOf(seed, mix)
     const given = generateCase(seed, CASE_SIZE, { isReleased: values.released, features })
-    for (const violation of await runCase(storage.open, given)) {
+    for (const violation of await runCase(open, given)) {
       const { message, rule } = violation
       const count = (counts.get(rule) ?? 0) + 1
       counts.set(rule, count)
       const kinds = new Set(given.faults.map(({ kind }) => kind))
       if (count === 1 && values.shrink && rule === (values.rule ?? rule))
-        console.log(`\n${await shrink(storage.open, given, violation)}\n`)
+        console.log(`\n${await shrink(open, given, violation)}\n`)
       else console.log(`seed ${seed} (${features}; ${[...kinds]}): ${message}`)
     }
   }

@@ -35,9 +35,13 @@ export async function runCase(open: OpenWorld, given: Case): Promise<Violation[]
     canStall: kinds.includes('stall'),
   })
   const trial = new Trial(world, given)
-  const onRejection = (error: unknown) =>
+  const onRejection = (error: unknown) => {
+    // A rejection that is not handled yet ends nothing in a browser.
+    if (world.startWorker !== undefined) return
     trial.violations.push(new Violation('process ended', `${(error as Error).stack}`))
-  process.on('unhandledRejection', onRejection)
+  }
+  const ignore = () => {}
+  process.on('unhandledRejection', onRejection).on('rejectionHandled', ignore)
   try {
     await world
       .settle(trial.run())
@@ -46,7 +50,7 @@ export async function runCase(open: OpenWorld, given: Case): Promise<Violation[]
   } finally {
     trial.end()
     await world.close()
-    process.off('unhandledRejection', onRejection)
+    process.off('unhandledRejection', onRejection).off('rejectionHandled', ignore)
   }
 }
 

@@ -7,6 +7,7 @@ import { createNode, type Node, type SettingsInput } from '../../../../src/index
 import { createTestFabric } from '../../../../src/testing.ts'
 import { freePorts } from '../../../../src/tools/testing/index.ts'
 import { StallingProxy } from './stalling-proxy.ts'
+import type { startWorker } from './workers.ts'
 
 export interface World {
   /** The clock and timers of the test and its workers. */
@@ -21,16 +22,18 @@ export interface World {
   meet(): Promise<void>
   /** Makes some statements that match reach the database after their repetition. */
   stall?(statements: RegExp): void
+  /** Replaces the sources as the code of the workers. */
+  readonly startWorker?: typeof startWorker
   /** Lets time pass until the promise settles. */
   settle<T>(promise: Promise<T>): Promise<T>
   close(): Promise<void>
 }
 
-export type OpenWorld = (
-  seed: number,
-  beginsApart: boolean,
-  options?: { readonly canStall: boolean },
-) => Promise<World>
+export interface OpenWorld {
+  (seed: number, beginsApart: boolean, options?: { readonly canStall: boolean }): Promise<World>
+  /** The world that this one varies. */
+  readonly base?: OpenWorld
+}
 
 export const pause = ({ timers }: Env, ms: number) =>
   new Promise<void>((resolve) => timers.after(ms, resolve))
