@@ -120,6 +120,8 @@ export interface StoredWait {
   readonly sinceMs: number
   /** The signals that the job waits for, with the ids in their names folded. */
   readonly signals: readonly string[]
+  /** The run yields its slot if it has borrowed one. See slot-store.ts of the queues. */
+  readonly yieldsSlot?: true
 }
 
 /** The value of {@link JOB_PARTS.wait}. */

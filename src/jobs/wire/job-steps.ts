@@ -249,7 +249,7 @@ export interface JobHistoryPage {
   readonly fair_key?: string
 }
 
-/** What a run waits for when it is suspended. It is shown to operators, and decides nothing. */
+/** What a run waits for when it is suspended. It is shown to operators. */
 export interface RunWait {
   /** `queue` is a queue that does not exist, and `code` is a worker whose code fits the run. */
   readonly kind: 'signal' | 'request' | 'job' | 'retry' | 'timer' | 'limit' | 'queue' | 'code'
@@ -262,6 +262,8 @@ export interface RunWait {
   readonly since: number
   /** The signals of all open waits of the run. It is empty if they are too many to list. */
   readonly signals: readonly string[]
+  /** The run waits for a signal or a request and for no job, so it can yield a borrowed slot. */
+  readonly yields_slot?: true
 }
 
 /** The most names that each list of a {@link RunWait} has. */

@@ -141,7 +141,9 @@ export class Idling {
     // The writes have woken the execution, so it looks again before it comes back here.
     if (this.#isWoken || store.isReading) return false
     this.#state = 'suspending'
-    if (!(await store.suspend(until === NEVER ? null : until, waitAmong(agenda.pausedSteps)))) {
+    if (
+      !(await store.suspend(until === NEVER ? null : until, waitAmong(agenda.pausedSteps, store)))
+    ) {
       await store.read()
       this.#state = 'running'
       return false
@@ -184,7 +186,7 @@ const KINDS: readonly RunWait['kind'][] = ['limit', 'request', 'signal', 'job', 
  * Describes the wait that the function began last, because older ones may have lost a race. A
  * missing queue comes before all others, because the doctor must learn of it.
  */
-function waitAmong(paused: Iterable<OpenStep>): RunWait | undefined {
+function waitAmong(paused: Iterable<OpenStep>, { fairKey }: RunStore): RunWait | undefined {
   const waits = [...paused].flatMap(({ after, awaited, latest }) =>
     latest === undefined ? [] : [{ ...awaited, after, since: latest.record.started_at }],
   )
@@ -194,7 +196,11 @@ function waitAmong(paused: Iterable<OpenStep>): RunWait | undefined {
   const main = waits.find(({ kind }) => kind === 'queue') ?? latest
   if (main === undefined) return undefined
   const signals = new Set(waits.flatMap(({ kind, names }) => (kind === 'signal' ? names : [])))
+  const has = (kind: RunWait['kind']) => waits.some((wait) => wait.kind === kind)
+  // The signal may have to come from a sibling. A child of this run may need the slot instead.
+  const yieldsSlot = Boolean(fairKey) && (has('signal') || has('request')) && !has('job')
   return {
+    ...(yieldsSlot && { yields_slot: true }),
     kind: main.kind,
     names: main.names.slice(0, RUN_WAIT_NAMES_MAX),
     since: main.since,

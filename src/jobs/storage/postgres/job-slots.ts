@@ -70,10 +70,11 @@ const readSlotWait = statement<
   SELECT
     ${firstNames(`${rivals('j.queue', 'j.slot_rivals')} AND name <> j.name`)} AS rivals,
     ${firstNames(`${inSlotStages('j.queue', "'begun', 'cancelling'", '= j.slot_key')}
-      WHERE j.slot_key <> '' AND j.slot_stage = 'waiting'`)} AS holders,
+      WHERE j.slot_key <> '' AND j.slot_stage <> 'delayed' AND name <> j.name`)} AS holders,
     CASE WHEN slot_stage = 'delayed' THEN 1000 * date_part('epoch', slot_due) END AS "dueMs"
   FROM mpreg.job j
-  WHERE queue = @queue AND name = @id AND ended IS NULL AND slot_stage IN (${WAITING_STAGES})`)
+  WHERE queue = @queue AND name = @id AND ended IS NULL
+    AND (slot_stage IN (${WAITING_STAGES}) OR slot_depth < 0 AND envelope ? 'returns')`)
 
 /** A row in `slot_change` means that `advance_slots` has yet to look at the run's key. */
 const readBlockers = statement<{ queue: number; id: string }, { ids: string | null }>(`

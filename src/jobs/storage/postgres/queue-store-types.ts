@@ -19,6 +19,8 @@ export interface PostgresQueueState extends PostgresQueueDefinition {
   /** How many runs wait for a slot, and whether any is being cancelled. */
   readonly held: number
   readonly hasCancelling: boolean
+  /** Whether a run may be able to begin, or to return to its slot. */
+  readonly hasSlotChanges: boolean
   /** A JSON object that maps topic patterns to delivery guarantees. */
   readonly routes: string
   /** A JSON object that says, for each topic pattern, how the queue shares it with other queues. */

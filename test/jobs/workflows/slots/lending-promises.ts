@@ -133,8 +133,9 @@ export function lendingPromises(): void {
   it('are no longer offered to a detached child that has lost a race', async () => {
     const name = uniqueName('impatient')
     const events: string[] = []
+    const go = Promise.withResolvers<void>()
     const race = async (run: WorkflowRun, role: string) => {
-      if (role === 'first') return run.waitFor('go')
+      if (role === 'first') return run.now('begun').then(() => run.step('work', () => go.promise))
       if (role === 'second') return run.step('second', () => events.push('second'))
       const first = run.child('first', name, 'first', { ...NORTH, id: 'first' })
       await run.waitFor('race')
@@ -156,7 +157,7 @@ export function lendingPromises(): void {
     await suspended(parent)
     await parent.signal('stop', null)
     await until(() => events.length > 0)
-    await sender.workflows.get(name, 'first').signal('go', null)
+    go.resolve()
     await sender.workflows.get(name, 'second').result()
     expect(events).toEqual(['raced', 'parent', 'second'])
   })

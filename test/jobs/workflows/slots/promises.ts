@@ -11,6 +11,7 @@ import {
 import { define, fail, sender, suspended, uniqueName, worker } from '../flows.ts'
 import { deadlockPromises } from './deadlock-promises.ts'
 import { lendingPromises } from './lending-promises.ts'
+import { siblingPromises } from './sibling-promises.ts'
 
 const ONE = { queue: { maxOpenPerKey: 1 } }
 const NORTH = { fairKey: 'north' }
@@ -26,6 +27,7 @@ export function slotPromises(nodes: () => readonly Node[]): void {
   describe('slots and the size of a queue', () => sizePromises(nodes))
   describe('slots of children', childPromises)
   describe('lent slots', lendingPromises)
+  describe('siblings that share a slot', siblingPromises)
   describe('deadlocks', deadlockPromises)
   describe('slots and cancellations', cancellationPromises)
 }

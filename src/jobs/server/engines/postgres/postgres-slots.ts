@@ -99,10 +99,11 @@ export class PostgresSlots implements SlotStore {
     if (this.#isUsed || (this.#state.config.max_open_per_key ?? null) !== null) this.#listener?.()
   }
 
-  polled({ hasCancelling, held }: PostgresQueueState): void {
+  polled({ hasCancelling, hasSlotChanges, held }: PostgresQueueState): void {
     this.hasCancelling ||= hasCancelling
     this.#hasHeld = held > 0
-    this.#isUsed ||= held > 0
-    if (held > 0) this.look()
+    if (held === 0 && !hasSlotChanges) return
+    this.#isUsed = true
+    this.look()
   }
 }

@@ -21,7 +21,7 @@ export const LATEST_SECONDS = 253_402_300_799
  * @throws {JobArgumentError} If `given` is not a {@link RunWait}.
  */
 export function storedWaitOf(queue: string, given: object): StoredWait | undefined {
-  const { kind, names, signals, since } = given as RunWait
+  const { kind, names, signals, since, yields_slot } = given as RunWait
   const isTime = typeof since === 'number' && since >= 0 && since <= LATEST_SECONDS
   if (!isTime || !isNameList(names) || !isNameList(signals)) {
     const wanted = `{kind, names, since, signals}, with Unix seconds and lists of at most ${RUN_WAIT_NAMES_MAX} strings`
@@ -29,7 +29,12 @@ export function storedWaitOf(queue: string, given: object): StoredWait | undefin
   }
   const reason = reasonOf(kind, names)?.slice(0, REASON_CHARACTERS_MAX).toWellFormed()
   if (reason === undefined) return undefined
-  return { reason, sinceMs: Math.round(since * 1000), signals: signals.map(waitName) }
+  return {
+    reason,
+    sinceMs: Math.round(since * 1000),
+    signals: signals.map(waitName),
+    ...(yields_slot === true && { yieldsSlot: true }),
+  }
 }
 
 /** Folds the ids in a name, and replaces the characters that PostgreSQL cannot store in JSON. */

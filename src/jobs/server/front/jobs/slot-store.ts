@@ -17,6 +17,10 @@
  *    workers of release 0.5.0 mark as nested or admit.
  * 7. If runs can never go on because they wait for each other, a held one among them is cancelled.
  *    See jobs/deadlocks.ts.
+ * 8. The latest run in a slot *yields* it if it has borrowed it, and is suspended to wait for a
+ *    signal, which a sibling may have to send. It still keeps the slot from other runs, but rule 3
+ *    passes over it. When it is woken, it *returns* before the slot is lent again, as soon as every
+ *    later run in the slot has ended or yielded, or the latest one waits for it.
  *
  * No counter is stored. A slot is recorded on an open job, so it is free however that job ends.
  */

@@ -2,6 +2,9 @@
  * The functions that let runs wait for a slot, by the rules in `slot-store.ts` of the queues.
  * Triggers note in `mpreg.slot_change` which keys may have a run that can begin, so that the cost
  * of a run does not depend on the other keys.
+ *
+ * A run that has yielded its slot has a negative `slot_depth`. Once it has been woken, its envelope
+ * has the member `returns`.
  */
 import { ENVELOPE, HAS_TICKET } from './fragments.ts'
 
@@ -14,8 +17,16 @@ const WAITING = `${TICKETS} AND slot_stage = 'waiting' AND slot_key = of_key`
  * the planner turns an IN list into a filter over all tickets of the queue.
  */
 const HOLDERS = `unnest(ARRAY['begun', 'cancelling']) holding, LATERAL (
-      SELECT name, coalesce(slot_id, name) AS slot, slot_depth
+      SELECT name, coalesce(slot_id, name) AS slot, slot_depth, slot_order
       FROM ${TICKETS} AND slot_stage = holding AND slot_key = of_key OFFSET 0) holders`
+
+/** Sums up the holders of each slot. `top` is the latest one that has not yielded, if any. */
+const SLOTS = `slot, max(abs(slot_depth)) AS depth, max(slot_depth) AS top_depth,
+      min(abs(slot_depth)) > 0 AS is_inherited,
+      (max(ARRAY[lpad(slot_depth::text, 10, '0'), name]) FILTER (WHERE slot_depth >= 0))[2] AS top`
+const WAIT_FOR_SLOT = `'wait', jsonb_build_object(
+          'reason', 'a slot of their key', 'signals', '[]'::jsonb,
+          'sinceMs', round(1000 * date_part('epoch', clock_timestamp())))`
 
 const hasRival = (run: string): string => `((
       SELECT name FROM ${TICKETS} AND slot_rivals = ${run}.slot_rivals AND name <> ${run}.name
@@ -39,10 +50,14 @@ DECLARE
 BEGIN
   SELECT * INTO m FROM mpreg.message WHERE id = message_id;
   SELECT * INTO j FROM mpreg.job WHERE queue = m.queue AND name = m.name;
-  IF NOT FOUND OR j.slot_stage IN ('begun', 'cancelling') THEN
+  IF NOT FOUND OR j.slot_stage IN ('begun', 'cancelling') AND j.slot_depth >= 0 THEN
     RETURN;
   END IF;
-  IF j.slot_stage IS NULL THEN
+  IF j.slot_stage = 'begun' THEN
+    UPDATE mpreg.job SET envelope = jsonb_build_object(${ENVELOPE}, 'returns', true, ${WAIT_FOR_SLOT})
+    WHERE queue = m.queue AND name = m.name;
+    INSERT INTO mpreg.slot_change (queue, key) VALUES (m.queue, j.slot_key);
+  ELSIF j.slot_stage IS NULL THEN
     IF j.slot_rivals IS NULL AND (coalesce(m.fair_key, '') = '' OR mpreg.open_limit(m.queue) IS NULL) THEN
       RETURN;
     END IF;
@@ -57,16 +72,68 @@ BEGIN
           THEN (1000 * date_part('epoch', submitted - '9999-01-01Z'))::bigint ELSE m.id END),
         slot_key = coalesce(m.fair_key, ''), slot_contests = slot_rivals IS NOT NULL,
         slot_id = NULL, slot_depth = 0, slot_due = CASE WHEN j.slot_stage = 'delayed' THEN m.due END,
-        envelope = jsonb_build_object(${ENVELOPE}, 'wait', jsonb_build_object(
-          'reason', 'a slot of their key', 'signals', '[]'::jsonb,
-          'sinceMs', round(1000 * date_part('epoch', clock_timestamp()))))
+        envelope = jsonb_build_object(${ENVELOPE}, ${WAIT_FOR_SLOT})
     WHERE queue = m.queue AND name = m.name;
+    IF j.slot_stage = 'begun' THEN
+      RETURN;
+    END IF;
   END IF;
-  IF j.slot_stage <> 'begun' THEN
-    UPDATE mpreg.job SET state = 'suspended', wake = NULL, message = m.body
-    WHERE queue = m.queue AND name = m.name;
-    DELETE FROM mpreg.message WHERE id = m.id;
+  UPDATE mpreg.job SET state = 'suspended', wake = NULL, message = m.body
+  WHERE queue = m.queue AND name = m.name;
+  DELETE FROM mpreg.message WHERE id = m.id;
+END $$;
+
+-- Lets a run that has just been suspended yield its slot, if it is the latest one to have borrowed it.
+CREATE OR REPLACE FUNCTION mpreg.yield_slot(of_queue integer, job_id text) RETURNS void
+  LANGUAGE plpgsql ${BY_INDEX} AS $$
+DECLARE
+  j record;
+  of_key text;
+BEGIN
+  SELECT slot_key, slot_id, slot_depth INTO j FROM mpreg.job
+  WHERE queue = of_queue AND name = job_id AND slot_stage = 'begun' AND slot_depth > 0;
+  IF NOT FOUND THEN
+    RETURN;
   END IF;
+  of_key := j.slot_key;
+  IF NOT EXISTS (SELECT FROM ${HOLDERS} WHERE slot = j.slot_id AND slot_depth > j.slot_depth) THEN
+    UPDATE mpreg.job SET slot_depth = -slot_depth WHERE queue = of_queue AND name = job_id;
+    INSERT INTO mpreg.slot_change (queue, key) VALUES (of_queue, of_key);
+  END IF;
+END $$;
+
+-- Gives each slot of a key back to the earliest run that may return to it. It returns their number, and
+-- whether it has had to leave one that was locked.
+CREATE OR REPLACE FUNCTION mpreg.return_to_slots(
+  of_queue integer, of_key text, is_limited boolean, OUT returned integer, OUT was_locked boolean
+) LANGUAGE plpgsql ${BY_INDEX} AS $$
+DECLARE
+  t record;
+  one record;
+  j mpreg.job;
+BEGIN
+  returned := 0;
+  was_locked := false;
+  FOR t IN SELECT ${SLOTS} FROM ${HOLDERS} GROUP BY slot HAVING min(slot_depth) < 0 LOOP
+    FOR one IN
+      SELECT holders.name FROM ${HOLDERS},
+        LATERAL (SELECT envelope FROM mpreg.job WHERE queue = of_queue AND name = holders.name LIMIT 1) run
+      WHERE slot = t.slot AND slot_depth < 0 AND envelope ? 'returns'
+        AND (NOT is_limited OR t.top_depth < -slot_depth OR EXISTS (
+          SELECT FROM mpreg.slot_loan WHERE queue = of_queue AND borrower = holders.name AND lender = t.top))
+      ORDER BY slot_order
+    LOOP
+      SELECT * INTO j FROM mpreg.job WHERE queue = of_queue AND name = one.name FOR NO KEY UPDATE SKIP LOCKED;
+      IF FOUND AND j.state = 'suspended' AND j.slot_depth < 0 THEN
+        UPDATE mpreg.job SET slot_depth = t.depth + 1 WHERE queue = of_queue AND name = one.name;
+        PERFORM mpreg.resume_job(j);
+        returned := returned + 1;
+      ELSE
+        was_locked := true;
+      END IF;
+      EXIT WHEN is_limited;
+    END LOOP;
+  END LOOP;
 END $$;
 
 -- A redriven run needs a slot again, and its timeout begins again.
@@ -152,7 +219,7 @@ DECLARE
 BEGIN
   SELECT coalesce(nullif(slot_key, ''), key) AS key, slot_order INTO j FROM mpreg.job
   WHERE queue = of_queue AND name = job_id AND ended IS NULL
-    AND (state = 'blocked' OR slot_stage IN ('delayed', 'waiting'))
+    AND (state = 'blocked' OR slot_stage IN ('delayed', 'waiting') OR slot_depth < 0)
   FOR NO KEY UPDATE;
   IF NOT FOUND THEN
     RETURN;
@@ -184,7 +251,7 @@ BEGIN
 END $$;
 
 -- Begins up to "most" runs of one key, first in the free slots and then in those that are lent. It
--- returns their number. If it has to leave a run that could begin, it notes the key for the next call.
+-- returns their number. Runs that return to their slot come first. If it has to leave a run that could begin, it notes the key for the next call.
 CREATE OR REPLACE FUNCTION mpreg.advance_key(of_queue integer, of_key text, slots integer, most integer)
 RETURNS integer LANGUAGE plpgsql ${BY_INDEX} AS $$
 DECLARE
@@ -195,9 +262,16 @@ DECLARE
   t record;
   borrower_id text;
   was_passed_over boolean := false;
+  was_locked boolean := false;
 BEGIN
-  IF earliest IS NULL THEN
-    RETURN 0;
+  IF of_key <> '' THEN
+    SELECT * INTO begun, was_locked FROM mpreg.return_to_slots(of_queue, of_key, slots IS NOT NULL);
+  END IF;
+  IF was_locked OR begun > 0 AND earliest IS NOT NULL THEN
+    INSERT INTO mpreg.slot_change (queue, key) VALUES (of_queue, of_key);
+  END IF;
+  IF earliest IS NULL OR was_locked OR begun > 0 THEN
+    RETURN begun;
   END IF;
   IF of_key <> '' AND slots IS NOT NULL THEN
     free := least(most, slots - (SELECT count(*) FROM (SELECT FROM ${HOLDERS} GROUP BY slot) used));
@@ -211,13 +285,12 @@ BEGIN
 
   -- Of the runs that share a slot, only the one that has borrowed it last can lend it.
   FOR t IN
-    SELECT slot, max(slot_depth) AS depth, min(slot_depth) > 0 AS is_inherited,
-      (max(ARRAY[lpad(slot_depth::text, 10, '0'), name]))[2] AS name
+    SELECT ${SLOTS}
     FROM ${HOLDERS} WHERE chosen >= free AND chosen = begun GROUP BY slot
   LOOP
     EXIT WHEN chosen >= most;
     SELECT borrower INTO borrower_id
-    FROM (SELECT * FROM mpreg.slot_loan WHERE queue + 0 = of_queue AND lender = t.name ORDER BY place) loan,
+    FROM (SELECT * FROM mpreg.slot_loan WHERE queue + 0 = of_queue AND lender = t.top ORDER BY place) loan,
       LATERAL (SELECT * FROM mpreg.job WHERE queue = of_queue AND name = borrower LIMIT 1) b
     WHERE b.state = 'suspended' AND b.slot_stage = 'waiting' AND b.slot_key = of_key
       AND (is_firm OR NOT t.is_inherited OR b.slot_order = earliest) AND NOT ${hasRival('b')}
@@ -287,7 +360,9 @@ BEGIN
   FOREACH this_key IN ARRAY coalesce(keys, '{}') LOOP
     IF this_key IS NULL THEN
       INSERT INTO mpreg.slot_change (queue, key)
-      SELECT DISTINCT of_queue, slot_key FROM ${TICKETS} AND slot_stage = 'waiting' AND slot_key >= '';
+      SELECT of_queue, slot_key FROM ${TICKETS} AND slot_stage = 'waiting' AND slot_key >= ''
+      UNION
+      SELECT of_queue, slot_key FROM ${TICKETS} AND slot_stage = 'begun' AND slot_key >= '' AND slot_depth < 0;
     ELSIF begun >= most THEN
       INSERT INTO mpreg.slot_change (queue, key) VALUES (of_queue, this_key);
     ELSE
@@ -296,7 +371,8 @@ BEGIN
   END LOOP;
 END $$;
 
--- Marks a run as being cancelled, so that it begins at once and is delivered first.
+-- Marks a run as being cancelled, so that it begins at once and is delivered first. A run that has
+-- yielded gets a slot of its own, like a held one, because a sibling may be using the other.
 CREATE OR REPLACE FUNCTION mpreg.expedite_job(of_queue integer, job_id text) RETURNS void
   LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
@@ -304,9 +380,10 @@ DECLARE
 BEGIN
   SELECT * INTO j FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
   UPDATE mpreg.job
-  SET slot_stage = 'cancelling', slot_due = NULL, slot_key = coalesce(slot_key, key, '')
+  SET slot_stage = 'cancelling', slot_due = NULL, slot_key = coalesce(slot_key, key, ''),
+      slot_id = CASE WHEN slot_depth >= 0 THEN slot_id END, slot_depth = greatest(slot_depth, 0)
   WHERE queue = of_queue AND name = job_id AND ended IS NULL;
-  IF j.state = 'suspended' AND j.slot_stage IN ('delayed', 'waiting') THEN
+  IF j.state = 'suspended' AND (j.slot_stage IN ('delayed', 'waiting') OR j.slot_depth < 0) THEN
     PERFORM mpreg.resume_job(j);
   END IF;
 END $$;

@@ -29,6 +29,7 @@ BEGIN
   END IF;
   UPDATE mpreg.job j
   SET state = 'suspended', wake = to_timestamp(wake_at), message = m.body, started = NULL, is_closed = false,
+      slot_depth = abs(slot_depth),
       envelope = jsonb_build_object(${ENVELOPE})
         || CASE WHEN wait IS NULL THEN '{}' ELSE jsonb_build_object('wait', wait) END,
       attempt_log = mpreg.with_attempt(attempt_log, m.attempt, m.consumers, coalesce(started, delivered), NULL)
@@ -40,6 +41,9 @@ BEGIN
     RETURN;
   END IF;
   DELETE FROM mpreg.message WHERE id = found_message.id;
+  IF wait ? 'yieldsSlot' THEN
+    PERFORM mpreg.yield_slot(of_queue, job_id);
+  END IF;
   outcome := 'suspended';
 END $$;
 

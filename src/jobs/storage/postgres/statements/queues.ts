@@ -39,6 +39,7 @@ const STATES = `
     (SELECT count(*) FROM mpreg.message WHERE queue = q.number AND ${DEAD}) AS dead,
     (SELECT count(*) FROM ${inSlotStages('q.number', WAITING_STAGES)}) AS held,
     EXISTS (SELECT FROM ${inSlotStages('q.number', "'cancelling'")}) AS "hasCancelling",
+    EXISTS (SELECT FROM mpreg.slot_change WHERE queue = q.number) AS "hasSlotChanges",
     (
       SELECT coalesce(
         json_agg(

@@ -75,5 +75,6 @@ export const MIGRATIONS: readonly Migration[] = [
   pausedSchedules,
   runDeadlines,
   partialStateIndex,
+  { number: 115, name: 'functions', locks: {}, sql: '' },
   functions,
 ]

@@ -6,7 +6,13 @@
 
 import { readIntact } from '../../../../../core/storage/index.ts'
 import { ownerOfJob, WAIT_FOR_SLOT } from '../../../../../core/wire/index.ts'
-import { hasEnded, JOB_PARTS, type JobPart, type JobRow } from '../../../../storage/index.ts'
+import {
+  hasEnded,
+  JOB_PARTS,
+  type JobPart,
+  type JobRow,
+  type WaitPart,
+} from '../../../../storage/index.ts'
 import {
   type Lender,
   type QueueConfig,
@@ -87,7 +93,9 @@ export class LocalSlots implements SlotStore, JobSlots {
         if (this.#lines.get(ticket.id) !== ticket) return
         // A retry of the run must not get the name of a slot that its borrowers still have.
         const slot = borrowed ?? { slot: `${ticket.id} ${this.#nextOrder()}` }
-        this.#write({ ...ticket, ...slot, stage: 'begun', loans: undefined })
+        // A run that returns may yield again, and then needs the loans that it has got meanwhile.
+        const loans = ticket.turn && ticket.loans
+        this.#write({ ...ticket, ...slot, stage: 'begun', turn: undefined, loans })
         this.#records.wake(job)
       })
     const { length: begun } = await Promise.all(
@@ -107,7 +115,7 @@ export class LocalSlots implements SlotStore, JobSlots {
       const isEntering = this.#records.blocked.has(id)
       const [part] = isEntering ? await this.#turns.parts(id, JOB_PARTS.loans) : []
       const [ticket, blocked] = [this.#lines.get(id), this.#records.blocked.get(id)]
-      if (ticket !== undefined && waitsForSlot(ticket))
+      if (ticket !== undefined && (waitsForSlot(ticket) || ticket.turn !== undefined))
         this.#write({ ...ticket, loans: withRelay(ticket.fairKey, ticket.loans) })
       else if (ticket === undefined && blocked !== undefined) {
         const loans = withRelay(blocked.key, part && JSON.parse(part.value))
@@ -132,9 +140,17 @@ export class LocalSlots implements SlotStore, JobSlots {
   async expedite(id: string): Promise<void> {
     await this.#turns.withRow(id, (job) => {
       if (job === undefined || hasEnded(job)) return
-      const wasHeld = this.#waitsForSlot(id)
+      const hasYielded = this.#lines.get(id)?.turn !== undefined
+      const wasHeld = hasYielded || this.#waitsForSlot(id)
       const known = this.#lines.get(id) ?? (isRetry(job) ? this.#storedTicket(id) : undefined)
-      this.#write({ ...(known ?? this.#ticketOfBegun(job)), stage: 'cancelling' })
+      const { depth, slot, turn: _, ...ticket } = known ?? this.#ticketOfBegun(job)
+      // A sibling may be using the slot, so the cleanup gets one of its own, like that of a held
+      // run.
+      this.#write({
+        ...ticket,
+        ...(!hasYielded && slot !== undefined && { slot, depth: depth ?? 0 }),
+        stage: 'cancelling',
+      })
       if (wasHeld) this.#records.wake(job)
       else this.#pending.expedite(id)
     })
@@ -158,7 +174,8 @@ export class LocalSlots implements SlotStore, JobSlots {
     return this.#turns.inTurn(id, async () => {
       const job = await this.#turns.row(id)
       const ticket = this.#lines.get(id)
-      if (ticket === undefined || !waitsForSlot(ticket)) return undefined
+      if (ticket === undefined || !(waitsForSlot(ticket) || ticket.turn === 'returning'))
+        return undefined
       const { hasRivals, holders } = this.#lines.holdersFor(ticket)
       return {
         holders: holders.slice(0, HOLDERS_LISTED).map((holder) => holder.id),
@@ -228,7 +245,16 @@ export class LocalSlots implements SlotStore, JobSlots {
     return true
   }
 
+  yieldSlot(id: string): void {
+    const ticket = this.#lines.get(id)
+    if (ticket !== undefined && this.#lines.mayYield(ticket))
+      this.#write({ ...ticket, turn: 'yielded' })
+  }
+
   keepsSuspended(job: JobRow): boolean {
+    const ticket = this.#lines.get(job.id)
+    if (ticket?.turn === 'yielded') this.#waitToReturn(job, ticket)
+    if (ticket?.turn !== undefined) return true
     if (!this.#waitsForSlot(job.id)) return false
     if (job.wakeMs !== null && job.wakeMs <= Math.ceil(this.#state.env.clock.wall() * 1000)) {
       this.#records.set({ ...job, wakeMs: null })
@@ -256,6 +282,14 @@ export class LocalSlots implements SlotStore, JobSlots {
 
   #waitsForSlot(id: string): boolean {
     return waitsForSlot(this.#lines.get(id))
+  }
+
+  #waitToReturn(job: JobRow, ticket: SlotTicket): void {
+    const sinceMs = this.#records.nowMs()
+    const wait: WaitPart = { reason: WAIT_FOR_SLOT, sinceMs, signals: [], suspendedMs: job.sinceMs }
+    this.#records.set({ ...job, wakeMs: null })
+    this.#records.archive.write(['jobPart', job.id, JOB_PARTS.wait, JSON.stringify(wait)])
+    this.#write({ ...ticket, turn: 'returning' })
   }
 
   #write(ticket: SlotTicket): void {

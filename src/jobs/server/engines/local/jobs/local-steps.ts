@@ -174,6 +174,7 @@ export class LocalSteps implements StepStore {
       if (stored === undefined) return 'lost'
       if (signals > signalsSeen) return 'signalled'
       this.setSuspended('suspend', stored.message, after, wakeAt, wait)
+      if (wait?.yieldsSlot) this.#records.slots?.yieldSlot(id)
       await this.#acknowledgements.acknowledge(id, consumer, attempt)
       return 'suspended'
     })

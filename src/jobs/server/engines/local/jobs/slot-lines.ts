@@ -1,4 +1,4 @@
-/** Applies rules 2 to 5 of slot-store.ts to the tickets of a local queue's open runs. */
+/** Applies rules 2 to 5 and 8 of slot-store.ts to the tickets of a local queue's open runs. */
 import { LINES_AT_ONCE, type WaitingLine } from '../../../front/jobs/slot-store.ts'
 import { NO_KEY } from '../../../front/key-options.ts'
 
@@ -18,7 +18,14 @@ export interface SlotTicket {
   readonly slot?: string
   /** How often that slot had been lent when the run got it. */
   readonly depth?: number
-  /** While the run is held, the runs that wait for it, by the relay through which they do. */
+  /**
+   * It is set while a run that has begun has yielded its slot. A `returning` one has been woken.
+   */
+  readonly turn?: 'yielded' | 'returning' | undefined
+  /**
+   * While the run is held or has yielded, the runs that wait for it, by the relay through which
+   * they do.
+   */
   readonly loans?: Loans | undefined
 }
 
@@ -37,8 +44,11 @@ export interface SlotGrant {
 
 /** The runs that share a slot. */
 interface Slot {
-  /** The run that has got the slot last. */
-  top: SlotTicket
+  /** The run that has got the slot last, of those that have not yielded it. */
+  top: SlotTicket | undefined
+  /** The highest depth of all its runs. */
+  depth: number
+  readonly returning: SlotTicket[]
   /** Whether its first run has ended. */
   isInherited: boolean
 }
@@ -48,6 +58,7 @@ interface Line {
   /** The earliest start comes first. */
   readonly waiting: SlotTicket[]
   delayed: number
+  returning: number
 }
 
 const NO_LIMIT = Number.POSITIVE_INFINITY
@@ -77,11 +88,17 @@ export class SlotLines {
     const { fairKey, id, replaceKey, stage } = ticket
     this.delete(id)
     this.#tickets.set(id, ticket)
-    const line = this.#lines.get(fairKey) ?? { holders: new Set(), waiting: [], delayed: 0 }
+    const line = this.#lines.get(fairKey) ?? {
+      holders: new Set(),
+      waiting: [],
+      delayed: 0,
+      returning: 0,
+    }
     this.#lines.set(fairKey, line)
     if (stage === 'delayed') line.delayed++
     else if (stage === 'waiting') insert(line.waiting, ticket)
     else line.holders.add(ticket)
+    if (ticket.turn === 'returning') line.returning++
     if (waitsForSlot(ticket)) this.#held++
     for (const lender of lendersOf(ticket)) {
       const borrowers = this.#borrowers.get(lender) ?? []
@@ -105,6 +122,7 @@ export class SlotLines {
     if (stage === 'delayed') line.delayed--
     else if (stage === 'waiting') line.waiting.splice(line.waiting.indexOf(ticket), 1)
     else line.holders.delete(ticket)
+    if (ticket.turn === 'returning') line.returning--
     if (waitsForSlot(ticket)) this.#held--
     for (const lender of lendersOf(ticket)) {
       const borrowers = this.#borrowers.get(lender) as SlotTicket[]
@@ -131,7 +149,7 @@ export class SlotLines {
     for (const key of this.#changed) {
       const line = this.#lines.get(key)
       let isEmpty = true
-      if (line !== undefined && line.waiting.length > 0)
+      if (line !== undefined && line.waiting.length + line.returning > 0)
         for (const admission of this.#admissibleIn(line, key === NO_KEY ? NO_LIMIT : limit)) {
           isEmpty = false
           yield admission
@@ -140,8 +158,8 @@ export class SlotLines {
     }
   }
 
-  *#admissibleIn({ holders, waiting }: Line, limit: number): Generator<SlotGrant> {
-    const slots = limit === NO_LIMIT ? new Map<string, Slot>() : slotsOf(holders)
+  *#admissibleIn({ holders, returning, waiting }: Line, limit: number): Generator<SlotGrant> {
+    const slots = limit === NO_LIMIT && returning === 0 ? new Map<string, Slot>() : slotsOf(holders)
     const chosen = new Set<SlotTicket>()
     const mayBegin = (ticket: SlotTicket) =>
       !chosen.has(ticket) && this.#rivalsOf(ticket).length < 2
@@ -151,7 +169,13 @@ export class SlotLines {
       chosen.add(ticket)
       yield { ticket }
     }
-    for (const [slot, { isInherited, top }] of slots) {
+    for (const [slot, { depth, isInherited, returning, top }] of slots) {
+      const borrowed = { slot, depth: depth + 1 }
+      const back = returning
+        .sort(earliestFirst)
+        .find((one) => limit === NO_LIMIT || mayReturn(one, top))
+      if (back !== undefined) yield { ticket: back, borrowed }
+      if (back !== undefined || top === undefined) continue
       const isDue = (ticket: SlotTicket) =>
         !isInherited ||
         ticket === waiting[0] ||
@@ -161,13 +185,20 @@ export class SlotLines {
         ?.find((one) => one.fairKey === top.fairKey && mayBegin(one) && isDue(one))
       if (ticket === undefined) continue
       chosen.add(ticket)
-      yield { ticket, borrowed: { slot, depth: (top.depth ?? 0) + 1 } }
+      yield { ticket, borrowed }
     }
   }
 
   *superseded(): Generator<string> {
     for (const rivals of this.#contests)
       for (const { id, stage } of rivals.slice(0, -1)) if (stage !== 'cancelling') yield id
+  }
+
+  /** Whether the run has borrowed its slot, and no later run uses that slot. */
+  mayYield(ticket: SlotTicket): boolean {
+    const { depth = 0, fairKey, slot = '', stage } = ticket
+    if (stage !== 'begun' || depth === 0) return false
+    return slotsOf((this.#lines.get(fairKey) as Line).holders).get(slot)?.top === ticket
   }
 
   countHeld(key: string): number {
@@ -187,7 +218,10 @@ export class SlotLines {
     if (hasRivals || fairKey === NO_KEY || stage === 'delayed')
       return { holders: rivals, hasRivals }
     const { holders } = this.#lines.get(fairKey) as Line
-    return { holders: [...holders].sort(earliestFirst), hasRivals }
+    return {
+      holders: [...holders].filter((other) => other !== ticket).sort(earliestFirst),
+      hasRivals,
+    }
   }
 
   /** See `SlotStore.blockersOf`. */
@@ -247,13 +281,21 @@ function lendersOf(ticket: SlotTicket): Iterable<string> {
   return new Set(loansOf(ticket).map(({ lender }) => lender))
 }
 
+function mayReturn(ticket: SlotTicket, top: SlotTicket | undefined): boolean {
+  if (top === undefined || (top.depth ?? 0) < (ticket.depth ?? 0)) return true
+  return loansOf(ticket).some(({ lender }) => lender === top.id)
+}
+
 function slotsOf(holders: Iterable<SlotTicket>): Map<string, Slot> {
   const slots = new Map<string, Slot>()
   for (const ticket of holders) {
     const { depth = 0, id, slot: name = id } = ticket
-    const slot = slots.get(name) ?? { top: ticket, isInherited: true }
+    const slot = slots.get(name) ?? { top: undefined, depth, returning: [], isInherited: true }
     slots.set(name, slot)
-    if (depth > (slot.top.depth ?? 0)) slot.top = ticket
+    slot.depth = Math.max(slot.depth, depth)
+    if (ticket.turn === 'returning') slot.returning.push(ticket)
+    if (ticket.turn === undefined && (slot.top === undefined || depth > (slot.top.depth ?? 0)))
+      slot.top = ticket
     if (depth === 0) slot.isInherited = false
   }
   return slots

@@ -1,0 +1,123 @@
+/** Tests how siblings take turns in their parent's slot, for every kind of queue storage. */
+import { expect, it, vi } from 'vitest'
+import { createSeededRandom } from '../../../../src/core/base/index.ts'
+import type { RunContext } from '../../../../src/index.ts'
+import { define, sender, suspended, uniqueName, useDefaults } from '../flows.ts'
+
+const NORTH = { fairKey: 'north' }
+const until = (holds: () => unknown) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
+const detailsOf = (workflow: string, id: string) => sender.jobs.details(`workflow.${workflow}`, id)
+
+/** Defines a workflow whose first run starts one child for each of the others, under its name. */
+async function family(children: Record<string, (run: RunContext, name: string) => unknown>) {
+  const name = uniqueName('family')
+  const work = (run: RunContext, role: string) => {
+    if (role === 'stranger') return role
+    if (role !== 'parent') return children[role]?.(run, name)
+    const all = Object.keys(children).map((id) => run.child(id, name, id, { ...NORTH, id }))
+    return Promise.allSettled(all).then((ends) =>
+      ends.map((end) => ('value' in end ? end.value : 'lost')),
+    )
+  }
+  await define(work, { queue: { maxOpenPerKey: 1 }, cancellation: 'unwind' }, name)
+  const parent = await sender.workflows.start(name, 'parent', NORTH)
+  return { name, parent, child: (id: string) => sender.workflows.get(name, id) }
+}
+
+/** Starts a child `a` that waits for the signal `go`, and a sibling `b` that is then in a step. */
+async function yielded(a: (run: RunContext) => unknown) {
+  const step = Promise.withResolvers<string>()
+  const isWorking = Promise.withResolvers<void>()
+  const work = () => {
+    isWorking.resolve()
+    return step.promise
+  }
+  const runs = await family({ a, b: (run) => run.step('work', work) })
+  await isWorking.promise
+  return { ...runs, endStep: () => step.resolve('b') }
+}
+
+export function siblingPromises(): void {
+  it.each([
+    { defaults: null, limit: 1, seed: 1 },
+    { defaults: '0.6', limit: 1, seed: 2 },
+    { defaults: null, limit: 2, seed: 3 },
+    { defaults: '0.6', limit: 3, seed: 4 },
+  ] as const)(
+    'finish if they signal each other, and at most $limit work at once (defaults $defaults)',
+    async ({ defaults, limit, seed }) => {
+      await useDefaults(defaults)
+      const name = uniqueName('relay')
+      const random = createSeededRandom(seed, () => 0)
+      const ids = ['a', 'b', 'c', 'd', 'e', 'f']
+      // A baton passes through all siblings twice, each time in another order.
+      const route = [...random.sample(ids, 6), ...random.sample(ids, 6)]
+      const holders: string[] = []
+      let [working, most] = [0, 0]
+      const pass = async (id: string, leg: number) => {
+        most = Math.max(most, ++working)
+        holders[leg] = id
+        const next = route[leg + 1]
+        try {
+          if (next) await sender.workflows.get(name, next).signal(`leg ${leg + 1}`, null)
+          // The next one has time to begin too early.
+          await new Promise((resolve) => setTimeout(resolve, 20))
+        } finally {
+          working--
+        }
+      }
+      const relay = async (run: RunContext, id: string | null) => {
+        if (id === null)
+          return Promise.all(ids.map((id) => run.child(id, name, id, { ...NORTH, id })))
+        for (const [leg, holder] of route.entries()) {
+          if (holder !== id) continue
+          if (leg > 0) await run.waitFor(`leg ${leg}`, leg % 2 ? { timeoutMs: 3_600_000 } : {})
+          await run.step(`pass ${leg}`, () => pass(id, leg), { retries: 100, retryDelayMs: 50 })
+        }
+        return id
+      }
+      await define(relay, { queue: { maxOpenPerKey: limit } }, name)
+      expect(await (await sender.workflows.start(name, null, NORTH)).result()).toEqual(ids)
+      expect(holders).toEqual(route)
+      expect(most).toBeLessThanOrEqual(limit)
+    },
+  )
+
+  it('wait for their turn after a signal, and keep other runs out of the slot', async () => {
+    const { child, endStep, name, parent } = await yielded((run) => run.waitFor('go'))
+    const stranger = await sender.workflows.start(name, 'stranger', NORTH)
+    await child('a').signal('go', 'a')
+    await until(async () => (await detailsOf(name, 'a'))?.slot_holders?.includes('b'))
+    expect((await detailsOf(name, 'a'))?.wait_reason).toBe('a slot of its key')
+    expect((await stranger.status()).state).toBe('suspended')
+    endStep()
+    expect([await parent.result(), await stranger.result()]).toEqual([['a', 'b'], 'stranger'])
+  })
+
+  it('get their turn back after a timeout', async () => {
+    const { parent } = await family({
+      a: async (run) => (await run.waitFor('never', { timeoutMs: 1_500 })) ?? 'a',
+      b: () => 'b',
+    })
+    expect(await parent.result()).toEqual(['a', 'b'])
+  })
+
+  it('clean up at once if they are cancelled while another has the turn', async () => {
+    const { child, endStep, parent } = await yielded((run) => run.waitFor('go'))
+    await child('a').cancel()
+    await expect(child('a').result()).rejects.toMatchObject({ name: 'JobCancelledError' })
+    endStep()
+    expect(await parent.result()).toEqual(['lost', 'b'])
+  })
+
+  it('return to a slot whose latest run has adopted them', async () => {
+    const { child, name, parent } = await family({
+      lib: (run) => run.waitFor('go'),
+      app: (run, name) => run.child('needs', name, 'lib', { ...NORTH, id: 'lib' }),
+    })
+    await until(async () => (await detailsOf(name, 'app'))?.step_count)
+    await suspended(child('app'))
+    await child('lib').signal('go', 'built')
+    expect(await parent.result()).toEqual(['built', 'built'])
+  })
+}
