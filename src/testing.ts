@@ -128,17 +128,20 @@ export async function exportRun(
  * @param run The file that `mpreg workflow export` has written, or what `exportRun` has returned.
  * @param setup Defines the workflow on its argument. Whatever else it does with it has no effect.
  * @param options.contract The contract of your node, if it has one.
+ * @param options.defaults The `defaults` of your node, or null. By default, they are inferred from
+ *   the export.
  * @throws {RunExportError} If the file is missing, damaged or not an export.
  * @throws {InvalidOptionError} If `setup` does not define the run's workflow.
  */
 export async function replay<N = Node>(
   run: string | URL | RunExport,
   setup: (node: N) => unknown,
-  options: { readonly contract?: Contract | undefined } = {},
+  options: { readonly contract?: Contract | undefined; readonly defaults?: DefaultsName } = {},
 ): Promise<ReplayReport> {
+  const { contract, defaults = 'as exported' } = options
   const exported = await readExport(run)
   const code = new WorkflowCode()
-  await setup(code.createNode({ contract: options.contract, defaults: 'as exported' }) as N)
+  await setup(code.createNode({ contract, defaults }) as N)
   return replayReport(exported, code)
 }
 

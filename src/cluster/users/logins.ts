@@ -1,6 +1,12 @@
 /** Runs the application's hooks, and turns their answers into admitted logins or refusals. */
 
-import { type Env, type User, withTimeLimit } from '../../core/base/index.ts'
+import {
+  type DefaultsRelease,
+  defaultFlagsOf,
+  type Env,
+  type User,
+  withTimeLimit,
+} from '../../core/base/index.ts'
 import { logOncePer, type OncePer } from '../../core/telemetry/index.ts'
 import { encodeJson, ownerOfJob, workflowOfQueue } from '../../core/wire/index.ts'
 import { UserRights } from '../authorization/index.ts'
@@ -80,14 +86,14 @@ export class Logins {
   #pending = 0
 
   /** @param options They must contain either `authenticate` or `jwt`. */
-  constructor(env: Env, options: UserOptions, defaults: string | null = null) {
+  constructor(env: Env, options: UserOptions, defaults: DefaultsRelease | null = null) {
     const { authenticate, canFollow, canSubscribe, jwt, userLimits } = options
     const tokens = jwt && new JwtLogins(env, jwt)
     this.#env = env
     this.#authenticate = authenticate ?? ((login) => tokens?.authenticate(login))
     this.#canSubscribe = canSubscribe
     this.#canFollow = canFollow
-    this.#refusesByThrowing = defaults === null
+    this.#refusesByThrowing = !defaultFlagsOf(defaults).treatsLoginErrorsAsOutages
     this.#limits = withLimits(DEFAULT_LIMITS, userLimits)
     this.#once = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
   }

@@ -4,6 +4,7 @@
  */
 
 import {
+  DEFAULTS_RELEASES,
   optionRules as is,
   type OptionRule,
   type OptionRules,
@@ -47,7 +48,10 @@ export const CONNECTION_RULES = {
   callGraph: is.flag,
   tracer: is.object,
   contract: contractRule,
-  defaults: { holds: (value: unknown) => value === null || value === '0.6', wanted: "'0.6'" },
+  defaults: {
+    holds: (value: unknown) => value === null || DEFAULTS_RELEASES.includes(value as never),
+    wanted: "'0.6'",
+  },
 } as const
 /** The call options of a cluster client are accepted too. A single-node client ignores them. */
 const CALL: OptionRules<ClusterCallOptions & CallOptions> = {

@@ -8,6 +8,7 @@
  * subsystem. A node that was built without a subsystem warns about settings that would have no
  * effect.
  */
+import { DEFAULTS_RELEASES } from '../base/index.ts'
 import { logLevels } from '../telemetry/index.ts'
 import {
   coordinationRight,
@@ -84,7 +85,7 @@ const secondsFromOne = refine(seconds(), (value) => Math.max(1, value))
 
 const node = {
   defaults: optional(
-    nullable(oneOf(['0.6'])),
+    nullable(oneOf(DEFAULTS_RELEASES)),
     'Turns on the recommended defaults of that release (see docs/reference/defaults.md). With null, every option has the default with which it was introduced.',
   ),
   development: optional(

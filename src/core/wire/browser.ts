@@ -108,8 +108,9 @@ export {
   type QueueRefusalCode,
   readQueueRefusal,
 } from './systems/queue-refusals.ts'
-export { carriedPause, retryAfterMs } from './systems/retry-after.ts'
+export { carriedPause, retryAfterMs, tooManyRequestsMs } from './systems/retry-after.ts'
 export {
+  type CodeFlags,
   type JobFailureReport,
   type RestoredError,
   restoredError,

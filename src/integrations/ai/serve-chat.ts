@@ -1,10 +1,12 @@
 /** Defines the workflow of a chat, and the functions that a browser calls. */
+
 import { randomUUID } from 'node:crypto'
 import type { ToolSet } from 'ai'
 import type { OperationRefusedError, WorkflowWorker } from '../../client.ts'
 import type { User } from '../../core/base/index.ts'
 import type { Call } from '../../core/rpc/index.ts'
 import { InvalidOptionError, ownerOfJob } from '../../core/wire/index.ts'
+import { WRITTEN_FOR } from '../../jobs/workflows/workflow-defaults.ts'
 import type { Node } from '../../node/app/index.ts'
 import { type ChatPiece, DEFAULT_CHAT_NAME, splitText } from '../ai-client/index.ts'
 import { checkAnswerOptions } from './answer-options.ts'
@@ -80,10 +82,11 @@ function serve(node: Node, options: ChatOptions): WorkflowWorker {
 
   for (const [action, target] of Object.entries({ load, send, stop }))
     node.register(`${name}.${action}`, target, { withCall: true })
+  const writtenFor = { [WRITTEN_FOR]: '0.6' }
   return node.workflow(
     name,
     (run, input: RunInput) => new ChatRun({ chats, options }, run, input).execute(),
-    { cancellation: 'unwind', concurrency, queue: { fairShare: true, ...queue } },
+    { concurrency, queue, ...writtenFor },
   )
 }
 

@@ -28,6 +28,7 @@ import type { Definition } from '../workflows/run-driver.ts'
 import { Trials } from '../workflows/trials.ts'
 import { Worker } from '../workflows/worker.ts'
 import type { WorkflowOptions, WorkflowWorker } from '../workflows/workflow-api.ts'
+import { resolveWorkflow } from '../workflows/workflow-defaults.ts'
 import { type ProgramOptions, SendingClient } from './sending-client.ts'
 
 type Handler<T> = (message: QueuedMessage<T>) => unknown
@@ -109,10 +110,11 @@ export abstract class QueueClient extends SendingClient {
     checkCallback('the second argument of workflow', define)
     checkWorkflowOptions('workflow', options)
     checkStepOptions(options.steps ?? {})
+    const { flags, options: resolved } = resolveWorkflow(options, this.flags)
     const worker = new Worker(
-      { env: this.#env, client: this, workflow: name, trials: this.#trials },
+      { env: this.#env, client: this, flags, workflow: name, trials: this.#trials },
       define as Definition,
-      this.hasNewDefaults ? withNewDefaults(options) : options,
+      resolved,
     )
     this.workflows.declaring(name, worker.ready)
     return worker
@@ -172,23 +174,13 @@ export abstract class QueueClient extends SendingClient {
       call: spare === undefined ? call : spare.call.bind(spare, call),
       isInOwnHandler: () => own.isRunning,
       checks: this.checks,
+      flags: this.flags,
     }
     const checked = this.checks?.consuming(queue, handle as Handler<unknown>, options)
     const consumer = new QueueConsumer<T>(deps, queue, ...(checked ?? ([handle, options] as const)))
     this.#running.add(consumer)
     void consumer.stopped.then(() => this.#running.delete(consumer))
     return consumer
-  }
-}
-
-export function withNewDefaults(options: WorkflowOptions): WorkflowOptions {
-  const { cancellation = 'unwind', exactTypes = true, queue } = options
-  const fairShare = queue?.fairShare ?? true
-  return {
-    ...options,
-    cancellation,
-    exactTypes: exactTypes as false,
-    queue: { ...queue, fairShare },
   }
 }
 

@@ -2,7 +2,14 @@
  * The queue operations that hand work over and follow it. They are apart from those of consumers
  * and workers, so that the client that has only the database does not load that code.
  */
-import { currentScope, type Env, inCurrentScope, type TraceSpan } from '../../core/base/index.ts'
+import {
+  currentScope,
+  type DefaultFlags,
+  defaultFlagsOf,
+  type Env,
+  inCurrentScope,
+  type TraceSpan,
+} from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions, ClientOptions } from '../../core/client/options.ts'
@@ -34,8 +41,8 @@ export abstract class SendingClient {
   /** The contract's validators, or undefined if the application has no contract. */
   readonly checks: ContractChecks | undefined
   readonly valueWarnings: ValueWarnings | undefined
-  /** Whether the application has asked for the recommended defaults. */
-  readonly hasNewDefaults: boolean
+  /** What the application has turned on with `defaults`. */
+  readonly flags: DefaultFlags
   readonly #env: Env
   readonly #tracer: ProgramOptions['tracer']
   readonly #sender = new QueueSender((options, fun, ...args) =>
@@ -64,7 +71,7 @@ export abstract class SendingClient {
       )
     this.#env = env
     this.#tracer = options.tracer
-    this.hasNewDefaults = options.defaults === '0.6'
+    this.flags = defaultFlagsOf(options.defaults)
   }
 
   abstract callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
@@ -156,7 +163,7 @@ export abstract class SendingClient {
       this.#env,
       (options, fun) => this.callQueue(options, fun),
       this.#sendToQueue,
-      this.checks,
+      this,
       this.#submitter,
     )
     return this.#cachedJobs

@@ -1,5 +1,10 @@
 /** The calls that one consumer makes to its queue, and how it reports their errors. */
-import { describeThrown, type Env, type LogScope } from '../../core/base/index.ts'
+import {
+  type DefaultFlags,
+  describeThrown,
+  type Env,
+  type LogScope,
+} from '../../core/base/index.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import { isPassing, ResultUnknownError } from '../../core/client/errors.ts'
 import { consumerId, type ProgramName } from '../../core/wire/browser.ts'
@@ -15,6 +20,7 @@ export interface ConsumerDeps {
   /** Returns whether the present code runs inside this consumer's handler. */
   isInOwnHandler?(): boolean
   readonly checks?: ContractChecks | undefined
+  readonly flags?: DefaultFlags
   call(
     options: { readonly kwargs: Readonly<Record<string, unknown>>; readonly timeoutMs: number },
     fun: string,
@@ -27,14 +33,17 @@ export interface ConsumerDeps {
  */
 const TIMEOUT_MS = 35_000
 
-/** Released nodes send no code for this refusal. */
-const UNKNOWN_TOKEN = "unexpected keyword argument 'token'"
+/** Whether a node is too old for an argument. Released nodes send no code for this refusal. */
+export function lacksArgument(error: unknown, name: string): boolean {
+  return describeThrown(error).message.includes(`unexpected keyword argument '${name}'`)
+}
 
 export class ConsumerCalls {
   readonly env: Env
   readonly log: LogScope
   readonly queue: string
   readonly subscriberId: string
+  readonly waitsForRetryAfter: boolean
   readonly #deps: ConsumerDeps
   readonly #onError: ConsumeOptions['onError']
 
@@ -44,6 +53,7 @@ export class ConsumerCalls {
     this.log = env.log.scope('client.api')
     this.queue = queue
     this.subscriberId = consumerId(deps.uniqueId?.() ?? env.random.ulid(), program)
+    this.waitsForRetryAfter = deps.flags?.waitsForRetryAfter !== false
     this.#deps = deps
     this.#onError = onError
   }
@@ -73,7 +83,7 @@ export class ConsumerCalls {
     const withoutToken = () => this.#deps.call({ kwargs: others, timeoutMs }, fun)
     if (token === undefined) return withoutToken()
     return this.#deps.call({ kwargs, timeoutMs }, fun).catch((error: unknown) => {
-      if (describeThrown(error).message.includes(UNKNOWN_TOKEN)) return withoutToken()
+      if (lacksArgument(error, 'token')) return withoutToken()
       throw error
     })
   }

@@ -347,6 +347,7 @@ export class QueueConsumer<T> implements Consumer {
       env: this.#deps.env,
       queue: this.queue,
       checks: this.#deps.checks,
+      flags: this.#deps.flags,
       publisher: this.#publisher,
       followers: this.#followers,
       consumerId: this.#calls.subscriberId,
@@ -369,6 +370,7 @@ export class QueueConsumer<T> implements Consumer {
     return new FailureHandler({
       env,
       queue: this.queue,
+      flags: this.#deps.flags,
       ask: (fun, kwargs) => this.#calls.askQueue(fun, kwargs),
       onFailed: (job) =>
         onFailed(checks ? { ...job, payload: checks.decodeFor(this.queue, job.payload) } : job),

@@ -3,7 +3,7 @@
  * stores each failure, and leases it to one consumer at a time until a handler has returned.
  */
 import type { Cancel, Env } from '../../core/base/index.ts'
-import { RPC_CODES, RpcError, thrownClassOf } from '../../core/wire/browser.ts'
+import { type CodeFlags, RPC_CODES, RpcError, thrownClassOf } from '../../core/wire/browser.ts'
 import { JOB_FAILURE_LEASE_SECONDS, type JobFailure } from '../wire/browser.ts'
 import type { FailedJob } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
@@ -18,6 +18,7 @@ const RENEWAL_MS = (JOB_FAILURE_LEASE_SECONDS * 1000) / 3
 export interface FailureHandlerDeps {
   readonly env: Pick<Env, 'random' | 'timers'>
   readonly queue: string
+  readonly flags: CodeFlags | undefined
   ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
   onFailed(job: FailedJob): unknown
   onError(error: unknown): void
@@ -69,7 +70,7 @@ export class FailureHandler {
     const { attempts, job_id: id, payload, receipt } = failure
     const settle = (isHandled: boolean) =>
       ask('queue_job_settle_failure', { job_id: id, receipt, is_handled: isHandled })
-    const error = jobErrorOf(queue, failure)
+    const error = jobErrorOf(queue, failure, this.#deps.flags)
     const stopRenewing = env.timers.every(RENEWAL_MS, () => void settle(false).catch(() => {}))
     this.isBusy = true
     try {

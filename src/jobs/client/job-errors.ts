@@ -1,6 +1,6 @@
 /** The base class of the errors for a job that ended without a result. */
 
-import { MpregError, restoredError } from '../../core/wire/browser.ts'
+import { type CodeFlags, MpregError, restoredError } from '../../core/wire/browser.ts'
 import { type JobReport, type JobState, RUN_TIMED_OUT } from '../wire/browser.ts'
 
 export abstract class JobError extends MpregError {
@@ -75,9 +75,10 @@ const ENDINGS: Partial<Record<JobState, Ending>> = {
 export function jobErrorOf(
   queue: string,
   report: Pick<JobReport, 'error' | 'error_details' | 'job_id' | 'state'>,
+  flags?: CodeFlags,
 ): JobError {
   const [Class, ending] = ENDINGS[report.state] ?? [JobFailedError, 'failed']
-  const options = report.error_details && { cause: restoredError(report.error_details) }
+  const options = report.error_details && { cause: restoredError(report.error_details, flags) }
   const error = new Class(queue, report.job_id, ending, report.error ?? report.state, options)
   return Object.assign(error, report.error === RUN_TIMED_OUT && { details: { timedOut: true } })
 }

@@ -10,7 +10,12 @@ import {
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import { RequestTimeoutError } from '../../core/client/errors.ts'
-import { InvalidOptionError, thrownClassOf, userJobId } from '../../core/wire/browser.ts'
+import {
+  type CodeFlags,
+  InvalidOptionError,
+  thrownClassOf,
+  userJobId,
+} from '../../core/wire/browser.ts'
 import { isOpenJob, type JobReport } from '../wire/browser.ts'
 import { checkHandleOptions } from './check-handle-options.ts'
 import type {
@@ -53,14 +58,22 @@ export async function onceMoved<T>(
   }
 }
 
+/** What a handle needs to know of its application. */
+export interface HandleProgram {
+  readonly checks?: ContractChecks | undefined
+  readonly flags: CodeFlags
+}
+
 /** Creates the job handles of a client, and holds the state that they share. */
 export class JobHandles {
   readonly env: Env
   readonly call: CallForJobs
   readonly followers: JobFollowers
   readonly checks: ContractChecks | undefined
+  readonly flags: CodeFlags
 
-  constructor(env: Env, call: CallForJobs, checks?: ContractChecks) {
+  constructor(env: Env, call: CallForJobs, { checks, flags }: HandleProgram) {
+    this.flags = flags
     this.checks = checks
     this.env = env
     this.call = call
@@ -109,7 +122,7 @@ class JobHandle<R> implements Job<R> {
         : this.#jobs.env.timers.after(timeoutMs, () => end.reject(this.#timedOut(timeoutMs)))
     try {
       const report = await unlessAborted(end.promise, signal)
-      if (report.state !== 'completed') throw jobErrorOf(this.queue, report)
+      if (report.state !== 'completed') throw jobErrorOf(this.queue, report, this.#jobs.flags)
       return this.#statusOf(report).result as R
     } finally {
       stop()

@@ -1,17 +1,17 @@
 /** Submits jobs. */
 
-import { backoffMs, currentOwner, type Env } from '../../core/base/index.ts'
-import type { ContractChecks } from '../../core/client/contract/checks.ts'
+import { backoffMs, type Env } from '../../core/base/index.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
 import { InvalidOptionError } from '../../core/wire/browser.ts'
 import { JOB_HEADER } from '../wire/browser.ts'
 import type { SubmitOptions } from './job-api.ts'
 import { type CallForJobs, lacksJobs } from './job-followers.ts'
-import { checkJob, JobHandles, onceMoved } from './job-handle.ts'
+import { checkJob, type HandleProgram, JobHandles, onceMoved } from './job-handle.ts'
 import { JobSubmitter, type ReceivedSubmitAnswer } from './job-submitter.ts'
 import { problemText } from './problem-texts.ts'
 import { messageOptionsOf, type SendToQueue } from './queue-sender.ts'
 import { refusedSend } from './refused-send.ts'
+import { isInsideHook } from './running-hooks.ts'
 
 /** An option of `submit`: a queue that does not exist is not created for the job. */
 export const MUST_EXIST = Symbol('must exist')
@@ -31,10 +31,10 @@ export class Jobs extends JobHandles {
     env: Env,
     call: CallForJobs,
     send: SendToQueue,
-    checks?: ContractChecks,
+    program: HandleProgram = { flags: { keepsNumericCodes: true } },
     submitter = new JobSubmitter({ call, flushMessages() {} }),
   ) {
-    super(env, call, checks)
+    super(env, call, program)
     this.#submitter = submitter
     this.#send = send
   }
@@ -78,7 +78,7 @@ export class Jobs extends JobHandles {
     signal: object,
   ): Promise<ReceivedSubmitAnswer> {
     const { clock, random, timers } = this.env
-    const is_from_hook = currentOwner()?.hookOf === `${queue_name} ${job_id}`
+    const is_from_hook = isInsideHook(queue_name, `${job_id}`)
     const request = {
       kwargs: { queue_name, job_id, payload, options, is_from_hook, ...signal },
       idempotent: true,

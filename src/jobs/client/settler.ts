@@ -124,7 +124,7 @@ export class Settler<T> {
     }
     const { clock, random } = this.#calls.env
     const nowMs = clock.wall() * 1000
-    const askedMs = retryAfterMs(error, nowMs)
+    const askedMs = this.#calls.waitsForRetryAfter ? retryAfterMs(error, nowMs) : 0
     const report: JobFailureReport = {
       ...storedError(error),
       ...(askedMs > 0 && message.attempt <= POSTPONED_MAX.count && { is_postponed: true }),

@@ -165,7 +165,7 @@ export class Rehearsal {
   }
 
   #createDriver(): RunDriver {
-    const { checks, define, hasNewDefaults, options } = this.#workflow
+    const { checks, define, flags, options } = this.#workflow
     const refuse = () => Promise.reject(new Error('a replay sends no request'))
     const requests = { callFunction: refuse, callWith: refuse, submit: refuse }
     const { reads } = this
@@ -174,7 +174,8 @@ export class Rehearsal {
       {
         env: ENV,
         workflow: this.#run.workflow,
-        client: { ...requests, checks, hasNewDefaults, valueWarnings: undefined },
+        client: { ...requests, checks, valueWarnings: undefined },
+        flags,
         trials: new Trials(ENV),
         report() {},
         adviseOnce: (topic, facts = {}) => void this.advice.set(topic, facts),

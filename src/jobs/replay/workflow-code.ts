@@ -2,32 +2,37 @@
  * The workflows of an application. Its code defines them on a node that is only a placeholder, so
  * whatever else it does with that node has no effect.
  */
-import { createRealEnv, silentLog } from '../../core/base/index.ts'
+
+import {
+  createRealEnv,
+  type DefaultFlags,
+  type DefaultsRelease,
+  defaultFlagsOf,
+  silentLog,
+} from '../../core/base/index.ts'
 import type { Contract } from '../../core/client/contract/contract.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
-import { withNewDefaults } from '../api/queue-client.ts'
 import { checkStepOptions, checkWorkflowOptions } from '../workflows/check-workflow-options.ts'
 import type { RunDeps } from '../workflows/open-step.ts'
 import type { Definition } from '../workflows/run-driver.ts'
 import type { WorkflowOptions } from '../workflows/workflow-api.ts'
+import { type ResolvedWorkflow, resolveWorkflow } from '../workflows/workflow-defaults.ts'
 import { createPlaceholder } from './placeholder.ts'
 import type { RunExport } from './run-export.ts'
 
 export interface NodeOptions {
   readonly contract?: Contract | undefined
-  /** With `as exported`, the workflow unwinds if the queue of the exported run did. */
-  readonly defaults?: string | null | undefined
+  /** With `as exported`, they are inferred from the queue of the exported run. */
+  readonly defaults?: DefaultsRelease | 'as exported' | null | undefined
 }
 
 /** A workflow as a worker would run it. */
-export interface DefinedWorkflow {
+export interface DefinedWorkflow extends ResolvedWorkflow {
   readonly define: Definition
-  readonly options: WorkflowOptions
   readonly checks: RunDeps['client']['checks']
-  readonly hasNewDefaults: boolean
 }
 
-interface Defined extends Omit<DefinedWorkflow, 'hasNewDefaults'>, Pick<NodeOptions, 'defaults'> {}
+interface Defined extends Omit<DefinedWorkflow, 'flags'>, Pick<NodeOptions, 'defaults'> {}
 
 export class WorkflowCode {
   readonly #workflows = new Map<string, Defined>()
@@ -57,12 +62,18 @@ export class WorkflowCode {
         `the run belongs to workflow '${name}', and the code defines ${this.names.length === 0 ? 'no workflow' : `only [${this.names.join(', ')}]`}: pass the code that calls workflow('${name}', …)`,
       )
     const { defaults, options } = workflow
-    const hasNewDefaults =
-      defaults === 'as exported' ? unwinds && !options.cancellation : defaults === '0.6'
-    return {
-      ...workflow,
-      hasNewDefaults,
-      options: hasNewDefaults ? withNewDefaults(options) : options,
-    }
+    const flags =
+      defaults === 'as exported' ? inferredFlags(options, unwinds) : defaultFlagsOf(defaults)
+    return { ...workflow, ...resolveWorkflow(options, flags) }
   }
+}
+
+/**
+ * A queue that unwinds although its workflow does not ask for that shows that the program has
+ * `defaults`. If the workflow chooses for itself, nothing shows it, and errors keep all their
+ * facts.
+ */
+function inferredFlags({ cancellation }: WorkflowOptions, unwinds: boolean): DefaultFlags {
+  if (cancellation === undefined) return defaultFlagsOf(unwinds ? '0.6' : null)
+  return { ...defaultFlagsOf(null), keepsNumericCodes: true }
 }

@@ -66,6 +66,10 @@ const signal = {
   signal_id: nullable<string>('str', 'a run takes one signal under each id'),
   local_only,
 }
+const lateSignal = {
+  ...signal,
+  keep_for_retry: optional<boolean>('bool', 'a failed or expired run stores it too', false),
+}
 const skipped = {
   steps: optional<number>('int', 'the number of lists of steps to skip', 0),
   signals: optional<number>('int', 'the number of signals to skip', 0),
@@ -434,7 +438,7 @@ export const JOB_OPERATIONS = {
   },
   queue_job_signal: {
     summary: 'Sends a signal to a run of a workflow, which keeps it until it waits for it.',
-    input: signal,
+    input: lateSignal,
     output: output<{ readonly state: string }>(),
   },
   queue_job_request: {
@@ -459,7 +463,7 @@ export const JOB_OPERATIONS = {
   queue_job_prepare_signal: {
     summary:
       'Checks a signal, and stores nothing. The caller passes queue_id and row to mpreg.signal_prepared() within its own transaction.',
-    input: signal,
+    input: lateSignal,
     output: output<object>(),
   },
   queue_limit: {

@@ -253,7 +253,7 @@ export class CodeStep extends OpenStep {
     const limitPauseMs = await permit?.reportPause()
     const retry = output.isRefusedForGood
       ? undefined
-      : retryAfterFailure(deps.env, this.#options, failed)
+      : retryAfterFailure(deps, this.#options, failed)
     const { cause: _, stack: __, ...brief } = storedError(thrown, 1)
     const isTraced = retry === undefined || attempt <= TRACED_ATTEMPTS
     const error = isTraced ? withoutOwnFrames(storedError(thrown)) : brief

@@ -1,5 +1,5 @@
 /** What all kinds of step have in common while the function waits for them. */
-import type { Env, WorkScope } from '../../core/base/index.ts'
+import type { DefaultFlags, Env, WorkScope } from '../../core/base/index.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions } from '../../core/client/options.ts'
 import type { ValueWarnings } from '../../core/client/value-warnings.ts'
@@ -16,7 +16,6 @@ import { StepFailedError } from './workflow-errors.ts'
 /** What steps need of their client. */
 export interface RunClient {
   readonly release?: string | undefined
-  readonly hasNewDefaults?: boolean
   readonly checks: ContractChecks | undefined
   readonly valueWarnings: ValueWarnings | undefined
   callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
@@ -29,6 +28,7 @@ export interface RunDeps {
   readonly env: Env
   readonly client: RunClient
   readonly workflow: string
+  readonly flags: DefaultFlags
   readonly defaults: StepOptions | undefined
   readonly unwinds: boolean
   readonly hasExactTypes: boolean
@@ -214,9 +214,15 @@ export abstract class OpenStep implements Member {
     const { reject, resolve } = this.#settled
     if (this.cancellation !== undefined) reject(this.cancellation.error)
     else if (record.is_cancelled === true) this.#forgottenPlace = place
-    else if (record.error !== undefined) reject(new StepFailedError(this.name, record.error))
+    else if (record.error !== undefined)
+      reject(new StepFailedError(this.name, record.error, this.host.deps.flags))
     else resolve(await this.host.resultOf(this, record))
     return this.#forgottenPlace !== place
+  }
+
+  /** Rejects the promise of a step that will get no outcome. */
+  abandon(reason: unknown): void {
+    this.#settled.reject(reason)
   }
 
   /** Lets a step begin that was deferred. Its sleep or its timeout counts from now on. */

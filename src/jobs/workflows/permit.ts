@@ -1,6 +1,6 @@
 /** The right to make one attempt under a limit. The worker renews it while the attempt runs. */
 import { backOff, type Cancel, type Env } from '../../core/base/index.ts'
-import { retryAfterMs } from '../../core/wire/browser.ts'
+import { retryAfterMs, tooManyRequestsMs } from '../../core/wire/browser.ts'
 import { mayPass } from '../client/delivery-requests.ts'
 import {
   type LimitAnswer,
@@ -22,16 +22,18 @@ export class Permit {
   readonly #client: RunClient
   readonly #limit: StepLimit
   readonly #id: string
+  readonly #pauseAskedBy: (error: unknown, nowMs: number) => number
   /** Both times are in monotonic milliseconds. */
   readonly #askedMs: number
   #pausedUntilMs = Number.NEGATIVE_INFINITY
   #cancelRenewal: Cancel | undefined
   #isReleased = false
 
-  constructor({ client, env }: RunDeps, limit: StepLimit) {
+  constructor({ client, env, flags }: RunDeps, limit: StepLimit) {
     this.#env = env
     this.#client = client
     this.#limit = limit
+    this.#pauseAskedBy = flags.waitsForRetryAfter ? retryAfterMs : tooManyRequestsMs
     this.#id = env.random.ulid()
     this.#askedMs = env.clock.monotonic()
   }
@@ -68,7 +70,7 @@ export class Permit {
     const { clock } = this.#env
     this.#renewAfter(TRAVEL_MS)
     work.catch((error: unknown) => {
-      this.#pausedUntilMs = clock.monotonic() + retryAfterMs(error, clock.wall() * 1000)
+      this.#pausedUntilMs = clock.monotonic() + this.#pauseAskedBy(error, clock.wall() * 1000)
     })
     void over.then(() => this.release())
   }

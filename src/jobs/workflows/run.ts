@@ -230,14 +230,14 @@ export class BranchRun {
 export const UNRETURNED = problemText('continueAsNew is not returned')
 
 /**
- * With the new defaults, nobody can send a signal that the contract lacks, so a wait for only such
+ * With this flag, no program can send a signal that the contract lacks, so a wait for only such
  * signals is a mistake. A wait or a signal that older code has stored is left as it is, and so is
  * a wait in an attempt that has been aborted.
  */
 function haltsForSignals(execution: Execution, step: string, names: readonly string[]): boolean {
-  const { client, workflow } = execution.deps
+  const { client, flags, workflow } = execution.deps
   const { history } = execution.store
-  if (!client.hasNewDefaults || history.lastRecord(step) !== undefined) return false
+  if (!flags.refusesUndeclaredSignals || history.lastRecord(step) !== undefined) return false
   if (outerAttemptOf(execution)?.running.signal.aborted) return false
   const problems = names.map((name) => client.checks?.signalProblem(workflow, name))
   if (!problems.every(Boolean) || names.some((name) => history.unusedSignal(name))) return false

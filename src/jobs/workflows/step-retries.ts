@@ -1,11 +1,12 @@
 /** Decides whether and when a step is tried again after an attempt has thrown. */
 
-import { backoffMs, describeThrown, type Env } from '../../core/base/index.ts'
+import { backoffMs, describeThrown } from '../../core/base/index.ts'
 import { isNonRetryable } from '../../core/client/non-retryable.ts'
 import { POSTPONED_MAX, spreadOut } from '../../core/client/retry-after.ts'
 import { retryAfterMs, type StoredError, storedError } from '../../core/wire/browser.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { StepRecord } from '../wire/browser.ts'
+import type { RunDeps } from './open-step.ts'
 import type { StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
@@ -35,12 +36,12 @@ export interface StepRetry {
  * @throws {WorkflowDefinitionError} If `retryDelayMs` throws or returns nonsense.
  */
 export function retryAfterFailure(
-  { clock, random }: Pick<Env, 'clock' | 'random'>,
+  { env: { clock, random }, flags }: Pick<RunDeps, 'env' | 'flags'>,
   { retries = RETRIES, retryDelayMs: delay }: StepOptions,
   { attempt, error, postponed, step }: FailedAttempt,
 ): StepRetry | undefined {
   if (retries === 0 || isNonRetryable(error) || isFinal(storedError(error))) return undefined
-  const askedMs = retryAfterMs(error, clock.wall() * 1000)
+  const askedMs = flags.waitsForRetryAfter ? retryAfterMs(error, clock.wall() * 1000) : 0
   const total = { count: (postponed?.count ?? 0) + 1, ms: (postponed?.ms ?? 0) + askedMs }
   const isFree = askedMs > 0 && total.count <= POSTPONED_MAX.count && total.ms <= POSTPONED_MAX.ms
   const failures = attempt - (postponed?.count ?? 0)

@@ -1,25 +1,21 @@
 /** Starts the runs of workflows, and creates their handles. */
 
-import type { Env } from '../../core/base/index.ts'
+import type { DefaultFlags, Env } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import { OperationRefusedError } from '../../core/client/errors.ts'
 import { copyValue, thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
 import type { Job, JobOwner, SubmitOptions } from '../client/job-api.ts'
 import { jobErrorOf } from '../client/job-errors.ts'
-import { onceMoved } from '../client/job-handle.ts'
 import { FIRST_SIGNAL, MUST_EXIST } from '../client/jobs.ts'
 import type { QueueManagement, ScheduleOptions } from '../client/management-api.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { IS_RUN, messageOptionsOf, withRunTimeout } from '../client/queue-sender.ts'
-import {
-  insertPrepared,
-  PREPARED_FOR,
-  withPinnedTransaction,
-} from '../client/transactional-send.ts'
-import { GENERATED_SIGNAL_ID, JOB_HEADER, type JobState } from '../wire/browser.ts'
+import { withPinnedTransaction } from '../client/transactional-send.ts'
+import { GENERATED_SIGNAL_ID, JOB_HEADER } from '../wire/browser.ts'
 import { askRun } from './ask-run.ts'
 import { checkWorkflowOptions } from './check-workflow-options.ts'
 import { controlOf } from './control.ts'
+import { sendSignal } from './send-signal.ts'
 import type {
   RunHandle,
   StartOptions,
@@ -34,7 +30,7 @@ import { WorkflowNotFoundError } from './workflow-errors.ts'
 
 export interface WorkflowsClient extends Pick<WorkerClient, 'callWith' | 'checks' | 'submit'> {
   readonly queues: QueueManagement
-  readonly hasNewDefaults: boolean
+  readonly flags: DefaultFlags
   job(queue: string, id: string, owner?: JobOwner): Job
 }
 
@@ -142,7 +138,7 @@ export class ClientWorkflows implements WorkflowClient {
 
   async unschedule(name: string, schedule: string): Promise<boolean> {
     const request = this.#client.queues.unschedule(await this.#queue(name), schedule)
-    return this.#client.hasNewDefaults ? ofWorkflow(name, request) : request
+    return this.#client.flags.namesMissingWorkflows ? ofWorkflow(name, request) : request
   }
 
   /** The id lets a client repeat its request, and makes one harmless that arrives late. */
@@ -158,23 +154,22 @@ export class ClientWorkflows implements WorkflowClient {
 
   #handle(workflow: string, job: Job): RunHandle {
     const client = this.#client
+    const { flags } = client
     const signal: WorkflowHandle['signal'] = async (name, given, options = {}) => {
       checkName('the name of a signal', name)
       checkWorkflowOptions('signal', options)
       const { transaction } = withPinnedTransaction(options)
       const ids = { job_id: job.id, signal_id: options.id ?? this.#newSignalId() }
-      const send = async (value: unknown) => {
-        const kwargs = { queue_name: job.queue, ...ids, name, value: copyValue(value) ?? null }
-        const request = { kwargs, idempotent: true, [PREPARED_FOR]: transaction }
-        if (transaction === undefined)
-          return onceMoved(this.#env, () => client.callWith(request, 'queue_job_signal'))
-        const prepared = await client.callWith(request, 'queue_job_prepare_signal')
-        return { state: await insertPrepared(transaction, 'signal_prepared', job.queue, prepared) }
-      }
-      const undeclared = client.hasNewDefaults ? 'refuse' : 'warn'
-      const answer = await (client.checks?.signalling(workflow, name, given, send, undeclared) ??
+      const send = (value: unknown) =>
+        sendSignal(
+          this.#env,
+          client,
+          { queue_name: job.queue, ...ids, name, value: copyValue(value) ?? null },
+          transaction,
+        )
+      const undeclared = flags.refusesUndeclaredSignals ? 'refuse' : 'warn'
+      const state = await (client.checks?.signalling(workflow, name, given, send, undeclared) ??
         send(given))
-      const { state } = answer as { state: JobState | 'full' }
       if (state === 'full')
         throw new OperationRefusedError(problemText('run has too many signals', job.id))
       const error = `signal '${name}' was not delivered; start the run first, or pass the user`
@@ -184,8 +179,9 @@ export class ClientWorkflows implements WorkflowClient {
     const request: RunHandle['request'] = (name, input, options = {}) =>
       ofWorkflow(workflow, askRun(this.#env, client, { workflow, job, name, input }, options))
     const handle = Object.assign(job, { signal, request })
-    if (!client.hasNewDefaults) return handle
-    const cancel = strictCancel(job)
+    if (flags.refusesToCancelUnknownRuns) handle.cancel = strictCancel(job)
+    if (!flags.namesMissingWorkflows) return handle
+    const cancel = handle.cancel.bind(job)
     const retry = job.retry.bind(job)
     return Object.assign(handle, {
       signal: (...given) => ofWorkflow(workflow, signal(...given)),

@@ -99,7 +99,10 @@ class LiteJobNodeClient extends LiteNodeClient {
   constructor(dial: Dial, { contract, ...options }: LiteJobOptions) {
     super(dial, options)
     this.#checks = contract?.createChecks(this.env)
-    this.#jobs = new JobHandles(this.env, (given, fun) => this.#callQueue(given, fun), this.#checks)
+    this.#jobs = new JobHandles(this.env, (given, fun) => this.#callQueue(given, fun), {
+      checks: this.#checks,
+      flags: { keepsNumericCodes: true },
+    })
   }
 
   override async call(fun: string, ...args: unknown[]): Promise<unknown> {

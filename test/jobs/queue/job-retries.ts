@@ -27,7 +27,7 @@ export function jobRetryPromises(nodes: () => readonly [Node, Node]): void {
     queue = `retries-${++queues}`
     await second.queues?.durable.create(queue)
     await first.queues?.isKnown(queue, 60_000)
-    client = await connect(first.url)
+    client = await connect({ url: first.url, defaults: '0.6' })
     await client.declareQueue(queue, { maxRetries: 1, retryBackoffSeconds: 0 })
   })
   afterEach(() => client.close())

@@ -11,6 +11,7 @@ import {
 } from '../../../src/index.ts'
 
 let names = 0
+let urls: readonly [string, string]
 export let sender: Client
 export let worker: Client
 
@@ -40,10 +41,24 @@ export const uniqueName = (prefix: string) => `${prefix}-${++names}`
 
 /** @param nodes Returns two nodes. The sender connects to the first, the worker to the second. */
 export function connectForEachTest(nodes: () => readonly [Node, Node]): void {
-  beforeEach(async () => {
+  beforeEach(() => {
     const [first, second] = nodes()
-    sender = await connect({ url: first.url, env: createRealEnv({ log: silentLog }) })
-    worker = await connect({ url: second.url, env: createRealEnv({ log: silentLog }) })
+    urls = [first.url, second.url]
+    return connectWith(null)
   })
-  afterEach(() => Promise.all([sender.close(), worker.close()]))
+  afterEach(disconnect)
 }
+
+/** Replaces both clients with ones that have these `defaults`. */
+export async function useDefaults(defaults: '0.6' | null = '0.6'): Promise<void> {
+  await disconnect()
+  await connectWith(defaults)
+}
+
+async function connectWith(defaults: '0.6' | null): Promise<void> {
+  const open = (url: string) => connect({ url, defaults, env: createRealEnv({ log: silentLog }) })
+  sender = await open(urls[0])
+  worker = await open(urls[1])
+}
+
+const disconnect = () => Promise.all([sender.close(), worker.close()])

@@ -12,6 +12,7 @@ import {
 } from '../../../src/index.ts'
 import { checkpointPromises } from './checkpoint-promises.ts'
 import { deadlinePromises } from './deadline-promises.ts'
+import { defaultsPromises } from './defaults-promises.ts'
 import { endingPromises } from './ending-promises.ts'
 import { errorPromises } from './error-promises.ts'
 import {
@@ -51,6 +52,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('deploys', deployPromises)
   describe('operations', operationPromises)
   errorPromises(nodes)
+  describe('the setting defaults', defaultsPromises)
   describe('requests', requestPromises)
   describe('deadlines', deadlinePromises)
   describe('checkpoints', () => checkpointPromises(nodes))

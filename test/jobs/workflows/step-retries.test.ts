@@ -7,7 +7,7 @@ import {
   type StepOptions,
   type WorkflowRun,
 } from '../../../src/index.ts'
-import { setUp } from './sim-world.ts'
+import { RECOMMENDED, setUp } from './sim-world.ts'
 
 const refusal = (seconds: number, status = 429) =>
   Object.assign(new Error('later'), { status, headers: { 'retry-after': `${seconds}` } })
@@ -15,7 +15,7 @@ const MODEL: StepLimit = { name: 'model' }
 
 /** Runs one step that throws these errors in turn. Returns when each attempt began. */
 async function attemptsOf(errors: unknown[], options: StepOptions) {
-  const { fabric, node, start } = await setUp()
+  const { fabric, node, start } = await setUp(RECOMMENDED)
   const begunMs: number[] = []
   const ask = () =>
     begunMs.push(fabric.nowMs) <= errors.length && Promise.reject(errors[begunMs.length - 1])
@@ -48,7 +48,7 @@ describe.each([undefined, MODEL])('Retry-After in a step with the limit %j', (li
   })
 
   it('is waited for if it is a date', async () => {
-    const { fabric, node, start } = await setUp()
+    const { fabric, node, start } = await setUp(RECOMMENDED)
     const begunMs: number[] = []
     const ask = () => {
       const date = new Date(1000 * (fabric.env(0).clock.wall() + 21)).toUTCString()
@@ -69,7 +69,7 @@ describe.each([undefined, MODEL])('Retry-After in a step with the limit %j', (li
   it.each(['ask', 'relay', 'own code'])(
     'reaches the step from a call of %s on another node',
     async (fun) => {
-      const { fabric, node, start } = await setUp({}, 2)
+      const { fabric, node, start } = await setUp(RECOMMENDED, 2)
       const begunMs: number[] = []
       const other = fabric.node(1)
       other.register('ask', () => {
@@ -114,7 +114,7 @@ describe.each([undefined, MODEL, { ...MODEL, concurrency: 100 }, { ...MODEL, per
   'a pause under the limit %j',
   (limit) => {
     it('lets the steps that have waited resume one after another', async () => {
-      const { fabric, node, start } = await setUp()
+      const { fabric, node, start } = await setUp(RECOMMENDED)
       const backMs = fabric.nowMs + 20_000
       const servedMs: number[] = []
       const ask = () =>
@@ -148,7 +148,7 @@ describe('a NonRetryableError', () => {
   )
 
   it.each(['step', 'call'])('ends those of a %s, and of the step around it', async (kind) => {
-    const { fabric, node, start } = await setUp()
+    const { fabric, node, start } = await setUp(RECOMMENDED)
     const attempts: string[] = []
     const charge = () => attempts.push('inner') && Promise.reject(new CardDeclinedError('declined'))
     node.register('charge', charge)

@@ -1,7 +1,7 @@
 /** Workflows in PostgreSQL, served by two nodes, keep the same promises as those of one node. */
 import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { Node } from '../../../src/index.ts'
+import { connect, type Node } from '../../../src/index.ts'
 import {
   createPostgresServer,
   isPostgresNeeded,
@@ -129,6 +129,38 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
     expect(await vote('late')).toBe(false)
     expect((await transaction.query('SELECT FROM mpreg.pending_signal')).rows).toEqual([])
   })
+
+  it.each([
+    [null, true],
+    ['0.6', false],
+  ] as const)(
+    'that have failed keep the signal of a transaction with defaults %s: %s',
+    async (defaults, isKept) => {
+      const [ada] = nodes
+      const transaction = await openDatabase()
+      let isDown = true
+      await using _ = ada.workflow(
+        'approved',
+        async (run) => {
+          await run.step('reserve', () => isDown && Promise.reject(new Error('down')), {
+            retries: 0,
+          })
+          return (await run.waitFor('approval', { timeoutMs: isKept ? 30_000 : 0 })) ?? false
+        },
+        { onError() {} },
+      )
+      const { id } = await ada.workflows.start('approved', null)
+      await using client = await connect({ url: ada.url, defaults })
+      const run = client.workflows.get('approved', id)
+      await expect(run.result()).rejects.toThrow('down')
+      await transaction.query('BEGIN')
+      expect(await run.signal('approval', true, { transaction })).toBe(isKept)
+      await transaction.query('COMMIT')
+      isDown = false
+      await run.retry()
+      expect(await run.result()).toBe(isKept)
+    },
+  )
 
   it('go on while a transaction that has signalled them is open', async () => {
     const [ada] = nodes

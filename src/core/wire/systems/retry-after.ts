@@ -9,6 +9,8 @@ const DEPTH_MAX = 5
 /** The pause for a header of 0 or a date in the past, which would otherwise cause a busy loop. */
 const AT_ONCE_MS = 1_000
 
+type Members = Readonly<Record<string, unknown>>
+
 /**
  * Returns the member with which the copy of an error carries its pause to another thread or node.
  * The headers themselves stay behind, because they may hold secrets.
@@ -24,26 +26,39 @@ export function carriedPause(thrown: unknown, nowMs: number): { providerPauseMs?
  * `RetryError` has `lastError`.
  * @param nowMs Unix milliseconds.
  */
-export function retryAfterMs(thrown: unknown, nowMs: number, depth = 0): number {
+export function retryAfterMs(thrown: unknown, nowMs: number): number {
+  return pauseMsIn(thrown, 0, (error) => {
+    const ms = Number(error.providerPauseMs ?? askedMs(error, STATUSES, nowMs))
+    return ms === 0 ? AT_ONCE_MS : ms
+  })
+}
+
+/**
+ * Like {@link retryAfterMs}, for the limits of a program without `waitsForRetryAfter`. Only a 429
+ * counts, if it was thrown in this process and names a time in the future.
+ */
+export function tooManyRequestsMs(thrown: unknown, nowMs: number): number {
+  return pauseMsIn(thrown, 0, (error) => askedMs(error, [429], nowMs))
+}
+
+function pauseMsIn(thrown: unknown, depth: number, read: (error: Members) => number): number {
   if (typeof thrown !== 'object' || thrown === null || depth > DEPTH_MAX) return 0
   try {
-    const error = thrown as Readonly<Record<string, unknown>>
-    const isRefused = STATUSES.includes(error.status) || STATUSES.includes(error.statusCode)
-    const ms = Number(
-      error.providerPauseMs ??
-        (isRefused ? askedMs(Object(error.headers ?? error.responseHeaders), nowMs) : -1),
-    )
-    if (ms >= 0) return Math.min(ms || AT_ONCE_MS, LIMIT_PAUSE_MS_MAX)
+    const error = thrown as Members
+    const ms = read(error)
+    if (ms > 0) return Math.min(ms, LIMIT_PAUSE_MS_MAX)
     const inner = [error.lastError, error.cause, error.response]
-    return Math.max(...inner.map((one) => retryAfterMs(one, nowMs, depth + 1)))
+    return Math.max(...inner.map((one) => pauseMsIn(one, depth + 1, read)))
   } catch {
     // A getter that throws must not hide the step's own error.
     return 0
   }
 }
 
-/** Returns NaN if no header can be read. See RFC 9110, section 10.2.3. */
-function askedMs(headers: { get?(name: string): unknown }, nowMs: number): number {
+/** Returns NaN for another status, or if no header can be read. See RFC 9110, section 10.2.3. */
+function askedMs(error: Members, statuses: readonly unknown[], nowMs: number): number {
+  if (!statuses.includes(error.status) && !statuses.includes(error.statusCode)) return Number.NaN
+  const headers: { get?(name: string): unknown } = Object(error.headers ?? error.responseHeaders)
   const header = (name: string) =>
     String(
       headers.get?.(name) ??

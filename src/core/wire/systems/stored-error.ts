@@ -2,7 +2,7 @@
  * The form in which the error of a job or a step is stored, so that a program can decide by it and
  * an operator can debug it.
  */
-import { describeThrown } from '../../base/index.ts'
+import { type DefaultFlags, describeThrown } from '../../base/index.ts'
 import { encodeJson } from '../codec/json.ts'
 
 /** The application's users see at most the `message` of the outermost error. */
@@ -35,8 +35,11 @@ export interface JobFailureReport extends StoredError {
 /** A copy of an error, with its members but not its class. */
 export interface RestoredError
   extends Error,
-    Pick<StoredError, 'details' | 'rpcCode' | 'status' | 'statusCode'> {
-  /** A numeric code stays a number, despite this type. Compare it as `Number(error.code)`. */
+    Pick<StoredError, 'details' | 'numericCode' | 'rpcCode' | 'status' | 'statusCode'> {
+  /**
+   * With `defaults: '0.6'`, a numeric code stays a number, despite this type. Compare it as
+   * `Number(error.code)`. Without `defaults`, it is in `numericCode` instead.
+   */
   readonly code?: string
 }
 
@@ -80,20 +83,13 @@ export function checkedStoredError(
   given: unknown,
   chainMax: number = CHAIN_MAX,
 ): StoredError | undefined {
-  const {
-    cause: next,
-    code,
-    message,
-    name,
-    numericCode,
-    stack,
-  } = (given ?? {}) as Record<string, unknown>
+  const { cause: next, message, name, stack } = (given ?? {}) as Record<string, unknown>
   if (typeof name !== 'string' || typeof message !== 'string') return undefined
   const cause = chainMax > 1 ? checkedStoredError(next, chainMax - 1) : undefined
   return {
     name: shortened(name, NAME_CHARACTERS_MAX),
     message: shortened(message, MESSAGE_CHARACTERS_MAX),
-    ...wellFormed(factsOf({ ...(given as object), code: numericCode ?? code })),
+    ...wellFormed(factsOf(given)),
     ...(typeof stack === 'string' && { stack: shortened(stack, STACK_CHARACTERS_MAX) }),
     ...(cause !== undefined && { cause }),
   }
@@ -104,10 +100,18 @@ export function withoutStacks({ cause, stack: _, ...rest }: StoredError): Stored
   return cause === undefined ? rest : { ...rest, cause: withoutStacks(cause) }
 }
 
-export function restoredError(stored: StoredError): RestoredError {
-  const { cause, message, numericCode: code, ...others } = stored
-  const error = new Error(message, cause && { cause: restoredError(cause) })
-  return Object.assign(error, others, { stack: stackOf(stored) }, code !== undefined && { code })
+export type CodeFlags = Pick<DefaultFlags, 'keepsNumericCodes'>
+
+/**
+ * @param flags Those of the application that gets the error. Other readers get the original code.
+ */
+export function restoredError(stored: StoredError, flags?: CodeFlags): RestoredError {
+  const { cause, message, ...others } = stored
+  const error = new Error(message, cause && { cause: restoredError(cause, flags) })
+  const { numericCode: code, ...facts } = others
+  const members =
+    code === undefined || flags?.keepsNumericCodes === false ? others : { ...facts, code }
+  return Object.assign(error, members as Facts, { stack: stackOf(stored) })
 }
 
 /** Formats an error with its stack trace, followed by its causes. */
@@ -119,7 +123,7 @@ export function storedErrorText(stored: StoredError): string {
 /** Returns the members by which programs tell errors apart. */
 function factsOf(error: unknown): Facts {
   const facts: Record<string, unknown> = {}
-  for (const name of ['code', 'rpcCode', 'status', 'statusCode']) {
+  for (const name of ['code', 'numericCode', 'rpcCode', 'status', 'statusCode']) {
     const value = memberOf(error, name)
     if (Number.isFinite(value)) facts[name === 'code' ? 'numericCode' : name] = value
     else if (typeof value === 'string' && !name.endsWith('Code'))

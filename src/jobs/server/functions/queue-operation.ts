@@ -70,6 +70,7 @@ interface CommonInput {
   max_bytes?: number | null
   target_cluster?: string | null
   token?: string | null
+  keep_for_retry?: boolean
 }
 
 /**
@@ -97,9 +98,9 @@ export function operationAtQueue<Name extends QueueOperationName>(
     const cluster = hasCluster ? access.clusterFor(call, input.target_cluster ?? null) : undefined
     if (cluster !== undefined) input.target_cluster = cluster
     const kwargs = () => {
-      const { local_only: _isLocal, queue_name: _name, token, ...others } = input
+      const { keep_for_retry, local_only: _isLocal, queue_name: _name, token, ...others } = input
       // Earlier releases refuse an argument that they do not know.
-      return token ? { ...others, token } : others
+      return { ...others, ...(token && { token }), ...(keep_for_retry && { keep_for_retry }) }
     }
     return access.at(name, isLocal, call, kwargs, (queue) => run(queue, named), cluster)
   }

@@ -52,6 +52,7 @@ export function signalFunctions(
           name: JSON.stringify(name.toWellFormed()),
           value: checkedSignal(input),
           max: JOB_STEPS_MAX,
+          keep_for_retry: input.keep_for_retry,
         })
         // The node does not learn whether the transaction commits.
         if (queue.shared !== undefined) deps.meters?.runs.signalled(queue.name, name, undefined)
@@ -80,13 +81,15 @@ function signalFunction(
       const value = checkedSignal(input)
       // During a merge, each copy of the run gets the signal, and must know it by the same key.
       const key = input.signal_id ?? jobs.newId()
-      const kwargs = { name, value: new RawJson(value), signal_id: key }
+      // Earlier releases refuse an argument that they do not know.
+      const keeping = input.keep_for_retry && { keep_for_retry: true }
+      const kwargs = { name, value: new RawJson(value), signal_id: key, ...keeping }
       const add = async (queue: Queue) => {
         const signal = { key, name: name.toWellFormed(), value }
         const { outcome, state } = await queue.jobs.signals.add(
           id,
           signal,
-          'sender',
+          keeping ? 'senderForRetry' : 'sender',
           originOf(call)?.caller,
         )
         if (state === 'unknown' && access.isMerging(queue)) throw new JobMovingError(queueName, id)
@@ -181,7 +184,10 @@ function stateForSender(
  * @param inputCharacters The size of an input that is stored with the signal.
  * @throws JobArgumentError
  */
-function checkedSignal(input: QueueInput<'queue_job_signal'>, inputCharacters = 0): string {
+function checkedSignal(
+  input: Omit<QueueInput<'queue_job_signal'>, 'keep_for_retry'>,
+  inputCharacters = 0,
+): string {
   const { name: signalName, queue_name: queueName, signal_id: key } = input
   const value = encodeJson(input.value)
   const refuse = (argument: string, wanted: string) =>

@@ -3,7 +3,7 @@
  * has nothing to announce. With the recommended defaults, it waits until it receives a route or is
  * asked for one.
  */
-import { OnDemand } from '../../../core/base/index.ts'
+import { defaultFlagsOf, OnDemand } from '../../../core/base/index.ts'
 import { loadNow } from '../../../core/platform/load-now.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { Routing, RoutingDeps } from './routing.ts'
@@ -23,7 +23,7 @@ export function routingOnDemand(deps: RoutingDeps): OnDemand<Routing> {
 /** The graph monitor samples from the moment of the load, which `/topology/analysis` shows. */
 function isNeededAtStart(settings: Settings): boolean {
   return (
-    settings.defaults === null ||
+    !defaultFlagsOf(settings.defaults).loadsRoutingOnDemand ||
     settings.federationConfig.federationMode !== 'strict_isolation' ||
     settings.fabricLinkStateMode !== 'disabled' ||
     settings.fabricRouteSecurityConfig !== null ||

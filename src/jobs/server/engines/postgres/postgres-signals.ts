@@ -54,7 +54,7 @@ export class PostgresSignals implements SignalStore {
       { ...signal, queue: this.#queue.number, id },
       { origin, max: SIGNALS_MAX[origin] },
     )
-    if (outcome === 'stored' && origin === 'sender')
+    if (outcome === 'stored' && origin !== 'node')
       observer?.meters?.runs.signalled(
         name,
         signal.name,

@@ -121,19 +121,21 @@ export const LIFE_CYCLE: Readonly<Record<JobStage, Transitions>> = {
 }
 
 /**
- * A `sender` is an application or an operator. The `node` sends the outcomes of a run's jobs, its
- * cancellation and its lenders. PostgreSQL also has `transaction`, for a signal that it has
- * accepted before and therefore always stores.
+ * A `sender` is an application or an operator. As a `senderForRetry`, it wants a failed run to keep
+ * the signal for its retry. The `node` sends the outcomes of a run's jobs, its cancellation and its
+ * lenders. PostgreSQL also has `transaction`, for a signal that it has accepted before and
+ * therefore always stores.
  */
-export type SignalOrigin = 'sender' | 'node'
+export type SignalOrigin = 'sender' | 'senderForRetry' | 'node'
 
 /** `ending` means that the run takes no signal, but its id is not free yet. */
 export type SignalOutcome = 'stored' | 'repeated' | 'ending' | 'refused' | 'full'
 
-const FROM_ALL = { sender: 'stored', node: 'stored' } as const
+const FROM_ALL = { sender: 'stored', senderForRetry: 'stored', node: 'stored' } as const
 /** A retry of the run will need the outcomes of its jobs. */
-const FROM_NODE = { sender: 'refused', node: 'stored' } as const
-const FROM_NONE = { sender: 'refused', node: 'refused' } as const
+const FROM_NODE = { sender: 'refused', senderForRetry: 'refused', node: 'stored' } as const
+const FOR_RETRY = { ...FROM_NODE, senderForRetry: 'stored' } as const
+const FROM_NONE = { sender: 'refused', senderForRetry: 'refused', node: 'refused' } as const
 
 /** What becomes of a signal that is neither a repeat nor one too many. */
 export const SIGNAL_OUTCOMES: Readonly<Record<JobStage, Record<SignalOrigin, SignalOutcome>>> = {
@@ -141,12 +143,12 @@ export const SIGNAL_OUTCOMES: Readonly<Record<JobStage, Record<SignalOrigin, Sig
   blocked: FROM_ALL,
   waiting: FROM_ALL,
   running: FROM_ALL,
-  closed: { sender: 'ending', node: 'stored' },
+  closed: { sender: 'ending', senderForRetry: 'ending', node: 'stored' },
   suspended: FROM_ALL,
   completed: FROM_NONE,
-  failed: FROM_NODE,
+  failed: FOR_RETRY,
   cancelled: FROM_NODE,
-  expired: FROM_NODE,
+  expired: FOR_RETRY,
   removed: FROM_NONE,
 }
 
@@ -155,5 +157,6 @@ export const SIGNAL_OUTCOMES: Readonly<Record<JobStage, Record<SignalOrigin, Sig
  */
 export const SIGNALS_MAX: Readonly<Record<SignalOrigin, number>> = {
   sender: JOB_STEPS_MAX,
+  senderForRetry: JOB_STEPS_MAX,
   node: 10 * JOB_STEPS_MAX,
 }

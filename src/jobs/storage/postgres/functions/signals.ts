@@ -23,6 +23,8 @@ BEGIN
     WHEN EXISTS (SELECT FROM mpreg.job_part WHERE queue = of_queue AND job = job_id AND name = signal_key)
       THEN 'repeated'
     WHEN origin = 'transaction' THEN 'stored'
+    WHEN origin = 'senderForRetry' AND j.state IN ('failed', 'expired')
+      THEN CASE WHEN j.signals < max THEN 'stored' ELSE 'full' END
     WHEN j.state IN ('completed', 'removed') OR j.ended IS NOT NULL AND origin <> 'node' THEN 'refused'
     WHEN j.is_closed AND origin <> 'node' THEN 'ending'
     WHEN j.slot_stage = 'cancelling' AND start IS NOT NULL THEN 'ending'
@@ -147,7 +149,9 @@ BEGIN
     END IF;
     PERFORM pg_sleep(0.01);
   END LOOP;
-  IF j.ended IS NOT NULL THEN
+  IF j.ended IS NOT NULL
+    AND NOT (j.state IN ('failed', 'expired') AND (prepared->>'keep_for_retry')::boolean IS TRUE)
+  THEN
     RETURN to_json(CASE WHEN j.state IN ('failed', 'expired') THEN 'removed' ELSE j.state END);
   ELSIF j.signals >= (prepared->>'max')::integer THEN
     RETURN '"full"';

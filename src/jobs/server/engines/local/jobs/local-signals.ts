@@ -43,7 +43,7 @@ export class LocalSignals implements SignalStore {
   add(id: string, signal: NewJobSignal, origin: SignalOrigin, caller?: string): Promise<Signalled> {
     const { journal, name, observer } = this.#state
     const [records, turns] = [this.#records, this.#turns]
-    const runs = origin === 'sender' ? observer?.meters?.runs : undefined
+    const runs = origin !== 'node' ? observer?.meters?.runs : undefined
     return turns.inTurn(id, async () => {
       const [count, [repeated], waits] = await Promise.all([
         turns.signalCount(id),

@@ -1,0 +1,106 @@
+/**
+ * The behaviours that the setting `defaults` turns on. A better default that would break a working
+ * program gets a flag here. A node or a client resolves its flags once, and other code asks for a
+ * flag, never for a release. docs/reference/defaults.md is generated from this table.
+ */
+
+/** The values of the setting `defaults`, oldest first. Each includes the flags of earlier ones. */
+export const DEFAULTS_RELEASES = ['0.6'] as const
+
+export type DefaultsRelease = (typeof DEFAULTS_RELEASES)[number]
+
+/** The texts are Markdown, with links that are relative to the reference. */
+interface DefaultFlag {
+  /** The first value of `defaults` that turns the flag on. It never changes. */
+  readonly since: DefaultsRelease
+  readonly subject: string
+  readonly on: string
+  readonly off: string
+  /** The option of `workflow()` that overrides the flag. */
+  readonly option?: string
+}
+
+/** @internal Only the generator of the reference reads the texts. */
+export const DEFAULT_FLAGS = {
+  unwindsRuns: {
+    since: '0.6',
+    subject: 'Cancelling a run, and open work when its function ends',
+    on: 'Its work is aborted, its jobs and children are cancelled, and its [cleanup](../build/workflow-cancellation.md) runs. Its last chunks of output are kept. When the function ends, its open steps are aborted and its jobs are cancelled.',
+    off: 'It ends at once, and the `signal` of its running steps aborts. No `catch` or `finally` block runs, no job or child is reached, and chunks that were not stored yet are taken back. When the function ends, its open steps and jobs go on.',
+    option: '`cancellation`',
+  },
+  hasExactStepTypes: {
+    since: '0.6',
+    subject: "The type of a step's result",
+    on: 'That of the stored value, such as `string` for a `Date`.',
+    off: 'That of the returned value.',
+    option: '`exactTypes`',
+  },
+  sharesRunsFairly: {
+    since: '0.6',
+    subject: 'A `fairKey` for a run',
+    on: 'The keys take turns.',
+    off: 'It is refused, unless the queue has a limit per key.',
+    option: '`queue: { fairShare }`',
+  },
+  refusesToCancelUnknownRuns: {
+    since: '0.6',
+    subject: '`cancel` for a run that does not exist',
+    on: 'It rejects with `JobNotFoundError`.',
+    off: 'It resolves with `false`.',
+  },
+  namesMissingWorkflows: {
+    since: '0.6',
+    subject: '`signal`, `cancel`, `retry` and `unschedule` for a workflow that does not exist',
+    on: 'They reject with `WorkflowNotFoundError`.',
+    off: 'They report the missing queue.',
+  },
+  refusesUndeclaredSignals: {
+    since: '0.6',
+    subject: 'A signal that the contract does not list',
+    on: '`signal` rejects with `InvalidOptionError`. A new `waitFor` fails the run, which you can retry after the correction.',
+    off: 'It is sent unchecked, with a warning, and a run may wait for it.',
+  },
+  refusesSignalsToFailedRuns: {
+    since: '0.6',
+    subject: '`signal` for a run that has failed or expired',
+    on: 'It resolves with `false`, and stores nothing. Retry the run first.',
+    off: 'It resolves with `true`, and a retry of the run gets the signal.',
+  },
+  waitsForRetryAfter: {
+    since: '0.6',
+    subject: 'An error with [`Retry-After`](jobs.md#retry-after)',
+    on: 'With the status 429, 503 or 529, the step or job waits for that time, and uses no retry. The limit of such a step pauses.',
+    off: 'It uses a retry like any other error. Only a limit pauses, and only for the status 429.',
+  },
+  keepsNumericCodes: {
+    since: '0.6',
+    subject: 'A numeric `code` in the `cause` of a failed step or job',
+    on: 'It stays a number.',
+    off: '`code` is undefined, and the number is in `numericCode`.',
+  },
+  loadsRoutingOnDemand: {
+    since: '0.6',
+    subject: 'The routing between clusters, on a node that accepts no other cluster',
+    on: 'It is loaded on first use, and the graph monitor of `/topology/analysis` takes its samples from then on.',
+    off: 'It is loaded at the start.',
+  },
+  treatsLoginErrorsAsOutages: {
+    since: '0.6',
+    subject: 'An [unrecognised error](users.md#when-a-hook-fails) from `authenticate` or `grant`',
+    on: 'The login could not be checked (503).',
+    off: 'The login is refused (401).',
+  },
+} as const satisfies Readonly<Record<string, DefaultFlag>>
+
+export type DefaultFlags = Readonly<Record<keyof typeof DEFAULT_FLAGS, boolean>>
+
+/** Returns the flags of a program. Without `defaults`, all of them are off. */
+export function defaultFlagsOf(defaults: DefaultsRelease | null | undefined): DefaultFlags {
+  const level = defaults ? DEFAULTS_RELEASES.indexOf(defaults) : -1
+  const flags = Object.entries(DEFAULT_FLAGS).map(([name, { since }]) => [
+    name,
+    DEFAULTS_RELEASES.indexOf(since) <= level,
+  ])
+  return Object.fromEntries(flags) as DefaultFlags
+}
