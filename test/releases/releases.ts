@@ -62,7 +62,7 @@ export function checkOutRelease(version: string, into: string): void {
   symlinkSync(path.join(root, 'node_modules'), path.join(into, 'node_modules'), 'junction')
 }
 
-function commitOf(version: string): string {
+export function commitOf(version: string): string {
   const commit = COMMITS[version]
   if (commit === undefined) throw new Error(`there is no release ${version}`)
   return commit
