@@ -94,12 +94,18 @@ export abstract class SendingClient {
   async send(queue: string, payload: unknown, asked?: SendOptions): Promise<string> {
     checkName('the name of a queue', queue)
     if (asked !== undefined) checkJobOptions('send', asked)
-    const options = asked && copyValue(withPinnedTransaction(asked), 'keep')
+    const options = asked && this.#handedOver(asked)
     this.valueWarnings?.sample('a message for queue', queue, payload)
     const span = sendSpan(this.#tracer, queue)
     if (span === undefined && currentScope() === undefined)
       return this.#send(queue, payload, options)
     return this.#asPartOfTrace(queue, span, options, (given) => this.#send(queue, payload, given))
+  }
+
+  /** Without a contract, the options are encoded before the method returns, and need no copy. */
+  #handedOver<Options extends SendOptions>(given: Options): Options {
+    const options = withPinnedTransaction(given)
+    return this.checks === undefined ? options : copyValue(options, 'keep')
   }
 
   #send(queue: string, payload: unknown, options: SendOptions | undefined): Promise<string> {
@@ -113,7 +119,7 @@ export abstract class SendingClient {
     checkJobOptions('submit', options)
     this.valueWarnings?.sample('a message for queue', queue, payload)
     const marked = MUST_EXIST in options ? { ...options, [IS_RUN]: true } : options
-    const owned = withOwner(copyValue(withPinnedTransaction(marked), 'keep'), this.#env.random)
+    const owned = withOwner(this.#handedOver(marked), this.#env.random)
     const span = sendSpan(this.#tracer, queue)
     let isNew: boolean | undefined
     const onAnswer = (answer: boolean | undefined): void => {

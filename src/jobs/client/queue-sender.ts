@@ -10,7 +10,7 @@
 import { currentScope, defined } from '../../core/base/index.ts'
 import { type InternalTarget, WITHIN } from '../../core/client/call-frame.ts'
 import { CommandNotFoundError } from '../../core/client/errors.ts'
-import { encodeJson, encodeValidated, fitsInList, RawJson } from '../../core/wire/browser.ts'
+import { copyValue, encodeJson, encodeValidated, fitsInList, RawJson } from '../../core/wire/browser.ts'
 import { refusedSend } from './refused-send.ts'
 import type {
   LibraryTransaction,
@@ -127,9 +127,11 @@ export class QueueSender {
       const payload = new RawJson(encodeValidated(encodeJson, given))
       const mayJoin = options === undefined && fitsInList(payload.text)
       const outbox = this.#outboxFor(queue, payload)
+      // A message that follows others may have to wait for the answer to a probe.
+      const mayWait = outbox.isProbing || outbox.messages.length > 0
       outbox.messages.push({
         payload,
-        options,
+        options: mayWait ? copyValue(options, 'keep') : options,
         mayJoin,
         caller: currentScope()?.site?.label,
         resolve,

@@ -187,6 +187,14 @@ const TOPICS: Readonly<Record<string, Case>> = {
 }
 
 const QUEUES: Readonly<Record<string, Case>> = {
+  /** This is the first batch of its client, so the last message waits for the answer to it. */
+  async 'send, behind a first batch'({ api, node }) {
+    await node.anywhere.queues.purge('parked')
+    const earlier = [api.send('parked', sample()), api.send('parked', sample())]
+    await hand((value, headers) => api.send('parked', value, { headers }))
+    await Promise.all(earlier)
+    return async () => withHeaders((await node.anywhere.queues.peek('parked'))[2] as never)
+  },
   send: (stage) =>
     parked(stage, () => hand((value, headers) => stage.api.send('parked', value, { headers }))),
   'send, in a batch': (stage) =>

@@ -156,7 +156,8 @@ export function createCoordination(
 
   return {
     lock,
-    lead(name, task, options) {
+    lead(name, task, given) {
+      const options = { ...given }
       const stop = new AbortController()
       const ended = leadUntil(
         env,

@@ -141,7 +141,7 @@ class Lease {
     this.#env = env
     this.#service = service
     this.#name = name
-    this.#options = options
+    this.#options = { ...options }
     this.#holder = env.random.ulid()
     this.#leaseMs = 1000 * leaseSeconds
     this.#timeoutMs = timeoutMs

@@ -79,11 +79,14 @@ export class RichCalls {
         const follow: CallWith = (given, _, ...values) => callFollowed(given, fun, values, decoding)
         return this.calling(follow)(options, fun, ...args)
       },
-      request: async (cmds, options) =>
-        this.#decoded(cmds, await request(this.#encoded(cmds), options)),
+      request: async (cmds, options) => {
+        const sent = this.#encoded(cmds)
+        return this.#decoded(sent, await request(sent, options))
+      },
       requestFull: async (cmds, options) => {
-        const response = await requestFull(this.#encoded(cmds), options)
-        return { ...response, results: this.#decoded(cmds, response.results) }
+        const sent = this.#encoded(cmds)
+        const response = await requestFull(sent, options)
+        return { ...response, results: this.#decoded(sent, response.results) }
       },
     }
     Object.assign(client, methods)

@@ -12,8 +12,7 @@ type Fields = Record<string, unknown>
  */
 type Instances = 'flatten' | 'keep'
 
-/** The copies so far, so that a cycle ends and an object that occurs twice is copied once. */
-type Copies = Map<object, object>
+const LISTED_MAX = 16
 
 /**
  * Returns a copy that is encoded as the value is now, both as plain JSON and as rich values.
@@ -22,48 +21,64 @@ type Copies = Map<object, object>
  * in the same form and at the same place as without a copy.
  */
 export function copyValue<T>(value: T, instances: Instances = 'flatten'): T {
+  if (typeof value !== 'object' || value === null) return value
   try {
-    return copyOf(value, instances, undefined) as T
+    return new Copier(instances).copy(value) as T
   } catch {
     // A getter or `toJSON` has thrown, or the value is too deep. The encoder meets the same fault.
     return value
   }
 }
 
-/** @param known Undefined at the top, because most values are flat and never need the table. */
-function copyOf(original: unknown, instances: Instances, known: Copies | undefined): unknown {
-  if (typeof original !== 'object' || original === null) return original
-  const earlier = known?.get(original)
-  if (earlier !== undefined) return earlier
-  const made = shallowCopy(original) as Fields
-  if (made === original || (instances === 'keep' && made.constructor !== original.constructor))
-    return original
-  let copies = known?.set(original, made)
-  function copy(member: unknown): unknown {
-    if (typeof member !== 'object' || member === null) return member
-    copies ??= new Map([[original as object, made]])
-    return copyOf(member, instances, copies)
+/** Remembers its copies, so that a cycle ends and an object that occurs twice is copied once. */
+class Copier {
+  readonly #keepsInstances: boolean
+  /** The first originals, each followed by its copy. A short list is faster than a map. */
+  readonly #first: object[] = []
+  #further: Map<object, object> | undefined
+
+  constructor(instances: Instances) {
+    this.#keepsInstances = instances === 'keep'
   }
 
-  const { toJSON } = original as Fields
-  // A Date and a Buffer have their `toJSON` also as a copy.
-  const isInherited = toJSON === made.toJSON && !Object.hasOwn(made, 'toJSON')
-  const hasOwnForm = instances === 'flatten' && typeof toJSON === 'function' && !isInherited
-  // The fields of an object with its own form are never read, and may lead to a large graph.
-  copyMembers(original, made, hasOwnForm ? () => undefined : copy, copy)
-  if (!hasOwnForm) return made
-  const json = copy(toJSON.call(original))
-  return Object.assign(made, { toJSON: (): unknown => json })
-}
+  copy(original: unknown): unknown {
+    if (typeof original !== 'object' || original === null) return original
+    const first = this.#first
+    for (let at = 0; at < first.length; at += 2) if (first[at] === original) return first[at + 1]
+    return this.#further?.get(original) ?? this.#copyObject(original as Fields)
+  }
 
-type Copy = (member: unknown) => unknown
+  #copyObject(original: Fields): object {
+    const made = shallowCopy(original) as Fields
+    if (made === original || (this.#keepsInstances && made.constructor !== original.constructor))
+      return original
+    if (this.#first.length < 2 * LISTED_MAX) this.#first.push(original, made)
+    else this.#further = (this.#further ?? new Map()).set(original, made)
+    const toJSON = this.#keepsInstances ? undefined : original.toJSON
+    // A Date and a Buffer have their `toJSON` also as a copy.
+    const hasOwnForm =
+      typeof toJSON === 'function' && (toJSON !== made.toJSON || Object.hasOwn(made, 'toJSON'))
+    this.#copyMembers(original, made, hasOwnForm)
+    if (!hasOwnForm) return made
+    const json = this.copy(toJSON.call(original))
+    return Object.assign(made, { toJSON: (): unknown => json })
+  }
 
-function copyMembers(original: object, made: Fields, copyField: Copy, copy: Copy): void {
-  if (made instanceof Map)
-    for (const [key, member] of original as typeof made) made.set(copy(key), copy(member))
-  else if (made instanceof Set) for (const member of original as typeof made) made.add(copy(member))
-  else if (Array.isArray(made)) for (let at = 0; at < made.length; at++) made[at] = copy(made[at])
-  else if (!ArrayBuffer.isView(made)) for (const key in made) made[key] = copyField(made[key])
+  /** @param dropsFields The fields of an object with `toJSON` may lead to a large unused graph. */
+  #copyMembers(original: object, made: Fields, dropsFields: boolean): void {
+    if (Array.isArray(made)) for (let at = 0; at < made.length; at++) made[at] = this.copy(made[at])
+    else if (made instanceof Map)
+      for (const [key, one] of original as typeof made) made.set(this.copy(key), this.copy(one))
+    else if (made instanceof Set) for (const one of original as typeof made) made.add(this.copy(one))
+    else if (!ArrayBuffer.isView(made)) this.#copyFields(made, dropsFields)
+  }
+
+  #copyFields(made: Fields, areDropped: boolean): void {
+    for (const key in made) {
+      const field = made[key]
+      if (typeof field === 'object') made[key] = areDropped ? null : this.copy(field)
+    }
+  }
 }
 
 /** Returns the object itself if it is immutable or no data. A map or a set is returned empty. */
