@@ -5,6 +5,7 @@
 import { defined, snakeCased } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
+import { stripScheduled } from '../../core/client/contract/scheduled-payload.ts'
 import { OperationRefusedError } from '../../core/client/errors.ts'
 import { copyValue, creationRefusalOf, InvalidOptionError } from '../../core/wire/browser.ts'
 import type {
@@ -137,7 +138,9 @@ function sources(
         cron,
         topic,
         time_zone: timeZone,
-        payload: checks ? await checks.stripScheduled(queue_name, schedule_name, payload) : payload,
+        payload: checks
+          ? await stripScheduled(checks, queue_name, schedule_name, payload)
+          : payload,
         options: snakeCased(ofMessage),
       })
       return { dueAt: dueAt as number }

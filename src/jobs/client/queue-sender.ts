@@ -10,7 +10,13 @@
 import { currentScope, defined } from '../../core/base/index.ts'
 import { type InternalTarget, WITHIN } from '../../core/client/call-frame.ts'
 import { CommandNotFoundError } from '../../core/client/errors.ts'
-import { copyValue, encodeJson, encodeValidated, fitsInList, RawJson } from '../../core/wire/browser.ts'
+import {
+  copyValue,
+  encodeJson,
+  encodeValidated,
+  fitsInList,
+  RawJson,
+} from '../../core/wire/browser.ts'
 import { refusedSend } from './refused-send.ts'
 import type {
   LibraryTransaction,

@@ -2,6 +2,7 @@
 
 import type { DefaultFlags, Env } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
+import { stripScheduled } from '../../core/client/contract/scheduled-payload.ts'
 import { OperationRefusedError } from '../../core/client/errors.ts'
 import { copyValue, thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
 import type { Job, JobOwner, SubmitOptions } from '../client/job-api.ts'
@@ -129,7 +130,7 @@ export class ClientWorkflows implements WorkflowClient {
       cron,
       time_zone: timeZone,
       topic: (others as ScheduleOptions).topic,
-      payload: checks ? await checks.stripScheduled(queue, schedule, input) : input,
+      payload: checks ? await stripScheduled(checks, queue, schedule, input) : input,
       options: { ...messageOptionsOf(withRunTimeout(ofRun)), ...(user !== undefined && { user }) },
     }
     const answer = await ofWorkflow(name, this.#client.callWith({ kwargs }, 'queue_schedule'))

@@ -56,7 +56,7 @@ export class ContractChecks {
   readonly richCalls: RichCalls | undefined
   readonly #form: ValueForm
   readonly #clock: Clock
-  readonly #log: LogScope
+  readonly log: LogScope
   #tables: Tables
   readonly #outgoing = new InOrder()
   /** The workflows for which an undeclared signal has been logged. */
@@ -70,7 +70,7 @@ export class ContractChecks {
     this.#form = richValues ? RICH_VALUES : PLAIN_JSON
     this.richCalls = richValues ? new RichCalls(Object.keys(functions)) : undefined
     this.#clock = env.clock
-    this.#log = env.log.scope('client.api')
+    this.log = env.log.scope('client.api')
   }
 
   /** Takes the schemas of an edited contract. Running consumers keep those that they began with. */
@@ -126,7 +126,7 @@ export class ContractChecks {
     const problem = this.signalProblem(workflow, name)
     if (problem) {
       if (undeclared === 'refuse') throw new InvalidOptionError(problem)
-      if (!this.#warnedOfSignal.has(workflow)) this.#log.warn(`${problem}. It is sent unchecked`)
+      if (!this.#warnedOfSignal.has(workflow)) this.log.warn(`${problem}. It is sent unchecked`)
       this.#warnedOfSignal.add(workflow)
     }
     if (schema === undefined) return send(this.encodeFor(workflowQueue(workflow), value))
@@ -216,21 +216,6 @@ export class ContractChecks {
   stripMessage(queue: string, payload: unknown): unknown {
     const schema = this.#tables.queues.get(queue)?.payload
     return schema === undefined ? payload : this.leaving(schema, payload)
-  }
-
-  /**
-   * Strips the payload of a schedule. One that does not fit is only logged, because the consumer
-   * may have another version of the contract.
-   */
-  async stripScheduled(queue: string, schedule: string, payload: unknown): Promise<unknown> {
-    try {
-      await this.sending(queue, payload ?? null, () => {})
-    } catch (error) {
-      this.#log.warn(
-        `schedule '${schedule}' does not fit the contract, so a worker with this contract will fail at each tick. Correct the schedule: ${describeThrown(error).message}`,
-      )
-    }
-    return this.stripMessage(queue, payload)
   }
 
   /**
@@ -367,7 +352,7 @@ export class ContractChecks {
     const nowMs = this.#clock.monotonic()
     if (nowMs < this.#quietUntilMs) return
     this.#quietUntilMs = nowMs + LOG_INTERVAL_MS
-    this.#log.warn(
+    this.log.warn(
       `an event of ${publisher} is skipped (${this.#eventsSkipped} so far): ${describeThrown(error).message}`,
     )
   }

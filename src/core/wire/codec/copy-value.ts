@@ -49,16 +49,18 @@ class Copier {
   }
 
   #copyObject(original: Fields): object {
-    const made = shallowCopy(original) as Fields
-    if (made === original || (this.#keepsInstances && made.constructor !== original.constructor))
-      return original
+    const isPlain = Object.getPrototypeOf(original) === Object.prototype
+    const made = (isPlain ? { ...original } : shallowCopy(original)) as Fields
+    const isKept = this.#keepsInstances && !isPlain && made.constructor !== original.constructor
+    if (isKept || made === original) return original
     if (this.#first.length < 2 * LISTED_MAX) this.#first.push(original, made)
     else this.#further = (this.#further ?? new Map()).set(original, made)
     const toJSON = this.#keepsInstances ? undefined : original.toJSON
     // A Date and a Buffer have their `toJSON` also as a copy.
     const hasOwnForm =
       typeof toJSON === 'function' && (toJSON !== made.toJSON || Object.hasOwn(made, 'toJSON'))
-    this.#copyMembers(original, made, hasOwnForm)
+    if (isPlain) this.#copyFields(made, hasOwnForm)
+    else this.#copyMembers(original, made, hasOwnForm)
     if (!hasOwnForm) return made
     const json = this.copy(toJSON.call(original))
     return Object.assign(made, { toJSON: (): unknown => json })
@@ -69,7 +71,8 @@ class Copier {
     if (Array.isArray(made)) for (let at = 0; at < made.length; at++) made[at] = this.copy(made[at])
     else if (made instanceof Map)
       for (const [key, one] of original as typeof made) made.set(this.copy(key), this.copy(one))
-    else if (made instanceof Set) for (const one of original as typeof made) made.add(this.copy(one))
+    else if (made instanceof Set)
+      for (const one of original as typeof made) made.add(this.copy(one))
     else if (!ArrayBuffer.isView(made)) this.#copyFields(made, dropsFields)
   }
 
@@ -84,10 +87,8 @@ class Copier {
 /** Returns the object itself if it is immutable or no data. A map or a set is returned empty. */
 function shallowCopy(value: object): object {
   if (Array.isArray(value)) return value.length > ELEMENTS_MAX ? value : [...value]
-  const prototype = Object.getPrototypeOf(value)
-  if (prototype === Object.prototype) return { ...value }
   if (value instanceof RawJson || isNativeRaw?.(value) === true) return value
-  if (prototype === null) return Object.assign(Object.create(null), value)
+  if (Object.getPrototypeOf(value) === null) return Object.assign(Object.create(null), value)
   if (value instanceof Date) return new Date(value)
   if (value instanceof Map) return new Map()
   if (value instanceof Set) return new Set()
