@@ -287,6 +287,7 @@ export {
   quantileMs,
 } from './work/durations.ts'
 export { type LevelReading, OPEN_MS_MIN, type OpenWork, openLevels } from './work/levels.ts'
+export { measuredError } from './work/measured-error.ts'
 export { errorKind, errorPattern, NAME_CHARACTERS_MAX } from './work/names.ts'
 export type { FailureSource } from './work/noted-failures.ts'
 export type { WorkOrigin, WorkOrigins } from './work/origins.ts'

@@ -17,6 +17,7 @@ import {
   type WorkLabels,
   type WorkSubject,
 } from '../../wire/index.ts'
+import { measuredError } from './measured-error.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
 
 export interface RankedCase extends WorkCase {
@@ -106,7 +107,7 @@ export class CaseSamples {
     const { endMs, rankMs, stratum } = this.#drawn
     this.#drawn = undefined
     const id = copiedText(given.id, NAME_CHARACTERS_MAX)
-    const work = { ...given, id, error: copiedText(given.error, NAME_CHARACTERS_MAX) }
+    const work = { ...given, id, error: measuredError(given.error, NAME_CHARACTERS_MAX) }
     const at = stratum.kept.findLastIndex((one) => one.rankMs > rankMs) + 1
     stratum.kept.splice(at, 0, { rankMs, endMs, work })
     this.#trim(stratum, endMs)

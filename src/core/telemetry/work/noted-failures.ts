@@ -8,6 +8,7 @@ import { copiedText } from '../../base/index.ts'
 import type { WorkLabels } from '../../wire/index.ts'
 import { ASKED_TIMES } from '../doctor/thresholds.ts'
 import { RECENT_MS } from '../metrics/constants.ts'
+import { measuredError } from './measured-error.ts'
 import type { Tally } from './tally.ts'
 import { WORK_INTERVAL_SECONDS } from './work-feed.ts'
 
@@ -95,7 +96,7 @@ export class NotedFailures {
     const known = this.#names.get(name)
     const { at, atMs, because, error, source } = failure
     const last = {
-      error: copiedText(error, TEXT_CHARACTERS_MAX),
+      error: measuredError(error, TEXT_CHARACTERS_MAX),
       because: because && copiedText(because, TEXT_CHARACTERS_MAX),
       source,
       at,

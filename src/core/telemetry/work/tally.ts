@@ -3,6 +3,7 @@ import { copiedText } from '../../base/index.ts'
 import type { ErrorCount, LossReason, WorkCell, WorkLabels, WorkSpan } from '../../wire/index.ts'
 import { ERRORS_MAX } from './cells.ts'
 import { DurationRecorder } from './durations.ts'
+import { measuredError } from './measured-error.ts'
 import { errorFingerprint } from './names.ts'
 
 const EXAMPLE_CHARACTERS_MAX = 300
@@ -12,6 +13,11 @@ const ERRORS_TRACKED_MAX = 4 * ERRORS_MAX
 interface CountedError {
   count: number
   example: string
+}
+
+interface LastError {
+  readonly example: string
+  readonly counted: CountedError
 }
 
 export class Tally {
@@ -32,7 +38,7 @@ export class Tally {
   #failedId: string | undefined
   #losses: Partial<Record<LossReason, number>> | undefined
   /** A function that fails often usually repeats one message, which then needs no fingerprint. */
-  #lastError: { readonly text: string; readonly counted: CountedError } | undefined
+  #lastError: LastError | undefined
 
   constructor(labels: WorkLabels) {
     this.labels = labels
@@ -58,10 +64,10 @@ export class Tally {
   /** @param subject What failed, such as a message. Only the example names it. */
   failed(error: string, subject?: string, times = 1): void {
     this.#failures += times
-    const counted = this.#addError(error, times)
-    if (counted !== undefined && subject !== undefined)
-      counted.example = copiedText(
-        `${error.slice(0, EXAMPLE_CHARACTERS_MAX)} (${subject.slice(0, EXAMPLE_CHARACTERS_MAX)})`,
+    const last = this.#addError(error, times)
+    if (last !== undefined && subject !== undefined)
+      last.counted.example = copiedText(
+        `${last.example} (${subject.slice(0, EXAMPLE_CHARACTERS_MAX)})`,
       )
   }
 
@@ -126,13 +132,13 @@ export class Tally {
     return cell
   }
 
-  #addError(text: string, times: number): CountedError | undefined {
-    if (this.#lastError?.text === text) {
+  #addError(text: string, times: number): LastError | undefined {
+    if (this.#lastError?.example === text) {
       this.#lastError.counted.count += times
-      return this.#lastError.counted
+      return this.#lastError
     }
     this.#errors ??= new Map()
-    const example = copiedText(text, EXAMPLE_CHARACTERS_MAX)
+    const example = measuredError(text, EXAMPLE_CHARACTERS_MAX)
     const fingerprint = errorFingerprint(example)
     let counted = this.#errors.get(fingerprint)
     if (counted === undefined) {
@@ -142,8 +148,8 @@ export class Tally {
     }
     counted.count += times
     counted.example = example
-    this.#lastError = { text: example, counted }
-    return counted
+    this.#lastError = { example, counted }
+    return this.#lastError
   }
 }
 

@@ -10,6 +10,7 @@
  */
 import { BoundedQueue, type Clock, copiedText, RecentSet, TokenBucket } from '../../base/index.ts'
 import type { CallOutcomeKind, WorkSpan } from '../../wire/index.ts'
+import { measuredError } from './measured-error.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
 import type { WorkMeter } from './work-meter.ts'
 
@@ -37,6 +38,7 @@ const KEEPING_RATE = { ratePerSecond: 2, burst: 20 }
 const AWAITED_MS = 3_600_000
 const ORDINARY_PER_SECOND_MAX = 500
 const TRACE_SPANS_MAX = 200
+const ERROR_CHARACTERS_MAX = 300
 
 export class TraceExamples {
   /** Asks another node to keep a trace. It is set once the node has joined the fabric. */
@@ -98,7 +100,7 @@ export class TraceExamples {
 
   /** Returns the spans with these ids and all the spans below them that this node has. */
   find(ids: readonly string[]): WorkSpan[] {
-    return this.#below(ids, [this.#kept, this.#recent])
+    return this.#below(ids, [this.#kept, this.#recent]).map(shown)
   }
 
   list(call: ListedCall): void {
@@ -107,7 +109,7 @@ export class TraceExamples {
 
   /** Returns the latest calls that were refused, failed or were slow, newest first. */
   listed(): ListedCall[] {
-    return [...this.#listed].reverse()
+    return [...this.#listed].reverse().map((call) => ({ ...call, span: shown(call.span) }))
   }
 
   /** Keeps the span of a slow command that ran here for another node, which lists the call. */
@@ -118,7 +120,7 @@ export class TraceExamples {
   /** Returns the spans of the calls that may have blocked this node, the latest start first. */
   notable(): WorkSpan[] {
     const listed = [...this.#listed].map(({ span }) => span)
-    return [...listed, ...this.#slowCommands].sort((a, b) => b.at - a.at)
+    return [...listed, ...this.#slowCommands].sort((a, b) => b.at - a.at).map(shown)
   }
 
   /** Keeps the spans with these ids and all the spans below them. */
@@ -161,6 +163,13 @@ export class TraceExamples {
     this.#slowest.set(name, { ms, atMs: nowMs })
     return true
   }
+}
+
+/** A step may fail after its span was added, so errors lose their values when the span is read. */
+function shown(span: WorkSpan): WorkSpan {
+  const measured = <Part extends { readonly error: string }>(part: Part): Part =>
+    part.error ? { ...part, error: measuredError(part.error, ERROR_CHARACTERS_MAX) } : part
+  return { ...measured(span), steps: span.steps.map(measured) }
 }
 
 /** Returns the ids under which the spans directly below a span are found. */

@@ -67,12 +67,11 @@ export class ExpressRouters {
     if (typeof Object(router).handle !== 'function') return
     const prototype = ownerOf(router as object, 'handle')
     if (this.#stops.has(prototype)) return
-    let hasLayers = false
     const stop = wrapMethod<{ stack?: Layer[] }>(prototype, 'handle', (self, args, handle) => {
       const [request, , done] = args
       const served = this.#requests.get(request)
       if (served === undefined || typeof done !== 'function') return handle.apply(self, args)
-      hasLayers ||= this.#wrapLayers(self.stack?.[0])
+      this.#wrapLayers(self.stack?.[0])
       args[2] = function (this: unknown, ...given: unknown[]): unknown {
         if (given[0]) served.error = given[0]
         return done.apply(this, given)
@@ -82,10 +81,10 @@ export class ExpressRouters {
     this.#stops.set(prototype, [stop])
   }
 
-  #wrapLayers(layer: Layer | undefined): boolean {
-    if (layer === undefined) return false
+  #wrapLayers(layer: Layer | undefined): void {
+    if (layer === undefined) return
     const prototype: object = Object.getPrototypeOf(layer)
-    if (this.#stops.has(prototype)) return true
+    if (this.#stops.has(prototype)) return
     const stops = ['handleError', 'handle_error']
       .filter((name) => name in prototype)
       .map((name) =>
@@ -98,7 +97,6 @@ export class ExpressRouters {
     if ('rawPath' in layer && 'handleRequest' in prototype)
       stops.push(this.#wrapPatterns(prototype))
     this.#stops.set(prototype, stops)
-    return true
   }
 
   /** With older routers, a request finds its pattern by itself, but not that of its mount. */

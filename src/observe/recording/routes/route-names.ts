@@ -3,7 +3,7 @@
  * is either a pattern that the framework has reported, or one of a bounded set of paths that the
  * server has served.
  */
-import { copiedText } from '../../../core/base/index.ts'
+import { copiedText, withoutRandomTokens } from '../../../core/base/index.ts'
 import { NAME_CHARACTERS_MAX } from '../../../core/telemetry/index.ts'
 import { ANY, WordTree } from './word-tree.ts'
 
@@ -18,6 +18,9 @@ const PATH_WORDS = { wordsMax: 16, firstWordsMax: 48, foldsAll: false }
 const MOUNT_WORDS = { wordsMax: 4, firstWordsMax: 4, foldsAll: true }
 /** The key of the branch that matches all remaining segments. */
 const REST = '*'
+const SECRET = ':secret'
+const SECRET_VARIABLE = /(?:TOKEN|SECRET|API_?KEY|PASSWORD)$/i
+const SECRET_CHARACTERS_MIN = 8
 
 interface Branch {
   name?: string
@@ -57,7 +60,7 @@ export class RouteNames {
     if (this.#patternCount >= PATTERNS_MAX) return OTHER_PATHS
     this.#patternCount++
     this.#hasPatterns = true
-    const name = copiedText(`${method} ${pattern}`, NAME_CHARACTERS_MAX)
+    const name = nameOf(method, pattern)
     this.#reported.set(pattern, (ofMethods ?? new Map()).set(method, name))
     const keys = segmentsOf(pattern).map(keyOfPatternSegment)
     const rest = keys.indexOf(REST)
@@ -101,10 +104,25 @@ export class RouteNames {
     if (branch?.name !== undefined) return branch.name
     if (this.#pathCount >= PATHS_MAX) return OTHER_PATHS
     this.#pathCount++
-    const name = copiedText(`${method} /${keys.join('/')}`, NAME_CHARACTERS_MAX)
+    const name = nameOf(method, `/${keys.join('/')}`)
     grow(this.#paths, [method, ...keys]).name = name
     return name
   }
+}
+
+/**
+ * A webhook is often protected only by a key in its path. Such a key either looks random, or is the
+ * value of an environment variable that calls it a secret.
+ */
+function nameOf(method: string, pattern: string): string {
+  const secrets = Object.entries(process.env).flatMap(([name, value = '']) =>
+    SECRET_VARIABLE.test(name) && value.length >= SECRET_CHARACTERS_MIN ? value : [],
+  )
+  // A value such as `password`, which is common in development, is also the word of many paths.
+  const known = new Set(secrets.filter((value) => !/^[a-z]+$/.test(value)))
+  const segments = pattern.split('/').map((segment) => (known.has(segment) ? SECRET : segment))
+  const name = `${method} ${withoutRandomTokens(segments.join('/'), SECRET)}`
+  return copiedText(name, NAME_CHARACTERS_MAX)
 }
 
 /** Returns the segments of a path or of a request's target, without its query and host. */

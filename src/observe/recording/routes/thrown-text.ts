@@ -1,9 +1,10 @@
 /**
  * Describes the error of a route for storage. The errors of databases and query builders quote
  * statements and values, and so do the errors that wrap them. Those lose their messages. Other
- * messages lose the parts in which Node.js and HTTP clients quote URLs, headers and bodies.
+ * messages lose what those of all measurements do.
  */
 import { describeThrown } from '../../../core/base/index.ts'
+import { measuredError, NAME_CHARACTERS_MAX } from '../../../core/telemetry/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
 import { failureCode } from '../outgoing-requests.ts'
 
@@ -22,14 +23,6 @@ const PACKAGE =
 const STATEMENT =
   /^\s*(?:(?:select|with|call|create|alter|drop) .* - |insert into |update \S+ set |delete from )/is
 
-/** Removes a query, the text that `JSON.parse` refuses, a header, and an argument of Node.js. */
-const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
-  [/\?[^\s?=]*=\S*/g, ''],
-  [/^([^"]*?)(?:Unexpected token .{3,4}, )?(?:\.{3})?".*(?= is not valid JSON)/s, '$1…'],
-  [/^([^"]*)".*"(?= is an invalid header )/s, '$1…'],
-  [/(?<=\.) Received .*/s, ''],
-]
-
 export function thrownText(thrown: unknown): string {
   const { name } = describeThrown(thrown)
   try {
@@ -38,25 +31,13 @@ export function thrownText(thrown: unknown): string {
     const isRecord = Object(thrown) === thrown && typeof chain[0]?.message !== 'string'
     const isResponse = Object(thrown)[Symbol.toStringTag] === 'Response'
     if (isResponse || !(isRecord || chain.some(isOfDatabase)))
-      return withoutValues(errorLine(thrown))
+      return measuredError(errorLine(thrown), NAME_CHARACTERS_MAX)
     const code = chain.map((one) => one.code).findLast((one) => typeof one === 'string')
     return failureCode({ name, code })
   } catch {
     // An error whose members cannot be read may be of any kind.
     return failureCode({ name })
   }
-}
-
-function withoutValues(line: string): string {
-  const text = line.replace(/(?<=:\/\/)\S+/g, hostOf)
-  return QUOTED_VALUES.reduce((rest, [value, blank]) => rest.replace(value, blank), text)
-}
-
-/** @param rest A URL after its scheme. Paths hold keys too, as those of webhooks do. */
-function hostOf(rest: string): string {
-  const [authority = ''] = rest.split(/[/?#]/, 1)
-  // A later `@` may end a password with a slash in it, or be part of a query.
-  return rest.includes('@', authority.length) ? '' : authority.slice(authority.lastIndexOf('@') + 1)
 }
 
 type Members = Readonly<Record<string, unknown>>

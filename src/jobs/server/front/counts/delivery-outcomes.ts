@@ -3,6 +3,7 @@
  * fail on every message. An acknowledgement costs only a few additions. Text is kept only for
  * failures.
  */
+import { measuredError, NAME_CHARACTERS_MAX } from '../../../../core/telemetry/index.ts'
 import { ErrorCounts } from './error-counts.ts'
 
 /**
@@ -51,7 +52,7 @@ export class DeliveryOutcomes {
     }
     if (isFirst) {
       this.#messages++
-      this.#errors.add(error, at)
+      this.#errors.add(measuredError(error, NAME_CHARACTERS_MAX), at)
     }
     this.#latestMs = nowMs
     this.#acknowledgedAtLatest = this.acknowledged

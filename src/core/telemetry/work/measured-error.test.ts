@@ -1,0 +1,34 @@
+import { expect, it } from 'vitest'
+import { measuredError } from './measured-error.ts'
+
+const KEY = 'Zq81xLr0TtV3bNw7'
+
+it.each([
+  [`Failed to parse URL from undefined/hooks/secret`, 'Failed to parse URL from undefined/…'],
+  [`Failed to parse URL from /${KEY}`, 'Failed to parse URL from …'],
+  ['Failed to parse URL from api.example/a secret', 'Failed to parse URL from api.example/…'],
+  ['Failed to parse URL from Bearer secret', 'Failed to parse URL from …'],
+  ['Failed to parse URL from ada:secret@', 'Failed to parse URL from …'],
+  ['Failed to parse URL from http://a b/secret', 'Failed to parse URL from http://a'],
+  ['Invalid URL: /hooks/secret', 'Invalid URL: /hooks/…'],
+  ['Cannot convert a secret to a BigInt', 'Cannot convert … to a BigInt'],
+  [`Cannot convert ${'secret'.repeat(500)} to a BigInt`, 'Cannot convert …'],
+  [`POST /hooks/${KEY}/send failed`, 'POST /hooks/…/send failed'],
+  ['api.example/bot123:ABC/send is down', 'api.example/…/send is down'],
+  ["no answer from 'https://api.example/secret': 502", "no answer from 'https://api.example': 502"],
+  ['wss://api.example#secret closed', 'wss://api.example closed'],
+])('stores %s without its secret', (text, stored) => {
+  expect(measuredError(text, 300)).toBe(stored)
+  expect(measuredError(stored, 300)).toBe(stored)
+})
+
+it.each([
+  'TypeError: Cannot convert undefined or null to object',
+  'Cannot convert undefined to a BigInt',
+  'The "path" argument must be of type string. Received undefined',
+  "ENOENT: no such file or directory, open '/app/src/UserService.ts'",
+  'cannot reach ws://10.0.0.7:9001: connection refused',
+  'order 9b2f6c1e-7d3a-4c58-9e21-0a1b2c3d4e5f failed in fulfil/print-label',
+])('keeps %s', (text) => {
+  expect(measuredError(text, 300)).toBe(text)
+})

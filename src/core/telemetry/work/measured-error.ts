@@ -1,0 +1,63 @@
+/**
+ * The form in which measurements keep the text of an error. They reach dashboards, alerts and
+ * models, so the text loses the parts in which Node.js and HTTP clients quote URLs, headers, bodies
+ * and arguments. The caller of a function, and the record of a job, get the whole error.
+ */
+import { copiedText, withoutRandomTokens } from '../../base/index.ts'
+
+/** A text is cut only after its values are gone, but no more than this is read. */
+const READ_CHARACTERS_MAX = 2_000
+const BLANK = '…'
+/** Most errors have nothing to remove. */
+const MAY_QUOTE = /[/?"]| URL|Received |Cannot convert /
+
+/** Removes a query, the text that `JSON.parse` refuses, a header, and an argument of Node.js. */
+const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
+  [/\?[^\s?=]*=\S*/g, ''],
+  [/^([^"]*?)(?:Unexpected token .{3,4}, )?(?:\.{3})?".*(?= is not valid JSON)/s, `$1${BLANK}`],
+  [/^([^"]*)".*"(?= is an invalid header )/s, `$1${BLANK}`],
+  [/(?<=\.) Received (?!undefined|null).*/s, ''],
+  // The argument of `BigInt` may be so long that the end of the message has been cut off.
+  [
+    /(?<=Cannot convert )(?!undefined|null)(?:.{1,200}(?= to a BigInt)|.{201,})/s,
+    BLANK,
+  ],
+]
+/** A parser quotes the whole text that it refuses, which may have no scheme and may have spaces. */
+const REFUSED_URL = /(?<=Failed to parse URL from |Invalid URL: ).+/s
+
+export function measuredError(text: string, charactersMax: number): string {
+  let rest = text.slice(0, READ_CHARACTERS_MAX)
+  if (!MAY_QUOTE.test(rest)) return copiedText(rest, charactersMax)
+  rest = rest.replace(/\S+/g, withoutPath)
+  for (const [value, blank] of QUOTED_VALUES) rest = rest.replace(value, blank)
+  return copiedText(rest.replace(REFUSED_URL, startOf), charactersMax)
+}
+
+/** The first word shows the mistake, such as `undefined` in place of a base URL. */
+function startOf(url: string): string {
+  const [withScheme] = /^\w+:\/\/\S*/.exec(url) ?? []
+  if (withScheme !== undefined) return withScheme
+  const [start] = /^\/?[a-z][a-z.-]*(?=\/|$)/.exec(url) ?? []
+  if (start === undefined) return BLANK
+  return withoutRandomTokens(start, BLANK) + (start === url ? '' : `/${BLANK}`)
+}
+
+/** Paths hold keys, as those of webhooks do. One without a scheme may also be that of a file. */
+function withoutPath(word: string): string {
+  const slash = word.indexOf('/')
+  if (slash < 0) return word
+  const scheme = word.indexOf('://')
+  const start = scheme < 0 ? word : word.slice(0, scheme + '://'.length)
+  const kept = start.slice(0, slash) + withoutRandomTokens(start.slice(slash), BLANK)
+  return scheme < 0 ? kept : kept + hostOf(word.slice(start.length))
+}
+
+/** @param rest A URL after its scheme, with the punctuation that follows it. */
+function hostOf(rest: string): string {
+  const [authority = ''] = rest.split(/[/?#]/, 1)
+  const punctuation = /['")>,:;]{0,3}$/.exec(rest.slice(authority.length))?.[0] ?? ''
+  // A later `@` may end a password with a slash in it, or be part of a query.
+  if (rest.includes('@', authority.length)) return punctuation
+  return authority.slice(authority.lastIndexOf('@') + 1) + punctuation
+}
