@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
@@ -78,6 +80,78 @@ describe.each(Object.entries(FRAMES))('the error of a %s', (_, frameOf) => {
 
 describe('the filter of errors', () => {
   const { errors } = filter()
+
+  it.each([
+    'The column "email" is missing',
+    'The column "email" does not exist in your file',
+    'column "email" is required',
+    'missing column "email"',
+    'unknown role "editr"',
+    'cannot find column "price"',
+    'Row 3 has no value in column "email"',
+    'Invalid date in column "birthday" of row 7',
+    'You need the role "editor" for this',
+    'Only users with role "admin" may delete a project',
+    'A database "customers" already exists in your workspace',
+    'The relation "spouse" is not allowed for a minor',
+    'orders.csv:17: the price is not a number',
+    'Report.Q3.XLSX:204: the date is in the future',
+    'settings.json:12 has a trailing comma',
+    'John 3.16:18 is no verse, and 2.35:10 is no ratio',
+    'The address must begin with wss:// or https://',
+    'Links with file:// are not allowed',
+    'Upload a .sqlite file',
+    'Remove node_modules from your archive',
+    'C:\\fakepath\\photo.png is too large',
+    'This plan violates the budget constraint',
+    'Of your three coupons, none qualifies',
+    'The course is not about prisma.',
+    'The shop opens\n  at noon\n\nat the latest',
+  ])('passes a message that does not describe the server: %s', (text) => {
+    expect([errors.text(text), errors.text(`Error: ${text}`)]).toEqual([text, `Error: ${text}`])
+  })
+
+  it.each([
+    'column "secret" does not exist',
+    'Could not save because column "secret" does not exist',
+    'relation "secret" does not exist',
+    'no partition of relation "secret" found for row',
+    'database "secret" does not exist',
+    'role "secret" is not permitted to log in',
+    'column "secret" is of type integer but expression is of type text',
+    'column "secret" must appear in the GROUP BY clause or be used in an aggregate function',
+    'null value in column "secret" violates not-null constraint',
+    'insert or update on table "secret" violates foreign key constraint "a"',
+    'permission denied for database "secret"',
+    'cannot insert a non-DEFAULT value into column "secret"',
+    'too many connections for role "secret"',
+    'no pg_hba.conf entry for host "a", user "b", database "secret", no encryption',
+    'password authentication failed for user "secret"',
+    'Invalid `prisma.secret.create()` invocation',
+    'Failed query: select * from secret',
+    'secret.internal:81: connection refused',
+    'cannot open C:\\secret\\data',
+    'cannot open secret.sqlite',
+    'cannot load /app/node_modules/secret',
+    'cannot import file:///secret',
+    'no answer from redis://[fd00::7]/secret',
+    '2 known, none qualifies: secret',
+  ])('hides the stored text of a server error: %s', (text) => {
+    expect(errors.text(`Error: ${text}`)).not.toContain('secret')
+  })
+
+  it.each<[string, () => unknown]>([
+    ['the file system', () => readFileSync('/secret/file')],
+    ['the loader', () => createRequire('/secret/main.js')('./missing')],
+  ])('hides a real error of %s, and its stack', (_name, fail) => {
+    expect.assertions(2)
+    try {
+      fail()
+    } catch (error) {
+      for (const text of [String(error), String(Object(error).stack)])
+        expect(errors.text(text)).not.toMatch(/secret|\n/)
+    }
+  })
 
   it('leaves results and the chosen errors of functions as they are', () => {
     const chosen = { code: 409, message: SECRETS[2] as string, details: { at: SECRETS[3] } }

@@ -17,7 +17,8 @@ import {
   type RpcErrorObject,
   remoteFailure,
 } from '../../core/wire/index.ts'
-import { DRIVER_NAME, NETWORK_CODE } from './outages.ts'
+import { DRIVER_NAME } from './outages.ts'
+import { describesServer } from './server-details.ts'
 
 type Fields = Record<string, unknown>
 
@@ -26,27 +27,9 @@ const LOG_INTERVAL_MS = 60_000
 const LOGGED_CHARACTERS_MAX = 4_000
 const KEY_CHARACTERS_MAX = 200
 
-/** The errors of this package whose message is about nodes or storage. */
-const OWN_NAME =
-  /\b(?:Storage|NotStored|PoolTimeout|NodeLost|Queue(?:Unreachable|Unavailable)|NoQueueNode|NoMajority|NotLeader|CacheHome|NotConnected|ConnectionLost|Transport\w*|SendBufferFull|WorkerPool)Error: /
-
-const SERVER_DETAILS = [
-  OWN_NAME,
-  NETWORK_CODE,
-  /\bE(?:NOENT|ACCES|PERM|NOSPC|ROFS|ISDIR|NOTDIR|ADDRINUSE)\b/,
-  // Addresses.
-  /\b(?:wss?|tcps?|postgres(?:ql)?|mysql|rediss?|mongodb(?:\+srv)?|amqps?|file):\/\//,
-  /(?:\.\d{1,3}|\.[a-z]{2,20}|localhost|[\da-f]\]):\d{2,5}\b(?![:.]\d)/,
-  // Files.
-  /\.[cm]?[jt]sx?:\d|\.sqlite\b|node_modules|(?:^|[\s'"(])(?:\/(?:etc|mnt|opt|srv|tmp|usr|var)\/|[A-Z]:\\)/,
-  // The stored error of a job has lost its name, so these are known by their messages.
-  /\b(?:PostgreSQL at |database_url|SQLITE_|prisma\.|no node registers|none qualifies)/,
-  /\b(?:violates [\w -]{1,20} constraint|(?:relation|column|database|role) "|(?:authentication failed|Access denied) for user|database server at|Failed query:)/,
-]
-
 /** A caller's error quotes that of the function. */
 const PASSED_ON = /RPC execution failed: (\w+): /
-const STACK_FRAMES = /\n\s+at .*/g
+const STACK_FRAMES = /\n(?:\t| {3})[\t ]*at .*/g
 /** Clients of all releases decide by these phrases whether and when to try again. */
 const RETRY_PHRASES = new RegExp(
   `NestedCallError: |${NODE_STOPPED_TEXT}|\\bfabric_[a-z_]+|retry after [\\d.]+ s|it offers no \\w+`,
@@ -121,7 +104,7 @@ export class UserErrors {
     const text = given.replace(STACK_FRAMES, '')
     const name = /^\w+(?=: )/.exec(text)?.[0] ?? ''
     const isOfDriver = DRIVER_NAME.test(PASSED_ON.exec(text)?.[1] ?? name)
-    if (!isOfDriver && !SERVER_DETAILS.some((form) => form.test(text))) {
+    if (!isOfDriver && !describesServer(text)) {
       if (text !== given) this.#logWhole(given)
       return text
     }
@@ -191,7 +174,7 @@ export class UserErrors {
   }
 
   #logWhole(text: string): void {
-    this.#once.log(text.slice(0, KEY_CHARACTERS_MAX).replace(/\w*\d\w*/g, ''), (more) =>
+    this.#once.log(text.slice(0, KEY_CHARACTERS_MAX).replace(/\b[A-Z_a-z]*\d\w*/g, ''), (more) =>
       this.#log.warn(
         `the details of this error were hidden from a user: ${printable(text, LOGGED_CHARACTERS_MAX)}${more}`,
       ),
