@@ -22,6 +22,7 @@ import { EXIT_LOST, runHeld } from './held-command.ts'
 import { positiveInteger, positiveSeconds } from './options/option-values.ts'
 import { type FormatFlags, formatOption, printBody } from './output/body-output.ts'
 import { exactJson, jsonLine } from './output/json-output.ts'
+import { printable } from './output/lines.ts'
 import { CommandFailure } from './output/outcome.ts'
 import { notice, printResult } from './output/remark.ts'
 import { printTable } from './output/table.ts'
@@ -353,7 +354,7 @@ function declareRecoveryCommands(raft: Command): void {
           '✅',
           'This member now leads a group of one. Add the other members, each with an empty storage:',
         )
-        for (const node of lost) process.stdout.write(`mpreg raft replace ${node}\n`)
+        for (const node of lost) process.stdout.write(`mpreg raft replace ${printable(node)}\n`)
       }),
     )
 }

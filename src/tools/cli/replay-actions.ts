@@ -1,5 +1,6 @@
 /** What `mpreg workflow export`, `replay` and `check` do. replay-commands.ts declares them. */
 
+import { printableJson } from '../../core/base/index.ts'
 import { didYouMean } from '../../core/telemetry/index.ts'
 import {
   encodeJson,
@@ -36,7 +37,7 @@ export function exportCommand(name: string, id: string, flags: ConnectionFlags):
   return withRuns(flags, async (source) => {
     const run = await exportRun(source, name, id)
     if (run === undefined) throw new CommandFailure(`Workflow ${name} has no run ${id}.`)
-    process.stdout.write(exportText(run))
+    process.stdout.write(printableJson(exportText(run)))
   })
 }
 

@@ -12,6 +12,7 @@ import { collectPair, connecting, pairs, print, timeoutOption, withClient } from
 import { collectNames, positiveInteger, positiveSeconds } from '../options/option-values.ts'
 import { printJson } from '../output/body-output.ts'
 import { explainCommand } from '../output/explain-command.ts'
+import { printable } from '../output/lines.ts'
 import { CommandFailure } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { tableText } from '../output/table.ts'
@@ -130,7 +131,9 @@ export function addDnsCommands(client: Command): void {
     .command('dns-node-decode')
     .description('Print the node that a DNS label refers to.')
     .argument('<label>', 'first label of a name such as b32-….node.mpreg')
-    .action((label: string) => printLine(known(nodeIdOf(label), 'Invalid DNS node label')))
+    .action((label: string) =>
+      printLine(printable(known(nodeIdOf(label), 'Invalid DNS node label'))),
+    )
 
   client
     .command('dns-resolve')

@@ -43,6 +43,6 @@ export function applyJsonOption(command: Command): void {
 
 function asJson(text: string): string {
   const lines = text.split('\n').filter((line) => line.trim() !== '')
-  if (isJson(text) || lines.every(isJson)) return text
+  if (isJson(text) || lines.every(isJson)) return printableJson(text)
   return `${printableJson(JSON.stringify({ text: stripVTControlCharacters(text).trimEnd() }))}\n`
 }

@@ -1,4 +1,5 @@
 import { createInterface } from 'node:readline/promises'
+import { printable } from '../output/lines.ts'
 import { EXIT_FAILURE } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 
@@ -17,7 +18,7 @@ export async function confirmed(question: string, interrupted = abort): Promise<
   try {
     const ended = new Promise<string>((resolve) => lines.once('close', () => resolve('')))
     return /^y(?:es)?$/i.test(
-      (await Promise.race([lines.question(`${question} [y/N]: `), ended])).trim(),
+      (await Promise.race([lines.question(`${printable(question)} [y/N]: `), ended])).trim(),
     )
   } finally {
     lines.close()
