@@ -91,6 +91,9 @@ describe('large messages', () => {
         success: false,
         error_message: expect.stringContaining('more bytes than could leave its node again'),
       })
+      expect(await call(client, 'queue_send', { payload: 'x'.repeat(1000 * KIB) })).toMatchObject({
+        error_message: expect.stringMatching(/client_message_bytes_max.*peer_message_bytes_max/),
+      })
     })
   })
 })

@@ -129,6 +129,13 @@ describe('a client over HTTP', () => {
 })
 
 describe('the routes', () => {
+  it('name the part of a request that is too long', async () => {
+    const client = await (await start()).logIn()
+    await expect(client.call('f'.repeat(4_000))).rejects.toThrow(
+      'the name of the function must be at most 1024 characters',
+    )
+  })
+
   it('give the status as JSON, and the output as events from any offset', async () => {
     const { get, run } = await start()
     const open = { state: 'suspended', progress: { done: 1 }, result: null, error: null }

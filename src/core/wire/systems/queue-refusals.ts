@@ -25,7 +25,7 @@ const TEXTS = {
     `Queue at maximum capacity for fair_key ${JSON.stringify(key)}: max_size_per_key is ${limit}`,
   duplicate_message: () => DUPLICATE_TEXT,
   message_too_large: (bytesMax: number) =>
-    `Message has more bytes than could leave its node again (${bytesMax})`,
+    `Message has more bytes than could leave its node again (${bytesMax}): send a reference to the data, or raise both client_message_bytes_max and peer_message_bytes_max`,
   queue_not_fair: (queue: string) =>
     `Queue ${queue} does not serve keys in turn${fairKeyAdvice(queue)}`,
   queue_paused: () => 'Queue is paused, and stores no fire_and_forget messages',

@@ -17,6 +17,7 @@ import {
   type GatewayAnswer,
   GatewayError,
   internalFailure,
+  invalidBody,
   jsonAnswer,
   unknownJob,
 } from './gateway-answers.ts'
@@ -180,8 +181,7 @@ async function statusOf(
 
 function failureOf(error: unknown, request: Request, parts: Parts | undefined): GatewayError {
   if (error instanceof GatewayError) return error
-  if (error instanceof FrameError)
-    return new GatewayError(400, 'invalid_body', `the body ${error.what}`)
+  if (error instanceof FrameError) return invalidBody(error)
   if (request.signal.aborted || Object(error).name === 'AbortError')
     return new GatewayError(503, 'unavailable', 'the request was ended: try again')
   parts?.running.host.env.log.scope('server').error('a route handler failed', error)

@@ -1,8 +1,8 @@
 /** The gateway's responses, and the mapping from call failures to HTTP statuses. */
 import type { ServerResponse } from 'node:http'
-import { isTransientError } from '../../../core/base/index.ts'
+import { isTransientError, printable } from '../../../core/base/index.ts'
 import type { AccessRefused } from '../../../core/transport/index.ts'
-import { encodeJson, RPC_CODES, RpcError } from '../../../core/wire/index.ts'
+import { encodeJson, type FrameError, RPC_CODES, RpcError } from '../../../core/wire/index.ts'
 
 /** An error that is sent as `{ "error": { "code", "message", "details" } }`. */
 export class GatewayError extends Error {
@@ -155,4 +155,10 @@ function functionFailed(fun: string, code = 'execution_failed'): GatewayError {
  */
 export function internalFailure(): GatewayError {
   return new GatewayError(500, 'internal', 'the log of the node has the cause')
+}
+
+export function invalidBody({ what, where }: FrameError): GatewayError {
+  const member = where === '' ? 'the body' : `the member ${printable(where)} of the request`
+  const part = /^cmds\.\d+\.fun$/.test(where) ? 'the name of the function' : member
+  return new GatewayError(400, 'invalid_body', `${part} ${what}`)
 }

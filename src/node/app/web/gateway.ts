@@ -22,6 +22,7 @@ import {
   failureOfCall,
   GatewayError,
   internalFailure,
+  invalidBody,
   sendError,
   sendJson,
 } from './gateway-answers.ts'
@@ -214,8 +215,7 @@ export class Gateway {
 
   #failureOf(error: unknown, path: string): GatewayError {
     if (error instanceof GatewayError) return error
-    if (error instanceof FrameError)
-      return new GatewayError(400, 'invalid_body', `the body ${error.what}`)
+    if (error instanceof FrameError) return invalidBody(error)
     this.#log.error(`the gateway failed at ${path}`, error)
     return internalFailure()
   }
