@@ -7,7 +7,7 @@ import { createPublicKey, X509Certificate } from 'node:crypto'
 const TEXT_FORMS: readonly (readonly [form: string, pattern: RegExp])[] = [
   ['a JWK', /\bkty\\?["']?\s*[:=]/],
   ['an SSH key', /(?:ssh-(?:ed25519|ed448|rsa|dss)|ecdsa-sha2-nistp\d+)\b/],
-  ['a public key', /BEGIN [A-Z\d ]*(?:KEY|CERTIFICATE)|Public-Key:|<RSAKeyValue>|^did:key:/],
+  ['a public key', /BEGIN [A-Z\d ]{0,60}(?:KEY|CERTIFICATE)|Public-Key:|<RSAKeyValue>|^did:key:/],
   ['a signify key', /^untrusted comment:/],
 ]
 

@@ -77,7 +77,7 @@ export { snakeCase }
 
 /** Converts snake_case to camelCase, such as `log_level` to `logLevel`. */
 export function camelCase(key: string): string {
-  return key.replace(/_+([a-z0-9])/g, (_, letter: string) => letter.toUpperCase())
+  return key.replace(/(?<!_)_+([a-z0-9])/g, (_, letter: string) => letter.toUpperCase())
 }
 
 /** The keys and indexes that lead to a value. */

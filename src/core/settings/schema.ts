@@ -985,7 +985,7 @@ function dnsNames(given: readonly string[]): readonly string[] {
     zone
       .trim()
       .toLowerCase()
-      .replace(/^\.+|\.+$/g, ''),
+      .replace(/^\.+|(?<!\.)\.+$/g, ''),
   )
   return [...new Set(zones.filter((zone) => zone !== ''))]
 }

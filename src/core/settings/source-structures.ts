@@ -31,7 +31,7 @@ export const peerUrl = refine(
     const { port, protocol } = new URL(value)
     if (!/^dns\+wss?:$/.test(protocol) || port !== '') return value
     return place.badValue(
-      `needs the port of the nodes, such as ${value.replace(/\/+$/, '')}:7400; only dns+srv:// gets the port from DNS`,
+      `needs the port of the nodes, such as ${value.replace(/(?<!\/)\/+$/, '')}:7400; only dns+srv:// gets the port from DNS`,
     )
   },
 )

@@ -34,7 +34,8 @@ export const RETRY_AFTER_TEXT: FixedText<number> = {
 /** The members of a coordination group that a node cannot reach. */
 export const UNREACHED_MEMBERS_TEXT: FixedText<readonly string[]> = {
   write: (members) => `(out of reach: ${members.join(', ')})`,
-  read: (message) => /out of reach: ([^)]+)\)/.exec(message)?.[1]?.split(', '),
+  read: (message) =>
+    /^([^)]+)\)/.exec(message.split('out of reach: ', 2)[1] ?? '')?.[1]?.split(', '),
 }
 
 /** The function that the node with a queue does not have. */

@@ -31,6 +31,6 @@ export function needed(value: string | null | undefined, name: string): string {
 export function serverOf(config: SourceConfig, port: number): string {
   const host = config.host ?? 'localhost'
   return host.includes('://')
-    ? host.replace(/\/+$/, '')
+    ? host.replace(/(?<!\/)\/+$/, '')
     : `http://${hostForUrl(host)}:${config.port ?? port}`
 }

@@ -2,7 +2,7 @@
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const FRAME = /^\s+at (?:.*? \()?(?:async )?(.+?):(\d+):\d+\)?$/
+const FRAME = /^\s+at (.+):(\d+):\d+\)?$/
 /** The calls inside the engine alone are more than the default of ten. */
 const FRAMES_MAX = 30
 
@@ -30,8 +30,9 @@ function placesIn(stack: unknown): { readonly file: string; readonly line: strin
   return String(stack)
     .split('\n')
     .flatMap((text) => {
-      const [, file, line] = FRAME.exec(text) ?? []
-      if (file === undefined || line === undefined) return []
+      const [, place, line] = FRAME.exec(text) ?? []
+      if (place === undefined || line === undefined) return []
+      const file = place.replace(/^(?:.*? \()?(?:async )?/, '')
       return { file: file.startsWith('file:///') ? fileURLToPath(file) : file, line }
     })
 }

@@ -144,7 +144,8 @@ export function createOtlp({ clock, log, random, timers }: Env, options: OtlpOpt
  */
 function tracesUrl(endpoint: string): URL {
   const url = new URL(endpoint)
-  if (!url.pathname.endsWith(TRACES_PATH)) url.pathname = url.pathname.replace(/\/*$/, TRACES_PATH)
+  if (!url.pathname.endsWith(TRACES_PATH))
+    url.pathname = url.pathname.replace(/(?<!\/)\/*$/, TRACES_PATH)
   return url
 }
 

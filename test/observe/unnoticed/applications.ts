@@ -55,7 +55,13 @@ function actions(usual: Action['ending']): fc.Arbitrary<Action> {
       2,
     ),
     ending: fc.oneof(fc.constant(usual), fc.constantFrom(...ENDINGS)),
-    error: fc.constantFrom('same', {}, { statusCode: 401 }, { status: 404 }, { statusCode: 502 }),
+    error: fc.constantFrom<Action['error']>(
+      'same',
+      {},
+      { statusCode: 401 },
+      { status: 404 },
+      { statusCode: 502 },
+    ),
   })
 }
 

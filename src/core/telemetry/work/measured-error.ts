@@ -18,10 +18,7 @@ const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
   [/^([^"]*)".*"(?= is an invalid header )/s, `$1${BLANK}`],
   [/(?<=\.) Received (?!undefined|null).*/s, ''],
   // The argument of `BigInt` may be so long that the end of the message has been cut off.
-  [
-    /(?<=Cannot convert )(?!undefined|null)(?:.{1,200}(?= to a BigInt)|.{201,})/s,
-    BLANK,
-  ],
+  [/(?<=Cannot convert )(?!undefined|null)(?:.{1,200}(?= to a BigInt)|.{201,})/s, BLANK],
 ]
 /** A parser quotes the whole text that it refuses, which may have no scheme and may have spaces. */
 const REFUSED_URL = /(?<=Failed to parse URL from |Invalid URL: ).+/s

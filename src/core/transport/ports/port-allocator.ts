@@ -236,7 +236,7 @@ function workerOf(environment: Readonly<Record<string, string | undefined>>): Wo
   const id =
     environment.PYTEST_XDIST_WORKER ?? vitestWorkerId(environment) ?? namedWorkerId(environment)
   if (id === undefined) return { id: 'master', offset: 0, sliced: false }
-  const number = /(\d+)$/.exec(id)?.[1]
+  const number = /(?<!\d)(\d+)$/.exec(id)?.[1]
   const offset = number === undefined ? 0 : SLICE_PORTS * ((Number(number) % SLICES) + 1)
   return { id, offset, sliced: true }
 }

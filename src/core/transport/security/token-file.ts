@@ -18,7 +18,7 @@ export function parseTokenFile(text: string, file: string): [string, string][] {
   const entries: [string, string][] = []
   const names = new Set<string>()
   for (const [index, raw] of text.split('\n').entries()) {
-    const line = raw.replace(/(?:^|\s)#.*$/, '').trim()
+    const line = raw.replace(/(?:^|\s)#.*/s, '').trim()
     if (line === '') continue
     const colon = line.indexOf(':')
     const name = line.slice(0, colon).trim()

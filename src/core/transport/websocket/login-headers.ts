@@ -40,5 +40,5 @@ export function wantsRefusalMessage(headers: IncomingHttpHeaders): boolean {
 }
 
 function offeredIn(headers: IncomingHttpHeaders): readonly string[] {
-  return headers['sec-websocket-protocol']?.split(/\s*,\s*/) ?? []
+  return headers['sec-websocket-protocol']?.split(',').map((offer) => offer.trim()) ?? []
 }

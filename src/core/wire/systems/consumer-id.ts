@@ -27,7 +27,7 @@ export const CONSUMER_SILENT = 'nobody acknowledged it in time'
 
 const CHARACTERS_MAX = 64
 const OF_CLIENT = /^consumer_[0-9A-Z]{26}(?:\/|$)/
-const WITH_PROGRAM = /^consumer_\w+\/(.+)\/(\d+)@(.+)$/
+const WITH_PROGRAM = /^consumer_\w+\/(.{1,64})\/(\d+)@(.{1,64})$/
 
 /** @param unique Distinguishes the consumers within one process. */
 export function consumerId(unique: string, name: ProgramName | undefined): string {

@@ -24,7 +24,7 @@ export function etcdSource(config: SourceConfig, io: Pick<SourceIo, 'request'>):
   const { caFile, password, username } = config
   const protocol = 'etcd'
   const server = serverOf(config, 2379)
-  const prefix = `${(config.prefix ?? '/mpreg/fabric/clusters').replace(/\/+$/, '')}/`
+  const prefix = `${(config.prefix ?? '/mpreg/fabric/clusters').replace(/(?<!\/)\/+$/, '')}/`
   /**
    * Tokens expire after a period of inactivity or when the server restarts. If a user name is
    * configured, a new token can always be obtained.

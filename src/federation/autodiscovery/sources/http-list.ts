@@ -9,7 +9,7 @@ import { needed, type SourceConfig } from '../source-config.ts'
 export function httpListSource(config: SourceConfig, io: Pick<SourceIo, 'request'>): Source {
   const protocol = 'http_endpoint'
   const url = needed(config.discoveryUrl, 'discovery_url')
-  const base = url.replace(/\/+$/, '')
+  const base = url.replace(/(?<!\/)\/+$/, '')
   const ttlSeconds = config.registrationTtl ?? 120
   const { caFile, token } = config
 

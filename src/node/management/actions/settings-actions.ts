@@ -86,7 +86,7 @@ export function checkStart({ settings }: Pick<SettingsControl, 'settings'>): voi
 }
 
 function inOneLine({ message }: SettingsError): string {
-  return message.replaceAll(/\s*\n\s*/g, ' ')
+  return message.replaceAll(/(?<!\s)[^\S\n]*\n\s*/g, ' ')
 }
 
 function takeUp(

@@ -149,9 +149,9 @@ function performance({ views }: MonitorContext): object {
  */
 function expositionAsked(accept: string): ExpositionFormat | undefined {
   if (/\bapplication\/openmetrics-text\b/i.test(accept)) return 'openmetrics'
-  return /\btext\/plain\s*;[^,]*\bversion\s*=\s*"?0\.0\.4\b/i.test(accept)
-    ? 'prometheus'
-    : undefined
+  const isClassic = (type: string): boolean =>
+    /\btext\/plain\s*;/i.test(type) && /\bversion\s*=\s*"?0\.0\.4\b/i.test(type)
+  return accept.split(',').some(isClassic) ? 'prometheus' : undefined
 }
 
 function exposition(

@@ -111,7 +111,7 @@ class Walk {
     const form = comparableUrl(url)
     if (this.#known.has(form) || this.#known.size >= NODES_MAX) return
     this.#known.add(form)
-    this.#queue.push({ url: new URL(url).href.replace(/\/+$/, ''), nodeId, token })
+    this.#queue.push({ url: new URL(url).href.replace(/(?<!\/)\/+$/, ''), nodeId, token })
   }
 
   async #visit({ nodeId, token, url }: Visit): Promise<void> {
@@ -165,7 +165,7 @@ class Walk {
 }
 
 function comparableUrl(url: string): string {
-  return comparableNodeUrl(url.replace(/\/+$/, ''))
+  return comparableNodeUrl(url.replace(/(?<!\/)\/+$/, ''))
 }
 
 function isPresent({ departed, linked, listed, liveness }: PeerFacts): boolean {

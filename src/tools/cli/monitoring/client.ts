@@ -129,7 +129,7 @@ export class MonitorClient {
     readonly timeoutMs: number
     readonly signal?: AbortSignal
   }) {
-    this.url = init.url.replace(/\/+$/, '')
+    this.url = init.url.replace(/(?<!\/)\/+$/, '')
     this.#token = init.token
     this.#timeoutMs = init.timeoutMs
     this.#signal = init.signal

@@ -122,7 +122,7 @@ function monitoringUrl(given: string | undefined): string {
     throw new UsageError(
       `'${url}' is not the URL of a monitoring service; those look like http://127.0.0.1:50000.`,
     )
-  return url.replace(/\/+$/, '')
+  return url.replace(/(?<!\/)\/+$/, '')
 }
 
 /**

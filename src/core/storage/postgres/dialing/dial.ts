@@ -20,7 +20,7 @@ const REFUSED_BY_RULE = '28000'
 /** PostgreSQL refuses a login with class 28, and PgBouncer with a protocol violation. */
 const REFUSED_LOGIN = /^(?:28|08P01)/
 /** Poolers have no code of their own for this. */
-const POOLER_NEEDS_TLS = /\bSSL\b.* required/
+const POOLER_NEEDS_TLS = /\bSSL\b.{0,200} required/
 
 export async function dial(
   parameters: Parameters,

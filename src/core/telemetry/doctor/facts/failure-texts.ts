@@ -20,7 +20,8 @@ export function dialFailureOf({
 }: PeerDialFacts): DialFailure | undefined {
   if (failure !== undefined) return failure
   if (isCredentialRefusal(text)) return { code: 'credential' }
-  const tlsCode = /Certificate of the other side refused: .*\((\w+)\)/.exec(text)?.[1]
+  const [, reason = ''] = text.split('Certificate of the other side refused: ', 2)
+  const tlsCode = /^.*\((\w+)\)/.exec(reason)?.[1]
   if (tlsCode !== undefined) return { code: 'certificate', tls_code: tlsCode }
   const [code] = DIAL_TEXTS.find(([, form]) => form.test(text)) ?? []
   return code && { code }

@@ -12,7 +12,7 @@ const INSUFFICIENT_PRIVILEGE = '42501'
 const POOLER_ERROR = '08P01'
 /** PgBouncer has one code for all its errors, and for those of the server that it passes on. */
 const REFUSED_LOGIN =
-  /authentication failed|login rejected|no such (?:user|database)|(?:role|database) ".*" does not exist/
+  /authentication failed|login rejected|no such (?:user|database)|(?:role|database) ".{0,200}" does not exist/
 
 /**
  * Like {@link asStorageError}, it returns an error unchanged if it indicates a bug in this code.
