@@ -27,7 +27,9 @@ const FILES = [
   /(?:^|[\s'"(])(?:\/(?:etc|mnt|opt|srv|tmp|usr|var)\/|[A-Z]:\\(?!fakepath))/,
 ]
 
-/** PostgreSQL names an object by its kind and a quoted name, and never puts an article before it. */
+/**
+ * PostgreSQL names an object by its kind and a quoted name, and never puts an article before it.
+ */
 const DATABASES = [
   /\b(?:SQLITE_|prisma\.[\w$]|(?:authentication failed|Access denied) for user|database server at|Failed query:)/,
   /\bviolates (?:unique|foreign key|not-null|check|exclusion|partition) constraint/,
