@@ -79,8 +79,9 @@ async function main(args: string[]): Promise<void> {
     await runSuite(suite, words)
     return
   }
-  // The checks run at low priority, so that they use the time in which tests wait.
-  const outcomes = startChecks(wanted)
+  // At a low priority, checks use the time in which tests wait. But the one long check of
+  // `npm test` would then be left running alone, after the tests have ended.
+  const outcomes = startChecks(wanted, { isLowPriority: suite !== 'default' })
   const tests = await runSuite(suite, words)
   const failedChecks = await reportChecks(outcomes)
 
@@ -172,11 +173,11 @@ interface RunningCheck {
   readonly outcome: Promise<Outcome>
 }
 
-/**
- * Starts the checks at a lower priority than the tests, running at most one check per core at a
- * time.
- */
-function startChecks(todo: readonly Check[]): RunningCheck[] {
+/** Starts the checks, running at most one check per core at a time. */
+function startChecks(
+  todo: readonly Check[],
+  { isLowPriority }: { readonly isLowPriority: boolean },
+): RunningCheck[] {
   const waiting: (() => void)[] = []
   let free = availableParallelism()
   async function run(script: readonly string[]): Promise<Outcome> {
@@ -184,7 +185,7 @@ function startChecks(todo: readonly Check[]): RunningCheck[] {
     else await new Promise<void>((resolve) => waiting.push(resolve))
     const outcome = await runNode(script, {
       mode: 'collect',
-      isLowPriority: true,
+      isLowPriority,
       variables: RARE_COLLECTIONS,
     })
     const next = waiting.shift()
