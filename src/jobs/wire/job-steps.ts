@@ -262,7 +262,7 @@ export interface RunWait {
   readonly since: number
   /** The signals of all open waits of the run. It is empty if they are too many to list. */
   readonly signals: readonly string[]
-  /** The run waits for a signal or a request and for no job, so it can yield a borrowed slot. */
+  /** The run waits for a signal or a request and for no child, so it can yield a borrowed slot. */
   readonly yields_slot?: true
 }
 

@@ -26,6 +26,8 @@ const TEXTS = {
     `this worker hands run ${run} back, because the run depends on the change '${change}' and ${reason}. The run waits for a worker whose code has that step. After a rollback, that is the code that calls run.patched('${change}')`,
   'code may not fit': ({ change, reason, run }) =>
     `run ${run} depends on the change '${change}', and goes on here although ${reason}. If this code is on the other side of that change, it may repeat an effect, or run the steps and the cleanup of the wrong path`,
+  'inner step is assumed': ({ step, stored }) =>
+    `step '${step}' has begun again while step '${stored}' was tried again, and gets its earlier outcome. That is right for a step inside '${stored}', but a browser cannot check this. If they are two steps, give them different names`,
   'inner step is too late': ({ run, step }) =>
     `run ${run} has asked for a step inside step '${step}' after that was aborted, so the inner step does not run. If it is a cleanup, begin it outside of '${step}'`,
   'late branch': ({ run }) =>

@@ -72,7 +72,9 @@ export class Execution implements StepHost {
   readonly #agenda = new Agenda()
   readonly #idling: Idling
   readonly #names: StepNames
-  readonly #untraced = HAS_ASYNC_CONTEXT ? undefined : new UntracedSteps()
+  readonly #untraced: UntracedSteps | undefined = HAS_ASYNC_CONTEXT
+    ? undefined
+    : new UntracedSteps(this)
   readonly #rejections: RunRejections
   protected readonly fit: HistoryFit
   /** The races and shields that have not settled, oldest first, and whether each is closing. */
@@ -364,7 +366,7 @@ export class Execution implements StepHost {
           break
         case 'leave':
           step.outer?.running.abort(ENDED.error)
-          this.#untraced?.abandon([step], ENDED.error)
+          this.#untraced?.afterGrace(() => this.#untraced?.abandon([step], ENDED.error))
           this.#close(step)
           break
         default:
@@ -604,7 +606,7 @@ export class Execution implements StepHost {
     const { promise, reject } = Promise.withResolvers<never>()
     promise.catch(() => {})
     if (this.root.isClosed && !this.hasHalted) outerAttemptOf(this)?.running.abort(ENDED.error)
-    if (this.root.isClosed && this.#untraced?.isActing) reject(ENDED.error)
+    if (this.root.isClosed) this.#untraced?.afterGrace(() => reject(ENDED.error))
     if (!isClosed || this.root.isClosed) return promise
     reject(cancellation?.error)
     this.deps.adviseOnce('late branch', { run: this.store.message.messageId })

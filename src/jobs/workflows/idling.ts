@@ -188,7 +188,9 @@ const KINDS: readonly RunWait['kind'][] = ['limit', 'request', 'signal', 'job', 
  */
 function waitAmong(paused: Iterable<OpenStep>, { fairKey }: RunStore): RunWait | undefined {
   const waits = [...paused].flatMap(({ after, awaited, latest }) =>
-    latest === undefined ? [] : [{ ...awaited, after, since: latest.record.started_at }],
+    latest === undefined
+      ? []
+      : [{ ...awaited, after, since: latest.record.started_at, lent: latest.record.lent }],
   )
   const [latest] = waits.sort(
     (a, b) => b.after - a.after || KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind),
@@ -196,9 +198,9 @@ function waitAmong(paused: Iterable<OpenStep>, { fairKey }: RunStore): RunWait |
   const main = waits.find(({ kind }) => kind === 'queue') ?? latest
   if (main === undefined) return undefined
   const signals = new Set(waits.flatMap(({ kind, names }) => (kind === 'signal' ? names : [])))
-  const has = (kind: RunWait['kind']) => waits.some((wait) => wait.kind === kind)
   // The signal may have to come from a sibling. A child of this run may need the slot instead.
-  const yieldsSlot = Boolean(fairKey) && (has('signal') || has('request')) && !has('job')
+  const needsSender = waits.some(({ kind }) => kind === 'signal' || kind === 'request')
+  const yieldsSlot = Boolean(fairKey) && needsSender && !waits.some(({ lent }) => lent)
   return {
     ...(yieldsSlot && { yields_slot: true }),
     kind: main.kind,

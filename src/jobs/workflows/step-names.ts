@@ -27,8 +27,9 @@ export class StepNames {
   }
 
   /** Returns the same step as it was begun by an earlier attempt of its outer step. */
-  earlier({ name, outer }: OpenStep): OpenStep | undefined {
-    if (this.#untraced !== undefined) return this.#untraced.earlier(name)
+  earlier(step: OpenStep): OpenStep | undefined {
+    if (this.#untraced !== undefined) return this.#untraced.earlier(step)
+    const { name, outer } = step
     if (outer === undefined || !outer.take(name)) return undefined
     const earlier = this.#inner.get(name)
     return earlier?.outer?.step.name === outer.step.name ? earlier : undefined

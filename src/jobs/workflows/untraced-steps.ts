@@ -5,9 +5,10 @@
  * attempt the outcomes of the earlier one's steps. The times here count the events of one
  * execution.
  */
-import type { OpenStep } from './open-step.ts'
+import type { OpenStep, StepHost } from './open-step.ts'
 
 export class UntracedSteps {
+  readonly #host: StepHost
   #time = 0
   readonly #begun = new Map<string, { readonly step: OpenStep; readonly at: number }>()
   /** When the first attempt of each step began, by its name. */
@@ -16,12 +17,9 @@ export class UntracedSteps {
   readonly #acts = new Map<OpenStep, number>()
   readonly #abandoned = Promise.withResolvers<never>()
 
-  constructor() {
+  constructor(host: StepHost) {
+    this.#host = host
     this.#abandoned.promise.catch(() => {})
-  }
-
-  get isActing(): boolean {
-    return this.#acts.size > 0
   }
 
   noteBeginning(step: OpenStep): void {
@@ -35,13 +33,17 @@ export class UntracedSteps {
     return () => void this.#acts.delete(step)
   }
 
-  /** Returns the step of this name if an earlier attempt of an acting step may have begun it. */
-  earlier(name: string): OpenStep | undefined {
+  /**
+   * Returns the same step if an earlier attempt of an acting step may have begun it. The function
+   * itself may have used the name twice instead, which this can rule out only if the work differs.
+   */
+  earlier({ kind, name, work }: OpenStep): OpenStep | undefined {
     const begun = this.#begun.get(name)
-    if (begun === undefined) return undefined
+    if (begun?.step.kind !== kind || String(begun.step.work) !== String(work)) return undefined
     for (const [outer, at] of this.#acts) {
       if ((this.#firstActs.get(outer.name) as number) > begun.at || at < begun.at) continue
       this.noteBeginning(begun.step)
+      this.#host.deps.adviseOnce('inner step is assumed', { step: name, stored: outer.name })
       return begun.step
     }
     return undefined
@@ -53,8 +55,9 @@ export class UntracedSteps {
   }
 
   /**
-   * These steps will get no outcome, because the function has ended or the execution has halted.
-   * Work that awaits one of them would never end, and would keep its step from being tried again.
+   * These steps will get no outcome, because the execution has halted and its attempts have had
+   * their grace. Work that awaits one of them would never end, and its step could not be tried
+   * again.
    */
   abandon(steps: Iterable<OpenStep>, reason: unknown): void {
     for (const step of steps) {
@@ -64,9 +67,22 @@ export class UntracedSteps {
     }
   }
 
+  /**
+   * The function has ended, and something that it may have begun itself will get no outcome. Its
+   * promise stays pending, unless an attempt that may be waiting for it outlasts its grace.
+   */
+  afterGrace(abandon: () => void): void {
+    const acts = [...this.#acts]
+    if (acts.length === 0) return
+    const graceMs = Math.max(...acts.map(([step]) => step.graceMs))
+    this.#host.deps.env.timers.after(graceMs, () => {
+      if (acts.some(([step, at]) => this.#acts.get(step) === at)) abandon()
+    })
+  }
+
   /** Returns the promise of a race or a shield, which is abandoned together with the steps. */
   guard(group: Promise<unknown>): Promise<unknown> {
-    if (!this.isActing) return group
+    if (this.#acts.size === 0) return group
     const guarded = Promise.race([group, this.#abandoned.promise])
     guarded.catch(() => {})
     return guarded

@@ -94,3 +94,10 @@ describe('a stored error', () => {
     )
   })
 })
+
+it("keeps an error's own code beside a member numericCode", () => {
+  const stored = storedError(
+    Object.assign(new Error('duplicate'), { code: 'E_DUP', numericCode: 7 }),
+  )
+  expect(restoredError(stored).code).toBe('E_DUP')
+})

@@ -123,8 +123,10 @@ export function storedErrorText(stored: StoredError): string {
 /** Returns the members by which programs tell errors apart. */
 function factsOf(error: unknown): Facts {
   const facts: Record<string, unknown> = {}
-  for (const name of ['code', 'numericCode', 'rpcCode', 'status', 'statusCode']) {
-    const value = memberOf(error, name)
+  for (const name of ['code', 'rpcCode', 'status', 'statusCode']) {
+    // A stored error has its number in another member, and so may a restored one.
+    const value =
+      memberOf(error, name) ?? (name === 'code' ? numberIn(error, 'numericCode') : undefined)
     if (Number.isFinite(value)) facts[name === 'code' ? 'numericCode' : name] = value
     else if (typeof value === 'string' && !name.endsWith('Code'))
       facts[name] = shortened(value, NAME_CHARACTERS_MAX)
@@ -144,6 +146,11 @@ function factsOf(error: unknown): Facts {
 function wellFormed(facts: Facts): Facts {
   const escapes = /\\(?:(ud[89a-f]..)|.)/g
   return JSON.parse(JSON.stringify(facts).replace(escapes, (all, half) => (half ? '\ufffd' : all)))
+}
+
+function numberIn(error: unknown, name: string): number | undefined {
+  const value = memberOf(error, name)
+  return typeof value === 'number' ? value : undefined
 }
 
 function causeOf(error: unknown): unknown {

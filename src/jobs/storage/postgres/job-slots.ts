@@ -74,7 +74,7 @@ const readSlotWait = statement<
     CASE WHEN slot_stage = 'delayed' THEN 1000 * date_part('epoch', slot_due) END AS "dueMs"
   FROM mpreg.job j
   WHERE queue = @queue AND name = @id AND ended IS NULL
-    AND (slot_stage IN (${WAITING_STAGES}) OR slot_depth < 0 AND envelope ? 'returns')`)
+    AND (slot_stage IN (${WAITING_STAGES}) OR slot_depth < 0 AND envelope->>'turn' = 'returning')`)
 
 /** A row in `slot_change` means that `advance_slots` has yet to look at the run's key. */
 const readBlockers = statement<{ queue: number; id: string }, { ids: string | null }>(`

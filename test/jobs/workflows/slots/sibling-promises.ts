@@ -8,12 +8,14 @@ const NORTH = { fairKey: 'north' }
 const until = (holds: () => unknown) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
 const detailsOf = (workflow: string, id: string) => sender.jobs.details(`workflow.${workflow}`, id)
 
-/** Defines a workflow whose first run starts one child for each of the others, under its name. */
-async function family(children: Record<string, (run: RunContext, name: string) => unknown>) {
+type Roles = Record<string, (run: RunContext, name: string) => unknown>
+
+/** Defines a workflow whose first run starts each of the children, with its role as its id. */
+async function family(children: Roles, others: Roles = {}) {
   const name = uniqueName('family')
   const work = (run: RunContext, role: string) => {
     if (role === 'stranger') return role
-    if (role !== 'parent') return children[role]?.(run, name)
+    if (role !== 'parent') return { ...children, ...others }[role]?.(run, name)
     const all = Object.keys(children).map((id) => run.child(id, name, id, { ...NORTH, id }))
     return Promise.allSettled(all).then((ends) =>
       ends.map((end) => ('value' in end ? end.value : 'lost')),
@@ -100,6 +102,44 @@ export function siblingPromises(): void {
       b: () => 'b',
     })
     expect(await parent.result()).toEqual(['a', 'b'])
+  })
+
+  it.each(['itself', 'its child'])(
+    'do not wait for a sibling that polls for their work in %s',
+    async (place) => {
+      let [isBuilt, polls] = [false, 0]
+      const poll = async (run: RunContext) => {
+        for (let at = 0; !(await run.step(`poll ${at}`, () => ++polls && isBuilt)); at++)
+          await run.sleep(`pause ${at}`, 150)
+        return 'deployed'
+      }
+      const { child, parent } = await family(
+        {
+          build: async (run) => {
+            await run.waitFor('go')
+            await run.sleep('compile', 150)
+            return run.step('build', () => (isBuilt = true))
+          },
+          deploy: (run, name) =>
+            place === 'itself' ? poll(run) : run.child('poll', name, 'poll', NORTH),
+        },
+        { poll },
+      )
+      await until(() => polls > 1)
+      await child('build').signal('go', null)
+      expect(await parent.result()).toEqual([true, 'deployed'])
+    },
+  )
+
+  it('yield although they have left a job behind', async () => {
+    const queue = uniqueName('slow')
+    await sender.declareQueue(queue)
+    const { parent } = await family({
+      a: (run) =>
+        Promise.race([run.job('slow', queue, null, { detached: true }), run.waitFor('go')]),
+      b: (run, name) => run.step('send', () => sender.workflows.get(name, 'a').signal('go', 'a')),
+    })
+    expect(await parent.result()).toEqual(['a', true])
   })
 
   it('clean up at once if they are cancelled while another has the turn', async () => {

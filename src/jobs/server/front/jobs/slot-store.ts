@@ -17,10 +17,14 @@
  *    workers of release 0.5.0 mark as nested or admit.
  * 7. If runs can never go on because they wait for each other, a held one among them is cancelled.
  *    See jobs/deadlocks.ts.
- * 8. The latest run in a slot *yields* it if it has borrowed it, and is suspended to wait for a
- *    signal, which a sibling may have to send. It still keeps the slot from other runs, but rule 3
- *    passes over it. When it is woken, it *returns* before the slot is lent again, as soon as every
- *    later run in the slot has ended or yielded, or the latest one waits for it.
+ * 8. A run that has borrowed its slot can step aside while it is suspended. It still keeps the slot
+ *    from other runs, and it is held when it is woken.
+ *    - The latest run in the slot *yields* if it waits for a signal, which a sibling may have to
+ *      send. Rule 3 then passes over it.
+ *    - Once one run has stepped aside, any other borrower *rests* when it is suspended, so that it
+ *      does not hold that run up. Only it can lend the slot, or another run that rests.
+ *    - A woken run *returns* as soon as no later run uses the slot, and before that is lent again.
+ *      It is then the latest run in the slot.
  *
  * No counter is stored. A slot is recorded on an open job, so it is free however that job ends.
  */

@@ -3,8 +3,8 @@
  * Triggers note in `mpreg.slot_change` which keys may have a run that can begin, so that the cost
  * of a run does not depend on the other keys.
  *
- * A run that has yielded its slot has a negative `slot_depth`. Once it has been woken, its envelope
- * has the member `returns`.
+ * A run that has stepped aside has a negative `slot_depth`. Its envelope has the member `turn` if
+ * it rests or returns.
  */
 import { ENVELOPE, HAS_TICKET } from './fragments.ts'
 
@@ -17,12 +17,13 @@ const WAITING = `${TICKETS} AND slot_stage = 'waiting' AND slot_key = of_key`
  * the planner turns an IN list into a filter over all tickets of the queue.
  */
 const HOLDERS = `unnest(ARRAY['begun', 'cancelling']) holding, LATERAL (
-      SELECT name, coalesce(slot_id, name) AS slot, slot_depth, slot_order
+      SELECT name, coalesce(slot_id, name) AS slot, slot_depth, slot_order,
+        CASE WHEN slot_depth < 0 THEN envelope->>'turn' END AS turn
       FROM ${TICKETS} AND slot_stage = holding AND slot_key = of_key OFFSET 0) holders`
 
-/** Sums up the holders of each slot. `top` is the latest one that has not yielded, if any. */
+/** Sums up the holders of each slot. `top` is the latest one that uses it, if any. */
 const SLOTS = `slot, max(abs(slot_depth)) AS depth, max(slot_depth) AS top_depth,
-      min(abs(slot_depth)) > 0 AS is_inherited,
+      min(abs(slot_depth)) > 0 AS is_inherited, bool_or(turn = 'resting') AS has_resting,
       (max(ARRAY[lpad(slot_depth::text, 10, '0'), name]) FILTER (WHERE slot_depth >= 0))[2] AS top`
 const WAIT_FOR_SLOT = `'wait', jsonb_build_object(
           'reason', 'a slot of their key', 'signals', '[]'::jsonb,
@@ -54,7 +55,7 @@ BEGIN
     RETURN;
   END IF;
   IF j.slot_stage = 'begun' THEN
-    UPDATE mpreg.job SET envelope = jsonb_build_object(${ENVELOPE}, 'returns', true, ${WAIT_FOR_SLOT})
+    UPDATE mpreg.job SET envelope = jsonb_build_object(${ENVELOPE}, 'turn', 'returning', ${WAIT_FOR_SLOT})
     WHERE queue = m.queue AND name = m.name;
     INSERT INTO mpreg.slot_change (queue, key) VALUES (m.queue, j.slot_key);
   ELSIF j.slot_stage IS NULL THEN
@@ -83,21 +84,23 @@ BEGIN
   DELETE FROM mpreg.message WHERE id = m.id;
 END $$;
 
--- Lets a run that has just been suspended yield its slot, if it is the latest one to have borrowed it.
-CREATE OR REPLACE FUNCTION mpreg.yield_slot(of_queue integer, job_id text) RETURNS void
-  LANGUAGE plpgsql ${BY_INDEX} AS $$
+-- Lets a borrower that has just been suspended yield or rest, if rule 8 says so.
+CREATE OR REPLACE FUNCTION mpreg.step_aside(of_queue integer, job_id text, wants_to_yield boolean)
+RETURNS void LANGUAGE plpgsql ${BY_INDEX} AS $$
 DECLARE
-  j record;
   of_key text;
+  own_slot text;
+  yields boolean;
+  has_others_aside boolean;
 BEGIN
-  SELECT slot_key, slot_id, slot_depth INTO j FROM mpreg.job
-  WHERE queue = of_queue AND name = job_id AND slot_stage = 'begun' AND slot_depth > 0;
-  IF NOT FOUND THEN
-    RETURN;
-  END IF;
-  of_key := j.slot_key;
-  IF NOT EXISTS (SELECT FROM ${HOLDERS} WHERE slot = j.slot_id AND slot_depth > j.slot_depth) THEN
-    UPDATE mpreg.job SET slot_depth = -slot_depth WHERE queue = of_queue AND name = job_id;
+  SELECT slot_key, slot_id INTO of_key, own_slot FROM mpreg.job WHERE queue = of_queue AND name = job_id;
+  SELECT wants_to_yield AND max(slot_depth) = max(slot_depth) FILTER (WHERE name = job_id), min(slot_depth) < 0
+  INTO yields, has_others_aside FROM ${HOLDERS} WHERE slot = own_slot;
+  IF yields OR has_others_aside THEN
+    UPDATE mpreg.job
+    SET slot_depth = -slot_depth,
+        envelope = envelope || CASE WHEN yields THEN '{}' ELSE '{"turn": "resting"}' END::jsonb
+    WHERE queue = of_queue AND name = job_id;
     INSERT INTO mpreg.slot_change (queue, key) VALUES (of_queue, of_key);
   END IF;
 END $$;
@@ -114,13 +117,10 @@ DECLARE
 BEGIN
   returned := 0;
   was_locked := false;
-  FOR t IN SELECT ${SLOTS} FROM ${HOLDERS} GROUP BY slot HAVING min(slot_depth) < 0 LOOP
+  FOR t IN SELECT ${SLOTS} FROM ${HOLDERS} GROUP BY slot HAVING bool_or(turn = 'returning') LOOP
     FOR one IN
-      SELECT holders.name FROM ${HOLDERS},
-        LATERAL (SELECT envelope FROM mpreg.job WHERE queue = of_queue AND name = holders.name LIMIT 1) run
-      WHERE slot = t.slot AND slot_depth < 0 AND envelope ? 'returns'
-        AND (NOT is_limited OR t.top_depth < -slot_depth OR EXISTS (
-          SELECT FROM mpreg.slot_loan WHERE queue = of_queue AND borrower = holders.name AND lender = t.top))
+      SELECT name FROM ${HOLDERS}
+      WHERE slot = t.slot AND turn = 'returning' AND (NOT is_limited OR t.top_depth < -slot_depth)
       ORDER BY slot_order
     LOOP
       SELECT * INTO j FROM mpreg.job WHERE queue = of_queue AND name = one.name FOR NO KEY UPDATE SKIP LOCKED;
@@ -219,7 +219,7 @@ DECLARE
 BEGIN
   SELECT coalesce(nullif(slot_key, ''), key) AS key, slot_order INTO j FROM mpreg.job
   WHERE queue = of_queue AND name = job_id AND ended IS NULL
-    AND (state = 'blocked' OR slot_stage IN ('delayed', 'waiting') OR slot_depth < 0)
+    AND (state = 'blocked' OR slot_stage IN ('delayed', 'waiting'))
   FOR NO KEY UPDATE;
   IF NOT FOUND THEN
     RETURN;
@@ -250,8 +250,9 @@ BEGIN
   RETURN true;
 END $$;
 
--- Begins up to "most" runs of one key, first in the free slots and then in those that are lent. It
--- returns their number. Runs that return to their slot come first. If it has to leave a run that could begin, it notes the key for the next call.
+-- Begins up to "most" runs of one key. Those that return to their slot come first, then those that get a
+-- free slot, and then borrowers. It returns their number. If it has to leave a run that could begin, it
+-- notes the key for the next call.
 CREATE OR REPLACE FUNCTION mpreg.advance_key(of_queue integer, of_key text, slots integer, most integer)
 RETURNS integer LANGUAGE plpgsql ${BY_INDEX} AS $$
 DECLARE
@@ -260,6 +261,8 @@ DECLARE
   chosen integer := 0;
   begun integer := 0;
   t record;
+  lenders text[];
+  lender_id text;
   borrower_id text;
   was_passed_over boolean := false;
   was_locked boolean := false;
@@ -283,20 +286,27 @@ BEGIN
     EXIT WHEN chosen = free;
   END LOOP;
 
-  -- Of the runs that share a slot, only the one that has borrowed it last can lend it.
+  -- Of the runs that share a slot, only the one that has borrowed it last can lend it, or later ones that rest.
   FOR t IN
     SELECT ${SLOTS}
     FROM ${HOLDERS} WHERE chosen >= free AND chosen = begun GROUP BY slot
   LOOP
     EXIT WHEN chosen >= most;
-    SELECT borrower INTO borrower_id
-    FROM (SELECT * FROM mpreg.slot_loan WHERE queue + 0 = of_queue AND lender = t.top ORDER BY place) loan,
-      LATERAL (SELECT * FROM mpreg.job WHERE queue = of_queue AND name = borrower LIMIT 1) b
-    WHERE b.state = 'suspended' AND b.slot_stage = 'waiting' AND b.slot_key = of_key
-      AND (is_firm OR NOT t.is_inherited OR b.slot_order = earliest) AND NOT ${hasRival('b')}
-    LIMIT 1;
-    was_passed_over := was_passed_over OR t.is_inherited AND NOT FOUND;
-    CONTINUE WHEN NOT FOUND;
+    lenders := ARRAY(
+      SELECT name FROM ${HOLDERS}
+      WHERE t.has_resting AND slot = t.slot AND turn = 'resting' AND t.top_depth < -slot_depth
+      ORDER BY slot_depth);
+    FOREACH lender_id IN ARRAY coalesce(nullif(lenders, '{}'), ARRAY[t.top]) LOOP
+      SELECT borrower INTO borrower_id
+      FROM (SELECT * FROM mpreg.slot_loan WHERE queue + 0 = of_queue AND lender = lender_id ORDER BY place) loan,
+        LATERAL (SELECT * FROM mpreg.job WHERE queue = of_queue AND name = borrower LIMIT 1) b
+      WHERE b.state = 'suspended' AND b.slot_stage = 'waiting' AND b.slot_key = of_key
+        AND (is_firm OR NOT t.is_inherited OR b.slot_order = earliest) AND NOT ${hasRival('b')}
+      LIMIT 1;
+      EXIT WHEN FOUND;
+    END LOOP;
+    was_passed_over := was_passed_over OR t.is_inherited AND borrower_id IS NULL;
+    CONTINUE WHEN borrower_id IS NULL;
     chosen := chosen + 1;
     begun := begun + mpreg.begin_in_slot(of_queue, borrower_id, t.slot, t.depth + 1)::integer;
   END LOOP;
@@ -372,7 +382,7 @@ BEGIN
 END $$;
 
 -- Marks a run as being cancelled, so that it begins at once and is delivered first. A run that has
--- yielded gets a slot of its own, like a held one, because a sibling may be using the other.
+-- stepped aside gets a slot of its own, like a held one, because a sibling may be using the other.
 CREATE OR REPLACE FUNCTION mpreg.expedite_job(of_queue integer, job_id text) RETURNS void
   LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE

@@ -17,6 +17,7 @@ CREATE OR REPLACE FUNCTION mpreg.suspend_job(
 ) LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
   found_message mpreg.message;
+  is_borrower boolean;
 BEGIN
   SELECT * INTO found_message FROM ${CLAIMED} FOR UPDATE;
   IF NOT FOUND THEN
@@ -35,14 +36,15 @@ BEGIN
       attempt_log = mpreg.with_attempt(attempt_log, m.attempt, m.consumers, coalesce(started, delivered), NULL)
   FROM (SELECT found_message.*) m, mpreg.delivered_at(m.due, m.consumers, m.pulled_for, m.pushed_for) delivered
   WHERE j.queue = of_queue AND j.name = job_id AND signals <= seen
-  RETURNING 1000 * date_part('epoch', now() - delivered) INTO ms;
+  RETURNING 1000 * date_part('epoch', now() - delivered), j.slot_stage = 'begun' AND j.slot_depth > 0
+  INTO ms, is_borrower;
   IF NOT FOUND THEN
     outcome := 'signalled';
     RETURN;
   END IF;
   DELETE FROM mpreg.message WHERE id = found_message.id;
-  IF wait ? 'yieldsSlot' THEN
-    PERFORM mpreg.yield_slot(of_queue, job_id);
+  IF is_borrower THEN
+    PERFORM mpreg.step_aside(of_queue, job_id, coalesce(wait ? 'yieldsSlot', false));
   END IF;
   outcome := 'suspended';
 END $$;

@@ -121,7 +121,7 @@ export interface JobSlots extends KnownSlots {
   hold(message: QueueMessage, delaySeconds: number, mayBeKnown: boolean): boolean
   isCancelling(id: string): boolean
   /** Applies rule 8 of slot-store.ts to a run that has just been suspended. */
-  yieldSlot(id: string): void
+  suspended(id: string, wantsToYield: boolean): void
   /** Returns whether a job that is due or signalled is held, and notes the end of its delay. */
   keepsSuspended(job: JobRow): boolean
   /** @param job It is undefined if the job was deleted. */

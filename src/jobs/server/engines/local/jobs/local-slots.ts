@@ -93,9 +93,7 @@ export class LocalSlots implements SlotStore, JobSlots {
         if (this.#lines.get(ticket.id) !== ticket) return
         // A retry of the run must not get the name of a slot that its borrowers still have.
         const slot = borrowed ?? { slot: `${ticket.id} ${this.#nextOrder()}` }
-        // A run that returns may yield again, and then needs the loans that it has got meanwhile.
-        const loans = ticket.turn && ticket.loans
-        this.#write({ ...ticket, ...slot, stage: 'begun', turn: undefined, loans })
+        this.#write({ ...ticket, ...slot, stage: 'begun', turn: undefined, loans: undefined })
         this.#records.wake(job)
       })
     const { length: begun } = await Promise.all(
@@ -115,7 +113,7 @@ export class LocalSlots implements SlotStore, JobSlots {
       const isEntering = this.#records.blocked.has(id)
       const [part] = isEntering ? await this.#turns.parts(id, JOB_PARTS.loans) : []
       const [ticket, blocked] = [this.#lines.get(id), this.#records.blocked.get(id)]
-      if (ticket !== undefined && (waitsForSlot(ticket) || ticket.turn !== undefined))
+      if (ticket !== undefined && waitsForSlot(ticket))
         this.#write({ ...ticket, loans: withRelay(ticket.fairKey, ticket.loans) })
       else if (ticket === undefined && blocked !== undefined) {
         const loans = withRelay(blocked.key, part && JSON.parse(part.value))
@@ -140,15 +138,15 @@ export class LocalSlots implements SlotStore, JobSlots {
   async expedite(id: string): Promise<void> {
     await this.#turns.withRow(id, (job) => {
       if (job === undefined || hasEnded(job)) return
-      const hasYielded = this.#lines.get(id)?.turn !== undefined
-      const wasHeld = hasYielded || this.#waitsForSlot(id)
+      const isAside = this.#lines.get(id)?.turn !== undefined
+      const wasHeld = isAside || this.#waitsForSlot(id)
       const known = this.#lines.get(id) ?? (isRetry(job) ? this.#storedTicket(id) : undefined)
       const { depth, slot, turn: _, ...ticket } = known ?? this.#ticketOfBegun(job)
       // A sibling may be using the slot, so the cleanup gets one of its own, like that of a held
       // run.
       this.#write({
         ...ticket,
-        ...(!hasYielded && slot !== undefined && { slot, depth: depth ?? 0 }),
+        ...(!isAside && slot !== undefined && { slot, depth: depth ?? 0 }),
         stage: 'cancelling',
       })
       if (wasHeld) this.#records.wake(job)
@@ -245,15 +243,15 @@ export class LocalSlots implements SlotStore, JobSlots {
     return true
   }
 
-  yieldSlot(id: string): void {
+  suspended(id: string, wantsToYield: boolean): void {
     const ticket = this.#lines.get(id)
-    if (ticket !== undefined && this.#lines.mayYield(ticket))
-      this.#write({ ...ticket, turn: 'yielded' })
+    const turn = ticket && this.#lines.turnOf(ticket, wantsToYield)
+    if (ticket !== undefined && turn !== undefined) this.#write({ ...ticket, turn })
   }
 
   keepsSuspended(job: JobRow): boolean {
     const ticket = this.#lines.get(job.id)
-    if (ticket?.turn === 'yielded') this.#waitToReturn(job, ticket)
+    if (ticket?.turn !== undefined && ticket.turn !== 'returning') this.#waitToReturn(job, ticket)
     if (ticket?.turn !== undefined) return true
     if (!this.#waitsForSlot(job.id)) return false
     if (job.wakeMs !== null && job.wakeMs <= Math.ceil(this.#state.env.clock.wall() * 1000)) {

@@ -174,7 +174,7 @@ export class LocalSteps implements StepStore {
       if (stored === undefined) return 'lost'
       if (signals > signalsSeen) return 'signalled'
       this.setSuspended('suspend', stored.message, after, wakeAt, wait)
-      if (wait?.yieldsSlot) this.#records.slots?.yieldSlot(id)
+      this.#records.slots?.suspended(id, wait?.yieldsSlot === true)
       await this.#acknowledgements.acknowledge(id, consumer, attempt)
       return 'suspended'
     })

@@ -18,12 +18,9 @@ export interface SlotTicket {
   readonly slot?: string
   /** How often that slot had been lent when the run got it. */
   readonly depth?: number
-  /**
-   * It is set while a run that has begun has yielded its slot. A `returning` one has been woken.
-   */
-  readonly turn?: 'yielded' | 'returning' | undefined
-  /**
-   * While the run is held or has yielded, the runs that wait for it, by the relay through which
+  /** It is set while a run that has begun does not use its slot. See rule 8. */
+  readonly turn?: 'yielded' | 'resting' | 'returning' | undefined
+  /** While the run is held, the runs that wait for it, by the relay through which
    * they do.
    */
   readonly loans?: Loans | undefined
@@ -44,11 +41,12 @@ export interface SlotGrant {
 
 /** The runs that share a slot. */
 interface Slot {
-  /** The run that has got the slot last, of those that have not yielded it. */
+  /** The run that has got the slot last, of those that use it. */
   top: SlotTicket | undefined
   /** The highest depth of all its runs. */
   depth: number
-  readonly returning: SlotTicket[]
+  /** The runs that do not use it at present. */
+  readonly aside: SlotTicket[]
   /** Whether its first run has ended. */
   isInherited: boolean
 }
@@ -169,23 +167,24 @@ export class SlotLines {
       chosen.add(ticket)
       yield { ticket }
     }
-    for (const [slot, { depth, isInherited, returning, top }] of slots) {
-      const borrowed = { slot, depth: depth + 1 }
-      const back = returning
-        .sort(earliestFirst)
-        .find((one) => limit === NO_LIMIT || mayReturn(one, top))
-      if (back !== undefined) yield { ticket: back, borrowed }
-      if (back !== undefined || top === undefined) continue
-      const isDue = (ticket: SlotTicket) =>
-        !isInherited ||
-        ticket === waiting[0] ||
-        loansOf(ticket).some(({ isFirm, lender }) => isFirm && lender === top.id)
-      const ticket = this.#borrowers
-        .get(top.id)
-        ?.find((one) => one.fairKey === top.fairKey && mayBegin(one) && isDue(one))
+    for (const [slot, { aside, depth, isInherited, top }] of slots) {
+      const later = aside.filter((one) => limit === NO_LIMIT || depthOf(one) > depthOf(top))
+      const borrowerOf = (lender: SlotTicket) => {
+        const isDue = (ticket: SlotTicket) =>
+          !isInherited ||
+          ticket === waiting[0] ||
+          loansOf(ticket).some((loan) => loan.isFirm && loan.lender === lender.id)
+        return this.#borrowers
+          .get(lender.id)
+          ?.find((one) => one.fairKey === lender.fairKey && mayBegin(one) && isDue(one))
+      }
+      const [back] = later.filter(({ turn }) => turn === 'returning').sort(earliestFirst)
+      const resting = later.filter(({ turn }) => turn === 'resting')
+      const lenders = resting.length > 0 || top === undefined ? resting.sort(latestFirst) : [top]
+      const ticket = back ?? lenders.values().map(borrowerOf).find(Boolean)
       if (ticket === undefined) continue
       chosen.add(ticket)
-      yield { ticket, borrowed }
+      yield { ticket, borrowed: { slot, depth: depth + 1 } }
     }
   }
 
@@ -194,11 +193,13 @@ export class SlotLines {
       for (const { id, stage } of rivals.slice(0, -1)) if (stage !== 'cancelling') yield id
   }
 
-  /** Whether the run has borrowed its slot, and no later run uses that slot. */
-  mayYield(ticket: SlotTicket): boolean {
-    const { depth = 0, fairKey, slot = '', stage } = ticket
-    if (stage !== 'begun' || depth === 0) return false
-    return slotsOf((this.#lines.get(fairKey) as Line).holders).get(slot)?.top === ticket
+  /** Applies rule 8 to a run that has just been suspended. */
+  turnOf(ticket: SlotTicket, wantsToYield: boolean): SlotTicket['turn'] {
+    const { fairKey, slot = '', stage } = ticket
+    if (stage !== 'begun' || depthOf(ticket) === 0) return undefined
+    const { aside, top } = slotsOf((this.#lines.get(fairKey) as Line).holders).get(slot) as Slot
+    if (wantsToYield && top === ticket) return 'yielded'
+    return aside.length > 0 ? 'resting' : undefined
   }
 
   countHeld(key: string): number {
@@ -281,21 +282,23 @@ function lendersOf(ticket: SlotTicket): Iterable<string> {
   return new Set(loansOf(ticket).map(({ lender }) => lender))
 }
 
-function mayReturn(ticket: SlotTicket, top: SlotTicket | undefined): boolean {
-  if (top === undefined || (top.depth ?? 0) < (ticket.depth ?? 0)) return true
-  return loansOf(ticket).some(({ lender }) => lender === top.id)
+function depthOf(ticket: SlotTicket | undefined): number {
+  return ticket?.depth ?? 0
+}
+
+function latestFirst(a: SlotTicket, b: SlotTicket): number {
+  return depthOf(b) - depthOf(a)
 }
 
 function slotsOf(holders: Iterable<SlotTicket>): Map<string, Slot> {
   const slots = new Map<string, Slot>()
   for (const ticket of holders) {
     const { depth = 0, id, slot: name = id } = ticket
-    const slot = slots.get(name) ?? { top: undefined, depth, returning: [], isInherited: true }
+    const slot = slots.get(name) ?? { top: undefined, depth, aside: [], isInherited: true }
     slots.set(name, slot)
     slot.depth = Math.max(slot.depth, depth)
-    if (ticket.turn === 'returning') slot.returning.push(ticket)
-    if (ticket.turn === undefined && (slot.top === undefined || depth > (slot.top.depth ?? 0)))
-      slot.top = ticket
+    if (ticket.turn !== undefined) slot.aside.push(ticket)
+    else if (slot.top === undefined || depth > depthOf(slot.top)) slot.top = ticket
     if (depth === 0) slot.isInherited = false
   }
   return slots
