@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../../../scripts/bootstrap.mjs'
-import { createNode, type Node } from '../../../src/node/app/index.ts'
+import { connect, createNode, type Node } from '../../../src/node/app/index.ts'
 import { examples } from '../../../src/tools/cli/examples.ts'
 import { freePorts } from '../../../src/tools/testing/free-ports.ts'
 import { lacksProgram } from '../../support/installed-programs.ts'
@@ -194,7 +194,8 @@ describe('the command-line examples', { shuffle: false }, () => {
       status: 429,
       headers: { 'retry-after': '600' },
     })
-    await node.workflow('quote', (run, input) =>
+    await using worker = await connect({ url: node.url, defaults: '0.6' })
+    await worker.workflow('quote', (run, input) =>
       run.step('ask', () => (input === 'busy' ? Promise.reject(busy) : 1)),
     ).ready
     const shownRun = async (id: string) =>

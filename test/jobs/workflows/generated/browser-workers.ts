@@ -29,8 +29,8 @@ export async function withBrowserWorkers(base: OpenWorld): Promise<OpenWorld> {
   const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-bundle-'))
   const file = path.join(folder, 'workers.mjs')
   writeFileSync(file, `${GLOBALS}\n${code}`)
-  const { startWorker } = await import(pathToFileURL(file).href)
+  const browserBundle: object = await import(pathToFileURL(file).href)
   rmSync(folder, { recursive: true })
-  const open: OpenWorld = async (...given) => ({ ...(await base(...given)), startWorker })
+  const open: OpenWorld = async (...given) => ({ ...(await base(...given)), browserBundle })
   return Object.assign(open, { base })
 }

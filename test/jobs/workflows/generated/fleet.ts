@@ -133,7 +133,7 @@ export class Fleet {
     this.isRemoved ||= wanted === 3 && !this.#hasOldRun()
     const release = this.isRemoved ? wanted : Math.min(wanted, 2)
     const modes = [...new Set(programs.map(({ unwinds }) => unwinds))]
-    const start = this.#world.startWorker ?? startWorker
+    const { startWorker: start } = { startWorker, ...this.#world.browserBundle }
     const worker = start(this.#world, this.#observations, { index, limit, modes, release })
     this.#workers[index] = worker
     this.#all.push(worker)

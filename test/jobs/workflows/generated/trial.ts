@@ -37,7 +37,7 @@ export async function runCase(open: OpenWorld, given: Case): Promise<Violation[]
   const trial = new Trial(world, given)
   const onRejection = (error: unknown) => {
     // A rejection that is not handled yet ends nothing in a browser.
-    if (world.startWorker !== undefined) return
+    if (world.browserBundle !== undefined) return
     trial.violations.push(new Violation('process ended', `${(error as Error).stack}`))
   }
   const ignore = () => {}

@@ -7,7 +7,6 @@ import { createNode, type Node, type SettingsInput } from '../../../../src/index
 import { createTestFabric } from '../../../../src/testing.ts'
 import { freePorts } from '../../../../src/tools/testing/index.ts'
 import { StallingProxy } from './stalling-proxy.ts'
-import type { startWorker } from './workers.ts'
 
 export interface World {
   /** The clock and timers of the test and its workers. */
@@ -22,8 +21,8 @@ export interface World {
   meet(): Promise<void>
   /** Makes some statements that match reach the database after their repetition. */
   stall?(statements: RegExp): void
-  /** Replaces the sources as the code of the workers. */
-  readonly startWorker?: typeof startWorker
+  /** The exports of workers.ts from the bundle for browsers, if the workers run that. */
+  readonly browserBundle?: object
   /** Lets time pass until the promise settles. */
   settle<T>(promise: Promise<T>): Promise<T>
   close(): Promise<void>
