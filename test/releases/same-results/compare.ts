@@ -70,6 +70,18 @@ export function differences(
 export async function differencesFrom(baseline: Baseline, seeds: readonly number[]) {
   const { defaults, version } = baseline
   const programs = seeds.map((seed) => generateProgram(seed, baseline))
-  const expected = await observeOn(await packageOf(version), defaults, programs)
-  return differences(programs, expected, await observeOn(present, defaults, programs))
+  const release = await packageOf(version)
+  const expected = await observeOn(release, defaults, programs)
+  const seen = await observeOn(present, defaults, programs)
+  // In rare cases, 0.6.0 loses a retry that it has accepted. Only the release gets a second try.
+  for (const [at, program] of programs.entries())
+    if (JSON.stringify(expected[at]) !== JSON.stringify(seen[at]) && lostRetry(expected[at]))
+      expected.splice(at, 1, ...(await observeOn(release, defaults, [program])))
+  return differences(programs, expected, seen)
+}
+
+/** Whether a run has the same error after its retry as before. */
+function lostRetry({ answers = [] }: Partial<Observation> = {}): boolean {
+  const errors = answers.filter((one) => 'error' in Object(one)).map((one) => JSON.stringify(one))
+  return errors.length === 2 && errors[0] === errors[1]
 }

@@ -362,7 +362,9 @@ export class LocalJobs implements JobStore, JobMessages {
   }
 
   async settleFailure(id: string, endedMs: number, status: 'busy' | 'handled'): Promise<void> {
-    const [row] = await this.#rows([id])
+    const [read] = await this.#rows([id])
+    // A retry may have replaced the row during that await, and this write would undo it.
+    const row = this.#records.peek(id) ?? read
     if (row?.isUnhandled !== true || row.sinceMs !== endedMs) return
     this.#records.lease(id)
     if (status === 'busy') return
