@@ -8,6 +8,11 @@ const NORTH = { fairKey: 'north' }
 const until = (holds: () => unknown) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
 const detailsOf = (workflow: string, id: string) => sender.jobs.details(`workflow.${workflow}`, id)
 
+async function isWaiting(workflow: string, id: string): Promise<boolean> {
+  const details = await detailsOf(workflow, id)
+  return details?.state === 'suspended' && Boolean(details.step_count)
+}
+
 type Roles = Record<string, (run: RunContext, name: string) => unknown>
 
 /** Defines a workflow whose first run starts each of the children, with its role as its id. */
@@ -130,6 +135,27 @@ export function siblingPromises(): void {
       expect(await parent.result()).toEqual([true, 'deployed'])
     },
   )
+
+  it('do not hold up an ancestor that has borrowed the slot before them', async () => {
+    const leaf = (name: string) => sender.workflows.get(name, 'leaf')
+    const { parent } = await family(
+      {
+        upper: async (run, name) => {
+          const middle = run.child('middle', name, 'middle', NORTH)
+          for (let at = 0; !(await run.step(`look ${at}`, () => isWaiting(name, 'leaf'))); at++)
+            await run.sleep(`pause ${at}`, 150)
+          await run.sleep('once more', 150)
+          await run.step('send', () => leaf(name).signal('go', 'done'))
+          return middle
+        },
+      },
+      {
+        middle: (run, name) => run.child('leaf', name, 'leaf', { ...NORTH, id: 'leaf' }),
+        leaf: (run) => run.waitFor('go'),
+      },
+    )
+    expect(await parent.result()).toEqual(['done'])
+  })
 
   it('yield although they have left a job behind', async () => {
     const queue = uniqueName('slow')

@@ -21,8 +21,8 @@
  *    from other runs, and it is held when it is woken.
  *    - The latest run in the slot *yields* if it waits for a signal, which a sibling may have to
  *      send. Rule 3 then passes over it.
- *    - Once one run has stepped aside, any other borrower *rests* when it is suspended, so that it
- *      does not hold that run up. Only it can lend the slot, or another run that rests.
+ *    - Any other borrower *rests* if an earlier run in the slot has stepped aside, so that it does
+ *      not hold that run up. Only it can lend the slot, or another run that rests.
  *    - A woken run *returns* as soon as no later run uses the slot, and before that is lent again.
  *      It is then the latest run in the slot.
  *

@@ -91,12 +91,14 @@ DECLARE
   of_key text;
   own_slot text;
   yields boolean;
-  has_others_aside boolean;
+  own_depth integer;
+  follows_one_aside boolean;
 BEGIN
-  SELECT slot_key, slot_id INTO of_key, own_slot FROM mpreg.job WHERE queue = of_queue AND name = job_id;
-  SELECT wants_to_yield AND max(slot_depth) = max(slot_depth) FILTER (WHERE name = job_id), min(slot_depth) < 0
-  INTO yields, has_others_aside FROM ${HOLDERS} WHERE slot = own_slot;
-  IF yields OR has_others_aside THEN
+  SELECT slot_key, slot_id, slot_depth INTO of_key, own_slot, own_depth
+  FROM mpreg.job WHERE queue = of_queue AND name = job_id;
+  SELECT wants_to_yield AND max(slot_depth) = own_depth, bool_or(slot_depth < 0 AND -slot_depth < own_depth)
+  INTO yields, follows_one_aside FROM ${HOLDERS} WHERE slot = own_slot;
+  IF yields OR follows_one_aside THEN
     UPDATE mpreg.job
     SET slot_depth = -slot_depth,
         envelope = envelope || CASE WHEN yields THEN '{}' ELSE '{"turn": "resting"}' END::jsonb

@@ -20,9 +20,7 @@ export interface SlotTicket {
   readonly depth?: number
   /** It is set while a run that has begun does not use its slot. See rule 8. */
   readonly turn?: 'yielded' | 'resting' | 'returning' | undefined
-  /** While the run is held, the runs that wait for it, by the relay through which
-   * they do.
-   */
+  /** While the run is held, the runs that wait for it, by the relay through which they do. */
   readonly loans?: Loans | undefined
 }
 
@@ -199,7 +197,7 @@ export class SlotLines {
     if (stage !== 'begun' || depthOf(ticket) === 0) return undefined
     const { aside, top } = slotsOf((this.#lines.get(fairKey) as Line).holders).get(slot) as Slot
     if (wantsToYield && top === ticket) return 'yielded'
-    return aside.length > 0 ? 'resting' : undefined
+    return aside.some((one) => depthOf(one) < depthOf(ticket)) ? 'resting' : undefined
   }
 
   countHeld(key: string): number {
