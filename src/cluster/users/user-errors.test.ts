@@ -113,6 +113,8 @@ describe('the filter of errors', () => {
 
   it.each([
     'column "secret" does not exist',
+    'column "secret" not found in data type users',
+    'cannot reach secret.log:9092',
     'Could not save because column "secret" does not exist',
     'relation "secret" does not exist',
     'no partition of relation "secret" found for row',

@@ -16,6 +16,7 @@ import type {
   TraceSpan,
 } from '../../base/index.ts'
 import { isSampled, type TraceHop } from '../../wire/index.ts'
+import { measuredError } from '../work/measured-error.ts'
 import type { BaggageCarrier, RecordedSpan, SpanRecorder } from './recorder.ts'
 import { createSpanClock } from './span-clock.ts'
 
@@ -29,6 +30,7 @@ export interface TracerDeps {
   readonly carrier?: () => BaggageCarrier | undefined
 }
 
+const FAILURE_CHARACTERS_MAX = 2_000
 const UNFINISHED = 'not finished'
 
 export function createTracer({
@@ -211,7 +213,7 @@ class Span implements TraceSpan {
   }
 
   fail(reason: string): void {
-    this.#failure ??= reason
+    this.#failure ??= measuredError(reason, FAILURE_CHARACTERS_MAX)
     // OpenTelemetry requires this attribute on a failed span, and defines the fallback value.
     if (!this.#hasErrorType) this.#recorded?.set({ 'error.type': '_OTHER' })
   }

@@ -16,6 +16,10 @@ it.each([
   [`POST /hooks/${KEY}/send failed`, 'POST /hooks/…/send failed'],
   ['api.example/bot123:ABC/send is down', 'api.example/…/send is down'],
   ["no answer from 'https://api.example/secret': 502", "no answer from 'https://api.example': 502"],
+  ['{"url":"https://h/secret","error":"gone"}', '{"url":"https://h","error":"gone"}'],
+  ['"https:\\/\\/a.com\\/hook\\/secret"', '"https://a.com"'],
+  ['cannot open ada:secret@db.example/x', 'cannot open db.example/x'],
+  ['Order failed. Received 3 items', 'Order failed. Received 3 items'],
   ['wss://api.example#secret closed', 'wss://api.example closed'],
 ])('stores %s without its secret', (text, stored) => {
   expect(measuredError(text, 300)).toBe(stored)

@@ -16,7 +16,10 @@ const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
   [/\?[^\s?=]*=\S*/g, ''],
   [/^([^"]*?)(?:Unexpected token .{3,4}, )?(?:\.{3})?".*(?= is not valid JSON)/s, `$1${BLANK}`],
   [/^([^"]*)".*"(?= is an invalid header )/s, `$1${BLANK}`],
-  [/(?<=\.) Received (?!undefined|null).*/s, ''],
+  [
+    /(?<=\b(?:must (?:not )?be|is invalid|The (?:argument|property|value of))\b[^\n]{0,300}\.) Received (?!undefined|null).*/s,
+    '',
+  ],
   // The argument of `BigInt` may be so long that the end of the message has been cut off.
   [/(?<=Cannot convert )(?!undefined|null)(?:.{1,200}(?= to a BigInt)|.{201,})/s, BLANK],
 ]
@@ -26,7 +29,8 @@ const REFUSED_URL = /(?<=Failed to parse URL from |Invalid URL: ).+/s
 export function measuredError(text: string, charactersMax: number): string {
   let rest = text.slice(0, READ_CHARACTERS_MAX)
   if (!MAY_QUOTE.test(rest)) return copiedText(rest, charactersMax)
-  rest = rest.replace(/\S+/g, withoutPath)
+  // JSON may escape its slashes, and a quotation mark ends a URL inside it.
+  rest = rest.replaceAll('\\/', '/').replace(/[^\s"]+/g, withoutPath)
   for (const [value, blank] of QUOTED_VALUES) rest = rest.replace(value, blank)
   return copiedText(rest.replace(REFUSED_URL, startOf), charactersMax)
 }
@@ -46,7 +50,9 @@ function withoutPath(word: string): string {
   if (slash < 0) return word
   const scheme = word.indexOf('://')
   const start = scheme < 0 ? word : word.slice(0, scheme + '://'.length)
-  const kept = start.slice(0, slash) + withoutRandomTokens(start.slice(slash), BLANK)
+  // A URL without a scheme may still begin with a password.
+  const host = start.slice(0, slash).replace(/^[^:@]+:[^@]+@/, '')
+  const kept = host + withoutRandomTokens(start.slice(slash), BLANK)
   return scheme < 0 ? kept : kept + hostOf(word.slice(start.length))
 }
 
