@@ -4,7 +4,7 @@
  */
 
 export { fitsInList } from './codec/carried-text.ts'
-export { copyValue } from './codec/copy-value.ts'
+export { copyValue, KEEP_INSTANCES } from './codec/copy-value.ts'
 export {
   EncodingError,
   encodeJson,

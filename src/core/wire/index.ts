@@ -6,7 +6,7 @@
 
 export * from './codec/canonical.ts'
 export { fitsInList, refuseUnfit, wholeCharacters } from './codec/carried-text.ts'
-export { copyValue } from './codec/copy-value.ts'
+export { copyValue, KEEP_INSTANCES } from './codec/copy-value.ts'
 export * from './codec/ed25519.ts'
 export { memberNames, type RecordOf, readFrame } from './codec/fields.ts'
 export * from './codec/json.ts'

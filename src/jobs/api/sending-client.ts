@@ -15,7 +15,7 @@ import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions, ClientOptions } from '../../core/client/options.ts'
 import { endedWith, sendSpan, traceHeaders } from '../../core/client/traced-call.ts'
 import { SHARED_WARNINGS, ValueWarnings } from '../../core/client/value-warnings.ts'
-import { copyValue } from '../../core/wire/browser.ts'
+import { copyValue, KEEP_INSTANCES } from '../../core/wire/browser.ts'
 import { checkJobOptions } from '../client/check-job-options.ts'
 import type { Job, JobListing, JobOwner, SubmitOptions } from '../client/job-api.ts'
 import { createJobListing } from '../client/job-listing.ts'
@@ -105,7 +105,7 @@ export abstract class SendingClient {
   /** Without a contract, the options are encoded before the method returns, and need no copy. */
   #handedOver<Options extends SendOptions>(given: Options): Options {
     const options = withPinnedTransaction(given)
-    return this.checks === undefined ? options : copyValue(options, 'keep')
+    return this.checks === undefined ? options : copyValue(options, KEEP_INSTANCES)
   }
 
   #send(queue: string, payload: unknown, options: SendOptions | undefined): Promise<string> {

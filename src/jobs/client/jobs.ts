@@ -78,7 +78,7 @@ export class Jobs extends JobHandles {
     signal: object,
   ): Promise<ReceivedSubmitAnswer> {
     const { clock, random, timers } = this.env
-    const is_from_hook = isInsideHook(queue_name, `${job_id}`)
+    const is_from_hook = isInsideHook(`${queue_name}`, `${job_id}`)
     const request = {
       kwargs: { queue_name, job_id, payload, options, is_from_hook, ...signal },
       idempotent: true,

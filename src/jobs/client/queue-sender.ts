@@ -15,6 +15,7 @@ import {
   encodeJson,
   encodeValidated,
   fitsInList,
+  KEEP_INSTANCES,
   RawJson,
 } from '../../core/wire/browser.ts'
 import { refusedSend } from './refused-send.ts'
@@ -137,7 +138,7 @@ export class QueueSender {
       const mayWait = outbox.isProbing || outbox.messages.length > 0
       outbox.messages.push({
         payload,
-        options: mayWait ? copyValue(options, 'keep') : options,
+        options: mayWait ? copyValue(options, KEEP_INSTANCES) : options,
         mayJoin,
         caller: currentScope()?.site?.label,
         resolve,

@@ -4,7 +4,7 @@ import type { DefaultFlags, Env } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import { stripScheduled } from '../../core/client/contract/scheduled-payload.ts'
 import { OperationRefusedError } from '../../core/client/errors.ts'
-import { copyValue, thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
+import { copyValue, KEEP_INSTANCES, thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
 import type { Job, JobOwner, SubmitOptions } from '../client/job-api.ts'
 import { jobErrorOf } from '../client/job-errors.ts'
 import { FIRST_SIGNAL, MUST_EXIST } from '../client/jobs.ts'
@@ -71,7 +71,7 @@ export class ClientWorkflows implements WorkflowClient {
 
   async start(name: string, input: unknown, options: StartOptions = {}): Promise<RunHandle> {
     checkWorkflowOptions('start', options)
-    const { id: messageId, ...others } = copyValue(withPinnedTransaction(options), 'keep')
+    const { id: messageId, ...others } = copyValue(withPinnedTransaction(options), KEEP_INSTANCES)
     return this.#submit(name, copyValue(input), { ...others, messageId })
   }
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { copyValue } from './copy-value.ts'
+import { copyValue, KEEP_INSTANCES } from './copy-value.ts'
 import { encodeJson, RawJson } from './json.ts'
 
 class Account {
@@ -101,7 +101,7 @@ describe('copyValue', () => {
 
   it('keeps instances and functions for a receiver that uses them', () => {
     const value = { account: new Account(), day: new Day(0), list: [new Date(0)], log() {} }
-    const copy = copyValue(value, 'keep')
+    const copy = copyValue(value, KEEP_INSTANCES)
     expect(copy).toEqual(value)
     expect(copy.account.secret).toBe('kept')
     expect(copy.day).toBe(value.day)

@@ -7,10 +7,13 @@ import { ELEMENTS_MAX, isNativeRaw, RawJson } from './json.ts'
 type Fields = Record<string, unknown>
 
 /**
- * What becomes of an instance of an application's class. `'flatten'` takes what would be encoded of
- * it. `'keep'` is for a receiver that uses the object itself, whose private state cannot be copied.
+ * An instance of an application's class is usually flattened to what would be encoded of it. But a
+ * receiver may use the object itself, whose private state cannot be copied. With this function, the
+ * copy keeps the instances, and every other object for which it returns true.
  */
-type Instances = 'flatten' | 'keep'
+type Keeping = (object: object) => boolean
+
+export const KEEP_INSTANCES: Keeping = () => false
 
 const LISTED_MAX = 16
 
@@ -20,10 +23,10 @@ const LISTED_MAX = 16
  * It never throws. What cannot be encoded stays in the copy, so the error comes from the encoder,
  * in the same form and at the same place as without a copy.
  */
-export function copyValue<T>(value: T, instances: Instances = 'flatten'): T {
+export function copyValue<T>(value: T, keeping?: Keeping): T {
   if (typeof value !== 'object' || value === null) return value
   try {
-    return new Copier(instances).copy(value) as T
+    return new Copier(keeping).copy(value) as T
   } catch {
     // A getter or `toJSON` has thrown, or the value is too deep. The encoder meets the same fault.
     return value
@@ -32,13 +35,13 @@ export function copyValue<T>(value: T, instances: Instances = 'flatten'): T {
 
 /** Remembers its copies, so that a cycle ends and an object that occurs twice is copied once. */
 class Copier {
-  readonly #keepsInstances: boolean
+  readonly #keeping: Keeping | undefined
   /** The first originals, each followed by its copy. A short list is faster than a map. */
   readonly #first: object[] = []
   #further: Map<object, object> | undefined
 
-  constructor(instances: Instances) {
-    this.#keepsInstances = instances === 'keep'
+  constructor(keeping: Keeping | undefined) {
+    this.#keeping = keeping
   }
 
   copy(original: unknown): unknown {
@@ -49,13 +52,15 @@ class Copier {
   }
 
   #copyObject(original: Fields): object {
+    const keeping = this.#keeping
+    if (keeping?.(original)) return original
     const isPlain = Object.getPrototypeOf(original) === Object.prototype
     const made = (isPlain ? { ...original } : shallowCopy(original)) as Fields
-    const isKept = this.#keepsInstances && !isPlain && made.constructor !== original.constructor
+    const isKept = keeping && !isPlain && made.constructor !== original.constructor
     if (isKept || made === original) return original
     if (this.#first.length < 2 * LISTED_MAX) this.#first.push(original, made)
     else this.#further = (this.#further ?? new Map()).set(original, made)
-    const toJSON = this.#keepsInstances ? undefined : original.toJSON
+    const toJSON = keeping ? undefined : original.toJSON
     // A Date and a Buffer have their `toJSON` also as a copy.
     const hasOwnForm =
       typeof toJSON === 'function' && (toJSON !== made.toJSON || Object.hasOwn(made, 'toJSON'))

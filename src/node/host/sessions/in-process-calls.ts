@@ -2,6 +2,7 @@
  * Calls that a node makes itself, in-process. They take the same path as a client's calls, but
  * without a connection.
  */
+import { types } from 'node:util'
 import {
   asStep,
   currentScope,
@@ -105,12 +106,21 @@ function commandOf(options: CallOptions, fun: string, args: readonly unknown[]):
     name: COMMAND,
     fun,
     // A function of this node gets its arguments without any encoding.
-    args: args.map((one) => copyValue(one, 'keep')),
-    kwargs: copyValue(options.kwargs, 'keep') ?? {},
+    args: args.map((one) => copyValue(one, hasBehaviour)),
+    kwargs: copyValue({ ...options.kwargs }, hasBehaviour),
     locs: copyValue(options.locs) ?? [],
     function_id: options.functionId ?? null,
     version_constraint: options.versionConstraint ?? null,
     target_cluster: options.targetCluster ?? null,
     routing_topic: null,
   }
+}
+
+/** A copy of a proxy would be empty, and the methods of a copy would change only that copy. */
+function hasBehaviour(object: object): boolean {
+  if (types.isProxy(object)) return true
+  if (Object.getPrototypeOf(object) !== Object.prototype) return false
+  for (const key in object)
+    if (typeof (object as Record<string, unknown>)[key] === 'function') return true
+  return false
 }
