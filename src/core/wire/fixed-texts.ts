@@ -35,7 +35,7 @@ export const RETRY_AFTER_TEXT: FixedText<number> = {
 export const UNREACHED_MEMBERS_TEXT: FixedText<readonly string[]> = {
   write: (members) => `(out of reach: ${members.join(', ')})`,
   read: (message) =>
-    /^([^)]+)\)/.exec(message.split('out of reach: ', 2)[1] ?? '')?.[1]?.split(', '),
+    /^([^)]+)\)/.exec(String(message).split('out of reach: ', 2)[1] ?? '')?.[1]?.split(', '),
 }
 
 /** The function that the node with a queue does not have. */

@@ -58,7 +58,7 @@ export function jobErrorPromises(nodes: () => readonly [Node, Node]): void {
     queue = `errors-${++queues}`
     await second.queues?.durable.create(queue)
     await first.queues?.isKnown(queue, 60_000)
-    client = await connect(first.url)
+    client = await connect({ url: first.url, defaults: '0.6' })
     await client.declareQueue(queue, { maxRetries: 1, retryBackoffSeconds: 0 })
   })
   afterEach(() => client.close())
