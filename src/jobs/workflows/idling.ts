@@ -4,7 +4,7 @@
  */
 import { describeThrown, macroTurn } from '../../core/base/index.ts'
 import { problemText } from '../client/problem-texts.ts'
-import { RUN_WAIT_NAMES_MAX, type RunWait } from '../wire/browser.ts'
+import { RUN_ANCESTORS_HEADER, RUN_WAIT_NAMES_MAX, type RunWait } from '../wire/browser.ts'
 import type { Agenda } from './agenda.ts'
 import { BUSY_SIGNAL } from './history.ts'
 import { NEVER, type OpenStep, type RunDeps } from './open-step.ts'
@@ -12,6 +12,8 @@ import type { RunStore } from './run-store.ts'
 
 /** A shorter wait keeps its worker, because a suspension would take about as long. */
 const SUSPENDED_MS_MIN = 100
+/** After this time, a child that may be in its siblings' way is suspended for short waits too. */
+const POLLING_MS_MAX = 1_000
 /** Watching a run costs a request, so a delivery that is over within this time does without. */
 const WATCHED_AFTER_MS = 100
 /** A node of release 0.4.0 does not announce signals, so a run that wants one also asks. */
@@ -101,7 +103,9 @@ export class Idling {
     const lingerMs = this.#activeMs + store.history.lingerMs - nowMs
     const isBusy = agenda.acting.size > 0 || agenda.nextOutcome !== undefined || store.isReading
     const onlyPauses = agenda.size > 0 && !isBusy && (agenda.planned.size === 0 || isStopping)
-    const isLong = 1000 * (until - store.now()) >= SUSPENDED_MS_MIN
+    const leftMs = 1000 * (until - store.now())
+    const isLong =
+      leftMs >= SUSPENDED_MS_MIN || (leftMs > 0 && this.#keepsSiblingsOut(agenda, nowMs))
     if (onlyPauses && (isStopping || (isLong && lingerMs <= 0))) return this.#suspend(until, agenda)
 
     const pollAt = pauses.wantsSignal ? store.readAt + SIGNAL_POLL_SECONDS : NEVER
@@ -130,6 +134,14 @@ export class Idling {
   nextTurn(): Promise<void> {
     const { timers } = this.#deps.env
     return timers.nextTurn?.() ?? new Promise((resolve) => timers.after(0, resolve))
+  }
+
+  /** A child that polls for a signal with short waits yields its slot only if it is suspended. */
+  #keepsSiblingsOut(agenda: Agenda, nowMs: number): boolean {
+    const store = this.#store
+    if (nowMs - this.#begunMs < POLLING_MS_MAX || !(RUN_ANCESTORS_HEADER in store.message.headers))
+      return false
+    return waitAmong(agenda.pausedSteps, store)?.yields_slot === true
   }
 
   async #suspend(until: number, agenda: Agenda): Promise<boolean> {

@@ -157,6 +157,17 @@ export function siblingPromises(): void {
     expect(await parent.result()).toEqual(['done'])
   })
 
+  it('yield while they poll for a signal with short waits', async () => {
+    const { parent } = await family({
+      a: async (run) => {
+        for (let at = 0; ; at++)
+          if (await run.waitFor('go', { step: `${at}`, timeoutMs: 80 })) return 'a'
+      },
+      b: (run, name) => run.step('send', () => sender.workflows.get(name, 'a').signal('go', true)),
+    })
+    expect(await parent.result()).toEqual(['a', true])
+  })
+
   it('yield although they have left a job behind', async () => {
     const queue = uniqueName('slow')
     await sender.declareQueue(queue)
