@@ -54,6 +54,12 @@ describe('the name of a route has no key', () => {
     ['Hono', () => onHono(`/in/${KEY}.json`), `/in/${KEY}.json`, '/in/:secret.json'],
     ['a variable', () => onHono('/in/open-sesame'), '/in/open-sesame', '/in/:secret'],
     [
+      'a variable in a segment',
+      () => onHono('/bot-open-sesame.json'),
+      '/bot-open-sesame.json',
+      '/bot-:secret.json',
+    ],
+    [
       'a server without a framework',
       () => (_request, response) => response.end(),
       '/in/open-sesame',

@@ -91,7 +91,7 @@ export const workMetrics: readonly MetricSection<MetricSources>[] = [
       counterBy(
         'function',
         'function_calls',
-        'Calls that ran on this node. The series of functions and queue handlers advance every 10 seconds.',
+        'Calls that ran on this node. The series of functions, queue handlers and routes advance every 10 seconds.',
         each('call', ({ count }) => count),
       ),
       counterBy(

@@ -119,9 +119,9 @@ function nameOf(method: string, pattern: string): string {
     SECRET_VARIABLE.test(name) && value.length >= SECRET_CHARACTERS_MIN ? value : [],
   )
   // A value such as `password`, which is common in development, is also the word of many paths.
-  const known = new Set(secrets.filter((value) => !/^[a-z]+$/.test(value)))
-  const segments = pattern.split('/').map((segment) => (known.has(segment) ? SECRET : segment))
-  const name = `${method} ${withoutRandomTokens(segments.join('/'), SECRET)}`
+  const known = secrets.filter((value) => !/^[a-z]+$/.test(value))
+  const hidden = known.reduce((text, value) => text.replaceAll(value, SECRET), pattern)
+  const name = `${method} ${withoutRandomTokens(hidden, SECRET)}`
   return copiedText(name, NAME_CHARACTERS_MAX)
 }
 
