@@ -11,18 +11,17 @@ const BLANK = '…'
 /** Most errors have nothing to remove. */
 const MAY_QUOTE = /[/?"]| URL|Received |Cannot convert /
 
-/** Removes a query, the text that `JSON.parse` refuses, a header, and an argument of Node.js. */
+/** Removes a query, the text that `JSON.parse` refuses, a header, and the argument of `BigInt`. */
 const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
   [/\?[^\s?=]*=\S*/g, ''],
   [/^([^"]*?)(?:Unexpected token .{3,4}, )?(?:\.{3})?".*(?= is not valid JSON)/s, `$1${BLANK}`],
   [/^([^"]*)".*"(?= is an invalid header )/s, `$1${BLANK}`],
-  [
-    /(?<=\b(?:must (?:not )?be|is invalid|The (?:argument|property|value of))\b[^\n]{0,300}\.) Received (?!undefined|null).*/s,
-    '',
-  ],
   // The argument of `BigInt` may be so long that the end of the message has been cut off.
   [/(?<=Cannot convert )(?!undefined|null)(?:.{1,200}(?= to a BigInt)|.{201,})/s, BLANK],
 ]
+/** Node.js ends an error about an argument with its value. Applications use that word too. */
+const ABOUT_ARGUMENT = /\b(?:must (?:not )?be|is invalid|The (?:argument|property|value of))\b/
+const RECEIVED = /(?<=\.) Received (?!undefined|null).*/s
 /** A parser quotes the whole text that it refuses, which may have no scheme and may have spaces. */
 const REFUSED_URL = /(?<=Failed to parse URL from |Invalid URL: ).+/s
 
@@ -32,6 +31,7 @@ export function measuredError(text: string, charactersMax: number): string {
   // JSON may escape its slashes, and a quotation mark ends a URL inside it.
   rest = rest.replaceAll('\\/', '/').replace(/[^\s"]+/g, withoutPath)
   for (const [value, blank] of QUOTED_VALUES) rest = rest.replace(value, blank)
+  if (ABOUT_ARGUMENT.test(rest)) rest = rest.replace(RECEIVED, '')
   return copiedText(rest.replace(REFUSED_URL, startOf), charactersMax)
 }
 
