@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { createNode, type Node, type SettingsInput } from '../../src/node/app/index.ts'
 import { waitUntil } from '../../src/tools/testing/index.ts'
@@ -112,6 +112,12 @@ beforeAll(async () => {
   await writeFile(path.join(project, 'package.json'), '{ "type": "module" }')
   await writeFile(path.join(project, 'flaky.test.ts'), FLAKY_TEST)
   await writeFile(path.join(project, 'flaky.json'), JSON.stringify(manifest))
+  // `doctor` looks at once, but `investigate` begins with the problems of the node's latest round.
+  const investigation = async () => (await type('mpreg investigate').finished).stdout
+  await vi.waitUntil(async () => /^Problem /m.test(await investigation()), {
+    timeout: 120_000,
+    interval: 1_000,
+  })
 })
 
 afterAll(async () => {
