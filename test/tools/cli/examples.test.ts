@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../../../scripts/bootstrap.mjs'
+import { connect } from '../../../src/index.ts'
 import { createNode, type Node } from '../../../src/node/app/index.ts'
 import { examples } from '../../../src/tools/cli/examples.ts'
 import { freePorts } from '../../../src/tools/testing/free-ports.ts'
@@ -49,7 +50,6 @@ beforeAll(async () => {
   process.chdir(folder)
   const [port = 0] = await freePorts(1)
   node = await createNode({
-    defaults: '0.6',
     port,
     coordinationMembers: [`ws://127.0.0.1:${port}`],
     persistenceConfig: { mode: 'sqlite', dataDir: path.join(folder, 'state') },
@@ -130,14 +130,16 @@ describe('the command-line examples', { shuffle: false }, () => {
     )
   })
 
-  it('are reached from a help that shows 20 commands, and the others with --all', async () => {
+  it('are reached from a help that shows 24 commands, and the others with --all', async () => {
     const listed = async (...words: string[]) =>
       (await mpreg(words)).stdout.match(/(?<=^ {2})[a-z][\w-]*/gm) ?? []
     const main = await listed('--help')
-    expect(main).toHaveLength(20)
+    expect(main).toHaveLength(24)
     expect(main).toEqual(expect.arrayContaining(['cache', 'trace', 'profile', 'what']))
+    const guide = readFileSync(path.join(root, 'docs/operate/troubleshooting.md'), 'utf8')
+    expect(main).toEqual(expect.arrayContaining(guide.match(/(?<=[` ]mpreg )[a-z]+/g) ?? ['none']))
     const all = await listed('--help', '--all')
-    expect(all.slice(0, 20)).toEqual(main)
+    expect(all.slice(0, 24)).toEqual(main)
     expect(new Set(all)).toEqual(new Set([...examples.keys()].map((name) => name.split(' ')[0])))
     expect((await mpreg(['ledgre'])).stderr).toContain('Did you mean ledger?')
   })
@@ -193,16 +195,16 @@ describe('the command-line examples', { shuffle: false }, () => {
       status: 429,
       headers: { 'retry-after': '600' },
     })
-    await node.workflow('quote', (run, input) =>
-      run.step('ask', () => (input === 'busy' ? Promise.reject(busy) : 1)),
-    ).ready
-    const shownRun = async (id: string) =>
-      JSON.parse((await run(['workflow', 'show', 'quote', id])).stdout)
+    await node.workflow('quote', (run) => run.step('ask', () => 1)).ready
+    await using worker = await connect({ url: node.url, defaults: '0.6' })
+    await worker.workflow('patient', (run) => run.step('ask', () => Promise.reject(busy))).ready
+    const shownRun = async (id: string, workflow = 'quote') =>
+      JSON.parse((await run(['workflow', 'show', workflow, id])).stdout)
     await (await node.workflows.start('quote', { item: 7 }, { id: 'done' })).result()
     expect(await shownRun('done')).toMatchObject({ input: { item: 7 }, releases: ['shop-1'] })
-    await node.workflows.start('quote', 'busy', { id: 'busy' })
+    await node.workflows.start('patient', null, { id: 'busy' })
     await expect
-      .poll(() => shownRun('busy'), { timeout: 20_000 })
+      .poll(() => shownRun('busy', 'patient'), { timeout: 20_000 })
       .toMatchObject({ steps: [{ is_retry_after: true }] })
   })
 })
