@@ -32,7 +32,7 @@ import {
 } from './queue-parameters.ts'
 import type { RequestReport } from './run-answers.ts'
 import type { RunExportPage } from './run-export.ts'
-import type { JobObstacles, Lender } from './run-slots.ts'
+import type { JobWaits, Lender } from './run-slots.ts'
 import {
   LIMITS_QUEUE,
   type LimitAnswer,
@@ -423,7 +423,7 @@ export const JOB_OPERATIONS = {
     summary:
       'Names the jobs of which one must go on before this one can. Nodes call this to find deadlocks.',
     input: { queue_name, job_id, local_only },
-    output: output<{ readonly wait: JobObstacles | null }>(),
+    output: output<JobWaits>(),
   },
   queue_job_start_or_signal: {
     summary:

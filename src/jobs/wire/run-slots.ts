@@ -46,6 +46,18 @@ export interface Obstacle {
   readonly is_aside?: true
 }
 
+/** What a job waits for. */
+export interface JobWaits {
+  /** It is null if the job may go on while all other jobs stay as they are. */
+  readonly wait: JobObstacles | null
+  /** The open steps of a suspended run. Nodes before 0.7.0 leave this out. */
+  readonly open?: {
+    readonly jobs: readonly Pick<Obstacle, 'job_id' | 'queue_name'>[]
+    /** Whether one of them waits for a signal or a request. */
+    readonly has_signal: boolean
+  }
+}
+
 /** A job that cannot go on until one of its obstacles has. */
 export interface JobObstacles {
   readonly obstacles: readonly Obstacle[]

@@ -1,7 +1,7 @@
 /**
  * Finds runs that wait for each other's slots, and cancels one child so that the others go on.
  *
- * A job points to the jobs of which one must move before it can (`obstaclesOf`). A deadlock is a
+ * A job points to the jobs of which one must move before it can (`waitsOf`). A deadlock is a
  * knot in that graph: jobs that all reach each other, and no job that can move by itself. That is
  * the OR model of Knapp, "Deadlock detection in distributed databases" (1987). The graph spans
  * queues and nodes, and is not read at one moment, so a knot counts only if a second reading finds
@@ -9,19 +9,24 @@
  *
  * Every queue in which a run of the knot is held finds it. They choose the same victim, and only
  * the queue of that victim acts.
+ *
+ * A wait for a signal is no edge, because the sender is unknown. It may be a held sibling, so each
+ * sweep also makes a borrower yield its slot if one of its children has such a wait.
  */
 import type { Cancel, Env } from '../../../core/base/index.ts'
 import { errorLine, WAIT_FOR_SLOT, workflowOfQueue } from '../../../core/wire/index.ts'
 import {
   type JobObstacles,
   type JobReference,
+  type JobWaits,
   type Obstacle,
   referenceText,
+  type StepRecord,
 } from '../../wire/index.ts'
-import type { JobStore, StoredJob } from '../front/jobs/job-store.ts'
 import { isJobWait } from '../front/jobs/run-waits.ts'
 import type { Queue } from '../front/queue.ts'
 import { cancelJob } from './cancel-job.ts'
+import { type WaitSource, waitsForSignal } from './signal-waits.ts'
 import { openSteps } from './step-history.ts'
 
 const SWEEP_MS = 2_000
@@ -35,11 +40,6 @@ const ASKED_AT_ONCE = 10
 /** The stores shorten a longer reason. */
 const CYCLE_NAMED_MAX = 4
 
-export interface ObstacleSource {
-  /** Asks the queue of a job, wherever that is. */
-  obstaclesOf(job: JobReference): Promise<JobObstacles | null>
-}
-
 interface Waiter extends JobObstacles {
   readonly job: JobReference
 }
@@ -50,7 +50,7 @@ type Graph = ReadonlyMap<string, Waiter>
 export class DeadlockFinder {
   readonly #env: Env
   readonly #queue: Queue
-  readonly #source: ObstacleSource
+  readonly #source: WaitSource
   #state: 'idle' | 'watching' | 'closed' = 'idle'
   /** Whether a run may have been held since the latest sweep began. */
   #isStale = false
@@ -58,7 +58,7 @@ export class DeadlockFinder {
   /** When each suspect was first and last checked, in monotonic milliseconds. */
   readonly #checked = new Map<string, { readonly firstMs: number; readonly lastMs: number }>()
 
-  constructor(env: Env, queue: Queue, source: ObstacleSource) {
+  constructor(env: Env, queue: Queue, source: WaitSource) {
     this.#env = env
     this.#queue = queue
     this.#source = source
@@ -86,10 +86,16 @@ export class DeadlockFinder {
     const { clock } = this.#env
     const startedMs = clock.monotonic()
     this.#isStale = false
-    const suspects = await this.#queue.jobs.slots.nextSuspects().catch(() => [])
-    const due = this.#due(suspects ?? [], startedMs)
+    const { slots } = this.#queue.jobs
+    const suspects = await slots.nextSuspects().catch((): string[] => [])
+    const borrowers = new Set(suspects && (await slots.idleBorrowers().catch(() => [])))
+    const due = this.#due([...borrowers.union(new Set(suspects))], startedMs)
+    const check = async (id: string) => {
+      if (borrowers.has(id)) await this.#yieldForSignal(id)
+      if (suspects?.includes(id)) await this.#check(id)
+    }
     while (due.length > 0 && this.#state !== 'closed')
-      await Promise.all(due.splice(0, ASKED_AT_ONCE).map((id) => this.#check(id)))
+      await Promise.all(due.splice(0, ASKED_AT_ONCE).map(check))
     if (this.#state === 'closed') return
     const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonic() - startedMs))
     if (suspects === undefined) this.#checked.clear()
@@ -106,6 +112,19 @@ export class DeadlockFinder {
       this.#checked.set(id, { firstMs, lastMs: nowMs })
       return true
     })
+  }
+
+  /** Never rejects. */
+  async #yieldForSignal(id: string): Promise<void> {
+    const { jobs, name } = this.#queue
+    try {
+      if (!(await waitsForSignal(this.#source, { queue_name: name, job_id: id }))) return
+      await jobs.slots.yieldSlot(id)
+      this.#checked.delete(id)
+    } catch (error) {
+      const log = this.#env.log.scope('queue')
+      log.debug(`no search for a signal queue=${name} run=${id} ${errorLine(error)}`)
+    }
   }
 
   /** Never rejects. A job that cannot be asked, as on an earlier release, may be able to move. */
@@ -138,9 +157,9 @@ export class DeadlockFinder {
     while (unasked.length > 0) {
       if (found.size > KNOT_JOBS_MAX || this.#state === 'closed') return undefined
       const jobs = unasked.splice(0, ASKED_AT_ONCE)
-      const answers = await Promise.all(jobs.map((job) => this.#source.obstaclesOf(job)))
+      const answers = await Promise.all(jobs.map((job) => this.#source.waitsOf(job)))
       for (const [at, job] of jobs.entries()) {
-        const answer = answers[at]
+        const answer = answers[at]?.wait
         if (!answer) return undefined
         waiters.set(referenceText(job), { ...answer, job })
         for (const { job_id, queue_name } of answer.obstacles) {
@@ -218,31 +237,36 @@ function nameOf({ job: { job_id, queue_name } }: Waiter): string {
     : `run ${job_id} of workflow ${workflow}`
 }
 
-/**
- * Tells which other jobs a job cannot go on without.
- * @returns Null if the job may go on while all other jobs stay as they are.
- */
-export async function obstaclesOf({ jobs, name }: Queue, id: string): Promise<JobObstacles | null> {
+/** Tells what a job waits for, and which other jobs it cannot go on without. */
+export async function waitsOf({ jobs, name }: Queue, id: string): Promise<JobWaits> {
   const job = await jobs.stored(id)
-  if (job === undefined) return null
-  const obstacles = await awaitedBy(jobs, name, job)
-  if (obstacles.length === 0) return null
+  if (job === undefined) return { wait: null }
+  const { state, submittedMs, waitReason } = job
+  const isHeld = waitReason === WAIT_FOR_SLOT
+  const waitFor = (obstacles: readonly Obstacle[]): JobObstacles | null =>
+    obstacles.length === 0 ? null : { obstacles, is_held: isHeld, submitted_at: submittedMs / 1000 }
+  if (state === 'blocked') {
+    const awaited = (await jobs.reports([id]))[0]?.waits_for ?? []
+    return { wait: waitFor(awaited), open: { jobs: awaited, has_signal: false } }
+  }
+  if (state !== 'suspended') return { wait: null }
+  if (isHeld) {
+    const blockers = await jobs.slots.blockersOf(id)
+    return { wait: waitFor(blockers.map((job_id) => ({ queue_name: name, job_id }))) }
+  }
+  const steps = await openSteps(jobs, id)
   return {
-    obstacles,
-    is_held: job.waitReason === WAIT_FOR_SLOT,
-    submitted_at: job.submittedMs / 1000,
+    wait: isJobWait(waitReason) ? waitFor(obstaclesAmong(steps)) : null,
+    open: {
+      jobs: steps.flatMap((step) => step.job ?? []),
+      has_signal: steps.some(({ kind }) => kind === 'wait'),
+    },
   }
 }
 
-async function awaitedBy(store: JobStore, queue: string, job: StoredJob): Promise<Obstacle[]> {
-  const { id, state, waitReason } = job
-  if (state === 'blocked') return [...((await store.reports([id]))[0]?.waits_for ?? [])]
-  if (state !== 'suspended') return []
-  if (waitReason === WAIT_FOR_SLOT)
-    return (await store.slots.blockersOf(id)).map((job_id) => ({ queue_name: queue, job_id }))
-  if (!isJobWait(waitReason)) return []
+function obstaclesAmong(steps: readonly StepRecord[]): Obstacle[] {
   const obstacles: Obstacle[] = []
-  for (const step of await openSteps(store, id)) {
+  for (const step of steps) {
     // The function may be in a race, so any timer or signal can end its whole wait.
     if (step.job === undefined || !step.is_submitted || step.wake_at !== undefined) return []
     const isAside = !step.is_tied && step.lent === undefined

@@ -12,10 +12,10 @@ import {
   isOpenJob,
   isRetryableJob,
   JOB_RETRY_HEADER,
-  type JobObstacles,
   type JobReference,
   type JobReport,
   type JobState,
+  type JobWaits,
   type QueueOperationName,
   type QueueSendOptions,
   RETRY_LATER,
@@ -36,7 +36,7 @@ import { NodeOutputs } from '../output/node-outputs.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
 import { cancelJob, cancelOverdueRuns } from './cancel-job.ts'
-import { DeadlockFinder, obstaclesOf } from './deadlocks.ts'
+import { DeadlockFinder, waitsOf } from './deadlocks.ts'
 import { IgnoredPriorities } from './ignored-priority.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { JobHolds, type Waiter } from './job-holds.ts'
@@ -175,7 +175,7 @@ export class NodeJobs {
     this.#dependencies.add(queue)
     if (this.#slotKeepers.has(queue)) return
     const deadlocks = new DeadlockFinder(this.#env, queue, {
-      obstaclesOf: (job) => this.#obstaclesAnywhere(job),
+      waitsOf: (job) => this.#waitsAnywhere(job),
     })
     this.#slotKeepers.set(queue, new SlotKeeper(this.#env, queue, this.#access, deadlocks))
     this.#deadlineWatches.set(queue, cancelOverdueRuns(this.#env, queue))
@@ -353,18 +353,19 @@ export class NodeJobs {
     return this.#holds.released()
   }
 
-  /** Resolves with `{wait}`. A queue that is being merged may be about to get other runs. */
+  /**
+   * Resolves with {@link JobWaits}. A queue that is being merged may be about to get other runs.
+   */
   obstacles(address: JobAddress, call: Call): Promise<unknown> {
-    return this.at(address, call, {}, async (queue) => ({
-      wait: this.#access.isMerging(queue) ? null : await obstaclesOf(queue, address.job_id),
-    }))
+    return this.at(address, call, {}, async (queue) =>
+      this.#access.isMerging(queue) ? { wait: null } : waitsOf(queue, address.job_id),
+    )
   }
 
-  async #obstaclesAnywhere(job: JobReference): Promise<JobObstacles | null> {
+  async #waitsAnywhere(job: JobReference): Promise<JobWaits> {
     const call = this.#ownCall('queue_job_obstacles')
     const answer = await this.obstacles({ ...job, local_only: false }, call)
-    const parsed = answer instanceof RawJson ? answer.parse() : answer
-    return (parsed as { readonly wait: JobObstacles | null }).wait
+    return (answer instanceof RawJson ? answer.parse() : answer) as JobWaits
   }
 
   /** Records that `parent` waits for these jobs. */

@@ -127,6 +127,28 @@ const readSuspects = statement<
       WHERE ${WAITS_FOR_JOB}))::text AS ids,
     (SELECT fair_key FROM line WHERE place = @max) AS "nextKey"`)
 
+/** It begins with the lenders that have a held child, because most slots have none. */
+const readIdleBorrowers = statement<{ queue: number; max: number }, { name: string }>(`
+  SELECT DISTINCT holder.name
+  FROM (SELECT lender FROM mpreg.slot_loan WHERE queue + 0 = @queue GROUP BY lender ORDER BY random() LIMIT @max) loan,
+    LATERAL (SELECT * FROM mpreg.job WHERE queue = @queue AND name = loan.lender LIMIT 1) lending,
+    LATERAL (
+      SELECT name, state, slot_depth, envelope->>'turn' AS turn, max(slot_depth) OVER () AS top_depth
+      FROM ${inStage('begun', 'slot_key = lending.slot_key')}
+        AND coalesce(slot_id, name) = coalesce(lending.slot_id, lending.name)) holder
+  WHERE holder.name <> loan.lender AND holder.state = 'suspended' AND abs(holder.slot_depth) >= top_depth
+    AND (holder.slot_depth > 0 OR holder.slot_depth < 0 AND turn = 'resting')
+  LIMIT @max`)
+
+const yieldSlot = statement<{ queue: number; id: string }>(`
+  WITH yielded AS (
+    UPDATE mpreg.job SET slot_depth = -abs(slot_depth), envelope = envelope - 'turn'
+    WHERE queue = @queue AND name = @id
+      AND CASE WHEN slot_stage = 'begun' THEN state = 'suspended' END
+      AND (slot_depth > 0 OR slot_depth < 0 AND envelope->>'turn' = 'resting')
+    RETURNING slot_key)
+  INSERT INTO mpreg.slot_change (queue, key) SELECT @queue, slot_key FROM yielded`)
+
 /** It makes one pass over the waiting runs of the queue. `slot_order` is in Unix microseconds. */
 const readLongLines = statement<
   { queue: number; latelyMs: number; max: number },
@@ -197,6 +219,14 @@ export class PostgresJobSlots {
   ): Promise<{ ids: string[]; nextKey: string | null }> {
     const [row] = await readSuspects(this.#query, { queue, before, max, pattern: JOB_WAIT_PATTERN })
     return { ids: JSON.parse(row?.ids ?? '[]'), nextKey: row?.nextKey ?? null }
+  }
+
+  async idleBorrowers(queue: number, max: number): Promise<string[]> {
+    return (await readIdleBorrowers(this.#query, { queue, max })).map(({ name }) => name)
+  }
+
+  async yieldSlot(queue: number, id: string): Promise<void> {
+    await yieldSlot(this.#query, { queue, id })
   }
 
   async longLines(queue: number, latelyMs: number, max: number) {

@@ -157,6 +157,83 @@ export function siblingPromises(): void {
     expect(await parent.result()).toEqual(['done'])
   })
 
+  it.each([
+    { way: 'a child', isResting: false },
+    { way: 'a child', isResting: true },
+    { way: 'two generations', isResting: false },
+    { way: 'a child with a deadline', isResting: false },
+    { way: 'another workflow', isResting: false },
+    { way: 'another workflow', isResting: true },
+  ])('yield if they wait for a signal through $way ($isResting)', async ({ isResting, way }) => {
+    const other = uniqueName('other')
+    let [working, most] = [0, 0]
+    const work = (run: RunContext, step: string, act = (): unknown => null) => {
+      const once = async () => {
+        most = Math.max(most, ++working)
+        try {
+          await act()
+          await new Promise((resolve) => setTimeout(resolve, 30))
+        } finally {
+          working--
+        }
+      }
+      return run.step(step, once, { retries: 1 })
+    }
+    const leaf = (run: RunContext) => run.waitFor('go')
+    // The child of the other workflow needs the slot back for a child of its own.
+    const stranger = async (run: RunContext, name: string) =>
+      `${await leaf(run)} ${await run.child('late', name, 'late', NORTH)}`
+    await define(stranger, {}, other)
+    const child = (run: RunContext, name: string, id: string) =>
+      run.child(id, name, id, { ...NORTH, id })
+    const ways: Roles = {
+      'a child': (run, name) => child(run, name, 'leaf'),
+      'two generations': (run, name) => child(run, name, 'middle'),
+      'a child with a deadline': (run, name) =>
+        Promise.race([child(run, name, 'leaf'), run.sleep('deadline', 3_600_000)]),
+      'another workflow': (run, name) => run.child('leaf', other, name, { id: 'leaf' }),
+    }
+    const signal = (name: string, id: string) => sender.workflows.get(name, id).signal('go', id)
+    const { parent } = await family(
+      {
+        ...(isResting && { first: leaf }),
+        waiter: async (run, name) => {
+          const result = await ways[way]?.(run, name)
+          await work(run, 'afterwards')
+          return result
+        },
+        signaller: async (run, name) => {
+          await work(run, 'send', () => signal(way === 'another workflow' ? other : name, 'leaf'))
+          if (isResting) await work(run, 'send first', () => signal(name, 'first'))
+          await work(run, 'afterwards', () => new Promise((resolve) => setTimeout(resolve, 300)))
+          return 'sent'
+        },
+      },
+      {
+        leaf,
+        middle: (run, name) => child(run, name, 'leaf'),
+        late: (run) => work(run, 'late').then(() => 'late'),
+      },
+    )
+    const waited = way === 'another workflow' ? 'leaf late' : 'leaf'
+    expect(await parent.result()).toEqual([...(isResting ? ['first'] : []), waited, 'sent'])
+    expect(most).toBe(1)
+  })
+
+  it('keep their turn while a child of theirs only sleeps', async () => {
+    const order: string[] = []
+    const note = (run: RunContext, what: string) => run.step(what, () => order.push(what))
+    const { parent } = await family(
+      {
+        a: (run, name) => run.child('nap', name, 'nap', NORTH).then(() => note(run, 'a')),
+        b: (run) => note(run, 'b'),
+      },
+      { nap: (run) => run.sleep('nap', 5_000) },
+    )
+    await parent.result()
+    expect(order).toEqual(['a', 'b'])
+  })
+
   it('yield while they poll for a signal with short waits', async () => {
     const { parent } = await family({
       a: async (run) => {

@@ -83,6 +83,15 @@ export class PostgresSlots implements SlotStore {
     return ids
   }
 
+  idleBorrowers(): Promise<readonly string[]> {
+    return this.#store.idleBorrowers(this.#queue.number, SUSPECTS_AT_ONCE)
+  }
+
+  async yieldSlot(id: string): Promise<void> {
+    await this.#store.yieldSlot(this.#queue.number, id)
+    this.look()
+  }
+
   async longLines(): ReturnType<SlotStore['longLines']> {
     if (!this.#hasHeld) return []
     return this.#store.longLines(this.#queue.number, JOINED_LATELY_MS, LINES_AT_ONCE)

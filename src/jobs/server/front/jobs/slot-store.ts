@@ -20,7 +20,8 @@
  * 8. A run that has borrowed its slot can step aside while it is suspended. It still keeps the slot
  *    from other runs, and it is held when it is woken.
  *    - The latest run in the slot *yields* if it waits for a signal, which a sibling may have to
- *      send. Rule 3 then passes over it.
+ *      send. It can still lend the slot, and so can the run before it. If it is one of its children
+ *      that waits for the signal, jobs/deadlocks.ts finds that out and calls `yieldSlot`.
  *    - Any other borrower *rests* if an earlier run in the slot has stepped aside, so that it does
  *      not hold that run up. Only it can lend the slot, or another run that rests.
  *    - A woken run *returns* as soon as no later run uses the slot, and before that is lent again.
@@ -63,6 +64,13 @@ export interface SlotStore {
    * run.
    */
   nextSuspects(): Promise<readonly string[] | undefined>
+  /**
+   * Returns up to {@link SUSPECTS_AT_ONCE} borrowers that may keep a child of another run out of
+   * their slot. They have not yielded, and no later run uses the slot. Some may not be suspended.
+   */
+  idleBorrowers(): Promise<readonly string[]>
+  /** Lets a borrower yield by rule 8. It has no effect on a run that is not suspended. */
+  yieldSlot(id: string): Promise<void>
   /**
    * Returns up to {@link LINES_AT_ONCE} keys with at least two runs whose delay is over and that
    * are held. Lines that a run has joined within {@link JOINED_LATELY_MS} come first, and among

@@ -23,7 +23,7 @@ const HOLDERS = `unnest(ARRAY['begun', 'cancelling']) holding, LATERAL (
 
 /** Sums up the holders of each slot. `top` is the latest one that uses it, if any. */
 const SLOTS = `slot, max(abs(slot_depth)) AS depth, max(slot_depth) AS top_depth,
-      min(abs(slot_depth)) > 0 AS is_inherited, bool_or(turn = 'resting') AS has_resting,
+      min(abs(slot_depth)) > 0 AS is_inherited, min(slot_depth) FILTER (WHERE turn = 'resting') AS resting_depth,
       (max(ARRAY[lpad(slot_depth::text, 10, '0'), name]) FILTER (WHERE slot_depth >= 0))[2] AS top`
 const WAIT_FOR_SLOT = `'wait', jsonb_build_object(
           'reason', 'a slot of their key', 'signals', '[]'::jsonb,
@@ -263,6 +263,7 @@ DECLARE
   chosen integer := 0;
   begun integer := 0;
   t record;
+  is_resting boolean;
   lenders text[];
   lender_id text;
   borrower_id text;
@@ -288,17 +289,20 @@ BEGIN
     EXIT WHEN chosen = free;
   END LOOP;
 
-  -- Of the runs that share a slot, only the one that has borrowed it last can lend it, or later ones that rest.
+  -- Of the runs that share a slot, the latest one that uses it can lend it, and so can later ones that have
+  -- yielded. While later ones rest, only those can.
   FOR t IN
     SELECT ${SLOTS}
     FROM ${HOLDERS} WHERE chosen >= free AND chosen = begun GROUP BY slot
   LOOP
     EXIT WHEN chosen >= most;
+    is_resting := coalesce(t.top_depth < -t.resting_depth, false);
     lenders := ARRAY(
       SELECT name FROM ${HOLDERS}
-      WHERE t.has_resting AND slot = t.slot AND turn = 'resting' AND t.top_depth < -slot_depth
+      WHERE t.top_depth < t.depth AND slot = t.slot AND slot_depth < 0 AND t.top_depth < -slot_depth
+        AND (NOT is_resting OR turn = 'resting')
       ORDER BY slot_depth);
-    FOREACH lender_id IN ARRAY coalesce(nullif(lenders, '{}'), ARRAY[t.top]) LOOP
+    FOREACH lender_id IN ARRAY CASE WHEN is_resting THEN lenders ELSE lenders || t.top END LOOP
       SELECT borrower INTO borrower_id
       FROM (SELECT * FROM mpreg.slot_loan WHERE queue + 0 = of_queue AND lender = lender_id ORDER BY place) loan,
         LATERAL (SELECT * FROM mpreg.job WHERE queue = of_queue AND name = borrower LIMIT 1) b

@@ -194,6 +194,20 @@ export class LocalSlots implements SlotStore, JobSlots {
     return this.#suspects.splice(0, SUSPECTS_AT_ONCE)
   }
 
+  async idleBorrowers(): Promise<readonly string[]> {
+    const ids = [...this.#lines.idleBorrowers()]
+    return this.#state.env.random.sample(ids, Math.min(ids.length, SUSPECTS_AT_ONCE))
+  }
+
+  async yieldSlot(id: string): Promise<void> {
+    await this.#turns.withRow(id, (job) => {
+      const ticket = this.#lines.get(id)
+      if (job?.state !== 'suspended' || ticket?.stage !== 'begun' || !ticket.depth) return
+      if (ticket.turn !== 'returning') this.#write({ ...ticket, turn: 'yielded' })
+    })
+    await this.#state.journal?.written()
+  }
+
   async longLines(): ReturnType<SlotStore['longLines']> {
     if (this.held < 2) return []
     return this.#lines.longLines(1000 * (this.#records.nowMs() - JOINED_LATELY_MS))

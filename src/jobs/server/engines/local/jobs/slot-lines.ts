@@ -178,8 +178,8 @@ export class SlotLines {
       }
       const [back] = later.filter(({ turn }) => turn === 'returning').sort(earliestFirst)
       const resting = later.filter(({ turn }) => turn === 'resting')
-      const lenders = resting.length > 0 || top === undefined ? resting.sort(latestFirst) : [top]
-      const ticket = back ?? lenders.values().map(borrowerOf).find(Boolean)
+      const lenders = resting.length > 0 ? resting : later.concat(top ?? [])
+      const ticket = back ?? lenders.sort(latestFirst).values().map(borrowerOf).find(Boolean)
       if (ticket === undefined) continue
       chosen.add(ticket)
       yield { ticket, borrowed: { slot, depth: depth + 1 } }
@@ -198,6 +198,18 @@ export class SlotLines {
     const { aside, top } = slotsOf((this.#lines.get(fairKey) as Line).holders).get(slot) as Slot
     if (wantsToYield && top === ticket) return 'yielded'
     return aside.some((one) => depthOf(one) < depthOf(ticket)) ? 'resting' : undefined
+  }
+
+  /** See `SlotStore.idleBorrowers`. */
+  *idleBorrowers(): Generator<string> {
+    const lenders = [...this.#borrowers.keys()].flatMap((id) => this.#tickets.get(id) ?? [])
+    for (const [key, ofKey] of Map.groupBy(lenders, ({ fairKey }) => fairKey))
+      for (const [slot, { aside, top }] of slotsOf((this.#lines.get(key) as Line).holders)) {
+        const resting = aside.filter((one) => one.turn === 'resting' && depthOf(one) > depthOf(top))
+        for (const one of top === undefined || depthOf(top) === 0 ? resting : [...resting, top])
+          if (ofKey.some((lender) => lender !== one && (lender.slot ?? lender.id) === slot))
+            yield one.id
+      }
   }
 
   countHeld(key: string): number {
