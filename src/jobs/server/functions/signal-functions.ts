@@ -1,6 +1,6 @@
 /** The functions with which callers send signals and requests to runs. */
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
-import { backoffMs, type Env, KeyedMutex } from '../../../core/base/index.ts'
+import { backoffMs, type Env } from '../../../core/base/index.ts'
 import { originOf } from '../../../core/rpc/index.ts'
 import { encodeJson, RawJson } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
@@ -21,6 +21,7 @@ import type { Queue } from '../front/queue.ts'
 import { rawOf } from '../front/raw-payload.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { outcomeOf, outcomeOrLoss, sendRequest } from '../jobs/run-answers.ts'
+import { SignalLines } from '../jobs/signal-lines.ts'
 import { startOrSignal } from '../jobs/start-or-signal.ts'
 import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
 import { APPEARING_MS, checkPlaces, isMissing, notFound } from './job-requests.ts'
@@ -72,8 +73,7 @@ function signalFunction(
   jobs: NodeJobs,
   { clock, random, timers }: Pick<Env, 'clock' | 'random' | 'timers'>,
 ): SystemFunction {
-  // The signals that wait for one run keep their order.
-  const lines = new KeyedMutex()
+  const lines = new SignalLines()
   return operation(
     'queue_job_signal',
     async (input, call) => {
@@ -99,9 +99,7 @@ function signalFunction(
       const run = `${queueName}\n${id}`
       // The run is looked up each time, because its queue may move meanwhile.
       const attempt = () => jobs.at(input, call, kwargs, add)
-      const first = lines.latest(run) === undefined ? await attempt() : 'ending'
-      if (first !== 'ending') return first
-      return lines.run(run, async () => {
+      return lines.send(run, attempt, async () => {
         for (let tries = 1; ; tries++) {
           call.signal.throwIfAborted()
           const answer = await attempt()
