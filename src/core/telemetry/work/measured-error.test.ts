@@ -19,6 +19,11 @@ it.each([
   ['{"url":"https://h/secret","error":"gone"}', '{"url":"https://h","error":"gone"}'],
   ['"https:\\/\\/a.com\\/hook\\/secret"', '"https://a.com"'],
   ['cannot open ada:secret@db.example/x', 'cannot open db.example/x'],
+  ['cannot open ada:secret@db.example:5432', 'cannot open db.example:5432'],
+  ['cannot open postgres://ada:se"cret@db/x', 'cannot open postgres://db'],
+  ['GET https://h/v1?filter={"a":1}&key=secret failed', 'GET https://h failed'],
+  ['GET "https://h/v1?filter={"a":1}&key=secret" failed', 'GET "https://h" failed'],
+  ["Port should be >= 0. Received type string ('secret').", 'Port should be >= 0.'],
   ['Order failed. Received 3 items', 'Order failed. Received 3 items'],
   ['wss://api.example#secret closed', 'wss://api.example closed'],
 ])('stores %s without its secret', (text, stored) => {
@@ -32,6 +37,7 @@ it.each([
   'The "path" argument must be of type string. Received undefined',
   "ENOENT: no such file or directory, open '/app/src/UserService.ts'",
   'cannot reach ws://10.0.0.7:9001: connection refused',
+  'no mailbox ada@example.com',
   'order 9b2f6c1e-7d3a-4c58-9e21-0a1b2c3d4e5f failed in fulfil/print-label',
 ])('keeps %s', (text) => {
   expect(measuredError(text, 300)).toBe(text)

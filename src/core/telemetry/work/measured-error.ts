@@ -9,7 +9,10 @@ import { copiedText, withoutRandomTokens } from '../../base/index.ts'
 const READ_CHARACTERS_MAX = 2_000
 const BLANK = '…'
 /** Most errors have nothing to remove. */
-const MAY_QUOTE = /[/?"]| URL|Received |Cannot convert /
+const MAY_QUOTE = /[/?"@]| URL|Received |Cannot convert /
+
+/** A quotation mark ends a URL only if one has opened it, and never inside its query. */
+const WORD = /(?<=")[^\s"?]+(?:\?\S*)?|[^\s"]*:\/\/\S*|[^\s"]+/g
 
 /** Removes a query, the text that `JSON.parse` refuses, a header, and the argument of `BigInt`. */
 const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
@@ -20,7 +23,8 @@ const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
   [/(?<=Cannot convert )(?!undefined|null)(?:.{1,200}(?= to a BigInt)|.{201,})/s, BLANK],
 ]
 /** Node.js ends an error about an argument with its value. Applications use that word too. */
-const ABOUT_ARGUMENT = /\b(?:must (?:not )?be|is invalid|The (?:argument|property|value of))\b/
+const ABOUT_ARGUMENT =
+  /\b(?:(?:must|should) (?:not )?be|is invalid|The (?:argument|property|value of))\b/
 const RECEIVED = /(?<=\.) Received (?!undefined|null).*/s
 /** A parser quotes the whole text that it refuses, which may have no scheme and may have spaces. */
 const REFUSED_URL = /(?<=Failed to parse URL from |Invalid URL: ).+/s
@@ -28,8 +32,8 @@ const REFUSED_URL = /(?<=Failed to parse URL from |Invalid URL: ).+/s
 export function measuredError(text: string, charactersMax: number): string {
   let rest = text.slice(0, READ_CHARACTERS_MAX)
   if (!MAY_QUOTE.test(rest)) return copiedText(rest, charactersMax)
-  // JSON may escape its slashes, and a quotation mark ends a URL inside it.
-  rest = rest.replaceAll('\\/', '/').replace(/[^\s"]+/g, withoutPath)
+  // JSON may escape its slashes.
+  rest = rest.replaceAll('\\/', '/').replace(WORD, withoutPath)
   for (const [value, blank] of QUOTED_VALUES) rest = rest.replace(value, blank)
   if (ABOUT_ARGUMENT.test(rest)) rest = rest.replace(RECEIVED, '')
   return copiedText(rest.replace(REFUSED_URL, startOf), charactersMax)
@@ -47,13 +51,17 @@ function startOf(url: string): string {
 /** Paths hold keys, as those of webhooks do. One without a scheme may also be that of a file. */
 function withoutPath(word: string): string {
   const slash = word.indexOf('/')
-  if (slash < 0) return word
+  if (slash < 0) return withoutPassword(word) || BLANK
   const scheme = word.indexOf('://')
   const start = scheme < 0 ? word : word.slice(0, scheme + '://'.length)
-  // A URL without a scheme may still begin with a password.
-  const host = start.slice(0, slash).replace(/^[^:@]+:[^@]+@/, '')
+  const host = withoutPassword(start.slice(0, slash))
   const kept = host + withoutRandomTokens(start.slice(slash), BLANK)
   return scheme < 0 ? kept : kept + hostOf(word.slice(start.length))
+}
+
+/** A URL without a scheme may still begin with a password. */
+function withoutPassword(authority: string): string {
+  return authority.replace(/^[^:@]+:[^@]+@/, '')
 }
 
 /** @param rest A URL after its scheme, with the punctuation that follows it. */
