@@ -7,7 +7,21 @@ it('a local function gets proxies and objects with methods themselves', async ()
   node.register('take', ({ one }: { one: unknown }) => void got.push(one))
   await node.start()
   onTestFinished(() => node.stop())
-  const given = [new Proxy({}, { get: () => 1 }), { add() {} }, { count: 1 }]
+  const given = [
+    new Proxy({}, { get: () => 1 }),
+    { add() {} },
+    Object.create({ add() {} }),
+    Object.assign(Object.create(null), { add() {} }),
+    { *[Symbol.iterator]() {} },
+    { count: 1 },
+  ]
   for (const one of given) await node.call('take', { one })
-  expect(got.map((one, at) => one === given[at])).toEqual([true, true, false])
+  expect(given.filter((one, at) => one !== got[at])).toEqual([{ count: 1 }])
+
+  const order = { count: 1 }
+  node.register('keep', (given: unknown, onProgress: () => void) => {
+    onProgress()
+    return given === order
+  })
+  expect(await node.callWith({ kwargs: { given: order, onProgress() {} } }, 'keep')).toBe(false)
 })

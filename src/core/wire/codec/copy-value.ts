@@ -56,7 +56,8 @@ class Copier {
     if (keeping?.(original)) return original
     const isPlain = Object.getPrototypeOf(original) === Object.prototype
     const made = (isPlain ? { ...original } : shallowCopy(original)) as Fields
-    const isKept = keeping && !isPlain && made.constructor !== original.constructor
+    const isKept =
+      keeping && !isPlain && Object.getPrototypeOf(made) !== Object.getPrototypeOf(original)
     if (isKept || made === original) return original
     if (this.#first.length < 2 * LISTED_MAX) this.#first.push(original, made)
     else this.#further = (this.#further ?? new Map()).set(original, made)

@@ -107,7 +107,7 @@ function commandOf(options: CallOptions, fun: string, args: readonly unknown[]):
     fun,
     // A function of this node gets its arguments without any encoding.
     args: args.map((one) => copyValue(one, hasBehaviour)),
-    kwargs: copyValue({ ...options.kwargs }, hasBehaviour),
+    kwargs: options.kwargs ? copyOfKwargs(options.kwargs) : {},
     locs: copyValue(options.locs) ?? [],
     function_id: options.functionId ?? null,
     version_constraint: options.versionConstraint ?? null,
@@ -116,11 +116,16 @@ function commandOf(options: CallOptions, fun: string, args: readonly unknown[]):
   }
 }
 
+function copyOfKwargs(kwargs: object): Record<string, unknown> {
+  const entries = Object.entries(kwargs)
+  return Object.fromEntries(entries.map(([name, one]) => [name, copyValue(one, hasBehaviour)]))
+}
+
 /** A copy of a proxy would be empty, and the methods of a copy would change only that copy. */
 function hasBehaviour(object: object): boolean {
   if (types.isProxy(object)) return true
-  if (Object.getPrototypeOf(object) !== Object.prototype) return false
-  for (const key in object)
-    if (typeof (object as Record<string, unknown>)[key] === 'function') return true
-  return false
+  if ((Object.getPrototypeOf(object) ?? Object.prototype) !== Object.prototype) return false
+  const members = object as Record<PropertyKey, unknown>
+  for (const key in members) if (typeof members[key] === 'function') return true
+  return Object.getOwnPropertySymbols(members).some((key) => typeof members[key] === 'function')
 }
