@@ -363,8 +363,9 @@ export class LocalJobs implements JobStore, JobMessages {
 
   async settleFailure(id: string, endedMs: number, status: 'busy' | 'handled'): Promise<void> {
     const [read] = await this.#rows([id])
-    // A retry may have replaced the row during that await, and this write would undo it.
-    const row = this.#records.peek(id) ?? read
+    // A retry or a removal may have come during that await, and this write would undo it.
+    const changed = this.#records.peek(id)
+    const row = changed === undefined ? read : changed
     if (row?.isUnhandled !== true || row.sinceMs !== endedMs) return
     this.#records.lease(id)
     if (status === 'busy') return
@@ -404,7 +405,10 @@ export class LocalJobs implements JobStore, JobMessages {
     const read =
       missing.length === 0 ? [] : await records.archive.table.readJobs(this.#state.name, missing)
     const byId = new Map(read.map((row) => [row.id, row]))
-    return ids.map((id, at) => records.peek(id) ?? before[at] ?? byId.get(id))
+    return ids.map((id, at) => {
+      const latest = records.peek(id)
+      return latest === null ? undefined : (latest ?? before[at] ?? byId.get(id))
+    })
   }
 
   #report(id: string, row: JobRow | undefined): JobReport {
