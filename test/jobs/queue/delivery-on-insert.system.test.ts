@@ -57,7 +57,7 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
     for (const node of nodes) await node.declareQueue('q', options)
     await expect
       .poll(() => nodes.map((node) => node.listPeers().length), SOON)
-      .not.toContain(count - 2)
+      .toEqual(nodes.map(() => count - 1))
     return nodes as [Node, ...Node[]]
   }
 
@@ -199,7 +199,7 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
     await expect.poll(() => handled, SOON).toEqual(['a', 'b'])
   })
 
-  it('leaves each of three replicas a fifth of the work of one sender', async () => {
+  it('lets one sender keep at most twice as much as each other replica gets', async () => {
     const nodes = await replicas(3)
     const [sender] = nodes
     const takers: number[] = []
@@ -207,6 +207,7 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
       node.consume('q', () => takers.push(at), { concurrency: 16 })
       await idle(node)
     }
+    await admin.query('TRUNCATE public.inserted')
     let left = 6_000
     async function lane(): Promise<void> {
       while (left-- > 0) await sender.send('q', null)
@@ -214,6 +215,9 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
     await Promise.all(Array.from({ length: 16 }, lane))
     await expect.poll(() => takers.length, SOON).toBe(6_000)
     const shares = nodes.map((_, at) => takers.filter((taker) => taker === at).length)
-    expect(Math.min(...shares), `${shares}`).toBeGreaterThanOrEqual(6_000 / 5)
+    // The other messages go to the first consumer that asks, which depends on the scheduler.
+    const { rowCount: kept } = await admin.query('SELECT FROM public.inserted WHERE is_delivered')
+    expect(kept, `${shares}`).toBeLessThanOrEqual(2 * Math.min(...shares))
+    expect(shares).not.toContain(0)
   }, 120_000)
 })
