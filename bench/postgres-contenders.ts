@@ -50,6 +50,11 @@ export interface Contender {
   measure(seconds: number): Promise<Measured>
   /** Returns the milliseconds from the send of one message to the start of its handler. */
   latency(): Promise<number>
+  /**
+   * Vacuums and analyzes the system's tables. Autovacuum may analyze a table that is empty and full
+   * of dead rows, as it is between two turns. graphile-worker then falls to a tenth of its rate.
+   */
+  vacuum(): Promise<void>
   /** Freezes a system that polls, so that it does not slow down another one. */
   rest(isResting: boolean): void
   stop(): Promise<void>
@@ -118,6 +123,11 @@ export async function startContender(server: PostgresServer, setUp: SetUp): Prom
       const startedUs = await producer.ask('sendOne', { bytes: BYTES, inFlight })
       await consumer.ask('finish', { count: 1 })
       return ((await consumer.ask('arrivedUs', undefined)) - startedUs) / 1000
+    },
+    async vacuum() {
+      const client = new Client({ connectionString: url })
+      await client.connect()
+      await client.query('VACUUM ANALYZE').finally(() => client.end())
     },
     rest(isResting) {
       // A frozen node would count as dead.

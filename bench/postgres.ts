@@ -62,6 +62,8 @@ const CONNECTIONS_MAX = 200
 
 export async function benchPostgres(options: BenchOptions): Promise<void> {
   const settings = [`max_connections=${CONNECTIONS_MAX}`]
+  // Systems that take turns are vacuumed before each turn instead. See `Contender.vacuum`.
+  if (options.minutes === undefined) settings.push('autovacuum=off')
   const server = await createPostgresServer({ fsync: true, settings })
   await server.start()
   try {
@@ -164,6 +166,7 @@ async function inTurns<T>(
     for (let run = 0; run < runs; run++)
       for (const [contender, own] of run % 2 === 0 ? samples : [...samples].reverse()) {
         contender.rest(false)
+        await contender.vacuum()
         await contender.warmUp(0)
         own.push(await measure(contender))
         contender.rest(true)

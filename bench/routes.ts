@@ -1,5 +1,6 @@
 /**
  * Measures the processor time that a server spends on a request, with and without `detect_routes`.
+ * With `--beside`, it compares two checkouts that both measure their routes.
  */
 import type { LoadOperations } from './load.ts'
 import type { BenchOptions } from './options.ts'
@@ -9,17 +10,19 @@ import { pin, startRole } from './role.ts'
 import type { RouteServer, RouteServerInput } from './roles/route-server.ts'
 import { contender } from './versions.ts'
 
-export async function benchRoutes({ only = '', runs, seconds }: BenchOptions): Promise<void> {
+export async function benchRoutes(options: BenchOptions): Promise<void> {
+  const { beside, only = '', runs, seconds } = options
+  const other = beside === undefined ? 'unmeasured' : 'beside'
   const report = new Report('routes')
   for (const framework of ['plain', 'fastify', 'express'] as const) {
     if (!framework.includes(only)) continue
     const outcome = await measureFreshPairs(
       runs,
       () => start({ framework, detectRoutes: true }, seconds),
-      () => start({ framework, detectRoutes: false }, seconds),
+      () => start({ framework, detectRoutes: beside !== undefined, checkout: beside }, seconds),
     )
-    const names = [`${framework}_measured`, `${framework}_unmeasured`] as const
-    report.pair(`${framework}_measured_vs_unmeasured`, 'us', names, outcome, '<= 1.10')
+    const names = [`${framework}_measured`, `${framework}_${other}`] as const
+    report.pair(`${framework}_measured_vs_${other}`, 'us', names, outcome, '<= 1.10')
   }
   report.print()
 }

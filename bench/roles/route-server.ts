@@ -4,7 +4,7 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import express from 'express'
 import { fastify } from 'fastify'
-import { createBenchNode } from '../node.ts'
+import { createBenchNode, type NodeVariant } from '../node.ts'
 import { PAYLOAD } from '../payload.ts'
 import { roleInput, serveRole } from '../role.ts'
 
@@ -18,13 +18,13 @@ const FRAMEWORKS = {
   },
 } satisfies Record<string, () => Promise<RequestListener>>
 
-export interface RouteServerInput {
+export interface RouteServerInput extends NodeVariant {
   readonly framework: keyof typeof FRAMEWORKS
   readonly detectRoutes: boolean
 }
 
-const { detectRoutes, framework } = roleInput<RouteServerInput>()
-const node = await createBenchNode({ detectRoutes })
+const { detectRoutes, framework, ...variant } = roleInput<RouteServerInput>()
+const node = await createBenchNode({ detectRoutes }, variant)
 await node.start()
 const server = createServer(await FRAMEWORKS[framework]())
 await once(server.listen(0, '127.0.0.1'), 'listening')
