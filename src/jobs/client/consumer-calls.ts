@@ -53,7 +53,7 @@ export class ConsumerCalls {
     this.log = env.log.scope('client.api')
     this.queue = queue
     this.subscriberId = consumerId(deps.uniqueId?.() ?? env.random.ulid(), program)
-    this.waitsForRetryAfter = deps.flags?.waitsForRetryAfter !== false
+    this.waitsForRetryAfter = deps.flags?.waitsForRetryAfter === true
     this.#deps = deps
     this.#onError = onError
   }

@@ -31,7 +31,7 @@ export class Jobs extends JobHandles {
     env: Env,
     call: CallForJobs,
     send: SendToQueue,
-    program: HandleProgram = { flags: { keepsNumericCodes: true } },
+    program: HandleProgram,
     submitter = new JobSubmitter({ call, flushMessages() {} }),
   ) {
     super(env, call, program)

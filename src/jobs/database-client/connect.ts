@@ -2,6 +2,7 @@
 import {
   consoleLogWith,
   createRealEnv,
+  DEFAULTS_RELEASES,
   optionRules as is,
   isOpenTelemetryRegistered,
   type OptionRules,
@@ -19,7 +20,7 @@ const RULES: OptionRules<DatabaseClientOptions> = {
   clusterId: is.text,
   contract: contractRule,
   tracer: is.object,
-  defaults: is.wordOf('0.6'),
+  defaults: is.wordOf(...DEFAULTS_RELEASES),
 }
 
 export async function connectToDatabase(
@@ -29,6 +30,7 @@ export async function connectToDatabase(
   const problem = optionProblem('connect', options, RULES) ?? sourceProblem(options)
   if (problem !== undefined) throw new InvalidOptionError(problem)
   const { clusterId = 'default-cluster', contract, databaseUrl = '', pool } = options
+  const { defaults = '0.6' } = options
   const env = createRealEnv({ log: consoleLogWith(undefined) })
   let { tracer } = options
   if (tracer === undefined && isOpenTelemetryRegistered())
@@ -38,7 +40,7 @@ export async function connectToDatabase(
     cluster: clusterId,
     onWarning: (text) => env.log.scope('client').warn(text),
   })
-  return new PostgresClient(env, { contract, defaults: '0.6', tracer }, database)
+  return new PostgresClient(env, { contract, defaults, tracer }, database)
 }
 
 /** The messages show neither value, because both can contain a password. */

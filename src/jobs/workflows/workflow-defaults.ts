@@ -4,7 +4,7 @@ import type { WorkflowOptions } from './workflow-api.ts'
 
 /**
  * An option of `workflow()` for the workflows that MPREG defines itself, which were written for
- * these defaults. They apply if the program has none.
+ * these defaults. Their flags apply in addition to the program's.
  */
 export const WRITTEN_FOR: unique symbol = Symbol('written for')
 
