@@ -19,8 +19,15 @@ import type { RawSubscribersInput } from './roles/raw-ws-subscribers.ts'
 
 const SUBSCRIBERS = 10
 const UNACKNOWLEDGED = 16
-const SUBSCRIBERS_BESIDE_NATS = [1, 10, 100]
 const UNDELIVERED = 64
+const BESIDE_NATS = [
+  ...[1, 10, 100].map((subscribers) => ({
+    name: `pubsub${subscribers}`,
+    subscribers,
+    inFlight: UNDELIVERED,
+  })),
+  { name: 'single', subscribers: 1, inFlight: 1 },
+]
 const WARM_UP_SECONDS = 2
 
 export async function benchPubsub(options: BenchOptions): Promise<void> {
@@ -67,8 +74,7 @@ async function besideNats(report: Report, ws: string, options: BenchOptions): Pr
     report.note('nats: skipped: no nats-server')
     return
   }
-  for (const subscribers of SUBSCRIBERS_BESIDE_NATS) {
-    const name = `pubsub${subscribers}`
+  for (const { inFlight, name, subscribers } of BESIDE_NATS) {
     if (!`${name}_vs_nats`.includes(options.only ?? '')) continue
     const input: SubscribersInput = { url: ws, payload: PAYLOAD, subscribers }
     const ours = await startRole<FanOutOperations>(role('node-window'), input)
@@ -76,7 +82,7 @@ async function besideNats(report: Report, ws: string, options: BenchOptions): Pr
       ...input,
       url: broker.url,
     })
-    const outcome = await compare(ours, nats, UNDELIVERED, options)
+    const outcome = await compare(ours, nats, inFlight, options)
     const names = [`${name}_mpreg_beside_nats`, `${name}_nats`] as const
     report.pair(`${name}_vs_nats`, 'deliveries/s', names, outcome, '>= 1.5')
   }
