@@ -50,10 +50,10 @@ export interface Obstacle {
 export interface JobWaits {
   /** It is null if the job may go on while all other jobs stay as they are. */
   readonly wait: JobObstacles | null
-  /** The open steps of a suspended run. Nodes before 0.7.0 leave this out. */
+  /** What a suspended run has begun to wait for. Nodes before 0.7.0 leave this out. */
   readonly open?: {
     readonly jobs: readonly Pick<Obstacle, 'job_id' | 'queue_name'>[]
-    /** Whether one of them waits for a signal or a request. */
+    /** Whether it waits for a signal or a request. */
     readonly has_signal: boolean
   }
 }

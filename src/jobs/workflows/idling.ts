@@ -210,7 +210,8 @@ function waitAmong(paused: Iterable<OpenStep>, { fairKey }: RunStore): RunWait |
   const main = waits.find(({ kind }) => kind === 'queue') ?? latest
   if (main === undefined) return undefined
   const signals = new Set(waits.flatMap(({ kind, names }) => (kind === 'signal' ? names : [])))
-  // The signal may have to come from a sibling. A child of this run may need the slot instead.
+  // The signal may have to come from a sibling. If this run has children, they may be using the
+  // slot, so the node decides.
   const needsSender = waits.some(({ kind }) => kind === 'signal' || kind === 'request')
   const yieldsSlot = Boolean(fairKey) && needsSender && !waits.some(({ lent }) => lent)
   return {

@@ -216,8 +216,8 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
     await expect.poll(() => takers.length, SOON).toBe(6_000)
     const shares = nodes.map((_, at) => takers.filter((taker) => taker === at).length)
     // The other messages go to the first consumer that asks, which depends on the scheduler.
-    const { rowCount: kept } = await admin.query('SELECT FROM public.inserted WHERE is_delivered')
-    expect(kept, `${shares}`).toBeLessThanOrEqual(2 * Math.min(...shares))
+    const { rows: kept } = await admin.query('SELECT FROM public.inserted WHERE is_delivered')
+    expect(kept.length, `${shares}`).toBeLessThanOrEqual(2 * Math.min(...shares))
     expect(shares).not.toContain(0)
   }, 120_000)
 })

@@ -23,7 +23,7 @@ import {
   referenceText,
   type StepRecord,
 } from '../../wire/index.ts'
-import { isJobWait } from '../front/jobs/run-waits.ts'
+import { isJobWait, isSignalWait } from '../front/jobs/run-waits.ts'
 import type { Queue } from '../front/queue.ts'
 import { cancelJob } from './cancel-job.ts'
 import { type WaitSource, waitsForSignal } from './signal-waits.ts'
@@ -254,9 +254,11 @@ export async function waitsOf({ jobs, name }: Queue, id: string): Promise<JobWai
     const blockers = await jobs.slots.blockersOf(id)
     return { wait: waitFor(blockers.map((job_id) => ({ queue_name: name, job_id }))) }
   }
+  if (!isJobWait(waitReason))
+    return { wait: null, open: { jobs: [], has_signal: isSignalWait(waitReason) } }
   const steps = await openSteps(jobs, id)
   return {
-    wait: isJobWait(waitReason) ? waitFor(obstaclesAmong(steps)) : null,
+    wait: waitFor(obstaclesAmong(steps)),
     open: {
       jobs: steps.flatMap((step) => step.job ?? []),
       has_signal: steps.some(({ kind }) => kind === 'wait'),

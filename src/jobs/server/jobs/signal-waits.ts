@@ -12,13 +12,17 @@ export interface WaitSource {
   waitsOf(job: JobReference): Promise<JobWaits>
 }
 
-/** Whether a run waits for a signal or a request, itself or through the jobs that it awaits. */
+/**
+ * Whether a run waits for a signal or a request, itself or through the jobs that it awaits. A job
+ * that cannot be asked is passed over.
+ */
 export async function waitsForSignal(source: WaitSource, run: JobReference): Promise<boolean> {
   const found = new Set([referenceText(run)])
   const unasked = [run]
   for (let asked = 0; unasked.length > 0 && asked < JOBS_MAX; asked += ASKED_AT_ONCE) {
     const jobs = unasked.splice(0, ASKED_AT_ONCE)
-    for (const { open } of await Promise.all(jobs.map((job) => source.waitsOf(job)))) {
+    for (const answer of await Promise.allSettled(jobs.map((job) => source.waitsOf(job)))) {
+      const open = answer.status === 'fulfilled' ? answer.value.open : undefined
       if (open?.has_signal === true) return true
       for (const job of open?.jobs ?? []) {
         if (!found.has(referenceText(job))) unasked.push(job)

@@ -141,13 +141,7 @@ const readIdleBorrowers = statement<{ queue: number; max: number }, { name: stri
   LIMIT @max`)
 
 const yieldSlot = statement<{ queue: number; id: string }>(`
-  WITH yielded AS (
-    UPDATE mpreg.job SET slot_depth = -abs(slot_depth), envelope = envelope - 'turn'
-    WHERE queue = @queue AND name = @id
-      AND CASE WHEN slot_stage = 'begun' THEN state = 'suspended' END
-      AND (slot_depth > 0 OR slot_depth < 0 AND envelope->>'turn' = 'resting')
-    RETURNING slot_key)
-  INSERT INTO mpreg.slot_change (queue, key) SELECT @queue, slot_key FROM yielded`)
+  SELECT mpreg.yield_slot(@queue, @id)::text`)
 
 /** It makes one pass over the waiting runs of the queue. `slot_order` is in Unix microseconds. */
 const readLongLines = statement<

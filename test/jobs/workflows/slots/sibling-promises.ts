@@ -220,6 +220,30 @@ export function siblingPromises(): void {
     expect(most).toBe(1)
   })
 
+  it('lend the slot to a late child of theirs while a sibling sleeps', async () => {
+    const other = uniqueName('other')
+    let [isBuilt, polls] = [false, 0]
+    const approve = async (run: RunContext, name: string) => {
+      await run.waitFor('go')
+      return run.child('build', name, 'build', NORTH)
+    }
+    await define(approve, {}, other)
+    const { parent } = await family(
+      {
+        a: (run, name) => run.child('approval', other, name, { id: 'approval' }),
+        b: async (run) => {
+          for (let at = 0; !(await run.step(`poll ${at}`, () => ++polls && isBuilt)); at++)
+            await run.sleep(`pause ${at}`, 150)
+          return 'deployed'
+        },
+      },
+      { build: (run) => run.step('build', () => (isBuilt = true)) },
+    )
+    await until(() => polls > 1)
+    await sender.workflows.get(other, 'approval').signal('go', null)
+    expect(await parent.result()).toEqual([true, 'deployed'])
+  })
+
   it('keep their turn while a child of theirs only sleeps', async () => {
     const order: string[] = []
     const note = (run: RunContext, what: string) => run.step(what, () => order.push(what))

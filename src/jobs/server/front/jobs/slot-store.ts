@@ -23,7 +23,7 @@
  *      send. It can still lend the slot, and so can the run before it. If it is one of its children
  *      that waits for the signal, jobs/deadlocks.ts finds that out and calls `yieldSlot`.
  *    - Any other borrower *rests* if an earlier run in the slot has stepped aside, so that it does
- *      not hold that run up. Only it can lend the slot, or another run that rests.
+ *      not hold that run up. Meanwhile, only runs that have stepped aside can lend the slot.
  *    - A woken run *returns* as soon as no later run uses the slot, and before that is lent again.
  *      It is then the latest run in the slot.
  *
@@ -69,7 +69,7 @@ export interface SlotStore {
    * their slot. They have not yielded, and no later run uses the slot. Some may not be suspended.
    */
   idleBorrowers(): Promise<readonly string[]>
-  /** Lets a borrower yield by rule 8. It has no effect on a run that is not suspended. */
+  /** Lets a borrower yield by rule 8. It must be suspended, and no later run may use its slot. */
   yieldSlot(id: string): Promise<void>
   /**
    * Returns up to {@link LINES_AT_ONCE} keys with at least two runs whose delay is over and that

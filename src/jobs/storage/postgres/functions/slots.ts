@@ -107,6 +107,27 @@ BEGIN
   END IF;
 END $$;
 
+-- Lets a suspended borrower yield, unless a later run uses its slot. The lock of advance_slots keeps the
+-- run from lending the slot meanwhile. It waits for no row, because the caller tries again.
+CREATE OR REPLACE FUNCTION mpreg.yield_slot(of_queue integer, job_id text)
+RETURNS void LANGUAGE plpgsql ${BY_INDEX} AS $$
+DECLARE
+  j mpreg.job;
+  of_key text;
+BEGIN
+  PERFORM pg_advisory_xact_lock(hashtext('mpreg slots'), of_queue);
+  SELECT * INTO j FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE SKIP LOCKED;
+  of_key := j.slot_key;
+  IF j.state = 'suspended' AND j.slot_stage = 'begun'
+    AND (j.slot_depth > 0 OR j.slot_depth < 0 AND j.envelope->>'turn' = 'resting')
+    AND NOT EXISTS (SELECT FROM ${HOLDERS} WHERE slot = j.slot_id AND slot_depth > abs(j.slot_depth))
+  THEN
+    UPDATE mpreg.job SET slot_depth = -abs(slot_depth), envelope = envelope - 'turn'
+    WHERE queue = of_queue AND name = job_id;
+    INSERT INTO mpreg.slot_change (queue, key) VALUES (of_queue, of_key);
+  END IF;
+END $$;
+
 -- Gives each slot of a key back to the earliest run that may return to it. It returns their number, and
 -- whether it has had to leave one that was locked.
 CREATE OR REPLACE FUNCTION mpreg.return_to_slots(
@@ -263,9 +284,7 @@ DECLARE
   chosen integer := 0;
   begun integer := 0;
   t record;
-  is_resting boolean;
   lenders text[];
-  lender_id text;
   borrower_id text;
   was_passed_over boolean := false;
   was_locked boolean := false;
@@ -289,28 +308,29 @@ BEGIN
     EXIT WHEN chosen = free;
   END LOOP;
 
-  -- Of the runs that share a slot, the latest one that uses it can lend it, and so can later ones that have
-  -- yielded. While later ones rest, only those can.
+  -- Of the runs that share a slot, the latest one that uses it can lend it, unless a later one rests. The
+  -- later ones, which have stepped aside, can always lend it.
   FOR t IN
     SELECT ${SLOTS}
     FROM ${HOLDERS} WHERE chosen >= free AND chosen = begun GROUP BY slot
   LOOP
     EXIT WHEN chosen >= most;
-    is_resting := coalesce(t.top_depth < -t.resting_depth, false);
     lenders := ARRAY(
       SELECT name FROM ${HOLDERS}
       WHERE t.top_depth < t.depth AND slot = t.slot AND slot_depth < 0 AND t.top_depth < -slot_depth
-        AND (NOT is_resting OR turn = 'resting')
       ORDER BY slot_depth);
-    FOREACH lender_id IN ARRAY CASE WHEN is_resting THEN lenders ELSE lenders || t.top END LOOP
-      SELECT borrower INTO borrower_id
+    IF NOT coalesce(t.top_depth < -t.resting_depth, false) THEN
+      lenders := lenders || t.top;
+    END IF;
+    SELECT borrower INTO borrower_id
+    FROM unnest(lenders) WITH ORDINALITY AS lending (lender_id, preference), LATERAL (
+      SELECT borrower
       FROM (SELECT * FROM mpreg.slot_loan WHERE queue + 0 = of_queue AND lender = lender_id ORDER BY place) loan,
         LATERAL (SELECT * FROM mpreg.job WHERE queue = of_queue AND name = borrower LIMIT 1) b
       WHERE b.state = 'suspended' AND b.slot_stage = 'waiting' AND b.slot_key = of_key
         AND (is_firm OR NOT t.is_inherited OR b.slot_order = earliest) AND NOT ${hasRival('b')}
-      LIMIT 1;
-      EXIT WHEN FOUND;
-    END LOOP;
+      LIMIT 1) first_borrower
+    ORDER BY preference LIMIT 1;
     was_passed_over := was_passed_over OR t.is_inherited AND borrower_id IS NULL;
     CONTINUE WHEN borrower_id IS NULL;
     chosen := chosen + 1;

@@ -202,8 +202,8 @@ export class LocalSlots implements SlotStore, JobSlots {
   async yieldSlot(id: string): Promise<void> {
     await this.#turns.withRow(id, (job) => {
       const ticket = this.#lines.get(id)
-      if (job?.state !== 'suspended' || ticket?.stage !== 'begun' || !ticket.depth) return
-      if (ticket.turn !== 'returning') this.#write({ ...ticket, turn: 'yielded' })
+      if (job?.state === 'suspended' && ticket !== undefined && this.#lines.mayYield(ticket))
+        this.#write({ ...ticket, turn: 'yielded' })
     })
     await this.#state.journal?.written()
   }

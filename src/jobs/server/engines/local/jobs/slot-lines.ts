@@ -177,8 +177,8 @@ export class SlotLines {
           ?.find((one) => one.fairKey === lender.fairKey && mayBegin(one) && isDue(one))
       }
       const [back] = later.filter(({ turn }) => turn === 'returning').sort(earliestFirst)
-      const resting = later.filter(({ turn }) => turn === 'resting')
-      const lenders = resting.length > 0 ? resting : later.concat(top ?? [])
+      const isResting = later.some(({ turn }) => turn === 'resting')
+      const lenders = isResting ? later : later.concat(top ?? [])
       const ticket = back ?? lenders.sort(latestFirst).values().map(borrowerOf).find(Boolean)
       if (ticket === undefined) continue
       chosen.add(ticket)
@@ -200,15 +200,21 @@ export class SlotLines {
     return aside.some((one) => depthOf(one) < depthOf(ticket)) ? 'resting' : undefined
   }
 
+  /** Whether a run is a borrower that has not yielded, and no later run uses its slot. */
+  mayYield(ticket: SlotTicket): boolean {
+    const { fairKey, slot = '' } = ticket
+    const { top } = slotsOf((this.#lines.get(fairKey) as Line).holders).get(slot) ?? {}
+    return mayYield(ticket, top)
+  }
+
   /** See `SlotStore.idleBorrowers`. */
   *idleBorrowers(): Generator<string> {
     const lenders = [...this.#borrowers.keys()].flatMap((id) => this.#tickets.get(id) ?? [])
     for (const [key, ofKey] of Map.groupBy(lenders, ({ fairKey }) => fairKey))
       for (const [slot, { aside, top }] of slotsOf((this.#lines.get(key) as Line).holders)) {
-        const resting = aside.filter((one) => one.turn === 'resting' && depthOf(one) > depthOf(top))
-        for (const one of top === undefined || depthOf(top) === 0 ? resting : [...resting, top])
-          if (ofKey.some((lender) => lender !== one && (lender.slot ?? lender.id) === slot))
-            yield one.id
+        const ofSlot = ofKey.filter((lender) => (lender.slot ?? lender.id) === slot)
+        for (const one of aside.concat(top ?? []))
+          if (mayYield(one, top) && ofSlot.some((lender) => lender !== one)) yield one.id
       }
   }
 
@@ -294,6 +300,12 @@ function lendersOf(ticket: SlotTicket): Iterable<string> {
 
 function depthOf(ticket: SlotTicket | undefined): number {
   return ticket?.depth ?? 0
+}
+
+function mayYield(ticket: SlotTicket, top: SlotTicket | undefined): boolean {
+  const { stage, turn } = ticket
+  const hasTurn = turn === undefined || turn === 'resting'
+  return stage === 'begun' && hasTurn && depthOf(ticket) >= Math.max(1, depthOf(top))
 }
 
 function latestFirst(a: SlotTicket, b: SlotTicket): number {
