@@ -48,8 +48,9 @@ export async function sustain(server: PostgresServer, options: BenchOptions): Pr
     while (elapsed() < minutes * 60) {
       // The consumer catches up after each burst, so the rate is that of finished messages.
       const from = elapsed()
+      const until = Math.min(minutes * 60, (Math.floor(from / PERIOD_SECONDS) + 1) * PERIOD_SECONDS)
       let messages = 0
-      while (elapsed() < Math.min(minutes * 60, (rates.length + 1) * PERIOD_SECONDS)) {
+      while (elapsed() < until) {
         const before = elapsed()
         messages += (await contender.measure(BURST_SECONDS)).rate * (elapsed() - before)
       }
