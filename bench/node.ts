@@ -37,7 +37,10 @@ export function loadCheckout({
   return import(`${checkout}/src/index.ts`)
 }
 
-/** The node logs at its default level, but only errors are printed between the results. */
+/**
+ * The node logs at its default level, but only errors are printed between the results. Alerts about
+ * the CPU are left out, because a benchmark is meant to use all of it.
+ */
 export function logSink(line: string): void {
-  if (/\b(ERROR|CRITICAL)\b/.test(line)) console.error(line)
+  if (/\b(ERROR|CRITICAL)\b/.test(line) && !line.includes(' CPU usage at ')) console.error(line)
 }
