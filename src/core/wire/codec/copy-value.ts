@@ -54,10 +54,10 @@ class Copier {
   #copyObject(original: Fields): object {
     const keeping = this.#keeping
     if (keeping?.(original)) return original
-    const isPlain = Object.getPrototypeOf(original) === Object.prototype
+    const prototype = Object.getPrototypeOf(original)
+    const isPlain = prototype === Object.prototype
     const made = (isPlain ? { ...original } : shallowCopy(original)) as Fields
-    const isKept =
-      keeping && !isPlain && Object.getPrototypeOf(made) !== Object.getPrototypeOf(original)
+    const isKept = keeping && Object.getPrototypeOf(made) !== prototype
     if (isKept || made === original) return original
     if (this.#first.length < 2 * LISTED_MAX) this.#first.push(original, made)
     else this.#further = (this.#further ?? new Map()).set(original, made)
