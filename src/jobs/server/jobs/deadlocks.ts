@@ -114,10 +114,11 @@ export class DeadlockFinder {
     })
   }
 
-  /** Never rejects. */
+  /** Never rejects. Whether a run without children yields is for its worker to say. */
   async #yieldForSignal(id: string): Promise<void> {
     const { jobs, name } = this.#queue
     try {
+      if (!(await openSteps(jobs, id)).some((step) => step.job !== undefined)) return
       if (!(await waitsForSignal(this.#source, { queue_name: name, job_id: id }))) return
       await jobs.slots.yieldSlot(id)
       this.#checked.delete(id)

@@ -162,6 +162,7 @@ export function siblingPromises(): void {
     { way: 'a child', isResting: true },
     { way: 'two generations', isResting: false },
     { way: 'a child with a deadline', isResting: false },
+    { way: 'a child beside a signal', isResting: false },
     { way: 'another workflow', isResting: false },
     { way: 'another workflow', isResting: true },
   ])('yield if they wait for a signal through $way ($isResting)', async ({ isResting, way }) => {
@@ -191,6 +192,8 @@ export function siblingPromises(): void {
       'two generations': (run, name) => child(run, name, 'middle'),
       'a child with a deadline': (run, name) =>
         Promise.race([child(run, name, 'leaf'), run.sleep('deadline', 3_600_000)]),
+      'a child beside a signal': (run, name) =>
+        Promise.race([child(run, name, 'leaf'), run.waitFor('never')]),
       'another workflow': (run, name) => run.child('leaf', other, name, { id: 'leaf' }),
     }
     const signal = (name: string, id: string) => sender.workflows.get(name, id).signal('go', id)
