@@ -25,6 +25,13 @@ it.each([
   ['GET "https://h/v1?filter={"a":1}&key=secret" failed', 'GET "https://h" failed'],
   ["Port should be >= 0. Received type string ('secret').", 'Port should be >= 0.'],
   ['Order failed. Received 3 items', 'Order failed. Received 3 items'],
+  ['sqlserver://db:1433;user=sa;password=secret', 'sqlserver://db:1433'],
+  ['sqlserver://db:1433;password=se@cret', 'sqlserver://'],
+  ['no answer from ws://a:1; retrying', 'no answer from ws://a:1; retrying'],
+  ['cannot open ada:se@cret@db:5432', 'cannot open db:5432'],
+  ['https://h/s?q=two words&key=secret failed', 'https://h words failed'],
+  ['to https%3A%2F%2Fh%2F%3Fk%3Dsecret', 'to https://h'],
+  ['cannot open ada:se%2Fcret@db:5432', 'cannot open db:5432'],
   ['wss://api.example#secret closed', 'wss://api.example closed'],
 ])('stores %s without its secret', (text, stored) => {
   expect(measuredError(text, 300)).toBe(stored)

@@ -9,14 +9,18 @@ import { copiedText, withoutRandomTokens } from '../../base/index.ts'
 const READ_CHARACTERS_MAX = 2_000
 const BLANK = '…'
 /** Most errors have nothing to remove. */
-const MAY_QUOTE = /[/?"@]| URL|Received |Cannot convert /
+const MAY_QUOTE = /[/?"@%&]| URL|Received |Cannot convert /
 
 /** A quotation mark ends a URL only if one has opened it, and never inside its query. */
 const WORD = /(?<=")[^\s"?]+(?:\?\S*)?|[^\s"]*:\/\/\S*|[^\s"]+/g
 
+const ENCODED_URL = /%3A%2F%2F\S*/gi
+
 /** Removes a query, the text that `JSON.parse` refuses, a header, and the argument of `BigInt`. */
 const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
   [/\?[^\s?=]*=\S*/g, ''],
+  // A space in one value has separated the remaining parameters from their URL.
+  [/&[\w.-]{1,64}=\S*/g, ''],
   [/^([^"]*?)(?:Unexpected token .{3,4}, )?(?:\.{3})?".*(?= is not valid JSON)/s, `$1${BLANK}`],
   [/^([^"]*)".*"(?= is an invalid header )/s, `$1${BLANK}`],
   // The argument of `BigInt` may be so long that the end of the message has been cut off.
@@ -32,11 +36,16 @@ const REFUSED_URL = /(?<=Failed to parse URL from |Invalid URL: ).+/s
 export function measuredError(text: string, charactersMax: number): string {
   let rest = text.slice(0, READ_CHARACTERS_MAX)
   if (!MAY_QUOTE.test(rest)) return copiedText(rest, charactersMax)
-  // JSON may escape its slashes.
-  rest = rest.replaceAll('\\/', '/').replace(WORD, withoutPath)
+  // JSON may escape its slashes, and a URL inside another one is percent-encoded.
+  rest = rest.replaceAll('\\/', '/').replace(ENCODED_URL, decoded).replace(WORD, withoutPath)
   for (const [value, blank] of QUOTED_VALUES) rest = rest.replace(value, blank)
   if (ABOUT_ARGUMENT.test(rest)) rest = rest.replace(RECEIVED, '')
   return copiedText(rest.replace(REFUSED_URL, startOf), charactersMax)
+}
+
+/** Only the delimiters are decoded, because other sequences may be malformed. */
+function decoded(url: string): string {
+  return url.replace(/%(?:2[36F]|3[ABDF]|40)/gi, decodeURIComponent)
 }
 
 /** The first word shows the mistake, such as `undefined` in place of a base URL. */
@@ -61,12 +70,12 @@ function withoutPath(word: string): string {
 
 /** A URL without a scheme may still begin with a password. */
 function withoutPassword(authority: string): string {
-  return authority.replace(/^[^:@]+:[^@]+@/, '')
+  return authority.replace(/^[^:@]+:.+@/, '')
 }
 
 /** @param rest A URL after its scheme, with the punctuation that follows it. */
 function hostOf(rest: string): string {
-  const [authority = ''] = rest.split(/[/?#]/, 1)
+  const [authority = ''] = rest.split(/[/?#;]/, 1)
   const punctuation = /['")>,:;]{0,3}$/.exec(rest.slice(authority.length))?.[0] ?? ''
   // A later `@` may end a password with a slash in it, or be part of a query.
   if (rest.includes('@', authority.length)) return punctuation
