@@ -1,7 +1,6 @@
 /**
  * Warns about values that change when they travel as JSON. A call on a single node passes such a
  * value unchanged, so the mistake would otherwise show only when a second node runs the function.
- * From a browser every value travels as JSON, so the mistake shows at once, and nothing warns.
  */
 import { isThenable, type LogScope } from '../base/index.ts'
 

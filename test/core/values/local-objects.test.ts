@@ -13,6 +13,9 @@ it('a local function gets proxies and objects with methods themselves', async ()
     Object.create({ add() {} }),
     Object.assign(Object.create(null), { add() {} }),
     { *[Symbol.iterator]() {} },
+    Object.defineProperty({}, 'add', { value() {} }),
+    Object.defineProperty({}, 'hidden', { value: 1 }),
+    /(?<id>\d)/.exec('7'),
     { count: 1 },
   ]
   for (const one of given) await node.call('take', { one })
@@ -24,4 +27,8 @@ it('a local function gets proxies and objects with methods themselves', async ()
     return given === order
   })
   expect(await node.callWith({ kwargs: { given: order, onProgress() {} } }, 'keep')).toBe(false)
+
+  node.register('find', (list: unknown[], item: unknown) => list.indexOf(item))
+  expect(await node.call('find', [{}, order], order)).toBe(1)
+  expect(await node.callWith({ kwargs: { item: order } }, 'find', [{}, order])).toBe(1)
 })

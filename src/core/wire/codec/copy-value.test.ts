@@ -25,6 +25,12 @@ class Day extends Date {
   }
 }
 
+class ZonedDate extends Date {
+  override toISOString(): string {
+    return '1970-01-01T08:00:00.000+08:00'
+  }
+}
+
 function outcomeOf(value: unknown): unknown {
   try {
     return encodeJson(value)
@@ -63,6 +69,7 @@ describe('copyValue', () => {
       'an instance with toJSON': () => new Money(),
       'an object with toJSON': () => ({ hidden: 1, toJSON: () => undefined }),
       'a date with its own toJSON': () => new Day(0),
+      'a date with its own toISOString': () => new ZonedDate(0),
       'a Buffer': () => Buffer.from('ab'),
       'a URL': () => new URL('http://localhost/'),
       'an error': () => new RangeError('too far'),
@@ -97,6 +104,15 @@ describe('copyValue', () => {
     ;(value.money.toJSON() as { parts: number[] }).parts.pop()
     for (const list of value.set) list.pop()
     expect(encodeJson(copy)).toBe(encodeJson(make()))
+  })
+
+  it('keeps an abort signal of a polyfill', () => {
+    class Signal {
+      aborted = false
+      addEventListener() {}
+    }
+    const signal = new Signal()
+    expect(copyValue({ signal }).signal).toBe(signal)
   })
 
   it('keeps instances and functions for a receiver that uses them', () => {

@@ -62,9 +62,12 @@ class Copier {
     if (this.#first.length < 2 * LISTED_MAX) this.#first.push(original, made)
     else this.#further = (this.#further ?? new Map()).set(original, made)
     const toJSON = keeping ? undefined : original.toJSON
-    // A Date and a Buffer have their `toJSON` also as a copy.
+    // A Date and a Buffer have their `toJSON` also as a copy. A subclass may change its result.
     const hasOwnForm =
-      typeof toJSON === 'function' && (toJSON !== made.toJSON || Object.hasOwn(made, 'toJSON'))
+      typeof toJSON === 'function' &&
+      (toJSON !== made.toJSON ||
+        Object.hasOwn(made, 'toJSON') ||
+        Object.getPrototypeOf(made) !== prototype)
     if (isPlain) this.#copyFields(made, hasOwnForm)
     else this.#copyMembers(original, made, hasOwnForm)
     if (!hasOwnForm) return made
@@ -102,6 +105,8 @@ function shallowCopy(value: object): object {
   if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value)
   if (value instanceof ArrayBuffer) return value.slice(0)
   if (value instanceof Error) return { name: value.name, message: value.message }
-  const isOpaque = [AbortSignal, Promise, RegExp, WeakMap].some((type) => value instanceof type)
+  // An abort signal may come from a polyfill or from another realm.
+  if ('aborted' in value && 'addEventListener' in value) return value
+  const isOpaque = [Promise, RegExp, WeakMap].some((type) => value instanceof type)
   return isOpaque || ArrayBuffer.isView(value) ? value : { ...value }
 }

@@ -101,13 +101,13 @@ export function createOwnCalls(
   }
 }
 
-function commandOf(options: CallOptions, fun: string, args: readonly unknown[]): Command {
+function commandOf(options: CallOptions, fun: string, given: readonly unknown[]): Command {
+  const { args, kwargs } = copyOfArguments(given, options.kwargs)
   return {
     name: COMMAND,
     fun,
-    // A function of this node gets its arguments without any encoding.
-    args: args.map((one) => copyValue(one, hasBehaviour)),
-    kwargs: options.kwargs ? copyOfKwargs(options.kwargs) : {},
+    args,
+    kwargs,
     locs: copyValue(options.locs) ?? [],
     function_id: options.functionId ?? null,
     version_constraint: options.versionConstraint ?? null,
@@ -116,16 +116,35 @@ function commandOf(options: CallOptions, fun: string, args: readonly unknown[]):
   }
 }
 
-function copyOfKwargs(kwargs: object): Record<string, unknown> {
-  const entries = Object.entries(kwargs)
-  return Object.fromEntries(entries.map(([name, one]) => [name, copyValue(one, hasBehaviour)]))
+/**
+ * A function of this node gets its arguments without any encoding. They are copied together, so an
+ * object that occurs in several of them remains one object.
+ */
+function copyOfArguments(
+  given: readonly unknown[],
+  kwargs: object | undefined,
+): Pick<Command, 'args' | 'kwargs'> {
+  if (!kwargs) return { args: copyValue(given, isMoreThanData), kwargs: {} }
+  const [args, entries] = copyValue([given, Object.entries(kwargs)] as const, isMoreThanData)
+  return { args, kwargs: Object.fromEntries(entries) }
 }
 
-/** A copy of a proxy would be empty, and the methods of a copy would change only that copy. */
-function hasBehaviour(object: object): boolean {
+/**
+ * A copy of a proxy would be empty, and the methods of a copy would change only that copy. A copy
+ * would also lack the members that are not enumerable, and the named members of an array.
+ */
+function isMoreThanData(object: object): boolean {
   if (types.isProxy(object)) return true
+  if (Array.isArray(object)) return Object.values(object).length > object.length
   if ((Object.getPrototypeOf(object) ?? Object.prototype) !== Object.prototype) return false
   const members = object as Record<PropertyKey, unknown>
-  for (const key in members) if (typeof members[key] === 'function') return true
-  return Object.getOwnPropertySymbols(members).some((key) => typeof members[key] === 'function')
+  let enumerable = 0
+  for (const key in members) {
+    if (typeof members[key] === 'function') return true
+    enumerable++
+  }
+  return (
+    Object.getOwnPropertyNames(members).length > enumerable ||
+    Object.getOwnPropertySymbols(members).some((key) => typeof members[key] === 'function')
+  )
 }
