@@ -11,7 +11,7 @@ import {
 import { define, fail, sender, suspended, uniqueName, worker } from '../flows.ts'
 import { deadlockPromises } from './deadlock-promises.ts'
 import { lendingPromises } from './lending-promises.ts'
-import { siblingPromises } from './sibling-promises.ts'
+import { lineagePromises, siblingPromises } from './sibling-promises.ts'
 
 const ONE = { queue: { maxOpenPerKey: 1 } }
 const NORTH = { fairKey: 'north' }
@@ -28,6 +28,7 @@ export function slotPromises(nodes: () => readonly Node[]): void {
   describe('slots of children', childPromises)
   describe('lent slots', lendingPromises)
   describe('siblings that share a slot', siblingPromises)
+  describe('runs that have a slot from each other', lineagePromises)
   describe('deadlocks', deadlockPromises)
   describe('slots and cancellations', cancellationPromises)
 }

@@ -44,6 +44,168 @@ async function yielded(a: (run: RunContext) => unknown) {
   return { ...runs, endStep: () => step.resolve('b') }
 }
 
+const childOf = (run: RunContext, name: string, id: string) =>
+  run.child(id, name, id, { ...NORTH, id })
+const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
+
+/** Asks a run once it is suspended, so that it has to get its turn back for the answer. */
+async function ask(name: string, id: string, request: string): Promise<unknown> {
+  await until(() => isWaiting(name, id))
+  return sender.workflows.get(name, id).request(request, null, { timeoutMs: 30_000 })
+}
+
+/** In these tests, a sibling `first` yields, so that the others rest when they are suspended. */
+export function lineagePromises(): void {
+  const first = (run: RunContext) => run.waitFor('go')
+  const ONCE = { retries: 0 }
+
+  it('meet their deadline while a step of their child is stuck', async () => {
+    let isStuck = false
+    const { child, parent } = await family(
+      {
+        first,
+        upper: async (run, name) => {
+          const leaf = childOf(run, name, 'leaf')
+          for (let at = 0; !(await run.step(`look ${at}`, () => isStuck)); at++)
+            await run.sleep(`pause ${at}`, 150)
+          return Promise.race([leaf, run.sleep('deadline', 300).then(() => 'late')])
+        },
+      },
+      {
+        leaf: (run) =>
+          run.step('stuck', ({ signal }) => {
+            isStuck = true
+            return new Promise((resolve) => signal.addEventListener('abort', () => resolve(null)))
+          }),
+      },
+    )
+    await until(() => isStuck)
+    await child('first').signal('go', 'first')
+    expect(await parent.result()).toEqual(['first', 'late'])
+  })
+
+  it.each(['a child', 'a grandchild', 'an orphan', 'another workflow'])(
+    'answer a step of %s again and again',
+    async (way) => {
+      const other = uniqueName('other')
+      await define((run, name: string) => childOf(run, name, 'leaf'), {}, other)
+      const begin = (run: RunContext, name: string) =>
+        way === 'another workflow'
+          ? run.child('middle', other, name)
+          : childOf(run, name, way === 'a child' ? 'leaf' : 'middle')
+      const askTwice = async (name: string) => {
+        await sender.workflows.get(name, 'first').signal('go', 'first')
+        if (way === 'an orphan') {
+          await ask(name, 'middle', 'end')
+          await sender.workflows.get(name, 'middle').result()
+        }
+        return [await ask(name, 'upper', 'one'), await ask(name, 'upper', 'two')]
+      }
+      const { child, parent } = await family(
+        {
+          first,
+          upper: (run, name) =>
+            Promise.all([begin(run, name), run.answer('one', () => 1), run.answer('two', () => 2)]),
+        },
+        {
+          middle: (run, name) =>
+            Promise.race([
+              run.child('leaf', name, 'leaf', { ...NORTH, id: 'leaf', detached: true }),
+              run.answer('end', () => null),
+            ]),
+          leaf: (run, name) => run.step('ask', () => askTwice(name), ONCE),
+        },
+      )
+      await parent.result()
+      expect(await child('leaf').result()).toEqual([1, 2])
+    },
+  )
+
+  it('answer a step of an ancestor that has returned before them', async () => {
+    const { child, name, parent } = await family(
+      {
+        first,
+        upper: async (run, name) => {
+          const asked = first(run).then(() => run.step('ask', () => ask(name, 'leaf', 'one'), ONCE))
+          return (await Promise.all([asked, childOf(run, name, 'leaf')]))[0]
+        },
+      },
+      { leaf: (run) => run.answer('one', () => 1) },
+    )
+    for (const id of ['leaf', 'upper']) await until(() => isWaiting(name, id))
+    for (const id of ['upper', 'first']) await child(id).signal('go', id)
+    expect(await parent.result()).toEqual(['first', 1])
+  })
+
+  it('return together with a descendant that was woken during the same step', async () => {
+    const working = new Set<string>()
+    const meet = async (run: RunContext, id: string) => {
+      await run.waitFor('go')
+      return run.step('meet', () => until(() => working.add(id).size === 2), ONCE)
+    }
+    const wakeBoth = async (name: string) => {
+      for (const id of ['leaf', 'upper']) {
+        await sender.workflows.get(name, id).signal('go', null)
+        await until(async () => (await detailsOf(name, id))?.slot_holders)
+      }
+      return working.size
+    }
+    const { child, name, parent } = await family(
+      {
+        first: (run, name) => first(run).then(() => run.step('wake', () => wakeBoth(name), ONCE)),
+        upper: (run, name) => Promise.all([childOf(run, name, 'leaf'), meet(run, 'upper')]),
+      },
+      { leaf: (run) => meet(run, 'leaf') },
+    )
+    await until(() => isWaiting(name, 'leaf'))
+    await child('first').signal('go', null)
+    expect(await parent.result()).toEqual([0, [true, true]])
+  })
+
+  it.each([1, 2, 3])('work beside no run of another branch, with seed %i', async (seed) => {
+    const random = createSeededRandom(seed, () => 0)
+    // The id of a run begins with the ids of its ancestors.
+    const ids = ['a', 'aa', 'aaa', 'ab', 'b', 'ba', 'baa', 'bab', 'c']
+    const working = new Set<string>()
+    const clashes: string[] = []
+    const answers = new Map<string, unknown>()
+    const askers = ids.filter((id) => id.length > 1)
+    const askedBy = new Map(
+      askers.map((id) => [id, id.slice(0, random.sample([1, -1], 1)[0])] as const),
+    )
+    const work = async (id: string, act: () => Promise<unknown>) => {
+      for (const other of working)
+        if (!id.startsWith(other) && !other.startsWith(id)) clashes.push(`${id} and ${other}`)
+      working.add(id)
+      await act().finally(() => working.delete(id))
+    }
+    const roleOf = (id: string): Roles[string] => {
+      const [timeoutMs = 0, sleepMs = 0] = random.sample([150, 200, 300, 450], 2)
+      const asked = askedBy.get(id)
+      return async (run, name) => {
+        const request = async () =>
+          asked &&
+          answers.set(id, await sender.workflows.get(name, asked).request(`from ${id}`, null))
+        await run.waitFor('never', { timeoutMs })
+        await run.step('ask', () => work(id, request), ONCE)
+        await Promise.all([
+          ...ids.filter((one) => one.slice(0, -1) === id).map((one) => childOf(run, name, one)),
+          ...askers
+            .filter((one) => askedBy.get(one) === id)
+            .map((one) => run.answer(`from ${one}`, () => id)),
+          run.sleep('nap', sleepMs).then(() => run.step('work', () => work(id, () => pause(80)))),
+        ])
+        return id
+      }
+    }
+    const rolesOf = (some: string[]) => Object.fromEntries(some.map((id) => [id, roleOf(id)]))
+    const { parent } = await family(rolesOf(['a', 'b', 'c']), rolesOf(askers))
+    expect(await parent.result()).toEqual(['a', 'b', 'c'])
+    expect(answers).toEqual(askedBy)
+    expect(clashes).toEqual([])
+  })
+}
+
 export function siblingPromises(): void {
   it.each([
     { defaults: null, limit: 1, seed: 1 },
@@ -185,15 +347,13 @@ export function siblingPromises(): void {
     const stranger = async (run: RunContext, name: string) =>
       `${await leaf(run)} ${await run.child('late', name, 'late', NORTH)}`
     await define(stranger, {}, other)
-    const child = (run: RunContext, name: string, id: string) =>
-      run.child(id, name, id, { ...NORTH, id })
     const ways: Roles = {
-      'a child': (run, name) => child(run, name, 'leaf'),
-      'two generations': (run, name) => child(run, name, 'middle'),
+      'a child': (run, name) => childOf(run, name, 'leaf'),
+      'two generations': (run, name) => childOf(run, name, 'middle'),
       'a child with a deadline': (run, name) =>
-        Promise.race([child(run, name, 'leaf'), run.sleep('deadline', 3_600_000)]),
+        Promise.race([childOf(run, name, 'leaf'), run.sleep('deadline', 3_600_000)]),
       'a child beside a signal': (run, name) =>
-        Promise.race([child(run, name, 'leaf'), run.waitFor('never')]),
+        Promise.race([childOf(run, name, 'leaf'), run.waitFor('never')]),
       'another workflow': (run, name) => run.child('leaf', other, name, { id: 'leaf' }),
     }
     const signal = (name: string, id: string) => sender.workflows.get(name, id).signal('go', id)
@@ -214,7 +374,7 @@ export function siblingPromises(): void {
       },
       {
         leaf,
-        middle: (run, name) => child(run, name, 'leaf'),
+        middle: (run, name) => childOf(run, name, 'leaf'),
         late: (run) => work(run, 'late').then(() => 'late'),
       },
     )

@@ -61,6 +61,35 @@ describe('slots of open runs', () => {
     }
   })
 
+  it('go back to the parent of their user after a crash, but not to its sibling', async () => {
+    const { fabric } = await setUp(STORED)
+    const woken: string[] = []
+    const step = Promise.withResolvers<void>()
+    const children: Record<string, string[]> = { root: ['first', 'upper'], upper: ['leaf'] }
+    const work = (run: WorkflowRun) => {
+      const note = () => woken.push(run.id) && run.id === 'leaf' && step.promise
+      return Promise.all([
+        ...(children[run.id] ?? []).map((id) => run.child(id, 'tree', null, { ...NORTH, id })),
+        run.waitFor('go').then(() => run.step('note', note)),
+      ])
+    }
+    const serve = () => fabric.node(0).workflow('tree', work, { queue: { maxOpenPerKey: 1 } })
+    await fabric.settle(serve().ready)
+    await fabric.settle(fabric.node(0).workflows.start('tree', null, { ...NORTH, id: 'root' }))
+    await fabric.advance(5_000)
+    fabric.crash(0)
+    await fabric.start(0)
+    await fabric.settle(serve().ready)
+    for (const id of ['leaf', 'first', 'upper']) {
+      await fabric.settle(fabric.node(0).workflows.get('tree', id).signal('go', null))
+      await fabric.advance(1_000)
+    }
+    expect(woken).toEqual(['leaf', 'upper'])
+    step.resolve()
+    await fabric.advance(1_000)
+    expect(woken).toEqual(['leaf', 'upper', 'first'])
+  })
+
   it('pass to the newer run wherever the node crashes while it supersedes', async () => {
     const { fabric } = await setUp(STORED)
     const events = new Set<string>()

@@ -18,14 +18,16 @@
  * 7. If runs can never go on because they wait for each other, a held one among them is cancelled.
  *    See jobs/deadlocks.ts.
  * 8. A run that has borrowed its slot can step aside while it is suspended. It still keeps the slot
- *    from other runs, and it is held when it is woken.
- *    - The latest run in the slot *yields* if it waits for a signal, which a sibling may have to
- *      send. It can still lend the slot, and so can the run before it. If it is one of its children
- *      that waits for the signal, jobs/deadlocks.ts finds that out and calls `yieldSlot`.
- *    - Any other borrower *rests* if an earlier run in the slot has stepped aside, so that it does
- *      not hold that run up. Meanwhile, only runs that have stepped aside can lend the slot.
- *    - A woken run *returns* as soon as no later run uses the slot, and before that is lent again.
- *      It is then the latest run in the slot.
+ *    from other runs, and it is held when it is woken. Its *ancestors* are the runs from which it
+ *    has the slot, directly or indirectly. Two runs use a slot at once only if one of them is an
+ *    ancestor of the other.
+ *    - The latest user of the slot *yields* if it waits for a signal, which a sibling may have to
+ *      send. It can still lend the slot, and so can the user before it. If it is one of its
+ *      children that waits for the signal, jobs/deadlocks.ts finds that out and calls `yieldSlot`.
+ *    - Any other borrower *rests* if a run that is not its descendant has stepped aside, so that it
+ *      does not hold that run up. Meanwhile, its ancestors lend only if they have stepped aside.
+ *    - A woken run *returns* as soon as every user of the slot is its ancestor or its descendant,
+ *      and before the slot is lent again. It keeps its place in the order of the slot.
  *
  * No counter is stored. A slot is recorded on an open job, so it is free however that job ends.
  */

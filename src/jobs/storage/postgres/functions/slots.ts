@@ -4,7 +4,8 @@
  * of a run does not depend on the other keys.
  *
  * A run that has stepped aside has a negative `slot_depth`. Its envelope has the member `turn` if
- * it rests or returns.
+ * it rests or returns. `slot_ancestors` has the depths of a borrower's ancestors in its slot, and
+ * is null if all earlier runs are its ancestors.
  */
 import { ENVELOPE, HAS_TICKET } from './fragments.ts'
 
@@ -17,13 +18,13 @@ const WAITING = `${TICKETS} AND slot_stage = 'waiting' AND slot_key = of_key`
  * the planner turns an IN list into a filter over all tickets of the queue.
  */
 const HOLDERS = `unnest(ARRAY['begun', 'cancelling']) holding, LATERAL (
-      SELECT name, coalesce(slot_id, name) AS slot, slot_depth, slot_order,
+      SELECT name, coalesce(slot_id, name) AS slot, slot_depth, slot_ancestors, slot_order,
         CASE WHEN slot_depth < 0 THEN envelope->>'turn' END AS turn
       FROM ${TICKETS} AND slot_stage = holding AND slot_key = of_key OFFSET 0) holders`
 
 /** Sums up the holders of each slot. `top` is the latest one that uses it, if any. */
 const SLOTS = `slot, max(abs(slot_depth)) AS depth, max(slot_depth) AS top_depth,
-      min(abs(slot_depth)) > 0 AS is_inherited, min(slot_depth) FILTER (WHERE turn = 'resting') AS resting_depth,
+      min(abs(slot_depth)) > 0 AS is_inherited,
       (max(ARRAY[lpad(slot_depth::text, 10, '0'), name]) FILTER (WHERE slot_depth >= 0))[2] AS top`
 const WAIT_FOR_SLOT = `'wait', jsonb_build_object(
           'reason', 'a slot of their key', 'signals', '[]'::jsonb,
@@ -32,6 +33,10 @@ const WAIT_FOR_SLOT = `'wait', jsonb_build_object(
 const hasRival = (run: string): string => `((
       SELECT name FROM ${TICKETS} AND slot_rivals = ${run}.slot_rivals AND name <> ${run}.name
       ORDER BY slot_order LIMIT 1) IS NOT NULL)`
+
+/** Whether a run has its slot from the run at this depth, directly or indirectly. */
+const descendsFrom = (run: string, depth: string): string =>
+  `(${depth} < abs(${run}.slot_depth) AND coalesce(${depth} = ANY (${run}.slot_ancestors), true))`
 
 export const SLOT_FUNCTIONS = `
 CREATE OR REPLACE FUNCTION mpreg.open_limit(of_queue integer) RETURNS integer
@@ -92,13 +97,14 @@ DECLARE
   own_slot text;
   yields boolean;
   own_depth integer;
-  follows_one_aside boolean;
+  rests boolean;
 BEGIN
   SELECT slot_key, slot_id, slot_depth INTO of_key, own_slot, own_depth
   FROM mpreg.job WHERE queue = of_queue AND name = job_id;
-  SELECT wants_to_yield AND max(slot_depth) = own_depth, bool_or(slot_depth < 0 AND -slot_depth < own_depth)
-  INTO yields, follows_one_aside FROM ${HOLDERS} WHERE slot = own_slot;
-  IF yields OR follows_one_aside THEN
+  SELECT wants_to_yield AND max(slot_depth) = own_depth,
+    bool_or(slot_depth < 0 AND NOT ${descendsFrom('holders', 'own_depth')})
+  INTO yields, rests FROM ${HOLDERS} WHERE slot = own_slot;
+  IF yields OR rests THEN
     UPDATE mpreg.job
     SET slot_depth = -slot_depth,
         envelope = envelope || CASE WHEN yields THEN '{}' ELSE '{"turn": "resting"}' END::jsonb
@@ -128,33 +134,42 @@ BEGIN
   END IF;
 END $$;
 
--- Gives each slot of a key back to the earliest run that may return to it. It returns their number, and
--- whether it has had to leave one that was locked.
+-- Gives each slot of a key back to the runs that may return to it, the earliest first. The latest user of
+-- a slot descends from all other users, so it is enough to compare a run with that one. The function
+-- returns the number of those runs, and whether it has had to leave one that was locked.
 CREATE OR REPLACE FUNCTION mpreg.return_to_slots(
   of_queue integer, of_key text, is_limited boolean, OUT returned integer, OUT was_locked boolean
 ) LANGUAGE plpgsql ${BY_INDEX} AS $$
 DECLARE
   t record;
   one record;
+  latest record;
   j mpreg.job;
 BEGIN
   returned := 0;
   was_locked := false;
-  FOR t IN SELECT ${SLOTS} FROM ${HOLDERS} GROUP BY slot HAVING bool_or(turn = 'returning') LOOP
+  FOR t IN SELECT slot FROM ${HOLDERS} GROUP BY slot HAVING bool_or(turn = 'returning') LOOP
+    SELECT slot_depth, slot_ancestors INTO latest FROM ${HOLDERS}
+    WHERE slot = t.slot AND slot_depth >= 0 ORDER BY slot_depth DESC LIMIT 1;
     FOR one IN
-      SELECT name FROM ${HOLDERS}
-      WHERE slot = t.slot AND turn = 'returning' AND (NOT is_limited OR t.top_depth < -slot_depth)
+      SELECT name, -slot_depth AS slot_depth, slot_ancestors FROM ${HOLDERS}
+      WHERE slot = t.slot AND turn = 'returning'
       ORDER BY slot_order
     LOOP
+      CONTINUE WHEN is_limited AND latest.slot_depth IS NOT NULL
+        AND NOT ${descendsFrom('one', 'latest.slot_depth')}
+        AND NOT ${descendsFrom('latest', 'one.slot_depth')};
       SELECT * INTO j FROM mpreg.job WHERE queue = of_queue AND name = one.name FOR NO KEY UPDATE SKIP LOCKED;
       IF FOUND AND j.state = 'suspended' AND j.slot_depth < 0 THEN
-        UPDATE mpreg.job SET slot_depth = t.depth + 1 WHERE queue = of_queue AND name = one.name;
+        UPDATE mpreg.job SET slot_depth = -slot_depth WHERE queue = of_queue AND name = one.name;
         PERFORM mpreg.resume_job(j);
         returned := returned + 1;
       ELSE
         was_locked := true;
       END IF;
-      EXIT WHEN is_limited;
+      IF one.slot_depth > coalesce(latest.slot_depth, 0) THEN
+        SELECT one.slot_depth, one.slot_ancestors INTO latest;
+      END IF;
     END LOOP;
   END LOOP;
 END $$;
@@ -267,7 +282,7 @@ BEGIN
   IF NOT FOUND OR j.state <> 'suspended' OR j.slot_stage IS DISTINCT FROM 'waiting' THEN
     RETURN false;
   END IF;
-  UPDATE mpreg.job SET slot_stage = 'begun', slot_id = slot, slot_depth = depth
+  UPDATE mpreg.job SET slot_stage = 'begun', slot_id = slot, slot_depth = depth, slot_ancestors = NULL
   WHERE queue = of_queue AND name = job_id;
   PERFORM mpreg.resume_job(j);
   RETURN true;
@@ -285,7 +300,10 @@ DECLARE
   begun integer := 0;
   t record;
   lenders text[];
+  is_resting boolean;
   borrower_id text;
+  chosen_lender text;
+  ancestors integer[];
   was_passed_over boolean := false;
   was_locked boolean := false;
 BEGIN
@@ -308,21 +326,21 @@ BEGIN
     EXIT WHEN chosen = free;
   END LOOP;
 
-  -- Of the runs that share a slot, the latest one that uses it can lend it, unless a later one rests. The
-  -- later ones, which have stepped aside, can always lend it.
+  -- Of the runs that share a slot, the latest one that uses it can lend it, unless a descendant rests. Its
+  -- descendants, which have stepped aside, can always lend it.
   FOR t IN
     SELECT ${SLOTS}
     FROM ${HOLDERS} WHERE chosen >= free AND chosen = begun GROUP BY slot
   LOOP
     EXIT WHEN chosen >= most;
-    lenders := ARRAY(
-      SELECT name FROM ${HOLDERS}
-      WHERE t.top_depth < t.depth AND slot = t.slot AND slot_depth < 0 AND t.top_depth < -slot_depth
-      ORDER BY slot_depth);
-    IF NOT coalesce(t.top_depth < -t.resting_depth, false) THEN
+    SELECT array_agg(name ORDER BY slot_depth), bool_or(turn = 'resting') INTO lenders, is_resting
+    FROM ${HOLDERS}
+    WHERE t.top_depth < t.depth AND slot = t.slot AND slot_depth < 0
+      AND (t.top IS NULL OR ${descendsFrom('holders', 't.top_depth')});
+    IF is_resting IS NOT TRUE THEN
       lenders := lenders || t.top;
     END IF;
-    SELECT borrower INTO borrower_id
+    SELECT borrower, lender_id INTO borrower_id, chosen_lender
     FROM unnest(lenders) WITH ORDINALITY AS lending (lender_id, preference), LATERAL (
       SELECT borrower
       FROM (SELECT * FROM mpreg.slot_loan WHERE queue + 0 = of_queue AND lender = lender_id ORDER BY place) loan,
@@ -334,7 +352,20 @@ BEGIN
     was_passed_over := was_passed_over OR t.is_inherited AND borrower_id IS NULL;
     CONTINUE WHEN borrower_id IS NULL;
     chosen := chosen + 1;
-    begun := begun + mpreg.begin_in_slot(of_queue, borrower_id, t.slot, t.depth + 1)::integer;
+    -- If the lender has left the slot meanwhile, there is no row, and the next call chooses again.
+    WITH run AS MATERIALIZED (SELECT holders.* FROM ${HOLDERS} WHERE slot = t.slot)
+    SELECT CASE WHEN NOT bool_and(is_ancestor) THEN array_agg(abs(run.slot_depth)) FILTER (WHERE is_ancestor) END
+    INTO ancestors
+    FROM run lending, run, LATERAL (
+      SELECT run.name = lending.name OR ${descendsFrom('lending', 'abs(run.slot_depth)')} AS is_ancestor) lineage
+    WHERE lending.name = chosen_lender
+    HAVING count(*) > 0;
+    CONTINUE WHEN NOT FOUND;
+    CONTINUE WHEN NOT mpreg.begin_in_slot(of_queue, borrower_id, t.slot, t.depth + 1);
+    begun := begun + 1;
+    IF ancestors IS NOT NULL THEN
+      UPDATE mpreg.job SET slot_ancestors = ancestors WHERE queue = of_queue AND name = borrower_id;
+    END IF;
   END LOOP;
 
   -- Another run may now be the earliest, which lets it borrow an inherited slot.

@@ -27,6 +27,7 @@ import { jobLifeCycle } from './110-job-life-cycle.ts'
 import { pausedSchedules } from './112-paused-schedules.ts'
 import { runDeadlines } from './113-run-deadlines.ts'
 import { partialStateIndex } from './114-partial-state-index.ts'
+import { slotAncestors } from './117-slot-ancestors.ts'
 import type { Migration } from './migration.ts'
 
 /**
@@ -76,5 +77,6 @@ export const MIGRATIONS: readonly Migration[] = [
   runDeadlines,
   partialStateIndex,
   { number: 115, name: 'functions', locks: {}, sql: '' },
+  slotAncestors,
   functions,
 ]

@@ -18,6 +18,11 @@ export interface SlotTicket {
   readonly slot?: string
   /** How often that slot had been lent when the run got it. */
   readonly depth?: number
+  /**
+   * The depths of the run's ancestors in that slot. It is left out if all earlier runs are its
+   * ancestors, as they always are in release 0.6.0.
+   */
+  readonly ancestors?: readonly number[] | undefined
   /** It is set while a run that has begun does not use its slot. See rule 8. */
   readonly turn?: 'yielded' | 'resting' | 'returning' | undefined
   /** While the run is held, the runs that wait for it, by the relay through which they do. */
@@ -34,15 +39,16 @@ export interface Loan {
 /** A run that may begin, with the slot that it borrows unless one is free. */
 export interface SlotGrant {
   readonly ticket: SlotTicket
-  readonly borrowed?: Required<Pick<SlotTicket, 'depth' | 'slot'>>
+  readonly borrowed?: Required<Pick<SlotTicket, 'ancestors' | 'depth' | 'slot'>>
 }
 
 /** The runs that share a slot. */
 interface Slot {
-  /** The run that has got the slot last, of those that use it. */
+  /** The run that has got the slot last, of those that use it. It descends from the others. */
   top: SlotTicket | undefined
   /** The highest depth of all its runs. */
   depth: number
+  readonly runs: SlotTicket[]
   /** The runs that do not use it at present. */
   readonly aside: SlotTicket[]
   /** Whether its first run has ended. */
@@ -165,8 +171,17 @@ export class SlotLines {
       chosen.add(ticket)
       yield { ticket }
     }
-    for (const [slot, { aside, depth, isInherited, top }] of slots) {
-      const later = aside.filter((one) => limit === NO_LIMIT || depthOf(one) > depthOf(top))
+    for (const [slot, { aside, depth, isInherited, runs, top }] of slots) {
+      const isBelowTop = (one: SlotTicket) =>
+        limit === NO_LIMIT || top === undefined || descendsFrom(one, top)
+      const isAboveTop = (one: SlotTicket) => top !== undefined && descendsFrom(top, one)
+      const [back] = aside
+        .filter((one) => one.turn === 'returning' && (isBelowTop(one) || isAboveTop(one)))
+        .sort(earliestFirst)
+      if (back !== undefined) {
+        yield { ticket: back, borrowed: { slot, depth: depthOf(back), ancestors: back.ancestors } }
+        continue
+      }
       const borrowerOf = (lender: SlotTicket) => {
         const isDue = (ticket: SlotTicket) =>
           !isInherited ||
@@ -176,13 +191,16 @@ export class SlotLines {
           .get(lender.id)
           ?.find((one) => one.fairKey === lender.fairKey && mayBegin(one) && isDue(one))
       }
-      const [back] = later.filter(({ turn }) => turn === 'returning').sort(earliestFirst)
-      const isResting = later.some(({ turn }) => turn === 'resting')
-      const lenders = isResting ? later : later.concat(top ?? [])
-      const ticket = back ?? lenders.sort(latestFirst).values().map(borrowerOf).find(Boolean)
-      if (ticket === undefined) continue
-      chosen.add(ticket)
-      yield { ticket, borrowed: { slot, depth: depth + 1 } }
+      const below = aside.filter(isBelowTop)
+      const isResting = below.some(({ turn }) => turn === 'resting')
+      const lenders = isResting ? below : below.concat(top ?? [])
+      for (const lender of lenders.sort(latestFirst)) {
+        const ticket = borrowerOf(lender)
+        if (ticket === undefined) continue
+        chosen.add(ticket)
+        yield { ticket, borrowed: { slot, depth: depth + 1, ancestors: lineageOf(lender, runs) } }
+        break
+      }
     }
   }
 
@@ -197,7 +215,7 @@ export class SlotLines {
     if (stage !== 'begun' || depthOf(ticket) === 0) return undefined
     const { aside, top } = slotsOf((this.#lines.get(fairKey) as Line).holders).get(slot) as Slot
     if (wantsToYield && top === ticket) return 'yielded'
-    return aside.some((one) => depthOf(one) < depthOf(ticket)) ? 'resting' : undefined
+    return aside.some((one) => one !== ticket && !descendsFrom(one, ticket)) ? 'resting' : undefined
   }
 
   /** Whether a run is a borrower that has not yielded, and no later run uses its slot. */
@@ -302,6 +320,17 @@ function depthOf(ticket: SlotTicket | undefined): number {
   return ticket?.depth ?? 0
 }
 
+/** Whether a run has its slot from another run in that slot, directly or indirectly. */
+function descendsFrom(ticket: SlotTicket, other: SlotTicket): boolean {
+  return depthOf(other) < depthOf(ticket) && (ticket.ancestors?.includes(depthOf(other)) ?? true)
+}
+
+/** Returns the `ancestors` of a run that borrows from this lender, given all runs of the slot. */
+function lineageOf(lender: SlotTicket, runs: readonly SlotTicket[]): SlotTicket['ancestors'] {
+  const lineage = runs.filter((one) => one === lender || descendsFrom(lender, one))
+  return lineage.length < runs.length ? lineage.map(depthOf) : undefined
+}
+
 function mayYield(ticket: SlotTicket, top: SlotTicket | undefined): boolean {
   const { stage, turn } = ticket
   const hasTurn = turn === undefined || turn === 'resting'
@@ -316,8 +345,15 @@ function slotsOf(holders: Iterable<SlotTicket>): Map<string, Slot> {
   const slots = new Map<string, Slot>()
   for (const ticket of holders) {
     const { depth = 0, id, slot: name = id } = ticket
-    const slot = slots.get(name) ?? { top: undefined, depth, aside: [], isInherited: true }
+    const slot = slots.get(name) ?? {
+      top: undefined,
+      depth,
+      runs: [],
+      aside: [],
+      isInherited: true,
+    }
     slots.set(name, slot)
+    slot.runs.push(ticket)
     slot.depth = Math.max(slot.depth, depth)
     if (ticket.turn !== undefined) slot.aside.push(ticket)
     else if (slot.top === undefined || depth > depthOf(slot.top)) slot.top = ticket
