@@ -72,7 +72,8 @@ beforeAll(async () => {
   )
   await node.start()
   await node.workflows.schedule('document', 'nightly', { cron: '0 2 * * *' })
-  await node.declareQueue('exports')
+  // Without the interval, the doctor would miss a consumer if the examples take over a minute.
+  await node.declareQueue('exports', { consumerIntervalSeconds: 3_600 })
   await node.submit('exports', {}, { messageId: 'report-7' })
 })
 
