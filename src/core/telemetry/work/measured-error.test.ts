@@ -32,6 +32,7 @@ it.each([
   ['https://h/s?q=two words&key=secret failed', 'https://h words failed'],
   ['to https%3A%2F%2Fh%2F%3Fk%3Dsecret', 'to https://h'],
   ['cannot open ada:se%2Fcret@db:5432', 'cannot open db:5432'],
+  ['"token=secret&x=1" is an invalid header value', '… is an invalid header value'],
   ['wss://api.example#secret closed', 'wss://api.example closed'],
 ])('stores %s without its secret', (text, stored) => {
   expect(measuredError(text, 300)).toBe(stored)

@@ -18,13 +18,14 @@ const ENCODED_URL = /%3A%2F%2F\S*/gi
 
 /** Removes a query, the text that `JSON.parse` refuses, a header, and the argument of `BigInt`. */
 const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
-  [/\?[^\s?=]*=\S*/g, ''],
-  // A space in one value has separated the remaining parameters from their URL.
-  [/&[\w.-]{1,64}=\S*/g, ''],
   [/^([^"]*?)(?:Unexpected token .{3,4}, )?(?:\.{3})?".*(?= is not valid JSON)/s, `$1${BLANK}`],
   [/^([^"]*)".*"(?= is an invalid header )/s, `$1${BLANK}`],
   // The argument of `BigInt` may be so long that the end of the message has been cut off.
   [/(?<=Cannot convert )(?!undefined|null)(?:.{1,200}(?= to a BigInt)|.{201,})/s, BLANK],
+  // These come last, because they may remove the quotation mark that ends a value.
+  [/\?[^\s?=]*=\S*/g, ''],
+  // A space in one value has separated the remaining parameters from their URL.
+  [/&[\w.-]{1,64}=\S*/g, ''],
 ]
 /** Node.js ends an error about an argument with its value. Applications use that word too. */
 const ABOUT_ARGUMENT =
