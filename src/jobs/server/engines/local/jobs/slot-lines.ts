@@ -39,7 +39,7 @@ export interface Loan {
 /** A run that may begin, with the slot that it borrows unless one is free. */
 export interface SlotGrant {
   readonly ticket: SlotTicket
-  readonly borrowed?: Required<Pick<SlotTicket, 'ancestors' | 'depth' | 'slot'>>
+  readonly borrowed?: Pick<SlotTicket, 'ancestors' | 'depth' | 'slot'>
 }
 
 /** The runs that share a slot. */
