@@ -180,6 +180,7 @@ const observe: Feature = {
         accounts: 'Divides the time, the failures and the load of some work among their sources',
         cases: 'Finds what separates the bad cases of some work from its good ones',
         detectors: 'Finds the work that has become worse, in the table of measurements',
+        waits: 'Follows stuck work to what it waits for, and on to the holders of that',
         investigation:
           'Follows the accounts of the history from an effect to its cause, on request',
         releases: 'Says whether a release has made any work worse, from the history of its rollout',
@@ -237,6 +238,7 @@ const node: Feature = {
       folders: {
         common: 'What the other folders share: the node, its log, events and acknowledgements',
         work: 'The history of measurements, and the changes and resources of this node',
+        waits: 'Asks the nodes what their work waits for, and keeps the chain with its finding',
         history: 'Samples gauges and rates for the charts of timelines',
         calls: 'The story and the trace of one call',
         clients: 'The connected clients',
@@ -315,7 +317,7 @@ function modulesWith(flag: 'isPure' | 'isHotPath' | 'isClient'): string[] {
 /** The pure modules, and the folders of the diagnosis that only decide. */
 export const pureModules: readonly string[] = [
   ...modulesWith('isPure'),
-  ...['rules', 'detectors', 'doctor', 'problems', 'alerts'].map(
+  ...['rules', 'detectors', 'waits', 'doctor', 'problems', 'alerts'].map(
     (folder) => `observe/diagnosis/${folder}`,
   ),
 ]

@@ -306,6 +306,7 @@ export const raftDoctor = doctorOf(nodeFacts, [
     remedy:
       'Look for a path on which the holder skips the release, and for locks that are taken in different orders. Stopping the holder frees the lock.',
     command: ({ name }) => shellCommand('mpreg explain lock', name),
+    stuck: ({ name }) => ({ kind: 'lock', name: foldIds(name) }),
     causes: ({ name }) => [
       faults.lockKept(foldIds(name)),
       faults.delayed({ kind: 'lock', name: foldIds(name), operation: 'acquire' }),

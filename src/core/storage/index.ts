@@ -43,3 +43,4 @@ export type {
   Storage,
   StorageRemark,
 } from './storage.ts'
+export type { LockingSession } from './postgres/lock-queues.ts'

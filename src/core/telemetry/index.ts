@@ -116,6 +116,7 @@ export {
   type ListedFinding,
   type Period,
   type Severity,
+  type StuckWork,
   vagueness,
 } from './doctor/finding.ts'
 export type { AcknowledgementTerms } from './doctor/latest-acknowledgement.ts'
@@ -271,6 +272,22 @@ export {
   type LogScopes,
 } from './scopes.ts'
 export * from './tracing/index.ts'
+export {
+  type Activity,
+  jobOfWaitId,
+  type Wait,
+  type WaitFacts,
+  type WaitQuestion,
+  waitFacts,
+  waitIds,
+} from './waits/activity.ts'
+export {
+  type Claimant,
+  oldestFirst,
+  type RunningCode,
+  type WaitReport,
+} from './waits/wait-report.ts'
+export { WANTED_MAX, type WaitSource, type WaitSources } from './waits/wait-sources.ts'
 export { AdmissionMeters } from './work/admission-meters.ts'
 export {
   type CaseSample,

@@ -1,6 +1,9 @@
 /** Runs each handler of a queue in a scope, and reports to the node what it has done. */
 import {
+  type Cancel,
+  type ClaimRecorder,
   callerLabel,
+  claimsOf,
   closeScope,
   describeThrown,
   type Env,
@@ -18,6 +21,7 @@ import type { QueuedMessage } from './queued-message.ts'
 export interface HandlerScope extends WorkScope {
   /** A worker sets it for the delivery that ends a run. */
   describeRun?: () => CaseAttribute[]
+  endClaim?: Cancel | undefined
 }
 
 /** The report costs a call, so it is made only for handlers that take much longer than that. */
@@ -32,6 +36,7 @@ export class HandlerReports {
   readonly #queue: string
   readonly #isOfRuns: boolean
   readonly #site: WorkSite
+  readonly #claims: ClaimRecorder | undefined
   readonly #successes: TokenBucket
   readonly #failures: TokenBucket
   /** Once a handler has set an attribute, the lack of one says something too. */
@@ -45,6 +50,7 @@ export class HandlerReports {
     this.#queue = queue
     this.#isOfRuns = workflowOfQueue(queue) !== undefined
     this.#site = new WorkSite(callerLabel({ kind: 'message', name: queue }), env)
+    this.#claims = claimsOf(env)
     this.#successes = new TokenBucket(env.clock, DESCRIBING_RATE)
     this.#failures = new TokenBucket(env.clock, DESCRIBING_RATE)
   }
@@ -57,6 +63,7 @@ export class HandlerReports {
       nested: undefined,
       attributes: undefined,
       isFollowed: false,
+      endClaim: undefined,
       startedMs: now(),
       now,
     }
@@ -68,12 +75,15 @@ export class HandlerReports {
       throw error
     }
     const isDescribed = this.#isOfRuns || this.#hasAttributes || scope.attributes !== undefined
-    // A scope that the storage does not follow and that has no steps has nothing more to learn.
-    if (!isThenable(result) || !(scope.isFollowed || scope.nested || isDescribed)) {
+    // A scope that the storage does not follow and that has no steps has nothing more to learn,
+    // unless a node lists the running handlers.
+    if (!isThenable(result) || !(scope.isFollowed || scope.nested || isDescribed || this.#claims)) {
       if (isDescribed) this.#ended(scope, messages, undefined)
       else closeScope(scope)
       return result
     }
+    const job = { kind: 'job', name: this.#queue, id: scope.requestId ?? '' } as const
+    scope.endClaim = this.#claims?.begin(scope, 'hold', job)
     // These run before the consumer continues, so the report precedes the acknowledgement.
     const promise = Promise.resolve(result)
     promise.then(
@@ -88,6 +98,7 @@ export class HandlerReports {
     messages: readonly QueuedMessage[],
     failure: { readonly error: unknown } | undefined,
   ): void {
+    scope.endClaim?.()
     closeScope(scope, failure === undefined)
     // A batch shares its calls among its messages, so none of them has an own time.
     const [message] = messages

@@ -110,7 +110,13 @@ class JobHandle<R> implements Job<R> {
 
   async result(options: JobWaitOptions = {}): Promise<R> {
     checkHandleOptions('result', options)
-    return inCurrentScope(`wait for a job of ${this.queue}`, '', () => this.#awaitResult(options))
+    const job = { kind: 'job', name: this.queue, id: this.id } as const
+    return inCurrentScope(
+      `wait for a job of ${job.name}`,
+      '',
+      () => this.#awaitResult(options),
+      job,
+    )
   }
 
   async #awaitResult({ signal, timeoutMs }: JobWaitOptions): Promise<R> {

@@ -13,6 +13,8 @@ import { BlockedRuns } from './diagnosis/blocked-runs.ts'
 import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
 import { queueLevels } from './diagnosis/open-levels.ts'
+import type { Cancel } from '../../core/base/index.ts'
+import { StoredWaits } from './jobs/stored-waits.ts'
 import { StuckLines } from './diagnosis/stuck-lines.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
 import type { KnownConsumer } from './front/counts/known-consumer.ts'
@@ -70,6 +72,7 @@ export class ServedQueues implements QueueApi {
   merging: QueueMerging | undefined
   /** Set by `start`, if the node takes measurements. */
   #watch: ConsumerWatch | undefined
+  #stopWaits: Cancel | undefined
   #levels: PolledLevels | undefined
 
   constructor(host: SystemHost) {
@@ -199,6 +202,8 @@ export class ServedQueues implements QueueApi {
         work,
         queueLevels(this.registry, claims, this.#blockedRuns, this.#stuckLines),
       )
+    const stored = { queues: this.registry, limits: this.#limits }
+    this.#stopWaits = work?.waits.add(new StoredWaits({ ...stored, isShared: !this.local }))
     this.#watch = new ConsumerWatch({
       clock: env.clock,
       timers: env.timers,
@@ -210,6 +215,7 @@ export class ServedQueues implements QueueApi {
   }
 
   drain(): void {
+    this.#stopWaits?.()
     this.#levels?.close()
     this.#jobs.close()
     this.#limits.close()

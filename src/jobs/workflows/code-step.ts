@@ -1,6 +1,8 @@
 /** A step that runs code: the function of `run.step`, or the call of `run.call`. */
 import {
+  type Cancel,
   callerLabel,
+  claimsOf,
   closeScope,
   currentContext,
   foldIds,
@@ -345,6 +347,7 @@ class StepScope implements WorkScope {
   isFollowed = false
   readonly outer: WorkScope
   readonly startedMs: number
+  #endClaim: Cancel | undefined
 
   /** @param outer The scope of the run's delivery. */
   constructor(outer: WorkScope) {
@@ -361,11 +364,18 @@ class StepScope implements WorkScope {
       callerLabel({ kind: 'step', name: `${workflow}/${foldIds(step)}` }),
       this.outer.site?.env,
     )
+    const run = {
+      kind: 'job',
+      name: workflowQueue(workflow),
+      id: `${this.outer.requestId}`,
+    } as const
+    this.#endClaim = claimsOf(site.env)?.begin(this, 'hold', run)
     return runInScope(this, site, work)
   }
 
   /** Returns the time that the attempt has waited for nested work, if it started any. */
   close(hasSucceeded = false): number | undefined {
+    this.#endClaim?.()
     closeScope(this, hasSucceeded)
     return this.nested && Math.round(this.nested.unionMs(this.now() - this.startedMs))
   }

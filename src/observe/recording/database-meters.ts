@@ -3,6 +3,7 @@ import type { Cancel, Env } from '../../core/base/index.ts'
 import type { PostgresStorage } from '../../core/storage/index.ts'
 import { PolledLevels, type WorkTable } from '../../core/telemetry/index.ts'
 import { OWN_DATABASE } from '../../core/wire/index.ts'
+import { reportSessions } from './database-waits.ts'
 
 const SUBJECT = { kind: 'database', name: OWN_DATABASE } as const
 
@@ -23,5 +24,13 @@ export function measureDatabase(
     outlastsClaims: true,
     levels: async () => (await statistics.levels()).map((level) => ({ ...SUBJECT, ...level })),
   })
-  return () => levels.close()
+  const stopWaits = work.waits.add({
+    isShared: true,
+    report: async (report) =>
+      reportSessions(report, await statistics.lockQueues(), env.clock.wall()),
+  })
+  return () => {
+    stopWaits()
+    levels.close()
+  }
 }

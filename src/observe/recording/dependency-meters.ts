@@ -11,12 +11,14 @@ import {
 import {
   EXAMPLE_MS_MIN,
   NAME_CHARACTERS_MAX,
+  type WaitReport,
   type WorkMeter,
   type WorkSeries,
   type WorkTable,
 } from '../../core/telemetry/index.ts'
 import { FIRST_BYTE, type WorkLabels } from '../../core/wire/index.ts'
-import { OpenRequests, type Operation } from './open-requests.ts'
+import { reportDependencies } from './dependency-waits.ts'
+import { type DriverConnection, OpenRequests, type Operation } from './open-requests.ts'
 import {
   CANCELLED,
   type EndRequest,
@@ -51,6 +53,8 @@ interface EndDetails {
 
 interface BeginDetails {
   readonly waitsFor?: RequestWait | undefined
+  readonly pool?: object
+  readonly connection?: DriverConnection
   /** How long ago the operation began, if that was noticed only later. */
   readonly agoMs?: number
 }
@@ -100,6 +104,10 @@ export class DependencyMeters {
     this.#stopWatching?.()
   }
 
+  reportWaits(report: WaitReport, databaseServers: readonly string[]): void {
+    reportDependencies(report, this.#open.all(), databaseServers)
+  }
+
   async measure<T>(name: string, work: () => T): Promise<Awaited<T>> {
     const end = this.begin(name, currentScope())
     try {
@@ -144,8 +152,16 @@ export class DependencyMeters {
     begun: BeginDetails | undefined,
   ): EndOperation {
     const sinceMs = this.env.clock.monotonic() - (begun?.agoMs ?? 0)
-    const waitsFor = begun?.waitsFor
-    const open = this.#open.add({ name, labels, sinceMs, operation, scope, waitsFor })
+    const open = this.#open.add({
+      name,
+      labels,
+      sinceMs,
+      operation,
+      scope,
+      waitsFor: begun?.waitsFor,
+      pool: begun?.pool,
+      connection: begun?.connection,
+    })
     const endStep =
       operation !== 'hold' && scope?.site !== undefined
         ? beginStep(scope, stepName(name, operation), '', begun?.agoMs)

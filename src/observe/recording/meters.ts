@@ -3,13 +3,21 @@
  * as timelines in the event log. The node's components report here, and
  * src/node/diagnosis/thresholds/telemetry.ts evaluates the results.
  */
-import type { Cancel, Clock, Env } from '../../core/base/index.ts'
+import {
+  type Cancel,
+  type Clock,
+  callerLabel,
+  type Env,
+  postgresServers,
+  recordClaims,
+} from '../../core/base/index.ts'
 import {
   type CallOutcome,
   FailedElsewhere,
   failureReason,
   type OpenCall,
   type RequestObserver,
+  type RunningCall,
 } from '../../core/rpc/index.ts'
 import type { Settings } from '../../core/settings/index.ts'
 import {
@@ -21,6 +29,8 @@ import {
   openLevels,
   SLOW_CALL_MS,
   SystemReader,
+  type WaitReport,
+  waitIds,
   type WorkMeter,
   type WorkSeries,
   type WorkTable,
@@ -42,7 +52,9 @@ import { DependencyMeters } from './dependency-meters.ts'
 import { failureSourceOf } from './failure-source.ts'
 import { FunctionWindow } from './function-window.ts'
 import { measuredStorage } from './measured-storage.ts'
+import { OpenClaims } from './open-claims.ts'
 import { RouteMeters } from './routes/route-meters.ts'
+import { ThreadPoolProbe } from './thread-pool.ts'
 
 export interface MetersDeps {
   readonly env: Env
@@ -57,6 +69,7 @@ export interface MetersDeps {
   readonly waitingFunctions: ReadonlySet<string>
   /** Returns the unfinished calls of the application's functions. */
   openCalls(): readonly OpenCall[]
+  measuredCalls(): readonly RunningCall[]
   connections(): number
   subscribers(): number
 }
@@ -116,6 +129,12 @@ export class Meters implements RequestObserver {
     this.dependencies = new DependencyMeters(env, work, release)
     this.routes = new RouteMeters(env, work, { callGraph: settings.callGraph, release })
     work.addLevels(() => openCallLevels(deps))
+    const claims = new OpenClaims(clock)
+    const databaseServers = postgresServers(settings.persistenceConfig?.postgresUrl)
+    recordClaims(env, claims)
+    work.waits.add(claims)
+    work.waits.add({ report: (report) => reportCalls(report, deps.measuredCalls()) })
+    work.waits.add({ report: (report) => this.dependencies.reportWaits(report, databaseServers) })
     this.measuredStorage = (storage) => {
       if ('shared' in storage) this.#stopDatabase = measureDatabase(storage, env, work, release)
       return measuredStorage(storage, clock, work)
@@ -293,6 +312,11 @@ export class Meters implements RequestObserver {
     if (!this.#isClosed) this.#stopDrivers ??= watchDrivers(this.dependencies)
   }
 
+  /** A simulated node must not do this, because the probe takes real time. */
+  watchThreadPool(): void {
+    this.#work.waits.add(new ThreadPoolProbe())
+  }
+
   close(): void {
     this.#isClosed = true
     this.#stopDrivers?.()
@@ -332,4 +356,17 @@ function openCallLevels({ env, openCalls, release }: MetersDeps) {
     sinceMs: startedMs,
   }))
   return openLevels('call', open, env.clock.monotonic())
+}
+
+function reportCalls(report: WaitReport, calls: readonly RunningCall[]): void {
+  for (const call of calls) {
+    const { firstPartMs, forwardedAs, forwardedTo, fun, requestId, site, startedMs } = call
+    const id = waitIds.call(requestId)
+    if (forwardedTo !== undefined) report.relay(id, waitIds.call(forwardedAs))
+    // A stream may stay open for as long as it likes.
+    if (forwardedTo !== undefined || firstPartMs !== undefined) continue
+    const label = callerLabel({ kind: 'call', name: fun })
+    const code = report.codeOf({ scope: site && call, label, sinceMs: startedMs })
+    code.holds.push({ id, ms: code.ms })
+  }
 }

@@ -23,7 +23,13 @@ export interface OpenRequest extends OpenWork {
   readonly operation: Operation
   readonly scope: WorkScope | undefined
   readonly waitsFor: RequestWait | undefined
+  /** The driver's objects, if it shows them. They tell which operations belong together. */
+  readonly pool?: object | undefined
+  readonly connection?: DriverConnection | undefined
 }
+
+/** A client of `pg` knows the process that serves it. */
+export type DriverConnection = object & { readonly processID?: number | null }
 
 type OfServer = Partial<Record<Operation, readonly OpenRequest[]>>
 
@@ -41,6 +47,11 @@ export class OpenRequests {
 
   remove(handle: ListHandle | undefined): void {
     if (handle !== undefined) this.#open.remove(handle)
+  }
+
+  /** Returns the oldest first. */
+  all(): OpenRequest[] {
+    return this.#open.values()
   }
 
   /** Applications may hold a connection for as long as they like, so a hold is never open work. */

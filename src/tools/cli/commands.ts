@@ -308,6 +308,7 @@ export const topCommands: readonly TopCommand[] = [
       show: 'mpreg work show echo --by version',
       graph: 'mpreg work graph',
       changes: 'mpreg work changes --last 7d',
+      open: 'mpreg work open',
       resources: 'mpreg work resources',
     },
   },

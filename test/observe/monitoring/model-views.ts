@@ -3,6 +3,7 @@
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
 import { WorkTable } from '../../../src/core/telemetry/index.ts'
 import type { Problem } from '../../../src/core/wire/index.ts'
+import { WaitGraph } from '../../../src/observe/diagnosis/index.ts'
 import { investigationViews } from '../../../src/node/management/answers/fabric-investigations.ts'
 import { FabricWork } from '../../../src/node/management/answers/fabric-work.ts'
 import { createEventRing, type EventRing } from '../../../src/node/management/common/event-ring.ts'
@@ -42,6 +43,7 @@ export function modelViews(size: number, changes: Partial<ManagementViews> = {})
       ...{ now: () => fabric.startedAt, work: noWork(), queues: () => [], hasLeft: () => false },
       jobs: { list: noQueue, counts: noQueue, detail: noQueue, output: noQueue },
       nodes: () => [],
+      waits: { look: async () => ({ graph: new WaitGraph(0), asked: 1, answered: 1 }) },
       profiles: { take: noQueue, find: none },
       problems: {
         refresh: () => {},

@@ -3,6 +3,8 @@ import { type Clock, foldIds } from '../../../core/base/index.ts'
 import {
   type OpenWork,
   openLevels,
+  type WaitReport,
+  waitIds,
   type WorkSeries,
   type WorkTable,
 } from '../../../core/telemetry/index.ts'
@@ -50,6 +52,7 @@ export class LockMeters {
     this.#acquire = work.series('lock', { operation: 'acquire', entry: undefined })
     this.#hold = work.series('lock', { operation: 'hold', entry: undefined })
     work.addLevels(() => openLevels('lock', this.#waiters(), clock.monotonic()))
+    work.waits.add({ report: (report) => this.#reportHolders(report) })
   }
 
   /** @param origin The text of the requester's origin, if it is known. */
@@ -138,6 +141,20 @@ export class LockMeters {
 
   awaitedLocks(): string[] {
     return [...new Set(this.#places.values().flatMap(({ isHeld, name }) => (isHeld ? [] : [name])))]
+  }
+
+  /** A holder is known here only by its application, until its own node names the code. */
+  #reportHolders(report: WaitReport): void {
+    for (const { isHeld, labels, name, sinceMs } of this.#places.values()) {
+      if (!isHeld) continue
+      const { program = 'an application' } = labels
+      report.add({
+        ...{ id: waitIds.lock(name), kind: 'lock', name: program, text: program },
+        ...{ ms: report.nowMs - sinceMs, waits: [], holds: [] },
+        state: `holding lock '${foldIds(name)}'`,
+        remedy: `Find out why ${program} does not release the lock, or stop it.`,
+      })
+    }
   }
 
   #waiters(): OpenWork[] {

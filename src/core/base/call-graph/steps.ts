@@ -1,5 +1,6 @@
 /** Runs calls and sends as steps of the function or handler that makes them. */
 import { describeThrown } from '../thrown.ts'
+import { type Claimed, claimsOf } from './claims.ts'
 import { NestedWork } from './nested-work.ts'
 import { currentScope, type WorkScope } from './work-scope.ts'
 
@@ -10,29 +11,35 @@ export function inCurrentScope<T>(
   name: string,
   id: string | undefined,
   start: () => Promise<T>,
+  awaited?: Claimed,
 ): Promise<T> {
   const scope = currentScope()
-  return scope === undefined ? start() : asStep(scope, name, id, start)
+  return scope === undefined ? start() : asStep(scope, name, id, start, awaited)
 }
 
 /**
  * Starts work as a step of a scope, and returns its promise.
  * @param id The id of the request. If it is undefined, the work resolves with its id.
+ * @param awaited What the scope waits for meanwhile. By default, that is the call with this id.
  */
 export function asStep<T>(
   scope: WorkScope,
   name: string,
   id: string | undefined,
   start: () => Promise<T>,
+  awaited: Claimed | undefined = id ? { kind: 'call', name, id } : undefined,
 ): Promise<T> {
   const end = beginStep(scope, name, id ?? '')
+  const endWait = awaited && claimsOf(scope.site?.env)?.begin(scope, 'wait', awaited)
   const failed = (error: unknown): never => {
+    endWait?.()
     end(describeThrown(error).message.slice(0, ERROR_CHARACTERS_MAX))
     throw error
   }
   try {
     // The derived promise is returned, so that a rejection that no code handles is still reported.
     return start().then((value) => {
+      endWait?.()
       end('', id ?? String(value))
       return value
     }, failed)

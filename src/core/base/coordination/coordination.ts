@@ -2,6 +2,8 @@
  * Locks, leader election and shared values, built on a service that stores them. The API is the
  * same for an application that embeds a node and for a client of a node.
  */
+import { claimsOf } from '../call-graph/claims.ts'
+import { currentScope } from '../call-graph/work-scope.ts'
 import type { Env } from '../env.ts'
 import { backOff, isTransientError, unlessAborted } from '../time/retry.ts'
 import {
@@ -155,7 +157,8 @@ export function createCoordination(
     holdLease(env, service.leases(name), name, options)
 
   return {
-    lock,
+    // A wait for leadership is meant to last, so it is no claim.
+    lock: (name, options) => claimed(name, () => lock(name, options)),
     lead(name, task, given) {
       const options = { ...given }
       const stop = new AbortController()
@@ -187,6 +190,23 @@ export function createCoordination(
     watch: <T>(prefix: string, options: WatchOptions = {}) =>
       watchChanges<T>(env, service, prefix, options),
   }
+}
+
+/** Records which route, function or handler waits for a lock, and then holds it. */
+function claimed(name: string, acquire: () => Promise<HeldLease>): Promise<HeldLease> {
+  const scope = currentScope()
+  const claims = claimsOf(scope?.site?.env)
+  if (claims === undefined) return acquire()
+  const lock = { kind: 'lock', name, id: '' } as const
+  const endWait = claims.begin(scope, 'wait', lock)
+  const held = async (): Promise<HeldLease> => {
+    const lease = await acquire()
+    const endHold = lease.signal.aborted ? undefined : claims.begin(scope, 'hold', lock)
+    // The signal also aborts when the lock is released.
+    if (endHold) lease.signal.addEventListener('abort', endHold, { once: true })
+    return lease
+  }
+  return held().finally(endWait)
 }
 
 async function* watchChanges<T>(

@@ -28,6 +28,7 @@ import type { Following } from './following.ts'
 import { GraphRun } from './graph-run.ts'
 import type { Reporter } from './partial-results.ts'
 import { createRequestTimes } from './request-times.ts'
+import type { RunningCall } from '../call.ts'
 import { isTracked, type OpenCall, type RequestRun, type RunHost } from './run.ts'
 import type { RequestSource, RunDeps, RunOptions } from './run-deps.ts'
 import {
@@ -232,6 +233,11 @@ export class Executor {
    */
   openCalls(max: number): readonly OpenCall[] {
     return this.#host.running.values(max).flatMap((run) => (run.isStreaming ? [] : run.openCalls()))
+  }
+
+  /** Returns the unfinished calls of the oldest requests, wherever they run. */
+  measuredCalls(max: number): RunningCall[] {
+    return this.#host.running.values(max).flatMap((run) => run.measuredCalls())
   }
 
   /**

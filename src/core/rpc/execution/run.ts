@@ -436,6 +436,12 @@ export abstract class RequestRun {
     return fn === undefined ? [] : [{ fn, startedMs, caller: this.#call?.origin?.caller }]
   }
 
+  /** Returns the measured calls that have not ended, including those that were forwarded. */
+  measuredCalls(): RunningCall[] {
+    const calls = [...(this.#openCalls ?? (this.#call ? [this.#call] : []))]
+    return calls.filter(({ forwardedTo, meter }) => (meter ?? forwardedTo) !== undefined)
+  }
+
   /** Whether the request has sent a part of a stream. From then on, it may stay open for long. */
   get isStreaming(): boolean {
     return this.#call?.firstPartMs !== undefined

@@ -9,6 +9,7 @@ import type { WorkLabels } from '../../wire/index.ts'
 import { CONNECTION_LIMITS } from './connection.ts'
 import type { Database, StatementObserver } from './database.ts'
 import type { IntervalClaims } from './interval-claims.ts'
+import { type LockingSession, readLockQueues } from './lock-queues.ts'
 
 interface DatabaseLevel {
   readonly labels: WorkLabels
@@ -99,6 +100,10 @@ export class DatabaseStatistics {
 
   onStatement(observer: StatementObserver): void {
     this.#database.observer = observer
+  }
+
+  lockQueues(): Promise<LockingSession[]> {
+    return readLockQueues(this.#database)
   }
 
   /** Uses the reserved connection, because all others may be taken or blocked. */

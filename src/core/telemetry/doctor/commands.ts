@@ -26,6 +26,7 @@ export const commands = {
     shellCommand('mpreg work show', name, ['--kind', kind, ...(by ? ['--by', by] : [])]),
   investigate: about('mpreg investigate'),
   workList: 'mpreg work list',
+  workOpen: 'mpreg work open',
   workResources: 'mpreg work resources',
   explainPeer: about('mpreg explain peer'),
   drain: about('mpreg node drain'),

@@ -4,7 +4,7 @@
  * references to its constructor in {@link faults}.
  */
 import { callerLabel } from '../../base/index.ts'
-import type { WorkSubject } from '../../wire/index.ts'
+import type { WaitChain, WorkSubject } from '../../wire/index.ts'
 import { pair } from './pair.ts'
 
 /** A subject of the table of measurements, or the value of a row's label `caller`. */
@@ -128,6 +128,10 @@ export const faults = {
   releaseBlocking: about('blocking'),
   /** The subject is the label `reason` of open runs, and what they wait for is in trouble. */
   awaited: about('awaited'),
+
+  /** Stuck work reaches this end of a chain of waits in this many links. */
+  heldUp: ({ subject, work }: Pick<WaitChain, 'subject' | 'work'>, links: number) =>
+    about('held-up')(JSON.stringify([work, subject, links])),
 
   /** The subject is the name of a lock, which its holder does not release. */
   lockKept: about('lock-kept'),

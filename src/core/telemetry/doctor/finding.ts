@@ -9,6 +9,7 @@ import {
   type SEVERITIES,
   type Silence,
   type Subject,
+  type WaitChain,
   type WorkSubject,
 } from '../../wire/index.ts'
 import type { Fault } from './faults.ts'
@@ -49,6 +50,10 @@ export interface Finding {
   readonly wantsProfile?: 'cpu' | 'heap'
   /** Set if some cases of this work are bad, so that comparing them may show the cause. */
   readonly badCases?: (WorkSubject & { readonly symptom: 'failed' | 'slow' }) | undefined
+  /** Set if this work may be stuck, so that following its waits may show the cause. */
+  readonly stuck?: StuckWork | undefined
+  /** What the stuck work was found to wait for. */
+  readonly waits?: WaitChain
   /** The id of the profile that names the code at fault. */
   readonly profile?: string
   /**
@@ -111,6 +116,17 @@ export interface Finding {
   readonly seenAt?: readonly number[]
 }
 
+/** The unfinished work at which a chain of waits begins. */
+export interface StuckWork {
+  /** A kind of measured work, or `consumer` or `limit` for all work that waits for one. */
+  readonly kind: string
+  readonly name: string
+  /** The label `reason` of its open work. Without one, messages and runs count while they run. */
+  readonly reason?: string | undefined
+  /** The id of one job or run. */
+  readonly id?: string | undefined
+}
+
 export interface FindingPart {
   /** The fault that would explain this part. */
   readonly effect: Fault
@@ -141,6 +157,7 @@ export interface ListedFinding
     | 'subject'
     | 'subjects'
     | 'summary'
+    | 'waits'
   > {
   /** The id of the problem, if the queried node knows it. */
   readonly id?: string

@@ -12,6 +12,7 @@ import {
   type WorkLabels,
   type WorkRow,
 } from '../../wire/index.ts'
+import { WaitSources } from '../waits/wait-sources.ts'
 import { CaseSamples } from './case-samples.ts'
 import { KindRows } from './kind-rows.ts'
 import { LOCAL_KINDS, type LocalKind, type TableKind } from './kinds.ts'
@@ -33,6 +34,7 @@ export class WorkTable implements WorkFeed {
   readonly origins: WorkOrigins
   readonly examples: TraceExamples
   readonly cases: CaseSamples
+  readonly waits: WaitSources
   readonly #env: Env
   readonly #nodeName: () => string
   readonly #rows = new Map<TableKind, KindRows>(
@@ -52,6 +54,7 @@ export class WorkTable implements WorkFeed {
     this.#nodeName = nodeName
     this.examples = new TraceExamples(env.clock)
     this.cases = new CaseSamples(env.clock, nodeName)
+    this.waits = new WaitSources(env)
     this.origins = new WorkOrigins(nodeName)
     for (const kind of RECENT_KINDS)
       this.#recent.set(kind, new RecentRows(env.clock, this.#rows.get(kind) as KindRows))

@@ -25,6 +25,7 @@ import { jobCounts, jobDetail, jobOutput, jobRow } from './management-jobs.ts'
 import { deadLetterGroup, deadLetterRow, messageRow } from './management-messages.ts'
 import { profile } from './management-profiles.ts'
 import { queueDetail, queueRow } from './management-queues.ts'
+import { openWorkRow } from './management-waits.ts'
 import { releaseCheck } from './management-release.ts'
 import { nodeSettings, settingDifference } from './management-settings.ts'
 import { silence } from './management-silences.ts'
@@ -211,6 +212,14 @@ export const managementAnswers = {
   '/work/series': answer({ ...workSeries.properties }),
   '/work/graph': answer({ ...workRange, edges: list(workEdge) }),
   '/work/changes': answer({ ...workCoverage, changes: list(listedChange) }),
+  '/work/open': answer({
+    ...workCoverage,
+    open: list(openWorkRow),
+    /** The number of younger rows that are left out. */
+    omitted: count,
+    /** Whether a node or the database did not answer. */
+    is_partial: flag,
+  }),
   '/work/resources': answer({ ...workCoverage, resources: list(resourceRow) }),
   '/investigation': answer({ ...investigation.properties }),
   '/release': answer({ ...releaseCheck.properties }),

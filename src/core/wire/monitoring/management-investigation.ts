@@ -4,6 +4,7 @@
  */
 import { problem } from './management.ts'
 import { caseComparison } from './management-cases.ts'
+import { waitChain } from './management-waits.ts'
 import { listedChange, workCoverage } from './management-work.ts'
 import {
   amount,
@@ -158,6 +159,8 @@ export const investigation = record({
   periods: nullable(record({ before: period, now: period })),
   /** The first account is the effect that users meet. Each further one examines the cause above. */
   chain: list(account),
+  /** What the unfinished work waits for: the chain of the problem, or else that of a new look. */
+  waits: optional(waitChain),
   /** It divides the rest of the last account, if that rest has most of the added time. */
   rest: nullable(restOfTime),
   /** The code that a profile has named. It needs the permission to read profiles. */

@@ -7,6 +7,7 @@
  * are already quoted and ready to run. management-answers.ts maps each path to its response record,
  * and management-events.ts describes the event stream.
  */
+import { waitChain } from './management-waits.ts'
 import { silence } from './management-silences.ts'
 import {
   amount,
@@ -284,6 +285,8 @@ export const problem = record({
   work: optional(problemWork),
   /** The id of a profile that names the code at fault. Operators read it at `/profiles/{id}`. */
   profile: optional(text),
+  /** What the stuck work waited for, and who held that. It is kept after the problem has ended. */
+  waits: optional(waitChain),
   /** When the problem was first seen. */
   since: time,
   /** When the problem was last confirmed. */

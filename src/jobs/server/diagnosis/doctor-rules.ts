@@ -213,6 +213,7 @@ export const queueRules = [
     ...about,
     code: 'queue_unacknowledged',
     find: casesOf('queue_unacknowledged'),
+    stuck: ({ queue: { name } }) => ({ kind: 'message', name }),
     effects: orInHandler('slow'),
     summary: ({ fault, nodes, queue }) => {
       const { blocked, name, waiting } = queue

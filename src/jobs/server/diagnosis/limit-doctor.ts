@@ -81,6 +81,7 @@ export const limitStalled = rule({
   since: ({ since }) => since,
   summary: ({ name, seconds }) =>
     `The same attempts have held all permits of limit '${name}' for ${duration(seconds)}, while other steps wait.`,
+  stuck: ({ name }) => ({ kind: 'limit', name }),
   evidence: ({ holders }) => holders.map(holderText),
   remedy:
     'If these attempts hang, cancel their runs and give the step a timeoutMs. If they are only slow, raise the concurrency of the limit.',

@@ -25,6 +25,8 @@ const stuckLine = record({
   count: number,
   /** When the first of the waiting runs began to wait. */
   since: time,
+  /** The id of that run. Release 0.6.0 does not send it. */
+  head: optional(text),
   /** The first run that has a slot, what it waits for, and the number of such runs. */
   holder: text,
   reason: text,
@@ -124,7 +126,15 @@ async function describe({ jobs }: Queue, { count, head, key }: WaitingLine) {
   if (first === undefined || holding === undefined) return undefined
   const reason =
     holding.state === 'suspended' ? (holding.waitReason ?? 'a signal, a job or a timer') : ON_WORKER
-  return { key, count, since: first.sinceMs / 1000, holder, reason, holders: hold.holders.length }
+  return {
+    key,
+    count,
+    head,
+    since: first.sinceMs / 1000,
+    holder,
+    reason,
+    holders: hold.holders.length,
+  }
 }
 
 const ON_WORKER = `a worker or ${WAIT_FOR_STEP}`
@@ -148,6 +158,7 @@ export const slotHeld = rule({
   remedy: (line) =>
     `Give that run what it waits for, or end it with ${commandFor('cancel', line)}. If such waits are normal, give them a timeoutMs, or raise maxOpenPerKey.`,
   command: (line) => commandFor('show', line),
+  stuck: ({ head, workflow }) => (head ? { kind: 'run', name: workflow, id: head } : undefined),
   // Each waiting run loses one second in each second.
   work: ({ count, workflow }) => ({ kind: 'run', name: workflow, harm: count }),
   effects: ({ by, reason, workflow }) => [

@@ -599,6 +599,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
         this.#host.meters?.dependencies.watchProcess()
         await this.#host.meters?.watchDrivers()
       }
+      if (isReal) this.#host.meters?.watchThreadPool()
       if (isReal && this.settings.detectRoutes) this.#host.meters?.routes.watchProcess()
       const running = new RunningFabric({
         host: this.#host,

@@ -134,6 +134,11 @@ export class NodeProblems {
       this.#look()
   }
 
+  /** Examines the node now, because more is known about its findings. */
+  examineNow(): void {
+    this.#look()
+  }
+
   health(): FabricHealth {
     const nodes = this.#deps.statuses()
     return {

@@ -7,7 +7,7 @@
  */
 
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
-import type { Clock } from '../../../core/base/index.ts'
+import { type Clock, copiedText } from '../../../core/base/index.ts'
 import type { Call, FunctionOptions } from '../../../core/rpc/index.ts'
 import {
   asSuspicion,
@@ -22,6 +22,7 @@ import {
   PROBLEMS_FUNCTION,
   RawJson,
   SEVERITIES,
+  type WaitChain,
 } from '../../../core/wire/index.ts'
 import type { CaseCollector } from './case-exchange.ts'
 
@@ -83,15 +84,18 @@ export function problemsFunction({
     findings = (examined() ?? []).slice(0, FINDINGS_MAX)
     untilMs = nowMs + ANSWERS_STAND_MS
     const now = JSON.stringify(
-      findings.map(({ acknowledged, code, minor, profile, severity, subject, withdrawnAt }) => [
-        code,
-        severity,
-        subject,
-        acknowledged?.at,
-        withdrawnAt,
-        minor,
-        profile,
-      ]),
+      findings.map(
+        ({ acknowledged, code, minor, profile, severity, subject, waits, withdrawnAt }) => [
+          code,
+          severity,
+          subject,
+          acknowledged?.at,
+          withdrawnAt,
+          minor,
+          profile,
+          waits?.at,
+        ],
+      ),
     )
     const said = findings.flatMap(({ evidence, summary }) => [summary, ...evidence]).join('\n')
     if (now === text && (said === figures || nowMs < figuresUntilMs)) return
@@ -135,7 +139,7 @@ export function problemsFunction({
   }
 }
 
-const { flag, listOf, number, optional, record, text, time } = factsOf
+const { flag, listOf, number, optional, orNull, record, text, time } = factsOf
 const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
   state: text,
   observed_at: time,
@@ -163,6 +167,16 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
         ),
         wantsProfile: optional(text),
         badCases: optional(record({ kind: text, name: text, symptom: text })),
+        stuck: optional(record({ kind: text, name: text })),
+        waits: optional(
+          record<WaitChain>({
+            ...{ at: time, end: text, subject: text, work: text, summary: text, remedy: text },
+            ...{ is_cause: flag, is_contended: flag, is_partial: flag },
+            links: listOf(
+              record({ who: text, waits_for: orNull(text), ms: number, summary: text }),
+            ),
+          }),
+        ),
         profile: optional(text),
         machine: optional(text),
         place: optional(text),
@@ -213,6 +227,7 @@ const SUBJECT_KINDS: ReadonlySet<string> = new Set([
 ])
 const LINES_MAX = 12
 const NAMES_MAX = 200
+const CHAIN_TEXT_MAX = 1_000
 
 /**
  * Validates an answer and converts its times to this node's clock. Returns undefined if the value
@@ -235,6 +250,7 @@ export function readProblemsAnswer(value: unknown, now: number): HeardProblems |
           ...(one.since !== undefined && { since: one.since - ahead }),
           ...(one.acknowledged && { acknowledged: atOwnTime(one.acknowledged, ahead) }),
           ...(one.withdrawnAt !== undefined && { withdrawnAt: one.withdrawnAt - ahead }),
+          ...(one.waits && { waits: heardChain(one.waits, ahead) }),
           command: isKnownCommand(one.command) ? one.command : '',
           subjects: one.subjects.filter(({ kind }) => SUBJECT_KINDS.has(kind)).slice(0, LINES_MAX),
           evidence: one.evidence.slice(0, LINES_MAX),
@@ -252,6 +268,22 @@ export function readProblemsAnswer(value: unknown, now: number): HeardProblems |
           alerts: [],
         })),
     }),
+  }
+}
+
+/** A chain is stored with its problem, so it keeps only known members of a bounded size. */
+function heardChain(chain: WaitChain, ahead: number): WaitChain {
+  const cut = (words: string): string => copiedText(words, CHAIN_TEXT_MAX)
+  const { at, end, is_cause, is_contended, is_partial, links, remedy, subject, summary } = chain
+  return {
+    ...{ at: at - ahead, end: cut(end), subject: cut(subject), is_cause, is_contended, is_partial },
+    ...{ work: cut(chain.work), summary: cut(summary), remedy: cut(remedy) },
+    links: links.slice(0, LINES_MAX).map((link) => ({
+      who: cut(link.who),
+      waits_for: link.waits_for && cut(link.waits_for),
+      ms: link.ms,
+      summary: cut(link.summary),
+    })),
   }
 }
 

@@ -86,6 +86,7 @@ function telemetryBesidePeers(
   const meters = new Meters({
     release: undefined,
     openCalls: () => [],
+    measuredCalls: () => [],
     env,
     settings,
     work,

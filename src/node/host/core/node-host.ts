@@ -300,6 +300,7 @@ export class NodeHost {
       release: deps.release,
       openCalls: () =>
         this.executor.openCalls(OPEN_REQUESTS_MAX).filter(({ fn }) => !isBuiltin(fn.name)),
+      measuredCalls: () => this.executor.measuredCalls(OPEN_REQUESTS_MAX),
       connections: () => this.sessions.size,
       subscribers: () => this.exchange.snapshot().active_subscribers,
     })

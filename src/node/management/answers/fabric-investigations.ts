@@ -27,6 +27,8 @@ import {
   type TimeRange,
   type WorkViews,
 } from '../../../observe/http-api/index.ts'
+import type { ClusterWaits } from '../waits/cluster-waits.ts'
+import { openWork, withWaits } from '../waits/wait-views.ts'
 import { resolutionAt } from '../work/work-history.ts'
 import { checkRelease, type ReleaseDeps } from './fabric-releases.ts'
 
@@ -34,6 +36,7 @@ export interface InvestigationDeps extends ReleaseDeps {
   readonly jobs: JobViews
   readonly problems: Pick<ProblemViews, 'find' | 'present' | 'refresh'>
   readonly profiles: ProfileViews
+  readonly waits: Pick<ClusterWaits, 'look'>
   /** Returns the queues of the fabric, those of this node's cluster first. */
   queues(): readonly { readonly cluster: string; readonly name: string }[]
   hasLeft(node: string): boolean
@@ -46,7 +49,9 @@ const WITHHELD = 'Payloads, results and stack traces are shown only to operators
 
 export function investigationViews(deps: InvestigationDeps): InvestigationViews {
   return {
-    investigate: (question, rights) => investigate(deps, question, rights),
+    investigate: async (question, rights) =>
+      withWaits(deps.waits, await investigate(deps, question, rights)),
+    openWork: (filter) => openWork(deps.waits, filter),
     checkRelease(question, rights) {
       deps.problems.refresh()
       return checkRelease(deps, question, new Investigator(new FabricReadings(deps, rights)))

@@ -21,6 +21,7 @@ import { nodeDetail, sightingsOf } from '../nodes/node-detail.ts'
 import type { LogAnswers } from '../nodes/node-logs.ts'
 import type { SettingsAnswers } from '../nodes/node-settings.ts'
 import { messageAnswers } from '../queues/queue-messages.ts'
+import type { WaitAnswers } from '../waits/cluster-waits.ts'
 import type { WorkAnswers } from '../work/own-work.ts'
 import type { NodeRecords } from './node-records.ts'
 import { ownSystemAnswers } from './own-system-answers.ts'
@@ -45,6 +46,7 @@ export function selfAnswers(
     LogAnswers &
     SettingsAnswers &
     TokenAnswers &
+    WaitAnswers &
     WorkAnswers,
 ) {
   const { refusals, systems } = running.host

@@ -49,6 +49,7 @@ import { followNodes } from '../nodes/node-changes.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
 import { NodeProfiles } from '../profiles/node-profiles.ts'
 import { GoneQueues } from '../queues/unavailable-queues.ts'
+import { ClusterWaits } from '../waits/cluster-waits.ts'
 import type { OwnWork } from '../work/own-work.ts'
 import type { WorkTotals } from '../work/work-totals.ts'
 
@@ -72,6 +73,7 @@ export class NodeManagement {
   readonly answers: SelfAnswers
   readonly explainElsewhere: SystemViews['explainElsewhere']
   readonly profiles: NodeProfiles
+  readonly waits: ClusterWaits
   readonly #explain: Explainer
   readonly #problems: NodeProblems
   readonly #audit: Audit
@@ -111,6 +113,10 @@ export class NodeManagement {
     const others = askableRows(table, asking, nodeId)
     this.#others = others
     const { monitoringUrl, name } = details
+    this.waits = new ClusterWaits({
+      ...{ env, clusterId, asking, self: { node_id: nodeId, name }, sources: host.work.waits },
+      siblings: () => others(({ cluster_id }) => cluster_id === clusterId),
+    })
     const clients = new FabricClients({ running, name, table, asking, others })
     const acknowledgements = createSharedAcknowledgements({ env, nodeId, name, problems, asking })
     this.#acknowledgements = acknowledgements
@@ -133,6 +139,7 @@ export class NodeManagement {
       ...cluster.answers,
       ...clients.answers,
       ...this.profiles.answers,
+      ...this.waits.answers,
       ...history.answers,
       ...ownJobAnswers(running),
     }
@@ -261,7 +268,7 @@ export class NodeManagement {
     const { details, table } = sources
     const [jobs, problems] = [jobViews(sources), this.#problemViews()]
     const investigations = investigationViews({
-      ...{ now, work: this.#work, jobs, problems, profiles: this.profiles },
+      ...{ now, work: this.#work, jobs, problems, profiles: this.profiles, waits: this.waits },
       queues: () => queuesOf(details.fabric.catalog, details.clusterId),
       nodes: () => table.rows(),
       hasLeft: (node) =>

@@ -30,6 +30,7 @@ import type { SelfAnswers } from '../answers/own-answers.ts'
 import { LogSwitches } from '../common/log-switches.ts'
 import type { MonitoredNode } from '../common/monitored-node.ts'
 import { ProfiledFindings } from '../profiles/profiled-findings.ts'
+import { FollowedFindings } from '../waits/followed-findings.ts'
 import { CaseDeliveries } from '../work/case-deliveries.ts'
 import { CaseFindings } from '../work/case-findings.ts'
 import { NodeWork } from '../work/node-work.ts'
@@ -66,6 +67,7 @@ export class NodeMonitoring {
   readonly #management: NodeManagement
   readonly #work: NodeWork
   readonly #profiled: ProfiledFindings
+  readonly #followed: FollowedFindings
   readonly #deliveries: CaseDeliveries
   readonly #log: LogSwitches
   readonly #silences: Silences
@@ -92,8 +94,10 @@ export class NodeMonitoring {
         callNode: remote.callNode,
         thresholds: telemetry.thresholds,
         examine: () =>
-          this.compared.attach(
-            this.#profiled.attach([...examine(), ...this.degradations.findings()]),
+          this.#followed.attach(
+            this.compared.attach(
+              this.#profiled.attach([...examine(), ...this.degradations.findings()]),
+            ),
           ),
         cases: () => this.#deliveries,
         statuses: () => this.#management.views.nodes().map(({ status }) => status),
@@ -119,6 +123,7 @@ export class NodeMonitoring {
     this.#management = new NodeManagement(given)
     const management = this.#management
     this.#profiled = new ProfiledFindings(env.clock, management.profiles)
+    this.#followed = new FollowedFindings(env, management.waits, problems)
     const ofCases = { clock: env.clock, clusterId: settings.clusterId, history: management.history }
     this.compared = new CaseFindings({ ...ofCases, siblingCount: () => management.siblingCount() })
     this.#deliveries = new CaseDeliveries({ ...ofCases, nodeId })
@@ -198,6 +203,7 @@ export class NodeMonitoring {
     // The server would wait for a request that is taking a profile.
     this.#management.profiles.stop()
     await this.#server?.stop()
+    this.#followed.stop()
     this.degradations.stop()
     this.#work.stop()
     this.#management.stop()

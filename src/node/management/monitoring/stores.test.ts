@@ -46,6 +46,7 @@ function setup() {
   const meters = new Meters({
     release: undefined,
     openCalls: () => [],
+    measuredCalls: () => [],
     env,
     settings,
     work: new WorkTable(env, () => 'here'),

@@ -18,6 +18,7 @@ import { adviceFor, evidenceWork, profileFor } from './next-steps.ts'
 import { similarTopic } from './similar-topic.ts'
 import { isRequester } from './slices.ts'
 import { statedFaults } from './stated-faults.ts'
+import { stuckWorkOf } from './stuck-work.ts'
 import {
   changeText,
   coincidenceOf,
@@ -171,6 +172,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     work,
     ...(wantsProfile && { wantsProfile }),
     ...badCasesOf(degradation),
+    stuck: coinciding === undefined ? stuckWorkOf(degradation) : undefined,
     ...statedFaults(degradation, {
       clusterId,
       nodeIdOf: (name) => names.nodeIdOf(name),

@@ -113,6 +113,7 @@ function knownFinding(
       ...causes.map(({ finding: cause }) => `the facts of several nodes add: ${cause.summary}`),
       ...problem.consequences.map((one) => `${ALSO_AFFECTS}: ${one.summary}`),
     ],
+    ...(problem.waits && { waits: problem.waits }),
     remedy,
     command,
     ...(problem.investigate_command && { investigate_command: problem.investigate_command }),

@@ -446,6 +446,7 @@ function entryOf(
     : (known?.worsenedAt ?? 0)
   const withdrawnAt = latestTime(known?.withdrawnAt ?? 0, finding.withdrawnAt)
   const id = before?.id ?? problemId(finding, since)
+  const waits = finding.waits ?? before?.waits
   const problem: Problem = {
     id,
     code: finding.code,
@@ -460,6 +461,7 @@ function entryOf(
     subjects: finding.subjects,
     ...(finding.work && { work: finding.work }),
     ...(finding.profile !== undefined && { profile: copiedText(finding.profile, TEXT_MAX) }),
+    ...(waits && { waits }),
     since,
     last_at: now,
     until: null,
@@ -506,6 +508,7 @@ function stateOf({
   severity,
   silenced,
   until,
+  waits,
 }: Problem): string {
   return JSON.stringify([
     severity,
@@ -514,6 +517,7 @@ function stateOf({
     silenced,
     nodes_count,
     profile,
+    waits && [waits.subject, waits.is_cause],
     consequences.map(({ code, subjects }) => [code, subjects]),
   ])
 }

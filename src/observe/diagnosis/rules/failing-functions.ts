@@ -123,6 +123,7 @@ function remedyOf(name: string): string {
 export const hangingFunctions = rule({
   code: 'function_timed_out',
   find: functionsThatHang,
+  stuck: ({ name }) => ({ kind: 'call', name }),
   severity: ({ open, times }): Severity =>
     open === undefined && times < ASKED_TIMES ? 'info' : 'warning',
   node: ({ by }) => by.node_id,

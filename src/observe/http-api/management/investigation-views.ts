@@ -1,6 +1,7 @@
-/** What `/investigation` and `/release` need from a node. */
+/** What `/investigation`, `/work/open` and `/release` need from a node. */
 import type {
   Investigation,
+  OpenWorkRow,
   ReleaseCheck,
   ReleaseQuestion,
   WorkKind,
@@ -27,5 +28,12 @@ export interface ReaderRights {
 export interface InvestigationViews {
   /** Rejects with `RequestRefusal` if the subject is unknown or ambiguous. */
   investigate(question: InvestigationQuestion, rights: ReaderRights): Promise<Investigation>
+  openWork(filter: Partial<Pick<OpenWorkRow, 'kind' | 'name' | 'node'>>): Promise<{
+    readonly asked: number
+    readonly answered: number
+    readonly open: readonly OpenWorkRow[]
+    readonly omitted: number
+    readonly is_partial: boolean
+  }>
   checkRelease(question: ReleaseQuestion, rights: ReaderRights): Promise<ReleaseCheck>
 }

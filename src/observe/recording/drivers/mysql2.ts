@@ -47,7 +47,7 @@ export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void
     // Without a callback, the rows are streamed at the pace of the application.
     if (!isCommand && at < 1) return send.apply(connection, args)
     const caller = watch.caller()
-    const end = caller.begin(nameOf(connection.config))
+    const end = caller.begin(nameOf(connection.config), 'request', { connection })
     const settle: Settle = (error) => end(error ? mysqlFailure(error) : undefined)
     if (isCommand) command.onResult = observedCallback(command.onResult, caller, settle)
     else args[at] = observedCallback(args[at], caller, settle)
@@ -76,16 +76,18 @@ export function wrapMysqlPool(watch: DriverWatch, prototype: object): void {
     if (typeof args[0] !== 'function' || OBSERVED in args[0]) return getConnection.apply(pool, args)
     const caller = watch.caller()
     const name = nameOf(pool.config.connectionConfig)
-    const end = caller.begin(name, 'acquire')
     const connections = pool._allConnections?.length
     let isOpening = false
+    const waitsFor = () => (isOpening ? OPENED.reason : undefined)
+    const end = caller.begin(name, 'acquire', { pool, waitsFor })
     const callback = observedCallback(args[0], caller, (error, connection) => {
       end(error ? mysqlFailure(error) : undefined, isOpening ? OPENED : undefined)
       if (error) return
       // In a bundle, the class of the connections is found only through their pool.
       if (!hasAdopted) watch.adopt(connection)
       hasAdopted = true
-      holds.set(connection as Connection, caller.begin(name, 'hold'))
+      const held = connection as Connection
+      holds.set(held, caller.begin(name, 'hold', { pool, connection: held }))
     })
     try {
       const result = getConnection.call(pool, Object.assign(callback, { [OBSERVED]: true }))

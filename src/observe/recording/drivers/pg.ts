@@ -8,6 +8,7 @@ import { postgresFailure } from './failures.ts'
 interface Client {
   readonly host?: string
   readonly port?: number
+  readonly processID?: number | null
 }
 
 interface Pool {
@@ -29,7 +30,7 @@ export function wrapPgClient(watch: DriverWatch, prototype: object): void {
     if (!config || config.submit !== undefined || isOwnConnection(client))
       return query.apply(client, args)
     const caller = watch.caller()
-    const end = caller.begin(nameOf(client))
+    const end = caller.begin(nameOf(client), 'request', { connection: client })
     const settle: Settle = (error) => end(error ? postgresFailure(error) : undefined)
     const at = args.findLastIndex((arg) => typeof arg === 'function')
     if (at > 0) args[at] = observedCallback(args[at], caller, settle)
@@ -61,13 +62,16 @@ export function wrapPgPool(watch: DriverWatch, prototype: object): void {
     let isOpening = false
     const settle: Settle = (error, client) => {
       end?.(error ? postgresFailure(error) : undefined, isOpening ? OPENED : undefined)
-      if (!error) holds.set(client as Client, caller.begin(nameOf(client as Client), 'hold'))
+      if (error) return
+      const connection = client as Client
+      holds.set(connection, caller.begin(nameOf(connection), 'hold', { pool, connection }))
     }
     if (typeof args[0] === 'function') args[0] = observedCallback(args[0], caller, settle)
     const result = connect.apply(pool, args)
     isOpening = pool._clients.length > clients
     // Only a client knows the server, and the pool has one from now on.
-    end = caller.begin(poolName(pool), 'acquire')
+    const waitsFor = isOpening ? () => OPENED.reason : undefined
+    end = caller.begin(poolName(pool), 'acquire', { pool, waitsFor })
     return isThenable(result) ? observedPromise(result, settle) : result
   })
 

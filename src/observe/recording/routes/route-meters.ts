@@ -12,6 +12,7 @@ import {
   NAME_CHARACTERS_MAX,
   OPEN_MS_MIN,
   openLevels,
+  type WaitReport,
   type WorkSeries,
   type WorkTable,
 } from '../../../core/telemetry/index.ts'
@@ -50,7 +51,11 @@ export class RouteMeters implements RouteRecorder {
 
   watchProcess(): void {
     if (this.#stops.length > 0) return
-    this.#stops = [watchIncomingRequests(this), this.#work.addLevels(() => this.#openLevels())]
+    this.#stops = [
+      watchIncomingRequests(this),
+      this.#work.addLevels(() => this.#openLevels()),
+      this.#work.waits.add({ report: (report) => this.#reportOpen(report) }),
+    ]
   }
 
   close(): void {
@@ -103,6 +108,11 @@ export class RouteMeters implements RouteRecorder {
   brokeOff(served: ServedRequest): void {
     const name = served.nameAfter(undefined) as string
     this.#series.meter(name, this.#labels).failedLater(thrownText(served.error))
+  }
+
+  #reportOpen(report: WaitReport): void {
+    for (const scope of unansweredRequests(this))
+      report.codeOf({ scope, label: undefined, sinceMs: scope.startedMs })
   }
 
   #openLevels(): LevelReading[] {

@@ -6,13 +6,15 @@
 import type { ListedFinding } from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
 import { specificCommand } from '../../../core/wire/index.ts'
-import type { ComparedFindings } from '../../../observe/diagnosis/index.ts'
+import { ALSO_AFFECTS, type ComparedFindings } from '../../../observe/diagnosis/index.ts'
 import { bodyText, type FormatFlags, printJson } from '../output/body-output.ts'
 import { printable } from '../output/lines.ts'
 import type { NextCommand } from '../output/next-commands.ts'
 import { notice } from '../output/remark.ts'
 import { colored, colors, localTime } from '../output/table.ts'
+import { chainLines } from '../work/waits-text.ts'
 import { problemLines } from '../work/work-text.ts'
+import { firstConsequences } from './consequences.ts'
 import type { FabricWalk } from './fabric-walk.ts'
 import { markLines } from './marks.ts'
 import type { NamedText } from './node-names.ts'
@@ -162,11 +164,17 @@ export function findingText(finding: ListedFinding, named: NamedText): string {
   const command = specificCommand(finding)
   const at = node === '' ? '' : ` at ${node}`
   const about = subject === '' || subject === node ? '' : `, about ${subject}`
+  const { consequences = [], facts = [] } = Object.groupBy(finding.evidence, (line) =>
+    line.startsWith(`${ALSO_AFFECTS}: `) ? 'consequences' : 'facts',
+  )
   return [
     `${colored(severity)}: ${colors.bold(named(finding.summary))}`,
     `  ${printable(`${code}${at}${about}`)}`,
     ...markLines(finding).map((line) => `  ${printable(named(line))}`),
-    ...finding.evidence.map((line) => `  - ${printable(named(line))}`),
+    ...(finding.waits ? chainLines(finding.waits) : []).map((line) => `  ${printable(line)}`),
+    ...[...facts, ...firstConsequences(consequences)].map(
+      (line) => `  - ${printable(named(line))}`,
+    ),
     `  what to do: ${printable(named(finding.remedy))}`,
     ...(id === undefined ? [] : [`  since ${localTime(since)}: problem ${printable(id)}`]),
     ...[first, command].flatMap((one) => (one ? `  $ ${printable(one)}` : [])),

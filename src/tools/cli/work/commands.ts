@@ -10,6 +10,7 @@ import {
 } from '../options/monitoring-options.ts'
 import { type FormatFlags, formatOption } from '../output/body-output.ts'
 import { span } from './local-time.ts'
+import { openWorkText } from './waits-text.ts'
 import { WorkQuestions } from './work-questions.ts'
 import { changesText, graphText, resourcesText, summariesText } from './work-text.ts'
 
@@ -46,6 +47,13 @@ export function declareWorkCommands(work: Command): void {
     )
     .action((name: string, { by, kind, last, ...flags }: WorkFlags) =>
       print(flags, (ask) => ask.subject({ name, by, kind, last })),
+    )
+  asking(work, 'open', 'List the unfinished work, the oldest first, with what it waits for.')
+    .argument('[name]', 'only the route, function, queue or workflow with this name')
+    .addOption(kindOption())
+    .option('--node <name>', 'only work on this node')
+    .action((name: string | undefined, { kind, node, ...flags }: WorkFlags) =>
+      print(flags, (ask) => ask.text('/work/open', { kind, name, node }, openWorkText)),
     )
   asking(work, 'graph', 'Show who calls, sends to and publishes on what.', '5m')
     .addOption(allOption())

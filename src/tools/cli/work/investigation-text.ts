@@ -1,8 +1,10 @@
 /** The text of `mpreg investigate`. */
 import { type Account, accountAmount, type Investigation } from '../../../core/wire/index.ts'
+import { firstConsequences } from '../doctor/consequences.ts'
 import { printable } from '../output/lines.ts'
 import type { NextCommand } from '../output/next-commands.ts'
 import { colors, localTime } from '../output/table.ts'
+import { chainLines } from './waits-text.ts'
 
 const TERMS_MAX = 6
 const STACK_LINES_MAX = 6
@@ -26,6 +28,7 @@ export function investigationText(found: Investigation, completed: NextCommand):
   ]
   return [
     [colors.bold(printable(found.summary)), ...times].join('\n'),
+    section('Waits', waitLines(found)),
     ...found.chain.map((account, at) => accountText(account, at, found)),
     section('Its own time', [
       ...summaries(rest === null ? [] : [rest]),
@@ -47,6 +50,12 @@ export function investigationText(found: Investigation, completed: NextCommand):
 export function section(title: string, lines: readonly string[]): string {
   if (lines.length === 0) return ''
   return [colors.bold(printable(title)), ...lines.map((line) => `  ${printable(line)}`)].join('\n')
+}
+
+function waitLines({ summary, waits }: Investigation): string[] {
+  if (waits === undefined) return []
+  const isAnswer = summary.includes(waits.summary)
+  return [...chainLines(waits), ...(isAnswer ? [`What to do: ${waits.remedy}`] : [])]
 }
 
 function accountText({ measure, summary, terms }: Account, at: number, found: Investigation) {
@@ -73,7 +82,9 @@ function problemLines(problem: NonNullable<Investigation['problem']>, found: Inv
   return [
     ...(problem.summary === found.summary ? [] : [problem.summary]),
     ...problem.evidence.map((line) => `- ${line}`),
-    ...problem.consequences.map(({ summary }) => `- this also affects: ${summary}`),
+    ...firstConsequences(
+      problem.consequences.map(({ summary }) => `this also affects: ${summary}`),
+    ).map((line) => `- ${line}`),
     `What to do: ${problem.remedy}`,
     ...(problem.machine === undefined
       ? []

@@ -99,7 +99,7 @@ export class WorkQuestions {
 
   async #ask<P extends WorkPath>(path: P, query: Query, withRoutes = this.#format === 'table') {
     const url = `/mgmt/v1${path}?${queryOf(query)}`
-    const hasKinds = path !== '/work/changes' && path !== '/work/resources'
+    const hasKinds = !['/work/changes', '/work/open', '/work/resources'].includes(path)
     const newer = [hasKinds && this.#all && '&all=true', hasKinds && withRoutes && '&routes=true']
     const parameters = newer.filter((one) => one !== false)
     let answer = await this.#client.getJson(url + parameters.join(''))

@@ -42,6 +42,11 @@ export function isActive(reason: string): boolean {
   return reason === OF_RUNS.ready || reason === OF_RUNS.in_flight
 }
 
+/** Whether messages or runs with this reason wait only for a consumer. */
+export function waitsForConsumer(reason: string): boolean {
+  return reason === OF_MESSAGES.ready || reason === OF_RUNS.ready
+}
+
 /**
  * Returns the largest group first.
  * @param groups The result of {@link Queue.openGroups}.

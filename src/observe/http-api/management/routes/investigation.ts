@@ -1,6 +1,6 @@
 /**
  * `/investigation` says why a problem, some work or one run is slow, failing or stuck. `/release`
- * says whether a release has made anything worse.
+ * says whether a release has made anything worse. `/work/open` lists the unfinished work.
  */
 import {
   managementAnswers,
@@ -43,6 +43,25 @@ export function investigationRoutes(
       answer: managementAnswers['/investigation'],
       reply: (request) =>
         views.investigations.investigate(questionOf(request, now()), rightsOf(request)),
+    },
+    {
+      method: 'GET',
+      path: '/work/open',
+      description:
+        "The unfinished work of this node's cluster, the oldest first, with what it waits for and who holds that",
+      permission: 'read',
+      query: {
+        kind: `Only work of this kind: ${WORK_KINDS.join(', ')}`,
+        name: 'Only work with this name',
+        node: 'Only work on the node with this name',
+      },
+      answer: managementAnswers['/work/open'],
+      reply: (request) =>
+        views.investigations.openWork({
+          kind: queryWords(request, 'kind', WORK_KINDS)[0],
+          name: queryText(request, 'name'),
+          node: queryText(request, 'node'),
+        }),
     },
     {
       method: 'GET',

@@ -1,0 +1,91 @@
+/**
+ * A node's part of the wait-for graph. An *activity* is something that has begun and not ended,
+ * such as a request, a step or a transaction. It waits for some things and holds others, and both
+ * are named by ids that are the same on every node. These records travel between nodes, but only
+ * the chains that are made from them are stored.
+ */
+import { type FactsOf, factsOf } from '../doctor/facts/facts-shape.ts'
+
+const { flag, listOf, number, optional, record, text } = factsOf
+
+const wait = record({
+  /** The id of the awaited thing. It is absent if nothing can hold that, as with a signal. */
+  on: optional(text),
+  kind: text,
+  /** The name under which the awaited thing is measured, such as its host. */
+  name: text,
+  /** Words that fit after "waits for". Waits with the same words are followed together. */
+  text,
+  ms: number,
+  /** Words that introduce the holders, if they compete with the waiter instead of serving it. */
+  held_by: optional(text),
+  /** It is set if the source has seen the fault itself, so that even a short wait is a cause. */
+  is_fault: optional(flag),
+  /** What to do if the chain ends at this wait. */
+  remedy: optional(text),
+})
+export type Wait = FactsOf<typeof wait>
+
+const activity = record({
+  /** A kind of measured work, or else any other word. */
+  kind: text,
+  name: text,
+  ms: number,
+  waits: listOf(wait),
+  holds: listOf(record({ id: text, ms: number })),
+  /**
+   * It is set if the activity is seen from outside, as a session is by its database. If other
+   * activities hold this id, they take its place and inherit its waits.
+   */
+  id: optional(text),
+  /** The number of similar activities that it stands for, if that is more than one. */
+  count: optional(number),
+  /** The job or message that it is, or that it runs. */
+  job: optional(record({ queue: text, id: text })),
+  /** For a group of stored messages or runs, the label `reason` of their open work. */
+  reason: optional(text),
+  /** Whether the request has ended, although its code still holds or awaits something. */
+  has_ended: optional(flag),
+  /** Names an activity that is not measured work. */
+  text: optional(text),
+  /** Says what it does if it waits for nothing, in words that fit after "has been". */
+  state: optional(text),
+  /** What to do if the chain ends at this activity. */
+  remedy: optional(text),
+})
+export type Activity = FactsOf<typeof activity>
+
+export const waitFacts = record({
+  activities: listOf(activity),
+  /** Each says that one thing is held by whatever holds another, as a forwarded call is. */
+  relays: listOf(record({ id: text, to: text })),
+  /** Whether a source has failed or has run out of time. */
+  is_partial: flag,
+})
+export type WaitFacts = FactsOf<typeof waitFacts>
+
+export interface WaitQuestion {
+  /** Whether to read the database that the nodes share. Only one of them needs to. */
+  readonly with_shared: boolean
+  /** If it is set, the question is only about these ids, whose holders are still unknown. */
+  readonly wanted?: readonly string[] | undefined
+}
+
+/** The ids that several sources must agree on. */
+export const waitIds = {
+  call: (requestId: string) => `call ${requestId}`,
+  /** No id of a job has a space. */
+  job: (queue: string, id: string) => `job ${id} ${queue}`,
+  consumers: (queue: string) => `consumers ${queue}`,
+  lock: (name: string) => `lock ${name}`,
+  /** A session of the nodes' database. */
+  session: (pid: number) => `session ${pid}`,
+  /** The blocked statements of that database that began in one quarter of a second. */
+  statements: (beganAt: number) => `statements ${Math.floor(4 * beganAt)}`,
+} as const
+
+/** Reverses `waitIds.job`. */
+export function jobOfWaitId(waitId: string): Activity['job'] {
+  const [kind, id = '', ...queue] = waitId.split(' ')
+  return kind === 'job' ? { queue: queue.join(' '), id } : undefined
+}

@@ -1,0 +1,122 @@
+/** Collects what the sources of one node say about its activities. */
+import { type Clock, callingWork, type WorkScope } from '../../base/index.ts'
+import type { Activity, Wait, WaitFacts } from './activity.ts'
+
+/** The code of this process in one scope. Several sources may add to it. */
+export interface RunningCode extends Activity {
+  job?: NonNullable<Activity['job']>
+  readonly waits: Wait[]
+  readonly holds: Activity['holds'][number][]
+}
+
+/** What a source knows about the code that has begun a wait or a hold. */
+export interface Claimant {
+  readonly scope: WorkScope | undefined
+  /** The label `caller`, which a scope forgets when it ends. */
+  readonly label: string | undefined
+  /** Monotonic milliseconds. */
+  readonly sinceMs: number
+}
+
+/** Of the activities that have one name and wait for the same, only the oldest are sent. */
+const ALIKE_MAX = 100
+const ACTIVITIES_MAX = 1_000
+const CLAIMS_MAX = 20
+const RELAYS_MAX = 2_000
+
+export class WaitReport {
+  /** The time of the report, in monotonic milliseconds. */
+  readonly nowMs: number
+  /** The same time in Unix seconds. */
+  readonly at: number
+  /** What code probably waits for if no source knows better, such as a full thread pool. */
+  presumedWait: Omit<Wait, 'ms'> | undefined
+  readonly #nodeId: string
+  readonly #code = new Map<object, RunningCode>()
+  /** The deliveries of runs whose steps are listed in their place. */
+  readonly #outerScopes = new Set<object | undefined>()
+  readonly #others: Activity[] = []
+  readonly #relays: WaitFacts['relays'][number][] = []
+  readonly #localIds = new Map<unknown, string>()
+
+  constructor(nodeId: string, clock: Clock) {
+    this.#nodeId = nodeId
+    this.nowMs = clock.monotonic()
+    this.at = clock.wall()
+  }
+
+  /** Returns the same activity for all claimants with one scope. */
+  codeOf(claimant: Claimant): RunningCode {
+    const { scope, sinceMs } = claimant
+    const known = this.#code.get(scope ?? claimant)
+    if (known !== undefined) return known
+    const label = scope?.site?.label ?? claimant.label
+    const code: RunningCode = {
+      ...(label === undefined ? { kind: 'code', name: '' } : callingWork(label)),
+      ms: scope === undefined ? this.nowMs - sinceMs : scope.now() - scope.startedMs,
+      waits: [],
+      holds: [],
+      ...(scope !== undefined && scope.site === undefined && { has_ended: true }),
+    }
+    this.#code.set(scope ?? claimant, code)
+    if (!code.has_ended) this.#outerScopes.add(scope?.outer)
+    return code
+  }
+
+  add(activity: Activity): void {
+    this.#others.push(activity)
+  }
+
+  /** Says that one thing is held by whatever holds another. */
+  relay(id: string, to: string): void {
+    if (this.#relays.length < RELAYS_MAX) this.#relays.push({ id, to })
+  }
+
+  /** Returns the id of something that only this node can wait for, such as one of its pools. */
+  localId(thing: unknown): string {
+    const id = this.#localIds.get(thing) ?? `local ${this.#localIds.size} ${this.#nodeId}`
+    this.#localIds.set(thing, id)
+    return id
+  }
+
+  facts(): Omit<WaitFacts, 'is_partial'> {
+    const code = [...this.#code].flatMap(([scope, one]) =>
+      this.#outerScopes.has(scope) ? [] : this.#withPresumedWait(one),
+    )
+    const all = [...sampled(code.map(bounded)), ...this.#others.slice(0, ACTIVITIES_MAX)]
+    return { activities: all, relays: [...this.#relays] }
+  }
+
+  #withPresumedWait(code: Activity): Activity {
+    const wait = this.presumedWait
+    if (wait === undefined || code.waits.length > 0 || code.has_ended) return code
+    return { ...code, waits: [{ ...wait, ms: code.ms }] }
+  }
+}
+
+/** One request may run thousands of queries side by side. The oldest wait of each sort is kept. */
+function bounded(activity: Activity): Activity {
+  const alike = Map.groupBy(activity.waits.toSorted(oldestFirst), ({ text }) => text)
+  return {
+    ...activity,
+    waits: [...alike.values()].flatMap((waits) => waits.slice(0, 1)).slice(0, CLAIMS_MAX),
+    holds: activity.holds.slice(0, CLAIMS_MAX),
+  }
+}
+
+/** The few holders wait for something else than the many waiters, so a sample keeps them. */
+function sampled(all: readonly Activity[]): Activity[] {
+  const groups = Map.groupBy(all.toSorted(oldestFirst), ({ has_ended, kind, name, waits }) =>
+    JSON.stringify([kind, name, has_ended, waits[0]?.text]),
+  )
+  const each = Math.max(1, Math.min(ALIKE_MAX, Math.floor(ACTIVITIES_MAX / groups.size)))
+  return [...groups.values()].slice(0, ACTIVITIES_MAX).flatMap((alike) => {
+    if (alike.length <= each) return alike
+    const last = { ...(alike[each - 1] as Activity), count: alike.length - each + 1 }
+    return [...alike.slice(0, each - 1), last]
+  })
+}
+
+export function oldestFirst(a: { readonly ms: number }, b: { readonly ms: number }): number {
+  return b.ms - a.ms
+}

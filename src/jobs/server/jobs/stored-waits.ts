@@ -1,0 +1,176 @@
+/**
+ * Says what stored messages, jobs and runs wait for, and who has their slots and limits. A queue
+ * may have millions, so each group of them is reported by its oldest member. Any other job is read
+ * only when a chain has reached it.
+ */
+import { foldIds } from '../../../core/base/index.ts'
+import {
+  type Activity,
+  jobOfWaitId,
+  type Wait,
+  type WaitReport,
+  type WaitSource,
+  waitIds,
+} from '../../../core/telemetry/index.ts'
+import {
+  jobWaitReason,
+  WAIT_FOR_HANDLER,
+  WAIT_FOR_RESUME,
+  WAIT_FOR_RETRY,
+  WAIT_FOR_SLOT,
+  WAIT_FOR_STEP,
+  workflowOfQueue,
+  workflowQueue,
+} from '../../../core/wire/index.ts'
+import { isOpenJob, type JobReference, type JobState, type LimitStatus } from '../../wire/index.ts'
+import { waitsForConsumer, openWaits } from '../front/counts/open-work.ts'
+import { isJobWait } from '../front/jobs/run-waits.ts'
+import type { StoredJob } from '../front/jobs/stored-job.ts'
+import type { Queue } from '../front/queue.ts'
+import { openSteps } from './step-history.ts'
+
+interface StoredWaitsDeps {
+  readonly isShared: boolean
+  readonly queues: { list(): readonly Queue[]; get(name: string): Queue | undefined }
+  readonly limits: { list(): Promise<readonly LimitStatus[]> }
+}
+
+type AwaitedThing = Omit<Wait, 'ms'>
+
+const GROUPS_MAX = 8
+const AWAITED_JOBS_MAX = 5
+/** The statements of a look must leave connections for the node's work. */
+const READS_AT_ONCE = 4
+const LIMIT_ID = 'limit '
+
+export class StoredWaits implements WaitSource {
+  readonly isShared: boolean
+  readonly #deps: StoredWaitsDeps
+
+  constructor(deps: StoredWaitsDeps) {
+    this.isShared = deps.isShared
+    this.#deps = deps
+  }
+
+  report(report: WaitReport): Promise<void> {
+    return inBatches(this.#deps.queues.list(), (queue) => reportGroups(report, queue))
+  }
+
+  async lookUp(report: WaitReport, ids: readonly string[]): Promise<void> {
+    if (ids.some((id) => id.startsWith(LIMIT_ID)))
+      for (const limit of await this.#deps.limits.list())
+        if (ids.includes(LIMIT_ID + limit.name)) reportPermits(report, limit)
+    await inBatches(ids, (id) => this.#reportJob(report, id))
+  }
+
+  async #reportJob(report: WaitReport, id: string): Promise<void> {
+    const job = jobOfWaitId(id)
+    const queue = job && this.#deps.queues.get(job.queue)
+    const stored = job && (await queue?.jobs.stored(job.id))
+    if (job === undefined || queue === undefined || stored === undefined) return
+    if (!isOpenJob(stored.state as JobState)) return
+    const attempt = stored.attemptLog.at(-1)
+    const isRunning = stored.state === 'running'
+    const sinceMs = isRunning && attempt ? 1000 * attempt.started_at : stored.sinceMs
+    const ms = Math.max(0, 1000 * report.at - sinceMs)
+    report.add({
+      ...{ ...subjectOf(queue), id, job, ms, holds: [] },
+      waits: isRunning ? [] : [{ ...(await awaitedBy(report, queue, stored)), ms }],
+      ...(isRunning && { state: `running in ${attempt?.worker ?? 'a client'}` }),
+    })
+  }
+}
+
+async function inBatches<T>(all: readonly T[], read: (one: T) => Promise<void>): Promise<void> {
+  for (let at = 0; at < all.length; at += READS_AT_ONCE)
+    await Promise.all(all.slice(at, at + READS_AT_ONCE).map(read))
+}
+
+async function reportGroups(report: WaitReport, queue: Queue): Promise<void> {
+  const groups = openWaits(queue, await queue.openGroups()).slice(0, GROUPS_MAX)
+  for (const { count, id, oldestMs: ms = 0, reason } of groups) {
+    const job = id === undefined ? {} : { job: { queue: queue.name, id } }
+    const group = { ...subjectOf(queue), ...job, count, reason, ms, holds: [] }
+    if (reason === WAIT_FOR_HANDLER || reason === WAIT_FOR_STEP) {
+      // Handlers that run in the process of a node take the place of this group.
+      const state = 'running in a client'
+      report.add({ ...group, id: waitIds.consumers(queue.name), waits: [], state })
+      continue
+    }
+    const stored = id === undefined ? undefined : await queue.jobs.stored(id)
+    const ofGroup = waitsForConsumer(reason) ? consumersOf(queue) : withoutHolder(reason)
+    const isHeldBack = stored?.state === 'suspended' || stored?.state === 'blocked'
+    const awaited = isHeldBack ? await awaitedBy(report, queue, stored) : ofGroup
+    report.add({ ...group, waits: [{ ...awaited, ms }] })
+  }
+}
+
+/** The holders of permits are not in the way of a step that waits for the rate or a pause. */
+function reportPermits(report: WaitReport, limit: LimitStatus): void {
+  const { concurrency = Number.POSITIVE_INFINITY, holders, name, pausedMs, permits } = limit
+  if (permits < concurrency || pausedMs > 0) return
+  for (const { run, workflow } of holders)
+    report.relay(LIMIT_ID + name, waitIds.job(workflowQueue(workflow), run))
+}
+
+async function awaitedBy(report: WaitReport, queue: Queue, job: StoredJob): Promise<AwaitedThing> {
+  const { jobs, name } = queue
+  const on = `obstacles of ${waitIds.job(name, job.id)}`
+  const behind = (others: readonly JobReference[], awaited: AwaitedThing): AwaitedThing => {
+    for (const { job_id, queue_name } of others.slice(0, AWAITED_JOBS_MAX))
+      report.relay(on, waitIds.job(queue_name, job_id))
+    return { ...awaited, on }
+  }
+  if (job.state === 'waiting') return awaitedInQueue(queue, job)
+  if (job.state === 'blocked')
+    return behind((await jobs.reports([job.id]))[0]?.waits_for ?? [], withoutHolder('other jobs'))
+  const reason = job.waitReason ?? 'a signal, a job or a timer'
+  if (reason === WAIT_FOR_SLOT) {
+    const wait = await jobs.slots.slotWaitOf(job.id)
+    if (wait?.dueMs != null) return withoutHolder('the end of a delay')
+    return behind(
+      (wait?.holders ?? []).map((job_id) => ({ queue_name: name, job_id })),
+      { kind: 'slot', name, text: 'a slot of the same key', held_by: 'That slot is held by' },
+    )
+  }
+  if (!isJobWait(reason) && !reason.startsWith('limit ')) return withoutHolder(reason)
+  const steps = await openSteps(jobs, job.id)
+  const limit = steps.find((step) => step.limit !== undefined)?.limit?.name
+  if (isJobWait(reason) || limit === undefined) {
+    const children = steps.flatMap((step) => step.job ?? [])
+    const named = children.filter((one) => jobWaitReason(foldIds(one.queue_name)) === reason)
+    return behind(named, withoutHolder(reason))
+  }
+  return {
+    ...{ kind: 'limit', name: limit, on: LIMIT_ID + limit },
+    ...{ text: reason, held_by: 'Its permits are held by' },
+  }
+}
+
+/** The record of a job does not say whether its message is ready, so only a plain one counts. */
+function awaitedInQueue(queue: Queue, { attemptLog, message }: StoredJob): AwaitedThing {
+  if (queue.isPaused) return withoutHolder(WAIT_FOR_RESUME)
+  if (attemptLog.at(-1)?.error) return withoutHolder(WAIT_FOR_RETRY)
+  const { delay_seconds, order_key } = message?.options ?? {}
+  return delay_seconds || order_key ? withoutHolder('its turn in the queue') : consumersOf(queue)
+}
+
+function consumersOf(queue: Queue): AwaitedThing {
+  const { kind, name } = subjectOf(queue)
+  const [consumer, noun] = kind === 'run' ? ['worker', 'workflow'] : ['consumer', 'queue']
+  return {
+    ...{ kind: 'consumer', name, on: waitIds.consumers(queue.name) },
+    text: `a ${consumer} of ${noun} '${name}'`,
+    held_by: `The ${consumer}s are busy with`,
+    remedy: `Check that a ${consumer} of ${noun} '${name}' is running.`,
+  }
+}
+
+function withoutHolder(reason: string): AwaitedThing {
+  return { kind: 'stored', name: reason, text: reason }
+}
+
+function subjectOf({ name }: Queue): Pick<Activity, 'kind' | 'name'> {
+  const workflow = workflowOfQueue(name)
+  return workflow === undefined ? { kind: 'message', name } : { kind: 'run', name: workflow }
+}

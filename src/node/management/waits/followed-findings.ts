@@ -1,0 +1,111 @@
+/**
+ * Attaches a chain of waits to each finding about stuck work. The look is taken when the finding
+ * appears, because the operator arrives later, and is repeated now and then while it lasts.
+ */
+import type { Cancel, Env } from '../../../core/base/index.ts'
+import { type Finding, findingKey, type StuckWork } from '../../../core/telemetry/index.ts'
+import { isDegradation, type WaitChain } from '../../../core/wire/index.ts'
+import { chainOf, wantedFor, withChain } from '../../../observe/diagnosis/index.ts'
+import type { NodeProblems } from '../../diagnosis/index.ts'
+import type { ClusterWaits } from './cluster-waits.ts'
+
+interface Inquiry {
+  stuck: StuckWork
+  /** When its finding was last reported, in monotonic milliseconds. */
+  seenMs: number
+  looks: number
+  nextAtMs: number
+  chain?: WaitChain
+}
+
+const INQUIRIES_MAX = 100
+/** The pause between two looks grows, and is the longest at once if the cause has been found. */
+const PAUSE_MS = { min: 4_000, factor: 1.5, max: 60_000 }
+/** A finding may vanish for this long whenever the holder times out, and then keeps its chain. */
+const ABSENT_MS_MAX = 30_000
+/** A finding outlasts its fault for a while, and should not lose its chain meanwhile. */
+const STALE_SECONDS = 180
+/** An alert is sent only once, so a new finding waits for its chain for at most this long. */
+const WITHHELD_MS_MAX = 1_000
+
+export class FollowedFindings {
+  readonly #env: Pick<Env, 'clock' | 'timers'>
+  readonly #waits: Pick<ClusterWaits, 'look'>
+  readonly #problems: Pick<NodeProblems, 'examineNow' | 'verdict'>
+  readonly #inquiries = new Map<string, Inquiry>()
+  #latest: readonly Finding[] = []
+  #state: 'idle' | 'looking' | 'stopped' = 'idle'
+  /** It is set while new findings are withheld. */
+  #cancelWithholding: Cancel | undefined
+
+  constructor(
+    env: Pick<Env, 'clock' | 'timers'>,
+    waits: Pick<ClusterWaits, 'look'>,
+    problems: Pick<NodeProblems, 'examineNow' | 'verdict'>,
+  ) {
+    this.#env = env
+    this.#waits = waits
+    this.#problems = problems
+  }
+
+  /** Takes all current findings. When a look has ended, the node is examined again. */
+  attach(findings: readonly Finding[]): readonly Finding[] {
+    const seenMs = this.#env.clock.monotonic()
+    const known = this.#inquiries
+    for (const [key, one] of known) if (seenMs - one.seenMs > ABSENT_MS_MAX) known.delete(key)
+    const present: Inquiry[] = []
+    let hasNewDegradation = false
+    const followed = findings.map(({ stuck, ...finding }) => {
+      const key = findingKey(finding)
+      if (stuck === undefined || (!known.has(key) && known.size >= INQUIRIES_MAX)) return finding
+      hasNewDegradation ||= !known.has(key) && isDegradation(finding)
+      const earlier = known.get(key) ?? { looks: 0, nextAtMs: seenMs }
+      const inquiry: Inquiry = Object.assign(earlier, { stuck, seenMs })
+      known.set(key, inquiry)
+      present.push(inquiry)
+      return inquiry.chain === undefined ? finding : withChain(finding, inquiry.chain)
+    })
+    const isDue = present.some(({ nextAtMs }) => nextAtMs <= seenMs)
+    if (this.#state === 'idle' && isDue && this.#isWorthALook(findings)) {
+      if (hasNewDegradation)
+        this.#cancelWithholding = this.#env.timers.after(WITHHELD_MS_MAX, () => this.#publish())
+      void this.#look(present)
+    }
+    // All news is withheld together, or a consequence could be reported without its cause.
+    if (this.#cancelWithholding === undefined) this.#latest = followed
+    return this.#latest
+  }
+
+  stop(): void {
+    this.#state = 'stopped'
+    this.#cancelWithholding?.()
+  }
+
+  /** Minor findings cause no look while all is well, because some of them last for ever. */
+  #isWorthALook(findings: readonly Finding[]): boolean {
+    const hasProblem = findings.some(({ minor, stuck }) => !minor && stuck !== undefined)
+    return hasProblem || this.#problems.verdict !== 'healthy'
+  }
+
+  async #look(inquiries: readonly Inquiry[]): Promise<void> {
+    this.#state = 'looking'
+    const { graph } = await this.#waits.look(inquiries.flatMap(({ stuck }) => wantedFor(stuck)))
+    if (this.#state !== 'looking') return
+    for (const inquiry of inquiries) {
+      const chain = chainOf(graph, inquiry.stuck)
+      const { factor, max, min } = PAUSE_MS
+      const pauseMs = chain?.is_cause ? max : Math.min(max, min * factor ** inquiry.looks++)
+      inquiry.nextAtMs = this.#env.clock.monotonic() + pauseMs
+      const isWeaker = chain === undefined || (!chain.is_cause && inquiry.chain?.is_cause)
+      if (!isWeaker || graph.at - (inquiry.chain?.at ?? 0) > STALE_SECONDS) inquiry.chain = chain
+    }
+    this.#publish()
+    this.#state = 'idle'
+  }
+
+  #publish(): void {
+    this.#cancelWithholding?.()
+    this.#cancelWithholding = undefined
+    this.#problems.examineNow()
+  }
+}

@@ -1,0 +1,38 @@
+/** Says which unfinished work a degradation is about, so that its waits can be followed. */
+import type { StuckWork } from '../../../core/telemetry/index.ts'
+import { OPEN_WORK, WAIT_FOR_POOL, workflowOfQueue } from '../../../core/wire/index.ts'
+import { type Degradation, effectOf, hasTimedOut } from './degradation.ts'
+
+export function stuckWorkOf(degradation: Degradation): StuckWork | undefined {
+  const { flood, reading, series, symptom } = degradation
+  const { kind, name, operation } = series
+  const effect = effectOf(degradation)
+  if (kind === 'database') return operation === 'lock_waits' ? { kind, name } : undefined
+  // A caller that makes one call at a time falls silent while that call is stuck.
+  if (kind === 'call' && effect === 'stopped') return { kind, name }
+  const isTimeout = symptom === 'abandoned' || (effect === 'failing' && hasTimedOut(degradation))
+  // A flood waits for consumers that are doing nothing wrong.
+  if (flood !== undefined || !(effect === 'slow' || effect === 'waiting' || isTimeout))
+    return undefined
+  const reason = reading?.labels.reason
+  switch (kind) {
+    case 'dependency':
+      return {
+        kind,
+        name,
+        reason: operation === 'acquire' || operation === 'hold' ? WAIT_FOR_POOL : reason,
+      }
+    case 'run':
+      return operation === OPEN_WORK ? { kind, name, reason } : undefined
+    case 'message':
+      if (symptom === 'wait') return { kind: 'consumer', name: workflowOfQueue(name) ?? name }
+      return operation === 'send' ? undefined : { kind, name, reason }
+    case 'call':
+    case 'lock':
+    case 'route':
+    case 'step':
+      return { kind, name }
+    default:
+      return undefined
+  }
+}

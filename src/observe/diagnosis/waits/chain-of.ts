@@ -1,0 +1,66 @@
+/** Finds the activities that a finding or a reader asks about, and returns their chain of waits. */
+import { type StuckWork, type Wait, waitIds } from '../../../core/telemetry/index.ts'
+import {
+  isWaitForPool,
+  WAIT_FOR_HANDLER,
+  WAIT_FOR_SOCKET,
+  WAIT_FOR_STEP,
+  type WaitChain,
+  workflowQueue,
+} from '../../../core/wire/index.ts'
+import { wordedChain } from './chain-wording.ts'
+import { followWaits, type Member } from './follow-waits.ts'
+import type { PlacedActivity, WaitGraph } from './wait-graph.ts'
+
+/** A chain in which nothing has lasted this long shows only that the work is busy. */
+const SHOWN_MS_MIN = 1_000
+
+export function chainOf(graph: WaitGraph, stuck: StuckWork): WaitChain | undefined {
+  const start = startOf(graph, stuck)
+  if (start.length === 0) return undefined
+  const chain = wordedChain(graph, followWaits(graph, start))
+  return chain.is_cause || chain.links.some(({ ms }) => ms >= SHOWN_MS_MIN) ? chain : undefined
+}
+
+/** Returns the ids that the sources must look up, because they may not report them by themselves. */
+export function wantedFor(stuck: StuckWork): string[] {
+  return stuck.id === undefined ? [] : [waitIds.job(queueOf(stuck), stuck.id)]
+}
+
+function startOf(graph: WaitGraph, stuck: StuckWork): Member[] {
+  const { id, kind, name, reason } = stuck
+  const member = (activity: PlacedActivity, wait = graph.waitsOf(activity)[0]): Member => ({
+    ...{ activity, wait, ms: activity.ms },
+    weight: activity.count ?? 1,
+  })
+  const holding = (ids: string[]) => graph.holdersOf(ids).map(({ activity }) => member(activity))
+  const waiting = (isAwaited: (wait: Wait) => boolean) =>
+    graph.activities().flatMap((activity) => {
+      const wait = graph.waitsOf(activity).find(isAwaited)
+      return wait === undefined ? [] : member(activity, wait)
+    })
+  if (id !== undefined) return holding(wantedFor(stuck))
+  if (kind === 'dependency') {
+    const isOfPool = isWaitForPool(reason) || reason === WAIT_FOR_SOCKET
+    const ofPool = isOfPool ? waiting((wait) => wait.kind === 'pool' && wait.name === name) : []
+    if (ofPool.length > 0) return ofPool
+    return waiting((wait) => wait.kind === kind && wait.name === name).map((one) => {
+      const [first] = graph.waitsOf(one.activity)
+      return first?.kind === 'database' ? { ...one, wait: first } : one
+    })
+  }
+  if (['consumer', 'database', 'limit', 'lock'].includes(kind))
+    return waiting((wait) => wait.kind === kind && wait.name === name)
+  const isStored = kind === 'message' || kind === 'run'
+  if (isStored && [undefined, WAIT_FOR_HANDLER, WAIT_FOR_STEP].includes(reason))
+    return holding([waitIds.consumers(queueOf(stuck))])
+  return graph
+    .activities()
+    .filter((one) => one.kind === kind && one.name === name && one.reason === reason)
+    .map((one) => member(one))
+    .filter(({ activity, wait }) => wait !== undefined || !activity.has_ended)
+}
+
+function queueOf({ kind, name }: StuckWork): string {
+  return kind === 'run' ? workflowQueue(name) : name
+}

@@ -1,0 +1,82 @@
+/**
+ * Follows stuck work through the wait-for graph: what it waits for, who holds that, and what the
+ * holders wait for. It knows no kind of wait.
+ *
+ * Each step takes the wait that at least half of the activities are in. By Little's law, their
+ * share of a snapshot is also their share of the time.
+ */
+import type { Wait } from '../../../core/telemetry/index.ts'
+import type { Holder, WaitGraph } from './wait-graph.ts'
+
+export interface Member extends Holder {
+  /** The number of operations that it stands for. */
+  readonly weight: number
+  readonly wait: Wait | undefined
+}
+
+export interface FollowedWaits {
+  /** The members of one stage all have the same wait, unless the chain ends there as `divided`. */
+  readonly stages: readonly (readonly Member[])[]
+  readonly end: 'holder' | 'leak' | 'circle' | 'edge' | 'divided'
+}
+
+const STAGES_MAX = 12
+
+/** @param start It must not be empty. */
+export function followWaits(graph: WaitGraph, start: readonly Member[]): FollowedWaits {
+  const stages: (readonly Member[])[] = []
+  const passed = new Set<string | undefined>()
+  for (let members = start; ; ) {
+    const most = majorityOf(members)
+    stages.push(most ?? members)
+    if (most === undefined) return { stages, end: 'divided' }
+    const { activity, wait } = most[0] as Member
+    if (wait === undefined) return { stages, end: activity.has_ended ? 'leak' : 'holder' }
+    if (most.every((one) => passed.has(one.wait?.on))) return { stages, end: 'circle' }
+    const ids = most.flatMap((one) => one.wait?.on ?? [])
+    const held = new Set([...new Set(ids)].filter((id) => graph.holdersOf([id]).length > 0))
+    const isKnown = ids.filter((id) => held.has(id)).length >= most.length / 2
+    if (!isKnown || stages.length === STAGES_MAX) return { stages, end: 'edge' }
+    for (const id of ids) passed.add(id)
+    members = weighted(graph, most).map((holder) => {
+      // Code that runs many queries at once holds and awaits one pool, but its queries go on.
+      const waits = graph.waitsOf(holder.activity)
+      return { ...holder, wait: waits.find(({ on }) => !passed.has(on)) ?? waits[0] }
+    })
+  }
+}
+
+/**
+ * Divides the weight of the waiters among their holders. Otherwise nine locks with one waiter each
+ * would count for more than one lock with a hundred.
+ */
+function weighted(graph: WaitGraph, waiters: readonly Member[]): Omit<Member, 'wait'>[] {
+  return [...Map.groupBy(waiters, ({ wait }) => wait?.on)].flatMap(([id, alike]) => {
+    const holders = id === undefined ? [] : graph.holdersOf([id])
+    return holders.map((holder) => ({ ...holder, weight: weightOf(alike) / holders.length }))
+  })
+}
+
+function majorityOf(members: readonly Member[]): readonly Member[] | undefined {
+  const groups = Map.groupBy(members, ({ activity, wait }) => wait?.text ?? activity.has_ended)
+  const isWaiting = ([first]: readonly Member[]) => Number(first?.wait !== undefined)
+  const [largest = []] = [...groups.values()].sort(
+    (a, b) => weightOf(b) - weightOf(a) || isWaiting(b) - isWaiting(a),
+  )
+  return weightOf(largest) >= weightOf(members) / 2 ? largest : undefined
+}
+
+function weightOf(members: readonly Member[]): number {
+  return members.reduce((sum, { weight }) => sum + weight, 0)
+}
+
+/** Returns the weighted median of the times for which they have waited, or else held. */
+export function medianMsOf(members: readonly Member[]): number {
+  const msOf = ({ ms, wait }: Member): number => wait?.ms ?? ms
+  let rest = weightOf(members) / 2
+  for (const member of members.toSorted((a, b) => msOf(b) - msOf(a))) {
+    rest -= member.weight
+    if (rest <= 0) return msOf(member)
+  }
+  return 0
+}

@@ -1,0 +1,35 @@
+/** Adds to a finding what its chain of waits has shown. */
+import { type Finding, faults } from '../../../core/telemetry/index.ts'
+import type { WaitChain } from '../../../core/wire/index.ts'
+
+/** The summary and the advice change only if the chain has found more than the finding states. */
+export function withChain(finding: Finding, waits: WaitChain): Finding {
+  const { afterChange, detail = '', profile, summary } = finding
+  const { end, is_cause, is_contended, links, remedy, subject } = waits
+  // A function that competes with itself is named in the summary only as the victim.
+  const isNamed = summary.includes(subject) && (end === 'edge' || !is_contended)
+  const shown = isNamed && links.length === 1 ? finding : { ...finding, waits }
+  if (!is_cause || profile !== undefined) return shown
+  const linked = { ...shown, ...linksOf(finding, waits) }
+  if (isNamed) return linked
+  const { unexplained: _, ...explained } = linked
+  return {
+    ...explained,
+    detail: `${waits.summary} ${detail}`.trim(),
+    remedy: afterChange ? `${remedy} If the change is at fault, undo it.` : remedy,
+  }
+}
+
+/** Of the findings whose chains have one end, the nearest to that end explains the others. */
+function linksOf(
+  { causes = [], parts = [] }: Finding,
+  waits: WaitChain,
+): Pick<Finding, 'causes' | 'parts'> {
+  const nearer = waits.links
+    .slice(1)
+    .map((_, index) => ({ of: 'waits', effect: faults.heldUp(waits, index + 1), share: 1 }))
+  return {
+    causes: [...causes, faults.heldUp(waits, waits.links.length)],
+    parts: [...parts, ...nearer],
+  }
+}

@@ -1,0 +1,67 @@
+/** Says who waits for a dependency or for one of its pools, and who has the pool's connections. */
+import {
+  type RunningCode,
+  type Wait,
+  type WaitReport,
+  waitIds,
+} from '../../core/telemetry/index.ts'
+import { WAIT_FOR_SOCKET } from '../../core/wire/index.ts'
+import type { OpenRequest } from './open-requests.ts'
+
+/** This is the limit of Linux. A pooler gives its clients 32 random bits in place of an id. */
+const PID_MAX = 2 ** 22
+
+/** @param databaseServers The names of the nodes' own database, whose sessions they can see. */
+export function reportDependencies(
+  report: WaitReport,
+  open: readonly OpenRequest[],
+  databaseServers: readonly string[],
+): void {
+  // A hold precedes its queries. They belong to the holder even if its request has timed out.
+  const holders = new Map<object | undefined, RunningCode>()
+  for (const request of open) {
+    const { connection, labels, name, operation, pool, scope, sinceMs } = request
+    const code = holders.get(connection) ?? report.codeOf({ scope, label: labels.caller, sinceMs })
+    const ms = report.nowMs - sinceMs
+    // An HTTP agent and Postgres.js do not show their pool, so each server counts as having one.
+    const poolId = report.localId(pool ?? name)
+    if (waitsForPool(request)) {
+      code.waits.push(poolWait(name, poolId, ms))
+      continue
+    }
+    const isOfDatabase = databaseServers.includes(name)
+    const pid = isOfDatabase ? pidOf(request) : undefined
+    // Without a process id, a query is recognised in the database by the time at which it began.
+    const isAnonymous = isOfDatabase && pid === undefined && operation === 'request'
+    const on = isAnonymous && { on: waitIds.statements(report.at - ms / 1000) }
+    if (operation !== 'hold') code.waits.push({ ...serverWait(request, ms), ...on })
+    if (holders.has(connection)) continue
+    code.holds.push({ id: poolId, ms })
+    if (pid !== undefined) code.holds.push({ id: waitIds.session(pid), ms })
+    if (operation === 'hold' && connection !== undefined) holders.set(connection, code)
+  }
+}
+
+function pidOf({ connection }: OpenRequest): number | undefined {
+  const pid = connection?.processID ?? 0
+  return pid > 0 && pid <= PID_MAX ? pid : undefined
+}
+
+/** A request for which the pool is opening a connection has its place, and waits for the server. */
+function waitsForPool({ operation, waitsFor }: OpenRequest): boolean {
+  const reason = waitsFor?.()
+  return operation === 'acquire' ? reason === undefined : reason === WAIT_FOR_SOCKET
+}
+
+function poolWait(name: string, on: string, ms: number): Wait {
+  const text = `a connection of the pool to ${name}`
+  return { kind: 'pool', name, on, ms, text, held_by: 'The connections are held by' }
+}
+
+function serverWait({ name, operation }: OpenRequest, ms: number): Wait {
+  return {
+    ...{ kind: 'dependency', name, ms },
+    text: operation === 'acquire' ? `a new connection to ${name}` : `an answer from ${name}`,
+    remedy: `Find out why ${name} takes so long, and give the requests to it a timeout.`,
+  }
+}

@@ -1,0 +1,56 @@
+/**
+ * Finds out whether the thread pool of libuv is full. Node.js does not say, so this submits a tiny
+ * task and sees whether it gets a thread. https://docs.libuv.org/en/v1.x/threadpool.html
+ */
+import { randomFill } from 'node:crypto'
+import type { WaitReport, WaitSource } from '../../core/telemetry/index.ts'
+
+/** Turns are counted, and not the time, because a blocked event loop would delay the task too. */
+const TURNS = 25
+const TURN_MS = 20
+
+/** Node.js lists these requests. It does not list those of crypto, zlib and addons. */
+const LISTED_REQUESTS = [
+  ['FSReq', 'file operation'],
+  ['GetAddrInfoReq', 'name lookup'],
+] as const
+
+export class ThreadPoolProbe implements WaitSource {
+  /** A task that is still queued serves later reports too. */
+  #task: Promise<boolean> | undefined
+
+  async report(report: WaitReport): Promise<void> {
+    if (await this.#getsThread()) return
+    report.presumedWait = {
+      kind: 'thread_pool',
+      name: 'thread pool',
+      is_fault: true,
+      text: `the thread pool of Node.js, which is full of ${requestsText()}`,
+      remedy: 'Limit how many of those run at once, or raise UV_THREADPOOL_SIZE.',
+    }
+  }
+
+  async #getsThread(): Promise<boolean> {
+    this.#task ??= new Promise((resolve) =>
+      randomFill(new Uint8Array(1), () => {
+        this.#task = undefined
+        resolve(true)
+      }),
+    )
+    const late = Promise.withResolvers<boolean>()
+    let turns = 0
+    const timer = setInterval(() => ++turns === TURNS && late.resolve(false), TURN_MS).unref()
+    try {
+      return await Promise.race([this.#task, late.promise])
+    } finally {
+      clearInterval(timer)
+    }
+  }
+}
+
+/** The listed requests may only be queued behind the others, so those are always named too. */
+function requestsText(): string {
+  const active = process.getActiveResourcesInfo()
+  const listed = LISTED_REQUESTS.filter(([type]) => active.some((one) => one.startsWith(type)))
+  return [...listed.map(([, noun]) => `${noun}s`), 'hashing or compression'].join(', ')
+}
