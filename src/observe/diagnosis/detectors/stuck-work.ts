@@ -8,8 +8,6 @@ export function stuckWorkOf(degradation: Degradation): StuckWork | undefined {
   const { kind, name, operation } = series
   const effect = effectOf(degradation)
   if (kind === 'database') return operation === 'lock_waits' ? { kind, name } : undefined
-  // A caller that makes one call at a time falls silent while that call is stuck.
-  if (kind === 'call' && effect === 'stopped') return { kind, name }
   const isTimeout = symptom === 'abandoned' || (effect === 'failing' && hasTimedOut(degradation))
   // A flood waits for consumers that are doing nothing wrong.
   if (flood !== undefined || !(effect === 'slow' || effect === 'waiting' || isTimeout))

@@ -18,6 +18,7 @@ import {
 import { isDegradation, isFigure, SEVERITIES } from '../../../core/wire/index.ts'
 import { quietPrograms } from '../detectors/quiet-programs.ts'
 import { slowNodes } from '../detectors/slow-nodes.ts'
+import { withChainAmong } from '../waits/with-chain.ts'
 import { leadsAmong, leadText } from './leads.ts'
 
 /**
@@ -77,8 +78,9 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
   }
   return [...merged]
     .filter(([key]) => !causeOf.has(key))
-    .map(([key, finding]): RootCause => {
+    .map(([key, root]): RootCause => {
       const sorted = (consequences.get(key) ?? []).sort(inOrder)
+      const finding = withChainAmong(root, sorted)
       const severity = sorted
         .filter((one) => !isFigure(one) || isAboutSameFunction(one, finding))
         .reduce((worst, one) => worse(worst, one.severity), finding.severity)

@@ -20,6 +20,12 @@ export function withChain(finding: Finding, waits: WaitChain): Finding {
   }
 }
 
+/** A problem must not call its cause unknown while one of its consequences has found it. */
+export function withChainAmong(root: Finding, consequences: readonly Finding[]): Finding {
+  const waits = consequences.find((one) => one.waits?.is_cause)?.waits
+  return root.unexplained === undefined || waits === undefined ? root : withChain(root, waits)
+}
+
 /** Of the findings whose chains have one end, the nearest to that end explains the others. */
 function linksOf(
   { causes = [], parts = [] }: Finding,
