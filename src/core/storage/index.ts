@@ -20,6 +20,7 @@ export { journalsOf } from './journal/place.ts'
 export type { KeyValueStore } from './key-value-store.ts'
 export type { LogBounds, LogStore } from './log-store.ts'
 export type { LeasePlace, LeaseRequest } from './postgres/leases.ts'
+export type { LockingSession } from './postgres/lock-queues.ts'
 export type { RegisteredReplica, ReplicaTable } from './postgres/replicas.ts'
 export { storableText } from './postgres/storable-text.ts'
 export { type ChainedRecord, recordOfLine } from './records/record-chain.ts'
@@ -43,4 +44,3 @@ export type {
   Storage,
   StorageRemark,
 } from './storage.ts'
-export type { LockingSession } from './postgres/lock-queues.ts'

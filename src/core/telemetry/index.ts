@@ -275,7 +275,7 @@ export * from './tracing/index.ts'
 export {
   type Activity,
   jobOfWaitId,
-  type Wait,
+  type OpenWait,
   type WaitFacts,
   type WaitQuestion,
   waitFacts,
@@ -287,7 +287,7 @@ export {
   type RunningCode,
   type WaitReport,
 } from './waits/wait-report.ts'
-export { WANTED_MAX, type WaitSource, type WaitSources } from './waits/wait-sources.ts'
+export { WANTED_MAX, type WaitSource } from './waits/wait-sources.ts'
 export { AdmissionMeters } from './work/admission-meters.ts'
 export {
   type CaseSample,

@@ -16,7 +16,7 @@ import {
 import { CommandNotFoundError } from '../../core/client/errors.ts'
 import { attributesOfScope, type CaseAttribute, workflowOfQueue } from '../../core/wire/browser.ts'
 import type { CallFunction } from './queue-sender.ts'
-import type { QueuedMessage } from './queued-message.ts'
+import { HandledMessage, type QueuedMessage } from './queued-message.ts'
 
 export interface HandlerScope extends WorkScope {
   /** A worker sets it for the delivery that ends a run. */
@@ -84,6 +84,7 @@ export class HandlerReports {
     }
     const job = { kind: 'job', name: this.#queue, id: scope.requestId ?? '' } as const
     scope.endClaim = this.#claims?.begin(scope, 'hold', job)
+    HandledMessage.whenGivenUp(messages[0], scope.endClaim)
     // These run before the consumer continues, so the report precedes the acknowledgement.
     const promise = Promise.resolve(result)
     promise.then(

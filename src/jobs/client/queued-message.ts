@@ -64,6 +64,7 @@ export class HandledMessage<T> implements QueuedMessage<T> {
   readonly createdAt: number
   readonly reportProgress: (progress: unknown) => void
   #controller: AbortController | undefined
+  #onGivenUp: (() => void) | undefined
   /** Set when the handler was given up while it still ran. Resolves when it has ended. */
   #running: Promise<void> | undefined
 
@@ -104,5 +105,11 @@ export class HandledMessage<T> implements QueuedMessage<T> {
     this.#running ??= stillRunning
     this.#controller ??= new AbortController()
     this.#controller.abort(reason)
+    if (stillRunning !== undefined) this.#onGivenUp?.()
+  }
+
+  /** Unlike a listener of the signal, this costs a message next to nothing. */
+  static whenGivenUp(message: unknown, listener: (() => void) | undefined): void {
+    if (message instanceof HandledMessage) message.#onGivenUp = listener
   }
 }

@@ -27,7 +27,8 @@ export function reportSessions(
       (a, b) => (ages.get(b) ?? 0) - (ages.get(a) ?? 0),
     )
     report.add(activityOf(session, blocker, ms))
-    if (session.blockers.length === 0 || session.waitedMs === null) continue
+    const mayBeOfApplication = session.isOfDatabase && !isOfNode(session)
+    if (!mayBeOfApplication || session.blockers.length === 0 || session.waitedMs === null) continue
     for (const offset of SENT_SECONDS)
       report.relay(
         waitIds.statements(readAt - session.waitedMs / 1000 + offset),
@@ -65,7 +66,11 @@ function activityOf(
   const { blockers, command, pid, program, state, waitedMs } = session
   const isBlocked = blockers.length > 0
   const wait = {
-    ...{ kind: 'database', name: OWN_DATABASE, text: lockText(session) },
+    ...{
+      kind: 'database',
+      name: session.isOfDatabase ? OWN_DATABASE : 'another database',
+      text: lockText(session),
+    },
     ...{ ms: Math.max(0, waitedMs ?? ms), held_by: 'That lock is blocked by' },
     ...(blocker && { on: waitIds.session(blocker.pid) }),
   }
@@ -73,10 +78,11 @@ function activityOf(
   const holder = state === 'idle' ? 'session' : 'transaction'
   return {
     ...{ id: waitIds.session(pid), kind: 'session', name: program, ms, holds: [] },
+    ...(isOfNode(session) && { reason: 'lock_waits' }),
     waits: isBlocked ? [wait] : [],
     text: `${isBlocked ? (command ?? 'a statement') : `a ${holder}`} of ${program} (pid ${pid})`,
     state: state === 'idle' ? 'idle' : 'open',
-    remedy: `Let that ${holder} finish, or end it with SELECT pg_terminate_backend(${pid}).`,
+    remedy: `If that ${holder} is still open, let it finish or end it with SELECT pg_terminate_backend(${pid}).`,
   }
 }
 
@@ -84,4 +90,8 @@ function lockText({ lockType, table }: LockingSession): string {
   if (lockType === 'advisory') return 'an advisory lock in the database'
   if (table === null) return 'a lock in the database'
   return `a lock on ${lockType === 'relation' ? '' : 'a row of '}the table ${table}`
+}
+
+function isOfNode({ program }: LockingSession): boolean {
+  return program.startsWith('mpreg ')
 }

@@ -1,12 +1,13 @@
 /** Says who waits for a dependency or for one of its pools, and who has the pool's connections. */
 import {
+  type OpenWait,
   type RunningCode,
-  type Wait,
   type WaitReport,
   waitIds,
 } from '../../core/telemetry/index.ts'
 import { WAIT_FOR_SOCKET } from '../../core/wire/index.ts'
 import type { OpenRequest } from './open-requests.ts'
+import { RECEIVING } from './outgoing-requests.ts'
 
 /** This is the limit of Linux. A pooler gives its clients 32 random bits in place of an id. */
 const PID_MAX = 2 ** 22
@@ -53,12 +54,22 @@ function waitsForPool({ operation, waitsFor }: OpenRequest): boolean {
   return operation === 'acquire' ? reason === undefined : reason === WAIT_FOR_SOCKET
 }
 
-function poolWait(name: string, on: string, ms: number): Wait {
+function poolWait(name: string, on: string, ms: number): OpenWait {
   const text = `a connection of the pool to ${name}`
-  return { kind: 'pool', name, on, ms, text, held_by: 'The connections are held by' }
+  return {
+    kind: 'pool',
+    name,
+    on,
+    ms,
+    text,
+    held_by: 'The connections are held by',
+    if_normal: 'release the connection meanwhile or enlarge the pool',
+  }
 }
 
-function serverWait({ name, operation }: OpenRequest, ms: number): Wait {
+function serverWait({ name, operation, waitsFor }: OpenRequest, ms: number): OpenWait {
+  if (waitsFor?.() === RECEIVING)
+    return { kind: 'stream', name, ms, text: `the end of a stream from ${name}`, is_fault: false }
   return {
     ...{ kind: 'dependency', name, ms },
     text: operation === 'acquire' ? `a new connection to ${name}` : `an answer from ${name}`,

@@ -30,10 +30,10 @@ import {
   SLOW_CALL_MS,
   SystemReader,
   type WaitReport,
-  waitIds,
   type WorkMeter,
   type WorkSeries,
   type WorkTable,
+  waitIds,
 } from '../../core/telemetry/index.ts'
 import type { CircuitState } from '../../core/transport/index.ts'
 import {
@@ -78,6 +78,8 @@ export interface MetersDeps {
  * A call of a waiting function that took at least this long is assumed to have waited on purpose.
  */
 const WAIT_MS = 50
+/** A look follows only the oldest forwarded calls, to leave room for the other sources. */
+const FORWARDED_MAX = 2_000
 const NO_LABELS = {}
 /** The operation is the only label that a row keeps when the table folds it. */
 const FORBIDDEN = { operation: 'forbidden' } as const
@@ -359,10 +361,12 @@ function openCallLevels({ env, openCalls, release }: MetersDeps) {
 }
 
 function reportCalls(report: WaitReport, calls: readonly RunningCall[]): void {
+  let forwarded = 0
   for (const call of calls) {
     const { firstPartMs, forwardedAs, forwardedTo, fun, requestId, site, startedMs } = call
     const id = waitIds.call(requestId)
-    if (forwardedTo !== undefined) report.relay(id, waitIds.call(forwardedAs))
+    if (forwardedTo !== undefined && forwarded++ < FORWARDED_MAX)
+      report.relay(id, waitIds.call(forwardedAs))
     // A stream may stay open for as long as it likes.
     if (forwardedTo !== undefined || firstPartMs !== undefined) continue
     const label = callerLabel({ kind: 'call', name: fun })

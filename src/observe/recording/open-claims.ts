@@ -10,7 +10,7 @@ import {
 } from '../../core/base/index.ts'
 import {
   type Claimant,
-  type Wait,
+  type OpenWait,
   type WaitReport,
   type WaitSource,
   waitIds,
@@ -57,7 +57,7 @@ export class OpenClaims implements ClaimRecorder, WaitSource {
   }
 }
 
-function waitFor({ id, kind, name }: Claimed, ms: number): Wait & { readonly on: string } {
+function waitFor({ id, kind, name }: Claimed, ms: number): OpenWait & { readonly on: string } {
   switch (kind) {
     case 'call':
       return { kind, name, ms, on: waitIds.call(id), text: `an answer of '${name}'` }

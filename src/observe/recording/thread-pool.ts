@@ -8,6 +8,9 @@ import type { WaitReport, WaitSource } from '../../core/telemetry/index.ts'
 /** Turns are counted, and not the time, because a blocked event loop would delay the task too. */
 const TURNS = 25
 const TURN_MS = 20
+/** One burst is no fault, so two probes must agree that are between these times apart. */
+const FAULT_MS_MIN = 3_000
+const PAUSE_MS_MAX = 90_000
 
 /** Node.js lists these requests. It does not list those of crypto, zlib and addons. */
 const LISTED_REQUESTS = [
@@ -18,13 +21,20 @@ const LISTED_REQUESTS = [
 export class ThreadPoolProbe implements WaitSource {
   /** A task that is still queued serves later reports too. */
   #task: Promise<boolean> | undefined
+  /** The first and the last of the probes in a row that have found the pool full. */
+  #full: { readonly sinceMs: number; readonly lastMs: number } | undefined
 
   async report(report: WaitReport): Promise<void> {
-    if (await this.#getsThread()) return
+    const { nowMs } = report
+    const isContinued = this.#full !== undefined && nowMs - this.#full.lastMs <= PAUSE_MS_MAX
+    const sinceMs = (isContinued && this.#full?.sinceMs) || nowMs
+    this.#full = (await this.#getsThread()) ? undefined : { sinceMs, lastMs: nowMs }
+    if (this.#full === undefined) return
     report.presumedWait = {
       kind: 'thread_pool',
       name: 'thread pool',
-      is_fault: true,
+      ms: nowMs - sinceMs + TURNS * TURN_MS,
+      is_fault: nowMs - sinceMs >= FAULT_MS_MIN,
       text: `the thread pool of Node.js, which is full of ${requestsText()}`,
       remedy: 'Limit how many of those run at once, or raise UV_THREADPOOL_SIZE.',
     }

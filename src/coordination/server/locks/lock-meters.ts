@@ -4,9 +4,9 @@ import {
   type OpenWork,
   openLevels,
   type WaitReport,
-  waitIds,
   type WorkSeries,
   type WorkTable,
+  waitIds,
 } from '../../../core/telemetry/index.ts'
 import type { WorkLabels } from '../../../core/wire/index.ts'
 import { placeKey } from './leases.ts'
@@ -52,7 +52,7 @@ export class LockMeters {
     this.#acquire = work.series('lock', { operation: 'acquire', entry: undefined })
     this.#hold = work.series('lock', { operation: 'hold', entry: undefined })
     work.addLevels(() => openLevels('lock', this.#waiters(), clock.monotonic()))
-    work.waits.add({ report: (report) => this.#reportHolders(report) })
+    work.waits.add({ lookUp: (report, ids) => this.#reportHolders(report, ids) })
   }
 
   /** @param origin The text of the requester's origin, if it is known. */
@@ -143,10 +143,10 @@ export class LockMeters {
     return [...new Set(this.#places.values().flatMap(({ isHeld, name }) => (isHeld ? [] : [name])))]
   }
 
-  /** A holder is known here only by its application, until its own node names the code. */
-  #reportHolders(report: WaitReport): void {
+  /** A holder is known here only by its application. A node that runs it names its code. */
+  #reportHolders(report: WaitReport, ids: readonly string[]): void {
     for (const { isHeld, labels, name, sinceMs } of this.#places.values()) {
-      if (!isHeld) continue
+      if (!isHeld || !ids.includes(waitIds.lock(name))) continue
       const { program = 'an application' } = labels
       report.add({
         ...{ id: waitIds.lock(name), kind: 'lock', name: program, text: program },

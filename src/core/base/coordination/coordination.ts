@@ -2,7 +2,7 @@
  * Locks, leader election and shared values, built on a service that stores them. The API is the
  * same for an application that embeds a node and for a client of a node.
  */
-import { claimsOf } from '../call-graph/claims.ts'
+import { type ClaimRecorder, claimsOf } from '../call-graph/claims.ts'
 import { currentScope } from '../call-graph/work-scope.ts'
 import type { Env } from '../env.ts'
 import { backOff, isTransientError, unlessAborted } from '../time/retry.ts'
@@ -158,7 +158,7 @@ export function createCoordination(
 
   return {
     // A wait for leadership is meant to last, so it is no claim.
-    lock: (name, options) => claimed(name, () => lock(name, options)),
+    lock: (name, options) => claimed(claimsOf(env), name, () => lock(name, options)),
     lead(name, task, given) {
       const options = { ...given }
       const stop = new AbortController()
@@ -193,10 +193,13 @@ export function createCoordination(
 }
 
 /** Records which route, function or handler waits for a lock, and then holds it. */
-function claimed(name: string, acquire: () => Promise<HeldLease>): Promise<HeldLease> {
-  const scope = currentScope()
-  const claims = claimsOf(scope?.site?.env)
-  if (claims === undefined) return acquire()
+function claimed(
+  claims: ClaimRecorder | undefined,
+  name: string,
+  acquire: () => Promise<HeldLease>,
+): Promise<HeldLease> {
+  const scope = claims && currentScope()
+  if (claims === undefined || scope === undefined) return acquire()
   const lock = { kind: 'lock', name, id: '' } as const
   const endWait = claims.begin(scope, 'wait', lock)
   const held = async (): Promise<HeldLease> => {

@@ -20,6 +20,7 @@ import {
   type RpcErrorObject,
   type RpcRequest,
 } from '../../wire/index.ts'
+import type { RunningCall } from '../call.ts'
 import { type CallRights, createCommandTargets } from '../forwarding/command-targets.ts'
 import type { Registry } from '../functions/registry.ts'
 import { nestedSpan, requestSpan, respondTraced } from '../spans.ts'
@@ -28,7 +29,6 @@ import type { Following } from './following.ts'
 import { GraphRun } from './graph-run.ts'
 import type { Reporter } from './partial-results.ts'
 import { createRequestTimes } from './request-times.ts'
-import type { RunningCall } from '../call.ts'
 import { isTracked, type OpenCall, type RequestRun, type RunHost } from './run.ts'
 import type { RequestSource, RunDeps, RunOptions } from './run-deps.ts'
 import {

@@ -8,6 +8,7 @@ import type { Database } from './database.ts'
 export interface LockingSession {
   readonly pid: number
   readonly program: string
+  readonly isOfDatabase: boolean
   readonly state: string | null
   /** The kind of its present statement, such as `ALTER TABLE`. */
   readonly command: string | null
@@ -38,6 +39,7 @@ const READ_QUEUES = `
       FROM awaited WHERE NOT granted ORDER BY since LIMIT ${WAITERS_MAX}) oldest),
   session AS (
     SELECT pid, state,
+      datname = current_database() AS "isOfDatabase",
       coalesce(nullif(application_name, ''), 'user ' || usename, 'PostgreSQL') AS program,
       substring(upper(left(query, 200)) FROM '^[[:space:]]*(${COMMAND})') AS command,
       extract(epoch FROM now() - xact_start) * 1000 AS "transactionMs",

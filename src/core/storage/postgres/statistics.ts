@@ -1,5 +1,5 @@
 /**
- * Reads what the server's statistics views say about its sessions and about its tables. It reads no
+ * Reads what the server's statistics views say about its sessions and about its tables. It gets no
  * statement's text, locks none of those tables, and leaves nothing in its session.
  *
  * Without the role `pg_read_all_stats`, the sessions of other users show only their application and

@@ -19,12 +19,14 @@ const wait = record({
   ms: number,
   /** Words that introduce the holders, if they compete with the waiter instead of serving it. */
   held_by: optional(text),
-  /** It is set if the source has seen the fault itself, so that even a short wait is a cause. */
+  /** It is set if the source knows whether this is a fault, however long it has lasted. */
   is_fault: optional(flag),
   /** What to do if the chain ends at this wait. */
   remedy: optional(text),
+  /** What to do if the holders are meant to take so long, in words that fit after a comma. */
+  if_normal: optional(text),
 })
-export type Wait = FactsOf<typeof wait>
+export type OpenWait = FactsOf<typeof wait>
 
 const activity = record({
   /** A kind of measured work, or else any other word. */
@@ -42,7 +44,7 @@ const activity = record({
   count: optional(number),
   /** The job or message that it is, or that it runs. */
   job: optional(record({ queue: text, id: text })),
-  /** For a group of stored messages or runs, the label `reason` of their open work. */
+  /** The level that counts it, such as the label `reason` of open runs. */
   reason: optional(text),
   /** Whether the request has ended, although its code still holds or awaits something. */
   has_ended: optional(flag),

@@ -1,11 +1,11 @@
 /** Collects what the sources of one node say about its activities. */
 import { type Clock, callingWork, type WorkScope } from '../../base/index.ts'
-import type { Activity, Wait, WaitFacts } from './activity.ts'
+import type { Activity, OpenWait, WaitFacts } from './activity.ts'
 
 /** The code of this process in one scope. Several sources may add to it. */
 export interface RunningCode extends Activity {
   job?: NonNullable<Activity['job']>
-  readonly waits: Wait[]
+  readonly waits: OpenWait[]
   readonly holds: Activity['holds'][number][]
 }
 
@@ -22,7 +22,7 @@ export interface Claimant {
 const ALIKE_MAX = 100
 const ACTIVITIES_MAX = 1_000
 const CLAIMS_MAX = 20
-const RELAYS_MAX = 2_000
+const RELAYS_MAX = 4_000
 
 export class WaitReport {
   /** The time of the report, in monotonic milliseconds. */
@@ -30,7 +30,7 @@ export class WaitReport {
   /** The same time in Unix seconds. */
   readonly at: number
   /** What code probably waits for if no source knows better, such as a full thread pool. */
-  presumedWait: Omit<Wait, 'ms'> | undefined
+  presumedWait: OpenWait | undefined
   readonly #nodeId: string
   readonly #code = new Map<object, RunningCode>()
   /** The deliveries of runs whose steps are listed in their place. */
@@ -38,6 +38,8 @@ export class WaitReport {
   readonly #others: Activity[] = []
   readonly #relays: WaitFacts['relays'][number][] = []
   readonly #localIds = new Map<unknown, string>()
+  #isPartial = false
+  #isOver = false
 
   constructor(nodeId: string, clock: Clock) {
     this.#nodeId = nodeId
@@ -64,12 +66,14 @@ export class WaitReport {
   }
 
   add(activity: Activity): void {
-    this.#others.push(activity)
+    if (this.#others.length < ACTIVITIES_MAX) this.#others.push(activity)
+    else this.markPartial()
   }
 
   /** Says that one thing is held by whatever holds another. */
   relay(id: string, to: string): void {
     if (this.#relays.length < RELAYS_MAX) this.#relays.push({ id, to })
+    else this.markPartial()
   }
 
   /** Returns the id of something that only this node can wait for, such as one of its pools. */
@@ -79,18 +83,29 @@ export class WaitReport {
     return id
   }
 
-  facts(): Omit<WaitFacts, 'is_partial'> {
+  /** Says that something is missing. */
+  markPartial(): void {
+    this.#isPartial = true
+  }
+
+  /** Whether the report has been sent, so that a late source can stop reading. */
+  get isOver(): boolean {
+    return this.#isOver
+  }
+
+  finish(): WaitFacts {
+    this.#isOver = true
     const code = [...this.#code].flatMap(([scope, one]) =>
       this.#outerScopes.has(scope) ? [] : this.#withPresumedWait(one),
     )
-    const all = [...sampled(code.map(bounded)), ...this.#others.slice(0, ACTIVITIES_MAX)]
-    return { activities: all, relays: [...this.#relays] }
+    const all = [...sampled(code.map(bounded)), ...this.#others]
+    return { activities: all, relays: [...this.#relays], is_partial: this.#isPartial }
   }
 
   #withPresumedWait(code: Activity): Activity {
     const wait = this.presumedWait
     if (wait === undefined || code.waits.length > 0 || code.has_ended) return code
-    return { ...code, waits: [{ ...wait, ms: code.ms }] }
+    return { ...code, waits: [{ ...wait, ms: Math.min(wait.ms, code.ms) }] }
   }
 }
 

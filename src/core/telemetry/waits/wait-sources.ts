@@ -10,9 +10,9 @@ export interface WaitSource {
   /** Whether every node of the cluster would give the same answer, from their database. */
   readonly isShared?: boolean
   /** Reports the activities that are open now. */
-  report(report: WaitReport): void | Promise<void>
+  report?(report: WaitReport): void | Promise<void>
   /** Reports the holders of some things, for a source that has too many to report them all. */
-  lookUp?(report: WaitReport, ids: readonly string[]): Promise<void>
+  lookUp?(report: WaitReport, ids: readonly string[]): void | Promise<void>
 }
 
 /** The node that asks waits for two seconds. */
@@ -41,14 +41,16 @@ export class WaitSources {
     const answers = await Promise.all(
       asked.map((source) => this.#ask(source, report, wanted?.slice(0, WANTED_MAX))),
     )
-    return { ...report.facts(), is_partial: answers.includes(false) }
+    if (answers.includes(false)) report.markPartial()
+    return report.finish()
   }
 
   /** Resolves with whether the source has answered in time. */
   async #ask(source: WaitSource, report: WaitReport, wanted?: readonly string[]): Promise<boolean> {
     if (this.#overdue.has(source)) return false
     try {
-      const answer = wanted === undefined ? source.report(report) : source.lookUp?.(report, wanted)
+      const answer =
+        wanted === undefined ? source.report?.(report) : source.lookUp?.(report, wanted)
       if (answer === undefined) return true
       const timedOut = (): Error => {
         this.#overdue.add(source)

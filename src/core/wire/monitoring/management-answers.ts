@@ -25,12 +25,12 @@ import { jobCounts, jobDetail, jobOutput, jobRow } from './management-jobs.ts'
 import { deadLetterGroup, deadLetterRow, messageRow } from './management-messages.ts'
 import { profile } from './management-profiles.ts'
 import { queueDetail, queueRow } from './management-queues.ts'
-import { openWorkRow } from './management-waits.ts'
 import { releaseCheck } from './management-release.ts'
 import { nodeSettings, settingDifference } from './management-settings.ts'
 import { silence } from './management-silences.ts'
 import { systemPage } from './management-systems.ts'
 import { tokenRow } from './management-tokens.ts'
+import { openWorkRow } from './management-waits.ts'
 import {
   listedChange,
   resourceRow,

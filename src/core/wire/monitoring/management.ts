@@ -7,8 +7,9 @@
  * are already quoted and ready to run. management-answers.ts maps each path to its response record,
  * and management-events.ts describes the event stream.
  */
-import { waitChain } from './management-waits.ts'
+
 import { silence } from './management-silences.ts'
+import { waitChain } from './management-waits.ts'
 import {
   amount,
   anything,

@@ -3,11 +3,11 @@
  * may have millions, so each group of them is reported by its oldest member. Any other job is read
  * only when a chain has reached it.
  */
-import { foldIds } from '../../../core/base/index.ts'
+import { foldIds, mapConcurrently } from '../../../core/base/index.ts'
 import {
   type Activity,
   jobOfWaitId,
-  type Wait,
+  type OpenWait,
   type WaitReport,
   type WaitSource,
   waitIds,
@@ -23,8 +23,8 @@ import {
   workflowQueue,
 } from '../../../core/wire/index.ts'
 import { isOpenJob, type JobReference, type JobState, type LimitStatus } from '../../wire/index.ts'
-import { waitsForConsumer, openWaits } from '../front/counts/open-work.ts'
-import { isJobWait } from '../front/jobs/run-waits.ts'
+import { openWaits, waitsForConsumer } from '../front/counts/open-work.ts'
+import { isJobWait, isSignalWait } from '../front/jobs/run-waits.ts'
 import type { StoredJob } from '../front/jobs/stored-job.ts'
 import type { Queue } from '../front/queue.ts'
 import { openSteps } from './step-history.ts'
@@ -35,7 +35,7 @@ interface StoredWaitsDeps {
   readonly limits: { list(): Promise<readonly LimitStatus[]> }
 }
 
-type AwaitedThing = Omit<Wait, 'ms'>
+type AwaitedThing = Omit<OpenWait, 'ms'>
 
 const GROUPS_MAX = 8
 const AWAITED_JOBS_MAX = 5
@@ -53,14 +53,14 @@ export class StoredWaits implements WaitSource {
   }
 
   report(report: WaitReport): Promise<void> {
-    return inBatches(this.#deps.queues.list(), (queue) => reportGroups(report, queue))
+    return readAll(report, this.#deps.queues.list(), (queue) => reportGroups(report, queue))
   }
 
   async lookUp(report: WaitReport, ids: readonly string[]): Promise<void> {
     if (ids.some((id) => id.startsWith(LIMIT_ID)))
       for (const limit of await this.#deps.limits.list())
         if (ids.includes(LIMIT_ID + limit.name)) reportPermits(report, limit)
-    await inBatches(ids, (id) => this.#reportJob(report, id))
+    await readAll(report, ids, (id) => this.#reportJob(report, id))
   }
 
   async #reportJob(report: WaitReport, id: string): Promise<void> {
@@ -81,9 +81,15 @@ export class StoredWaits implements WaitSource {
   }
 }
 
-async function inBatches<T>(all: readonly T[], read: (one: T) => Promise<void>): Promise<void> {
-  for (let at = 0; at < all.length; at += READS_AT_ONCE)
-    await Promise.all(all.slice(at, at + READS_AT_ONCE).map(read))
+/** A queue that fails does not hide the others, and no read begins after the report is over. */
+async function readAll<T>(
+  report: WaitReport,
+  all: readonly T[],
+  read: (one: T) => Promise<void>,
+): Promise<void> {
+  await mapConcurrently(all, READS_AT_ONCE, async (one) => {
+    if (!report.isOver) await read(one).catch(() => report.markPartial())
+  })
 }
 
 async function reportGroups(report: WaitReport, queue: Queue): Promise<void> {
@@ -130,7 +136,13 @@ async function awaitedBy(report: WaitReport, queue: Queue, job: StoredJob): Prom
     if (wait?.dueMs != null) return withoutHolder('the end of a delay')
     return behind(
       (wait?.holders ?? []).map((job_id) => ({ queue_name: name, job_id })),
-      { kind: 'slot', name, text: 'a slot of the same key', held_by: 'That slot is held by' },
+      {
+        kind: 'slot',
+        name,
+        text: 'a slot of the same key',
+        held_by: 'That slot is held by',
+        if_normal: 'raise maxOpenPerKey',
+      },
     )
   }
   if (!isJobWait(reason) && !reason.startsWith('limit ')) return withoutHolder(reason)
@@ -144,6 +156,7 @@ async function awaitedBy(report: WaitReport, queue: Queue, job: StoredJob): Prom
   return {
     ...{ kind: 'limit', name: limit, on: LIMIT_ID + limit },
     ...{ text: reason, held_by: 'Its permits are held by' },
+    if_normal: 'raise the concurrency of the limit',
   }
 }
 
@@ -162,12 +175,15 @@ function consumersOf(queue: Queue): AwaitedThing {
     ...{ kind: 'consumer', name, on: waitIds.consumers(queue.name) },
     text: `a ${consumer} of ${noun} '${name}'`,
     held_by: `The ${consumer}s are busy with`,
+    if_normal: `raise the concurrency or add ${consumer}s`,
     remedy: `Check that a ${consumer} of ${noun} '${name}' is running.`,
   }
 }
 
 function withoutHolder(reason: string): AwaitedThing {
-  return { kind: 'stored', name: reason, text: reason }
+  const awaited = { kind: 'stored', name: reason, text: reason }
+  // A timer, a retry, a rate or a pause ends as planned, or has a finding of its own.
+  return isSignalWait(reason) ? awaited : { ...awaited, is_fault: false }
 }
 
 function subjectOf({ name }: Queue): Pick<Activity, 'kind' | 'name'> {

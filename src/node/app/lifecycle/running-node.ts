@@ -597,9 +597,9 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       const isReal = this.#init.network === undefined
       if (isReal && this.settings.detectDependencies) {
         this.#host.meters?.dependencies.watchProcess()
+        this.#host.meters?.watchThreadPool()
         await this.#host.meters?.watchDrivers()
       }
-      if (isReal) this.#host.meters?.watchThreadPool()
       if (isReal && this.settings.detectRoutes) this.#host.meters?.routes.watchProcess()
       const running = new RunningFabric({
         host: this.#host,

@@ -104,19 +104,13 @@ export class NodeManagement {
 
     const queries = { clock, random, clusterId, catalog, callNode: remote.callNode }
     const asking = createAsking<SelfAnswers>(queries)
-    const patient = createAsking<ActionAnswers>({
-      ...queries,
-      patienceMs: ORDER_TIMEOUT_MS,
-      // Clear the query cache after each order, so that the next answer shows the change.
-      onAsked: asking.forget,
-    })
+    // The query cache is cleared after each order, so that the next answer shows the change.
+    const ofOrders = { patienceMs: ORDER_TIMEOUT_MS, onAsked: asking.forget }
+    const patient = createAsking<ActionAnswers>({ ...queries, ...ofOrders })
     const others = askableRows(table, asking, nodeId)
     this.#others = others
     const { monitoringUrl, name } = details
-    this.waits = new ClusterWaits({
-      ...{ env, clusterId, asking, self: { node_id: nodeId, name }, sources: host.work.waits },
-      siblings: () => others(({ cluster_id }) => cluster_id === clusterId),
-    })
+    this.waits = new ClusterWaits(running, { name, asking, others })
     const clients = new FabricClients({ running, name, table, asking, others })
     const acknowledgements = createSharedAcknowledgements({ env, nodeId, name, problems, asking })
     this.#acknowledgements = acknowledgements

@@ -3,16 +3,16 @@
  * for its activities. Each further round asks for the holders that are still unknown, such as a
  * suspended run in the queue of another node.
  */
-import { type Env, withTimeLimit } from '../../../core/base/index.ts'
+import { withTimeLimit } from '../../../core/base/index.ts'
 import {
   WANTED_MAX,
   type WaitFacts,
   type WaitQuestion,
-  type WaitSources,
   waitFacts,
 } from '../../../core/telemetry/index.ts'
+import type { NodeRow } from '../../../core/wire/index.ts'
 import { WaitGraph } from '../../../observe/diagnosis/index.ts'
-import { ASKED_AT_ONCE_MAX, type Asking } from '../../host/index.ts'
+import { ASKED_AT_ONCE_MAX, type Asking, type RunningFabric } from '../../host/index.ts'
 
 export type WaitAnswers = {
   /** Another cluster gets no answer, because the facts have the ids of jobs and locks. */
@@ -25,13 +25,11 @@ interface AskedNode {
 }
 
 export interface ClusterWaitsDeps {
-  readonly env: Pick<Env, 'clock' | 'timers'>
-  readonly clusterId: string
-  readonly self: AskedNode
-  readonly sources: WaitSources
+  /** The name of this node. */
+  readonly name: string
   readonly asking: Pick<Asking<WaitAnswers>, 'ask'>
-  /** Returns the other nodes of the cluster that can be asked. */
-  siblings(): readonly AskedNode[]
+  /** Returns the other nodes that can be asked. */
+  others(): readonly NodeRow[]
 }
 
 export interface Look {
@@ -41,45 +39,39 @@ export interface Look {
 }
 
 const LOOK_MS_MAX = 4_000
-const ROUNDS_MAX = 8
+const ROUNDS_MAX = 12
 
 export class ClusterWaits {
   readonly answers: WaitAnswers
   readonly #deps: ClusterWaitsDeps
-  /** Readers that ask at the same time share one look. */
-  readonly #running = new Map<string, Promise<Look>>()
+  readonly #host: RunningFabric['host']
+  readonly #self: AskedNode
 
-  constructor(deps: ClusterWaitsDeps) {
-    const { clusterId, self, sources } = deps
+  constructor({ host, nodeId }: RunningFabric, deps: ClusterWaitsDeps) {
     this.#deps = deps
+    this.#host = host
+    this.#self = { node_id: nodeId, name: deps.name }
     this.answers = {
       waits: (question, cluster) =>
-        cluster === clusterId ? sources.read(self.node_id, question) : undefined,
+        cluster === host.settings.clusterId ? host.work.waits.read(nodeId, question) : undefined,
     }
   }
 
   /**
-   * Never rejects, and ends within four seconds.
-   * @param wanted Ids to look up even if nothing waits for them.
+   * Ends within four seconds, with the answers that have arrived by then.
+   * @param wantedIn Returns the ids that the caller still needs to have looked up.
    */
-  look(wanted: readonly string[] = []): Promise<Look> {
-    const key = wanted.join('\n')
-    const look =
-      this.#running.get(key) ?? this.#look(wanted).finally(() => this.#running.delete(key))
-    this.#running.set(key, look)
-    return look
-  }
-
-  async #look(alsoWanted: readonly string[]): Promise<Look> {
-    const { env, self } = this.#deps
+  async look(wantedIn: (graph: WaitGraph) => readonly string[]): Promise<Look> {
+    const { env, settings } = this.#host
     const untilMs = env.clock.monotonic() + LOOK_MS_MAX
     const graph = new WaitGraph(env.clock.wall())
-    const all = [self, ...this.#deps.siblings()]
+    const siblings = this.#deps.others().filter((one) => one.cluster_id === settings.clusterId)
+    const all = [this.#self, ...siblings]
     let nodes = await this.#round(graph, all.slice(0, 1 + ASKED_AT_ONCE_MAX), untilMs)
     const answered = nodes.length
     const tried = new Set<string>()
     for (let round = 1; round < ROUNDS_MAX && env.clock.monotonic() < untilMs; round++) {
-      const unknown = graph.unknownIds(alsoWanted).filter((id) => !tried.has(id))
+      const unknown = [...new Set(wantedIn(graph))].filter((id) => !tried.has(id))
       const wanted = unknown.slice(0, WANTED_MAX)
       if (wanted.length === 0) break
       for (const id of wanted) tried.add(id)
@@ -96,16 +88,16 @@ export class ClusterWaits {
     untilMs: number,
     wanted?: readonly string[],
   ): Promise<AskedNode[]> {
-    const { asking, env, self, sources } = this.#deps
+    const { env, work } = this.#host
     const ask = async (node: AskedNode): Promise<AskedNode[]> => {
-      const question = { wanted, with_shared: node === self }
+      const question = { wanted, with_shared: node === this.#self }
       const facts = await withTimeLimit(
         env.timers,
         Math.max(0, untilMs - env.clock.monotonic()),
         () =>
-          node === self
-            ? sources.read(node.node_id, question)
-            : asking.ask(node.node_id, 'waits', question),
+          node === this.#self
+            ? work.waits.read(node.node_id, question)
+            : this.#deps.asking.ask(node.node_id, 'waits', question),
         () => new Error('the look has run out of time'),
       ).catch(() => undefined)
       if (facts === undefined || waitFacts(facts) !== undefined) return []

@@ -29,7 +29,7 @@ const STALE_SECONDS = 180
 const WITHHELD_MS_MAX = 1_000
 
 export class FollowedFindings {
-  readonly #env: Pick<Env, 'clock' | 'timers'>
+  readonly #env: Env
   readonly #waits: Pick<ClusterWaits, 'look'>
   readonly #problems: Pick<NodeProblems, 'examineNow' | 'verdict'>
   readonly #inquiries = new Map<string, Inquiry>()
@@ -39,7 +39,7 @@ export class FollowedFindings {
   #cancelWithholding: Cancel | undefined
 
   constructor(
-    env: Pick<Env, 'clock' | 'timers'>,
+    env: Env,
     waits: Pick<ClusterWaits, 'look'>,
     problems: Pick<NodeProblems, 'examineNow' | 'verdict'>,
   ) {
@@ -89,8 +89,19 @@ export class FollowedFindings {
 
   async #look(inquiries: readonly Inquiry[]): Promise<void> {
     this.#state = 'looking'
-    const { graph } = await this.#waits.look(inquiries.flatMap(({ stuck }) => wantedFor(stuck)))
-    if (this.#state !== 'looking') return
+    try {
+      await this.#updateChains(inquiries)
+      if (this.#state === 'looking') this.#publish()
+    } catch (error) {
+      this.#env.log.scope('fabric.monitoring').error('following the waits of work failed', error)
+    }
+    if (this.#state === 'looking') this.#state = 'idle'
+  }
+
+  async #updateChains(inquiries: readonly Inquiry[]): Promise<void> {
+    const { graph } = await this.#waits.look((known) =>
+      inquiries.flatMap(({ stuck }) => wantedFor(known, stuck)),
+    )
     for (const inquiry of inquiries) {
       const chain = chainOf(graph, inquiry.stuck)
       const { factor, max, min } = PAUSE_MS
@@ -99,8 +110,6 @@ export class FollowedFindings {
       const isWeaker = chain === undefined || (!chain.is_cause && inquiry.chain?.is_cause)
       if (!isWeaker || graph.at - (inquiry.chain?.at ?? 0) > STALE_SECONDS) inquiry.chain = chain
     }
-    this.#publish()
-    this.#state = 'idle'
   }
 
   #publish(): void {

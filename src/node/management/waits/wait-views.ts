@@ -1,7 +1,7 @@
 /** Answers the questions of operators that need a live look at the unfinished work. */
 import type { StuckWork } from '../../../core/telemetry/index.ts'
 import { type Investigation, WAIT_FOR_POOL, workflowQueue } from '../../../core/wire/index.ts'
-import { chainOf, openRowsOf, wantedFor } from '../../../observe/diagnosis/index.ts'
+import { chainOf, openRowsOf, wantedFor, wantedForRows } from '../../../observe/diagnosis/index.ts'
 import type { InvestigationViews } from '../../../observe/http-api/index.ts'
 import type { ClusterWaits } from './cluster-waits.ts'
 
@@ -13,7 +13,7 @@ export async function openWork(
   waits: Pick<ClusterWaits, 'look'>,
   { kind, name, node }: Parameters<OpenWorkView>[0],
 ): ReturnType<OpenWorkView> {
-  const { answered, asked, graph } = await waits.look()
+  const { answered, asked, graph } = await waits.look(wantedForRows)
   const rows = openRowsOf(graph).filter(
     (row) =>
       row.kind === (kind ?? row.kind) &&
@@ -32,10 +32,10 @@ export async function withWaits(
   const { problem, summary, verdict } = found
   const stuck = problem?.waits === undefined ? stuckIn(found) : undefined
   const waits = stuck
-    ? chainOf((await cluster.look(wantedFor(stuck))).graph, stuck)
+    ? chainOf((await cluster.look((graph) => wantedFor(graph, stuck))).graph, stuck)
     : problem?.waits
   if (waits === undefined) return found
-  // Long work is no fault by itself, so a new look changes the verdict only if others are in its way.
+  // Long work is no fault by itself, so a new look counts only if other work is in its way.
   const isNews = stuck
     ? waits.is_cause && waits.is_contended && found.run === null
     : problem?.summary.includes(waits.summary)

@@ -172,7 +172,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     work,
     ...(wantsProfile && { wantsProfile }),
     ...badCasesOf(degradation),
-    stuck: coinciding === undefined ? stuckWorkOf(degradation) : undefined,
+    stuck: stuckWorkOf(degradation, coinciding),
     ...statedFaults(degradation, {
       clusterId,
       nodeIdOf: (name) => names.nodeIdOf(name),

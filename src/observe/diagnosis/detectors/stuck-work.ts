@@ -3,14 +3,16 @@ import type { StuckWork } from '../../../core/telemetry/index.ts'
 import { OPEN_WORK, WAIT_FOR_POOL, workflowOfQueue } from '../../../core/wire/index.ts'
 import { type Degradation, effectOf, hasTimedOut } from './degradation.ts'
 
-export function stuckWorkOf(degradation: Degradation): StuckWork | undefined {
+/** @param surge The rise in traffic that has come with the degradation, if there is one. */
+export function stuckWorkOf(degradation: Degradation, surge?: Degradation): StuckWork | undefined {
   const { flood, reading, series, symptom } = degradation
   const { kind, name, operation } = series
   const effect = effectOf(degradation)
-  if (kind === 'database') return operation === 'lock_waits' ? { kind, name } : undefined
+  if (kind === 'database')
+    return operation === 'lock_waits' ? { kind, name, reason: operation } : undefined
   const isTimeout = symptom === 'abandoned' || (effect === 'failing' && hasTimedOut(degradation))
   // A flood waits for consumers that are doing nothing wrong.
-  if (flood !== undefined || !(effect === 'slow' || effect === 'waiting' || isTimeout))
+  if ((flood ?? surge) !== undefined || !(effect === 'slow' || effect === 'waiting' || isTimeout))
     return undefined
   const reason = reading?.labels.reason
   switch (kind) {

@@ -446,7 +446,9 @@ function entryOf(
     : (known?.worsenedAt ?? 0)
   const withdrawnAt = latestTime(known?.withdrawnAt ?? 0, finding.withdrawnAt)
   const id = before?.id ?? problemId(finding, since)
-  const waits = finding.waits ?? before?.waits
+  // The last findings of a problem often come after its work has got free.
+  const isRecent = now - (before?.waits?.at ?? 0) <= FLICKER_SECONDS
+  const waits = finding.waits ?? (isRecent ? before?.waits : undefined)
   const problem: Problem = {
     id,
     code: finding.code,

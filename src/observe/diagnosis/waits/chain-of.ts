@@ -1,5 +1,5 @@
 /** Finds the activities that a finding or a reader asks about, and returns their chain of waits. */
-import { type StuckWork, type Wait, waitIds } from '../../../core/telemetry/index.ts'
+import { type OpenWait, type StuckWork, waitIds } from '../../../core/telemetry/index.ts'
 import {
   isWaitForPool,
   WAIT_FOR_HANDLER,
@@ -22,9 +22,10 @@ export function chainOf(graph: WaitGraph, stuck: StuckWork): WaitChain | undefin
   return chain.is_cause || chain.links.some(({ ms }) => ms >= SHOWN_MS_MIN) ? chain : undefined
 }
 
-/** Returns the ids that the sources must look up, because they may not report them by themselves. */
-export function wantedFor(stuck: StuckWork): string[] {
-  return stuck.id === undefined ? [] : [waitIds.job(queueOf(stuck), stuck.id)]
+/** Returns the ids that the sources must look up before the chain can go further. */
+export function wantedFor(graph: WaitGraph, stuck: StuckWork): string[] {
+  if (stuck.id !== undefined) return graph.unknownBehind([waitIds.job(queueOf(stuck), stuck.id)])
+  return graph.unknownBehind(startOf(graph, stuck).flatMap(({ wait }) => wait?.on ?? []))
 }
 
 function startOf(graph: WaitGraph, stuck: StuckWork): Member[] {
@@ -33,13 +34,13 @@ function startOf(graph: WaitGraph, stuck: StuckWork): Member[] {
     ...{ activity, wait, ms: activity.ms },
     weight: activity.count ?? 1,
   })
-  const holding = (ids: string[]) => graph.holdersOf(ids).map(({ activity }) => member(activity))
-  const waiting = (isAwaited: (wait: Wait) => boolean) =>
+  const holding = (held: string) => graph.holdersOf(held).map(({ activity }) => member(activity))
+  const waiting = (isAwaited: (wait: OpenWait) => boolean) =>
     graph.activities().flatMap((activity) => {
       const wait = graph.waitsOf(activity).find(isAwaited)
       return wait === undefined ? [] : member(activity, wait)
     })
-  if (id !== undefined) return holding(wantedFor(stuck))
+  if (id !== undefined) return holding(waitIds.job(queueOf(stuck), id))
   if (kind === 'dependency') {
     const isOfPool = isWaitForPool(reason) || reason === WAIT_FOR_SOCKET
     const ofPool = isOfPool ? waiting((wait) => wait.kind === 'pool' && wait.name === name) : []
@@ -50,10 +51,12 @@ function startOf(graph: WaitGraph, stuck: StuckWork): Member[] {
     })
   }
   if (['consumer', 'database', 'limit', 'lock'].includes(kind))
-    return waiting((wait) => wait.kind === kind && wait.name === name)
+    return waiting((wait) => wait.kind === kind && wait.name === name).filter(
+      ({ activity }) => reason === undefined || activity.reason === reason,
+    )
   const isStored = kind === 'message' || kind === 'run'
   if (isStored && [undefined, WAIT_FOR_HANDLER, WAIT_FOR_STEP].includes(reason))
-    return holding([waitIds.consumers(queueOf(stuck))])
+    return holding(waitIds.consumers(queueOf(stuck)))
   return graph
     .activities()
     .filter((one) => one.kind === kind && one.name === name && one.reason === reason)

@@ -1,5 +1,10 @@
 /** Turns followed waits into the chain that operators read, with the advice for its end. */
-import { commands, oldestFirst, shellCommand, type Wait } from '../../../core/telemetry/index.ts'
+import {
+  commands,
+  type OpenWait,
+  oldestFirst,
+  shellCommand,
+} from '../../../core/telemetry/index.ts'
 import { type WaitChain, type WaitLink, workflowOfQueue } from '../../../core/wire/index.ts'
 import { timeText } from '../detectors/amounts.ts'
 import { capitalized } from '../detectors/wording.ts'
@@ -46,15 +51,15 @@ export function wordedChain({ at, isPartial }: WaitGraph, followed: FollowedWait
     is_contended: stages.slice(0, -1).some(([first]) => first?.wait?.held_by !== undefined),
     summary:
       links.length === 1 ? ending.summary : `This work is held up by ${who}, which ${predicate}.`,
-    remedy: remedyOf(end, typicalOf(last)),
+    remedy: [remedyOf(end, typicalOf(last)), ...otherRemedyOf(followed)].join(' '),
   }
 }
 
-function isCause(end: End, wait: Wait | undefined, ms: number): boolean {
+function isCause(end: End, wait: OpenWait | undefined, ms: number): boolean {
   if (end !== 'edge' || wait === undefined) return ms >= CAUSE_MS_MIN[end]
   // Something holds this, but no node has said what. The cause then lies further on.
   const isCutShort = wait.on !== undefined && wait.remedy === undefined
-  return wait.is_fault === true || (!isCutShort && ms >= CAUSE_MS_MIN.edge)
+  return wait.is_fault ?? (!isCutShort && ms >= CAUSE_MS_MIN.edge)
 }
 
 function wordsOf(members: readonly Member[], end: End): { who: string; predicate: string } {
@@ -67,7 +72,7 @@ function wordsOf(members: readonly Member[], end: End): { who: string; predicate
   const predicates: Record<End, string> = {
     edge: `${has} waited ${time} for ${wait?.text}`,
     circle: `${has} waited ${time} for ${wait?.text} too, so the waits form a circle`,
-    leak: `${has} ended without releasing what ${it} took ${time} ago`,
+    leak: `${has} ended, but ${has} not released what ${it} took ${time} ago`,
     holder: activity.state
       ? `${has} been ${activity.state} for ${time}`
       : `${has} been running for ${time}, and ${has} no wait that is measured`,
@@ -90,17 +95,28 @@ function remedyOf(end: End, { activity, wait }: Member): string {
     workflow && shellCommand(shellCommand('mpreg workflow cancel', workflow), `${activity.job?.id}`)
   switch (end) {
     case 'leak':
-      return `Make ${code} release it on every path, for example in a finally block. Until then, restart ${activity.node} to free it.`
+      return `Make ${code} release it on every path, for example in a finally block. Unless it is still at work in the background, only a restart of ${activity.node} frees what it holds now.`
     case 'circle':
       return `Change ${code} so that it does not wait for ${wait?.text} while it holds what the others need.`
     case 'holder':
       return activity.remedy ?? `Find what ${code} awaits in its own code, and give that a timeout.`
     case 'edge':
       if (wait?.remedy !== undefined) return wait.remedy
-      return cancel
+      return cancel && wait?.is_fault !== false
         ? `Give run ${activity.job?.id} what it waits for, or end it with ${cancel}.`
-        : `Find out why the wait for ${wait?.text} does not end.`
+        : `Check whether the wait for ${wait?.text} is meant to take so long.`
     case 'divided':
       return `Run ${commands.workOpen} to see what each of them waits for.`
   }
+}
+
+/** A look cannot tell whether the application's own work is meant to take this long. */
+function otherRemedyOf({ end, stages }: FollowedWaits): string[] {
+  const isOwnWork = stages.at(-1)?.[0]?.activity.remedy === undefined
+  if (!isOwnWork || (end !== 'holder' && end !== 'edge')) return []
+  const other = stages
+    .slice(0, -1)
+    .flatMap(([first]) => first?.wait?.if_normal ?? [])
+    .at(-1)
+  return other === undefined ? [] : [`If that time is normal, ${other}.`]
 }

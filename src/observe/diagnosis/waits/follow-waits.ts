@@ -5,13 +5,13 @@
  * Each step takes the wait that at least half of the activities are in. By Little's law, their
  * share of a snapshot is also their share of the time.
  */
-import type { Wait } from '../../../core/telemetry/index.ts'
-import type { Holder, WaitGraph } from './wait-graph.ts'
+import type { OpenWait } from '../../../core/telemetry/index.ts'
+import type { Holding, WaitGraph } from './wait-graph.ts'
 
-export interface Member extends Holder {
+export interface Member extends Holding {
   /** The number of operations that it stands for. */
   readonly weight: number
-  readonly wait: Wait | undefined
+  readonly wait: OpenWait | undefined
 }
 
 export interface FollowedWaits {
@@ -32,16 +32,22 @@ export function followWaits(graph: WaitGraph, start: readonly Member[]): Followe
     if (most === undefined) return { stages, end: 'divided' }
     const { activity, wait } = most[0] as Member
     if (wait === undefined) return { stages, end: activity.has_ended ? 'leak' : 'holder' }
-    if (most.every((one) => passed.has(one.wait?.on))) return { stages, end: 'circle' }
+    // One holder that goes on is enough to let the others through.
+    if (most.every((one) => passed.has(one.wait?.on)))
+      return most.length === members.length
+        ? { stages, end: 'circle' }
+        : { stages: stages.with(-1, members), end: 'divided' }
     const ids = most.flatMap((one) => one.wait?.on ?? [])
-    const held = new Set([...new Set(ids)].filter((id) => graph.holdersOf([id]).length > 0))
+    const held = new Set([...new Set(ids)].filter((id) => graph.holdersOf(id).length > 0))
     const isKnown = ids.filter((id) => held.has(id)).length >= most.length / 2
     if (!isKnown || stages.length === STAGES_MAX) return { stages, end: 'edge' }
     for (const id of ids) passed.add(id)
     members = weighted(graph, most).map((holder) => {
-      // Code that runs many queries at once holds and awaits one pool, but its queries go on.
+      // Code that runs many queries at once holds and awaits one pool, but its queries go on. It
+      // is in its own way only if it has begun to wait after it took hold.
       const waits = graph.waitsOf(holder.activity)
-      return { ...holder, wait: waits.find(({ on }) => !passed.has(on)) ?? waits[0] }
+      const onward = waits.find(({ on }) => !passed.has(on))
+      return { ...holder, wait: onward ?? waits.find(({ ms }) => ms <= holder.ms) }
     })
   }
 }
@@ -52,7 +58,7 @@ export function followWaits(graph: WaitGraph, start: readonly Member[]): Followe
  */
 function weighted(graph: WaitGraph, waiters: readonly Member[]): Omit<Member, 'wait'>[] {
   return [...Map.groupBy(waiters, ({ wait }) => wait?.on)].flatMap(([id, alike]) => {
-    const holders = id === undefined ? [] : graph.holdersOf([id])
+    const holders = id === undefined ? [] : graph.holdersOf(id)
     return holders.map((holder) => ({ ...holder, weight: weightOf(alike) / holders.length }))
   })
 }

@@ -1,8 +1,8 @@
 /** Joins the activities of several nodes into one wait-for graph. */
 import {
   type Activity,
+  type OpenWait,
   oldestFirst,
-  type Wait,
   type WaitFacts,
 } from '../../../core/telemetry/index.ts'
 
@@ -12,7 +12,7 @@ export interface PlacedActivity extends Activity {
 }
 
 /** An activity that holds several connections of a pool is a holder once for each. */
-export interface Holder {
+export interface Holding {
   readonly activity: PlacedActivity
   readonly ms: number
 }
@@ -23,7 +23,7 @@ export class WaitGraph {
   /** Whether a node or one of its sources has not answered. */
   isPartial = false
   readonly #activities: PlacedActivity[] = []
-  readonly #holders = new Map<string, Holder[]>()
+  readonly #holders = new Map<string, Holding[]>()
   readonly #relays = new Map<string, Set<string>>()
   /** The activities that are seen from outside, by their id. */
   readonly #outside = new Map<string, PlacedActivity>()
@@ -53,38 +53,37 @@ export class WaitGraph {
     return this.#activities.filter(({ id }) => id === undefined || !this.#holders.has(id))
   }
 
-  holdersOf(ids: Iterable<string>): Holder[] {
-    return [...this.#relayed(ids)].flatMap((id) => {
-      const activity = this.#outside.get(id)
-      return this.#holders.get(id) ?? (activity ? [{ activity, ms: activity.ms }] : [])
-    })
+  holdersOf(id: string): Holding[] {
+    const ids = new Set([id])
+    for (const one of ids) for (const to of this.#relays.get(one) ?? []) ids.add(to)
+    return [...ids].flatMap((one) => this.#directHoldersOf(one))
   }
 
   /**
    * Returns the oldest wait first. An inherited wait precedes all others, because it says more: the
    * code waits for the database, but the database knows for which lock.
    */
-  waitsOf({ holds, waits }: Activity): Wait[] {
+  waitsOf({ holds, waits }: Activity): OpenWait[] {
     const inherited = holds.flatMap(({ id }) => this.#outside.get(id)?.waits ?? [])
     return [...inherited.sort(oldestFirst), ...waits.toSorted(oldestFirst)]
   }
 
-  /** Returns the awaited ids of which nothing is known, those of the oldest waits first. */
-  unknownIds(alsoWanted: readonly string[]): string[] {
-    const waits = this.#activities.flatMap((one) => one.waits).sort(oldestFirst)
-    return [...this.#relayed([...alsoWanted, ...waits.flatMap(({ on }) => on ?? [])])].filter(
-      (id) => !this.#holders.has(id) && !this.#outside.has(id) && !this.#relays.has(id),
-    )
+  /** Returns the ids without a known holder to which these lead, the nearest first. */
+  unknownBehind(ids: readonly string[]): string[] {
+    const reached = new Set(ids)
+    const unknown: string[] = []
+    for (const id of reached) {
+      const holders = this.#directHoldersOf(id)
+      if (holders.length === 0 && !this.#relays.has(id)) unknown.push(id)
+      for (const to of this.#relays.get(id) ?? []) reached.add(to)
+      for (const { activity } of holders)
+        for (const { on } of this.waitsOf(activity)) if (on !== undefined) reached.add(on)
+    }
+    return unknown
   }
 
-  /** Returns the ids, each followed by those that it is relayed to. */
-  #relayed(ids: Iterable<string>): Set<string> {
-    const all = new Set<string>()
-    const pending = [...ids].reverse()
-    for (let id = pending.pop(); id !== undefined; id = pending.pop()) {
-      if (!all.has(id)) pending.push(...(this.#relays.get(id) ?? []))
-      all.add(id)
-    }
-    return all
+  #directHoldersOf(id: string): Holding[] {
+    const activity = this.#outside.get(id)
+    return this.#holders.get(id) ?? (activity ? [{ activity, ms: activity.ms }] : [])
   }
 }

@@ -165,7 +165,7 @@ export function findingText(finding: ListedFinding, named: NamedText): string {
   const at = node === '' ? '' : ` at ${node}`
   const about = subject === '' || subject === node ? '' : `, about ${subject}`
   const { consequences = [], facts = [] } = Object.groupBy(finding.evidence, (line) =>
-    line.startsWith(`${ALSO_AFFECTS}: `) ? 'consequences' : 'facts',
+    line.startsWith(ALSO_AFFECTS) ? 'consequences' : 'facts',
   )
   return [
     `${colored(severity)}: ${colors.bold(named(finding.summary))}`,

@@ -3,7 +3,8 @@ import type { ManagementAnswer, WaitChain } from '../../../core/wire/index.ts'
 import { localTime, tableText } from '../output/table.ts'
 import { ageText } from './work-text.ts'
 
-const PARTIAL = 'A node or the database did not answer, so some waits may be missing.'
+const PARTIAL =
+  'Some waits may be missing, because a node or the database has not reported all of them.'
 
 export function openWorkText({
   is_partial,

@@ -121,3 +121,27 @@ it('keeps the chain with its problem after the end, without the ids in a name', 
   expect(JSON.stringify(ended?.waits)).not.toContain('account.4711')
   expect([...Value.Errors(problemSchema, JSON.parse(JSON.stringify(ended)))]).toEqual([])
 })
+
+it('does not list a handler that has been given up', async () => {
+  const { fabric, node, open } = await application()
+  await fabric.settle(node.declareQueue('mails', { maxRetries: 0 }))
+  node.consume('mails', never, { timeoutMs: 5_000 })
+  await fabric.settle(node.send('mails', null))
+  await fabric.advance(2_000)
+  expect((await open()).open).toMatchObject([{ name: 'mails', count: 1 }])
+  await fabric.advance(10_000)
+  expect((await open()).open).toEqual([])
+})
+
+it('sees no circle in one call whose parts take turns at a lock', async () => {
+  const { call, fabric, investigate, node, pause } = await application()
+  async function part() {
+    const lease = await node.coordination.lock('stock')
+    await pause(7_000)
+    await lease.release()
+  }
+  node.register('import', () => Promise.all([part(), part(), part(), part(), part()]))
+  call('import')
+  await fabric.advance(25_000)
+  expect((await investigate('import')).waits).toMatchObject({ end: 'holder', is_cause: false })
+})
