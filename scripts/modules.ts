@@ -227,6 +227,7 @@ const node: Feature = {
       holds: "Feeds this node's facts and measurements to the diagnosis",
       folders: {
         thresholds: "Connects a node's figures to the thresholds, and its alerts to the notifier",
+        routes: 'Asks each hop of a route to another cluster, and finds where it ends',
         facts: 'Collects the facts of this node',
         explain: 'Explains a function, a peer or a route',
         degradations: 'Sends each row of measurements to the node that judges it',

@@ -81,6 +81,7 @@ export {
 export {
   type AddressState,
   type AlertFacts,
+  type BrokenRouteFacts,
   type CertificateFacts,
   type ClusterKeyFacts,
   type ContributorFacts,
@@ -104,6 +105,13 @@ export {
   shapedFacts,
   type UnreachableNode,
 } from './doctor/facts/node-facts.ts'
+export {
+  isCauseUnknown,
+  isHopLost,
+  type RouteBreak,
+  routeBreak,
+  routeBreakWords,
+} from './doctor/facts/route-break.ts'
 export { type Fault, faults, faultText, slowNodesIn } from './doctor/faults.ts'
 export {
   DETECTOR_CODES,

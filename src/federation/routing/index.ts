@@ -8,6 +8,7 @@ export { creatorOf } from './link-state/creator.ts'
 export { LinkState, type LinkStateStatus } from './link-state/link-state.ts'
 export type { LinkMetrics } from './neighbor.ts'
 export type { DampenedRoute } from './path-vector/flap-dampening.ts'
+export { LostRoutes } from './path-vector/lost-routes.ts'
 export { isWithdrawal } from './path-vector/ports.ts'
 export {
   type RefusalRecord as RouteRefusalRecord,

@@ -14,6 +14,9 @@ export {
   type NodeFacts,
   nodeFacts,
 } from './facts/node-facts.ts'
+export { BrokenRoutes } from './routes/broken-routes.ts'
+export { answerHop } from './routes/hop-questions.ts'
+export type { HopQuestion } from './routes/hop-report.ts'
 export { keepAcknowledgements, keepIncidents } from './thresholds/kept-alerts.ts'
 export { QuietAlerts } from './thresholds/quiet-alerts.ts'
 export { NodeTelemetry } from './thresholds/telemetry.ts'

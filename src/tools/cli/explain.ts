@@ -42,7 +42,7 @@ const kinds = [
   [
     'route',
     'cluster',
-    'Show the known routes to a cluster, the selected one, and why the others are not used.',
+    'Show the known routes to a cluster, ask each hop, and name the first that cannot go on.',
   ],
   ['peer', 'node', 'Show whether a node is dialled, linked, alive and listed, with the reasons.'],
   ['topic', 'topic', 'Show who gets messages on a topic, here and on other nodes.'],
@@ -212,7 +212,7 @@ function isExplanation(value: unknown): value is Explanation {
  * Unix seconds.
  */
 function explanationText(
-  { candidates, evidence, kind, name, next: given, reason, since, verdict }: Explanation,
+  { candidates, evidence, kind, name, next: given, reason, since, verdict, walk }: Explanation,
   now: number,
   completed: NextCommand,
 ): string[] {
@@ -226,9 +226,22 @@ function explanationText(
   return [
     `${colors.bold(`${kind} ${name}: ${verdict}`)}${since === null ? '' : ` since ${localTime(since)}${ago}`}`,
     printable(reason),
+    ...(walk === undefined ? [] : ['', ...walkLines(walk)]),
     ...(grounds.length > 1 ? grounds : []),
     ...(next.length > 0 ? ['', ...next.map((command) => `$ ${command}`)] : []),
   ]
+}
+
+function walkLines(walk: unknown): string[] {
+  const hops = listAt(walk, 'hops').map(
+    (hop) => `${textAt(hop, 'node_id')} (${textAt(hop, 'cluster_id')})`,
+  )
+  const remedy = textAt(walk, 'remedy')
+  return [
+    textAt(walk, 'summary') ?? '',
+    ...(hops.length > 0 ? [`  asked: ${hops.join(' > ')}`] : []),
+    ...(remedy ? [`  what to do: ${remedy}`] : []),
+  ].map((line) => printable(line))
 }
 
 /**

@@ -19,6 +19,7 @@ export interface ClusterPlan {
    */
   readonly admitted?: Readonly<Record<string, readonly string[]>>
   readonly seed?: number
+  readonly monitored?: boolean
   readonly settings?: SettingsInput
   /** Returns additional settings for the nodes of a cluster. */
   readonly settingsOf?: (cluster: string) => SettingsInput
@@ -51,6 +52,7 @@ export interface Federation {
 export async function createFederation({
   admitted = {},
   bridges,
+  monitored,
   nodes,
   seed = 1,
   settings = {},
@@ -80,6 +82,7 @@ export async function createFederation({
   const fabric = await createTestFabric({
     nodes: clusterOf.length,
     seed,
+    monitored,
     settings: (index) => {
       const cluster = clusterOf[index] as string
       return {

@@ -90,6 +90,8 @@ export interface CallObserver {
   onOutcome?: ((outcome: CallOutcome) => void) | undefined
   /** Called when another node refuses a call because of its operator's rules. */
   onRefused?: ((refused: RefusedCall) => void) | undefined
+  /** Called when a call has failed because it found no path to another cluster. */
+  onUnrouted?: ((fun: string, cluster: string) => void) | undefined
 }
 
 export interface RefusedCall {

@@ -102,6 +102,7 @@ const UNSENT = new Error('it could not be sent')
 /** The maximum length of another node's error text that is recorded in a span. */
 const FAILURE_CHARACTERS_MAX = 500
 const NO_PEER = 'no_peer_for_next_hop'
+const NOT_FORWARDED = new Set<unknown>(['fabric_forward_failed', 'fabric_routing_disabled'])
 const TOPIC_CANCEL = 'mpreg.rpc.cancel'
 
 export class OutgoingCalls {
@@ -215,6 +216,7 @@ export class OutgoingCalls {
     if (!routes.isRoutingEnabled && !isLinked) {
       const error = 'fabric_routing_disabled'
       call.endSpan(error)
+      this.#reportUnrouted(call)
       return call.outcome.resolve(errorValue({ error, command: call.command.fun }))
     }
     const plan =
@@ -443,7 +445,7 @@ export class OutgoingCalls {
     if (typeof by === 'string' && typeof reason === 'string') {
       const { command, target } = call
       this.#parts.observer.onRefused?.({ fun: command.fun, target, reason, by })
-    }
+    } else if (isMisrouted(error) || NOT_FORWARDED.has(error)) this.#reportUnrouted(call)
     if (call.isIndirect && isMisrouted(error)) this.#retryDirectly(call, value)
     else if (error === 'fabric_route_not_found') this.#notExecuted(call, 'not_found', value)
     else this.#resolve(call, value, 'failed')
@@ -480,8 +482,11 @@ export class OutgoingCalls {
       this.#log.debug(
         `call ${call.command.fun} on ${call.target} ${why}; ${next ? `next ${next.node_id}` : 'no other node'}`,
       )
-    if (next === undefined)
-      return value instanceof Error ? call.outcome.reject(value) : call.outcome.resolve(value)
+    if (next === undefined) {
+      if (value instanceof Error) return call.outcome.reject(value)
+      if (why === 'unsent') this.#reportUnrouted(call)
+      return call.outcome.resolve(value)
+    }
     this.#counts.calls_moved++
     this.#send(call, next)
   }
@@ -536,6 +541,11 @@ export class OutgoingCalls {
       const message = `${why} before ${call.target} answered; ${outcome}`
       this.#fail(call, new NodeLostError(message, call.target, call.hop))
     }
+  }
+
+  #reportUnrouted({ cluster, command }: OutgoingCall): void {
+    const { observer, place } = this.#parts
+    if (cluster !== place.clusterId) observer.onUnrouted?.(command.fun, cluster)
   }
 
   #reportOutcome(call: OutgoingCall, error: Error | undefined): void {

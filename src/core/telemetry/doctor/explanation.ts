@@ -19,6 +19,17 @@ export interface Explanation {
   readonly evidence?: readonly Evidence[]
   /** The chosen candidate first, then the others that qualify, then the rest. */
   readonly candidates: readonly ExplainedCandidate[]
+  /** For a route whose hops were asked, how far a call gets. */
+  readonly walk?: {
+    /** Either `arrives`, or the reason why the walk has ended. */
+    readonly outcome: string
+    /** The nodes that have answered on the way, in order. */
+    readonly hops: readonly { readonly node_id: string; readonly cluster_id: string }[]
+    /** The node at fault, or the one at which the view ends. */
+    readonly at?: { readonly node_id: string; readonly cluster_id: string }
+    readonly summary: string
+    readonly remedy?: string
+  }
   /** Commands that show more detail. */
   readonly next: readonly string[]
 }

@@ -45,6 +45,8 @@ export const faults = {
   /** The node accepts connections, but does not answer. */
   nodeFrozen: about('frozen'),
   nodeRestarting: about('restarting'),
+  /** The id is an old address of a node that keeps crashing. A new node cannot tell that. */
+  nodeReplaced: about('replaced'),
   /** One of the processes of a host crashes or is stuck. */
   processFailing: about('process'),
   loopStalled: about('stalled'),
@@ -69,6 +71,8 @@ export const faults = {
   cacheMissing: about('missing'),
   cacheEvicting: about('evicting'),
   linkBroken: between('link'),
+  /** Routes to other clusters end at the node. */
+  hopBroken: (nodeId: string, reason: string) => about('hop')(`${nodeId} ${reason}`),
   /** Unrelated work has become slower on exactly these nodes. */
   nodesSlow: (nodeIds: readonly string[]) => about('slow-nodes')(nodeIds.toSorted().join(' ')),
 
@@ -101,6 +105,8 @@ export const faults = {
   /** A detector has also found the caller, release or change behind that. */
   callsTraced: (state: 'failing' | 'slow', name: string) => about(`traced-${state}`)(name),
   deadlineTooShort: about('deadline'),
+  /** The nodes that offer the function are behind a broken route. */
+  callsUnrouted: about('unrouted'),
 
   /** A rule knows what is wrong with the consumers. */
   consumersFailing: ofQueue('consumers'),

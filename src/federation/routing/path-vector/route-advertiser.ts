@@ -171,6 +171,18 @@ export class RouteAdvertiser {
     return [...(this.#advertised.get(destination)?.clusters ?? [])]
   }
 
+  /** Returns why the current route to a destination is kept from a neighbouring cluster. */
+  exportRefusal(destination: string, neighbor: string): ExportRefusal | undefined {
+    const isOwn = destination === this.#clusterId
+    const route = isOwn ? this.#ownRoute : this.#deps.table.select(destination)
+    if (route === undefined) return undefined
+    const subject = this.#policySubject(destination, route)
+    return (
+      exportRefusal(this.#rules, subject, route.path, neighbor) ??
+      exportPolicyRefusal(this.#rules, subject)
+    )
+  }
+
   /** Announces all routes again, including withdrawn ones, to every node that may receive them. */
   announceAgain(): void {
     this.#withdrawn.clear()

@@ -21,7 +21,7 @@ import type { RouteAnnouncement, RouteWithdrawal } from '../../../core/wire/inde
 import { UNKNOWN_LINK } from '../neighbor.ts'
 import { PURGE_INTERVAL_MS, REFUSAL_WARN_MS, SENDERS_MAX } from './constants.ts'
 import { createEpochs } from './epochs.ts'
-import type { ExportRules } from './export-rules.ts'
+import type { ExportRefusal, ExportRules } from './export-rules.ts'
 import { DEFAULT_ROUTE_STABILITY, type RouteStability } from './flap-dampening.ts'
 import {
   isWithdrawal,
@@ -270,6 +270,11 @@ export class RouteControl {
   /** Returns the neighbouring clusters that hold this node's route to `destination`. */
   receiversOf(destination: string): readonly string[] {
     return this.#advertiser.receiversOf(destination)
+  }
+
+  /** Returns why the current route to a destination is kept from a neighbouring cluster. */
+  exportRefusal(destination: string, neighbor: string): ExportRefusal | undefined {
+    return this.#advertiser.exportRefusal(destination, neighbor)
   }
 
   /** Returns the clusters whose best route the given policy would refuse. */

@@ -89,10 +89,11 @@ const NONE: readonly string[] = []
 const CONVERGED_MS = 15_000
 
 export class RouteTable {
+  /** The longest lifetime that a received route gets. */
+  readonly ttlSecondsMax: number
   readonly #deps: RouteTableDeps
   readonly #clusterId: string
   readonly #destinationsMax: number
-  readonly #ttlSecondsMax: number
   #policy: RoutePolicy
   #order: (a: Route, b: Route) => number
   readonly #entries = new Map<string, Entry>()
@@ -106,7 +107,7 @@ export class RouteTable {
     this.#deps = deps
     this.#clusterId = options.clusterId
     this.#destinationsMax = options.destinationsMax ?? DESTINATIONS_MAX
-    this.#ttlSecondsMax = options.routeTtlSeconds * LIFETIME_TTLS_MAX
+    this.ttlSecondsMax = options.routeTtlSeconds * LIFETIME_TTLS_MAX
     this.#policy = options.policy
     this.#order = createRouteOrder(this.#policy)
     this.#quota = new DestinationQuota(this.#destinationsMax)
@@ -347,7 +348,7 @@ export class RouteTable {
     nowMs: number,
   ): StoredRoute {
     const nextHop = path[1] as string
-    const ttlSeconds = Math.min(announcement.ttl_seconds, this.#ttlSecondsMax)
+    const ttlSeconds = Math.min(announcement.ttl_seconds, this.ttlSecondsMax)
     return {
       destination: announcement.destination.cluster_id,
       path,

@@ -58,6 +58,7 @@ import { createNodeTracing, type NodeTracing } from '../../../observe/tracing/in
 import type { Anywhere } from '../../client/anywhere.ts'
 import type { InProcessClient } from '../../client/in-process-client.ts'
 import {
+  BrokenRoutes,
   createExplainer,
   createSelfExamination,
   type Explainer,
@@ -170,6 +171,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   #queues: NodeQueues | undefined
   /** Undefined until the node has started. */
   #fabric: RunningFabric | undefined
+  #brokenRoutes: BrokenRoutes | undefined
   #examine: SelfExamination | undefined
   /** Set only if the node runs in real time and monitoring is enabled. */
   #monitoring: NodeMonitoring | undefined
@@ -498,6 +500,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       uptimeSeconds: this.#uptimeSeconds(),
       monitoringUrl: this.#monitoringUrl,
       certificates: (this.#init.machine ?? this.#listeners).certificates,
+      brokenRoutes: this.#brokenRoutes?.facts() ?? [],
       telemetry: this.#monitoring?.telemetry,
     }
     return nodeFacts(sources, wanted)
@@ -611,7 +614,12 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
         loopIdleMs: isReal ? () => performance.eventLoopUtilization().idle : undefined,
       })
       this.#fabric = running
-      this.#examine = createSelfExamination(running, (wanted) => this.#facts(wanted))
+      this.#brokenRoutes = new BrokenRoutes(running)
+      this.#examine = createSelfExamination(
+        running,
+        (wanted) => this.#facts(wanted),
+        this.#brokenRoutes,
+      )
       // Restore the route keys before any neighbour sends routes that must be verified with them.
       const restoringKeys = running.fabric.routingOnDemand.ifCreated?.restore()
       if (restoringKeys !== undefined) await restoringKeys

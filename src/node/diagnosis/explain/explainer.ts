@@ -24,6 +24,7 @@ import { unfitCandidate } from '../../host/index.ts'
 import { explainFunction, type FunctionQuestion } from './explain-function.ts'
 import { explainPeer } from './explain-peer.ts'
 import { whySkipped } from './skipped-routes.ts'
+import { withWalk } from './walked-route.ts'
 
 /** The API that applications use as `node.explain`. */
 export interface Explainer {
@@ -40,7 +41,8 @@ export interface Explainer {
   of(kind: string, name: string): Explanation
   /**
    * Like `of`, but works for every kind that a system declares, including those that query other
-   * nodes. Rejects with `InvalidOptionError` if no system declares the kind.
+   * nodes. Rejects with `InvalidOptionError` if no system declares the kind. The kind `route` asks
+   * each hop on the way to a cluster.
    */
   ask(kind: string, name: string): Promise<Explanation>
 }
@@ -68,7 +70,8 @@ export function createExplainer(running: RunningFabric): Explainer {
     topic: (topic) => explainTopic(running, topic),
     queue: (name) => of('queue', name),
     of,
-    ask: async (kind, name) => ofSystem(kind, name),
+    ask: async (kind, name) =>
+      kind === 'route' ? withWalk(running, explainRoute(running, name, [])) : ofSystem(kind, name),
   }
 }
 
@@ -181,7 +184,15 @@ function stepCandidates({ steps }: Plan): ExplainedCandidate[] {
       cluster_id: path[1] ?? null,
       qualifies: outcome === 'chosen',
       chosen: outcome === 'chosen',
-      reasons: [{ code: outcome, text: STEP_TEXTS[outcome] ?? outcome }],
+      reasons: [
+        {
+          code: outcome,
+          text:
+            step === 'fallback' && outcome === 'chosen'
+              ? GUESS_TEXT
+              : (STEP_TEXTS[outcome] ?? outcome),
+        },
+      ],
       facts: { step },
     }))
 }
@@ -242,6 +253,8 @@ function unknownCluster(
     next: [nearest === undefined ? commands.clusterMap(self) : commands.explainRoute(nearest)],
   }
 }
+
+const GUESS_TEXT = 'is a guess: no route is known, and this neighbour may have one'
 
 const STEP_TEXTS: Readonly<Record<string, string>> = {
   chosen: 'knows the way that is taken',

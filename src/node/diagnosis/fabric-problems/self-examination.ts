@@ -1,14 +1,15 @@
 /**
  * Applies the doctor's rules to this node's own facts every few seconds.
  *
- * Each run plans routes for the clusters that have no route or had none last time, and for a
- * rotating subset of the others.
+ * Each run plans routes for the clusters that are new, have no route or had none last time, and for
+ * a rotating subset of the others.
  */
 
 import { examine, type Finding, type KnownFabric } from '../../../core/telemetry/index.ts'
 import { findingsOf } from '../../../observe/diagnosis/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import type { FactsWanted, NodeFacts } from '../facts/node-facts.ts'
+import type { BrokenRoutes } from '../routes/broken-routes.ts'
 
 export type SelfExamination = () => readonly Finding[]
 
@@ -24,10 +25,11 @@ const BORDERS_MAX = 10_000
 export function createSelfExamination(
   { fabric: { catalog }, host }: RunningFabric,
   facts: (wanted: FactsWanted) => NodeFacts,
+  brokenRoutes: BrokenRoutes,
 ): SelfExamination {
   const { declarations, env } = host
-  /** The clusters that were unreachable in the previous run. */
-  let unreached: ReadonlySet<string> = new Set()
+  /** The clusters that were reachable in the previous run. */
+  let reached: ReadonlySet<string> = new Set()
   let turn = 0
   /** The links between clusters, each with the time at which a route last used it. */
   const borders = new Map<
@@ -66,13 +68,13 @@ export function createSelfExamination(
   }
 
   return () => {
+    brokenRoutes.look()
     let index = 0
     turn = (turn + 1) % TURNS
     const own = facts({
       peers: 'notable',
       acknowledged: true,
-      plans: (cluster, routes) =>
-        index++ % TURNS === turn || routes === 0 || unreached.has(cluster),
+      plans: (cluster, routes) => index++ % TURNS === turn || routes === 0 || !reached.has(cluster),
     })
     const { destinations } = own.routes
     remember(
@@ -80,9 +82,9 @@ export function createSelfExamination(
         .filter(({ plan_reason }) => plan_reason === 'ok')
         .map(({ planned_path }) => planned_path),
     )
-    unreached = new Set(
+    reached = new Set(
       destinations
-        .filter(({ plan_reason }) => plan_reason !== 'ok')
+        .filter(({ plan_reason }) => plan_reason === 'ok')
         .map(({ cluster_id }) => cluster_id),
     )
     return findingsOf(examine([own], [], { known }), declarations.doctors)

@@ -10,6 +10,7 @@ import type { Registry } from '../../../core/rpc/index.ts'
 import type {
   AlertFacts,
   AlertMetric,
+  BrokenRouteFacts,
   CertificateFacts,
   DestinationFacts,
   NodeFacts as FabricFacts,
@@ -57,6 +58,7 @@ export interface FactSources {
   readonly uptimeSeconds: number
   readonly monitoringUrl: string | null
   readonly certificates: readonly CertificateFacts[]
+  readonly brokenRoutes: readonly BrokenRouteFacts[]
   /** Undefined if the node collects no telemetry. */
   readonly telemetry: NodeTelemetry | undefined
 }
@@ -68,7 +70,7 @@ export interface FactSources {
 const REFUSALS_REPORTED_MAX = 200
 
 export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING): NodeFacts {
-  const { instanceId, running, telemetry } = sources
+  const { brokenRoutes: broken, instanceId, running, telemetry } = sources
   const { fabric, host, nodeId } = running
   const { env, meters, refusals, registry, settings } = host
   const { max_ms, p99_ms } = running.stalls.delays()
@@ -113,7 +115,10 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
     members: memberCounts(fabric),
     certificates: sources.certificates,
     ...running.census(),
-    routes: routeFacts(fabric, settings.clusterId, wanted),
+    routes: {
+      ...routeFacts(fabric, settings.clusterId, wanted),
+      ...(broken.length > 0 && { broken }),
+    },
     keys: keyFacts(fabric),
     refusals: [
       ...refusals.list(),
@@ -188,6 +193,7 @@ function peerFacts(running: RunningFabric, wanted: FactsWanted): PeerFacts[] {
     members: new Map(membership.members().map((member) => [member.node_id, member])),
     listed: new Set(peers.views.listedIds()),
     lostFacts: running.lost.reader(),
+    replaced: running.replaced.read(),
   }
   const { dials, hidden, histories, links, listed, members } = known
   const ids = new Set([
@@ -221,12 +227,14 @@ interface KnownPeers {
   readonly members: ReadonlyMap<string, MemberSummary>
   readonly listed: ReadonlySet<string>
   readonly lostFacts: ReturnType<LostNodes['reader']>
+  readonly replaced: ReadonlyMap<string, PeerFacts['replaced']>
 }
 
 function factsOfPeer(id: string, known: KnownPeers, running: RunningFabric): PeerFacts {
   const { catalog, peers } = running.fabric
   const link = known.links.get(id)
   const dial = known.dials.get(id)
+  const replaced = known.replaced.get(id)
   const status = peers.statusOf(id)
   const address = running.silentLinks.addressOf(id)
   const roundTripMs = peers.sender.roundTripMs(id)
@@ -249,6 +257,7 @@ function factsOfPeer(id: string, known: KnownPeers, running: RunningFabric): Pee
     announced_at: beatAgeMs === undefined ? null : running.host.env.clock.wall() - beatAgeMs / 1000,
     dial: dialFacts(dial),
     ...(address !== undefined && { address }),
+    ...(replaced && { replaced }),
   }
 }
 

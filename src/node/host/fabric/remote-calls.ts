@@ -23,6 +23,7 @@ import { createTenantProofs } from '../sessions/tenant-proofs.ts'
 import type { Fabric } from './fabric.ts'
 import { NextHops } from './next-hops.ts'
 import { nodeProblem } from './node-problem.ts'
+import { UnroutedCalls } from './unrouted-calls.ts'
 
 export type RemoteCallsSnapshot = ReturnType<RemoteCalls['snapshot']>
 
@@ -39,6 +40,7 @@ export class RemoteCalls {
   readonly hops: NextHops
   readonly placements: Placements
   readonly forwarder: Forwarder
+  readonly unrouted: UnroutedCalls
   readonly pubsub: PubsubForwarding
   /** Routes the messages of systems. */
   readonly router: MessageRouter
@@ -70,6 +72,7 @@ export class RemoteCalls {
     )
     this.hops = new NextHops(env, fabric, settings.clusterId)
     this.placements = this.#createPlacements()
+    this.unrouted = new UnroutedCalls(env.clock)
     this.forwarder = this.#createForwarder()
     this.callNode = createNodeCalls(env, this.forwarder)
     this.hubs = this.#createHubCalls()
@@ -192,6 +195,7 @@ export class RemoteCalls {
         onOutcome: meters && ((outcome) => meters.callEnded(outcome)),
         onRefused: ({ by, fun, reason, target }) =>
           refusals.record('remote_call', remoteCall(fun, target), reason, by),
+        onUnrouted: (fun, cluster) => this.unrouted.record(fun, cluster),
       },
     })
   }

@@ -31,6 +31,7 @@ import {
   type KeySnapshotStore,
   LinkState,
   type LinkStateStatus,
+  LostRoutes,
   Planner,
   RouteControl,
   type RouteExplanation,
@@ -41,7 +42,7 @@ import {
 import type { RoutingFigures } from '../../../federation/routing/statistics.ts'
 import type { NodeHost } from '../core/node-host.ts'
 import { NeighborGraph } from './neighbor-graph.ts'
-import { NeighborLinks } from './neighbor-links.ts'
+import { type Neighbor, NeighborLinks } from './neighbor-links.ts'
 import { routePolicies } from './route-settings.ts'
 
 export interface RoutingDeps {
@@ -78,6 +79,7 @@ const KEYS_SAVED_MS = 60_000
 
 export class Routing {
   readonly routes: RouteControl
+  readonly lostRoutes: LostRoutes
   readonly #deps: RoutingDeps
   readonly #settings: Settings
   readonly #log: LogScope
@@ -107,6 +109,8 @@ export class Routing {
     this.#hasKeyProvider = provider !== null
     this.#trust = this.#createTrust(provider)
     this.routes = this.#createRoutes()
+    this.lostRoutes = new LostRoutes(env.clock)
+    this.routes.observe((change) => this.lostRoutes.routeChanged(change))
     const { fabricRouteExportPolicy, fabricRoutePolicy } = settings
     this.#policies = { fabricRouteExportPolicy, fabricRoutePolicy }
     this.#areaPolicy = settings.fabricLinkStateAreaPolicy
@@ -143,6 +147,16 @@ export class Routing {
       )
     }
     return plan
+  }
+
+  /** Returns the plan that a message would get now. This has no side effects. */
+  preview(request: PlanRequest): Plan {
+    return this.#planner.preview(request)
+  }
+
+  /** Returns the linked nodes that are alive. */
+  neighbors(): Neighbor[] {
+    return [...this.#neighbors.connectedPeers()]
   }
 
   /** Explains where a message for a cluster would go, and why. This has no side effects. */
@@ -226,6 +240,7 @@ export class Routing {
   connectionLost(id: string, cluster: string): void {
     this.#neighborGraph.connectionLost(id, cluster)
     this.routes.connectionLost(id, cluster)
+    this.lostRoutes.connectionLost(id, cluster)
     this.#linkState?.linksChanged()
   }
 

@@ -44,6 +44,7 @@ import type { MachineCalls } from './machine-calls.ts'
 import { nodeProblem } from './node-problem.ts'
 import { createOffers, type NodeOffers } from './offers.ts'
 import { RemoteCalls } from './remote-calls.ts'
+import { ReplacedNodes } from './replaced-nodes.ts'
 import { SilentLinks } from './silent-links.ts'
 
 export interface RunningFabricDeps
@@ -65,6 +66,7 @@ export class RunningFabric {
   readonly offers: NodeOffers
   readonly removed: RemovedFunctions
   readonly lost: LostNodes
+  readonly replaced: ReplacedNodes
   readonly silentLinks: SilentLinks
   readonly remote: RemoteCalls
   readonly messages: FabricMessages
@@ -92,6 +94,7 @@ export class RunningFabric {
     const { catalog, dialing, peers, sync } = fabric
     this.removed = new RemovedFunctions(env.clock, catalog)
     this.lost = new LostNodes(host, fabric)
+    this.replaced = new ReplacedNodes(env.clock, fabric)
     this.silentLinks = new SilentLinks(env, fabric)
     this.remote = new RemoteCalls(host, fabric, (id) => this.#sharedBacklog.links.refused(id))
     const { remote, removed } = this
@@ -204,6 +207,7 @@ export class RunningFabric {
   #stopFabric(): void {
     this.removed.stop()
     this.lost.close()
+    this.replaced.close()
     this.silentLinks.close()
     this.fabric.stop()
     this.remote.close()

@@ -7,6 +7,7 @@ import { commands, type Refusal } from '../../../core/telemetry/index.ts'
 import type { CallOutcomeKind, RefusalRow } from '../../../core/wire/index.ts'
 import type { ResolveQuestion } from '../../../observe/http-api/index.ts'
 import type { Meters } from '../../../observe/recording/index.ts'
+import { answerHop, type HopQuestion } from '../../diagnosis/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { debugSnapshot } from '../../host/index.ts'
 import type { ActionAnswers } from '../actions/action-orders.ts'
@@ -89,13 +90,10 @@ export function selfAnswers(
     route(to: string) {
       const explanation = explain.route(to)
       if (explanation.verdict === 'unknown') return undefined
-      return routeAnswerOf(
-        explanation,
-        fabric.routing.explain(to),
-        { cluster_id: clusterId, name },
-        to,
-      )
+      const from = { cluster_id: clusterId, name }
+      return routeAnswerOf(explanation, fabric.routing.explain(to), from, to)
     },
+    hop: (question: HopQuestion) => answerHop(running, question),
     resolve({ kind, name: subject, resource, version }: ResolveQuestion) {
       const wanted = {
         version_constraint: version || null,

@@ -48,7 +48,6 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
   const { events, links } = meters
   const { monitor, performance } = telemetry
   const { clusterId, name, federationConfig } = settings
-  const { explain } = node
   const { api: discovery } = systems.of(discoverySystem)
   const { clock } = env
   const startedAt = clock.wall()
@@ -110,7 +109,8 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
     routeMetrics: () => fabric.routing.routes.table.statistics(),
     linkState: () => fabric.routingOnDemand.ifCreated?.linkState?.status(),
     explain: {
-      ...explain,
+      ...node.explain,
+      route: (cluster) => node.explain.ask('route', cluster),
       peer: (id) => management.explainPeer(id),
       elsewhere: (kind, name) => management.explainElsewhere(kind, name),
     },

@@ -132,7 +132,10 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
     remedy: ({ refusal }) => fault.remedy(refusal.subject),
     command: ({ refusal }) => commands.explainFunction(refusal.subject, refusal.wanted),
     causes: ({ refusal }) => [faults.callsFailing(refusal.subject)],
-    effects: ({ gone }) => gone.map(faults.nodeUnavailable),
+    effects: ({ gone, refusal }) => [
+      ...gone.map(faults.nodeUnavailable),
+      ...(reason === 'gone' ? [faults.callsUnrouted(refusal.subject)] : []),
+    ],
     seenAt: ({ refusal }) => timesOf(refusal),
   }),
 )

@@ -31,6 +31,8 @@ export interface Loss {
   readonly since: number
   /** How the node's address responds to the nodes that lost it, or undefined if not known yet. */
   readonly address: AddressState | undefined
+  /** The address at which a node with the same name has appeared since. */
+  readonly replacedBy: string | undefined
   readonly evidence: readonly string[]
   /**
    * The resources that only this node had. Undefined if the observers run a release that does not
@@ -77,6 +79,7 @@ function lossOfNode(
     seconds: Math.max(...gone.map(goneSeconds)),
     since: Math.min(...gone.map((sighting) => sighting.by.wall_clock - goneSeconds(sighting))),
     address: addressOf(gone),
+    replacedBy: gone.find(({ peer }) => peer.replaced)?.peer.replaced?.by,
     evidence: [
       ...gone.map(({ by, peer }) => `${by.node_id}: ${lossOf(peer, by.wall_clock).join(', ')}`),
       ...(unanswered === undefined ? [] : [`${unanswered.monitoring_url}: ${unanswered.error}`]),

@@ -5,6 +5,7 @@ import {
   commands,
   duration,
   type Examination,
+  faults,
   NAME_SHARED_SECONDS,
   NAME_TOGETHER_SECONDS,
   RELEASES_LASTING_SECONDS,
@@ -60,6 +61,7 @@ export const nameShared = rule({
   remedy:
     'Give each node a name of its own (setting name). A settings file may have been copied from one machine to the other.',
   command: ({ by }) => commands.listPeers(by.node_id),
+  effects: ({ nodes }) => nodes.map(faults.nodeReplaced),
   since: ({ since }) => since,
 })
 

@@ -36,6 +36,11 @@ const common = {
   refutedBy: ({ losses }: LostTogether) => losses.map(({ node }) => node),
 } as const
 
+/** The old addresses of a node that keeps crashing do not answer either, but are no partition. */
+function unreplaced(exam: Examination): Loss[] {
+  return lossesIn(exam).filter(({ replacedBy }) => replacedBy === undefined)
+}
+
 function causesOf({ exam, losses }: LostTogether): Fault[] {
   return losses.flatMap(({ node }) => [faults.nodeUnavailable(node), ...causesOfLoss(exam, node)])
 }
@@ -73,7 +78,7 @@ function isMinority(exam: Examination): boolean {
 export const clusterLost = rule({
   code: 'cluster_lost',
   find: (exam: Examination) =>
-    [...Map.groupBy(lossesIn(exam), ({ cluster }) => cluster)].flatMap(([cluster, losses]) => {
+    [...Map.groupBy(unreplaced(exam), ({ cluster }) => cluster)].flatMap(([cluster, losses]) => {
       if (cluster === undefined || !isOutOfReach(exam, cluster, losses.length)) return []
       const together = lostTogether(exam, losses)
       if (together === undefined) return []
@@ -121,7 +126,7 @@ function isOutOfReach({ nodes }: Examination, cluster: string, lost: number): bo
 export const nodesCutOff = rule({
   code: 'nodes_cut_off',
   find: (exam: Examination) => {
-    const silent = lossesIn(exam).filter(isCutOff)
+    const silent = unreplaced(exam).filter(isCutOff)
     const together = lostTogether(exam, silent)
     if (together === undefined) return []
     const clusters = new Set(silent.map(({ cluster }) => cluster))
@@ -142,6 +147,7 @@ export const nodesCutOff = rule({
   remedy: ({ exam, place }) =>
     `Check the network ${isMinority(exam) ? 'of this side' : `to ${place ?? 'them'}`} first (cable, switch, firewall, VPN), then ${place === undefined ? 'their machines' : 'the machines there'}. The nodes come back by themselves once they can be reached.`,
   causes: (lost) => [...lost.losses.map(({ node }) => faults.nodeCutOff(node)), ...causesOf(lost)],
+  effects: ({ losses }) => [faults.nodeReplaced(losses.reduce((a, b) => (b.since > a.since ? b : a)).node)],
 })
 
 /**

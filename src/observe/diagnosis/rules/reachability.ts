@@ -49,7 +49,7 @@ export function causesOfLoss(exam: Examination, nodeId: string): Fault[] {
 export function effectsOfNoWay(
   exam: Examination,
   { cluster_id: own }: NodeFacts,
-  destination: DestinationFacts,
+  destination: Pick<DestinationFacts, 'cluster_id' | 'planned_path'>,
 ): Fault[] {
   const { cluster_id: cluster, planned_path: planned } = destination
   const way = planned.length > 1 ? planned : wayBetween(exam, own, cluster)

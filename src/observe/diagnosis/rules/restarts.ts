@@ -3,7 +3,7 @@
  * that says goodbye is being stopped from outside.
  */
 
-import type { Finding } from '../../../core/telemetry/index.ts'
+import type { Finding, NodeFacts } from '../../../core/telemetry/index.ts'
 import {
   CRASH_RESTARTS,
   CRASH_RESTARTS_SECONDS,
@@ -26,10 +26,19 @@ export const KEEPS_CRASHING = 'keeps crashing'
 /** What one node observed of a peer that keeps restarting. */
 interface RestartLoop {
   readonly by: string
+  /** The node's name and its earlier addresses, if it has returned at new ones. */
+  readonly moved: Moves | undefined
   readonly restarts: number
   /** The seconds since the first and, below, the last restart. */
   readonly firstAgo: number
   readonly lastAgo: number
+}
+
+interface Moves {
+  readonly name: string
+  readonly from: readonly string[]
+  /** When the node has restarted before it got its present address, in Unix seconds. */
+  readonly times: readonly number[]
 }
 
 interface Restarting {
@@ -82,6 +91,9 @@ const crashing = rule({
     restartingIn(exam, 'crash_restarts_at', CRASH_RESTARTS, CRASH_RESTARTS_SECONDS).filter(
       ({ node }) => !exam.isDeparted(node),
     ),
+  // The problem stays the same one when the address changes again.
+  subject: ({ node, worst }) => worst.moved?.name ?? node,
+  place: ({ exam, node, worst }) => worst.moved && exam.clusterOf(node),
   severity: 'warning',
   summary: ({ node, worst }) =>
     `Node ${node} ${KEEPS_CRASHING}: within ${duration(worst.firstAgo)} it exited unexpectedly and restarted ${worst.restarts} times, the last time ${duration(worst.lastAgo)} ago.`,
@@ -90,17 +102,22 @@ const crashing = rule({
     return [
       ...(uptime === undefined ? [] : [`${node}: has been up for ${duration(uptime)}`]),
       ...linesOf(loops, 'exited unexpectedly'),
+      ...loops.flatMap(({ by, moved }) =>
+        moved
+          ? `${by}: its latest addresses before this one were ${moved.from.slice(-CRASH_RESTARTS).join(', ')}`
+          : [],
+      ),
     ]
   },
   remedy:
     'Check the end of the log and the exit code of its last process. Likely causes: an uncaught error, a lack of memory, or a supervisor that kills it as unhealthy.',
   many: 'nodes keep restarting',
-  causes: ({ exam, node }) => [
-    faults.nodeRestarting(node),
-    faults.nodeUnavailable(node),
-    faults.linksBreaking(node),
-    ...causesOfLoss(exam, node),
-  ],
+  causes: ({ exam, node, worst }) =>
+    [node, ...(worst.moved?.from.toReversed() ?? [])].flatMap((id) => [
+      faults.nodeRestarting(id),
+      faults.nodeUnavailable(id),
+      ...(id === node ? [faults.linksBreaking(id), ...causesOfLoss(exam, id)] : [faults.nodeReplaced(id)]),
+    ]),
   effects: ({ node }) => [faults.processFailing(node)],
 })
 
@@ -122,6 +139,22 @@ const stopped = rule({
   many: 'nodes keep restarting',
 })
 
+/** Returns the earlier lives of the nodes that have changed their address, by the latest one. */
+function movesSeenBy({ peers }: NodeFacts): ReadonlyMap<string, Moves> {
+  const moves = new Map<string, Moves>()
+  const replaced = peers.flatMap((peer) => (peer.replaced ? { ...peer.replaced, peer } : []))
+  for (const { at, by, name, peer } of replaced.sort((a, b) => a.at - b.at)) {
+    const { from = [], times = [] } = moves.get(peer.node_id) ?? {}
+    moves.delete(peer.node_id)
+    moves.set(by, {
+      name,
+      from: [...from, peer.node_id],
+      times: [...times, ...(peer.link?.crash_restarts_at ?? []), at],
+    })
+  }
+  return moves
+}
+
 function linesOf(loops: readonly RestartLoop[], how: string): string[] {
   return loops.map(
     ({ by, firstAgo, lastAgo, restarts }) =>
@@ -138,15 +171,24 @@ function restartingIn(
   atLeast: number,
   withinSeconds: number,
 ): Restarting[] {
+  const moves = new Map(
+    counted === 'crash_restarts_at' ? exam.nodes.map((by) => [by, movesSeenBy(by)]) : [],
+  )
   const loopOf = ({ by, peer }: PeerSighting): RestartLoop[] => {
     const now = by.wall_clock
-    const times = (peer.link?.[counted] ?? []).filter((at) => now - at <= withinSeconds)
+    if (peer.replaced !== undefined) return []
+    const moved = moves.get(by)?.get(peer.node_id)
+    const times = [...(moved?.times ?? []), ...(peer.link?.[counted] ?? [])].filter(
+      (at) => now - at <= withinSeconds,
+    )
     const [first, last] = [times[0], times.at(-1)]
     if (first === undefined || last === undefined) return []
     const isQuick =
       last - (times.at(-QUICK_RESTARTS) ?? Number.NEGATIVE_INFINITY) <= QUICK_RESTARTS_SECONDS
     if ((times.length < atLeast && !isQuick) || !exam.isRecent(by, last)) return []
-    return [{ by: by.node_id, restarts: times.length, firstAgo: now - first, lastAgo: now - last }]
+    return [
+      { by: by.node_id, moved, restarts: times.length, firstAgo: now - first, lastAgo: now - last },
+    ]
   }
   return [...exam.sightings].flatMap(([node, sightings]) => {
     const loops = sightings.flatMap(loopOf)

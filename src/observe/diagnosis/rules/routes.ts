@@ -1,6 +1,7 @@
 /** Rules for unreachable clusters, and for key problems that cause routes to be rejected. */
 
 import type {
+  BrokenRouteFacts,
   ClusterKeyFacts,
   DestinationFacts,
   Finding,
@@ -14,6 +15,8 @@ import {
   type Examination,
   type Fault,
   faults,
+  isCauseUnknown,
+  isHopLost,
   KEY_EXPIRY_NOTICE_SECONDS,
   pair,
   particularsOf,
@@ -21,6 +24,7 @@ import {
   reasonWords,
   refusalColumns,
   refusalLine,
+  routeBreakWords,
   rule,
   SETTLING_SECONDS,
   subjects,
@@ -36,6 +40,7 @@ export function routeFaults(exam: Examination): Finding[] {
     ...[
       routeSuppressed,
       areasDiffer,
+      routeBroken,
       clusterUnreachable,
       keyExpired,
       keyExpiring,
@@ -194,28 +199,119 @@ const areasDiffer = rule({
   causes: ({ cluster_id }) => [faults.routeMissing(cluster_id)],
 })
 
+/** Calls that fail for less time than this have met routes that were converging. */
+const FAILING_SECONDS = 4
+
+interface BrokenRoute extends BrokenRouteFacts {
+  readonly exam: Examination
+  readonly by: NodeFacts
+}
+
+/** Reports the hop at which a node's walk of a route has ended. */
+const routeBroken = rule({
+  code: 'cluster_unreachable',
+  find: (exam: Examination): BrokenRoute[] =>
+    exam.nodes.flatMap((by) => brokenRoutes(exam, by).map((one) => ({ ...one, exam, by }))),
+  severity: ({ by, calls, cluster_id, exam }) =>
+    calls.length > 0 || exam.refusals('route').some((one) => one.by === by && one.refusal.subject === cluster_id) ? 'critical' : 'warning',
+  node: ({ by }) => by.node_id,
+  subject: ({ cluster_id }) => cluster_id,
+  summary: ({ cluster_id: cluster, end }) =>
+    `Calls do not reach cluster ${cluster}: ${routeBreakWords(end, cluster).cause}.`,
+  subjects: ({ cluster_id, end }) => [
+    subjects.cluster(cluster_id),
+    subjects.node(end.node_id),
+    ...(end.peer && (isHopLost(end) || end.reason === 'silent')
+      ? [subjects.node(end.peer.node_id)]
+      : []),
+  ],
+  evidence: ({ by: { node_id: node, wall_clock: now }, calls, path }) => [
+    `${node}: followed the route along ${path.join(' > ') || node}`,
+    ...[...Map.groupBy(calls, ({ name }) => name)].map(
+      ([name, same]) =>
+        `${node}: calls of '${name}' fail, the last ${duration(now - Math.max(...same.map((one) => one.last_at)))} ago`,
+    ),
+  ],
+  remedy: ({ cluster_id, end }) => routeBreakWords(end, cluster_id).remedy,
+  command: ({ cluster_id }) => commands.explainRoute(cluster_id),
+  causes: ({ calls, end }) => [
+    ...(calls.length > 0 ? [faults.hopBroken(end.node_id, end.reason)] : []),
+    // No other rule reports a node that has left in good order.
+    ...(end.reason === 'stopped' ? [faults.clusterImpassable(end.cluster_id)] : []),
+    ...calls.flatMap(({ name }) => [faults.callsFailing(name), faults.callsUnrouted(name)]),
+  ],
+  // All clusters behind one broken hop form one problem, which a called cluster heads.
+  effects: (one) => [...effectsOfBreak(one), faults.hopBroken(one.end.node_id, one.end.reason)],
+})
+
+/** Returns the broken routes on which this node's calls keep failing, or which it lacks itself. */
+function brokenRoutes(exam: Examination, by: NodeFacts): readonly BrokenRouteFacts[] {
+  return (by.routes.broken ?? []).filter(
+    ({ calls, cluster_id: cluster, end }) =>
+      calls.some(
+        ({ first_at, last_at }) =>
+          last_at - first_at >= FAILING_SECONDS && exam.isRecent(by, last_at),
+      ) ||
+      (!isCauseUnknown(end) && unroutedClusters(by).some((one) => one.cluster_id === cluster)),
+  )
+}
+
+/** Returns the faults with which other rules say more about the same hop. */
+function effectsOfBreak({ by, cluster_id: cluster, end, exam }: BrokenRoute): Fault[] {
+  const { node_id: node, peer = end } = end
+  switch (end.reason) {
+    case 'down':
+    case 'unlinked':
+    case 'silent':
+      return [
+        faults.nodeUnavailable(node),
+        faults.linkBroken(node, peer.node_id),
+        faults.clusterImpassable(end.cluster_id),
+      ]
+    case 'unsigned':
+      return [faults.routeMissing(peer.cluster_id)]
+    case 'filtered':
+    case 'out_of_hops':
+      return [faults.routeMissing(cluster)]
+    case 'refused':
+      return [faults.routeMissing(cluster), ...[node, peer.node_id].map(faults.clockWrong)]
+    case 'unseen':
+    case 'no_route':
+      return effectsOfUnknownCause(exam, by, { cluster_id: cluster, planned_path: [] })
+    default:
+      return []
+  }
+}
+
+/** Returns the clusters whose nodes this node knows, but to which it cannot send. */
+function unroutedClusters(by: NodeFacts): readonly DestinationFacts[] {
+  if (by.uptime_seconds < SETTLING_SECONDS || isRelinked(by)) return []
+  return by.routes.destinations.filter(
+    (one) => one.nodes !== 0 && !isForwarded(one) && one.plan_reason !== 'hop_budget_exhausted',
+  )
+}
+
+/** Reports a missing route for which no walk has found the cause. */
 const clusterUnreachable = rule({
   code: 'cluster_unreachable',
   find: (exam: Examination) => {
     const refusals = exam.refusals('route')
-    return exam.nodes
-      .filter((by) => by.uptime_seconds >= SETTLING_SECONDS && !isRelinked(by))
-      .flatMap((by) =>
-        by.routes.destinations
-          .filter(
-            (one) =>
-              one.nodes !== 0 && !isForwarded(one) && one.plan_reason !== 'hop_budget_exhausted',
-          )
-          .map((destination) => ({
-            exam,
-            by,
-            destination,
-            cluster: destination.cluster_id,
-            refused: refusals.filter(
-              ({ by: node, refusal }) => node === by && refusal.subject === destination.cluster_id,
-            ),
-          })),
-      )
+    const walked = new Set(
+      exam.nodes.flatMap((by) => brokenRoutes(exam, by).map((one) => one.cluster_id)),
+    )
+    return exam.nodes.flatMap((by) =>
+      unroutedClusters(by)
+        .filter((one) => !walked.has(one.cluster_id))
+        .map((destination) => ({
+          exam,
+          by,
+          destination,
+          cluster: destination.cluster_id,
+          refused: refusals.filter(
+            ({ by: node, refusal }) => node === by && refusal.subject === destination.cluster_id,
+          ),
+        })),
+    )
   },
   severity: ({ refused }) => (refused.length > 0 ? 'critical' : 'warning'),
   node: ({ by }) => by.node_id,
@@ -228,17 +324,26 @@ const clusterUnreachable = rule({
     ...refused.map(refusalLine),
   ],
   remedy: ({ cluster }) =>
-    `Restore a bridge to ${cluster}, or to a cluster that leads there. Check which of its border nodes is not linked.`,
+    `Run ${commands.explainRoute(cluster)}, which asks each hop and names the one at which the route ends.`,
   command: ({ cluster }) => commands.explainRoute(cluster),
-  effects: ({ by, cluster, destination, exam }) => [
+  effects: ({ by, destination, exam }) => effectsOfUnknownCause(exam, by, destination),
+})
+
+function effectsOfUnknownCause(
+  exam: Examination,
+  by: NodeFacts,
+  destination: Pick<DestinationFacts, 'cluster_id' | 'planned_path'>,
+): Fault[] {
+  const { cluster_id: cluster } = destination
+  return [
     faults.routeMissing(cluster),
     // With a skewed clock, the node's announcements are rejected, and those it receives look too
     // old or too new.
     faults.clockWrong(by.node_id),
     ...effectsOfClocks(exam.refusals('announcement'), by, cluster),
     ...effectsOfNoWay(exam, by, destination),
-  ],
-})
+  ]
+}
 
 /**
  * Returns whether a link was just restored. After a partition, nodes are known again with the first

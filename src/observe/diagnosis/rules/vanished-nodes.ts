@@ -26,7 +26,10 @@ export const peerVanished = rule({
     `Node ${node}${cluster === undefined ? '' : ` of cluster ${cluster}`} has been down for ${duration(seconds)}, without a clean shutdown${address === 'refused' ? ': its process has ended' : ''}.`,
   subjects: ({ cluster, node }) => [subjects.node(node), ...subjects.clusters(cluster)],
   evidence: ({ evidence }) => evidence,
-  remedy: (loss) => `${adviceFor(loss.address)} If it will not return, ${lastingAdvice(loss)}.`,
+  remedy: (loss) =>
+    loss.replacedBy === undefined
+      ? `${adviceFor(loss.address)} If it will not return, ${lastingAdvice(loss)}.`
+      : `A node with its name has since started at ${loss.replacedBy}. Look at the log and the exit code of the old process. For the old address, ${lastingAdvice(loss)}.`,
   command: ({ node }) => commands.explainPeer(node),
   causes: ({ exam, node }) => [faults.nodeUnavailable(node), ...causesOfLoss(exam, node)],
   effects: ({ cluster, node }) => [

@@ -11,6 +11,7 @@
  */
 import type { Refusal, RefusalKind } from '../../refusals.ts'
 import { type FactsCheck, type FactsOf, factsOf } from './facts-shape.ts'
+import { routeBreak } from './route-break.ts'
 
 const {
   constraint,
@@ -206,6 +207,8 @@ const peer = record({
    * reported.
    */
   lost: optional(lost),
+  /** Set if the peer has crashed, and a node with its name has then appeared at another address. */
+  replaced: optional(record({ name: text, by: text, at: time })),
 })
 export type PeerFacts = FactsOf<typeof peer>
 
@@ -225,12 +228,25 @@ const destination = record({
 })
 export type DestinationFacts = FactsOf<typeof destination>
 
+/** The result of walking a route on which messages found no path. */
+const brokenRoute = record({
+  cluster_id: text,
+  /** The nodes that have answered on the way. */
+  path: listOf(text),
+  end: routeBreak,
+  /** The functions whose calls from this node have failed for that reason. */
+  calls: listOf(record({ name: text, first_at: time, last_at: time })),
+})
+export type BrokenRouteFacts = FactsOf<typeof brokenRoute>
+
 const routes = record({
   routes_active: number,
   /** The number of route messages rejected since startup, by reason. */
   rejection_reasons: counts,
   /** Every other cluster that this node knows, and how a message to it would be routed now. */
   destinations: listOf(destination),
+  /** Absent if there are none. */
+  broken: optional(listOf(brokenRoute)),
   /** The linked clusters that share no link-state area with this node. Absent if there are none. */
   foreign_areas: optional(
     listOf(record({ cluster_id: text, area: orNull(text), allowed_areas: listOf(text) })),

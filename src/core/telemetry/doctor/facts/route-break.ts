@@ -1,0 +1,129 @@
+/** The place at which a route to another cluster ends, and the words that describe it. */
+import { type FactsOf, factsOf } from './facts-shape.ts'
+
+const { optional, record, text, word } = factsOf
+
+export const routeBreak = record({
+  reason: word<
+    | 'stopped'
+    | 'down'
+    | 'unlinked'
+    | 'silent'
+    | 'expired'
+    | 'not_exported'
+    | 'withdrawn'
+    | 'filtered'
+    | 'unsigned'
+    | 'refused'
+    | 'out_of_hops'
+    | 'not_allowed'
+    | 'routing_off'
+    | 'unseen'
+    | 'no_route'
+  >(),
+  /** The node at fault. If the cause is unknown, it is the node at which the view ends. */
+  node_id: text,
+  cluster_id: text,
+  /** The other end of the link over which the route does not get. */
+  peer: optional(record({ node_id: text, cluster_id: text })),
+  /** The setting, the cluster or the numbers that the sentence for the reason needs. */
+  detail: optional(text),
+})
+export type RouteBreak = FactsOf<typeof routeBreak>
+
+/** Returns whether a node on the way has gone, so that nothing behind it is heard any more. */
+export function isHopLost({ reason }: RouteBreak): boolean {
+  return reason === 'stopped' || reason === 'down' || reason === 'unlinked'
+}
+
+/** Returns whether the walk has ended without finding a cause. */
+export function isCauseUnknown({ reason }: RouteBreak): boolean {
+  return reason === 'unseen' || reason === 'no_route'
+}
+
+/** Returns a clause that names the cause, and a sentence that says what to do. */
+export function routeBreakWords(
+  { cluster_id: cluster, detail = '', node_id: id, peer, reason }: RouteBreak,
+  target: string,
+): { readonly cause: string; readonly remedy: string } {
+  const node = `node ${id} of cluster ${cluster}`
+  const next = `${node}, the next hop after ${peer?.node_id},`
+  switch (reason) {
+    case 'stopped':
+      return {
+        cause: `${next} was stopped`,
+        remedy: `Start ${id} again, or add a bridge that reaches ${target} without it.`,
+      }
+    case 'down':
+      return {
+        cause: `${next} is down or cut off`,
+        remedy: `Check the process of ${id}, its machine, and the network to it.`,
+      }
+    case 'unlinked':
+      return {
+        cause: `${next} is no longer linked to it`,
+        remedy: `Check that ${id} runs, and that it and ${peer?.node_id} can dial each other.`,
+      }
+    case 'silent':
+      return {
+        cause: `${next} does not answer`,
+        remedy: `Check whether the process of ${id} is frozen, and check the network to it.`,
+      }
+    case 'expired':
+      return {
+        cause: `the route expires between announcements, because on ${node} ${detail}`,
+        remedy: `Set fabric_route_ttl_seconds on ${id} to at least three times the fabric_route_announce_interval_seconds of cluster ${target}.`,
+      }
+    case 'not_exported':
+      return {
+        cause: `${node} has the route, but its ${detail} keeps it from cluster ${peer?.cluster_id}`,
+        remedy: `Allow the route to ${target} in ${detail} of ${id}, then SIGHUP.`,
+      }
+    case 'withdrawn':
+      return {
+        cause: `an operator has withdrawn the route on ${node}`,
+        remedy: `Undo the withdrawal on ${id}, which is listed in its audit log.`,
+      }
+    case 'filtered':
+      return {
+        cause: `the ${detail} of ${node} rejects the route that cluster ${peer?.cluster_id} offers`,
+        remedy: `Allow the route to ${target} in ${detail} of ${id}, then SIGHUP.`,
+      }
+    case 'unsigned':
+      return {
+        cause: `${node} rejects the route that cluster ${peer?.cluster_id} offers, because it has no valid signature`,
+        remedy: `Have ${peer?.cluster_id} sign its routes (fabric_route_signer), and give ${id} its public key (fabric_route_key_registry).`,
+      }
+    case 'refused':
+      return {
+        cause: `${node} rejects the route that cluster ${peer?.cluster_id} offers (${detail})`,
+        remedy: `Run mpreg monitor route-trace against ${id}, and read its dampened and refused_announcements.`,
+      }
+    case 'out_of_hops':
+      return {
+        cause: `the route is too long for ${node}, whose fabric_routing_max_hops is ${detail}`,
+        remedy: `Raise fabric_routing_max_hops on ${id}, or add a bridge that shortens the route.`,
+      }
+    case 'not_allowed':
+      return {
+        cause: `${node} does not allow cluster ${detail}`,
+        remedy: `Add ${detail} to federation_config.allowed_foreign_cluster_ids of ${id}.`,
+      }
+    case 'routing_off':
+      return {
+        cause: `routing is switched off on ${node}`,
+        remedy: `Switch on fabric_routing_enabled on ${id}.`,
+      }
+    case 'unseen':
+      return {
+        cause: `the route could be followed only as far as ${node}, ${detail}`,
+        remedy: `Run mpreg monitor route-trace against ${id} to see how the route goes on.`,
+      }
+    // A later release may also report a reason that this one does not know.
+    default:
+      return {
+        cause: `${node} has no usable route, and no neighbour offers it one`,
+        remedy: `Check that ${target} runs, and that a bridge links it to a cluster that ${id} reaches.`,
+      }
+  }
+}

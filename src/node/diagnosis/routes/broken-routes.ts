@@ -1,0 +1,131 @@
+/**
+ * Walks the routes on which calls find no path, and keeps the results for the doctor's rules. While
+ * no call fails, it sends nothing.
+ */
+import {
+  type BrokenRouteFacts,
+  isCauseUnknown,
+  isHopLost,
+  particularsOf,
+  RECENT_SECONDS,
+  type Refusal,
+} from '../../../core/telemetry/index.ts'
+import type { RunningFabric } from '../../host/index.ts'
+import { type WalkedRoute, walkRoute } from './route-walk.ts'
+
+/** Something that did not get to a cluster. Times are in Unix seconds. */
+interface Failure extends Pick<Refusal, 'first_at' | 'last_at'> {
+  readonly cluster: string
+  /** The function, unless this node has only relayed the message. */
+  readonly name?: string
+  /** Set if the call was refused because this node of the cluster is no longer heard. */
+  readonly offeredBy?: string | undefined
+}
+
+interface Walk extends WalkedRoute {
+  /** When the walk began, in Unix seconds. */
+  readonly at: number
+  readonly hadRoute: boolean
+}
+
+const CLUSTERS_MAX = 32
+const FUNCTIONS_MAX = 20
+const WALKS_AT_ONCE_MAX = 4
+/** The pause between two walks of a route. A long walk earns a second for each question. */
+const PAUSE_SECONDS_MIN = 4
+/** A walk that found no cause cannot see a repair either, so it counts only while calls fail. */
+const UNEXPLAINED_SECONDS = 15
+
+export class BrokenRoutes {
+  readonly #running: RunningFabric
+  readonly #walks = new Map<string, Walk>()
+  readonly #walking = new Set<string>()
+
+  constructor(running: RunningFabric) {
+    this.#running = running
+  }
+
+  /** Starts the walks that are due. A later call of {@link facts} has their results. */
+  look(): void {
+    const failures = this.#failures()
+    const now = this.#running.host.env.clock.wall()
+    for (const cluster of this.#walks.keys())
+      if (!failures.has(cluster)) this.#walks.delete(cluster)
+    const walkedAt = (cluster: string): number => this.#walks.get(cluster)?.at ?? 0
+    const due = [...failures]
+      .filter(([to, failed]) => !this.#walking.has(to) && isDue(this.#walks.get(to), failed, now))
+      .sort(([a], [b]) => walkedAt(a) - walkedAt(b))
+    for (const [cluster] of due.slice(0, WALKS_AT_ONCE_MAX - this.#walking.size))
+      void this.#walk(cluster, now)
+  }
+
+  facts(): BrokenRouteFacts[] {
+    if (this.#walks.size === 0) return []
+    const now = this.#running.host.env.clock.wall()
+    return [...this.#failures()].flatMap(([cluster, failed]) => {
+      const { end, hadRoute, hops = [] } = this.#walks.get(cluster) ?? {}
+      if (end === undefined) return []
+      if (!hadRoute && this.#hasRoute(cluster) && end.reason !== 'expired') return []
+      const calls = failed.flatMap(({ first_at, last_at, name, offeredBy }) => {
+        // The rules for lost nodes report a function whose own node or cluster has gone.
+        const isBehind = offeredBy === undefined || (isHopLost(end) && end.cluster_id !== cluster)
+        const isOver = isCauseUnknown(end) && now - last_at > UNEXPLAINED_SECONDS
+        return name === undefined || !isBehind || isOver ? [] : { name, first_at, last_at }
+      })
+      const path = hops.map((hop) => hop.node_id)
+      return { cluster_id: cluster, path, end, calls: calls.slice(0, FUNCTIONS_MAX) }
+    })
+  }
+
+  async #walk(cluster: string, at: number): Promise<void> {
+    this.#walking.add(cluster)
+    try {
+      const hadRoute = this.#hasRoute(cluster)
+      this.#walks.set(cluster, { ...(await walkRoute(this.#running, cluster)), at, hadRoute })
+    } finally {
+      this.#walking.delete(cluster)
+    }
+  }
+
+  #hasRoute(cluster: string): boolean {
+    return this.#running.fabric.routing.routes.table.select(cluster) !== undefined
+  }
+
+  /** Returns the recent failures by cluster. */
+  #failures(): ReadonlyMap<string, readonly Failure[]> {
+    const { fabric, host, remote } = this.#running
+    if (fabric.routingOnDemand.ifCreated === undefined) return new Map()
+    const since = host.env.clock.wall() - RECENT_SECONDS
+    const failures: Failure[] = [
+      ...remote.unrouted.list(),
+      ...host.refusals.list().flatMap((refusal) => this.#failureOf(refusal) ?? []),
+    ].filter(({ cluster, last_at }) => last_at >= since && cluster !== host.settings.clusterId)
+    const call = failures.find(({ name }) => name !== undefined)
+    // Other clusters without a route may lie behind the same hop, and then belong to its problem.
+    if (call !== undefined)
+      for (const cluster of new Set(fabric.catalog.nodes().map((node) => node.cluster_id)))
+        if (cluster !== host.settings.clusterId && !this.#hasRoute(cluster))
+          failures.push({ cluster, first_at: call.first_at, last_at: call.last_at })
+    return new Map([...Map.groupBy(failures, ({ cluster }) => cluster)].slice(0, CLUSTERS_MAX))
+  }
+
+  /** The functions behind a lost hop leave the catalog in time, and calls are then refused here. */
+  #failureOf(refusal: Refusal): Failure | undefined {
+    const { first_at, kind, last_at, reason, subject } = refusal
+    if (kind === 'route') return { cluster: subject, first_at, last_at }
+    if (kind !== 'call' || (reason !== 'gone' && reason !== 'node')) return undefined
+    const { fabric, removed } = this.#running
+    const { node: offeredBy = '' } = particularsOf(refusal)
+    const last = removed.lastOf(subject)
+    if (last !== undefined && last.how !== 'expiry') return undefined
+    const cluster = (last ?? fabric.catalog.node(offeredBy))?.cluster_id
+    if (cluster === undefined) return undefined
+    return { cluster, name: subject, offeredBy, first_at, last_at }
+  }
+}
+
+function isDue(walk: Walk | undefined, failed: readonly Failure[], now: number): boolean {
+  if (walk === undefined) return true
+  if (now - walk.at < Math.max(PAUSE_SECONDS_MIN, walk.questions)) return false
+  return walk.end !== undefined || failed.some(({ last_at }) => last_at > walk.at)
+}

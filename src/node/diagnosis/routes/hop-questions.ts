@@ -1,0 +1,83 @@
+/**
+ * Carries a question to one hop of a route. The question lists its own path, and each node hands it
+ * to a linked neighbour, because the routes that an ordinary query needs may be the broken ones.
+ */
+import { isObject } from '../../../core/base/index.ts'
+import { ownCall, ownCaller } from '../../../core/rpc/index.ts'
+import { routeBreak } from '../../../core/telemetry/index.ts'
+import { RawJson, REPORT_FUNCTION, RPC_CODES, RpcError } from '../../../core/wire/index.ts'
+import type { RunningFabric } from '../../host/index.ts'
+import {
+  type Hop,
+  type HopAnswer,
+  type HopQuestion,
+  hopQuestion,
+  hopReport,
+  ownHop,
+  reportHop,
+} from './hop-report.ts'
+
+export const PATH_NODES_MAX = 32
+export const HOP_TIMEOUT_MS = 2_500
+/** Each relay waits this much less than the one before, so the last one names a silent node. */
+const RELAY_MS = 50
+const ANSWER_CHARACTERS_MAX = 50_000
+
+/** Answers or relays the question of another node. Resolves with undefined if it is invalid. */
+export async function answerHop(
+  running: RunningFabric,
+  question: HopQuestion,
+): Promise<HopAnswer | undefined> {
+  if (hopQuestion(question) !== undefined || question.path.length > PATH_NODES_MAX) return undefined
+  const ids = new Set(question.path.map((one) => one.node_id))
+  if (ids.size < question.path.length || !ids.has(running.nodeId)) return undefined
+  const { cluster_id: origin } = question.path[0] as Hop
+  if (running.remote.allowsCluster(origin)) return askHop(running, question)
+  return { end: { ...ownHop(running), reason: 'not_allowed', detail: origin } }
+}
+
+/** Asks the last node of a path that this node is on. Never rejects. */
+export async function askHop(running: RunningFabric, question: HopQuestion): Promise<HopAnswer> {
+  const { fabric, host, nodeId, remote } = running
+  const { path } = question
+  const next = path[path.findIndex((one) => one.node_id === nodeId) + 1]
+  if (next === undefined) return reportHop(running, question)
+  const ends = { node_id: next.node_id, cluster_id: next.cluster_id, peer: ownHop(running) }
+  const unseen = (detail: string): HopAnswer => ({ end: { ...ends, reason: 'unseen', detail } })
+  const link = fabric.peers.links().find((one) => one.node_url === next.node_id)
+  if (link?.cluster_id !== next.cluster_id) return { end: { ...ends, reason: 'unlinked' } }
+  if (link.extensions.length === 0) return unseen('which is a Python node')
+  const entry = reportEntry(running, next)
+  if (entry === undefined) return unseen('which has no monitoring or runs an older release')
+  const timeoutMs = Math.min(question.timeout_ms, HOP_TIMEOUT_MS)
+  try {
+    const said = await remote.callNode(
+      entry,
+      { args: ['hop', JSON.stringify({ ...question, timeout_ms: timeoutMs - RELAY_MS })] },
+      ownCall(host.env, ownCaller(host.settings.clusterId), REPORT_FUNCTION, timeoutMs),
+    )
+    const text = said instanceof RawJson ? said.parse() : said
+    if (typeof text !== 'string') return unseen('which refuses the question')
+    if (text === 'null') return unseen('which runs an older release')
+    return readAnswer(text) ?? unseen('whose answer cannot be read')
+  } catch (error) {
+    const isLate = error instanceof RpcError && error.rpcCode === RPC_CODES.timedOut
+    return isLate ? { end: { ...ends, reason: 'silent' } } : unseen('which could not be asked')
+  }
+}
+
+/** A hub and its leaves do not list each other's reports, which are all called in the same way. */
+function reportEntry({ fabric: { catalog, hubs } }: RunningFabric, { cluster_id, node_id }: Hop) {
+  const entries = catalog.functionsNamed(REPORT_FUNCTION)
+  const model = hubs?.isLeafLink(node_id) ? entries[0] : undefined
+  return (
+    entries.find((one) => one.node_id === node_id) ?? (model && { ...model, node_id, cluster_id })
+  )
+}
+
+function readAnswer(text: string): HopAnswer | undefined {
+  const answer: unknown = text.length > ANSWER_CHARACTERS_MAX ? undefined : JSON.parse(text)
+  if (!isObject(answer)) return undefined
+  const wrong = 'end' in answer ? routeBreak(answer.end) : hopReport(answer.report)
+  return wrong === undefined ? (answer as HopAnswer) : undefined
+}

@@ -1,0 +1,121 @@
+/** `explain route` and the doctor name the hop at which a route to another cluster ends. */
+import { describe, expect, it, onTestFinished } from 'vitest'
+import type { SettingsInput } from '../../src/node/app/index.ts'
+import { createFederation } from '../cluster/fabric/clusters.ts'
+import { breakOneHop, keepCalling } from './broken-hops.ts'
+
+const NO_GUESSES = { fabricRouteFallbackNeighbor: false }
+
+/** The clusters a to d in a row, with one node each. */
+async function row(of: Readonly<Record<string, SettingsInput>> = {}, settings: SettingsInput = {}) {
+  const { fabric } = await createFederation({
+    nodes: { a: 1, b: 1, c: 1, d: 1 },
+    bridges: [
+      ['b', 'a'],
+      ['c', 'b'],
+      ['d', 'c'],
+    ],
+    monitored: true,
+    settings,
+    settingsOf: (name) => of[name] ?? {},
+  })
+  onTestFinished(() => fabric.close())
+  await fabric.advance(15_000)
+  const explain = (to = 'd') => fabric.settle(fabric.node(0).explain.ask('route', to))
+  return { fabric, explain }
+}
+
+describe('the walk of a route', () => {
+  it('lists each hop of a working route, and blames no node for a mistyped cluster', async () => {
+    const { explain, fabric } = await row()
+    const hops = fabric.live.map((index) => ({ node_id: fabric.url(index) }))
+    expect(await explain()).toMatchObject({ verdict: 'routed', walk: { outcome: 'arrives', hops } })
+    expect(await explain('dd')).toEqual(fabric.node(0).explain.route('dd'))
+  })
+
+  it.each([1, 2, 3])('names node %i within five seconds if it hangs', async (index) => {
+    const { explain, fabric } = await row()
+    fabric.stall(index, 60_000)
+    const startMs = fabric.nowMs
+    const { walk } = await explain()
+    expect(walk).toMatchObject({ outcome: 'silent', at: { node_id: fabric.url(index) } })
+    expect(fabric.nowMs - startMs).toBeLessThan(5_000)
+  })
+
+  it('says how far it could see, without calling the route broken', async () => {
+    const { explain } = await row({ c: { monitoringEnabled: false } })
+    expect(await explain()).toMatchObject({
+      verdict: 'routed',
+      walk: { outcome: 'unseen', at: { cluster_id: 'c' } },
+    })
+  })
+
+  it('is refused by a cluster that does not allow the one that asks', async () => {
+    const { explain } = await row({
+      d: {
+        federationConfig: { federationMode: 'explicit_bridging', allowedForeignClusterIds: ['c'] },
+      },
+    })
+    expect((await explain()).walk).toMatchObject({
+      outcome: 'not_allowed',
+      at: { cluster_id: 'd' },
+    })
+  })
+
+  it('finds a lost neighbour of two border nodes that fall back on each other', async () => {
+    const { broken, walk } = await breakOneHop(9)
+    expect(walk).toMatchObject({ outcome: 'down', at: { cluster_id: broken } })
+  })
+})
+
+describe('the doctor', () => {
+  it('names a stopped transit node until it is back, also after the catalog has expired', async () => {
+    const { explain, fabric } = await row()
+    keepCalling(fabric, 'at.d')
+    await fabric.stop(2)
+    const summary =
+      'Calls do not reach cluster d: node ws://n2:7000 of cluster c, the next hop after ws://n1:7000, was stopped.'
+    for (const ms of [30_000, 120_000, 330_000]) {
+      await fabric.advance(ms)
+      expect(fabric.problems(0)).toMatchObject([{ severity: 'critical', summary }])
+      expect(await explain()).toMatchObject({ verdict: 'no_way', walk: { outcome: 'stopped' } })
+    }
+    await fabric.start(2)
+    await fabric.advance(90_000)
+    expect(fabric.problems(0)).toEqual([])
+  })
+
+  it.each<[string, string, SettingsInput, string]>([
+    ['expired', 'd', { fabricRouteTtlSeconds: 3 }, 'fabric_route_ttl_seconds on ws://n3'],
+    [
+      'not_exported',
+      'b',
+      { fabricRouteExportPolicy: { allowedDestinations: ['a', 'b', 'c'] } },
+      'fabric_route_export_policy of ws://n1',
+    ],
+    [
+      'filtered',
+      'b',
+      { fabricRoutePolicy: { allowedDestinations: ['a', 'c'] } },
+      'fabric_route_policy of ws://n1',
+    ],
+    [
+      'unsigned',
+      'a',
+      { fabricRouteSecurityConfig: { requireSignatures: true, allowUnsigned: false } },
+      'fabric_route_signer',
+    ],
+    ['out_of_hops', 'a', { fabricRoutingMaxHops: 2 }, 'fabric_routing_max_hops'],
+  ])('lists the failing calls under the cause %s', async (outcome, cluster, wrong, advice) => {
+    const { explain, fabric } = await row({ [cluster]: wrong }, NO_GUESSES)
+    keepCalling(fabric, 'at.d')
+    await fabric.advance(35_000)
+    // The samples cover one interval between announcements.
+    for (let sample = 0; sample < 5; sample++) {
+      await fabric.advance(2_000)
+      expect((await explain()).walk).toMatchObject({ outcome, at: { cluster_id: cluster } })
+      expect(fabric.problems(0)).toMatchObject([{ remedy: expect.stringContaining(advice) }])
+    }
+    expect(fabric.problems(0)[0]?.consequences.map(({ code }) => code)).toContain('alert_active')
+  })
+})
