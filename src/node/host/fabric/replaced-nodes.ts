@@ -47,7 +47,7 @@ export class ReplacedNodes {
         const silentSeconds = fabric.peers.sender.isConnected(id) ? NOTICED_SECONDS : 0
         if (state === 'left') this.#nodes.delete(id)
         else if (state === 'alive') this.#missed(id, undefined)
-        else if (state !== 'joining') this.#missed(id, clock.wall() - silentSeconds)
+        else this.#missed(id, clock.wall() - silentSeconds)
       }),
     ]
   }
