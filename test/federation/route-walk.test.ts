@@ -1,6 +1,7 @@
 /** `explain route` and the doctor name the hop at which a route to another cluster ends. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SettingsInput } from '../../src/node/app/index.ts'
+import { createTestFabric } from '../../src/testing.ts'
 import { createFederation } from '../cluster/fabric/clusters.ts'
 import { breakOneHop, keepCalling } from './broken-hops.ts'
 
@@ -60,6 +61,21 @@ describe('the walk of a route', () => {
       outcome: 'not_allowed',
       at: { cluster_id: 'd' },
     })
+  })
+
+  it('passes a hub, and names a leaf behind it that has stopped', async () => {
+    using fabric = await createTestFabric({
+      nodes: 3,
+      seed: 1,
+      monitored: true,
+      settings: (index) => ({ clusterId: `c${index}`, peers: [], fabricHubs: ['ws://n0:7000'] }),
+    })
+    const explain = () => fabric.settle(fabric.node(1).explain.ask('route', 'c2'))
+    await fabric.advance(15_000)
+    expect((await explain()).walk).toMatchObject({ outcome: 'arrives' })
+    await fabric.stop(2)
+    await fabric.advance(2_000)
+    expect((await explain()).walk).toMatchObject({ outcome: 'stopped', at: { cluster_id: 'c2' } })
   })
 
   it('finds a lost neighbour of two border nodes that fall back on each other', async () => {

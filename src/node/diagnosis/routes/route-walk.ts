@@ -86,7 +86,9 @@ class RouteWalk {
     while (level.length > 0) {
       const cutOff = level.find(({ report }) => report.lost !== undefined)
       if (cutOff !== undefined) return { last: cutOff, end: cutOff.report.lost }
-      const steps = await Promise.all(level.flatMap((from) => this.#visitNeighbors(from, links, seen)))
+      const steps = await Promise.all(
+        level.flatMap((from) => this.#visitNeighbors(from, links, seen)),
+      )
       level = steps.filter((step) => 'report' in step)
       for (const last of level) {
         const end = gapBefore(last) ?? (last.hop.cluster_id === this.#target && expiry(last))

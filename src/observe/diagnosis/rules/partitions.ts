@@ -147,7 +147,9 @@ export const nodesCutOff = rule({
   remedy: ({ exam, place }) =>
     `Check the network ${isMinority(exam) ? 'of this side' : `to ${place ?? 'them'}`} first (cable, switch, firewall, VPN), then ${place === undefined ? 'their machines' : 'the machines there'}. The nodes come back by themselves once they can be reached.`,
   causes: (lost) => [...lost.losses.map(({ node }) => faults.nodeCutOff(node)), ...causesOf(lost)],
-  effects: ({ losses }) => [faults.nodeReplaced(losses.reduce((a, b) => (b.since > a.since ? b : a)).node)],
+  effects: ({ losses }) => [
+    faults.nodeReplaced(losses.reduce((a, b) => (b.since > a.since ? b : a)).node),
+  ],
 })
 
 /**

@@ -116,7 +116,9 @@ const crashing = rule({
     [node, ...(worst.moved?.from.toReversed() ?? [])].flatMap((id) => [
       faults.nodeRestarting(id),
       faults.nodeUnavailable(id),
-      ...(id === node ? [faults.linksBreaking(id), ...causesOfLoss(exam, id)] : [faults.nodeReplaced(id)]),
+      ...(id === node
+        ? [faults.linksBreaking(id), ...causesOfLoss(exam, id)]
+        : [faults.nodeReplaced(id)]),
     ]),
   effects: ({ node }) => [faults.processFailing(node)],
 })

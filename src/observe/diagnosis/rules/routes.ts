@@ -213,7 +213,10 @@ const routeBroken = rule({
   find: (exam: Examination): BrokenRoute[] =>
     exam.nodes.flatMap((by) => brokenRoutes(exam, by).map((one) => ({ ...one, exam, by }))),
   severity: ({ by, calls, cluster_id, exam }) =>
-    calls.length > 0 || exam.refusals('route').some((one) => one.by === by && one.refusal.subject === cluster_id) ? 'critical' : 'warning',
+    calls.length > 0 ||
+    exam.refusals('route').some((one) => one.by === by && one.refusal.subject === cluster_id)
+      ? 'critical'
+      : 'warning',
   node: ({ by }) => by.node_id,
   subject: ({ cluster_id }) => cluster_id,
   summary: ({ cluster_id: cluster, end }) =>
