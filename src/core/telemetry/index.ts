@@ -46,8 +46,10 @@ export {
   word,
 } from './diagnostics.ts'
 export { aged } from './doctor/ages.ts'
+export { type Cases, DELAYED_CASES, endingOf } from './doctor/cases.ts'
 export { causesAmong, rootOf } from './doctor/causality.ts'
 export { commands, isKnownCommand } from './doctor/commands.ts'
+export { remedyForError } from './doctor/error-remedies.ts'
 export {
   asSentence,
   duration,
@@ -181,6 +183,7 @@ export {
   STALL_STARTUP_SECONDS,
   STARVED_LONG_MS,
   STARVED_TOTAL_MS,
+  STOPPED_PAUSES,
   UNDER_WAY_SECONDS,
   VERDICT_SECONDS,
 } from './doctor/thresholds.ts'

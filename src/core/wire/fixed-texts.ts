@@ -116,3 +116,6 @@ export function isCredentialRefusal(message: string): boolean {
   const isAtDoor = DIAL_STATUS_TEXT.read(message) === 401
   return isAtDoor || Object.values(CREDENTIAL_TEXTS).some((text) => message.includes(text))
 }
+
+/** The reason with which the calls of a closed connection are aborted. */
+export const CALLER_DISCONNECTED = 'the caller disconnected'

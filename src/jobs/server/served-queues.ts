@@ -207,6 +207,7 @@ export class ServedQueues implements QueueApi {
     this.#watch = new ConsumerWatch({
       clock: env.clock,
       timers: env.timers,
+      causes: this.meter?.meters?.causes,
       queues: () => this.list(),
       nodeId,
       placeOf: (caller) => this.#placeOf(caller),

@@ -37,8 +37,11 @@ import {
 } from '../../core/telemetry/index.ts'
 import type { CircuitState } from '../../core/transport/index.ts'
 import {
+  CALLER_DISCONNECTED,
   type Command,
   errorLine,
+  innermostCause,
+  MpregError,
   NODE_QUESTIONS,
   RPC_CODES,
   RpcError,
@@ -83,6 +86,7 @@ const FORWARDED_MAX = 2_000
 const NO_LABELS = {}
 /** The operation is the only label that a row keeps when the table folds it. */
 const FORBIDDEN = { operation: 'forbidden' } as const
+const DISCONNECTED = { operation: 'disconnected' } as const
 const MISSING_QUEUE = { operation: 'missing_queue' } as const
 
 export class Meters implements RequestObserver {
@@ -175,7 +179,11 @@ export class Meters implements RequestObserver {
 
   /** The number of failed requests in the last five minutes that say nothing about the node. */
   get excused(): number {
-    const operations: unknown[] = [FORBIDDEN.operation, MISSING_QUEUE.operation]
+    const operations: unknown[] = [
+      FORBIDDEN.operation,
+      DISCONNECTED.operation,
+      MISSING_QUEUE.operation,
+    ]
     return this.#work.recent('request').total(({ labels }) => operations.includes(labels.operation))
       .count
   }
@@ -328,7 +336,8 @@ export class Meters implements RequestObserver {
   }
 
   #failed(fun: string, ms: number, error: unknown): void {
-    const reason = error instanceof FailedElsewhere ? error.message : failureReason(error)
+    const shown = error instanceof MpregError ? error : innermostCause(error)
+    const reason = error instanceof FailedElsewhere ? error.message : failureReason(shown)
     const meter = this.#failedRequests.meter(fun, failureLabels(fun, error, reason))
     meter.note({
       error: reason,
@@ -342,6 +351,8 @@ export class Meters implements RequestObserver {
 
 function failureLabels(fun: string, error: unknown, reason: string) {
   if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) return FORBIDDEN
+  // Users close tabs all the time. The detectors notice if more calls than usual are abandoned.
+  if (reason.endsWith(CALLER_DISCONNECTED)) return DISCONNECTED
   // A run asks again until the queue of its job exists, and `runs_need_queue` reports that wait.
   // Nothing waits for a missing workflow, so that remains an ordinary failure.
   const isPoll =

@@ -1,6 +1,6 @@
 /** Records publications and their deliveries by topic. The fabric's own topics are left out. */
 import type { WorkMeter, WorkSeries, WorkTable } from '../../core/telemetry/index.ts'
-import { errorLine, type Message, type WorkLabels } from '../../core/wire/index.ts'
+import { errorLine, innermostCause, type Message, type WorkLabels } from '../../core/wire/index.ts'
 
 const NO_LABELS: WorkLabels = {}
 
@@ -27,7 +27,9 @@ export class TopicMeters {
   }
 
   refused({ topic }: Message, origin: Origin, error: unknown): void {
-    this.#publish.meter(topic, origin ?? NO_LABELS).lost('refused', 1, errorLine(error))
+    this.#publish
+      .meter(topic, origin ?? NO_LABELS)
+      .lost('refused', 1, errorLine(innermostCause(error)))
   }
 
   delivered({ text, topic }: Message, subscriber: Origin): void {

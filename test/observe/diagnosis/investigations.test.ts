@@ -157,6 +157,32 @@ describe('an investigation', () => {
     expect(JSON.stringify(found.ruled_out)).not.toMatch(/tax|price/)
   })
 
+  it('does not rule out a dependency on whose answers the work may fail', async () => {
+    const { investigate, load, node, request } = await application()
+    let isRetired = false
+    node.register('ask', async () => {
+      await request('model.test', 20)
+      if (isRetired) throw new Error('404 There is no such model')
+    })
+    await load(90, 500, () => node.call('ask'))
+    isRetired = true
+    await load(50, 500, () => node.call('ask'))
+    const found = await investigate({ name: 'ask' })
+    expect(pathOf(found)).toEqual(['failures ask'])
+    expect(JSON.stringify(found.ruled_out)).not.toContain('model.test')
+  })
+
+  it('does not call work unchanged about which the node lists a problem', async () => {
+    const { fabric, investigate, node, serve } = await shop()
+    await serve(60)
+    for (let time = 0; time < 3; time++)
+      node.callWith({ versionConstraint: '>=9' }, 'price').catch(() => {})
+    await serve(6)
+    const found = await investigate({ name: 'price' })
+    expect(found).toMatchObject({ verdict: 'finding', summary: fabric.problems(0)[0]?.summary })
+    expect((await investigate({ name: 'cache.test' })).verdict).toBe('unchanged')
+  })
+
   it('says after which step a run hangs', async () => {
     const { fabric, investigate, node, pause } = await application()
     const worker = node.workflow('export', async (run) => {

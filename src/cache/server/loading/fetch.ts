@@ -19,7 +19,7 @@ import {
   optionRules,
 } from '../../../core/base/index.ts'
 import { logOncePer, type OncePer } from '../../../core/telemetry/index.ts'
-import { encodeJson, errorLine, RawJson } from '../../../core/wire/index.ts'
+import { encodeJson, errorLine, innermostCause, RawJson } from '../../../core/wire/index.ts'
 import type { CacheKey, CacheOptions } from '../../wire/index.ts'
 import type { Copies } from '../copies/copies.ts'
 import { type Copy, isNewer, timeAfter } from '../copies/copy.ts'
@@ -366,7 +366,7 @@ export class Fetching {
       value = new RawJson(await onceResolved(load(), encodeJson))
     } catch (error) {
       this.#loads.failed++
-      meter?.failed(errorLine(error), this.#clock.monotonic() - startedMs)
+      meter?.failed(errorLine(innermostCause(error)), this.#clock.monotonic() - startedMs)
       // Log the failure if there was a previous copy, because callers that receive the stale value
       // never see the error.
       if (this.#log.debugOn || before !== undefined)

@@ -61,6 +61,10 @@ export class CallExamples {
     this.#waitingFunctions = waitingFunctions
   }
 
+  isLongPoll({ cmds }: RpcRequest): boolean {
+    return cmds.some(({ fun }) => this.#waitingFunctions.has(fun))
+  }
+
   /** Adds the span of a call that has ended. `error` is empty if the call succeeded. */
   add(call: RunningCall, ms: number, nowMs: number, error: string): void {
     const { forwardedAs, forwardedTo, fun, meter, nested, requestId, startedMs } = call
@@ -80,8 +84,7 @@ export class CallExamples {
   /** Puts a request on the list of calls that the dashboard shows. */
   list(notable: NotableRequest): void {
     const { caller, error, isEntry, request } = notable
-    if (error === undefined && request.cmds.some(({ fun }) => this.#waitingFunctions.has(fun)))
-      return
+    if (error === undefined && this.isLongPoll(request)) return
     const span = this.#spanOf(notable)
     // The entry node lists a slow call. This node only needs it to explain a blocked event loop.
     if (error === undefined && !isEntry) this.#examples.keepSlowCommand(span)

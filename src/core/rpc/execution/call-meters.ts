@@ -14,6 +14,7 @@ import {
   attributesFrom,
   attributesOfScope,
   errorLine,
+  innermostCause,
   type LossReason,
   messageWithCause,
   RPC_CODES,
@@ -154,7 +155,7 @@ export class CallMeters {
       .get(fn)
       ?.series.meter(fn.name, this.#credentials.of(origin, caller, clock.monotonic()))
       .note({
-        error: errorLine(error),
+        error: errorLine(error instanceof RpcError ? error : innermostCause(error)),
         because: calledFunction(error),
         at: clock.wall(),
         atMs: clock.monotonic(),
@@ -194,7 +195,9 @@ export class CallMeters {
 
 /** The message of an `RpcError` is generic, and its cause is in the details. */
 function failureText(error: unknown): string {
-  return error instanceof RpcError ? messageWithCause(error.toObject()) : errorLine(error)
+  return error instanceof RpcError
+    ? messageWithCause(error.toObject())
+    : errorLine(innermostCause(error))
 }
 
 /**

@@ -10,6 +10,7 @@
 import { DeadlineQueue, LinkedList, type Tracer, type TraceSpan } from '../../base/index.ts'
 import {
   bareRequest,
+  CALLER_DISCONNECTED,
   type Command,
   encodeRpcError,
   isConsumerTraffic,
@@ -202,7 +203,7 @@ export class Executor {
 
   /** Aborts the requests of a closed connection, and discards their answers. */
   abandon(source: RequestSource): void {
-    for (const run of source.inFlight.values()) (run as RequestRun).drop('the caller disconnected')
+    for (const run of source.inFlight.values()) (run as RequestRun).drop(CALLER_DISCONNECTED)
   }
 
   snapshot(): ExecutorSnapshot {

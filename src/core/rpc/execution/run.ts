@@ -477,9 +477,15 @@ export abstract class RequestRun {
     if (error === undefined && this.begun !== undefined && this.endsWithItsCall)
       this.begun.latestMs = this.ranMs(nowMs)
     const ms = this.ranMs(nowMs)
-    const call = isNotable(ms, error) ? this.#callBehind(error) : undefined
-    if (call !== undefined) this.#list(call, ms, error)
-    this.#observer?.ended(this.request, ms, nowMs, error, call?.fun)
+    const failure = this.#cutShort === 'dropped' && this.#isOpenEnded() ? undefined : error
+    const call = isNotable(ms, failure) ? this.#callBehind(failure) : undefined
+    if (call !== undefined) this.#list(call, ms, failure)
+    this.#observer?.ended(this.request, ms, nowMs, failure, call?.fun)
+  }
+
+  /** A stream or a long poll ordinarily ends because its caller leaves, as when a tab is closed. */
+  #isOpenEnded(): boolean {
+    return this.isStreaming || this.host.deps.meters?.examples.isLongPoll(this.request) === true
   }
 
   /** Returns the call that made the request fail. A slow graph is known by its first function. */

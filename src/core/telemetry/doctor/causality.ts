@@ -2,7 +2,10 @@
  * Decides which finding explains which. It is not enough that two coincide: both must name the same
  * fault (faults.ts), one in `causes` and the other in `effects`.
  *
- * For an ongoing cause a match is sufficient: a node that is down explains the loss of anything
+ * The cause must also fit the affected operations, by how they ended and by their number
+ * (cases.ts). Nodes up to release 0.6.0 state neither.
+ *
+ * For an ongoing cause that is sufficient: a node that is down explains the loss of anything
  * that only it had. An intermittent cause (`acted`), such as a stall, explains only findings whose
  * observation times (`seenAt`) all fall within its active periods. No finding explains something
  * that ended before it began.
@@ -44,7 +47,10 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
       const cause = findings.get(one) as Finding
       return (
         // If two findings would explain each other, only one becomes the cause.
-        rootOf(one, causeOf) !== key && hasActedOn(cause, finding) && fits(cause)
+        rootOf(one, causeOf) !== key &&
+        hasActedOn(cause, finding) &&
+        coversCases(cause, finding) &&
+        fits(cause)
       )
     })
   // A rule's finding accepts a detector's finding as its cause only if the latter is more
@@ -107,6 +113,14 @@ function causeOfMost(
   return undefined
 }
 
+function coversCases({ explainsCases, node }: Finding, effect: Finding): boolean {
+  if (explainsCases === undefined || effect.cases === undefined) return true
+  const { count = 0, ending } = effect.cases
+  if (ending !== undefined && !explainsCases.endings.includes(ending)) return false
+  // The counts of two nodes are of different operations.
+  return node !== effect.node || (explainsCases.count ?? count) >= SHARE_MIN * count
+}
+
 function isLargeEnough({ explainsMs = Number.POSITIVE_INFINITY }: Finding, delayMs = 0): boolean {
   return delayMs <= explainsMs
 }
@@ -141,7 +155,9 @@ function hasActedOn({ acted, since }: Finding, effect: Finding): boolean {
     if (isDegradation(effect)) {
       const isHit = (end: number): boolean =>
         acted.some(({ from, until }) => from <= end && until >= end - WORK_INTERVAL_SECONDS)
-      return seenAt.filter(isHit).length > seenAt.length / 2
+      // Operations that began and ended between its periods have failed for another reason.
+      const isLongEnough = activeShare(acted, seenAt) >= SHARE_MIN * (effect.cases?.share ?? 0)
+      return isLongEnough && seenAt.filter(isHit).length > seenAt.length / 2
     }
     const isThen = (at: number): boolean => acted.some((period) => isIn(period, at))
     // A metric aggregates many calls, and one cause need not account for all of them, so one
@@ -153,6 +169,18 @@ function hasActedOn({ acted, since }: Finding, effect: Finding): boolean {
     seenAt.length === 0 ||
     seenAt.some((at) => at >= since - BEGAN_EARLIER_SECONDS)
   )
+}
+
+/** Returns how much of the intervals with these ends the periods cover. */
+function activeShare(acted: readonly Period[], ends: readonly number[]): number {
+  const overlaps = ends.flatMap((end) =>
+    acted.map(
+      ({ from, until }) =>
+        Math.min(end, until + NOTICED_LATER_SECONDS) - Math.max(end - WORK_INTERVAL_SECONDS, from),
+    ),
+  )
+  const seconds = overlaps.reduce((sum, overlap) => sum + Math.max(0, overlap), 0)
+  return seconds / (ends.length * WORK_INTERVAL_SECONDS)
 }
 
 function isIn({ from, until }: Period, at: number): boolean {

@@ -12,6 +12,7 @@ import {
   type WaitChain,
   type WorkSubject,
 } from '../../wire/index.ts'
+import type { Cases, ExplainedCases } from './cases.ts'
 import type { Fault } from './faults.ts'
 
 export type Severity = (typeof SEVERITIES)[number]
@@ -105,6 +106,10 @@ export interface Finding {
   readonly delayMs?: number | undefined
   /** The largest `delayMs` that this fault can explain. If it is absent, there is no limit. */
   readonly explainsMs?: number
+  /** The affected operations. A cause must be able to account for half of them. */
+  readonly cases?: Cases
+  /** The operations that this fault can explain. If it is absent, there is no limit. */
+  readonly explainsCases?: ExplainedCases
   /**
    * The periods in which an intermittent fault was active. It explains nothing outside them. Absent
    * for an ongoing fault.

@@ -53,6 +53,8 @@ const NO_DETAILS = 'too large, or not JSON'
 /** The number of errors that are kept of a chain of causes, which may even be a circle. */
 const CHAIN_MAX = 5
 const SKIPPED_MAX = 20
+/** An error that quotes its cause within this many characters only adds context to it. */
+const QUOTED_WITHIN = 100
 
 /**
  * Describes a thrown value and its causes in at most 28,000 characters. Never throws. The first
@@ -118,6 +120,31 @@ export function restoredError(stored: StoredError, flags?: CodeFlags): RestoredE
 export function storedErrorText(stored: StoredError): string {
   const { cause } = stored
   return stackOf(stored) + (cause === undefined ? '' : `\nCaused by: ${storedErrorText(cause)}`)
+}
+
+/**
+ * Returns the error of a chain that says what is wrong, which is normally the innermost one. It
+ * takes a thrown value or a stored error, and never throws.
+ */
+export function innermostCause(thrown: unknown): unknown {
+  let shown = thrown
+  let cause = causeOf(thrown)
+  for (let left = SKIPPED_MAX; left > 0 && cause !== undefined; left--) {
+    if (saysMore(memberOf(cause, 'message'), describeThrown(shown).message)) shown = cause
+    cause = causeOf(cause)
+  }
+  return shown
+}
+
+function saysMore(inner: unknown, outer: string): boolean {
+  // A cause may be mere data, such as the body of a request, which is stored as its JSON.
+  if (typeof inner !== 'string' || /^(?:\{|\[[[{"\d\s]|$)/.test(inner)) return false
+  // Only the error that `fetch` wraps around this one names the URL.
+  if (inner === 'Invalid URL') return false
+  // The cause of a timeout is only the abort that has enforced it.
+  if (/timed out|timeout$/i.test(outer)) return false
+  const quotedAt = outer.indexOf(inner)
+  return quotedAt < 0 || quotedAt > QUOTED_WITHIN
 }
 
 /** Returns the members by which programs tell errors apart. */

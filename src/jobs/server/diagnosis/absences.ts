@@ -18,6 +18,12 @@ export class Absences {
   /** Whether a consumer could have taken a message at the latest check. */
   #hasReady = true
   #checkedMs = Number.NEGATIVE_INFINITY
+  #hadSteadyConsumer = false
+
+  /** The database forgets a consumer after an hour, and the next message may come later. */
+  sawSteadyConsumer(): void {
+    this.#hadSteadyConsumer = true
+  }
 
   ended(sinceMs: number, nowMs: number): void {
     this.#hasReady = true
@@ -47,10 +53,10 @@ export class Absences {
   graceSeconds(queue: Queue, consumers: readonly KnownConsumer[], sinceMs: number): number {
     if (!this.#hasReady) return DAILY_SECONDS
     if (workflowOfQueue(queue.name) !== undefined) return START_SECONDS
-    // The consumers of the time before this process, and their habits, are not known.
-    if (consumers.length === 0 && queue.hasPast) return DAILY_SECONDS
-    // A consumer that takes what is there, and never waits for more, runs in batches.
-    if (consumers.length > 0 && !consumers.some(({ hasWaited }) => hasWaited)) return DAILY_SECONDS
+    // A consumer that never waits for more messages runs in batches. So may the unknown consumers
+    // of the time before this process.
+    const isSteady = this.#hadSteadyConsumer || consumers.some(({ hasWaited }) => hasWaited)
+    if (!isSteady && (consumers.length > 0 || queue.hasPast)) return DAILY_SECONDS
     // One absence may have been an outage, but two in a day are a habit.
     const isHabit = this.#latest.length === 2 && sinceMs - this.#endedMs <= DAILY_SECONDS * 1000
     return isHabit ? Math.min(DAILY_SECONDS, LATE * Math.min(...this.#latest)) : START_SECONDS

@@ -73,6 +73,27 @@ describe('the watch over a queue', () => {
     },
   )
 
+  it.each([
+    ['consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/mailer/4711@host-3', 60],
+    ['', 60],
+    ['nightly-script', 25 * 3_600],
+  ])(
+    "gives a shared queue whose consumer '%s' was on another node %i s",
+    async (consumer, seconds) => {
+      const { env, queue, send, watch } = setUp()
+      const services = [{ consumer, node: 'b', taken: 1, inFlight: 0 }]
+      Object.defineProperties(queue, {
+        shared: { value: { services: () => services } },
+        hasPast: { value: true },
+      })
+      await env.advance(10_000)
+      services.pop()
+      send()
+      await env.advance(20_000)
+      expect(watch.of(queue).grace_seconds).toBe(seconds)
+    },
+  )
+
   it('counts dead letters by error, as long as they are there', async () => {
     const { queue, send, take, watch } = setUp()
     for (let time = 0; time < 3; time++) {

@@ -10,6 +10,7 @@ import { type Cancel, type Clock, copiedText, type Timers } from '../../../core/
 import type { Caller } from '../../../core/rpc/index.ts'
 import { extendsMessages } from '../../../core/wire/index.ts'
 import type { QueueStatistics } from '../../wire/index.ts'
+import type { ErrorCauses } from '../front/counts/error-causes.ts'
 import type { Blocked, Failing, HoldingConsumer, QueueTrouble } from '../front/counts/fact-types.ts'
 import { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { Queue } from '../front/queue.ts'
@@ -18,6 +19,7 @@ import { Absences } from './absences.ts'
 export interface ConsumerWatchDeps {
   readonly clock: Clock
   readonly timers: Timers
+  readonly causes?: ErrorCauses | undefined
   queues(): readonly Queue[]
   /** Returns the id of this node. */
   nodeId(): string
@@ -135,7 +137,7 @@ export class ConsumerWatch {
         deaths.length === 0
           ? undefined
           : deaths.map(({ count, error, lastAt, lately }) => ({
-              reason: error,
+              reason: this.#shown(queue, error),
               count,
               last_at: lastAt,
               lately,
@@ -147,6 +149,10 @@ export class ConsumerWatch {
         : blocked && { deliveries: 0, seconds: blocked.seconds },
       blocked,
     }
+  }
+
+  #shown({ name }: Queue, error: string): string {
+    return this.#deps.causes?.shown(name, error) ?? error
   }
 
   #watched(name: string): WatchedQueue {
@@ -174,6 +180,7 @@ export class ConsumerWatch {
     for (const queue of listed) {
       const counts = queue.statistics()
       const { current_queue_size: waiting } = counts
+      if (hasSteadyConsumer(queue)) this.#watched(queue.name).absences.sawSteadyConsumer()
       if (waiting > 0 || this.#all.has(queue.name))
         sampleQueue(queue, counts, this.#watched(queue.name), nowMs)
       looked?.(queue)
@@ -262,9 +269,21 @@ export class ConsumerWatch {
       latest_seconds: (nowMs - latestMs) / 1000,
       messages,
       acknowledged,
-      errors: errors.slice(0, ERRORS_MAX).map(({ count, error }) => ({ error, count })),
+      errors: errors
+        .slice(0, ERRORS_MAX)
+        .map(({ count, error }) => ({ error: this.#shown(queue, error), count })),
     }
   }
+}
+
+/**
+ * Whether any node of a shared queue has lately served a subscriber, whose id is empty, or a loop
+ * of `consume`. Both go on waiting for messages.
+ */
+function hasSteadyConsumer({ shared }: Queue): boolean {
+  return (shared?.services() ?? []).some(
+    ({ consumer }) => consumer === '' || extendsMessages(consumer),
+  )
 }
 
 function sampleQueue(

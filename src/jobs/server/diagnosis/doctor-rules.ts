@@ -10,13 +10,14 @@ import {
   type Examination,
   type Fault,
   faults,
+  remedyForError,
   rule,
   shellCommand,
   subjects,
 } from '../../../core/telemetry/index.ts'
 import { programIn, workflowOfQueue } from '../../../core/wire/index.ts'
 import type { Failing, QueueFacts } from '../front/counts/fact-types.ts'
-import { consumerName, faultsOf, isUnattended, type QueueFault } from './faults.ts'
+import { consumerName, faultsOf, hasFailedRuns, isUnattended, type QueueFault } from './faults.ts'
 
 export interface QueueListFacts {
   /** Absent in the reports of nodes that run an older release. */
@@ -120,7 +121,7 @@ const about = {
   node: ({ node }: Case) => node,
   subject: ({ queue }: Case) => queue.name,
   subjects: ({ cluster, nodes, queue }: Case) => [
-    subjects.queue(cluster, queue.name),
+    { ...subjects.queue(cluster, queue.name), text: workflowOfQueue(queue.name) ?? queue.name },
     ...nodes.map((id) => subjects.node(id)),
   ],
   // Queues of other clusters may have the same name.
@@ -189,8 +190,14 @@ export const queueRules = [
         ),
       ),
     ],
-    remedy: ({ queue: { dead_letters: dead, name } }) =>
-      `Start the consumer of '${name}'${dead > 0 ? `, and then ${repairText(name, ' with')}` : ''}. Delete the queue if it is no longer needed. If it is consumed in batches, set its option consumer_interval_seconds.`,
+    remedy: ({ queue: { dead_letters: dead, name } }) => {
+      const workflow = workflowOfQueue(name)
+      const repair = dead > 0 ? `, and then ${repairText(name, ' with')}` : ''
+      const who = workflow
+        ? `a worker whose code defines workflow '${workflow}'`
+        : `the consumer of '${name}'`
+      return `Start ${who}${repair}. Delete the queue if it is no longer needed. If it is consumed in batches, set its option consumer_interval_seconds.`
+    },
     command: whyMessagesDied,
     effects: (one) => [
       // The consumers may be taking messages from another queue with the same name.
@@ -219,6 +226,9 @@ export const queueRules = [
       const { blocked, name, waiting } = queue
       const [first] = blocked?.consumers ?? []
       const seconds = duration(fault.seconds ?? 0)
+      const workflow = workflowOfQueue(name)
+      if (workflow !== undefined)
+        return `The workers of workflow '${workflow}' have finished none of their runs for ${seconds}, and ${waiting} more ${waiting === 1 ? 'waits' : 'wait'}.`
       if (blocked === undefined || first === undefined)
         return `Consumers of queue '${name}' of ${whereOf(nodes)} have acknowledged nothing for ${seconds}, and ${waitText(waiting)}.`
       const held = messagesText(blocked.consumers.reduce((sum, one) => sum + one.in_flight, 0))
@@ -232,7 +242,7 @@ export const queueRules = [
       countsLine(nodes, queue),
       ...(queue.blocked?.consumers ?? []).map(
         (one) =>
-          `${nodes[0]}: ${consumerName(one)}, connected to ${one.node}, holds ${messagesText(one.in_flight)}, the first for ${duration(one.seconds)}`,
+          `${nodes[0]}: ${consumerName(one)}, connected to ${one.node}, holds ${counted(one.in_flight, unitOf(queue.name))}, the first for ${duration(one.seconds)}`,
       ),
     ],
     remedy: ({ queue: { blocked, name } }) => {
@@ -253,11 +263,12 @@ export const queueRules = [
     evidence: ({ nodes, queue }) => [
       countsLine(nodes, queue),
       ...(queue.failing?.errors ?? []).map(
-        ({ count, error }) => `${nodes[0]}: ${messagesText(count)} failed with: ${error}`,
+        ({ count, error }) =>
+          `${nodes[0]}: ${counted(count, unitOf(queue.name))} failed with: ${error}`,
       ),
     ],
     remedy: ({ cluster, queue }) =>
-      `Fix the cause of this error.${failedJobsText(cluster, queue)}${queue.dead_letters > 0 ? ` Then ${repairText(queue.name, ':')}` : ''}`,
+      `${fixText(queue.failing?.errors[0]?.error)}${failedJobsText(cluster, queue)}${queue.dead_letters > 0 ? ` Then ${repairText(queue.name, ':')}` : ''}`,
     command: whyMessagesDied,
   }),
   rule({
@@ -265,7 +276,7 @@ export const queueRules = [
     code: 'queue_full',
     find: casesOf('queue_full'),
     summary: ({ nodes, queue }) =>
-      `Queue '${queue.name}' of ${whereOf(nodes)} is ${queue.paused === true ? 'paused and ' : ''}full, and rejects messages.`,
+      `Queue '${queue.name}' of ${whereOf(nodes)} is ${queue.paused === true ? 'paused and ' : ''}full, and rejects ${unitOf(queue.name)}s.`,
     evidence: ({ nodes, queue }) => [countsLine(nodes, queue)],
     remedy: ({ queue }) => {
       if (queue.paused === true) return RESUME
@@ -281,7 +292,7 @@ export const queueRules = [
     summary: ({ nodes, queue }) =>
       `Queue '${queue.name}' of ${whereOf(nodes)} will be full in ${duration(queue.full_in_seconds ?? 0)} at its current rate of growth.`,
     evidence: ({ nodes, queue }) => [
-      `${nodes.join(', ')}: ${queue.waiting} of at most ${queue.waiting_max} messages wait, and they arrive faster than they are consumed`,
+      `${nodes.join(', ')}: ${queue.waiting} of at most ${queue.waiting_max} ${unitOf(queue.name)}s wait, and they arrive faster than they are consumed`,
     ],
     remedy: ({ queue }) => (queue.paused === true ? RESUME : moreConsumers(queue)),
   }),
@@ -292,22 +303,64 @@ export const queueRules = [
     find: casesOf('queue_dead_letters'),
     effects: orInHandler('failing'),
     causes: causesOfDeaths,
+    // A few dead letters do not explain why the other messages are slow or wait.
+    explainsCases: { endings: ['error', 'timeout'] },
     summary: ({ queue }) => {
       const [first] = deathsByError(queue)
+      const workflow = workflowOfQueue(queue.name)
+      if (workflow !== undefined)
+        return `${counted(queue.dead_letters || (first?.[1] ?? 0), 'run')} of workflow '${workflow}' failed. A frequent error is: ${asSentence(first?.[0] ?? 'unknown')}`
       return `Messages of queue '${queue.name}' are failing, and it has ${counted(queue.dead_letters || (first?.[1] ?? 0), 'dead letter')}. A frequent error is: ${asSentence(first?.[0] ?? 'unknown')}`
     },
     evidence: ({ nodes, queue }) => [
       countsLine(nodes, queue),
       ...deathsByError(queue).map(
-        ([error, count]) => `${nodes[0]}: ${messagesText(count)} failed recently with: ${error}`,
+        ([error, count]) =>
+          `${nodes[0]}: ${counted(count, unitOf(queue.name))} failed recently with: ${error}`,
       ),
     ],
     remedy: ({ cluster, queue }) =>
       DEATH_REMEDIES[deathsByError(queue)[0]?.[0] ?? ''] ??
-      `Fix the cause of this error.${failedJobsText(cluster, queue)} Then ${repairText(queue.name, ':')}`,
+      `${fixText(deathsByError(queue)[0]?.[0])}${failedJobsText(cluster, queue)} Then ${repairText(queue.name, ':')}`,
     command: ({ node, queue }) => commands.queueDeadLetters(queue.name, node),
   }),
+  rule({
+    code: 'runs_failed',
+    find: (exam: Examination<QueueListFacts>) =>
+      queuesIn(exam)
+        .filter(({ queue }) => hasFailedRuns(queue) && faultsOf(queue).length === 0)
+        .map((one) => ({
+          ...one,
+          node: one.nodes[0] ?? '',
+          workflow: workflowOfQueue(one.queue.name) ?? '',
+        })),
+    severity: 'info',
+    subject: ({ queue }) => queue.name,
+    place: ({ cluster }) => cluster,
+    subjects: ({ cluster, queue, workflow }) => [
+      { ...subjects.queue(cluster, queue.name), text: workflow },
+    ],
+    summary: ({ queue, workflow }) =>
+      `${queue.dead_letters} runs of workflow '${workflow}' have failed, and have not been retried.`,
+    evidence: ({ nodes, queue }) => [countsLine(nodes, queue)],
+    remedy: ({ queue }) =>
+      `If they are no longer needed, remove them with mpreg queue delete-dead-letters. Otherwise fix their error, ${repairText(queue.name, ':')}`,
+    command: ({ cluster, queue }) => commands.jobList(`${cluster}/${queue.name}`, 'failed'),
+    // Another node or a detector may see that the failures go on.
+    effects: ({ cluster, queue, workflow }) => [
+      faults.consumersFailing(cluster, queue.name),
+      faults.failing({ kind: 'run', name: workflow }),
+    ],
+  }),
 ]
+
+function fixText(error: string | undefined): string {
+  return remedyForError(error) ?? 'Fix the cause of this error.'
+}
+
+function unitOf(queue: string): string {
+  return workflowOfQueue(queue) === undefined ? 'message' : 'run'
+}
 
 /** A retry of a run is refused, with the reason, if the run has undone its steps. */
 function repairText(queue: string, beforeCommand: string): string {
@@ -319,7 +372,8 @@ function repairText(queue: string, beforeCommand: string): string {
 
 function failedJobsText(cluster: string, { has_jobs: hasJobs, name }: QueueFacts): string {
   const command = commands.jobList(`${cluster}/${name}`, 'failed')
-  return hasJobs === true ? ` Run ${command} to see which jobs have failed.` : ''
+  const what = workflowOfQueue(name) === undefined ? 'jobs' : 'runs'
+  return hasJobs === true ? ` Run ${command} to see which ${what} have failed.` : ''
 }
 
 /** Suggests listing the dead letters if there are any, because they show what went wrong. */
@@ -344,6 +398,9 @@ function deathsByError({ deaths = [] }: QueueFacts): [error: string, count: numb
 
 function failingText(name: string, { acknowledged, errors, messages, seconds }: Failing): string {
   const [{ count, error } = { count: 0, error: 'no error is known' }] = errors
+  const workflow = workflowOfQueue(name)
+  if (workflow !== undefined)
+    return `${acknowledged === 0 ? 'Every' : 'Nearly every'} run of workflow '${workflow}' has failed for ${duration(seconds)}: ${error} (${count} of ${messages}).`
   const handled =
     acknowledged === 0
       ? 'no message'
@@ -359,6 +416,8 @@ function countsLine(nodes: readonly string[], queue: QueueFacts): string {
   const dropped = queue.dead_letters_dropped ?? 0
   const lost = dropped > 0 ? ` (${dropped} more were deleted at dead_letters_max)` : ''
   const here = queue.shared_id != null && nodes.length === 1 ? ' asking at this node' : ''
+  if (workflowOfQueue(queue.name) !== undefined)
+    return `${nodes.join(', ')}: ${waiting} of at most ${queue.waiting_max} runs wait, ${inFlight} are running, ${dead} have failed${lost}, ${refused} were rejected; ${counted(consumers, 'worker')}${here}`
   return `${nodes.join(', ')}: ${waiting} of at most ${queue.waiting_max} messages wait, ${inFlight} are with consumers, ${dead} are dead${lost}, ${refused} were rejected; ${consumers} consumer${consumers === 1 ? '' : 's'}${here}${idle}`
 }
 

@@ -54,6 +54,24 @@ const CASES: Readonly<
     queue: { idle_seconds: 1 },
     finds: [],
   },
+  'a workflow whose runs have stopped failing': {
+    queue: {
+      ...failing,
+      name: 'workflow.pay',
+      deaths: [],
+      failing: { ...failing.failing, latest_seconds: 400 },
+    },
+    finds: ['info runs_failed a workflow.pay'],
+  },
+  'an hourly workflow of which every run fails': {
+    queue: {
+      ...failing,
+      name: 'workflow.pay',
+      deaths: [],
+      failing: { ...failing.failing, messages: 3, seconds: 9_000, latest_seconds: 1_800 },
+    },
+    finds: ['critical queue_failing a workflow.pay'],
+  },
   'a queue that somebody has paused': { queue: { paused: true }, finds: [] },
   'a queue whose last consumer is gone': {
     queue: {

@@ -2,7 +2,9 @@
  * Detects the faults of a queue. The doctor's rules and the queue lists both use this, so that they
  * agree on whether a queue is healthy and use the same wording.
  */
-import { programIn } from '../../../core/wire/index.ts'
+
+import { RECENT_SECONDS, STOPPED_PAUSES } from '../../../core/telemetry/index.ts'
+import { programIn, workflowOfQueue } from '../../../core/wire/index.ts'
 import type { HoldingConsumer, QueueFacts } from '../front/counts/fact-types.ts'
 import { DAILY_SECONDS, START_SECONDS } from './absences.ts'
 
@@ -94,6 +96,11 @@ export function faultsOf(queue: QueueFacts): readonly QueueFault[] {
   ].filter((fault) => fault !== undefined)
 }
 
+/** Whether several failed runs of a workflow have been neither retried nor deleted. */
+export function hasFailedRuns({ dead_letters: dead, name }: QueueFacts): boolean {
+  return dead >= DEATHS_MIN && workflowOfQueue(name) !== undefined
+}
+
 /** Whether the queue has deliverable messages that no consumer takes. */
 export function isUnattended(queue: QueueFacts): boolean {
   const { consumers, delayed = 0, idle_seconds: idle, in_flight: inFlight, waiting } = queue
@@ -141,6 +148,10 @@ function failingFault(queue: QueueFacts): QueueFault | undefined {
   if (messages < FAILING_MESSAGES || seconds < FAILING_SECONDS) return undefined
   // The failed messages have since been redriven and handled, or removed.
   if (dead + waiting + inFlight === 0 && latest > FAILED_SECONDS) return undefined
+  const pause = (seconds - latest) / (messages - 1)
+  const hasStopped = latest > Math.max(RECENT_SECONDS, STOPPED_PAUSES * pause)
+  // From then on, `runs_failed` lists what the failures have left.
+  if (hasStopped && waiting + inFlight === 0 && hasFailedRuns(queue)) return undefined
   const all = acknowledged === 0 ? 'every message fails' : 'nearly all messages fail'
   const summary = `${all}: ${errors[0]?.error ?? 'no error is known'}`
   return { code: 'queue_failing', severity: 'critical', seconds, summary }

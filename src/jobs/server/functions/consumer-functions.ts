@@ -169,6 +169,7 @@ function reject(
     error,
     isPostponed: (thrown as JobFailureReport | null | undefined)?.is_postponed === true,
   }
+  if (error !== undefined && detail) meters?.causes.note(queue.name, detail, error)
   meters?.threwAt(queue.name, message_id, input.frame ?? frameOf(error))
   return andThen(queue.durably.reject(message_id, subscriber_id, rejection), (rejected) => {
     meters?.threwAt(queue.name, message_id, undefined)

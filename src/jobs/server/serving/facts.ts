@@ -3,6 +3,7 @@
 import type { AbsentQueue } from '../diagnosis/absence-doctor.ts'
 import type { ConsumerWatch } from '../diagnosis/consumer-watch.ts'
 import type { ReturnedQueue } from '../diagnosis/division-doctor.ts'
+import { hasFailedRuns } from '../diagnosis/faults.ts'
 import type { QueueFacts } from '../front/counts/fact-types.ts'
 import type { Queue } from '../front/queue.ts'
 import { announcedCounts, totalOf } from '../remote/announced-counts.ts'
@@ -12,8 +13,8 @@ import type { MissedQueue } from '../remote/unavailable-queues.ts'
 const QUEUES_REPORTED_MAX = 200
 
 /**
- * Returns the facts of the queues that have waiting messages or recent failures. If there are too
- * many, those with the fewest signs of a fault are left out.
+ * Returns the facts of the queues that have waiting messages, recent failures or failed runs. If
+ * there are too many, those with the fewest signs of a fault are left out.
  */
 export function queueFacts(
   queues: readonly Queue[],
@@ -22,8 +23,11 @@ export function queueFacts(
   return queues
     .map((queue) => factsOfQueue(queue, watch))
     .filter(
-      ({ deaths, failing, waiting }) =>
-        waiting > 0 || deaths !== undefined || failing !== undefined,
+      (one) =>
+        one.waiting > 0 ||
+        one.deaths !== undefined ||
+        one.failing !== undefined ||
+        hasFailedRuns(one),
     )
     .sort((a, b) => b.dead_letters - a.dead_letters || b.waiting - a.waiting)
     .slice(0, QUEUES_REPORTED_MAX)

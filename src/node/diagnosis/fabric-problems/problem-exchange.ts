@@ -209,6 +209,10 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
         ),
         delayMs: optional(number),
         explainsMs: optional(number),
+        cases: optional(
+          record({ ending: optional(text), count: optional(number), share: optional(number) }),
+        ),
+        explainsCases: optional(record({ endings: listOf(text), count: optional(number) })),
         acted: optional(listOf(record({ from: time, until: time }))),
         seenAt: optional(listOf(time)),
       }),

@@ -96,7 +96,12 @@ function mostFailures({
   const offeredBy = isRefused ? refused.particulars?.node : undefined
   return {
     facts: isMost
-      ? { function: fun, last_at, ...(offeredBy === undefined ? source : { nodes: [offeredBy] }) }
+      ? {
+          function: fun,
+          failed,
+          last_at,
+          ...(offeredBy === undefined ? source : { nodes: [offeredBy] }),
+        }
       : {
           last_at: any_last_at,
           shares: functions.map(([name, count]) => ({ function: name, share: count / total })),

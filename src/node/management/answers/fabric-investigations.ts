@@ -203,6 +203,10 @@ class FabricReadings implements InvestigationSources {
     return work.cases({ kind, name }, range, mayRead, symptom)
   }
 
+  problems(): readonly Problem[] {
+    return this.#deps.problems.present()
+  }
+
   problemOf({ kind, name }: WorkSubject): Problem | undefined {
     const isAbout = ({ work }: Problem['consequences'][0]) =>
       work?.kind === kind && work.name === name

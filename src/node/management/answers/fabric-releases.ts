@@ -54,7 +54,8 @@ export async function checkRelease(
     const problem = problems.find((one) => one.summary === summary)
     if (work !== null) {
       const investigation = await investigator.ofWork(work as WorkSubject, since, omitted)
-      return { ...verdict, investigation }
+      // The mean over all releases can hide a fault that the comparison between them has proved.
+      if (investigation.verdict !== 'unchanged') return { ...verdict, investigation }
     }
     if (problem !== undefined)
       return { ...verdict, investigation: await investigator.ofProblem(problem) }

@@ -112,6 +112,7 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     levels: levelsOf(shown, others ?? [], inSlice, past),
     affected: bad,
     operations: total,
+    overallShare: shareOf(count(measured.slice(-SHOWN_INTERVALS).flatMap((one) => one.rows))),
     error: error?.example,
     isConsumerSilent: error?.fingerprint === CONSUMER_SILENT,
     reason: measure.name === 'loads' ? commonestReason(shown) : undefined,

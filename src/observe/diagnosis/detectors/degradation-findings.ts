@@ -27,6 +27,7 @@ import {
   namedScopes,
   resultOf,
   summaryOf,
+  UNKNOWN_CAUSE,
 } from './wording.ts'
 
 export interface FabricNames {
@@ -138,16 +139,11 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
   const blamed = isAtNode ? names.nodeIdOf(scope.value) : undefined
   const node = blamed ?? nodes[0] ?? entries[0] ?? nodeId
   const account = accountWords(degradation, related)
-  const unexplained = ['The cause is unknown.', account.ruledOut].filter(Boolean).join(' ')
+  const unexplained = [UNKNOWN_CAUSE, account.ruledOut].filter(Boolean).join(' ')
   const surge = [degradation, coinciding].find((one) => one?.symptom === 'surged')
   return {
     code,
-    severity:
-      harm !== 'warning' ||
-      mayLevelOff(degradation) ||
-      (symptom === 'unheard' && similar === undefined)
-        ? 'info'
-        : 'warning',
+    severity: severityOf(degradation, related),
     node,
     nodes: series.kind === 'resource' ? nodes : [blamed ?? []].flat(),
     subject: series.name,
@@ -182,6 +178,12 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
       hasSurged: coinciding?.symptom === 'surged',
     }),
   }
+}
+
+function severityOf(degradation: Degradation, { harm, similar }: Related): Finding['severity'] {
+  const isUnneeded = degradation.symptom === 'unheard' && similar === undefined
+  if (harm !== 'warning' || isUnneeded || mayLevelOff(degradation)) return 'info'
+  return degradation.isOutage ? 'critical' : 'warning'
 }
 
 function badCasesOf({ series, symptom }: Degradation): Pick<Finding, 'badCases'> {

@@ -1,5 +1,6 @@
 /** What the detectors found about one measure of one series, with its explanation. */
 
+import { remedyForError } from '../../../core/telemetry/index.ts'
 import type { WorkChange, WorkLabels } from '../../../core/wire/index.ts'
 import { endedLineOf } from '../accounts/entries.ts'
 import type { Books } from '../accounts/sheet.ts'
@@ -72,6 +73,10 @@ export interface Degradation {
   /** The affected operations in the latest intervals, and all operations of the scope. */
   readonly affected: number
   readonly operations: number
+  /** The affected share of the latest operations, including those outside the scope. */
+  readonly overallShare?: number
+  /** Whether most of the subject's work fails or is stuck. */
+  readonly isOutage?: boolean
   /** The most frequent error of the affected operations. */
   readonly error?: string | undefined
   /** Whether that error is a delivery without an answer, as when the consumer has crashed. */
@@ -134,7 +139,9 @@ export function isRouteRefusal({ series, symptom }: Degradation): boolean {
 }
 
 export function hasTimedOut({ error = '', isConsumerSilent, series }: Degradation): boolean {
-  return isConsumerSilent === true || series.operation === 'acquire' || TIMED_OUT.test(error)
+  // Pools word their timeouts in many ways, but a known error is an answer of the server.
+  const hasWaited = series.operation === 'acquire' && remedyForError(error) === undefined
+  return isConsumerSilent === true || hasWaited || TIMED_OUT.test(error)
 }
 
 /** Returns the degraded operation. For open work, that is the operation with which it would end. */

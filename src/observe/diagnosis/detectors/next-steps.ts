@@ -1,6 +1,6 @@
 /** Gives a degradation its code, and says what the operator should do and look at next. */
 
-import type { Finding } from '../../../core/telemetry/index.ts'
+import { type Finding, remedyForError } from '../../../core/telemetry/index.ts'
 import type { DegradationCode } from '../../../core/wire/index.ts'
 import {
   DUPLICATE_SEND,
@@ -170,7 +170,15 @@ const BY_WAIT: ReadonlyMap<string | undefined, Advice> = new Map([
   ],
 ])
 
-export function adviceFor({
+export function adviceFor(degradation: Degradation): Advice {
+  const { error, series, symptom } = degradation
+  const remedy = symptom === 'failures' ? remedyForError(error) : undefined
+  if (remedy === undefined) return adviceForSymptom(degradation)
+  const code = 'work_failing'
+  return series.kind === 'dependency' ? acceptable(code, remedy) : { code, remedy }
+}
+
+function adviceForSymptom({
   flood,
   ignoredSignal,
   reading,

@@ -79,6 +79,7 @@ export function precedingChanges(
   // The rows of connections have the program as their name, and not as a label.
   const touchesOwn = (change: WorkChange, labels: WorkLabels): boolean =>
     touches(change, isConnection ? { ...labels, program: series.name } : labels) ||
+    (symptom === 'refused' && bringsNewVersion(change, degradation)) ||
     (isAbsent && replaces(change, labels, hasLeft))
   const ofKind = (kind: WorkChange['kind']): WorkChange[] =>
     fitting(
@@ -163,6 +164,13 @@ function wasHarmless(rollout: readonly WorkChange[], { spared }: Degradation): b
     spared.every((one) => one.weight > 0 && one.labels.release !== undefined) &&
     inRelease.length === spared.length
   return isOnlyRelease || inRelease.reduce((sum, { weight }) => sum + weight, 0) >= SPARED_MIN
+}
+
+/** A refused call has run nowhere, so its row has neither the node nor the version of a change. */
+function bringsNewVersion({ at, kind, labels, subjects }: WorkChange, one: Degradation): boolean {
+  const earlier = one.spared.flatMap((row) => (row.at < at && row.labels.version) || [])
+  const isNew = earlier.length > 0 && !earlier.some((version) => version === labels.version)
+  return kind === 'version' && subjects !== undefined && isNew
 }
 
 /** Work that ended with a deploy last ran on the nodes that the deploy has replaced. */

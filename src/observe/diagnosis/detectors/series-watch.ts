@@ -53,7 +53,7 @@ export interface SavedWatch extends SavedSlices {
 
 const DAY_SECONDS = 86_400
 /** Failures and losses are never accepted as usual. */
-const OUTAGES: ReadonlySet<Symptom> = new Set([
+const UNACCEPTABLE: ReadonlySet<Symptom> = new Set([
   'failures',
   'expired',
   'dropped',
@@ -190,10 +190,10 @@ export class SeriesWatch {
     return this.#found.filter((one) => this.#isReported(one, now))
   }
 
-  /** Takes the present level of a symptom as the usual one, unless it is an outage. */
+  /** Takes the present level of a symptom as the usual one, unless work fails or is lost. */
   accept(symptom: Symptom): void {
     const found = this.#found.find((one) => one.symptom === symptom)
-    if (found === undefined || isOutage(found)) return
+    if (found === undefined || isUnacceptable(found)) return
     const outlier = this.#outliers.find(({ measure }) => measure.name === symptom)
     const differences = [found, ...(outlier ? [{ symptom, scope: outlier.scope }] : [])]
     this.#accepted = [...this.#accepted, ...differences.map(differenceOf)].slice(-ACCEPTED_MAX)
@@ -405,7 +405,7 @@ export class SeriesWatch {
     const { change, isNested, since, symptom } = degradation
     // The nested call has another owner, whose finding should arrive first.
     if (isNested && now - since < NESTED_DELAY_SECONDS) return false
-    if (isOutage(degradation) || change !== undefined) return true
+    if (isUnacceptable(degradation) || change !== undefined) return true
     // What happened at this hour on an earlier day and passed by itself is a scheduled job, unless
     // it now lasts much longer.
     return !this.#past.some((earlier) => {
@@ -422,12 +422,12 @@ export class SeriesWatch {
 }
 
 /** A program that has always failed more than others may simply send more invalid requests. */
-function isOutage({ isStanding, scope, series, symptom }: Degradation): boolean {
+function isUnacceptable({ isStanding, scope, series, symptom }: Degradation): boolean {
   const isHabit = isStanding && scope && isRequester(scope.label, series)
   // Connections that break are normal for browsers and phones, and lose no work by themselves.
   // Nor can an operator always fix another party's service, or stop a stranger's logins.
   const isOfOthers = ['connection', 'dependency', 'admission'].includes(series.kind)
-  return OUTAGES.has(symptom) && !isHabit && !isOfOthers
+  return UNACCEPTABLE.has(symptom) && !isHabit && !isOfOthers
 }
 
 function differenceOf({ scope, symptom }: Pick<Degradation, 'scope' | 'symptom'>): string {

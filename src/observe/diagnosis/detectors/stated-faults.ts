@@ -3,8 +3,20 @@
  * of rules that are about the same thing. Whether it explains other work is for the account of that
  * work to say. See shares.ts.
  */
-import { type Fault, type Finding, faults } from '../../../core/telemetry/index.ts'
-import { jobWaitReason, queueOfStep, workflowQueue } from '../../../core/wire/index.ts'
+import {
+  type Cases,
+  DELAYED_CASES,
+  endingOf,
+  type Fault,
+  type Finding,
+  faults,
+} from '../../../core/telemetry/index.ts'
+import {
+  jobWaitReason,
+  type ProblemWork,
+  queueOfStep,
+  workflowQueue,
+} from '../../../core/wire/index.ts'
 import { rateOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, hasChildren } from '../accounts/time.ts'
@@ -39,14 +51,22 @@ interface Links {
 const STUCK_DELAY_MS = 1_000
 /** A stop is noticed only after several intervals without work. */
 const STOPPED_DELAY_MS = 10_000
+/** Other kinds last for long, like a lease or a connection, so a short fault can end them all. */
+const APPLICATION_KINDS: ReadonlySet<string> = new Set(['call', 'route', 'run', 'dependency'])
 
 export function statedFaults(
   degradation: Degradation,
   context: FaultContext,
-): Pick<Finding, 'causes' | 'delayMs' | 'effects' | 'explainsMs' | 'parts'> {
+): Pick<
+  Finding,
+  'cases' | 'causes' | 'delayMs' | 'effects' | 'explainsCases' | 'explainsMs' | 'parts'
+> {
   const { kind } = degradation.series
   const delayMs = delayMsOf(degradation)
-  const explains = delayMs !== undefined && { explainsMs: DELAYS_PER_OPERATION * delayMs }
+  const explains = delayMs !== undefined && {
+    explainsMs: DELAYS_PER_OPERATION * delayMs,
+    explainsCases: DELAYED_CASES,
+  }
   if (kind === 'database' || kind === 'resource') {
     const { nodes } = context
     const stalls = nodes.map((id) => ({ effect: faults.loopStalled(id), share: 1 / nodes.length }))
@@ -66,8 +86,22 @@ export function statedFaults(
     effects: links.flatMap(({ effects }) => effects),
     parts: [...shares, ...(hasChild ? [] : besideOtherWork(degradation, context))],
     delayMs: neededDelayMs(degradation),
+    cases: casesOf(degradation),
     ...(kind === 'storage' && explains),
   }
+}
+
+function casesOf(degradation: Degradation): Cases {
+  const { error, levels, series, symptom } = degradation
+  const effect = effectOf(degradation)
+  if (effect === 'slow' || effect === 'waiting') return { ending: 'slow' }
+  if (symptom === 'refused') return { ending: 'refused' }
+  if (symptom === 'abandoned') return { ending: 'timeout', share: levels.now }
+  const isOfApplication = APPLICATION_KINDS.has(series.kind) || series.operation === 'handle'
+  if (effect !== 'failing' || error === undefined || !isOfApplication) return {}
+  // A forwarded call also fails if the other node refuses it.
+  if (series.operation === 'forward') return {}
+  return { ending: hasTimedOut(degradation) ? 'timeout' : endingOf(error), share: levels.now }
 }
 
 /** Returns how much a fault of a node must delay each operation to explain the degradation. */
@@ -130,7 +164,9 @@ function withoutAccount(degradation: Degradation): Links {
   const isAwaited = !['handle', 'deliver', 'hold'].includes(series.operation ?? '')
   const callers = isAwaited ? affectedValues(degradation, 'caller') : []
   const hasPast = books?.before.lines.some(({ line }) => !line.isChild)
-  const hasAccount = hasPast && books?.now.lines.some(({ line }) => line.isChild)
+  // Failures can be divided among the children without a past.
+  const hasAccount =
+    (hasPast || effect === 'failing') && books?.now.lines.some(({ line }) => line.isChild)
   return {
     causes: callers.map((caller) => faults.nested(state, { caller })),
     effects: when(!hasAccount && isNested !== false, faults.nested(state, series)),
@@ -240,7 +276,7 @@ function toRulesOfQueue(
   const { kind } = series
   const effect = effectOf(degradation)
   const state = effect === 'failing' ? 'failing' : 'slow'
-  const queue = queueOf(degradation)
+  const queue = queueOf(series)
   if (queue === undefined) return { causes: [], effects: [] }
   const isInHandler = kind !== 'run' && series.operation === 'handle' && isOwnFault(effect)
   const isPiling = effect === 'waiting' || effect === 'surged' || degradation.flood !== undefined
@@ -268,7 +304,7 @@ function isOwnFault(effect: string): boolean {
   return effect === 'slow' || effect === 'failing'
 }
 
-function queueOf({ series: { kind, name } }: Degradation): string | undefined {
+export function queueOf({ kind, name }: Pick<ProblemWork, 'kind' | 'name'>): string | undefined {
   if (kind === 'step') return queueOfStep(name)
   if (kind === 'run') return workflowQueue(name)
   return kind === 'message' ? name : undefined

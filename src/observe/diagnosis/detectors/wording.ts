@@ -25,7 +25,10 @@ import { isRequester, type Scope, type ScopeLabel, type Series } from './slices.
 /** Names the operations of a series in the plural, by kind and operation, or else by kind. */
 const OPERATIONS: Readonly<Record<string, (name: string) => string>> = {
   call: (name) => `calls of '${name}'`,
-  'message send': (name) => `sends to queue '${name}'`,
+  'message send': (name) => {
+    const workflow = workflowOfQueue(name)
+    return workflow === undefined ? `sends to queue '${name}'` : `starts of workflow '${workflow}'`
+  },
   message: (name) => {
     const workflow = workflowOfQueue(name)
     return workflow === undefined
@@ -89,6 +92,7 @@ const REASONS: Readonly<Record<MissReason | typeof DUPLICATE_SEND, string>> = {
 /** A function is a more exact source of traffic than the program that runs it. */
 const SENDER_LABELS = ['caller', 'program'] as const
 const OTHER_CHANGES_MAX = 3
+export const UNKNOWN_CAUSE = 'The cause is unknown.'
 
 /** Says what is wrong, with numbers, and after which change. */
 export function summaryOf(degradation: Degradation, similarTopic: string | undefined): string {

@@ -25,6 +25,7 @@ import type { Degradation } from './degradation.ts'
 import { judgedLevels, NOTHING_OPEN, waitOf } from './levels.ts'
 import type { JudgedRow } from './measures.ts'
 import { arrivalsOf, evenArrivals, type SeriesOfSubject } from './open-work.ts'
+import { losesMostWork } from './outage.ts'
 import { type SavedWatch, SeriesWatch } from './series-watch.ts'
 import { evidenceNeeded } from './significance.ts'
 import { isReconnecting, type Series } from './slices.ts'
@@ -76,6 +77,8 @@ export class WorkJudge {
   readonly #waits = new Map<string, number>()
   /** The accounts of the watched subjects, by `KIND:NAME`. */
   readonly #ledgers = new Map<string, Ledger>()
+  /** The outages of the latest interval, by their symptom and series. */
+  #outages = new Set<string>()
   #changes: WorkChange[] = []
   #watchedSince: number
   #intervals = 0
@@ -165,9 +168,19 @@ export class WorkJudge {
       this.#countWait(watch.series)
       this.#hasBursts ||= watch.hasBursts
     }
+    return this.#withAccounts(found)
+  }
+
+  #withAccounts(found: readonly Degradation[]): Degradation[] {
+    const earlier = this.#outages
+    this.#outages = new Set()
     return found.map((one) => {
       const ledger = this.#ledgers.get(callerLabel(one.series))
-      return { ...one, books: ledger?.booksSince(one.since, one.series.operation) }
+      const accounted = { ...one, books: ledger?.booksSince(one.since, one.series.operation) }
+      const key = `${one.symptom} ${seriesKey(one.series)}`
+      const isOutage = losesMostWork(accounted, earlier.has(key))
+      if (isOutage) this.#outages.add(key)
+      return { ...accounted, isOutage }
     })
   }
 
@@ -186,7 +199,7 @@ export class WorkJudge {
     }
   }
 
-  /** Takes the present level as the usual one, unless the degradation is an outage. */
+  /** Takes the present level as the usual one, unless work fails or is lost. */
   accept({ series, symptom }: Degradation): void {
     this.#watches.get(seriesKey(series))?.accept(symptom)
   }

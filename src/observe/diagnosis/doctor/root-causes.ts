@@ -86,7 +86,14 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
         .reduce((worst, one) => worse(worst, one.severity), finding.severity)
       const { detail, summary: symptom, unexplained } = finding
       const [lead, harm] = [leadText(finding, leads), harmText(finding, sorted)]
-      const summary = [symptom, detail, lead, harm, !lead && !harm && unexplained]
+      const summary = [
+        symptom,
+        detail,
+        changeBehind(finding, sorted),
+        lead,
+        harm,
+        !lead && !harm && unexplained,
+      ]
         .filter(Boolean)
         .join(' ')
       return { finding: withHarm({ ...finding, severity, summary }, sorted), consequences: sorted }
@@ -117,6 +124,12 @@ function harmText(finding: Finding, consequences: readonly Finding[]): string | 
   if (other === undefined) return harmful.length > 0 ? withheld : undefined
   const change = other.afterChange === undefined ? withheld : undefined
   return [change, `${ALSO_AFFECTS}: ${other.summary}`].filter(Boolean).join(' ')
+}
+
+/** A rule knows no changes, but a detector may have dated the same trouble of its subject. */
+function changeBehind(finding: Finding, consequences: readonly Finding[]): string | undefined {
+  if (isDegradation(finding)) return undefined
+  return consequences.find((one) => one.subject === finding.subject && one.afterChange)?.afterChange
 }
 
 function isAboutSameFunction(one: Finding, other: Finding): boolean {

@@ -11,6 +11,8 @@ import {
 } from '../../../core/wire/index.ts'
 import { stagesOf } from '../accounts/load.ts'
 import { growthOf } from '../accounts/time.ts'
+import { TIMED_OUT } from '../detectors/degradation.ts'
+import { inAgreement } from './agreement.ts'
 import { chainFrom, chainThrough } from './chain.ts'
 import { changeBefore } from './change.ts'
 import { Comparison, type Link, workOf } from './comparison.ts'
@@ -179,7 +181,7 @@ export class Investigator {
             .findLast((one) => one !== undefined)
         : namedIn(problem, changes)
     const isExplained =
-      hasCause(last) || isFar || isLoop || last.error || facts.code || clearDifference(cases)
+      hasCause(last) || isFar || isLoop || saysWhy(last) || facts.code || clearDifference(cases)
     const isOwnTime = isInRest && !isRemote && !isLoop && facts.code === null
     const { asked, answered } = this.#sources.coverage()
     return {
@@ -212,7 +214,7 @@ export class Investigator {
     const step = facts.periods && this.#sources.resolutionAt(facts.periods.before.since)
     const isCoarse = step !== null && step > WORK_INTERVAL_SECONDS && facts.onset !== null
     return worded({
-      ...facts,
+      ...inAgreement(facts, this.#sources.problems()),
       ...{ asked, answered },
       not_measured: [
         ...gap(answered < asked, 'nodes', asked - answered),
@@ -322,6 +324,11 @@ function withChange(changes: readonly WorkChange[], change: WorkChange | undefin
 
 function hasCause({ terms }: Link): boolean {
   return terms.some(({ is_cause }) => is_cause)
+}
+
+/** A timeout says only that the work has waited, and not for what. */
+function saysWhy({ error }: Link): boolean {
+  return error !== undefined && !TIMED_OUT.test(error)
 }
 
 function gap(isThere: boolean, what: Gap['what'], amount?: number): Gap[] {

@@ -74,8 +74,12 @@ function childrenOf(comparison: Comparison, link: Link): Innocent[] {
   const { terms: running } = accountOfRunning(books, work.operation)
   const isHanging = ({ name }: Line) =>
     running.some(({ amount, line }) => line.name === name && amount.now > 2 * amount.before)
+  // Work can also fail on an answer that counts as a success, such as a 404 or no row. So a
+  // dependency is cleared only if another child accounts for the failures.
+  const isAccounted = terms.some(({ is_cause }) => is_cause)
   return linesIn(books, ({ isChild, operation }) => isChild === true && operation !== 'open')
     .filter((line) => books.now.sumsOf(line).count > 0 && !isHanging(line))
+    .filter((line) => isAccounted || line.kind !== 'dependency')
     .map((line) => {
       const amount = changeOf(books, (sheet) =>
         per(sheet.sumsOf(line).failures, sheet.sumsOf(line).count),

@@ -39,6 +39,8 @@ export interface InvestigationSources {
   steps(subject: WorkSubject, period: Period): Promise<MeasuredStep[]>
   changes(period: Period): Promise<readonly WorkChange[]>
   cases(subject: WorkSubject, period: Period, symptom: 'failed' | 'slow'): Promise<CaseComparison>
+  /** Returns the ongoing problems, the most severe first. */
+  problems(): readonly Problem[]
   /** Returns the first ongoing problem that is about this work. */
   problemOf(subject: WorkSubject): Problem | undefined
   profiledCode(problem: Problem): Promise<Investigation['code']>

@@ -37,9 +37,6 @@ export interface Facts extends Omit<Investigation, Worded> {
   readonly not_measured: readonly Gap[]
 }
 
-const ORDINARY_ERRORS =
-  'An answer that only rejects the data of one request, such as an invalid value, does not count.'
-
 export function worded(facts: Facts): Investigation {
   const { chain, rest, run } = facts
   const isOfRun = run !== null && facts.onset === null
@@ -245,7 +242,7 @@ function innocentText({ amount, measure = 'time', what, work }: Innocent, facts:
     child:
       measure === 'time'
         ? `${capitalized(operations)}: ${now} in each, ${past}.`
-        : `${capitalized(operations)}: ${now} fail, ${past}.${work?.kind === 'dependency' ? ` ${ORDINARY_ERRORS}` : ''}`,
+        : `${capitalized(operations)}: ${now} fail, ${past}.`,
     rate: `Traffic has not grown: ${operations} are at ${now}, ${past}.`,
     failures: `Failures have not grown: ${now} of ${operations} fail, ${past}.`,
     time: `It is no slower: ${operations} take ${now}, ${past}.`,

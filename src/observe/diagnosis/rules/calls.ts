@@ -12,6 +12,7 @@ import type {
 import {
   ASKED_TIMES,
   commands,
+  DELAYED_CASES,
   type Examination,
   faults,
   particularsOf,
@@ -131,7 +132,10 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
     evidence: (refused) => [refusalLine(refused), ...callersLine(refused)],
     remedy: ({ refusal }) => fault.remedy(refusal.subject),
     command: ({ refusal }) => commands.explainFunction(refusal.subject, refusal.wanted),
-    causes: ({ refusal }) => [faults.callsFailing(refusal.subject)],
+    causes: ({ isSlip, refusal }) => (isSlip ? [] : [faults.callsFailing(refusal.subject)]),
+    // Until a function is known to be gone, its calls wait for the node that had it.
+    explainsCases: ({ refusal: { count } }) =>
+      reason === 'gone' ? DELAYED_CASES : { endings: ['refused' as const], count },
     effects: ({ gone, refusal }) => [
       ...gone.map(faults.nodeUnavailable),
       ...(reason === 'gone' ? [faults.callsUnrouted(refusal.subject)] : []),

@@ -63,6 +63,8 @@ export const crossedThresholds = rule({
   command: ({ alert: { contributor: { function: fun } = {} }, by }) =>
     fun === undefined ? commands.alerts(by.monitoring_url) : commands.explainFunction(fun),
   effects: effectsOf,
+  cases: ({ alert: { contributor, metric } }) =>
+    metric === 'avg_latency_ms' ? { ending: 'slow' as const } : { count: contributor?.failed },
   // A lost node takes several functions with it, and none of them may account for half of the
   // failures.
   parts: ({ alert: { contributor } }) =>

@@ -14,6 +14,7 @@ import {
   ASKED_TIMES,
   asSentence,
   commands,
+  DELAYED_CASES,
   duration,
   type Examination,
   FAILING_ALL_SHARE,
@@ -21,6 +22,7 @@ import {
   faults,
   HANGING_SECONDS,
   isFailing,
+  remedyForError,
   rule,
   subjects,
   timesOf,
@@ -45,13 +47,14 @@ export const failingFunctions = rule({
     `Function '${name}' on node ${by.node_id} fails ${failed} of ${calls} calls: ${asSentence(error)}`,
   subjects: ({ by, failing }) => [subjects.function(failing.name), subjects.node(by.node_id)],
   evidence: ({ by, failing }) => [failureLine(by, failing)],
-  remedy: ({ failing: { because, name } }) =>
+  remedy: ({ failing: { because, error, name } }) =>
     because === undefined
-      ? `Fix the cause of this error. If '${name}' worked in the previous release, roll back to it.`
+      ? `${remedyForError(error) ?? 'Fix the cause of this error.'} If '${name}' worked in the previous release, roll back to it.`
       : `Find out why '${because}' does not work: '${name}' calls it, and passes on its failure.`,
   command: ({ failing }) => commands.workShow(callsOf(failing.name)),
   work: ({ failing }) => callsOf(failing.name),
   badCases: ({ failing: { name } }) => ({ kind: 'call', name, symptom: 'failed' }) as const,
+  cases: ({ failing }) => ({ count: failing.failed }),
   causes: ({ failing }) => [faults.callsFailing(failing.name)],
   effects: ({ failing: { because, name } }) => [
     ...(because === undefined ? [] : [faults.callsFailing(because)]),
@@ -110,6 +113,7 @@ export const functionsThatHung = rule({
   command: ({ name }) => commands.workShow(callsOf(name)),
   work: ({ name }) => callsOf(name),
   causes: ({ name }) => [faults.callsFailing(name)],
+  explainsCases: DELAYED_CASES,
 })
 
 function remedyOf(name: string): string {
@@ -124,8 +128,7 @@ export const hangingFunctions = rule({
   code: 'function_timed_out',
   find: functionsThatHang,
   stuck: ({ name }) => ({ kind: 'call', name }),
-  severity: ({ open, times }): Severity =>
-    open === undefined && times < ASKED_TIMES ? 'info' : 'warning',
+  severity: (one): Severity => (isRare(one) ? 'info' : 'warning'),
   node: ({ by }) => by.node_id,
   subject: ({ name }) => name,
   since: ({ expired, open }) => open?.since ?? (expired && timesOf(expired)[0]),
@@ -149,14 +152,21 @@ export const hangingFunctions = rule({
   remedy: ({ name }) => remedyOf(name),
   command: ({ name }) => commands.workShow(callsOf(name)),
   work: ({ name }) => callsOf(name),
-  causes: ({ name }) => [faults.callsFailing(name)],
-  effects: ({ by, name }) => [
-    faults.loopStalled(by.node_id),
-    faults.deadlineTooShort(name),
-    faults.callsTraced('slow', name),
+  causes: (one) => (isRare(one) ? [] : [faults.callsFailing(one.name)]),
+  explainsCases: DELAYED_CASES,
+  effects: (one) => [
+    faults.loopStalled(one.by.node_id),
+    faults.deadlineTooShort(one.name),
+    faults.callsTraced('slow', one.name),
+    ...(isRare(one) ? [faults.delayed({ kind: 'call', name: one.name })] : []),
   ],
   seenAt: ({ expired }) => expired && timesOf(expired),
 })
+
+/** One or two timeouts are no fault, and do not explain what happens to the other calls. */
+function isRare({ open, times }: Hanging): boolean {
+  return open === undefined && times < ASKED_TIMES
+}
 
 function functionsThatHang(exam: Examination): Hanging[] {
   const expired = exam

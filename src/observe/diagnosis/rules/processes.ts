@@ -12,6 +12,7 @@ import type {
 import {
   BLOCKED_UNNAMED_MS,
   commands,
+  DELAYED_CASES,
   duration,
   type Examination,
   type Fault,
@@ -48,6 +49,7 @@ export const memoryShort = rule({
   command: commands.workShow(HEAP),
   work: HEAP,
   wantsProfile: 'heap',
+  explainsCases: DELAYED_CASES,
   effects: ({ node_id }) => [faults.memoryLeaking(node_id)],
   many: 'nodes have nearly used up their memory',
   // When little memory is left, garbage collection takes most of the time. Callers notice the
@@ -126,6 +128,7 @@ export const blockedLoops = rule({
   // A single stall is over before a profile could see it.
   wantsProfile: (one) => (one.stalls.length > 1 && !isOver(one) ? 'cpu' : undefined),
   explainsMs: stalledMs,
+  explainsCases: DELAYED_CASES,
   many: 'nodes had a blocked event loop',
   causes: ({ by, stalls }) => [
     faults.loopStalled(by.node_id),
@@ -158,6 +161,7 @@ export const starvedNodes = rule({
     'Look for other programs that keep the processors of that machine busy, and for a CPU limit of the container or service. Move one of them, or raise the limit.',
   command: ({ by }) => commands.explainPeer(by.node_id),
   explainsMs: stalledMs,
+  explainsCases: DELAYED_CASES,
   many: 'nodes were starved of CPU time',
   causes: ({ by, stalls }) => [faults.loopStalled(by.node_id), ...linksEndedBy(by, stalls)],
   acted: ({ stalls }) => stalls.map(periodOf),

@@ -5,7 +5,7 @@
  */
 import { describeThrown } from '../../../core/base/index.ts'
 import { measuredError, NAME_CHARACTERS_MAX } from '../../../core/telemetry/index.ts'
-import { errorLine } from '../../../core/wire/index.ts'
+import { errorLine, innermostCause } from '../../../core/wire/index.ts'
 import { failureCode } from '../outgoing-requests.ts'
 
 const CHAIN_MAX = 32
@@ -31,7 +31,7 @@ export function thrownText(thrown: unknown): string {
     const isRecord = Object(thrown) === thrown && typeof chain[0]?.message !== 'string'
     const isResponse = Object(thrown)[Symbol.toStringTag] === 'Response'
     if (isResponse || !(isRecord || chain.some(isOfDatabase)))
-      return measuredError(errorLine(thrown), NAME_CHARACTERS_MAX)
+      return measuredError(errorLine(innermostCause(thrown)), NAME_CHARACTERS_MAX)
     const code = chain.map((one) => one.code).findLast((one) => typeof one === 'string')
     return failureCode({ name, code })
   } catch {

@@ -363,6 +363,8 @@ export type CertificateFacts = FactsOf<typeof certificate>
 const contributor = record({
   /** The contributing function. If it is absent, `system` names the contributor. */
   function: optional(text),
+  /** How many calls of that function have failed. */
+  failed: optional(number),
   /** The contributing system. `queue` stands for messages that were dead-lettered. */
   system: optional(text),
   /** Set if the function's latest failure came from this node's storage. */

@@ -27,7 +27,8 @@ import {
   workflowOfQueue,
 } from '../../../../core/wire/index.ts'
 import type { QueueMessage, StepRecord } from '../../../wire/index.ts'
-import { RunMeters } from './run-meters.ts'
+import { ErrorCauses } from './error-causes.ts'
+import { RunMeters, workflowOfRun } from './run-meters.ts'
 
 /**
  * A message that a consumer handles. The PostgreSQL engine knows less about it than the local
@@ -63,6 +64,7 @@ interface ConsumerLabels {
 
 export class MessageMeters {
   readonly runs: RunMeters
+  readonly causes = new ErrorCauses()
   readonly #clock: Clock
   readonly #work: WorkTable
   readonly #send: WorkSeries
@@ -97,7 +99,7 @@ export class MessageMeters {
     })
     this.#handle = work.series('message', { operation: 'handle' })
     this.#steps = work.series('step', { operation: 'handle' })
-    this.runs = new RunMeters(clock, work, (consumer) => this.#labelsOf(consumer))
+    this.runs = new RunMeters(clock, work, this.causes, (consumer) => this.#labelsOf(consumer))
   }
 
   /**
@@ -193,11 +195,14 @@ export class MessageMeters {
    * Records a delivery that was rejected, timed out or lost its consumer.
    * @param ms The time since the delivery, if it is known.
    */
-  failed(queue: string, message: MeteredMessage, error: string, ms: number | undefined): void {
+  failed(queue: string, message: MeteredMessage, text: string, ms: number | undefined): void {
     const note = this.#takeNote(queue, message.id)
-    if (error === CONSUMER_STOPPED) return
+    if (text === CONSUMER_STOPPED) return
+    const error = this.causes.shown(queue, text)
+    const isRun = workflowOfRun(queue, message.id) !== undefined
+    const subject = isRun ? FAILED_RUN_TEXT.write(message.id) : `message ${message.id}`
     const meter = this.#meterOf(queue, message.consumer, message.key)
-    meter.failedOn(`message ${message.id}`, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
+    meter.failedOn(subject, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
     this.#addSpan(meter, message.id, ms ?? 0, error, note)
     const frame = this.#frames.get(keyOf(queue, message.id))
     this.#sample(meter, message.id, ms ?? 0, error, note, this.#clock.monotonic(), frame)
@@ -213,7 +218,7 @@ export class MessageMeters {
     const meter = this.#steps.meter(`${workflow}/${foldIds(name)}`, this.#labelsOf(consumer))
     const ms = Math.max(0, 1000 * (at - startedAt))
     const nestedMs = Math.min(ms, Math.max(0, Number(record.nested_ms) || 0))
-    const failure = error === undefined ? '' : `${error?.name}: ${error?.message}`
+    const failure = error === undefined ? '' : this.#failureOfStep(meter.name, error)
     if (error === undefined) meter.done(ms, nestedMs)
     else meter.failedOn(FAILED_RUN_TEXT.write(id), failure, ms, nestedMs)
     const { cases, examples } = this.#work
@@ -226,6 +231,15 @@ export class MessageMeters {
   /** Records messages that left their queue without being handled or kept as dead letters. */
   lost(queue: string, reason: 'expired' | 'dropped', count: number): void {
     if (count > 0) this.#handle.meter(queue, NO_LABELS).lost(reason, count)
+  }
+
+  #failureOfStep(step: string, error: StepRecord['error']): string {
+    const text = `${error?.name}: ${error?.message}`
+    const stored = checkedStoredError(error)
+    // Later attempts are stored without their stack traces and causes.
+    if (stored?.stack !== undefined || stored?.cause !== undefined)
+      this.causes.note(step, text, stored)
+    return this.causes.shown(step, text)
   }
 
   /** Converts a monotonic time to Unix seconds, and reads the wall clock only once a second. */

@@ -12,6 +12,7 @@ import type { StoredWait } from '../../../storage/index.ts'
 import { JOB_RELAY_PREFIX, type JobEnd } from '../../../wire/index.ts'
 import { errorOfJob } from '../jobs/job-store.ts'
 import { waitName } from '../jobs/run-waits.ts'
+import type { ErrorCauses } from './error-causes.ts'
 
 export interface MeteredRun {
   readonly id: string
@@ -30,15 +31,22 @@ const NOTES_MAX = 1_000
 export class RunMeters {
   readonly #clock: Clock
   readonly #work: WorkTable
+  readonly #causes: ErrorCauses
   readonly #labelsOf: (consumer: string) => WorkLabels
   readonly #starts: WorkSeries
   readonly #ends: WorkSeries
   /** The attributes of the runs that are about to end, by their queue and id. */
   readonly #notes = new Map<string, readonly CaseAttribute[]>()
 
-  constructor(clock: Clock, work: WorkTable, labelsOf: (consumer: string) => WorkLabels) {
+  constructor(
+    clock: Clock,
+    work: WorkTable,
+    causes: ErrorCauses,
+    labelsOf: (consumer: string) => WorkLabels,
+  ) {
     this.#clock = clock
     this.#work = work
+    this.#causes = causes
     this.#labelsOf = labelsOf
     this.#starts = work.series('run', { operation: 'start', entry: undefined })
     this.#ends = work.series('run')
@@ -63,7 +71,7 @@ export class RunMeters {
     const isDone = state === 'completed' || state === 'cancelled'
     this.#work.examples.addPart(meter, id, ms, isDone ? '' : state)
     const ranMs = Math.max(0, ms)
-    const failure = isDone ? '' : (errorOfJob(state, error) ?? state)
+    const failure = isDone ? '' : this.#causes.shown(queue, errorOfJob(state, error) ?? state)
     if (isDone) meter.done(ranMs)
     else meter.failedOn(FAILED_RUN_TEXT.write(id), failure, ranMs)
 

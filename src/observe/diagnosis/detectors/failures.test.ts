@@ -1,0 +1,78 @@
+/** The severity, the cause and the advice that failing work gets. */
+import { expect, it } from 'vitest'
+import { afterHealthyMinute, type Bench, row, timed } from '../../../../test/support/judge-bench.ts'
+import { DELAYED_CASES, type Finding, faults } from '../../../core/telemetry/index.ts'
+import type { WorkCell } from '../../../core/wire/index.ts'
+
+function failing(failures: number, error = 'HTTP 500'): WorkCell {
+  return { ...timed(100, 9), failures, errors: { [error]: { count: failures, example: error } } }
+}
+const orders = (cell: WorkCell, node = 'a') => row('route', 'POST /orders', cell, { node })
+const severities = (bench: Bench) => bench.roots().map(({ finding }) => finding.severity)
+
+it('calls a route critical once most of its requests fail, and does not flap around one half', () => {
+  const bench = afterHealthyMinute([orders(timed(100, 9))])
+  const seen = [45, 55, 45, 20].flatMap((failures) => {
+    bench.run(7, [orders(failing(failures))])
+    return severities(bench)
+  })
+  expect(seen).toEqual(['warning', 'critical', 'critical', 'warning'])
+})
+
+it('only warns if one node of three fails all its requests', () => {
+  const others = ['b', 'c'].map((node) => orders(timed(100, 9), node))
+  const bench = afterHealthyMinute([orders(timed(100, 9)), ...others])
+  bench.run(6, [orders(failing(100)), ...others])
+  expect(severities(bench)).toEqual(['warning'])
+})
+
+it.each([
+  [5, true],
+  [100, false],
+])('calls refusals beside %i of the usual 100 calls critical: %s', (served, isCritical) => {
+  const calls = (count: number) => row('call', 'quote', timed(count, 9), { node: 'a' })
+  const refused = row(
+    'call',
+    'quote',
+    { count: 0, losses: { refused: 150 } },
+    { node: 'a', operation: 'request' },
+  )
+  const bench = afterHealthyMinute([calls(100)])
+  bench.run(6, [calls(served), refused])
+  expect(severities(bench)).toEqual([isCritical ? 'critical' : 'warning'])
+})
+
+it.each([
+  [1.5, 100, 'HTTP 401', false],
+  [8, 10, 'HTTP 401', false],
+  [1.5, 100, 'TimeoutError', false],
+  [1.5, 15, 'TimeoutError', true],
+  [8, 100, 'TimeoutError', true],
+])(
+  'lets stalls of %d s in 10 explain %i of 100 with %s: %s',
+  (seconds, failures, error, explains) => {
+    const requests = (cell: WorkCell) => [row('dependency', 'pay.test', cell, { node: 'a' })]
+    const bench = afterHealthyMinute(requests(timed(100, 9)))
+    bench.run(6, requests(failing(failures, error)))
+    const stalls: Finding = {
+      ...{ code: 'event_loop_stalled', severity: 'warning', node: 'ws://a', subject: 'ws://a' },
+      ...{ summary: '', remedy: '', command: '', subjects: [], evidence: [] },
+      causes: [faults.loopStalled('ws://a')],
+      explainsCases: DELAYED_CASES,
+      acted: [61, 71, 81, 91, 101, 111].map((from) => ({ from, until: from + seconds })),
+    }
+    expect(bench.roots(stalls)).toHaveLength(explains ? 1 : 2)
+  },
+)
+
+it.each([
+  ['SQLSTATE 28P01 (login refused)', /^The server refuses the credentials/],
+  ['SQLSTATE 53300 (too many connections)', /pools of its clients smaller/],
+  ['Error ECONNREFUSED', /server is running/],
+  ['timeout', /holds connections longest/],
+])('advises a pool that fails with %s by that error', (error, remedy) => {
+  const pool = (cell: WorkCell) => [row('dependency', 'db', cell, { operation: 'acquire' })]
+  const bench = afterHealthyMinute(pool(timed(100, 9)))
+  bench.run(6, pool(failing(100, error)))
+  expect(bench.roots()[0]?.finding.remedy).toMatch(remedy)
+})

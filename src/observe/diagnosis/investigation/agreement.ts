@@ -1,0 +1,80 @@
+/**
+ * Keeps an investigation from denying what the list of problems says. An investigation compares the
+ * means of two periods. The detectors also see single nodes, callers and intervals, and the rules
+ * see work that never ran, so a steady mean does not refute them.
+ */
+import type { Problem } from '../../../core/wire/index.ts'
+import { queueOf } from '../detectors/stated-faults.ts'
+import { UNKNOWN_CAUSE } from '../detectors/wording.ts'
+import type { Innocent } from './ruled-out.ts'
+import type { Facts } from './wording.ts'
+
+type Statement = Problem['consequences'][number]
+type Named = Pick<NonNullable<Statement['work']>, 'kind' | 'name'>
+
+/** The codes of the findings which say that a measure has grown. */
+const CODES_OF_MEASURE: Readonly<Record<string, readonly string[]>> = {
+  failures: [
+    'work_failing',
+    'work_lost',
+    'function_failing',
+    'queue_failing',
+    'queue_dead_letters',
+  ],
+  time: ['work_slower', 'work_stuck', 'function_timed_out', 'queue_unacknowledged'],
+  rate: ['work_surged'],
+}
+const OF_PROCESS = ['event_loop_stalled', 'event_loop_delayed', 'cpu_starved']
+
+/** @param present The ongoing problems, the most severe first. */
+export function inAgreement(facts: Facts, present: readonly Problem[]): Facts {
+  const { problem, run, subject, verdict } = facts
+  const own = problem === null ? [] : statementsOf(problem)
+  // Today's problems say nothing about the time of one that has ended.
+  const all = problem?.until == null ? present.flatMap(statementsOf) : own
+  const agreed = { ...facts, ruled_out: facts.ruled_out.filter((one) => !isAccused(one, own, all)) }
+  if (verdict === 'explained' && problem !== null) {
+    const summary = problem.summary.replace(` ${UNKNOWN_CAUSE}`, '')
+    return { ...agreed, problem: { ...problem, summary } }
+  }
+  if ((verdict !== 'unchanged' && verdict !== 'unknown') || subject === null || run !== null)
+    return agreed
+  const known = present.find(
+    (one) => one.severity !== 'info' && statementsOf(one).some((said) => involves(said, subject)),
+  )
+  return known === undefined ? agreed : { ...agreed, verdict: 'finding', problem: known }
+}
+
+function statementsOf(problem: Problem): Statement[] {
+  return [problem, ...problem.consequences]
+}
+
+function isAccused(
+  { measure = 'time', what, work }: Innocent,
+  own: readonly Statement[],
+  all: readonly Statement[],
+): boolean {
+  if (what === 'event_loop' || what === 'processor')
+    return own.some(({ code }) => OF_PROCESS.includes(code))
+  if (work === undefined) return false
+  const codes = CODES_OF_MEASURE[measure] ?? []
+  return all.some((one) => codes.includes(one.code) && isAbout(one, work))
+}
+
+function isAbout({ subjects, work }: Statement, { kind, name }: Named): boolean {
+  if (work !== undefined) return work.kind === kind && work.name === name
+  const queue = kind === 'step' ? undefined : queueOf({ kind, name })
+  return subjects.some((one) =>
+    kind === 'call'
+      ? one.kind === 'function' && one.id === name
+      : one.kind === 'queue' && queue !== undefined && one.id.endsWith(`/${queue}`),
+  )
+}
+
+/** A workflow includes its queue and its steps. The database is named in the problems of others. */
+function involves(statement: Statement, subject: Named): boolean {
+  const { summary, work } = statement
+  if (isAbout(statement, subject)) return true
+  if (subject.kind === 'database') return summary.includes(subject.name)
+  return subject.kind === 'run' && work !== undefined && queueOf(work) === queueOf(subject)
+}

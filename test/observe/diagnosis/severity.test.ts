@@ -1,0 +1,140 @@
+/** How severe the problems of simulated nodes are, what explains them, and in which words. */
+import { describe, expect, it } from 'vitest'
+import { setUp } from '../../jobs/workflows/sim-world.ts'
+
+async function application(nodes = 1) {
+  const world = await setUp((index) => ({ name: `app-${index}`, defaults: '0.6' }), nodes, true)
+  const { fabric } = world
+  return {
+    ...world,
+    /** Starts some work at even intervals, from now on. */
+    load: (everyMs: number, start: () => Promise<unknown>) =>
+      fabric.env(0).timers.every(everyMs, () => void start().catch(() => {})),
+    async problemsAfter(seconds: number) {
+      await fabric.advance(1000 * seconds)
+      return fabric.problems(0)
+    },
+  }
+}
+
+describe.each(['call', 'run'])('the severity of a %s', (kind) => {
+  it.each<readonly [string, number, string]>([
+    ['fail', 8, 'critical'],
+    ['hang', 10, 'critical'],
+    ...(kind === 'run' ? [['fail', 2, 'warning'] as const] : []),
+  ])('whose dependency begins to %s in %i cases of 10 is %s', async (fault, bad, severity) => {
+    const { load, node, pause, problemsAfter } = await application()
+    let [isBroken, count] = [false, 0]
+    const charge = () =>
+      node.measure('pay.test', async () => {
+        const isBad = isBroken && (3 * count++) % 10 < bad
+        await pause(isBad && fault === 'hang' ? 3_600_000 : 20)
+        if (isBad) throw new Error('declined')
+      })
+    node.register('order', charge)
+    node.workflow('order', (run) => run.step('pay', charge), {
+      steps: { retries: 0 },
+      onError() {},
+    })
+    load(500, () => (kind === 'call' ? node.call('order') : node.workflows.start('order', null)))
+    expect(await problemsAfter(90)).toEqual([])
+    isBroken = true
+    expect(await problemsAfter(70)).toMatchObject([{ severity, subject: 'pay.test' }])
+  })
+})
+
+it.each([1, 6])('does not explain the errors of a function by %i wrong calls', async (times) => {
+  const { fabric, load, node, problemsAfter } = await application(2)
+  let count = 0
+  const price = () => ++count % 7 === 0 && Promise.reject(new Error('no such item'))
+  fabric.node(1).register('price', price, { version: '1.2.0' })
+  await fabric.advance(3_000)
+  load(100, () => node.call('price'))
+  await problemsAfter(70)
+  for (let time = 0; time < times; time++)
+    node.callWith({ versionConstraint: '>=2' }, 'price').catch(() => {})
+  const [errors, wrong] = (await problemsAfter(6)).toSorted(
+    (a, b) => Number(a.code === 'version_unsatisfied') - Number(b.code === 'version_unsatisfied'),
+  )
+  expect(errors?.summary).toContain('no such item')
+  expect(wrong).toMatchObject({ code: 'version_unsatisfied', consequences: [] })
+})
+
+it('names the deploy that has replaced the version which callers ask for', async () => {
+  const { fabric, load, node, problemsAfter } = await application(2)
+  fabric.register(1, 'price', () => 1, { version: '1.2.0' })
+  await fabric.advance(3_000)
+  load(300, () => node.callWith({ versionConstraint: '<2' }, 'price'))
+  await problemsAfter(90)
+  fabric.unregister(1, 'price')
+  fabric.register(1, 'price', () => 2, { version: '2.0.0' })
+  const summary = expect.stringContaining('price 2.0.0 started on app-1')
+  expect(await problemsAfter(50)).toMatchObject([
+    { code: 'version_unsatisfied', severity: 'critical', summary },
+  ])
+})
+
+it.each([
+  ['a long poll', 'queue_receive'],
+  ['a call', 'search'],
+])('raises no alert if tabs are closed during %s', async (_, fun) => {
+  const { fabric, node, pause, problemsAfter } = await application()
+  node.register('search', () => pause(900))
+  await fabric.settle(node.declareQueue('news'))
+  for (let tab = 0; tab < 25; tab++) {
+    const client = await fabric.client(0)
+    const kwargs =
+      fun === 'search' ? {} : { queue_name: 'news', subscriber_id: 'tab', wait_seconds: 20 }
+    let hasEnded = false
+    client
+      .callWith({ kwargs }, fun)
+      .catch(() => {})
+      .then(() => (hasEnded = true))
+    await fabric.advance(60)
+    expect(hasEnded).toBe(false)
+    await fabric.settle(client.close())
+  }
+  expect(await problemsAfter(40)).toEqual([])
+  expect(node.diagnosis().alerts).toEqual([])
+})
+
+describe('an error with a cause', () => {
+  const cause = new Error('new row violates check constraint "known_kind"')
+  const wrapped = new Error('Failed query: insert into "messages"\nparams: receipt', { cause })
+
+  it.each([
+    [wrapped, cause.message],
+    [new Error('no stock: sold out', { cause: new Error('sold out') }), 'no stock: sold out'],
+    [new Error('declined', { cause: { card: '4242' } }), 'declined'],
+    [new Error('the search timed out', { cause: new Error('aborted') }), 'the search timed out'],
+  ])('is shown by the part that says what is wrong: %#', async (error, shown) => {
+    const { fabric, load, node, problemsAfter } = await application()
+    node.register('save', () => Promise.reject(error))
+    await fabric.settle(node.declareQueue('saves', { maxRetries: 0 }))
+    node.consume('saves', () => Promise.reject(error), { onError() {} })
+    load(1_000, () => Promise.all([node.call('save'), node.submit('saves', 1)]))
+    const summary = expect.stringContaining(shown)
+    expect(await problemsAfter(15)).toMatchObject([{ summary }, { summary }])
+  })
+
+  it('is named for failed runs, which stay listed until they are retried', async () => {
+    const { fabric, node, problemsAfter } = await application()
+    let isBroken = true
+    const save = async () => isBroken && Promise.reject(wrapped)
+    await fabric.settle(
+      node.workflow('chat', (run) => run.step('save', save), { onError() {} }).ready,
+    )
+    const starts = Array.from({ length: 6 }, () => node.workflows.start('chat', null))
+    const runs = await fabric.settle(Promise.all(starts))
+    const [problem] = await problemsAfter(45)
+    expect(problem?.summary).toMatch(
+      /^Every run of workflow 'chat' has failed.*step 'save'.*known_kind/,
+    )
+    expect(problem?.remedy).toContain('migration')
+    expect(problem?.evidence.join()).not.toMatch(/message|dead|receipt/)
+    expect(await problemsAfter(400)).toMatchObject([{ code: 'runs_failed', severity: 'info' }])
+    isBroken = false
+    await fabric.settle(Promise.all(runs.map((run) => run.retry())))
+    expect(await problemsAfter(20)).toEqual([])
+  })
+})
