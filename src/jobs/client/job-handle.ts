@@ -110,12 +110,11 @@ class JobHandle<R> implements Job<R> {
 
   async result(options: JobWaitOptions = {}): Promise<R> {
     checkHandleOptions('result', options)
-    const job = { kind: 'job', name: this.queue, id: this.id } as const
     return inCurrentScope(
-      `wait for a job of ${job.name}`,
+      `wait for a job of ${this.queue}`,
       '',
       () => this.#awaitResult(options),
-      job,
+      this,
     )
   }
 

@@ -33,12 +33,12 @@ export class OpenClaims implements ClaimRecorder, WaitSource {
     this.#clock = clock
   }
 
-  begin(scope: WorkScope | undefined, claim: 'wait' | 'hold', thing: Claimed): Cancel | undefined {
+  begin(scope: WorkScope, claim: 'wait' | 'hold', thing: Claimed): Cancel | undefined {
     if (this.#open.size >= CLAIMS_MAX) return undefined
     // This saves each message a reading of the clock.
-    const isHandler = scope !== undefined && claim === 'hold' && thing.kind === 'job'
+    const isHandler = claim === 'hold' && thing.kind === 'job'
     const sinceMs = isHandler ? scope.startedMs : this.#clock.monotonic()
-    const handle = this.#open.add({ scope, label: scope?.site?.label, sinceMs, claim, thing })
+    const handle = this.#open.add({ scope, label: scope.site?.label, sinceMs, claim, thing })
     return () => void this.#open.remove(handle)
   }
 

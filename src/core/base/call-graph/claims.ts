@@ -3,7 +3,6 @@
  * report here too, so this file only finds the node, which keeps the claims.
  */
 import type { Cancel } from '../env.ts'
-import type { WorkScope } from './work-scope.ts'
 
 export interface Claimed {
   readonly kind: 'call' | 'job' | 'lock'
@@ -14,11 +13,14 @@ export interface Claimed {
 }
 
 export interface ClaimRecorder {
-  /** Returns the function that ends the claim. A handler or a step *holds* the job that it runs. */
-  begin(scope: WorkScope | undefined, claim: 'wait' | 'hold', thing: Claimed): Cancel | undefined
+  /**
+   * Returns the function that ends the claim. A handler or a step *holds* the job that it runs.
+   * @param scope The `WorkScope` of the code.
+   */
+  begin(scope: object, claim: 'wait' | 'hold', thing: Claimed): Cancel | undefined
 }
 
-const recorders = new WeakMap<object, ClaimRecorder>()
+const recorders = /* @__PURE__ */ new WeakMap<object, ClaimRecorder>()
 
 export function recordClaims(env: object, recorder: ClaimRecorder): void {
   recorders.set(env, recorder)

@@ -1,8 +1,7 @@
 /** Runs calls and sends as steps of the function or handler that makes them. */
 import { describeThrown } from '../thrown.ts'
-import { type Claimed, claimsOf } from './claims.ts'
 import { NestedWork } from './nested-work.ts'
-import { currentScope, type WorkScope } from './work-scope.ts'
+import { type AwaitedJob, currentScope, type WorkScope } from './work-scope.ts'
 
 const ERROR_CHARACTERS_MAX = 300
 
@@ -11,26 +10,26 @@ export function inCurrentScope<T>(
   name: string,
   id: string | undefined,
   start: () => Promise<T>,
-  awaited?: Claimed,
+  job?: AwaitedJob,
 ): Promise<T> {
   const scope = currentScope()
-  return scope === undefined ? start() : asStep(scope, name, id, start, awaited)
+  return scope === undefined ? start() : asStep(scope, name, id, start, job)
 }
 
 /**
  * Starts work as a step of a scope, and returns its promise.
  * @param id The id of the request. If it is undefined, the work resolves with its id.
- * @param awaited What the scope waits for meanwhile. By default, that is the call with this id.
+ * @param job The job for which the work waits, if it is no call.
  */
 export function asStep<T>(
   scope: WorkScope,
   name: string,
   id: string | undefined,
   start: () => Promise<T>,
-  awaited: Claimed | undefined = id ? { kind: 'call', name, id } : undefined,
+  job?: AwaitedJob,
 ): Promise<T> {
   const end = beginStep(scope, name, id ?? '')
-  const endWait = awaited && claimsOf(scope.site?.env)?.begin(scope, 'wait', awaited)
+  const endWait = scope.site?.beginWait(scope, name, id, job)
   const failed = (error: unknown): never => {
     endWait?.()
     end(describeThrown(error).message.slice(0, ERROR_CHARACTERS_MAX))

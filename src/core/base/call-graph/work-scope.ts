@@ -11,7 +11,9 @@
  * have no such storage, and measure no work.
  */
 import type { TraceSpan } from '../env/tracer.ts'
+import type { Cancel } from '../env.ts'
 import { isThenable } from '../thenable.ts'
+import { claimsOf } from './claims.ts'
 import type { NestedWork } from './nested-work.ts'
 
 /** The first runs of a function are all probed. After that, one run in each interval is. */
@@ -36,6 +38,13 @@ export class WorkSite {
     this.label = label
   }
 
+  /** Tells the node that a run waits for a job, or else for the call with this name and id. */
+  beginWait(scope: WorkScope, name: string, id?: string, job?: AwaitedJob): Cancel | undefined {
+    const claims = claimsOf(this.env)
+    if (job) return claims?.begin(scope, 'wait', { kind: 'job', name: job.queue, id: job.id })
+    return id ? claims?.begin(scope, 'wait', { kind: 'call', name, id }) : undefined
+  }
+
   wantsFollowing(scope: WorkScope): boolean {
     if (this.nestsLate) return true
     if (this.#probes >= FIRST_PROBES && scope.startedMs - this.#probedMs < PROBE_INTERVAL_MS)
@@ -44,6 +53,11 @@ export class WorkSite {
     this.#probedMs = scope.startedMs
     return true
   }
+}
+
+export interface AwaitedJob {
+  readonly queue: string
+  readonly id: string
 }
 
 /** One run of a function or handler. */

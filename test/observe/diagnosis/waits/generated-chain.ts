@@ -24,8 +24,12 @@ type Link = (stage: Stage) => () => Promise<unknown>
 const never = () => new Promise<never>(() => {})
 const resultOf = async (handle: Promise<{ result(): Promise<unknown> }>) => (await handle).result()
 
+export function lockOn({ coordination }: Node, name: string) {
+  return (coordination as NonNullable<typeof coordination>).lock(name)
+}
+
 async function locked(node: Node, name: string, work: () => unknown = () => {}) {
-  const lease = await node.coordination.lock(name)
+  const lease = await lockOn(node, name)
   try {
     await work()
   } finally {
@@ -88,7 +92,7 @@ const ENDS: Record<string, Link> = {
   },
   leak({ here, isBroken, name, repeat, there }) {
     there.register('culprit', async () => {
-      const lease = await there.coordination.lock(name)
+      const lease = await lockOn(there, name)
       if (!isBroken()) await lease.release()
     })
     let hasLeaked = false

@@ -1,13 +1,17 @@
 /** The look at unfinished work, on simulated nodes. */
 import { Value } from 'typebox/value'
 import { expect, it } from 'vitest'
+import type { WorkTable } from '../../../../src/core/telemetry/index.ts'
 import { openWorkRow, problem as problemSchema } from '../../../../src/core/wire/index.ts'
+import type { Node } from '../../../../src/index.ts'
 import type { InvestigationViews } from '../../../../src/observe/http-api/index.ts'
 import { simUrl } from '../../../../src/tools/sim/index.ts'
 import { setUp } from '../../../jobs/workflows/sim-world.ts'
+import { lockOn } from './generated-chain.ts'
 
 const READER = { changes: false, payloads: false, profiles: false }
 const never = () => new Promise<never>(() => {})
+const sourcesOf = (node: Node) => (node.debugWork() as WorkTable).waits
 
 async function application(nodes = 1) {
   const members = {
@@ -54,7 +58,7 @@ it('lists the unfinished work of all nodes, the oldest first, until it has ended
 it('ends within five seconds if a node and a source hang, and says so', async () => {
   const { call, fabric, node, open } = await application(2)
   let asked = 0
-  node.debugWork().waits.add({ report: () => (++asked > 0 ? never() : undefined) })
+  sourcesOf(node).add({ report: () => (++asked > 0 ? never() : undefined) })
   node.register('slow', never)
   call('slow')
   fabric.stall(1, 60_000)
@@ -68,10 +72,10 @@ it('ends within five seconds if a node and a source hang, and says so', async ()
 it('takes no look while all is well, even if a standby waits for a lock', async () => {
   const { call, fabric, node, pause } = await application()
   let looks = 0
-  node.debugWork().waits.add({ report: () => void looks++ })
+  sourcesOf(node).add({ report: () => void looks++ })
   node.register('work', () => pause(2_000))
-  await fabric.settle(node.coordination.lock('leader'))
-  node.coordination.lock('leader').catch(() => {})
+  await fabric.settle(lockOn(node, 'leader'))
+  lockOn(node, 'leader').catch(() => {})
   fabric.env(0).timers.every(1_000, () => call('work'))
   await fabric.advance(120_000)
   expect(looks).toBe(0)
@@ -84,9 +88,9 @@ it('finds two functions that take their locks in different orders', async () => 
     ['cash', 'stock'],
   ] as const)
     node.register(`take.${first}`, async () => {
-      await node.coordination.lock(first)
+      await lockOn(node, first)
       await pause(1_000)
-      await node.coordination.lock(second)
+      await lockOn(node, second)
     })
   call('take.stock')
   call('take.cash')
@@ -102,7 +106,7 @@ it('finds two functions that take their locks in different orders', async () => 
 
 it('keeps the chain with its problem after the end, without the ids in a name', async () => {
   const { call, fabric, node } = await application()
-  const lock = () => node.coordination.lock('account.4711')
+  const lock = () => lockOn(node, 'account.4711')
   const leases: { release(): Promise<void> }[] = []
   node.register('pay', async () => (await lock()).release())
   node.register('audit', async () => void leases.push(await lock()))
@@ -136,7 +140,7 @@ it('does not list a handler that has been given up', async () => {
 it('sees no circle in one call whose parts take turns at a lock', async () => {
   const { call, fabric, investigate, node, pause } = await application()
   async function part() {
-    const lease = await node.coordination.lock('stock')
+    const lease = await lockOn(node, 'stock')
     await pause(7_000)
     await lease.release()
   }

@@ -1,6 +1,6 @@
 /** Chains of waits through real drivers, PostgreSQL, HTTP and the thread pool. */
 import { execFileSync } from 'node:child_process'
-import { once } from 'node:events'
+import { type EventEmitter, once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'
 import { open, stat } from 'node:fs/promises'
 import { createServer } from 'node:http'
@@ -44,10 +44,14 @@ describe.runIf(isPostgresNeeded)('a chain of waits', { timeout: 120_000 }, () =>
   }, 120_000)
 
   const views = () => node.debugManagement()?.investigations
-  const poolOf = (max: number) =>
-    new Pool({ connectionString: server.url, max })
-      .on('error', ignore)
-      .on('connect', (client) => client.on('error', ignore))
+
+  /** Its connections are still checked out when the server stops. */
+  function poolOf(max: number) {
+    const pool = new Pool({ connectionString: server.url, max }).on('error', ignore)
+    const events = pool as unknown as EventEmitter
+    events.on('connect', (client: Client) => client.on('error', ignore))
+    return pool
+  }
 
   /** It has another name for the server, so the node sees it only as the database does. */
   async function session({ onTestFinished }: TestContext, name: string, ...statements: string[]) {
@@ -94,12 +98,16 @@ describe.runIf(isPostgresNeeded)('a chain of waits', { timeout: 120_000 }, () =>
     const migration = await session(context, 'prisma-migrate')
     migration.query('ALTER TABLE orders ADD secret text').catch(ignore)
     const queued = "SELECT FROM pg_locks WHERE NOT granted AND relation = 'orders'::regclass"
-    await context.expect.poll(async () => (await report.query(queued)).rowCount, PATIENCE).toBe(1)
+    await context.expect
+      .poll(async () => (await report.query(queued)).rows.length, PATIENCE)
+      .toBe(1)
     const pool = poolOf(3)
     void start(context, 'order', 3, () => pool.query("INSERT INTO orders VALUES ('secret')"))
     void start(context, 'browse', 5, () => pool.query('SELECT 1'))
     const found = await causeOf(context, 'browse')
-    const { pid } = (await report.query('SELECT pg_backend_pid() AS pid')).rows[0]
+    const { pid } = (await report.query('SELECT pg_backend_pid() AS pid')).rows[0] as {
+      pid: number
+    }
     expect(found.waits.links.map(({ waits_for, who }) => [who, waits_for])).toEqual([
       ["5 calls of 'browse'", `a connection of the pool to ${new URL(server.url).host}`],
       ["3 calls of 'order'", 'a lock on the table orders'],
