@@ -27,9 +27,11 @@ export interface ExplainedCases {
 export const DELAYED_CASES: ExplainedCases = { endings: ['slow', 'timeout', 'refused'] }
 
 /** The other side may also end a wait, by closing the connection. */
-const UNANSWERED =
-  /timed?.?out|deadline|in time|abort|reset|EPIPE|socket|closed|terminated|disconnected|no connection|HTTP 50[24]/i
+const UNANSWERED_CODE =
+  /\b(?:E(?:SOCKET)?TIMEDOUT|ECONN(?:RESET|ABORTED)|EPIPE|ABORT_ERR|UND_ERR_(?:SOCKET|ABORTED|CLOSED)|(?:PROTOCOL_)?CONNECTION_(?:LOST|CLOSED)|(?:Abort|Socket|SocketClosedUnexpectedly|ConnectionLost|NotConnected)Error|HTTP 50[24])\b|TimeoutError|_TIMEOUT\b/
+const UNANSWERED_PHRASE =
+  /\b(?:timed out|timeout|deadline.exceeded|(?:answer|answered|arrive|end) in time|no answer (?:to|from)|socket hang up|other side closed|closed the connection|(?:connection|socket) (?:is |was )?(?:closed|lost|reset|terminated)|(?:operation|request) was aborted|(?:caller|socket) disconnected|no connection)\b|Error: (?:aborted|terminated)$/i
 
 export function endingOf(error: string): Ending {
-  return UNANSWERED.test(error) ? 'timeout' : 'error'
+  return UNANSWERED_CODE.test(error) || UNANSWERED_PHRASE.test(error) ? 'timeout' : 'error'
 }

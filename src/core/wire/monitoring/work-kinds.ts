@@ -35,6 +35,11 @@ export const WAIT_FOR_TIMER = 'a timer'
 export const WAIT_FOR_SLOT = 'a slot of their key'
 export const WAIT_FOR_RESUME = 'the queue to be resumed'
 
+/** Whether a reason is that of a wait for a signal or a request. */
+export function isSignalWait(reason: string | null): boolean {
+  return reason !== null && /^(?:signal|request) '/.test(reason)
+}
+
 /** The values of `reason` for a message that has failed, and for those that must follow another. */
 export const WAIT_FOR_RETRY = 'a retry'
 export const WAIT_FOR_ORDER_KEY = 'an earlier message with their order key'

@@ -4,6 +4,7 @@
  */
 import { type DefaultFlags, describeThrown } from '../../base/index.ts'
 import { encodeJson } from '../codec/json.ts'
+import { withoutValues } from './cause-values.ts'
 
 /** The application's users see at most the `message` of the outermost error. */
 export interface StoredError {
@@ -124,7 +125,8 @@ export function storedErrorText(stored: StoredError): string {
 
 /**
  * Returns the error of a chain that says what is wrong, which is normally the innermost one. It
- * takes a thrown value or a stored error, and never throws.
+ * takes a thrown value or a stored error, and never throws. Of a cause, it returns only the name
+ * and the message without its values, because the result goes into measurements and alerts.
  */
 export function innermostCause(thrown: unknown): unknown {
   let shown = thrown
@@ -133,7 +135,9 @@ export function innermostCause(thrown: unknown): unknown {
     if (saysMore(memberOf(cause, 'message'), describeThrown(shown).message)) shown = cause
     cause = causeOf(cause)
   }
-  return shown
+  if (Object.is(shown, thrown)) return thrown
+  const { message, name } = describeThrown(shown)
+  return { name, message: withoutValues(message) }
 }
 
 function saysMore(inner: unknown, outer: string): boolean {

@@ -10,6 +10,12 @@ export const DAILY_SECONDS = 25 * 3_600
 /** The margin above the usual absence, because a periodic consumer may be late. */
 const LATE = 1.5
 const READY_CHECK_MS = 30_000
+/**
+ * The database lists a consumer for an hour after its last message. One that is listed this long
+ * after it first was has worked for longer than a short script does.
+ */
+const STEADY_MS = 75 * 60_000
+const CONSUMERS_MAX = 100
 
 export class Absences {
   /** The lengths of the last two long absences that a consumer has ended, in seconds. */
@@ -19,10 +25,21 @@ export class Absences {
   #hasReady = true
   #checkedMs = Number.NEGATIVE_INFINITY
   #hadSteadyConsumer = false
+  /** When the database first listed each consumer that waits for messages. */
+  readonly #firstListedMs = new Map<string, number>()
+  #lastListedMs = Number.NEGATIVE_INFINITY
 
-  /** The database forgets a consumer after an hour, and the next message may come later. */
-  sawSteadyConsumer(): void {
-    this.#hadSteadyConsumer = true
+  /**
+   * Any such consumer is expected to take the messages that arrive while the database lists it. A
+   * steady one is also expected to take later ones.
+   */
+  sawWaitingConsumer(id: string, nowMs: number): void {
+    const listed = this.#firstListedMs
+    const firstMs = listed.get(id) ?? nowMs
+    listed.set(id, firstMs)
+    if (listed.size > CONSUMERS_MAX) listed.delete(listed.keys().next().value as string)
+    this.#lastListedMs = nowMs
+    this.#hadSteadyConsumer ||= nowMs - firstMs > STEADY_MS
   }
 
   ended(sinceMs: number, nowMs: number): void {
@@ -55,7 +72,10 @@ export class Absences {
     if (workflowOfQueue(queue.name) !== undefined) return START_SECONDS
     // A consumer that never waits for more messages runs in batches. So may the unknown consumers
     // of the time before this process.
-    const isSteady = this.#hadSteadyConsumer || consumers.some(({ hasWaited }) => hasWaited)
+    const isSteady =
+      this.#hadSteadyConsumer ||
+      sinceMs <= this.#lastListedMs ||
+      consumers.some(({ hasWaited }) => hasWaited)
     if (!isSteady && (consumers.length > 0 || queue.hasPast)) return DAILY_SECONDS
     // One absence may have been an outage, but two in a day are a habit.
     const isHabit = this.#latest.length === 2 && sinceMs - this.#endedMs <= DAILY_SECONDS * 1000

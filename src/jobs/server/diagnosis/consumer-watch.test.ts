@@ -5,6 +5,7 @@ import { ownCaller } from '../../../core/rpc/index.ts'
 import { RawJson, workflowQueue } from '../../../core/wire/index.ts'
 import type { QueueConfig } from '../../wire/index.ts'
 import { QUEUES_PRESETS } from '../front/config.ts'
+import { queueFacts } from '../serving/facts.ts'
 import { ConsumerWatch, fullInSeconds } from './consumer-watch.ts'
 
 function setUp(more: Partial<QueueConfig> = {}) {
@@ -74,25 +75,36 @@ describe('the watch over a queue', () => {
   )
 
   it.each([
-    ['consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/mailer/4711@host-3', 60],
-    ['', 60],
-    ['nightly-script', 25 * 3_600],
+    ['consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/mailer/4711@host-3', 90, 60],
+    ['consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/worker/4711@host-3', 1, 60],
+    ['consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/cron/4711@host-3', 61, 25 * 3_600],
+    ['', 90, 60],
+    ['nightly-script', 90, 25 * 3_600],
   ])(
-    "gives a shared queue whose consumer '%s' was on another node %i s",
-    async (consumer, seconds) => {
+    "gives a shared queue whose consumer '%s' of another node was listed for %i minutes %i s",
+    async (consumer, minutes, seconds) => {
       const { env, queue, send, watch } = setUp()
       const services = [{ consumer, node: 'b', taken: 1, inFlight: 0 }]
       Object.defineProperties(queue, {
         shared: { value: { services: () => services } },
         hasPast: { value: true },
       })
-      await env.advance(10_000)
-      services.pop()
+      await env.advance(minutes * 60_000)
+      if (minutes > 60) services.pop()
       send()
       await env.advance(20_000)
       expect(watch.of(queue).grace_seconds).toBe(seconds)
     },
   )
+
+  it('reports a stuck queue before any number of idle workflows with failed runs', () => {
+    const { env, queue, send, watch } = setUp()
+    const idle = createQueue({ env, name: workflowQueue('old'), config: queue.config })
+    const counts = { ...idle.statistics(), dead_letters: 9 }
+    Object.defineProperty(idle, 'statistics', { value: () => counts })
+    send()
+    expect(queueFacts([...Array(200).fill(idle), queue], watch)[0]?.name).toBe('orders')
+  })
 
   it('counts dead letters by error, as long as they are there', async () => {
     const { queue, send, take, watch } = setUp()

@@ -152,7 +152,7 @@ export class ConsumerWatch {
   }
 
   #shown({ name }: Queue, error: string): string {
-    return this.#deps.causes?.shown(name, error) ?? error
+    return this.#deps.causes?.commonest(name, error) ?? error
   }
 
   #watched(name: string): WatchedQueue {
@@ -180,7 +180,8 @@ export class ConsumerWatch {
     for (const queue of listed) {
       const counts = queue.statistics()
       const { current_queue_size: waiting } = counts
-      if (hasSteadyConsumer(queue)) this.#watched(queue.name).absences.sawSteadyConsumer()
+      for (const id of waitingConsumers(queue))
+        this.#watched(queue.name).absences.sawWaitingConsumer(id, nowMs)
       if (waiting > 0 || this.#all.has(queue.name))
         sampleQueue(queue, counts, this.#watched(queue.name), nowMs)
       looked?.(queue)
@@ -277,13 +278,13 @@ export class ConsumerWatch {
 }
 
 /**
- * Whether any node of a shared queue has lately served a subscriber, whose id is empty, or a loop
- * of `consume`. Both go on waiting for messages.
+ * Returns the subscribers, whose id is empty, and the loops of `consume` that any node of a shared
+ * queue has lately served. Both go on waiting for messages.
  */
-function hasSteadyConsumer({ shared }: Queue): boolean {
-  return (shared?.services() ?? []).some(
-    ({ consumer }) => consumer === '' || extendsMessages(consumer),
-  )
+function waitingConsumers({ shared }: Queue): string[] {
+  return (shared?.services() ?? [])
+    .map(({ consumer }) => consumer)
+    .filter((id) => id === '' || extendsMessages(id))
 }
 
 function sampleQueue(

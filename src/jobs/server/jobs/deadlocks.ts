@@ -14,7 +14,12 @@
  * sweep also makes a borrower yield its slot if one of its children has such a wait.
  */
 import type { Cancel, Env } from '../../../core/base/index.ts'
-import { errorLine, WAIT_FOR_SLOT, workflowOfQueue } from '../../../core/wire/index.ts'
+import {
+  errorLine,
+  isSignalWait,
+  WAIT_FOR_SLOT,
+  workflowOfQueue,
+} from '../../../core/wire/index.ts'
 import {
   type JobObstacles,
   type JobReference,
@@ -23,7 +28,7 @@ import {
   referenceText,
   type StepRecord,
 } from '../../wire/index.ts'
-import { isJobWait, isSignalWait } from '../front/jobs/run-waits.ts'
+import { isJobWait } from '../front/jobs/run-waits.ts'
 import type { Queue } from '../front/queue.ts'
 import { cancelJob } from './cancel-job.ts'
 import { type WaitSource, waitsForSignal } from './signal-waits.ts'

@@ -13,6 +13,7 @@ import {
   waitIds,
 } from '../../../core/telemetry/index.ts'
 import {
+  isSignalWait,
   jobWaitReason,
   WAIT_FOR_HANDLER,
   WAIT_FOR_RESUME,
@@ -24,7 +25,7 @@ import {
 } from '../../../core/wire/index.ts'
 import { isOpenJob, type JobReference, type JobState, type LimitStatus } from '../../wire/index.ts'
 import { openWaits, waitsForConsumer } from '../front/counts/open-work.ts'
-import { isJobWait, isSignalWait } from '../front/jobs/run-waits.ts'
+import { isJobWait } from '../front/jobs/run-waits.ts'
 import type { StoredJob } from '../front/jobs/stored-job.ts'
 import type { Queue } from '../front/queue.ts'
 import { openSteps } from './step-history.ts'

@@ -3,7 +3,7 @@
 import type { AbsentQueue } from '../diagnosis/absence-doctor.ts'
 import type { ConsumerWatch } from '../diagnosis/consumer-watch.ts'
 import type { ReturnedQueue } from '../diagnosis/division-doctor.ts'
-import { hasFailedRuns } from '../diagnosis/faults.ts'
+import { faultsOf, hasFailedRuns } from '../diagnosis/faults.ts'
 import type { QueueFacts } from '../front/counts/fact-types.ts'
 import type { Queue } from '../front/queue.ts'
 import { announcedCounts, totalOf } from '../remote/announced-counts.ts'
@@ -22,15 +22,20 @@ export function queueFacts(
 ): QueueFacts[] {
   return queues
     .map((queue) => factsOfQueue(queue, watch))
-    .filter(
-      (one) =>
-        one.waiting > 0 ||
-        one.deaths !== undefined ||
-        one.failing !== undefined ||
-        hasFailedRuns(one),
+    .filter((one) => isActive(one) || hasFailedRuns(one))
+    .sort(
+      (a, b) =>
+        Number(isActive(b)) - Number(isActive(a)) ||
+        b.dead_letters - a.dead_letters ||
+        b.waiting - a.waiting,
     )
-    .sort((a, b) => b.dead_letters - a.dead_letters || b.waiting - a.waiting)
     .slice(0, QUEUES_REPORTED_MAX)
+}
+
+/** A streak of failures lasts until the next success, so it counts only while it is a fault. */
+function isActive(queue: QueueFacts): boolean {
+  if (queue.waiting > 0 || queue.deaths !== undefined) return true
+  return queue.failing !== undefined && (!hasFailedRuns(queue) || faultsOf(queue).length > 0)
 }
 
 /** @param watch The consumer monitor, or undefined if the node takes no measurements. */

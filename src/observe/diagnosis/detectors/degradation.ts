@@ -6,7 +6,7 @@ import { endedLineOf } from '../accounts/entries.ts'
 import type { Books } from '../accounts/sheet.ts'
 import type { Growth } from './growth.ts'
 import type { JudgedRow, MeasureName } from './measures.ts'
-import type { Scope, Series } from './slices.ts'
+import { isRequester, type Scope, type Series } from './slices.ts'
 import type { TrafficDeviation } from './traffic.ts'
 
 const DOMINANT_SHARE = 0.6
@@ -136,6 +136,15 @@ export function effectOf({ symptom }: Degradation): Effect {
 /** A route refuses requests on purpose, so that is neither a failure nor a result of slowness. */
 export function isRouteRefusal({ series, symptom }: Degradation): boolean {
   return series.kind === 'route' && symptom === 'refused'
+}
+
+export function isOfOneRequester({ scope, series }: Degradation): boolean {
+  return scope !== undefined && isRequester(scope.label, series)
+}
+
+/** A caller that has always failed more than others may simply send more invalid requests. */
+export function isHabit(degradation: Degradation): boolean {
+  return degradation.isStanding === true && isOfOneRequester(degradation)
 }
 
 export function hasTimedOut({ error = '', isConsumerSilent, series }: Degradation): boolean {

@@ -76,3 +76,41 @@ it.each([
   bench.run(6, pool(failing(100, error)))
   expect(bench.roots()[0]?.finding.remedy).toMatch(remedy)
 })
+
+it('only warns if one noisy caller fails while the usual calls succeed', () => {
+  const calls = (program: string, cell: WorkCell) =>
+    row('call', 'quote', cell, { node: 'a', program })
+  const usual = calls('shop', timed(40, 9))
+  const bench = afterHealthyMinute([usual, calls('script', timed(5, 9))])
+  bench.run(6, [usual, calls('script', failing(100))])
+  expect(severities(bench)).toContain('warning')
+  expect(severities(bench)).not.toContain('critical')
+})
+
+it.each([
+  ["signal 'approved'", false],
+  ["request 'approval'", false],
+  ['a timer', false],
+  ['a running step', true],
+])('calls runs that pile up waiting for %s critical: %s', (reason, isCritical) => {
+  const starts = row('run', 'order', { count: 20 }, { operation: 'start' })
+  const open = (level: number) =>
+    row('run', 'order', { count: 0, level, oldest_ms: 500 * level }, { operation: 'open', reason })
+  const bench = afterHealthyMinute([starts, row('run', 'order', timed(20, 2_000)), open(4)])
+  bench.vary(12, (step) => [starts, open(20 * step)])
+  expect(severities(bench).includes('critical')).toBe(isCritical)
+})
+
+it.each([
+  [3, false],
+  [70, true],
+])(
+  'calls 30 of the usual 100 successes beside %i hanging requests critical: %s',
+  (hung, isCritical) => {
+    const open = (level: number, oldest_ms: number) =>
+      row('route', 'POST /orders', { count: 0, level, oldest_ms }, { operation: 'open', node: 'a' })
+    const bench = afterHealthyMinute([orders(timed(100, 9)), open(1, 5)])
+    bench.vary(12, (step) => [orders(timed(30, 9)), open(hung * step, 10_000 * step)])
+    expect(severities(bench).includes('critical')).toBe(isCritical)
+  },
+)

@@ -1,9 +1,10 @@
 /** Decides whether users lose most of a route, a function or a workflow, whatever the cause. */
+import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import { isSignalWait, WAIT_FOR_TIMER } from '../../../core/wire/index.ts'
 import { rateOf } from '../accounts/load.ts'
-import { per } from '../accounts/sheet.ts'
-import { changeOf } from '../accounts/time.ts'
-import type { Degradation } from './degradation.ts'
-import { isRequester } from './slices.ts'
+import { openIn, per, unitsOf } from '../accounts/sheet.ts'
+import { changeOf, growthOf } from '../accounts/time.ts'
+import { type Degradation, isHabit, isOfOneRequester } from './degradation.ts'
 
 /** All other work matters to users only through these kinds. */
 const USER_FACING: ReadonlySet<string> = new Set(['route', 'call', 'run'])
@@ -15,10 +16,7 @@ const EXPECTED_MIN = 5
 
 /** @param wasOutage What this function returned for the previous interval. */
 export function losesMostWork(degradation: Degradation, wasOutage: boolean): boolean {
-  const { isStanding, scope, series } = degradation
-  // A caller that has always failed more than others may simply send invalid requests.
-  const isHabit = isStanding && scope && isRequester(scope.label, series)
-  if (isHabit || !USER_FACING.has(series.kind)) return false
+  if (isHabit(degradation) || !USER_FACING.has(degradation.series.kind)) return false
   return lostShareOf(degradation) > (wasOutage ? LASTING_SHARE : OUTAGE_SHARE)
 }
 
@@ -26,19 +24,46 @@ function lostShareOf(degradation: Degradation): number {
   const { overallShare = 0, series, symptom } = degradation
   switch (symptom) {
     case 'failures':
-      return overallShare
+      // One noisy caller may fail while all the usual work gets done.
+      return Math.min(overallShare, isOfOneRequester(degradation) ? missingShareOf(degradation) : 1)
     case 'refused':
     case 'abandoned':
       // A flood may be refused while all the usual work gets done.
       return Math.min(overallShare, missingShareOf(degradation))
     case 'age':
-      return missingShareOf(degradation)
+      if (series.kind === 'run')
+        return waitsAsPlanned(degradation) ? 0 : missingShareOf(degradation)
+      // Successes are also missing when the demand falls.
+      return Math.min(unservedShareOf(degradation), missingShareOf(degradation))
     case 'stopped':
       // Only runs have their starts counted, which tell a standstill from a lack of demand.
-      return series.kind === 'run' ? missingShareOf(degradation) : 0
+      return series.kind === 'run' && !waitsAsPlanned(degradation) ? missingShareOf(degradation) : 0
     default:
       return 0
   }
+}
+
+/** Whether the runs that have not ended mostly sleep, or wait for something like an approval. */
+function waitsAsPlanned({ books, reading }: Degradation): boolean {
+  const isPlanned = (reason = '') => reason === WAIT_FOR_TIMER || isSignalWait(reason)
+  if (isPlanned(reading?.labels.reason)) return true
+  if (books === undefined) return false
+  const added = (isWanted: typeof isPlanned) =>
+    growthOf(changeOf(books, (sheet) => openIn(sheet, isWanted)))
+  return added(isPlanned) > Math.max(0, added(() => true) / 2)
+}
+
+/** Returns the share of the arriving requests that fail or stay open. */
+function unservedShareOf({ books, reading, seenAt, since }: Degradation): number {
+  if (books === undefined) return 0
+  const ended = books.now.own(undefined)
+  const open = changeOf(books, (sheet) => openIn(sheet, () => true))
+  const piledUp = Math.max(0, Math.max(open.now, reading?.cell.level ?? 0) - open.before)
+  if (piledUp + ended.failures < EXPECTED_MIN) return 0
+  // The pile has grown since the onset, and the sheet covers only the latest part of that time.
+  const seconds = Math.max(since + WORK_INTERVAL_SECONDS, ...seenAt) - since
+  const stuck = piledUp * Math.min(1, books.now.seconds / seconds)
+  return per(stuck + ended.failures, stuck + unitsOf(ended))
 }
 
 /** Returns the share of the usual successes that no longer happen. */

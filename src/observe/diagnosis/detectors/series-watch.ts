@@ -7,7 +7,7 @@ import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import { DUPLICATE_SEND, OPEN_WORK, type WorkChange } from '../../../core/wire/index.ts'
 import type { SavedLedger } from '../accounts/ledger.ts'
 import { explainDeviation, explainTraffic, type SliceDeviation } from './attribution.ts'
-import type { Degradation, Flood, Symptom } from './degradation.ts'
+import { type Degradation, type Flood, isHabit, type Symptom } from './degradation.ts'
 import { explainLevel, isOfLevel, NOTHING_OPEN } from './levels.ts'
 import { RELIEVED_SHARE } from './limits.ts'
 import {
@@ -421,13 +421,12 @@ export class SeriesWatch {
   }
 }
 
-/** A program that has always failed more than others may simply send more invalid requests. */
-function isUnacceptable({ isStanding, scope, series, symptom }: Degradation): boolean {
-  const isHabit = isStanding && scope && isRequester(scope.label, series)
+function isUnacceptable(degradation: Degradation): boolean {
+  const { series, symptom } = degradation
   // Connections that break are normal for browsers and phones, and lose no work by themselves.
   // Nor can an operator always fix another party's service, or stop a stranger's logins.
   const isOfOthers = ['connection', 'dependency', 'admission'].includes(series.kind)
-  return UNACCEPTABLE.has(symptom) && !isHabit && !isOfOthers
+  return UNACCEPTABLE.has(symptom) && !isHabit(degradation) && !isOfOthers
 }
 
 function differenceOf({ scope, symptom }: Pick<Degradation, 'scope' | 'symptom'>): string {

@@ -31,14 +31,15 @@ export function inAgreement(facts: Facts, present: readonly Problem[]): Facts {
   const { problem, run, subject, verdict } = facts
   const own = problem === null ? [] : statementsOf(problem)
   // Today's problems say nothing about the time of one that has ended.
-  const all = problem?.until == null ? present.flatMap(statementsOf) : own
+  const hasEnded = problem?.until != null
+  const all = hasEnded ? own : present.flatMap(statementsOf)
   const agreed = { ...facts, ruled_out: facts.ruled_out.filter((one) => !isAccused(one, own, all)) }
   if (verdict === 'explained' && problem !== null) {
     const summary = problem.summary.replace(` ${UNKNOWN_CAUSE}`, '')
     return { ...agreed, problem: { ...problem, summary } }
   }
-  if ((verdict !== 'unchanged' && verdict !== 'unknown') || subject === null || run !== null)
-    return agreed
+  const isUnexplained = verdict === 'unchanged' || verdict === 'unknown'
+  if (hasEnded || !isUnexplained || subject === null || run !== null) return agreed
   const known = present.find(
     (one) => one.severity !== 'info' && statementsOf(one).some((said) => involves(said, subject)),
   )

@@ -1,5 +1,5 @@
 /**
- * Remembers the innermost cause of each kind of error that jobs and steps have failed with. Dead
+ * Remembers the innermost causes of each kind of error that jobs and steps have failed with. Dead
  * letters and outcomes keep the outermost message, which may say no more than "Failed query".
  */
 import { copiedText } from '../../../../core/base/index.ts'
@@ -8,30 +8,59 @@ import { errorLine, innermostCause, type StoredError } from '../../../../core/wi
 
 /** Beyond this, the kinds that have not occurred for longest are shown by their own text. */
 const KINDS_MAX = 1_000
+const CAUSES_MAX = 5
+/** Each failure fades the earlier ones, so that a past incident does not name the present one. */
+const FADE_FACTOR = 0.95
+const NO_CAUSE = ''
 const FAILED_STEP = /^step '[^']{1,200}' failed: /
 
+interface Cause {
+  readonly text: string
+  readonly weight: number
+}
+
 export class ErrorCauses {
-  readonly #causes = new Map<string, string>()
+  /** The latest cause of each kind of error comes first. */
+  readonly #causes = new Map<string, readonly Cause[]>()
 
   /** @param text The text under which the failure is counted. */
   note(subject: string, text: string, error: StoredError): void {
     const cause = innermostCause(error)
+    const step = FAILED_STEP.exec(text)?.[0] ?? ''
+    const shown =
+      cause === error ? NO_CAUSE : measuredError(step + errorLine(cause), NAME_CHARACTERS_MAX)
     // Some counts keep the text as it is, and others without its values.
-    for (const form of [text, measuredError(text, NAME_CHARACTERS_MAX)]) {
-      const key = copiedText(keyOf(subject, form))
+    const forms = [text, measuredError(text, NAME_CHARACTERS_MAX)]
+    for (const key of new Set(forms.map((form) => keyOf(subject, form)))) {
+      const known = this.#causes.get(key) ?? []
       this.#causes.delete(key)
-      if (cause === error) continue
-      const shown = `${FAILED_STEP.exec(text)?.[0] ?? ''}${errorLine(cause)}`
-      this.#causes.set(key, measuredError(shown, NAME_CHARACTERS_MAX))
+      this.#causes.set(copiedText(key), withLatest(known, shown))
       if (this.#causes.size > KINDS_MAX)
         this.#causes.delete(this.#causes.keys().next().value as string)
     }
   }
 
-  /** Returns the latest cause of such an error, or the text itself if it had none. */
-  shown(subject: string, text: string): string {
-    return this.#causes.size === 0 ? text : (this.#causes.get(keyOf(subject, text)) ?? text)
+  /** Returns the cause of the failure that was just noted, or the text itself if it had none. */
+  latest(subject: string, text: string): string {
+    return this.#causes.get(keyOf(subject, text))?.[0]?.text || text
   }
+
+  /** Returns the cause that stands for all recent errors with this text, or else the text. */
+  commonest(subject: string, text: string): string {
+    return this.#causes.get(keyOf(subject, text))?.toSorted(byWeight)[0]?.text || text
+  }
+}
+
+function withLatest(known: readonly Cause[], text: string): Cause[] {
+  const faded = known.map((one) => ({ ...one, weight: FADE_FACTOR * one.weight }))
+  const kind = errorKind(text)
+  const same = faded.find((one) => errorKind(one.text) === kind)
+  const others = faded.filter((one) => one !== same).sort(byWeight)
+  return [{ text, weight: 1 + (same?.weight ?? 0) }, ...others].slice(0, CAUSES_MAX)
+}
+
+function byWeight(a: Cause, b: Cause): number {
+  return b.weight - a.weight
 }
 
 function keyOf(subject: string, text: string): string {

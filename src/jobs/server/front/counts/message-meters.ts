@@ -198,7 +198,7 @@ export class MessageMeters {
   failed(queue: string, message: MeteredMessage, text: string, ms: number | undefined): void {
     const note = this.#takeNote(queue, message.id)
     if (text === CONSUMER_STOPPED) return
-    const error = this.causes.shown(queue, text)
+    const error = this.causes.latest(queue, text)
     const isRun = workflowOfRun(queue, message.id) !== undefined
     const subject = isRun ? FAILED_RUN_TEXT.write(message.id) : `message ${message.id}`
     const meter = this.#meterOf(queue, message.consumer, message.key)
@@ -237,9 +237,10 @@ export class MessageMeters {
     const text = `${error?.name}: ${error?.message}`
     const stored = checkedStoredError(error)
     // Later attempts are stored without their stack traces and causes.
-    if (stored?.stack !== undefined || stored?.cause !== undefined)
-      this.causes.note(step, text, stored)
-    return this.causes.shown(step, text)
+    if (stored === undefined || (stored.stack ?? stored.cause) === undefined)
+      return this.causes.commonest(step, text)
+    this.causes.note(step, text, stored)
+    return this.causes.latest(step, text)
   }
 
   /** Converts a monotonic time to Unix seconds, and reads the wall clock only once a second. */

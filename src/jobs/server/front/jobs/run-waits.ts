@@ -59,11 +59,6 @@ export function isJobWait(reason: string | null): boolean {
   return reason !== null && new RegExp(JOB_WAIT_PATTERN).test(reason)
 }
 
-/** Whether a reason is that of a wait for a signal or a request. */
-export function isSignalWait(reason: string | null): boolean {
-  return reason !== null && /^(?:signal|request) '/.test(reason)
-}
-
 function storable(name: string): string {
   return name.replaceAll('\0', '\uFFFD').toWellFormed()
 }
