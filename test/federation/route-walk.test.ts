@@ -38,7 +38,8 @@ describe('the walk of a route', () => {
     const { explain, fabric } = await row()
     fabric.stall(index, 60_000)
     const startMs = fabric.nowMs
-    const { walk } = await explain()
+    const { verdict, walk } = await explain()
+    expect(verdict).toBe('routed')
     expect(walk).toMatchObject({ outcome: 'silent', at: { node_id: fabric.url(index) } })
     expect(fabric.nowMs - startMs).toBeLessThan(5_000)
   })
@@ -63,6 +64,19 @@ describe('the walk of a route', () => {
     })
   })
 
+  it('does not see behind a node that withholds the route, although a guess passes', async () => {
+    const { explain, fabric } = await row({
+      b: { fabricRouteExportPolicy: { allowedDestinations: ['a', 'b'] } },
+    })
+    const { verdict, walk } = await explain()
+    expect(verdict).toBe(fabric.node(0).explain.route('d').verdict)
+    expect(walk).toMatchObject({ outcome: 'not_exported', at: { cluster_id: 'b' } })
+    expect(JSON.stringify(walk)).not.toContain(fabric.url(2))
+    await fabric.stop(2)
+    await fabric.advance(2_000)
+    expect(JSON.stringify((await explain()).walk)).not.toContain(fabric.url(2))
+  })
+
   it('passes a hub, and names a leaf behind it that has stopped', async () => {
     using fabric = await createTestFabric({
       nodes: 3,
@@ -85,6 +99,32 @@ describe('the walk of a route', () => {
 })
 
 describe('the doctor', () => {
+  it('reports an unknown cause only for several failures in a row', async () => {
+    const { fabric } = await row({ b: { monitoringEnabled: false } }, NO_GUESSES)
+    const allow = async (...allowed_destinations: string[]) => {
+      fabric
+        .node(1)
+        .reloadRouting(JSON.stringify({ fabric_route_policy: { allowed_destinations } }), 'json')
+      await fabric.advance(allowed_destinations.includes('d') ? 12_000 : 45_000)
+    }
+    const fail = async () => {
+      await expect(fabric.call(0, 'at.d')).rejects.toThrow()
+      await fabric.advance(5_000)
+    }
+    const reported = () => JSON.stringify(fabric.problems(0))
+    for (let round = 0; round < 2; round++) {
+      await allow('a', 'c', 'd')
+      expect(await fabric.call(0, 'at.d')).toBe('d')
+      await allow('a', 'c')
+      await fail()
+      await fail()
+      await fabric.advance(5_000)
+      expect(reported()).not.toContain('Calls do not reach')
+    }
+    for (let more = 0; more < 4; more++) await fail()
+    expect(reported()).toContain('Calls do not reach')
+  })
+
   it('names a stopped transit node until it is back, also after the catalog has expired', async () => {
     const { explain, fabric } = await row()
     keepCalling(fabric, 'at.d')

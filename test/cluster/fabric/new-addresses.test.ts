@@ -1,5 +1,6 @@
 /** Nodes that crash, and return under their name at another address. */
 import { describe, expect, it } from 'vitest'
+import { problemsOfNodes } from '../../../src/observe/diagnosis/releases/crashes.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 
 async function shops() {
@@ -31,6 +32,20 @@ describe('the doctor', () => {
       ids.add(fabric.problems(0)[0]?.id)
     }
     expect(ids.size).toBe(1)
+    const rollout = { release: 'v2', firstAt: 0 }
+    const node = { release: 'v2', node_id: fabric.url(5) }
+    expect(problemsOfNodes(rollout as never, [node as never], fabric.problems(0))).toHaveLength(1)
+  })
+
+  it('still reports a partition after replicas were added on this side', async () => {
+    using fabric = await shops()
+    for (const index of [1, 2]) await fabric.start(index)
+    await fabric.advance(10_000)
+    for (const index of [1, 2]) fabric.crash(index, { silent: true })
+    await fabric.advance(10_000)
+    for (const index of [3, 4]) await fabric.start(index)
+    await fabric.advance(60_000)
+    expect(fabric.problems(0).map(({ code }) => code)).toContain('nodes_cut_off')
   })
 
   it('sees no loop in three replicas of one name that are each replaced once', async () => {

@@ -92,6 +92,8 @@ export interface CallObserver {
   onRefused?: ((refused: RefusedCall) => void) | undefined
   /** Called when a call has failed because it found no path to another cluster. */
   onUnrouted?: ((fun: string, cluster: string) => void) | undefined
+  /** Called when a call to another cluster has succeeded. */
+  onRouted?: ((fun: string, cluster: string) => void) | undefined
 }
 
 export interface RefusedCall {

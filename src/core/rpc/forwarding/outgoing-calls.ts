@@ -179,6 +179,8 @@ export class OutgoingCalls {
       return this.#fail(call, new RpcError({ code: RPC_CODES.internal, message, details }))
     }
     this.#counts.calls_answered++
+    if (call.plan !== undefined && response.success)
+      this.#parts.observer.onRouted?.(call.command.fun, call.cluster)
     if (response.success) this.#resolve(call, response.result, 'answered')
     else this.#refused(call, response.error)
   }

@@ -171,6 +171,17 @@ export class RouteAdvertiser {
     return [...(this.#advertised.get(destination)?.clusters ?? [])]
   }
 
+  /** Returns whether a policy keeps a cluster from a neighbour, even while it has no route. */
+  hides(destination: string, neighbor: string): boolean {
+    const route = this.#deps.table.select(destination)
+    const subject = route
+      ? this.#policySubject(destination, route)
+      : { destination, advertiser: this.#clusterId, tags: [], hops: 1 }
+    const refusal =
+      exportRefusal(this.#rules, subject, [], neighbor) ?? exportPolicyRefusal(this.#rules, subject)
+    return refusal !== undefined
+  }
+
   /** Returns why the current route to a destination is kept from a neighbouring cluster. */
   exportRefusal(destination: string, neighbor: string): ExportRefusal | undefined {
     const isOwn = destination === this.#clusterId

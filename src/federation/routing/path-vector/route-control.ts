@@ -272,6 +272,11 @@ export class RouteControl {
     return this.#advertiser.receiversOf(destination)
   }
 
+  /** Returns whether a policy keeps a cluster from a neighbour, even while it has no route. */
+  hides(destination: string, neighbor: string): boolean {
+    return this.#advertiser.hides(destination, neighbor)
+  }
+
   /** Returns why the current route to a destination is kept from a neighbouring cluster. */
   exportRefusal(destination: string, neighbor: string): ExportRefusal | undefined {
     return this.#advertiser.exportRefusal(destination, neighbor)

@@ -17,7 +17,8 @@ export async function withWalk(running: RunningFabric, own: Explanation): Promis
   const summary = `${cause.charAt(0).toUpperCase()}${cause.slice(1)}.`
   const at = { node_id: end.node_id, cluster_id: end.cluster_id }
   const walk = { outcome: end.reason, hops, at, summary, remedy }
-  if (arrives || end.reason === 'unseen') return { ...own, walk }
+  // One late answer does not prove that calls fail.
+  if (arrives || end.reason === 'unseen' || end.reason === 'silent') return { ...own, walk }
   const isKnownHere = verdict === 'no_way'
   return {
     ...own,

@@ -11,10 +11,15 @@ import {
   type Refusal,
 } from '../../../core/telemetry/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
+import { isQuestionRefused } from './hop-questions.ts'
 import { type WalkedRoute, walkRoute } from './route-walk.ts'
 
+type Series = Pick<Refusal, 'count' | 'first_at' | 'last_at'>
+
 /** Something that did not get to a cluster. Times are in Unix seconds. */
-interface Failure extends Pick<Refusal, 'first_at' | 'last_at'> {
+interface Failure extends Series {
+  /** The failed calls that no success has followed. */
+  readonly series?: Series | undefined
   readonly cluster: string
   /** The function, unless this node has only relayed the message. */
   readonly name?: string
@@ -26,13 +31,19 @@ interface Walk extends WalkedRoute {
   /** When the walk began, in Unix seconds. */
   readonly at: number
   readonly hadRoute: boolean
+  /** How many walks in a row before this one had the same result. */
+  readonly repeats: number
 }
 
 const CLUSTERS_MAX = 32
 const FUNCTIONS_MAX = 20
 const WALKS_AT_ONCE_MAX = 4
-/** The pause between two walks of a route. A long walk earns a second for each question. */
+/**
+ * The pause between two walks of a route, which doubles while the result stays the same. Questions
+ * count against the quota of other clusters, so a long walk also earns a second for each of them.
+ */
 const PAUSE_SECONDS_MIN = 4
+const PAUSE_SECONDS_MAX = 60
 /** A walk that found no cause cannot see a repair either, so it counts only while calls fail. */
 const UNEXPLAINED_SECONDS = 15
 
@@ -66,11 +77,16 @@ export class BrokenRoutes {
       const { end, hadRoute, hops = [] } = this.#walks.get(cluster) ?? {}
       if (end === undefined) return []
       if (!hadRoute && this.#hasRoute(cluster) && end.reason !== 'expired') return []
-      const calls = failed.flatMap(({ first_at, last_at, name, offeredBy }) => {
+      const calls = failed.flatMap((failure) => {
+        // A route that keeps expiring lets some calls through.
+        const series = end.reason === 'expired' ? failure : failure.series
+        if (series === undefined) return []
+        const { name, offeredBy } = failure
+        const { count, first_at, last_at } = series
         // The rules for lost nodes report a function whose own node or cluster has gone.
         const isBehind = offeredBy === undefined || (isHopLost(end) && end.cluster_id !== cluster)
         const isOver = isCauseUnknown(end) && now - last_at > UNEXPLAINED_SECONDS
-        return name === undefined || !isBehind || isOver ? [] : { name, first_at, last_at }
+        return name === undefined || !isBehind || isOver ? [] : { name, count, first_at, last_at }
       })
       const path = hops.map((hop) => hop.node_id)
       return { cluster_id: cluster, path, end, calls: calls.slice(0, FUNCTIONS_MAX) }
@@ -81,7 +97,14 @@ export class BrokenRoutes {
     this.#walking.add(cluster)
     try {
       const hadRoute = this.#hasRoute(cluster)
-      this.#walks.set(cluster, { ...(await walkRoute(this.#running, cluster)), at, hadRoute })
+      const walked = await walkRoute(this.#running, cluster)
+      const before = this.#walks.get(cluster)
+      const repeats = before && endsAlike(before, walked) ? before.repeats + 1 : 0
+      this.#walks.set(cluster, { ...walked, at, hadRoute, repeats })
+    } catch (error) {
+      this.#running.host.env.log
+        .scope('fabric.router')
+        .error(`following the route to ${cluster} failed`, error)
     } finally {
       this.#walking.delete(cluster)
     }
@@ -105,14 +128,15 @@ export class BrokenRoutes {
     if (call !== undefined)
       for (const cluster of new Set(fabric.catalog.nodes().map((node) => node.cluster_id)))
         if (cluster !== host.settings.clusterId && !this.#hasRoute(cluster))
-          failures.push({ cluster, first_at: call.first_at, last_at: call.last_at })
+          failures.push({ cluster, count: 0, first_at: call.first_at, last_at: call.last_at })
     return new Map([...Map.groupBy(failures, ({ cluster }) => cluster)].slice(0, CLUSTERS_MAX))
   }
 
   /** The functions behind a lost hop leave the catalog in time, and calls are then refused here. */
   #failureOf(refusal: Refusal): Failure | undefined {
-    const { first_at, kind, last_at, reason, subject } = refusal
-    if (kind === 'route') return { cluster: subject, first_at, last_at }
+    const { count, first_at, kind, last_at, reason, subject } = refusal
+    const series = { count, first_at, last_at }
+    if (kind === 'route') return { cluster: subject, ...series }
     if (kind !== 'call' || (reason !== 'gone' && reason !== 'node')) return undefined
     const { fabric, removed } = this.#running
     const { node: offeredBy = '' } = particularsOf(refusal)
@@ -120,12 +144,22 @@ export class BrokenRoutes {
     if (last !== undefined && last.how !== 'expiry') return undefined
     const cluster = (last ?? fabric.catalog.node(offeredBy))?.cluster_id
     if (cluster === undefined) return undefined
-    return { cluster, name: subject, offeredBy, first_at, last_at }
+    return { cluster, name: subject, offeredBy, ...series, series }
   }
+}
+
+function endsAlike({ end: a }: WalkedRoute, { end: b }: WalkedRoute): boolean {
+  return a?.reason === b?.reason && a?.node_id === b?.node_id
+}
+
+function pauseSecondsAfter({ end, questions, repeats }: Walk): number {
+  if (isQuestionRefused(end)) return RECENT_SECONDS
+  return Math.max(questions, Math.min(PAUSE_SECONDS_MIN * 2 ** repeats, PAUSE_SECONDS_MAX))
 }
 
 function isDue(walk: Walk | undefined, failed: readonly Failure[], now: number): boolean {
   if (walk === undefined) return true
-  if (now - walk.at < Math.max(PAUSE_SECONDS_MIN, walk.questions)) return false
-  return walk.end !== undefined || failed.some(({ last_at }) => last_at > walk.at)
+  if (now - walk.at < pauseSecondsAfter(walk)) return false
+  const canSeeRepair = walk.end !== undefined && !isCauseUnknown(walk.end)
+  return canSeeRepair || failed.some(({ last_at }) => last_at > walk.at)
 }

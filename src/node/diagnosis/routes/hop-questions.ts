@@ -4,9 +4,10 @@
  */
 import { isObject } from '../../../core/base/index.ts'
 import { ownCall, ownCaller } from '../../../core/rpc/index.ts'
-import { routeBreak } from '../../../core/telemetry/index.ts'
+import { type RouteBreak, routeBreak } from '../../../core/telemetry/index.ts'
 import { RawJson, REPORT_FUNCTION, RPC_CODES, RpcError } from '../../../core/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
+import { disclosed } from './hop-disclosure.ts'
 import {
   type Hop,
   type HopAnswer,
@@ -22,18 +23,43 @@ export const HOP_TIMEOUT_MS = 2_500
 /** Each relay waits this much less than the one before, so the last one names a silent node. */
 const RELAY_MS = 50
 const ANSWER_CHARACTERS_MAX = 50_000
+const REFUSES = 'which refuses the question'
+
+/** Returns whether a node has refused the question, for example because a quota is used up. */
+export function isQuestionRefused(end: RouteBreak | undefined): boolean {
+  return end?.reason === 'unseen' && end.detail === REFUSES
+}
 
 /** Answers or relays the question of another node. Resolves with undefined if it is invalid. */
 export async function answerHop(
   running: RunningFabric,
   question: HopQuestion,
+  askingCluster: string | undefined,
 ): Promise<HopAnswer | undefined> {
   if (hopQuestion(question) !== undefined || question.path.length > PATH_NODES_MAX) return undefined
-  const ids = new Set(question.path.map((one) => one.node_id))
-  if (ids.size < question.path.length || !ids.has(running.nodeId)) return undefined
-  const { cluster_id: origin } = question.path[0] as Hop
-  if (running.remote.allowsCluster(origin)) return askHop(running, question)
-  return { end: { ...ownHop(running), reason: 'not_allowed', detail: origin } }
+  const { path, target } = question
+  const self = ownHop(running)
+  const ids = path.map((one) => one.node_id)
+  const at = ids.indexOf(self.node_id)
+  if (new Set(ids).size < ids.length || at < 1 || path[at - 1]?.cluster_id !== askingCluster)
+    return undefined
+  const { cluster_id: origin } = path[0] as Hop
+  if (!running.remote.allowsCluster(origin))
+    return { end: { ...self, reason: 'not_allowed', detail: origin } }
+  const reader = path.slice(0, at).findLast((one) => one.cluster_id !== self.cluster_id)?.cluster_id
+  if (reader === undefined) return askHop(running, question)
+
+  const report = reportHop(running, { ...question, path: path.slice(0, at + 1) })
+  const own = disclosed(running, report, { author: self, reader, target })
+  const next = path[at + 1]
+  if (next === undefined || 'end' in own) return own
+  const { neighbors, next: planned, withheld } = own.report
+  if (withheld !== undefined) return { end: withheld }
+  // A hidden neighbour must look the same as one that does not exist.
+  if (![planned, ...neighbors].some((one) => one?.node_id === next.node_id))
+    return { end: { ...next, peer: self, reason: 'unlinked' } }
+  const author = path.at(-1) as Hop
+  return disclosed(running, await askHop(running, question), { author, reader, target })
 }
 
 /** Asks the last node of a path that this node is on. Never rejects. */
@@ -57,7 +83,7 @@ export async function askHop(running: RunningFabric, question: HopQuestion): Pro
       ownCall(host.env, ownCaller(host.settings.clusterId), REPORT_FUNCTION, timeoutMs),
     )
     const text = said instanceof RawJson ? said.parse() : said
-    if (typeof text !== 'string') return unseen('which refuses the question')
+    if (typeof text !== 'string') return unseen(REFUSES)
     if (text === 'null') return unseen('which runs an older release')
     return readAnswer(text) ?? unseen('whose answer cannot be read')
   } catch (error) {

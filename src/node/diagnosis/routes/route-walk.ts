@@ -8,13 +8,16 @@
  */
 import type { RouteBreak } from '../../../core/telemetry/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
-import { askHop, HOP_TIMEOUT_MS, PATH_NODES_MAX } from './hop-questions.ts'
+import { askHop, HOP_TIMEOUT_MS, isQuestionRefused, PATH_NODES_MAX } from './hop-questions.ts'
 import { type Hop, type HopReport, ownHop } from './hop-report.ts'
 
 export interface WalkedRoute {
   /** The nodes that have answered on the way to the cluster or to the break, this node first. */
   readonly hops: readonly Hop[]
-  /** Whether a call would reach the cluster now. A route that keeps expiring also has an `end`. */
+  /**
+   * Whether a call would now reach the cluster, or a node that has a route to it and withholds it.
+   * A route that is withheld or keeps expiring also has an `end`.
+   */
   readonly arrives: boolean
   readonly end: RouteBreak | undefined
   readonly questions: number
@@ -68,6 +71,9 @@ class RouteWalk {
       if (step.hop.cluster_id === this.#target)
         return { last: step, arrives: true, end: hasJustExpired(step) ? expiry(step) : undefined }
       const next = nextOfCall(step, this.#target)
+      const { has_route: hasRoute, withheld } = step.report
+      if (next === undefined && hasRoute && withheld)
+        return { last: step, arrives: true, end: withheld }
       step = next === undefined ? { last: step, end: undefined } : await this.#visit(next, step)
     }
     const trail = trailOf(step.last)
@@ -113,6 +119,10 @@ class RouteWalk {
     const known = this.#closed.get(hop.node_id)
     if (known !== undefined) return known
     const path = [...trailOf(from).map((one) => one.hop), hop]
+    const refusal = path
+      .map((one) => this.#closed.get(one.node_id))
+      .find((one) => isQuestionRefused(one?.end))
+    if (refusal !== undefined) return refusal
     const leftMs = this.#deadlineMs - this.#running.host.env.clock.monotonic()
     if (leftMs < ANSWER_MS_MIN || this.questions >= QUESTIONS_MAX || path.length > PATH_NODES_MAX) {
       const detail = 'where the walk reached its limit of time or questions'
@@ -131,6 +141,8 @@ class RouteWalk {
 
   #close(hop: Hop, last: Visit | undefined, end: RouteBreak): Ending {
     this.#closed.set(hop.node_id, { last, end })
+    // The node that has refused may be a relay.
+    if (isQuestionRefused(end)) this.#closed.set(end.node_id, { last, end })
     return { last, end }
   }
 }

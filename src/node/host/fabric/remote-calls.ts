@@ -196,6 +196,7 @@ export class RemoteCalls {
         onRefused: ({ by, fun, reason, target }) =>
           refusals.record('remote_call', remoteCall(fun, target), reason, by),
         onUnrouted: (fun, cluster) => this.unrouted.record(fun, cluster),
+        onRouted: (fun, cluster) => this.unrouted.succeeded(fun, cluster),
       },
     })
   }

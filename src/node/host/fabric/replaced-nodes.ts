@@ -24,6 +24,8 @@ interface NamedNode {
 const NODES_MAX = 5_000
 /** A node whose link stays open has been silent for up to this long when it is suspected. */
 const NOTICED_SECONDS = 5
+/** Kubernetes waits up to five minutes before it restarts a process that keeps crashing. */
+const SUCCESSION_SECONDS_MAX = 330
 
 export class ReplacedNodes {
   readonly #clock: Clock
@@ -62,7 +64,8 @@ export class ReplacedNodes {
       const { appearedAt: at, cluster, id, name } = node
       const dead = vacant.get(name) ?? []
       const index = dead.findLastIndex(
-        (one) => one.cluster === cluster && (one.missedAt ?? at) <= at,
+        ({ cluster: own, missedAt = at }) =>
+          own === cluster && missedAt <= at && at - missedAt <= SUCCESSION_SECONDS_MAX,
       )
       const [before] = index < 0 ? [] : dead.splice(index, 1)
       if (before !== undefined) replaced.set(before.id, { name, by: id, at })

@@ -3,12 +3,18 @@ import { type Clock, copiedText } from '../../../core/base/index.ts'
 import { RECENT_SECONDS } from '../../../core/telemetry/index.ts'
 import { NODE_QUESTIONS } from '../../../core/wire/index.ts'
 
-interface UnroutedCall {
-  readonly name: string
-  readonly cluster: string
-  /** The first and the latest failure of the current series, in Unix seconds. */
+/** Times are in Unix seconds. */
+interface Failures {
   readonly first_at: number
   readonly last_at: number
+  readonly count: number
+}
+
+interface UnroutedCall extends Failures {
+  readonly name: string
+  readonly cluster: string
+  /** The failures since a call last reached the cluster. */
+  series: Failures | undefined
 }
 
 /** If there are more, the function that failed longest ago is dropped. */
@@ -17,6 +23,8 @@ const FUNCTIONS_MAX = 200
 export class UnroutedCalls {
   readonly #clock: Clock
   readonly #calls = new Map<string, UnroutedCall>()
+  /** The clusters that may have a series, so that any other success costs one lookup. */
+  readonly #failing = new Set<string>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -28,15 +36,33 @@ export class UnroutedCalls {
     const key = `${cluster}\n${name}`
     const now = this.#clock.wall()
     const known = this.#calls.get(key)
-    const first = known && now - known.last_at <= RECENT_SECONDS ? known.first_at : now
+    const series = extended(known?.series, now)
     this.#calls.delete(key)
-    this.#calls.set(key, { name, cluster, first_at: first, last_at: now })
+    this.#calls.set(key, { name, cluster, ...extended(known, now), series })
+    this.#failing.add(cluster)
     if (this.#calls.size > FUNCTIONS_MAX)
       this.#calls.delete(this.#calls.keys().next().value as string)
+    if (this.#failing.size > FUNCTIONS_MAX)
+      this.#endSeries(this.#failing.keys().next().value as string)
+  }
+
+  succeeded(fun: string, cluster: string): void {
+    if (this.#failing.has(cluster) && !NODE_QUESTIONS.has(fun)) this.#endSeries(cluster)
   }
 
   /** Returns the functions, the latest failure first. */
   list(): UnroutedCall[] {
     return [...this.#calls.values()].reverse()
   }
+
+  #endSeries(cluster: string): void {
+    this.#failing.delete(cluster)
+    for (const call of this.#calls.values()) if (call.cluster === cluster) call.series = undefined
+  }
+}
+
+function extended(known: Failures | undefined, now: number): Failures {
+  return known && now - known.last_at <= RECENT_SECONDS
+    ? { first_at: known.first_at, last_at: now, count: known.count + 1 }
+    : { first_at: now, last_at: now, count: 1 }
 }

@@ -93,7 +93,8 @@ export function selfAnswers(
       const from = { cluster_id: clusterId, name }
       return routeAnswerOf(explanation, fabric.routing.explain(to), from, to)
     },
-    hop: (question: HopQuestion) => answerHop(running, question),
+    hop: (question: HopQuestion, askingCluster?: string) =>
+      answerHop(running, question, askingCluster),
     resolve({ kind, name: subject, resource, version }: ResolveQuestion) {
       const wanted = {
         version_constraint: version || null,

@@ -12,12 +12,12 @@ export function problemsOfNodes(
   problems: readonly Problem[],
 ): Problem[] {
   const ids = new Set(nodes.filter((node) => node.release === release).map((one) => one.node_id))
+  // A crash loop at changing addresses has the node's name as its subject.
+  const isOfRelease = ({ code, subject = '', subjects }: Problem): boolean =>
+    ids.has(subject) || (code === 'node_restarting' && subjects.some(({ id }) => ids.has(id)))
   return problems
     .filter(isProcessFault)
-    .filter(
-      ({ severity, since, subject = '' }) =>
-        severity !== 'info' && since >= firstAt && ids.has(subject),
-    )
+    .filter((one) => one.severity !== 'info' && one.since >= firstAt && isOfRelease(one))
 }
 
 /** The rule for clean restarts has the same code as the one for crashes. */

@@ -41,6 +41,16 @@ function unreplaced(exam: Examination): Loss[] {
   return lossesIn(exam).filter(({ replacedBy }) => replacedBy === undefined)
 }
 
+/**
+ * Counts a node that keeps crashing once, at the address that it lost last. A live successor does
+ * not rule out a partition, because it may be a replica that was added on this side.
+ */
+function latestLosses(exam: Examination): Loss[] {
+  const losses = lossesIn(exam)
+  const lost = new Set(losses.map(({ node }) => node))
+  return losses.filter(({ replacedBy }) => replacedBy === undefined || !lost.has(replacedBy))
+}
+
 function causesOf({ exam, losses }: LostTogether): Fault[] {
   return losses.flatMap(({ node }) => [faults.nodeUnavailable(node), ...causesOfLoss(exam, node)])
 }
@@ -126,7 +136,7 @@ function isOutOfReach({ nodes }: Examination, cluster: string, lost: number): bo
 export const nodesCutOff = rule({
   code: 'nodes_cut_off',
   find: (exam: Examination) => {
-    const silent = unreplaced(exam).filter(isCutOff)
+    const silent = latestLosses(exam).filter(isCutOff)
     const together = lostTogether(exam, silent)
     if (together === undefined) return []
     const clusters = new Set(silent.map(({ cluster }) => cluster))

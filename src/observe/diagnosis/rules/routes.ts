@@ -252,8 +252,10 @@ function brokenRoutes(exam: Examination, by: NodeFacts): readonly BrokenRouteFac
   return (by.routes.broken ?? []).filter(
     ({ calls, cluster_id: cluster, end }) =>
       calls.some(
-        ({ first_at, last_at }) =>
-          last_at - first_at >= FAILING_SECONDS && exam.isRecent(by, last_at),
+        ({ count, first_at, last_at }) =>
+          count >= ASKED_TIMES &&
+          last_at - first_at >= FAILING_SECONDS &&
+          exam.isRecent(by, last_at),
       ) ||
       (!isCauseUnknown(end) && unroutedClusters(by).some((one) => one.cluster_id === cluster)),
   )

@@ -235,7 +235,7 @@ const brokenRoute = record({
   path: listOf(text),
   end: routeBreak,
   /** The functions whose calls from this node have failed for that reason. */
-  calls: listOf(record({ name: text, first_at: time, last_at: time })),
+  calls: listOf(record({ name: text, first_at: time, last_at: time, count: number })),
 })
 export type BrokenRouteFacts = FactsOf<typeof brokenRoute>
 
