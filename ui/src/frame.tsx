@@ -9,6 +9,7 @@ import { useEffect } from 'preact/hooks'
 import type { Whoami } from '../../src/core/wire/monitoring/management.ts'
 import { link, type Place, parameter, place } from './address.ts'
 import {
+  clusters,
   mayOperate,
   mayReadChanges,
   nameOf,
@@ -21,6 +22,7 @@ import {
 } from './data/fabric.ts'
 import { connection, togglePause } from './data/live.ts'
 import { isPaused, loadFailure } from './data/updates.ts'
+import { isUnused, type Signs, useSurvey } from './data/usage.ts'
 import { Glyph, type Mark } from './parts/glyph.tsx'
 import { hasRuns } from './parts/job-parts.tsx'
 import { News } from './parts/news.tsx'
@@ -35,23 +37,28 @@ import { capitalized, clock, duration, named, visible, whole } from './words.ts'
 interface Entry {
   readonly path: string
   readonly title: string
-  readonly key: string | undefined
+  readonly key?: string
+  /** An entry with signs is folded away while the fabric shows none of them. */
+  readonly signs?: Signs
 }
 
 export const ENTRIES: readonly Entry[] = [
   { path: '/', title: 'Overview', key: 'o' },
   { path: '/problems', title: 'Problems', key: 'p' },
+  { path: '/running', title: 'Running now' },
+  { path: '/routes', title: 'Routes', signs: { kinds: ['route'] } },
+  { path: '/workflows', title: 'Workflows', signs: { kinds: ['run', 'step'] } },
+  { path: '/functions', title: 'Functions', key: 'f', signs: { lists: ['functions'] } },
+  { path: '/queues', title: 'Queues', key: 'q', signs: { kinds: ['message'], lists: ['queues'] } },
+  { path: '/topics', title: 'Topics', signs: { kinds: ['publication'], lists: ['topics'] } },
+  { path: '/cache', title: 'Cache', key: 'a', signs: { kinds: ['cache'] } },
+  { path: '/dependencies', title: 'Dependencies', signs: { kinds: ['dependency', 'database'] } },
   { path: '/nodes', title: 'Nodes', key: 'n' },
-  { path: '/clusters', title: 'Clusters', key: 'c' },
-  { path: '/functions', title: 'Functions', key: 'f' },
-  { path: '/topics', title: 'Topics', key: undefined },
-  { path: '/queues', title: 'Queues', key: 'q' },
-  { path: '/workflows', title: 'Workflows', key: undefined },
-  { path: '/cache', title: 'Cache', key: 'a' },
-  { path: '/clients', title: 'Clients', key: undefined },
-  { path: '/calls', title: 'Calls', key: undefined },
-  { path: '/call-map', title: 'Call map', key: undefined },
-  { path: '/changes', title: 'Changes', key: undefined },
+  { path: '/clusters', title: 'Clusters', key: 'c', signs: {} },
+  { path: '/clients', title: 'Clients', signs: { kinds: ['connection'], lists: ['clients'] } },
+  { path: '/calls', title: 'Calls', signs: { kinds: ['call'], lists: ['functions'] } },
+  { path: '/call-map', title: 'Call map' },
+  { path: '/changes', title: 'Changes' },
 ]
 
 /** The pages in the bottom tab bar on a phone. The other pages are behind "More". */
@@ -76,11 +83,44 @@ function systemEntries(): readonly Entry[] {
   const shown = (systems.value ?? []).filter(
     ({ in_use: isUsed, path }) => isUsed && !ENTRIES.some((entry) => entry.path === `/${path}`),
   )
-  return [
-    ...new Map(
-      shown.map(({ path, title }) => [path, { path: `/${path}`, title, key: undefined }]),
-    ).values(),
-  ]
+  return [...Map.groupBy(shown, ({ path }) => path)].map(([path, sharing]) => ({
+    path: `/${path}`,
+    title: sharing.at(-1)?.title ?? path,
+    signs: { lists: sharing.flatMap(({ tables }) => tables.map(({ type }) => type)) },
+  }))
+}
+
+/** A page that has a problem is never folded away. */
+function isFolded({ path, signs }: Entry): boolean {
+  if (signs === undefined || troublesOf(path)[0] > 0) return false
+  // A fabric that uses nothing yet keeps all pages, because they say how to begin.
+  if (ENTRIES.every((entry) => isUnused(entry.signs ?? {}))) return false
+  return isUnused(signs) && (path !== '/clusters' || clusters.value.length < 2)
+}
+
+function Menu() {
+  const folded = [...entries(), ...systemEntries()].filter(isFolded)
+  const items = (all: readonly Entry[]) =>
+    all.map((entry) => (
+      <li key={entry.path}>
+        <EntryLink entry={entry} />
+      </li>
+    ))
+  return (
+    <>
+      <ul>{items(entries().filter((entry) => !isFolded(entry)))}</ul>
+      <ul class="systems">{items(systemEntries().filter((entry) => !isFolded(entry)))}</ul>
+      {folded.length > 0 && (
+        <details
+          class="systems"
+          open={folded.some(({ path }) => path === entryPathOf(place.value.path))}
+        >
+          <summary>Not in use</summary>
+          <ul>{items(folded)}</ul>
+        </details>
+      )}
+    </>
+  )
 }
 
 /**
@@ -104,6 +144,7 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
   useEffect(() => {
     document.title = title
   }, [title])
+  useSurvey([...ENTRIES, ...systemEntries()].flatMap(({ signs }) => signs ?? []))
   if (parameter('wall') === '1') {
     return (
       <div class={`wall ${isOld ? 'old' : ''}`}>
@@ -136,20 +177,7 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
             <Live />
           </div>
         )}
-        <ul>
-          {entries().map((entry) => (
-            <li key={entry.path}>
-              <EntryLink entry={entry} />
-            </li>
-          ))}
-        </ul>
-        <ul class="systems">
-          {systemEntries().map((entry) => (
-            <li key={entry.path}>
-              <EntryLink entry={entry} />
-            </li>
-          ))}
-        </ul>
+        <Menu />
         <Viewpoint />
       </nav>
       <div>
@@ -189,8 +217,13 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
 }
 
 /** The runs of a workflow have the addresses of its queue's jobs. */
-function entryPathOf([kind = '', , name = '', part]: readonly string[]): string {
+function entryPathOf([kind = '', first, name = '', part]: readonly string[]): string {
+  if (kind === 'work') return entryPathOfWork(first)
   return kind === 'queues' && part === 'jobs' && hasRuns({ name }) ? '/workflows' : `/${kind}`
+}
+
+function entryPathOfWork(kind: string | undefined): string {
+  return ENTRIES.find(({ signs }) => signs?.kinds?.some((one) => one === kind))?.path ?? ''
 }
 
 function EntryLink({ entry: { path, title } }: { readonly entry: Entry }) {

@@ -9,6 +9,7 @@ import { Changes } from './pages/changes.tsx'
 import { Clients } from './pages/clients.tsx'
 import { Clusters } from './pages/clusters.tsx'
 import { ComparedSettings } from './pages/compared-settings.tsx'
+import { Dependencies } from './pages/dependencies.tsx'
 import { Functions } from './pages/functions.tsx'
 import { Jobs } from './pages/jobs.tsx'
 import { Missing } from './pages/missing.tsx'
@@ -24,6 +25,8 @@ import { OneProgram, OneTopic, OneWork } from './pages/one-work.tsx'
 import { OneWorkflow } from './pages/one-workflow.tsx'
 import { Problems } from './pages/problems.tsx'
 import { Queues } from './pages/queues.tsx'
+import { Routes } from './pages/routes.tsx'
+import { Running } from './pages/running.tsx'
 import { Settings } from './pages/settings.tsx'
 import { SystemPages } from './pages/system.tsx'
 import { Tokens } from './pages/tokens.tsx'
@@ -33,6 +36,9 @@ import { KeptProfile } from './parts/profile.tsx'
 
 const LISTS: ReadonlyMap<string, FunctionComponent> = new Map([
   ['problems', Problems],
+  ['running', Running],
+  ['routes', Routes],
+  ['dependencies', Dependencies],
   ['nodes', Nodes],
   ['clusters', Clusters],
   ['functions', Functions],

@@ -18,6 +18,8 @@ const DAY = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })
 const NAME_CHARACTERS_MAX = 80
 /** Further away, a weekday could be taken for that of this week, or for today. */
 const WEEKDAY_SECONDS = 2 * 86_400
+/** Further away, a date needs its year. */
+const YEARLESS_SECONDS = 180 * 86_400
 
 type Known = number | null | undefined
 
@@ -62,6 +64,11 @@ export function allOf(count: number): string {
   return count === 2 ? 'Both' : `All ${whole(count)}`
 }
 
+/** Returns a list such as `a, b or c`. */
+export function joined(items: readonly string[], word: 'and' | 'or'): string {
+  return [items.slice(0, -1).join(', '), items.at(-1)].filter(Boolean).join(` ${word} `)
+}
+
 export function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1)
 }
@@ -88,6 +95,8 @@ export function clock(at: Known, now: number, withSeconds = false): string {
   const two = (value: number): string => String(value).padStart(2, '0')
   const time = `${two(date.getHours())}:${two(date.getMinutes())}${withSeconds ? `:${two(date.getSeconds())}` : ''}`
   if (date.toDateString() === new Date(now * 1000).toDateString()) return time
+  if (Math.abs(now - at) > YEARLESS_SECONDS)
+    return `${DAY.format(date)} ${date.getFullYear()} ${time}`
   return `${(Math.abs(now - at) < WEEKDAY_SECONDS ? WEEKDAY : DAY).format(date)} ${time}`
 }
 

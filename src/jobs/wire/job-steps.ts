@@ -161,6 +161,10 @@ export interface StepRecord {
   readonly asks?: readonly string[] | undefined
   /** The name of the step whose work has begun this step, or has asked for this change. */
   readonly inside?: string | undefined
+  /** The branches of races around the step, the outermost first. Only operators read it. */
+  readonly branches?: readonly string[] | undefined
+  /** The names of the signals, in the record that begins a wait. Only operators read it. */
+  readonly signal_names?: readonly string[] | undefined
   /** The attempts so far that were told to wait and have used no retry, and their total wait. */
   readonly postponed?: { readonly count: number; readonly ms: number } | undefined
   /** Set if the latest refusal says that the queue of `job` does not exist. */
@@ -290,6 +294,12 @@ export interface JobStep<Value = unknown> {
   readonly is_retry_after?: boolean
   /** The name of the request, if the step is a wait for one. */
   readonly request?: string
+  /** The names of up to 20 signals for which the step waits, or had to wait. */
+  readonly signal_names?: readonly string[]
+  /** The names of the branches of races around the step, the outermost first. */
+  readonly branches?: readonly string[]
+  /** The name of the step whose work has begun this one. */
+  readonly inside?: string
   /** The name of the limit for which the step is waiting, if it is. */
   readonly limit?: string
   /** The error of the latest attempt, unless the step has completed. */

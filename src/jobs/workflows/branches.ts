@@ -32,7 +32,12 @@ export interface Member {
 
 export type Ending = { readonly result: unknown } | { readonly error: unknown }
 
+/** Every record of a step repeats the path of its branch, so that path is kept short. */
+const PATH_MAX = { names: 5, characters: 60 }
+
 export class Branch {
+  /** The names of the branches of races that lead to it. It is undefined outside a race. */
+  readonly path: readonly string[] | undefined
   /** The steps, races and shields whose promises have not settled. */
   readonly members = new Set<Member>()
   cancellation: Cancellation | undefined
@@ -47,7 +52,11 @@ export class Branch {
   /** The cancellations of settled groups, in it or around it, whose inner steps may still act. */
   #lingering: readonly Cancellation[]
 
-  constructor(group?: Pick<GroupInit, 'isShield' | 'parent'>) {
+  constructor(group?: Pick<GroupInit, 'isShield' | 'parent'>, name = '') {
+    const around = group?.parent.path
+    const own = name.slice(0, PATH_MAX.characters).toWellFormed()
+    this.path =
+      group?.isShield === false ? [...(around ?? []), own].slice(0, PATH_MAX.names) : around
     this.isInRace = group !== undefined && (!group.isShield || group.parent.isInRace)
     this.#inherited = group === undefined ? [] : group.parent.#cancellations
     this.#lingering = group === undefined ? [] : group.parent.#lingering
@@ -142,7 +151,7 @@ export class Group implements Member {
 
   constructor(init: GroupInit) {
     this.#init = init
-    this.#branches = init.defines.map(() => new Branch(init))
+    this.#branches = init.defines.map(([name]) => new Branch(init, name))
   }
 
   get inside(): string | undefined {

@@ -458,8 +458,10 @@ export class Execution implements StepHost {
     const { after, inside, kind, name, unasked } = step
     const is_inserted = step.isInserted || undefined
     if (change) change = { ...change, ...storedWorkOf(step), ...step.marks }
+    const branches = step.branch.path
     const placed =
-      change && this.store.append({ ...change, name, kind, after, is_inserted, unasked, inside })
+      change &&
+      this.store.append({ ...change, name, kind, after, is_inserted, unasked, inside, branches })
     if (placed !== undefined && step.latest !== placed)
       this.halt(problemText('record is lost', name))
     this.#agenda.review(step, isOfAct || this.#agenda.size <= FEW_STEPS)

@@ -6,7 +6,7 @@
  * `Promise.race` is still open, and it gives way to any newer one.
  */
 import { copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
-import type { StepRecord } from '../wire/browser.ts'
+import { RUN_WAIT_NAMES_MAX, type StepRecord } from '../wire/browser.ts'
 import { AwaitProbe } from './await-probe.ts'
 import type { PlacedRecord, PlacedSignal } from './history.ts'
 import {
@@ -145,7 +145,9 @@ export class WaitStep extends OpenStep {
     const started_at = timeoutMs === NEVER ? this.host.store.now() : this.time()
     if (started_at === undefined) return NEEDS_TIME
     const wake_at = timeoutMs === NEVER ? undefined : started_at + timeoutMs / 1000
-    return { to: 'record', change: { state: 'waiting', started_at, wake_at } }
+    const { kind, names } = this.awaited
+    const signal_names = kind === 'signal' ? names.slice(0, RUN_WAIT_NAMES_MAX) : undefined
+    return { to: 'record', change: { state: 'waiting', started_at, wake_at, signal_names } }
   }
 
   #oldestSignal(): PlacedSignal | undefined {

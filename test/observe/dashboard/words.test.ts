@@ -32,6 +32,7 @@ describe('formatting of numbers and names in the dashboard', () => {
     expect(clock(now - 6 * 3_600, now)).toBe('Wed 21:12')
     expect(clock(now + 7 * 86_400 - 1_000, now)).toBe('21 Jan 02:55')
     expect(clock(now - 20 * 86_400, now)).toBe('25 Dec 03:12')
+    expect(clock(now + 3_650 * 86_400, now)).toMatch(/^\d+ Jan 20\d\d 03:12$/)
     expect([8, 1_860, 12_000, 187_200].map(duration)).toEqual([
       '8 s',
       '31 min',

@@ -176,6 +176,13 @@ export function problemsOf(kind: Subject['kind'], id: string): readonly Problem[
   )
 }
 
+/** Returns the problems that are about work of a kind, or about the work with this name. */
+export function problemsOfWork(kind: string, name?: string): readonly Problem[] {
+  return problems.value.filter(
+    ({ work }) => work?.kind === kind && work.name === (name ?? work.name),
+  )
+}
+
 /**
  * The problems that are warnings or critical. Informational problems do not make anything
  * unhealthy.

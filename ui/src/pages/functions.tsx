@@ -9,7 +9,6 @@ import { Name } from '../parts/links.tsx'
 import { Heads } from '../parts/listing.tsx'
 import { useOrder } from '../parts/still.ts'
 import { WorkCharts } from '../parts/work-charts.tsx'
-import { HttpRoutes } from '../parts/work-lists.tsx'
 import { amount, counted, named, percent, visible, whole } from '../words.ts'
 
 const EVERY_MS = 5_000
@@ -53,7 +52,6 @@ export function Functions() {
           )
         }}
       </Asked>
-      <HttpRoutes />
       <WorkCharts scope={{ kind: 'call' }} marked={faults.value} />
     </>
   )

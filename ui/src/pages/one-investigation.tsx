@@ -3,8 +3,13 @@ import { parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Asked } from '../parts/asked.tsx'
 import { Commands } from '../parts/command.tsx'
-import { INVESTIGATION_EVERY_MS, InvestigationParts } from '../parts/investigation.tsx'
+import {
+  INVESTIGATION_EVERY_MS,
+  InvestigatedWaits,
+  InvestigationParts,
+} from '../parts/investigation.tsx'
 import { ProblemList } from '../parts/problem.tsx'
+import { withoutChain } from '../parts/wait-chain.tsx'
 import { WorkName } from '../parts/work-table.tsx'
 import { visible } from '../words.ts'
 
@@ -23,7 +28,8 @@ export function OneInvestigation({ kind, name }: { readonly kind: string; readon
       >
         {(found) => (
           <>
-            <p class="what verdict">{visible(found.summary)}</p>
+            <p class="what verdict">{visible(withoutChain(found.summary, found.waits))}</p>
+            <InvestigatedWaits found={found} />
             <InvestigationParts found={found} isSummarised={found.verdict !== 'unchanged'} />
             <Commands>{found.commands}</Commands>
             <ProblemList problems={found.problem === null ? [] : [found.problem]} detail="brief" />

@@ -22,7 +22,7 @@ import {
 } from '../parts/job-parts.tsx'
 import { Name } from '../parts/links.tsx'
 import { Facts, Listing } from '../parts/listing.tsx'
-import { RunTimeline } from '../parts/run-timeline.tsx'
+import { awaitedBy, RunTimeline } from '../parts/run-timeline.tsx'
 import { capitalized, clock, counted, elapsed, named, visible } from '../words.ts'
 
 interface JobProps {
@@ -95,6 +95,7 @@ function sentenceOf({
   error,
   slot_holders: holders,
   state,
+  steps,
   wait_reason: given,
 }: JobDetail): string {
   const awaited = children.filter(({ is_awaited }) => is_awaited).length
@@ -107,9 +108,13 @@ function sentenceOf({
     if (holders === undefined || holders.length === 0) return `${waits}.`
     return `${waits}, behind ${holders.map((id) => named(id)).join(', ')}.`
   }
-  if (state === 'suspended') return 'This run sleeps or waits, and holds no worker meanwhile.'
+  if (state === 'suspended') {
+    const signals = awaitedBy(steps.filter((step) => step.state === 'waiting'))
+    return `This run ${signals ? `waits for ${signals}` : 'sleeps or waits'}, and holds no worker meanwhile.`
+  }
   if (ended === null) return `This job is ${named(state)}.`
-  const tried = attempts === 0 ? '' : ` after ${counted(attempts, 'attempt')}`
+  // In a run, only steps have attempts.
+  const tried = attempts === 0 || steps.length > 0 ? '' : ` after ${counted(attempts, 'attempt')}`
   const what = `${capitalized(named(state))} at ${clock(ended, now.value, true)}${tried}`
   return asSentence(error === null ? what : `${what}: ${error}`)
 }
@@ -159,7 +164,7 @@ function Attempts({ job: { attempt_log: attempts, state, steps } }: JobProps) {
       title={steps.length > 0 ? 'Time on workers' : 'Attempts'}
       none="No attempt is recorded."
       heads={[
-        ['Attempt', 'w-count'],
+        ...(steps.length > 0 ? [] : [['Attempt', 'w-count'] as const]),
         ['Worker and error'],
         ['Started', 'num w-short p2'],
         ['Took', 'num w-number'],
@@ -167,7 +172,7 @@ function Attempts({ job: { attempt_log: attempts, state, steps } }: JobProps) {
     >
       {attempts.map((one, at) => (
         <tr key={`${one.attempt} ${one.started_at}`} class="attempt">
-          <td>{one.attempt}</td>
+          {steps.length === 0 && <td>{one.attempt}</td>}
           <td>
             <bdi>{named(one.worker)}</bdi>
             <span class="below">{clock(one.started_at, now.value, true)}</span>

@@ -10,6 +10,7 @@ import { INVESTIGATION_EVERY_MS, InvestigationParts } from '../parts/investigati
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
 import { KeptProfile } from '../parts/profile.tsx'
+import { Waits } from '../parts/wait-chain.tsx'
 import { isWorkKind, WorkCharts } from '../parts/work-charts.tsx'
 import { WorkName, workPage } from '../parts/work-table.tsx'
 import { isRangeChosen, wholeRangeQuery } from '../range.ts'
@@ -34,8 +35,8 @@ export function OneProblem({ id }: { readonly id: string }) {
   return (
     <>
       <h1>{problem.until === null ? 'Problem' : 'Problem that is over'}</h1>
-      <ProblemList problems={[problem]} detail="full" isOpen={problem.work === undefined} />
-      {problem.investigate_command !== undefined && <Investigated id={problem.id} />}
+      <ProblemList problems={[problem]} detail="full" isOpen={!(problem.work ?? problem.waits)} />
+      {problem.investigate_command !== undefined && <Investigated problem={problem} />}
       {problem.profile && mayReadChanges() && <KeptProfile id={problem.profile} />}
       <ProblemCharts problem={problem} />
       <Moves problem={problem} />
@@ -46,13 +47,22 @@ export function OneProblem({ id }: { readonly id: string }) {
   )
 }
 
-function Investigated({ id }: { readonly id: string }) {
+function Investigated({ problem: { id, waits } }: { readonly problem: Problem }) {
   const state = useAnswer(
     '/investigation',
     { query: { problem: id } },
     INVESTIGATION_EVERY_MS,
   ).value
-  return <Asked state={state}>{(found) => <InvestigationParts found={found} />}</Asked>
+  return (
+    <Asked state={state}>
+      {(found) => (
+        <>
+          {waits === undefined && found.waits && <Waits chain={found.waits} />}
+          <InvestigationParts found={found} />
+        </>
+      )}
+    </Asked>
+  )
 }
 
 function ProblemCharts({ problem }: { readonly problem: Problem }) {

@@ -20,6 +20,7 @@ import { Facts, Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
 import { QueueHolds } from '../parts/queue-holds.tsx'
 import { onWholeQueue, WaitingMessages } from '../parts/queue-messages.tsx'
+import { QueueSchedules } from '../parts/schedules.tsx'
 import { WorkCharts } from '../parts/work-charts.tsx'
 import { capitalized, clock, counted, duration, named, visible, whole } from '../words.ts'
 import { Missing } from './missing.tsx'
@@ -63,6 +64,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
               <DeadLetters queue={queue} />
             </div>
           )}
+          {queue.status !== 'unavailable' && <QueueSchedules cluster={cluster} name={name} />}
           <QueueHolds queue={queue} />
           {queue.status !== 'unavailable' && mayOperate() && <WaitingMessages queue={queue} />}
           <WorkCharts

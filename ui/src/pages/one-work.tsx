@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
-import { faults, problemsOf } from '../data/fabric.ts'
+import { faults, problemsOf, problemsOfWork } from '../data/fabric.ts'
 import { InvestigateLink } from '../parts/investigation.tsx'
 import { queuePath } from '../parts/links.tsx'
 import { ProblemList } from '../parts/problem.tsx'
@@ -46,6 +46,7 @@ export function OneWork({ kind, name }: { readonly kind: string; readonly name: 
       <Title name={name}>
         <InvestigateLink kind={kind} name={name} />
       </Title>
+      <ProblemList problems={problemsOfWork(kind, name)} />
       <WorkCharts scope={{ kind, name }} marked={faults.value} />
     </>
   )

@@ -17,6 +17,7 @@ import { JobRows } from '../parts/job-rows.tsx'
 import { Name } from '../parts/links.tsx'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
+import { Schedules } from '../parts/schedules.tsx'
 import { WorkCharts } from '../parts/work-charts.tsx'
 import { workPage } from '../parts/work-table.tsx'
 import { rangeTitle, wholeRangeQuery } from '../range.ts'
@@ -64,6 +65,7 @@ export function OneWorkflow({ cluster, workflow }: WorkflowProps) {
             <States counts={counts} queue={queue} />
             <ProblemList problems={problems} detail="normal" />
             <Waits counts={counts} queue={queue} />
+            <Schedules counts={counts} />
             <LatestRuns {...queue} />
             <Steps cluster={cluster} workflow={workflow} />
             <JobErrors counts={counts} queue={queue} />

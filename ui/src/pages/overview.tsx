@@ -6,12 +6,14 @@ import type { ClusterRow, FabricHealth } from '../../../src/core/wire/monitoring
 import { link } from '../address.ts'
 import { clusters, faults, health, nodes, now, openFaults } from '../data/fabric.ts'
 import { connection } from '../data/live.ts'
+import { isUnused, measuredKinds, useRecentWork } from '../data/usage.ts'
 import { Charts } from '../parts/charts.tsx'
 import { ClusterTable, RegionTable } from '../parts/cluster-table.tsx'
 import { Glyph } from '../parts/glyph.tsx'
 import { plainly, problemPage } from '../parts/links.tsx'
 import { NodeTable } from '../parts/node-table.tsx'
 import { ProblemList } from '../parts/problem.tsx'
+import { outageIn, recentText } from '../parts/recent-work.ts'
 import { isNarrow } from '../parts/width.ts'
 import { allOf, capitalized, clock, counted, duration, whole } from '../words.ts'
 
@@ -37,13 +39,21 @@ export function Overview() {
           </li>
         )}
       </ProblemList>
-      <Charts
-        scope="fabric"
-        metrics={['calls_per_second', 'failed_percent', 'p95_ms', 'messages_waiting']}
-      />
+      <ApplicationCharts />
       <Members rows={clusters.value} />
     </>
   )
+}
+
+/** A fabric without routes and runs gets the charts of calls and queues, even while it is idle. */
+function ApplicationCharts() {
+  const kinds = (['route', 'run'] as const).filter((kind) => measuredKinds.value.has(kind))
+  const has = (kind: 'call' | 'message') => kinds.length === 0 || !isUnused({ kinds: [kind] })
+  const metrics = [
+    ...(has('call') ? ['calls_per_second', 'failed_percent', 'p95_ms'] : []),
+    ...(has('message') ? ['messages_waiting'] : []),
+  ]
+  return <Charts scope="fabric" kinds={kinds} metrics={metrics} />
 }
 
 function Verdict({
@@ -59,7 +69,11 @@ function Verdict({
 }: {
   readonly health: FabricHealth
 }) {
-  const isWell = status === 'healthy'
+  const work = useRecentWork()
+  // A problem takes some time to open, and the page must not say "healthy" meanwhile.
+  const outage = status === 'healthy' ? outageIn(work) : undefined
+  const isWell = status === 'healthy' && outage === undefined
+  const mark = status === 'healthy' ? 'warning' : status
   // Do not claim that the fabric is healthy while the state of some nodes is still unknown.
   if (isWell && pending > 0)
     return (
@@ -70,18 +84,19 @@ function Verdict({
     )
   const { value: heard } = connection
   const when = `since ${clock(since, now.value)}`
-  const verdict = isWell ? `healthy ${when}` : `not healthy ${when}`
+  const verdict = outage ?? `${isWell ? '' : 'not '}healthy ${when}`
   return (
     <>
       <h1 class="title">
-        <Glyph mark={isWell ? 'ok' : status} isQuiet />
+        <Glyph mark={isWell ? 'ok' : mark} isQuiet />
         {heard.state === 'silent'
           ? `At ${clock(heard.since, now.value)}: ${verdict}`
           : capitalized(verdict)}
       </h1>
       <p class="lead">
         <Counts />
-        {healthyOf(well, all)}
+        {recentText(work, isWell)}
+        {(isWell || well !== all) && healthyOf(well, all)}
         {isWell && last !== null && (
           <>
             {' Last trouble: '}

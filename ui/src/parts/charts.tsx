@@ -5,15 +5,16 @@
 import { useSignal } from '@preact/signals'
 import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import type { Timeline } from '../../../src/core/wire/monitoring/management-history.ts'
+import type { ListedChange } from '../../../src/core/wire/monitoring/management-work.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'
 import { faults, now } from '../data/fabric.ts'
-import { useChanges, type WorkScope } from '../data/work-changes.ts'
+import { everyMsOf, useChanges, type WorkScope } from '../data/work-changes.ts'
 import { rangeQuery, rangeTitle } from '../range.ts'
 import { clock, visible } from '../words.ts'
 import { Chart } from './chart.tsx'
 import { knownPart } from './known-part.ts'
-import { shownOf } from './metrics.ts'
+import { type Shown, shownOf, WORK_METRICS } from './metrics.ts'
 
 const EVERY_MS = 10_000
 
@@ -21,6 +22,8 @@ interface ChartsProps {
   /** The scope of the timeline request, such as `node:ws://…`. */
   readonly scope: string
   readonly metrics: readonly string[]
+  /** Each of these kinds of work gets a row of charts above those of the metrics. */
+  readonly kinds?: readonly (keyof typeof WORK_METRICS)[]
   /** The problems whose start times are marked. Defaults to all faults. */
   readonly marked?: readonly Problem[]
   /** Only the changes that may have touched this work are marked. */
@@ -29,16 +32,25 @@ interface ChartsProps {
   readonly title?: string
 }
 
-export function Charts({ marked = faults.value, metrics, scope, title, touched }: ChartsProps) {
+export function Charts({
+  kinds,
+  marked = faults.value,
+  metrics,
+  scope,
+  title,
+  touched,
+}: ChartsProps) {
+  // Without metrics, the answer still says since when the history is known.
   const { answer, problem } = useAnswer(
     '/metrics/timeline',
-    { query: { scope, metric: metrics.join(), ...rangeQuery() } },
+    { query: { scope, metric: metrics.join() || 'calls_per_second', ...rangeQuery() } },
     EVERY_MS,
   ).value
   const isTable = useSignal(false)
   const changes = useChanges(rangeQuery(), touched)
   const timeline = answer && knownPart(answer.timeline)
   const shown = timeline && hasNumbers(timeline, metrics) ? timeline : undefined
+  const common = { changes, marked, isTable: isTable.value }
   return (
     <section class={title === undefined ? undefined : 'operation'}>
       <div class="head">
@@ -55,29 +67,64 @@ export function Charts({ marked = faults.value, metrics, scope, title, touched }
           {isTable.value ? 'As charts' : 'As a table'}
         </button>
       </div>
-      {shown === undefined && (
+      {kinds?.map((kind) => (
+        <WorkRow key={kind} kind={kind} {...common} />
+      ))}
+      {shown === undefined && metrics.length > 0 && (
         <p class="charts-wait faint">
           {timeline === undefined ? whyUnknown(problem) : 'There is no data for this time range.'}
         </p>
       )}
-      {shown !== undefined && isTable.value && <ValuesTable timeline={shown} metrics={metrics} />}
-      {shown !== undefined && !isTable.value && (
-        <div class={title === undefined ? 'charts' : `charts large of-${metrics.length}`}>
-          {metrics.map((metric, place) => (
-            <Chart
-              key={metric}
-              isFirst={place === 0}
-              shown={shownOf(metric)}
-              times={shown.times}
-              step={shown.step_seconds}
-              values={shown.series[metric] ?? []}
-              changes={changes}
-              marked={marked}
-            />
-          ))}
-        </div>
+      {shown !== undefined && (
+        <Row
+          {...common}
+          isLarge={title !== undefined}
+          times={shown.times}
+          step={shown.step_seconds}
+          lines={metrics.map((one) => ({ shown: shownOf(one), values: shown.series[one] ?? [] }))}
+        />
       )}
     </section>
+  )
+}
+
+interface CommonProps {
+  readonly changes: readonly ListedChange[]
+  readonly marked: readonly Problem[]
+  readonly isTable: boolean
+}
+
+function WorkRow({ kind, ...common }: CommonProps & { readonly kind: keyof typeof WORK_METRICS }) {
+  const range = rangeQuery()
+  const query = { kind, ...range }
+  const { answer, problem } = useAnswer('/work/series', { query }, everyMsOf(range)).value
+  if (answer === undefined) return <p class="charts-wait faint">{whyUnknown(problem)}</p>
+  const { operations, step_seconds: step, times } = answer
+  const lines = (['per_second', 'failed_percent', 'p95_ms', 'level'] as const).map((measure) => {
+    const series = operations.find((one) => one.operation === (measure === 'level' ? 'open' : ''))
+    // A step without work has no row. Its counts are zero, but it has no share and no duration.
+    const idle = measure === 'level' || measure === 'per_second' ? 0 : null
+    const values = times.map((_, at) => series?.all.values[measure]?.[at] ?? idle)
+    return { shown: WORK_METRICS[kind][measure], values }
+  })
+  return <Row {...common} {...{ lines, step, times }} />
+}
+
+interface RowProps extends CommonProps {
+  readonly isLarge?: boolean
+  readonly times: readonly number[]
+  readonly step: number
+  readonly lines: readonly { readonly shown: Shown; readonly values: readonly (number | null)[] }[]
+}
+
+function Row({ isLarge, isTable, lines, ...shared }: RowProps) {
+  if (isTable) return <ValuesTable lines={lines} {...shared} />
+  return (
+    <div class={isLarge ? `charts large of-${lines.length}` : 'charts'}>
+      {lines.map((line, place) => (
+        <Chart key={line.shown.title} isFirst={place === 0} {...line} {...shared} />
+      ))}
+    </div>
   )
 }
 
@@ -94,23 +141,16 @@ function hasNumbers({ series }: Timeline, metrics: readonly string[]): boolean {
 
 const TABLE_ROWS_MAX = 60
 
-function ValuesTable({
-  metrics,
-  timeline,
-}: {
-  readonly timeline: Timeline
-  readonly metrics: readonly string[]
-}) {
-  const { series, step_seconds: step, times } = timeline
+function ValuesTable({ lines, step, times }: Pick<RowProps, 'lines' | 'step' | 'times'>) {
   const every = Math.max(1, Math.ceil(times.length / TABLE_ROWS_MAX))
   return (
     <table>
       <thead>
         <tr>
           <th>Time</th>
-          {metrics.map((metric) => (
-            <th key={metric} class="num">
-              {shownOf(metric).title}
+          {lines.map(({ shown }) => (
+            <th key={shown.title} class="num">
+              {shown.title}
             </th>
           ))}
         </tr>
@@ -123,9 +163,9 @@ function ValuesTable({
           .map(({ i, time }) => (
             <tr key={time}>
               <td>{clock(time, now.value, step * every < 60)}</td>
-              {metrics.map((metric) => (
-                <td key={metric} class="num">
-                  {shownOf(metric).write(series[metric]?.[i])}
+              {lines.map(({ shown, values }) => (
+                <td key={shown.title} class="num">
+                  {shown.write(values[i])}
                 </td>
               ))}
             </tr>

@@ -10,6 +10,7 @@ import { now } from '../data/fabric.ts'
 import { clock, named, visible } from '../words.ts'
 import { AccountBars } from './account-bars.tsx'
 import { queuePath } from './links.tsx'
+import { Waits } from './wait-chain.tsx'
 import { workPage } from './work-table.tsx'
 
 /** An investigation reads much of the history of every node. */
@@ -34,6 +35,27 @@ export function InvestigateLink(work: { kind: string; name: string; id?: string 
     <a class="investigate" href={link(path, { id: work.id ?? null })}>
       Investigate
     </a>
+  )
+}
+
+/** Work that is as fast as ever may wait too. Its chain then has no cause, and needs no advice. */
+export function InvestigatedWaits({
+  found: { verdict, waits },
+}: {
+  readonly found: Investigation
+}) {
+  if (waits === undefined) return null
+  const isCause = waits.is_cause && verdict !== 'unchanged'
+  return (
+    <>
+      <Waits chain={{ ...waits, is_cause: isCause }} />
+      {isCause && (
+        <p class="do">
+          <b>What to do: </b>
+          {visible(waits.remedy)}
+        </p>
+      )}
+    </>
   )
 }
 

@@ -30,6 +30,24 @@ const METRICS: Readonly<Record<TimelineMetric, Shown>> = {
   dead_letters: { title: 'Dead letters', write: whole, least: 10 },
 }
 
+const FAILED = METRICS.failed_percent
+
+/** The overview's charts of routes and runs. `level` counts the unfinished ones. */
+export const WORK_METRICS = {
+  route: {
+    per_second: { title: 'Requests a second', write: amount },
+    failed_percent: { ...FAILED, title: 'Failed requests, %' },
+    p95_ms: { title: 'Request p95, ms', write: amount },
+    level: { title: 'Requests over 1 s old', write: whole, least: 10 },
+  },
+  run: {
+    per_second: { title: 'Runs ended a second', write: amount },
+    failed_percent: { ...FAILED, title: 'Failed runs, %' },
+    p95_ms: { title: 'Run p95, s', write: (ms) => amount(ms && ms / 1000), unit: 1000 },
+    level: { title: 'Open runs', write: whole, least: 10 },
+  },
+} satisfies Record<string, Record<string, Shown>>
+
 /**
  * Returns how to display a metric. A node's additional systems can define their own metrics, which
  * use the declared title or one derived from the name.

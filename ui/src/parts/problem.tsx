@@ -8,7 +8,7 @@ import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import { specificCommand } from '../../../src/core/wire/monitoring/problem-command.ts'
 import { link } from '../address.ts'
 import { mayReadChanges, nodeOf, now } from '../data/fabric.ts'
-import { clock, duration, named, visible } from '../words.ts'
+import { clock, counted, duration, named, visible } from '../words.ts'
 import { Actions } from './actions.tsx'
 import { Command } from './command.tsx'
 import { Glyph } from './glyph.tsx'
@@ -16,8 +16,9 @@ import { Name, plainly, problemPage, queuePath, Sentence } from './links.tsx'
 import { ProfiledPlace } from './profile.tsx'
 import { Silenced, Silencing } from './silences.tsx'
 import { useStill } from './still.ts'
+import { Waits, withoutChain } from './wait-chain.tsx'
 
-/** The maximum number of consequences to list, unless the problem is shown in full detail. */
+/** Further consequences are behind a fold. */
 const CONSEQUENCES_MAX = 3
 
 interface ProblemProps {
@@ -63,19 +64,28 @@ export function ProblemList({ children, detail, isOpen = false, problems }: Prob
 }
 
 function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProps) {
-  const { code, consequences, evidence, severity, silenced, since, subjects, summary } = problem
+  const { code, evidence, severity, silenced, since, subjects, summary } = problem
   const { nodes, until } = problem
   const [node, ...others] = nodes
   const page = problemPage(problem.id)
+  const chain = detail === 'brief' ? undefined : problem.waits
+  const text = withoutChain(summary, chain)
+  // Only the first sentence is the headline, because the others may quote a long error.
+  const [headline = ''] = text.split(/(?<=\.) (?=[A-Z\d])/, 1)
   return (
     <li class="problem" id={problem.id}>
       <Glyph mark={problem.until === null ? severity : (problem.worst_severity ?? severity)} />
       <div>
         <p class="what">
-          <Summary problem={problem} />
+          <Summary subjects={subjects} summary={headline} />
+          <span class="rest">
+            <Summary subjects={subjects} summary={text.slice(headline.length)} />
+          </span>
           {problem.profile && mayReadChanges() && <ProfiledPlace id={problem.profile} />}
         </p>
+        {chain && <Waits chain={chain} />}
         <p class="do">
+          {problem.remedy !== '' && <b>What to do: </b>}
           <Sentence text={problem.remedy} subjects={subjects} />
           {detail !== 'full' && (
             <>
@@ -92,17 +102,7 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
             <Command machine={problem.machine}>{specificCommand(problem)}</Command>
           </>
         )}
-        {consequences.slice(0, detail === 'full' ? undefined : CONSEQUENCES_MAX).map((one) => (
-          <p class="hence" key={one.summary}>
-            <span class="faint">This also affects: </span>
-            <Sentence text={one.summary} subjects={one.subjects} />
-          </p>
-        ))}
-        {detail !== 'full' && consequences.length > CONSEQUENCES_MAX && (
-          <p class="hence">
-            <a href={page}>{`${consequences.length - CONSEQUENCES_MAX} more`}</a>
-          </p>
-        )}
+        <Consequences problem={problem} />
         <Acknowledged problem={problem} />
         <Silenced silence={silenced} />
         {detail === 'full' && evidence.length > 0 && (
@@ -143,8 +143,29 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
   )
 }
 
+function Consequences({ problem: { consequences } }: { readonly problem: Problem }) {
+  if (consequences.length === 0) return null
+  const lines = consequences.map(({ subjects, summary }) => (
+    <p class="hence" key={summary}>
+      <Sentence text={summary} subjects={subjects} />
+    </p>
+  ))
+  return (
+    <div class="consequences">
+      <p class="faint">{counted(lines.length, 'consequence')}</p>
+      {lines.slice(0, CONSEQUENCES_MAX)}
+      {lines.length > CONSEQUENCES_MAX && (
+        <details>
+          <summary>{`${lines.length - CONSEQUENCES_MAX} more`}</summary>
+          {lines.slice(CONSEQUENCES_MAX)}
+        </details>
+      )}
+    </div>
+  )
+}
+
 /** The example of an error ends with the id of its run, which becomes a link. */
-function Summary({ problem: { subjects, summary } }: { readonly problem: Problem }) {
+function Summary({ subjects, summary }: Pick<Problem, 'subjects' | 'summary'>) {
   const queue = subjects.find(({ kind }) => kind === 'queue')
   const id = FAILED_RUN_TEXT.read(summary)
   if (queue === undefined || id === undefined)

@@ -1,10 +1,12 @@
 /** Shows the run of a workflow as a timeline, with a lane for each step, wait and signal. */
+import type { ComponentChildren } from 'preact'
 import type { JobDetail, RunStep } from '../../../src/core/wire/monitoring/management-jobs.ts'
 import { now } from '../data/fabric.ts'
-import { clock, counted, duration, elapsed, named, visible, whole } from '../words.ts'
+import { clock, counted, duration, elapsed, joined, named, visible, whole } from '../words.ts'
 import { Actions } from './actions.tsx'
 import { JobName, Lines } from './job-parts.tsx'
 import { type RepeatedSteps, repeatedSteps } from './repeated-steps.ts'
+import { type StepNode, stepTree } from './step-tree.ts'
 
 interface Axis {
   /** Unix seconds. */
@@ -13,6 +15,7 @@ interface Axis {
 }
 
 const FAR_SECONDS = 3_600
+const AWAITED_MAX = 6
 
 const KINDS: Readonly<Record<string, string>> = {
   call: 'call',
@@ -45,20 +48,8 @@ export function RunTimeline({
   const ends = steps.map((step) => step.ended_at ?? start)
   const axis = { start, end: Math.max(...starts, ...ends, job.ended_at ?? now.value) }
   const isOpen = job.ended_at === null
-  const repeats = repeatedSteps(steps)
-  const folded = new Set(repeats.flatMap((one) => one.steps))
   const lanes = [
-    ...repeats.map((one) => ({
-      at: one.steps[0]?.started_at ?? start,
-      lane: <Repeats key={`repeats ${one.pattern}`} {...{ axis, cluster, isOpen, run }} {...one} />,
-    })),
-    ...steps
-      .filter((step) => !folded.has(step))
-      .map((step) => ({
-        // What the run is waiting for comes first.
-        at: isOpen && step.state === 'waiting' ? 0 : step.started_at,
-        lane: <Step key={`step ${step.name}`} {...{ axis, cluster, isOpen, run, step }} />,
-      })),
+    ...lanesOf(stepTree(steps), { axis, cluster, isOpen, run }, 0),
     ...signals.map(({ at, is_unused: isUnused, name }, place) => ({
       at,
       lane: (
@@ -82,7 +73,7 @@ export function RunTimeline({
           ? `The latest ${whole(steps.length)} of ${counted(count, 'step')}`
           : 'Timeline'}
       </h2>
-      <ul aria-label="Steps">{lanes.sort((a, b) => a.at - b.at).map(({ lane }) => lane)}</ul>
+      <ul aria-label="Steps">{inOrder(lanes)}</ul>
       <div class="axis lanes-axis timed-axis" aria-hidden="true">
         <span>{clock(axis.start, now.peek(), true)}</span>
         <span>{isOpen ? 'now' : clock(axis.end, now.peek(), true)}</span>
@@ -100,7 +91,77 @@ interface StepProps {
   readonly step: RunStep
 }
 
-function Repeats({ pattern, steps, ...shared }: Omit<StepProps, 'step'> & RepeatedSteps) {
+type Shared = Omit<StepProps, 'step'>
+
+interface Lane {
+  readonly at: number
+  readonly lane: ComponentChildren
+}
+
+function inOrder(lanes: readonly Lane[]): ComponentChildren {
+  return lanes.toSorted((a, b) => a.at - b.at).map(({ lane }) => lane)
+}
+
+function lanesOf(nodes: readonly StepNode[], shared: Shared, depth: number): Lane[] {
+  const repeats = repeatedSteps(nodes.flatMap((one) => (one.children.length > 0 ? [] : one.all)))
+  const folded = new Set(repeats.flatMap((one) => one.steps))
+  // What the run is waiting for comes first.
+  const placeOf = (steps: readonly RunStep[]) =>
+    Math.min(...steps.map((one) => (shared.isOpen && one.state === 'waiting' ? 0 : one.started_at)))
+  return [
+    ...repeats.map((one) => ({
+      at: placeOf(one.steps),
+      lane: <Repeats key={`repeats ${one.pattern}`} {...shared} {...one} />,
+    })),
+    ...nodes
+      .filter(({ step }) => step === undefined || !folded.has(step))
+      .map((node) => ({
+        at: placeOf(node.all),
+        lane: <Subtree key={`${node.isBranch} ${node.name}`} {...shared} {...{ depth, node }} />,
+      })),
+  ]
+}
+
+function Subtree({
+  depth,
+  node,
+  ...shared
+}: Shared & { readonly depth: number; readonly node: StepNode }) {
+  const { children, isBranch, name, step } = node
+  return (
+    <>
+      {step === undefined ? (
+        <li class="lane timed">
+          <span>
+            <bdi>{named(name)}</bdi>
+            {isBranch && <span class="faint"> branch of a race</span>}
+          </span>
+        </li>
+      ) : (
+        <Step {...shared} step={step} />
+      )}
+      {children.length > 0 && (
+        <li class="nested" style={{ '--depth': `${depth + 1}` }}>
+          <ul aria-label={named(name)}>{inOrder(lanesOf(children, shared, depth + 1))}</ul>
+        </li>
+      )}
+    </>
+  )
+}
+
+/** Names the signals and requests of these steps, in words that fit after "waits for". */
+export function awaitedBy(steps: readonly RunStep[]): string {
+  const names = steps.flatMap(({ request, signal_names: signals = [] }) =>
+    request === undefined
+      ? signals.map((one) => `signal '${named(one)}'`)
+      : `request '${named(request)}'`,
+  )
+  const all = [...new Set(names)]
+  const more = all.splice(AWAITED_MAX).length
+  return joined(more > 0 ? [...all, `${whole(more)} more`] : all, 'or')
+}
+
+function Repeats({ pattern, steps, ...shared }: Shared & RepeatedSteps) {
   const spans = steps.map(({ ended_at, name, started_at: from }) => ({
     name,
     from,
@@ -136,7 +197,11 @@ function Repeats({ pattern, steps, ...shared }: Omit<StepProps, 'step'> & Repeat
 function Step({ axis, cluster, isOpen, run, step }: StepProps) {
   const { attempts, error, job, kind, name, result, started_at: from, state } = step
   const to = step.ended_at ?? axis.end
-  const notes = [KINDS[kind], attempts.length > 1 && counted(attempts.length, 'attempt')]
+  const awaited = awaitedBy([step])
+  const notes = [
+    awaited ? `wait for ${awaited}` : KINDS[kind],
+    attempts.length > 1 && counted(attempts.length, 'attempt'),
+  ]
   const lastError = error ?? attempts.findLast((one) => one.error !== null)?.error ?? null
   return (
     <li class="lane timed">

@@ -51,11 +51,11 @@ export function useStill(present: readonly Problem[]): readonly Problem[] {
 }
 
 function inPlace(old: Problem): Problem {
-  const { consequences, evidence, id } = old
+  const { consequences, evidence, id, waits } = old
   const latest = problems.value.find((one) => one.id === id)
-  return latest === undefined
-    ? { ...old, until: old.until ?? now.peek() }
-    : { ...latest, consequences, evidence }
+  if (latest === undefined) return { ...old, until: old.until ?? now.peek() }
+  const { waits: _, ...rest } = latest
+  return { ...rest, consequences, evidence, ...(waits && { waits }) }
 }
 
 /**

@@ -1,10 +1,13 @@
 /** Lists of measured work and resources, for the pages that lead to their charts. */
+import type { WorkSummary } from '../../../src/core/wire/monitoring/management-work.ts'
 import { useAnswer } from '../data/answer.ts'
-import { WORK_EVERY_MS } from '../data/work-changes.ts'
+import { everyMsOf, WORK_EVERY_MS } from '../data/work-changes.ts'
 import { rangeTitle, wholeRangeQuery } from '../range.ts'
 import { named, whole } from '../words.ts'
 import { isFound } from './filter.tsx'
 import { Listing } from './listing.tsx'
+import { mostlyFails } from './recent-work.ts'
+import { useOrder } from './still.ts'
 import { NumbersTable, WorkName, workPage } from './work-table.tsx'
 
 const ROWS_MAX = 100
@@ -14,27 +17,49 @@ export function PublishedTopics() {
   return <Subjects kind="publication" operation="publish" title="Published" head="Topic" />
 }
 
-export function HttpRoutes() {
-  return <Subjects kind="route" operation="" title="HTTP routes" head="Route" />
+interface SubjectsProps extends Readonly<Record<'head' | 'kind' | 'operation' | 'title', string>> {
+  /** The work of the last minute. The averages of a long range would hide that it fails now. */
+  readonly recent?: readonly WorkSummary[]
 }
 
-function Subjects({
-  head,
-  kind,
-  operation,
-  title,
-}: Readonly<Record<'head' | 'kind' | 'operation' | 'title', string>>) {
+export function Subjects({ head, kind, operation, recent = [], title }: SubjectsProps) {
   const query = { kind, ...wholeRangeQuery() }
-  const { answer } = useAnswer('/work', { query }, WORK_EVERY_MS).value
-  const rows = (answer?.work ?? [])
-    .filter((one) => one.operation === operation && isFound(one.name))
-    .slice(0, ROWS_MAX)
-    .map((one) => ({ key: one.name, title: <WorkName {...one} />, numbers: one }))
+  const { answer } = useAnswer('/work', { query }, everyMsOf(wholeRangeQuery())).value
+  const isListed = (one: WorkSummary) =>
+    one.kind === kind && one.operation === operation && isFound(one.name)
+  const failing = new Map(
+    recent
+      .filter(isListed)
+      .filter(mostlyFails)
+      .map((one) => [one.name, one]),
+  )
+  const sorted = useOrder(
+    (answer?.work ?? []).filter(isListed),
+    ({ name }) => name,
+    (a, b) => Number(failing.has(b.name)) - Number(failing.has(a.name)),
+  )
+  const rows = sorted.slice(0, ROWS_MAX).map((one) => {
+    const share = failing.get(one.name)?.failed_percent
+    const note = share && <div class="crit">{`${whole(share)} % failed in the last minute`}</div>
+    return {
+      key: one.name,
+      title: (
+        <>
+          <WorkName {...one} />
+          {note}
+        </>
+      ),
+      numbers: one,
+    }
+  })
   if (rows.length === 0) return null
   return (
     <section>
       <h2>{`${title}: ${rangeTitle().toLowerCase()}`}</h2>
       <NumbersTable head={head} rows={rows} />
+      {sorted.length > ROWS_MAX && (
+        <p class="faint">{`${whole(sorted.length - ROWS_MAX)} more: the filter finds them.`}</p>
+      )}
     </section>
   )
 }

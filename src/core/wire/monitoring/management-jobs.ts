@@ -47,6 +47,11 @@ export const jobCounts = record({
    * completed jobs is then unknown.
    */
   is_partial: flag,
+  /** The first 20 of the queue's `schedule_count` schedules to be due. Paused ones come last. */
+  schedules: optional(
+    list(record({ name: text, cron: text, time_zone: text, due_at: time, paused: optional(flag) })),
+  ),
+  schedule_count: optional(count),
 })
 export type JobCounts = ReadOnly<typeof jobCounts>
 
@@ -83,6 +88,12 @@ const runStep = record({
   result: nullable(jobValue),
   /** The name of the request, if the step is a wait for one. */
   request: optional(text),
+  /** The names of up to 20 signals for which the step waits, or had to wait. */
+  signal_names: optional(list(text)),
+  /** The names of the branches of races around the step, the outermost first. */
+  branches: optional(list(text)),
+  /** The name of the step whose work has begun this one. */
+  inside: optional(text),
   /** The name of the limit for which the step is waiting. */
   limit: optional(text),
   /** Set while the step waits because its latest attempt was answered with `Retry-After`. */

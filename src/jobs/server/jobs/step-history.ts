@@ -8,6 +8,7 @@ import {
   JOB_RELAY_PREFIX,
   type JobDetails,
   type JobStep,
+  RUN_WAIT_NAMES_MAX,
   type SignalRecord,
   type StepRecord,
 } from '../../wire/index.ts'
@@ -146,15 +147,26 @@ async function signalsOf(store: JobStore, id: string): Promise<SignalRecord[]> {
   return signals
 }
 
+/** A worker has written the list, and the node has stored it without reading it. */
+function namesIn(list: unknown): string[] | undefined {
+  if (!Array.isArray(list)) return undefined
+  return list.slice(0, RUN_WAIT_NAMES_MAX).filter((name) => typeof name === 'string')
+}
+
 function stepOf(record: StepRecord, before: JobStep | undefined, result: unknown): JobStep {
   const { at, attempt, job = null, kind, name, started_at, state, wake_at = null } = record
   const error = record.error?.message ?? null
   const ended = attempt === undefined ? [] : [{ started_at, ended_at: at, error }]
+  const signal_names = namesIn(record.signal_names) ?? before?.signal_names
+  const branches = namesIn(record.branches) ?? before?.branches
   return {
     ...{ name, kind, state, started_at: before?.started_at ?? started_at, error, job },
     ended_at: state === 'waiting' ? null : at,
     wake_at: state === 'waiting' ? wake_at : null,
     ...(typeof record.request === 'string' && { request: record.request }),
+    ...(signal_names && { signal_names }),
+    ...(branches && { branches }),
+    ...(typeof record.inside === 'string' && { inside: record.inside }),
     ...(record.limit && { limit: record.limit.name }),
     attempts: [...(before?.attempts ?? []), ...ended].slice(-JOB_ATTEMPTS_KEPT),
     result: result ?? null,

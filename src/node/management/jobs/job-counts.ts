@@ -8,7 +8,7 @@ import {
   type Queue,
   unsuccessfulJobs,
 } from '../../../jobs/server/index.ts'
-import type { JobState } from '../../../jobs/wire/index.ts'
+import type { JobState, QueueSchedule } from '../../../jobs/wire/index.ts'
 
 const GROUPS_MAX = 20
 const ERROR_LENGTH_MAX = 300
@@ -25,7 +25,11 @@ const STATES = {
 } satisfies Record<OpenGroup['state'], JobState>
 
 /** @param now Unix seconds. */
-export async function countJobs(queue: Queue, now: number): Promise<JobCounts> {
+export async function countJobs(
+  queue: Queue,
+  now: number,
+  schedules: readonly QueueSchedule[] = [],
+): Promise<JobCounts> {
   const [open, { examined, isPartial, jobs }] = await Promise.all([
     queue.openGroups(),
     unsuccessfulJobs(queue.jobs),
@@ -54,6 +58,8 @@ export async function countJobs(queue: Queue, now: number): Promise<JobCounts> {
         last_at: ended_at ?? now,
       })),
     is_partial: isPartial,
+    schedules,
+    schedule_count: schedules.length,
   }
   return mergedCounts([counts])
 }
@@ -65,11 +71,18 @@ export function mergedCounts(all: readonly JobCounts[]): JobCounts {
     .sort((a, b) => (a.since ?? Number.MAX_VALUE) - (b.since ?? Number.MAX_VALUE))
   const errors = all.flatMap((one) => one.errors).sort((a, b) => b.last_at - a.last_at)
   const states = all.flatMap((one) => one.states)
+  const schedules = all
+    .flatMap((one) => one.schedules ?? [])
+    .sort((a, b) => Number(a.paused ?? false) - Number(b.paused ?? false) || a.due_at - b.due_at)
   return {
     states: summed(states, 'state'),
     waits: summed(waits, 'reason'),
     errors: summed(errors, 'pattern'),
     is_partial: all.some(({ is_partial }) => is_partial),
+    ...(schedules.length > 0 && {
+      schedules: schedules.slice(0, GROUPS_MAX),
+      schedule_count: all.reduce((sum, one) => sum + (one.schedule_count ?? 0), 0),
+    }),
   }
 }
 

@@ -60,6 +60,11 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
     }
   }
 
+  function schedulesOf(name: string, cluster: string) {
+    if (remote.admission.requestRefusal(cluster, 'queue_info') !== undefined) return undefined
+    return systems.of(queueSystem).api?.info(name)?.schedules
+  }
+
   async function readOutput(
     queue: Queue,
     { after, id, revision }: OutputQuestion,
@@ -88,7 +93,7 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
       }),
     jobCounts: (name: string, cluster = settings.clusterId) =>
       answer(name, { cluster, fun: 'queue_job_list' }, (queue) =>
-        countJobs(queue, host.env.clock.wall()),
+        countJobs(queue, host.env.clock.wall(), schedulesOf(name, cluster)),
       ),
     job: ({ id, queue, withheld: ofCaller }: JobQuestion, cluster = settings.clusterId) =>
       answer(
