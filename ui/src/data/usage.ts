@@ -6,6 +6,7 @@ import { signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
 import type { WorkSummary } from '../../../src/core/wire/monitoring/management-work.ts'
 import type { WorkKind } from '../../../src/core/wire/monitoring/work-kinds.ts'
+import { hasRuns } from '../parts/job-parts.tsx'
 import { useAnswer } from './answer.ts'
 import { ask } from './api.ts'
 import { now, systems } from './fabric.ts'
@@ -16,7 +17,7 @@ import { WORK_EVERY_MS } from './work-changes.ts'
 /** Something is in use if work of one of the kinds was measured, or one of the lists has a row. */
 export interface Signs {
   readonly kinds?: readonly WorkKind[]
-  /** The types of lists in `/catalog`, or `clients`. */
+  /** The types of lists in `/catalog`, or `clients` or `workflows`. */
   readonly lists?: readonly string[]
 }
 
@@ -71,6 +72,10 @@ async function survey(signs: readonly Signs[]): Promise<void> {
 
 async function lengthOf(type: string): Promise<number> {
   if (type === 'clients') return (await ask('/clients', { query: { limit: 1 } })).connected
+  if (type === 'workflows') {
+    const { queues } = await ask('/catalog?type=queues', { query: { limit: 1000 } })
+    return queues.filter(hasRuns).length
+  }
   return (await ask('/catalog', { query: { type, limit: 1 } })).page.total
 }
 

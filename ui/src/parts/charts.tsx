@@ -104,7 +104,9 @@ function WorkRow({ kind, ...common }: CommonProps & { readonly kind: keyof typeo
     const series = operations.find((one) => one.operation === (measure === 'level' ? 'open' : ''))
     // A step without work has no row. Its counts are zero, but it has no share and no duration.
     const idle = measure === 'level' || measure === 'per_second' ? 0 : null
-    const values = times.map((_, at) => series?.all.values[measure]?.[at] ?? idle)
+    const values = times.map(
+      (time, at) => series?.all.values[measure]?.[at] ?? (time > answer.known_since ? idle : null),
+    )
     return { shown: WORK_METRICS[kind][measure], values }
   })
   return <Row {...common} {...{ lines, step, times }} />

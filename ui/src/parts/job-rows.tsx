@@ -21,7 +21,8 @@ export function JobRows({
           [hasRuns(queue) ? 'Run' : 'Job', 'w-job'],
           ['State', 'w-time'],
           ['Submitted', 'w-short p2'],
-          ['Attempts', 'num w-figure p2'],
+          // In a run, only steps have attempts.
+          ...(hasRuns(queue) ? [] : [['Attempts', 'num w-figure p2'] as const]),
           ['Key', 'why w-name p3'],
           ['Error', 'p2'],
         ]}
@@ -49,7 +50,7 @@ function Job({ job, queue }: { readonly job: JobRow; readonly queue: QueueProps 
       </td>
       <td class={state === 'failed' ? 'crit' : ''}>{named(state)}</td>
       <td class="p2">{submitted}</td>
-      <td class="num p2">{whole(attempts)}</td>
+      {!hasRuns(queue) && <td class="num p2">{whole(attempts)}</td>}
       <td class="why p3">{key !== null && <bdi>{named(key)}</bdi>}</td>
       <td class="p2">{error}</td>
     </tr>

@@ -20,7 +20,7 @@ export function Schedules({ counts }: { readonly counts: JobCounts | undefined }
           : 'Schedules'
       }
       none=""
-      heads={[['Schedule'], ['Cron'], ['Next, in your time', 'num']]}
+      heads={[['Schedule'], ['Cron'], ['Next, in your time']]}
     >
       {schedules.map(({ cron, due_at: due, name, paused, time_zone: zone }, at) => (
         <tr key={at}>
@@ -30,7 +30,7 @@ export function Schedules({ counts }: { readonly counts: JobCounts | undefined }
           <td class="wrap">
             <code>{named(cron)}</code> <span class="faint">{named(zone)}</span>
           </td>
-          <td class="num wrap">
+          <td class="wrap">
             {paused ? 'Paused' : clock(due, now.value)}
             {!paused && due > now.value && (
               <span class="faint">{`, in ${duration(due - now.value)}`}</span>

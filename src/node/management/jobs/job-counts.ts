@@ -28,7 +28,7 @@ const STATES = {
 export async function countJobs(
   queue: Queue,
   now: number,
-  schedules: readonly QueueSchedule[] = [],
+  schedules: readonly QueueSchedule[],
 ): Promise<JobCounts> {
   const [open, { examined, isPartial, jobs }] = await Promise.all([
     queue.openGroups(),

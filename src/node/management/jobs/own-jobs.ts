@@ -61,8 +61,11 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
   }
 
   function schedulesOf(name: string, cluster: string) {
-    if (remote.admission.requestRefusal(cluster, 'queue_info') !== undefined) return undefined
-    return systems.of(queueSystem).api?.info(name)?.schedules
+    const schedules = systems.of(queueSystem).api?.registry.info(name)?.schedules ?? []
+    // A refusal is counted, so the rules are asked only if there is something to withhold.
+    const isWithheld =
+      schedules.length > 0 && remote.admission.requestRefusal(cluster, 'queue_info')
+    return isWithheld ? [] : schedules
   }
 
   async function readOutput(

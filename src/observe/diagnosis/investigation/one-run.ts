@@ -80,7 +80,8 @@ export function waitOf(step: RunStep): string {
   if (step.limit !== undefined) return `limit '${step.limit}'`
   if (step.kind === 'sleep') return WAIT_FOR_TIMER
   if (step.request !== undefined) return `request '${foldIds(step.request)}'`
-  if (step.kind === 'wait') return `signal '${foldIds(step.name)}'`
+  const signals = (step.signal_names ?? [step.name]).map((name) => `'${foldIds(name)}'`)
+  if (step.kind === 'wait') return `signal ${[...new Set(signals)].join(' or ')}`
   if (step.job !== null) return jobWaitReason(step.job.queue_name)
   return step.attempts.length > 0 ? retryOf(step) : `step '${step.name}'`
 }
