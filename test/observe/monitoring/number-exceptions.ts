@@ -305,7 +305,7 @@ export const ELSEWHERE: readonly Elsewhere[] = [
  */
 export const NOT_ALWAYS_THERE: readonly string[] = [
   // This number appears when no single function accounts for half of a metric.
-  ...on('/diagnosis', 'diagnosis.alerts[].contributor.', 'seen_at[]', 'shares[].share'),
+  ...on('/diagnosis', 'diagnosis.alerts[].contributor.', 'failed', 'seen_at[]', 'shares[].share'),
   ...['cpu', 'memory'].flatMap((what) =>
     on(
       '/performance/bottlenecks',
