@@ -57,17 +57,15 @@ class Copier {
     const prototype = Object.getPrototypeOf(original)
     const isPlain = prototype === Object.prototype
     const made = (isPlain ? { ...original } : shallowCopy(original)) as Fields
-    const isKept = keeping && Object.getPrototypeOf(made) !== prototype
-    if (isKept || made === original) return original
+    const losesClass = !isPlain && Object.getPrototypeOf(made) !== prototype
+    if ((keeping && losesClass) || made === original) return original
     if (this.#first.length < 2 * LISTED_MAX) this.#first.push(original, made)
     else this.#further = (this.#further ?? new Map()).set(original, made)
     const toJSON = keeping ? undefined : original.toJSON
     // A Date and a Buffer have their `toJSON` also as a copy. A subclass may change its result.
     const hasOwnForm =
       typeof toJSON === 'function' &&
-      (toJSON !== made.toJSON ||
-        Object.hasOwn(made, 'toJSON') ||
-        Object.getPrototypeOf(made) !== prototype)
+      (toJSON !== made.toJSON || Object.hasOwn(made, 'toJSON') || losesClass)
     if (isPlain) this.#copyFields(made, hasOwnForm)
     else this.#copyMembers(original, made, hasOwnForm)
     if (!hasOwnForm) return made
@@ -96,8 +94,8 @@ class Copier {
 /** Returns the object itself if it is immutable or no data. A map or a set is returned empty. */
 function shallowCopy(value: object): object {
   if (Array.isArray(value)) return value.length > ELEMENTS_MAX ? value : [...value]
-  if (value instanceof RawJson || isNativeRaw?.(value) === true) return value
-  if (Object.getPrototypeOf(value) === null) return Object.assign(Object.create(null), value)
+  if (isNativeRaw?.(value)) return value
+  if (Object.getPrototypeOf(value) === null) return { __proto__: null, ...value }
   if (value instanceof Date) return new Date(value)
   if (value instanceof Map) return new Map()
   if (value instanceof Set) return new Set()
@@ -105,8 +103,10 @@ function shallowCopy(value: object): object {
   if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value)
   if (value instanceof ArrayBuffer) return value.slice(0)
   if (value instanceof Error) return { name: value.name, message: value.message }
-  // An abort signal may come from a polyfill or from another realm.
-  if ('aborted' in value && 'addEventListener' in value) return value
-  const isOpaque = [Promise, RegExp, WeakMap].some((type) => value instanceof type)
-  return isOpaque || ArrayBuffer.isView(value) ? value : { ...value }
+  const isOpaque =
+    [Promise, RawJson, RegExp, WeakMap].some((type) => value instanceof type) ||
+    ArrayBuffer.isView(value) ||
+    // An abort signal may come from a polyfill or from another realm.
+    ('aborted' in value && 'addEventListener' in value)
+  return isOpaque ? value : { ...value }
 }
