@@ -102,7 +102,7 @@ function poll<P extends ManagementPath>(
     if (!isIdle()) await read()
     if (stop.signal.aborted || (everyMs === 0 && isAnswered)) return
     const isGone = state.peek().problem instanceof Refusal
-    timer = setTimeout(repeat, isGone ? 5 * EVERY_MS : everyMs || EVERY_MS)
+    timer = setTimeout(repeat, isGone ? Math.max(everyMs, 5 * EVERY_MS) : everyMs || EVERY_MS)
   }
   void repeat()
   return () => {

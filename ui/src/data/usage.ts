@@ -55,7 +55,7 @@ export function useSurvey(signs: readonly Signs[]): void {
 
 /** It sends one request at a time, which leaves the browser's other connections to the page. */
 async function survey(signs: readonly Signs[]): Promise<void> {
-  const last = Math.min(DAY_SECONDS, Math.ceil(now.peek() - surveyedUntil) + 60)
+  const last = Math.min(DAY_SECONDS, Math.max(0, Math.ceil(now.peek() - surveyedUntil)) + 60)
   const { until, work } = await ask('/work', { query: { ...EVERY_KIND, last } })
   surveyedUntil = until
   noteKinds(work)

@@ -49,11 +49,11 @@ export function createAdmission(
   const isOwn = (cluster: string | null): cluster is null =>
     cluster === null || cluster === clusterId
 
-  function decide(cluster: string, command: string): AdmissionRefusal | undefined {
+  function ruleAgainst(cluster: string, command: string): AdmissionRefusal | undefined {
     if (!allowsCluster(cluster)) return 'cluster_not_admitted'
     if (blocked.has(command)) return 'function_blocked'
     if (allowed.size > 0 && !allowed.has(command)) return 'function_not_allowed'
-    return rates?.tryTake(cluster) === false ? 'rate_limited' : undefined
+    return undefined
   }
 
   return {
@@ -63,12 +63,17 @@ export function createAdmission(
      */
     requestRefusal(cluster: string | null, command: string) {
       if (isOwn(cluster)) return undefined
-      const refusal = decide(cluster, command)
+      const refusal =
+        ruleAgainst(cluster, command) ??
+        (rates?.tryTake(cluster) === false ? 'rate_limited' : undefined)
       if (refusal === undefined) return undefined
       refused[refusal]++
       onRefused(refusal, cluster, command)
       return refusal
     },
+    /** Asks only the rules, so it neither counts a refusal nor uses the cluster's rate. */
+    allows: (cluster: string, command: string): boolean =>
+      cluster === clusterId || ruleAgainst(cluster, command) === undefined,
     admits(cluster: string | null) {
       if (isOwn(cluster) || allowsCluster(cluster)) return true
       refused.cluster_not_admitted++

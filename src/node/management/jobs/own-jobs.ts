@@ -62,10 +62,7 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
 
   function schedulesOf(name: string, cluster: string) {
     const schedules = systems.of(queueSystem).api?.registry.info(name)?.schedules ?? []
-    // A refusal is counted, so the rules are asked only if there is something to withhold.
-    const isWithheld =
-      schedules.length > 0 && remote.admission.requestRefusal(cluster, 'queue_info')
-    return isWithheld ? [] : schedules
+    return remote.admission.allows(cluster, 'queue_info') ? schedules : []
   }
 
   async function readOutput(
