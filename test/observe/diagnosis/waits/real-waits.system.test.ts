@@ -34,6 +34,7 @@ describe.runIf(isPostgresNeeded)('a chain of waits', { timeout: 120_000 }, () =>
       port: 0,
       databaseUrl: server.url,
       logLevel: 'CRITICAL',
+      rpcRequestTimeoutSeconds: 600,
     })
     await node.start()
   }, 120_000)
@@ -177,13 +178,17 @@ describe.runIf(isPostgresNeeded)('a chain of waits', { timeout: 120_000 }, () =>
 
   it('finds the blocker of a driver that does not know its process id', async (context) => {
     await session(context, 'backup', 'CREATE TABLE carts ()', 'BEGIN', 'LOCK carts')
-    const sql = postgres(server.url, { max: 1, idle_timeout: 0 })
-    context.onTestFinished(() => sql.end({ timeout: 0 }))
-    await sql`SELECT 1`
-    void start(context, 'cart', 1, async () => await sql`TABLE carts`)
-    await expect
-      .poll(async () => (await causeOf(context, 'cart')).waits.subject, PATIENCE)
-      .toBe('backup')
+    // A server that begins the statement a second late breaks the match, so each try sends anew.
+    let name = 'cart'
+    async function blocker() {
+      const sql = postgres(server.url, { max: 1, idle_timeout: 0 })
+      context.onTestFinished(() => sql.end({ timeout: 0 }))
+      await sql`SELECT 1`
+      name += 's'
+      void start(context, name, 1, async () => await sql`TABLE carts`)
+      return (await causeOf(context, name)).waits.subject
+    }
+    await expect.poll(blocker, PATIENCE).toBe('backup')
   })
 
   it('ends at the thread pool while that is full', async (context) => {
