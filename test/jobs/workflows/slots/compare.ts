@@ -49,6 +49,7 @@ class Comparison {
   /** The runs that have yet to obey their latest command. */
   readonly #commanded = new Set<string>()
   readonly #cleaning = new Set<string>()
+  readonly #parents = new Set<ModelRun>()
   /** The runs that have been seen in their final phase. */
   readonly #settled = new Set<ModelRun>()
 
@@ -63,7 +64,7 @@ class Comparison {
     for (const operation of all) {
       this.#story.push(`${operation.kind} ${(await this.#apply(operation)) ?? ''}`)
       this.#model.advance()
-      await this.#agree()
+      await this.#agree(this.#model.runs.filter((run) => !this.#settled.has(run)))
     }
   }
 
@@ -128,8 +129,7 @@ class Comparison {
         await this.#setLimit(node, [1, 2, 1, 3, null][choice % 5] ?? null)
         return this.#model.limit
       case 'purge':
-        for (const run of runs.filter(isOpen)) run.phase = 'removed'
-        return node.anywhere.queues.purge(QUEUE)
+        return this.#purge(node)
       case 'restart':
         await this.#world.restart(index)
         await this.#world.meet()
@@ -139,9 +139,24 @@ class Comparison {
     }
   }
 
+  /**
+   * A purge spares the runs that a worker has. The end of a child wakes its parent a moment later,
+   * when that may already seem to be at rest, so the purge is repeated for such a parent.
+   */
+  async #purge(node: Node): Promise<number> {
+    const open = this.#model.runs.filter(isOpen)
+    for (const run of open) run.phase = 'removed'
+    const purged = await node.anywhere.queues.purge(QUEUE)
+    const parents = open.filter((run) => this.#parents.has(run))
+    await this.#agree(open.filter((run) => !this.#parents.has(run)))
+    await this.#agree(parents, () => node.anywhere.queues.purge(QUEUE))
+    return purged
+  }
+
   /** Returns the id of the child. */
   async #detach(node: Node, parent: ModelRun, options: Start & { id: string }): Promise<string> {
     this.#commanded.add(parent.id)
+    this.#parents.add(parent)
     await node.workflows.get('call', parent.id).signal('do', options)
     return options.user ? `mpreg-user/${options.user}/${options.id}` : options.id
   }
@@ -192,14 +207,14 @@ class Comparison {
     return run.id
   }
 
-  async #agree(): Promise<void> {
+  async #agree(runs: readonly ModelRun[], retry?: () => Promise<unknown>): Promise<void> {
     const { env } = this.#world
-    const runs = this.#model.runs.filter((run) => !this.#settled.has(run))
     const expected = runs.map(({ id, phase }) => `${id} ${phase}`)
     const untilMs = env.clock.monotonic() + PATIENCE_MS
     let seen: string[]
     let looks = 0
     do {
+      if (looks > 0) await retry?.()
       await pause(env, 5 * ++looks)
       seen = await Promise.all(runs.map(async ({ id }) => `${id} ${await this.#phaseOf(id)}`))
     } while (`${seen}` !== `${expected}` && env.clock.monotonic() < untilMs)
