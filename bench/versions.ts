@@ -48,6 +48,7 @@ export async function benchVersions({
     ['durable_with_id', startDurableQueueWithIds],
   ] as const) {
     if (!what.includes(only)) continue
+    console.error(`Measuring ${what}, which can take several minutes.`)
     const outcome = await measureFreshPairs(
       runs,
       () => start(root, seconds),
