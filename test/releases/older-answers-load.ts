@@ -52,6 +52,21 @@ const sleep = (index: number, ms: number) =>
   new Promise<void>((resolve) => void fabric.env(index).timers.after(ms, resolve))
 let isFaulty = false
 
+/**
+ * Gives a node's ids a random sequence for each moment. Otherwise one further request of a later
+ * release would change all later ids and delays, and the releases would run different loads.
+ */
+function separateIds(index: number): void {
+  let moment = { atMs: -1, ids: fabric.random('') }
+  function ulid(): string {
+    const atMs = fabric.nowMs
+    if (atMs !== moment.atMs) moment = { atMs, ids: fabric.random(`ids ${index} ${atMs}`) }
+    return moment.ids.ulid()
+  }
+  Object.assign(fabric.env(index).random, { ulid })
+}
+for (const index of [0, 1, 2]) separateIds(index)
+
 fabric.register(0, 'price', async (item: number) => {
   await sleep(0, isFaulty ? 1_500 : 20)
   return item
@@ -170,6 +185,7 @@ const commands = await outputs()
 await workUntil(300)
 isFaulty = false
 await fabric.start(2)
+separateIds(2)
 await workUntil(783)
 const repaired = await answers()
 await service.stop()

@@ -13,7 +13,8 @@ interface Inquiry {
   stuck: StuckWork
   /** When its finding was last reported, in monotonic milliseconds. */
   seenMs: number
-  looks: number
+  /** The pause after its latest look that has found no cause. */
+  pauseMs: number
   nextAtMs: number
   chain?: WaitChain
 }
@@ -21,6 +22,9 @@ interface Inquiry {
 const INQUIRIES_MAX = 100
 /** The pause between two looks grows, and is the longest at once if the cause has been found. */
 const PAUSE_MS = { min: 4_000, factor: 1.5, max: 60_000 }
+/** A chain with a young end shows busy work, and needs about ten seconds to show a cause. */
+const BUSY_PAUSE_MS = { ...PAUSE_MS, min: 10_000, factor: 3 }
+const YOUNG_MS = 2_500
 /** A finding may vanish for this long whenever the holder times out, and then keeps its chain. */
 const ABSENT_MS_MAX = 30_000
 /** A finding outlasts its fault for a while, and should not lose its chain meanwhile. */
@@ -59,7 +63,7 @@ export class FollowedFindings {
       const key = findingKey(finding)
       if (stuck === undefined || (!known.has(key) && known.size >= INQUIRIES_MAX)) return finding
       hasNewDegradation ||= !known.has(key) && isDegradation(finding)
-      const earlier = known.get(key) ?? { looks: 0, nextAtMs: seenMs }
+      const earlier = known.get(key) ?? { pauseMs: 0, nextAtMs: seenMs }
       const inquiry: Inquiry = Object.assign(earlier, { stuck, seenMs })
       known.set(key, inquiry)
       present.push(inquiry)
@@ -104,9 +108,10 @@ export class FollowedFindings {
     )
     for (const inquiry of inquiries) {
       const chain = chainOf(graph, inquiry.stuck)
-      const { factor, max, min } = PAUSE_MS
-      const pauseMs = chain?.is_cause ? max : Math.min(max, min * factor ** inquiry.looks++)
-      inquiry.nextAtMs = this.#env.clock.monotonic() + pauseMs
+      const isBusy = chain?.end !== 'circle' && (chain?.links.at(-1)?.ms ?? 0) < YOUNG_MS
+      const { factor, max, min } = isBusy ? BUSY_PAUSE_MS : PAUSE_MS
+      if (!chain?.is_cause) inquiry.pauseMs = Math.min(max, Math.max(min, factor * inquiry.pauseMs))
+      inquiry.nextAtMs = this.#env.clock.monotonic() + (chain?.is_cause ? max : inquiry.pauseMs)
       const isWeaker = chain === undefined || (!chain.is_cause && inquiry.chain?.is_cause)
       if (!isWeaker || graph.at - (inquiry.chain?.at ?? 0) > STALE_SECONDS) inquiry.chain = chain
     }
