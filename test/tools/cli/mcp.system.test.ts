@@ -106,6 +106,8 @@ describe('mpreg mcp', { timeout: 120_000 }, () => {
       const { work } = await answerOf(agent, 'work')
       expect(work).toContainEqual(expect.objectContaining({ name: 'price', failures: 50 }))
     }, PATIENTLY)
+    const { open } = await answerOf(agent, 'work', { open: true, name: 'mails' })
+    expect(open).toMatchObject([{ count: 25, waits_for: "a consumer of queue 'mails'" }])
     const { calls } = await answerOf(agent, 'trace')
     const { spans } = await answerOf(agent, 'trace', { id: calls[0].id })
     expect(spans[0].name).toContain('price')

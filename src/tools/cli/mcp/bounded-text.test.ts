@@ -19,6 +19,16 @@ describe('an answer for an agent', () => {
     )
   })
 
+  it('lists three consequences of a problem, and the others on request', () => {
+    const data = { problems: [{ consequences: [1, 2, 3, 4, 5, 6, 7] }] }
+    const part = '/problems/0/consequences'
+    expect(dataOf(boundedText({ data }))).toEqual({
+      answer: { problems: [{ consequences: [1, 2, 3] }] },
+      cut: [{ part, next_offset: 3, total: 7 }],
+    })
+    expect(dataOf(boundedText({ data }, { part, offset: 3 }))).toEqual({ answer: [4, 5, 6, 7] })
+  })
+
   it.for([
     ['text', '<'.repeat(30_000)],
     ['list', Array.from({ length: 3_000 }, (_, index) => `row ${index}`)],

@@ -44,6 +44,8 @@ const LIMITS: readonly Limits[] = [
 ]
 /** An object is usually a record, which is of little use without its last members. */
 const MEMBERS_MIN = 50
+/** A problem lists only its worst consequences, unless the agent asks for that very part. */
+const CONSEQUENCES = { part: /^\/(?:problem|problems\/\d+)\/consequences$/, items: 3 }
 const DEPTH_MAX = 16
 const CUTS_LISTED = 10
 /** Even if every character must be escaped, this many fit into an answer. */
@@ -99,7 +101,8 @@ class Trimmer {
   }
 
   trim(value: unknown, part: string, depth: number, offset = 0): unknown {
-    const { characters, items } = this.#limits
+    const { characters } = this.#limits
+    const { items } = depth > 0 && CONSEQUENCES.part.test(part) ? CONSEQUENCES : this.#limits
     const end = (total: number, limit: number): number => {
       const next_offset = offset + (depth > DEPTH_MAX ? 0 : limit)
       if (next_offset < total) this.cuts.push({ part, next_offset, total })

@@ -32,7 +32,7 @@ const problems = readingTool({
   name: 'problems',
   title: 'List problems',
   description:
-    'Start here when something is slow, stuck or failing. Lists the problems of the whole fabric, worst first, each with its evidence, consequences and remedy. Then pass the id of a problem to investigate.',
+    'Start here when something is slow, stuck or failing. Lists the problems of the whole fabric, worst first, each with its impact, its cause, its chain of waits and its remedy. Then pass the id of a problem to investigate.',
   input: {
     state: z
       .enum(['now', 'over'])
@@ -64,9 +64,14 @@ const investigate = readingTool({
     id: textInput('With name, the id of one run or job').optional(),
     since: z.number().optional().describe('With name, when it got worse, in Unix seconds'),
   },
-  ask: async (client, { id, kind, name, problem, since }) => ({
-    data: await read(client, '/investigation', { problem, name, kind, id, since }),
-  }),
+  async ask(client, { id, kind, name, problem, since }) {
+    const found = await read(client, '/investigation', { problem, name, kind, id, since })
+    // The conclusion comes first, and the chain of waits stands only once.
+    const { summary, verdict, waits } = found
+    const { waits: _, ...ofProblem } = objectAt(found, 'problem')
+    const shown = found.problem === null ? {} : { problem: ofProblem }
+    return { data: { verdict, summary, waits, ...found, ...shown } }
+  },
 })
 
 const work = readingTool({
@@ -79,8 +84,13 @@ const work = readingTool({
     name: textInput('Only the work with this name').optional(),
     by: z.enum(WORK_SPLITS).optional().describe('Split each row by this label'),
     last_seconds: z.int().min(1).optional().describe('The period; default 300'),
+    open: z
+      .boolean()
+      .optional()
+      .describe('List the work that is unfinished now instead, with what it waits for'),
   },
-  async ask(client, { by, kind, last_seconds: last, name }) {
+  async ask(client, { by, kind, last_seconds: last, name, open }) {
+    if (open) return { data: await read(client, '/work/open', { kind, name }) }
     const found = await new WorkQuestions(client, {}).answer('/work', { kind, name, by, last })
     const { changes } = await read(client, '/work/changes', {
       last: Math.max(last ?? 0, CHANGES_SECONDS),
