@@ -157,7 +157,9 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     since,
     seenAt,
     ...(isCompletion(degradation) && { isCompletion: true }),
-    summary: [fullSummaryOf(degradation, related), account.cause].filter(Boolean).join(' '),
+    summary: [fullSummaryOf(withServers(degradation, databaseServers), related), account.cause]
+      .filter(Boolean)
+      .join(' '),
     ...(change && { afterChange: changeText(change) }),
     ...(!isExplained(degradation) && !account.cause && { unexplained }),
     subjects: subjectsOf(degradation, names, related),
@@ -177,6 +179,16 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
       similarTopic: similar,
       hasSurged: coinciding?.symptom === 'surged',
     }),
+  }
+}
+
+/** The application's queries are measured by the server's address, so the database has it too. */
+function withServers(degradation: Degradation, servers: readonly string[]): Degradation {
+  const { series } = degradation
+  if (series.kind !== 'database' || servers.length === 0) return degradation
+  return {
+    ...degradation,
+    series: { ...series, name: `${series.name} at ${servers.join(' or ')}` },
   }
 }
 

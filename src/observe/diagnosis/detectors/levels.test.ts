@@ -245,7 +245,7 @@ describe('our database', () => {
   it('names the old transaction once work suffers', () => {
     expect(afterHealthyMinute(rows(0, 2)).vary(6, (step) => rows(step, 120))).toEqual([
       expect.stringMatching(
-        /^A transaction of metabase has been open in PostgreSQL for 60 s\..* 300,500 dead rows.* queue 'mails' wait/,
+        /^A transaction of metabase has been open in PostgreSQL at db:5432 for 60 s\..* 300,500 dead rows.* queue 'mails' wait/,
       ),
     ])
   })
@@ -255,12 +255,12 @@ describe('our database', () => {
     const [usual, slow] = [quote(timed(80, 9)), quote(timed(80, 450))]
     expect(afterHealthyMinute([usual, scans(0)]).run(5, [slow, scans(2e6)])).toEqual([
       expect.stringMatching(
-        /^Calls of 'quote'.* same time, PostgreSQL scans 2,000,000 rows .* orders\.$/,
+        /^Calls of 'quote'.* same time, PostgreSQL at db:5432 scans 2,000,000 rows .* orders\.$/,
       ),
     ])
     const queries = (ms: number) => row('dependency', 'db:5432', timed(80, ms))
     expect(afterHealthyMinute([queries(9), scans(0)]).run(5, [queries(450), scans(2e6)])).toEqual([
-      expect.stringMatching(/^Requests to db:5432 .* same time, PostgreSQL scans/),
+      expect.stringMatching(/^Requests to db:5432 .* same time, PostgreSQL at db:5432 scans/),
     ])
     const paid = (ms: number) => row('dependency', 'pay.test', timed(80, ms))
     expect(afterHealthyMinute([paid(9), scans(0)]).run(5, [paid(450), scans(2e6)])).toEqual([
@@ -273,7 +273,9 @@ describe('our database', () => {
     expect(
       afterHealthyMinute([...called(1), scans(0)]).run(7, [...called(50), scans(2e6)]),
     ).toEqual([
-      expect.stringMatching(/same time, PostgreSQL scans.* This also affects: Calls of 'quote'/),
+      expect.stringMatching(
+        /same time, PostgreSQL at db:5432 scans.* This also affects: Calls of 'quote'/,
+      ),
     ])
     const bench = afterHealthyMinute([usual, scans(0)])
     expect(bench.run(20, [usual, scans(2e6)])).toEqual([])
@@ -286,7 +288,7 @@ describe('our database', () => {
       level('connections', { level: taken }, { program: 'reports' }),
     ]
     expect(afterHealthyMinute(connections(5)).run(2, connections(88))).toEqual([
-      '97 of the 97 connections that PostgreSQL allows are in use, 88 of them by reports.',
+      '97 of the 97 connections that PostgreSQL at db:5432 allows are in use, 88 of them by reports.',
     ])
     const bench = afterHealthyMinute(connections(88))
     bench.acknowledge()
