@@ -22,12 +22,15 @@ export function reportSessions(
     return transactionMs ?? Math.max(waitedMs ?? 0, ...blocked().map((one) => one.waitedMs ?? 0))
   }
   const ages = new Map(sessions.map((session) => [session, Math.max(0, ageOf(session))]))
+  const oldestBlockerOf = (session: LockingSession): LockingSession | undefined =>
+    blockersOf(session, byPid).sort((a, b) => (ages.get(b) ?? 0) - (ages.get(a) ?? 0))[0]
+  const blockers = new Map(sessions.map((session) => [session, oldestBlockerOf(session)]))
+  const blocking = new Set(blockers.values())
   for (const [session, ms] of ages) {
-    const [blocker] = blockersOf(session, byPid).sort(
-      (a, b) => (ages.get(b) ?? 0) - (ages.get(a) ?? 0),
-    )
-    report.add(activityOf(session, blocker, ms))
     const mayBeOfApplication = session.isOfDatabase && !isOfNode(session)
+    // A chain begins at the end of a queue, and reaches the sessions that block others from there.
+    const level = mayBeOfApplication && !blocking.has(session) && { reason: 'contention' }
+    report.add({ ...activityOf(session, blockers.get(session), ms), ...level })
     if (!mayBeOfApplication || session.blockers.length === 0 || session.waitedMs === null) continue
     for (const offset of SENT_SECONDS)
       report.relay(

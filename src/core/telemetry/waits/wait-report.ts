@@ -18,7 +18,7 @@ export interface Claimant {
   readonly sinceMs: number
 }
 
-/** Of the activities that have one name and wait for the same, only the oldest are sent. */
+/** If many activities have the same name and wait, only this many of the oldest are sent. */
 const ALIKE_MAX = 100
 const ACTIVITIES_MAX = 1_000
 const CLAIMS_MAX = 20

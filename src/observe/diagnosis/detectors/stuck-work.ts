@@ -9,7 +9,9 @@ export function stuckWorkOf(degradation: Degradation, surge?: Degradation): Stuc
   const { kind, name, operation } = series
   const effect = effectOf(degradation)
   if (kind === 'database')
-    return operation === 'lock_waits' ? { kind, name, reason: operation } : undefined
+    return operation === 'lock_waits' || operation === 'contention'
+      ? { kind, name, reason: operation }
+      : undefined
   const isTimeout = symptom === 'abandoned' || (effect === 'failing' && hasTimedOut(degradation))
   // A flood waits for consumers that are doing nothing wrong.
   if ((flood ?? surge) !== undefined || !(effect === 'slow' || effect === 'waiting' || isTimeout))

@@ -29,5 +29,9 @@ export function leadText(finding: Finding, leads: readonly Finding[]): string | 
   if (finding.waits?.is_cause && finding.waits.end !== 'edge') return undefined
   if (afterChange !== undefined && code === 'work_failing') return undefined
   const lead = leads.find((one) => Math.abs((one.since ?? 0) - since) <= TOGETHER_SECONDS)
-  return lead && `Since about the same time, ${lead.summary}`
+  return lead && `Since about the same time, ${lead.summary}${holderText(lead)}`
+}
+
+function holderText({ waits }: Finding): string {
+  return waits?.is_cause ? ` ${waits.summary} ${waits.remedy}` : ''
 }

@@ -9,7 +9,8 @@ export function withChain(finding: Finding, waits: WaitChain): Finding {
   // A function that competes with itself is named in the summary only as the victim.
   const isNamed = summary.includes(subject) && (end === 'edge' || !is_contended)
   const shown = isNamed && links.length === 1 ? finding : { ...finding, waits }
-  if (!is_cause || profile !== undefined) return shown
+  // It is unknown whose statements contend for a lock, so their chain explains no other finding.
+  if (!is_cause || profile !== undefined || finding.work?.operation === 'contention') return shown
   const linked = { ...shown, ...linksOf(finding, waits) }
   if (isNamed) return linked
   const { unexplained: _, ...explained } = linked
@@ -26,7 +27,7 @@ export function withChainAmong(root: Finding, consequences: readonly Finding[]):
   return root.unexplained === undefined || waits === undefined ? root : withChain(root, waits)
 }
 
-/** Of the findings whose chains have one end, the nearest to that end explains the others. */
+/** If the chains of several findings have one end, the nearest finding explains the others. */
 function linksOf(
   { causes = [], parts = [] }: Finding,
   waits: WaitChain,
