@@ -65,11 +65,11 @@ export function ProblemList({ children, detail, isOpen = false, problems }: Prob
 
 function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProps) {
   const { code, evidence, severity, silenced, since, subjects, summary } = problem
-  const { nodes, until } = problem
+  const { impact = '', nodes, until } = problem
   const [node, ...others] = nodes
   const page = problemPage(problem.id)
   const chain = detail === 'brief' ? undefined : problem.waits
-  const text = withoutChain(summary, chain)
+  const text = `${impact} ${withoutChain(summary, chain)}`.trimStart()
   // Only the first sentence is the headline, because the others may quote a long error.
   const [headline = ''] = text.split(/(?<=\.) (?=[A-Z\d])/, 1)
   return (

@@ -166,6 +166,8 @@ export interface ListedFinding
   > {
   /** The id of the problem, if the queried node knows it. */
   readonly id?: string
+  /** What users lose, if the summary is about a cause that lies deeper. */
+  readonly impact?: string
   /** The command to run first, if the queried node can investigate the problem. */
   readonly investigate_command?: string
   /** The silence for planned work that covers this finding. */

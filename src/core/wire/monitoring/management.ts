@@ -264,6 +264,8 @@ export const problem = record({
   severity: oneOf(PROBLEM_SEVERITIES),
   /** The worst severity that the problem has had. It is absent if that is `severity`. */
   worst_severity: optional(oneOf(PROBLEM_SEVERITIES)),
+  /** What users lose, if `summary` is about a cause that lies deeper. Show it first. */
+  impact: optional(text),
   /** A one-sentence description of the problem. */
   summary: text,
   /** What to do, in one sentence. */

@@ -46,7 +46,7 @@ export class Alerts {
 
   /** The metric of a problem's alert is the problem's code, which routing rules can match. */
   showProblem(problem: Problem, clusterId: string): void {
-    const { acknowledged, code, id, nodes, remedy, severity, summary, until } = problem
+    const { acknowledged, code, id, impact = '', nodes, remedy, severity, summary, until } = problem
     const alertId = problemAlertId(problem)
     const isShown = until === null && severity !== 'info' && !THRESHOLD_CODES.has(code)
     if (!isShown || this.#live.get(id)?.alert_id !== alertId) this.show(id, undefined)
@@ -60,7 +60,7 @@ export class Alerts {
       node_id: nodes.length === 1 ? (nodes[0] ?? null) : null,
       current_value: 1,
       threshold_value: 1,
-      message: `${summary} ${remedy}`.trim(),
+      message: `${impact} ${summary} ${remedy}`.trim(),
       since: now,
     }
     // The log and the events also show a problem that is acknowledged when this node learns of it.

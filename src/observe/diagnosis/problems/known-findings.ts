@@ -106,6 +106,7 @@ function knownFinding(
     node: finding?.node ?? node,
     subject: subject ?? finding?.subject ?? subjects[0]?.text ?? node,
     ...(finding?.place !== undefined && { place: finding.place }),
+    ...(problem.impact && { impact: problem.impact }),
     summary,
     subjects,
     evidence: [

@@ -27,6 +27,7 @@ import { isDegradation, isFigure, rankOf, SEVERITIES } from '../../../core/wire/
 import { type RootCause, rootCauses } from '../doctor/root-causes.ts'
 import { crowded } from './crowds.ts'
 import { EndedCauses } from './ended-causes.ts'
+import { impactOf } from './impact.ts'
 import { findingId, problemId, readProblemId } from './problem-id.ts'
 
 export type ProblemHealth = Pick<
@@ -449,12 +450,15 @@ function entryOf(
   // The last findings of a problem often come after its work has got free.
   const isRecent = now - (before?.waits?.at ?? 0) <= FLICKER_SECONDS
   const waits = finding.waits ?? (isRecent ? before?.waits : undefined)
+  const impact = impactOf({ consequences, finding })
   const problem: Problem = {
     id,
     code: finding.code,
     severity: finding.severity,
     ...worstSeverity(before, finding.severity),
+    ...(impact && { impact: copiedText(impact, TEXT_MAX) }),
     summary: copiedText(finding.summary, TEXT_MAX),
+    ...(waits && { waits }),
     remedy: copiedText(finding.remedy, TEXT_MAX),
     command: copiedText(finding.command, TEXT_MAX),
     investigate_command: commands.investigate(id),
@@ -463,7 +467,6 @@ function entryOf(
     subjects: finding.subjects,
     ...(finding.work && { work: finding.work }),
     ...(finding.profile !== undefined && { profile: copiedText(finding.profile, TEXT_MAX) }),
-    ...(waits && { waits }),
     since,
     last_at: now,
     until: null,

@@ -167,14 +167,14 @@ export function findingText(finding: ListedFinding, named: NamedText): string {
   const { consequences = [], facts = [] } = Object.groupBy(finding.evidence, (line) =>
     line.startsWith(ALSO_AFFECTS) ? 'consequences' : 'facts',
   )
+  const { impact = '', summary } = finding
+  const further = consequences.filter((line) => !summary.includes(line))
   return [
-    `${colored(severity)}: ${colors.bold(named(finding.summary))}`,
+    `${colored(severity)}: ${colors.bold(named(`${impact} ${summary}`.trimStart()))}`,
     `  ${printable(`${code}${at}${about}`)}`,
     ...markLines(finding).map((line) => `  ${printable(named(line))}`),
     ...(finding.waits ? chainLines(finding.waits) : []).map((line) => `  ${printable(line)}`),
-    ...[...facts, ...firstConsequences(consequences)].map(
-      (line) => `  - ${printable(named(line))}`,
-    ),
+    ...[...facts, ...firstConsequences(further)].map((line) => `  - ${printable(named(line))}`),
     `  what to do: ${printable(named(finding.remedy))}`,
     ...(id === undefined ? [] : [`  since ${localTime(since)}: problem ${printable(id)}`]),
     ...[first, command].flatMap((one) => (one ? `  $ ${printable(one)}` : [])),

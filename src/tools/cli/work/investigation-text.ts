@@ -80,6 +80,7 @@ function accountText({ measure, summary, terms }: Account, at: number, found: In
 
 function problemLines(problem: NonNullable<Investigation['problem']>, found: Investigation) {
   return [
+    ...(problem.impact === undefined ? [] : [problem.impact]),
     ...(problem.summary === found.summary ? [] : [problem.summary]),
     ...problem.evidence.map((line) => `- ${line}`),
     ...firstConsequences(

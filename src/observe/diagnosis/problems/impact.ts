@@ -1,0 +1,45 @@
+/** Says what users lose through a problem whose cause lies deeper than their own work. */
+import { counted } from '../../../core/base/index.ts'
+import type { Finding } from '../../../core/telemetry/index.ts'
+import type { DegradationCode, WorkKind } from '../../../core/wire/index.ts'
+import { operationsOf } from '../detectors/wording.ts'
+import type { RootCause } from '../doctor/root-causes.ts'
+
+/** The kinds that are nearest to users come first. */
+const NOUNS: readonly (readonly [kind: WorkKind, noun: string])[] = [
+  ['route', 'route'],
+  ['call', 'function'],
+  ['run', 'workflow'],
+]
+
+/** The worst symptoms come first. */
+const PREDICATES: readonly (readonly [code: DegradationCode, predicate: string])[] = [
+  ['work_failing', 'fail'],
+  ['work_lost', 'fail'],
+  ['work_stuck', 'are stuck'],
+  ['work_slower', 'are slow'],
+]
+
+/** Returns undefined if the summary is itself about the only work that suffers. */
+export function impactOf({ consequences, finding }: RootCause): string | undefined {
+  const harmed = consequences.filter(({ work }) => work && work.name !== finding.subject)
+  for (const severity of ['critical', 'warning'])
+    for (const [kind, noun] of NOUNS) {
+      const alike = harmed.filter((one) => one.severity === severity && one.work?.kind === kind)
+      const text = impactText(alike, kind, noun)
+      if (text !== undefined) return `${severity === 'critical' ? 'Most' : 'Some'} ${text}`
+    }
+  return undefined
+}
+
+function impactText(alike: readonly Finding[], kind: WorkKind, noun: string): string | undefined {
+  const symptoms = PREDICATES.filter(([code]) => alike.some((one) => one.code === code))
+  const [name, ...others] = new Set(
+    symptoms.flatMap(([code]) => alike.flatMap((one) => (one.code === code ? one.subject : []))),
+  )
+  if (name === undefined) return undefined
+  const more = others.length === 0 ? '' : ` and ${counted(others.length, `other ${noun}`)}`
+  const stated = more === '' ? symptoms.slice(0, 1) : symptoms
+  const predicate = [...new Set(stated.map(([, words]) => words))].join(' or ')
+  return `${operationsOf({ kind, name, operation: undefined })}${more} ${predicate}.`
+}
