@@ -17,6 +17,7 @@ export {
 } from './codec/json.ts'
 export { sliceAt } from './codec/json-scan.ts'
 export {
+  errorLine,
   HandlerTimeoutError,
   InvalidOptionError,
   MpregError,
@@ -111,6 +112,7 @@ export {
 export { carriedPause, retryAfterMs, tooManyRequestsMs } from './systems/retry-after.ts'
 export {
   type CodeFlags,
+  innermostCause,
   type JobFailureReport,
   type RestoredError,
   restoredError,

@@ -8,7 +8,9 @@ import { POSTPONED_MAX, spreadOut } from '../../core/client/retry-after.ts'
 import { SendBufferFullError } from '../../core/transport/browser.ts'
 import {
   CONSUMER_STOPPED,
+  errorLine,
   frameOf,
+  innermostCause,
   type JobFailureReport,
   type RawJson,
   RPC_CODES,
@@ -54,7 +56,7 @@ export class Settler<T> {
   #canCompleteMany = true
   /** Until this monotonic time, failed jobs are rejected without their stack traces. */
   #sendsErrorsFromMs = Number.NEGATIVE_INFINITY
-  #frames: RejectionFrames | undefined
+  #hints: RejectionHints | undefined
   /** Nodes of older releases accept acknowledgements only one at a time. */
   #canAcknowledgeMany = true
 
@@ -118,9 +120,9 @@ export class Settler<T> {
       ...retry,
     }
     if (!(message instanceof JobMessage)) {
-      this.#frames ??= new RejectionFrames(this.#calls)
-      const frames = this.#frames
-      return this.#settle('queue_nack', rejection, false, () => frames.reject(rejection, error))
+      this.#hints ??= new RejectionHints(this.#calls)
+      const hints = this.#hints
+      return this.#settle('queue_nack', rejection, false, () => hints.reject(rejection, error))
     }
     const { clock, random } = this.#calls.env
     const nowMs = clock.wall() * 1000
@@ -331,16 +333,23 @@ function hasQueueFailed(error: unknown): boolean {
   return error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed
 }
 
-const UNKNOWN_FRAME = "unexpected keyword argument 'frame'"
+const UNKNOWN_HINT = /unexpected keyword argument '(?:cause|frame)'/
+const CAUSE_CHARACTERS_MAX = 1_000
+
+interface TakenHints {
+  readonly takes_cause?: boolean
+  readonly takes_frame?: boolean
+}
 
 /**
- * Adds to a message's rejection the stack frame in which its handler threw. Earlier releases refuse
- * that argument, so it is sent only after a node has said that it takes it.
+ * Adds two hints for the diagnosis to a message's rejection: the stack frame in which its handler
+ * threw, and the innermost cause of the error. Earlier releases refuse these arguments, so each is
+ * sent only after a node has said that it takes it.
  */
-class RejectionFrames {
+class RejectionHints {
   readonly #calls: ConsumerCalls
   /** What the answer to the latest rejection has said. */
-  #isTaken = false
+  #taken: TakenHints = {}
 
   constructor(calls: ConsumerCalls) {
     this.#calls = calls
@@ -348,15 +357,17 @@ class RejectionFrames {
 
   /** Calls `queue_nack`, and returns its answer. */
   async reject(kwargs: Readonly<Record<string, unknown>>, thrown: unknown): Promise<unknown> {
-    const frame = this.#isTaken ? frameOf(storedError(thrown)) : undefined
+    const frame = this.#taken.takes_frame && frameOf(storedError(thrown))
+    const shown = this.#taken.takes_cause ? innermostCause(thrown) : thrown
+    const cause = !Object.is(shown, thrown) && errorLine(shown).slice(0, CAUSE_CHARACTERS_MAX)
     try {
-      const answer = await this.#calls.ask('queue_nack', frame ? { ...kwargs, frame } : kwargs)
-      this.#isTaken = (answer as { readonly takes_frame?: boolean }).takes_frame === true
-      return answer
+      const hinted = { ...kwargs, ...(frame && { frame }), ...(cause && { cause }) }
+      this.#taken = (await this.#calls.ask('queue_nack', hinted)) as TakenHints
+      return this.#taken
     } catch (error) {
-      if (!frame || !describeThrown(error).message.includes(UNKNOWN_FRAME)) throw error
+      if (!UNKNOWN_HINT.test(describeThrown(error).message)) throw error
       // The client has moved to a node of an earlier release since its latest rejection.
-      this.#isTaken = false
+      this.#taken = {}
       return this.#calls.ask('queue_nack', kwargs)
     }
   }

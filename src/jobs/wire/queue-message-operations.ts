@@ -162,9 +162,14 @@ export const MESSAGE_OPERATIONS = {
       local_only,
       token,
       frame: nullable<string>('str', 'where the handler threw, for the comparison of cases'),
+      cause: nullable<string>('str', 'the innermost cause of the error, for the diagnosis'),
     },
-    // Earlier releases refuse `frame`, so a consumer sends it only after it has seen `takes_frame`.
-    output: output<{ readonly rejected: boolean; readonly takes_frame?: true }>(),
+    // Earlier releases refuse the last two, so a consumer first learns that its node takes them.
+    output: output<{
+      readonly rejected: boolean
+      readonly takes_frame?: true
+      readonly takes_cause?: true
+    }>(),
   },
   queue_extend: {
     summary: 'Gives a consumer more time for a message, from now on; never less than it had.',

@@ -5,6 +5,8 @@
 import {
   consumerProgram,
   encodeJson,
+  errorLine,
+  innermostCause,
   type JobDetail,
   type JobValue,
   type RawJson,
@@ -78,8 +80,13 @@ function shownSteps(steps: readonly JobStep[]): RunStep[] {
   return shown.reverse()
 }
 
-function stackTraceOf(error: StoredError | undefined): Pick<JobDetail, 'stack_trace'> {
-  return error === undefined ? {} : { stack_trace: storedErrorText(error) }
+function stackTraceOf(error: StoredError | undefined): Pick<JobDetail, 'cause' | 'stack_trace'> {
+  if (error === undefined) return {}
+  const cause = innermostCause(error)
+  return {
+    stack_trace: storedErrorText(error),
+    ...(cause !== error && { cause: cut(errorLine(cause), LENGTH_MAX.line) }),
+  }
 }
 
 function shownValue(value: Pick<RawJson, 'text'> | null, lengthMax: number): JobValue | null {

@@ -3,7 +3,11 @@ import { describe, expect, it } from 'vitest'
 import { setUp } from '../../jobs/workflows/sim-world.ts'
 
 async function application(nodes = 1) {
-  const world = await setUp((index) => ({ name: `app-${index}`, defaults: '0.6' }), nodes, true)
+  const world = await setUp(
+    (index) => ({ name: `app-${index}`, defaults: '0.6', mgmtEnabled: true }),
+    nodes,
+    true,
+  )
   const { fabric } = world
   return {
     ...world,
@@ -39,7 +43,10 @@ describe.each(['call', 'run'])('the severity of a %s', (kind) => {
     load(500, () => (kind === 'call' ? node.call('order') : node.workflows.start('order', null)))
     expect(await problemsAfter(90)).toEqual([])
     isBroken = true
-    expect(await problemsAfter(70)).toMatchObject([{ severity, subject: 'pay.test' }])
+    const problems = await problemsAfter(70)
+    expect(problems).toMatchObject([{ severity, subject: 'pay.test' }])
+    const share = severity === 'critical' ? 'Most' : 'Some'
+    expect(problems[0]?.impact).toMatch(RegExp(`^${share} ${kind}s of .*'order' (fail|are stuck)`))
   })
 })
 
@@ -117,6 +124,17 @@ describe('an error with a cause', () => {
     expect(await problemsAfter(15)).toMatchObject([{ summary }, { summary }])
   })
 
+  it('is named for plain messages, also through another node', async () => {
+    const { fabric, load, node, problemsAfter } = await application(2)
+    await fabric.settle(node.declareQueue('saves', { maxRetries: 0 }))
+    await fabric.advance(3_000)
+    const worker = await fabric.client(1)
+    worker.consume('saves', () => Promise.reject(wrapped), { onError() {} })
+    load(1_000, () => node.send('saves', 1))
+    const summary = expect.stringContaining(cause.message)
+    expect(await problemsAfter(15)).toMatchObject([{ summary }])
+  })
+
   it('is named for failed runs, which stay listed until they are retried', async () => {
     const { fabric, node, problemsAfter } = await application()
     let isBroken = true
@@ -132,6 +150,11 @@ describe('an error with a cause', () => {
     )
     expect(problem?.remedy).toContain('migration')
     expect(problem?.evidence.join()).not.toMatch(/message|dead|receipt/)
+    const rights = { changes: true, payloads: true, profiles: true }
+    const asked = node
+      .debugManagement()
+      ?.investigations.investigate({ id: runs[0]?.id, name: 'chat' }, rights)
+    expect((await fabric.settle(Promise.resolve(asked)))?.summary).toContain('known_kind')
     expect(await problemsAfter(400)).toMatchObject([{ code: 'runs_failed', severity: 'info' }])
     isBroken = false
     await fabric.settle(Promise.all(runs.map((run) => run.retry())))

@@ -101,6 +101,8 @@ const investigatedRun = record({
   last_step: nullable(text),
   /** It is null unless the reader may see payloads. */
   stack_trace: nullable(text),
+  /** The innermost cause in that trace, if it says more than the error. */
+  cause: optional(text),
   /** Signals that it has received and not used. */
   unused_signals: list(text),
   /** The runs that hold its slot, and the jobs that it waits for. */

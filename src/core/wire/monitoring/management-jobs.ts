@@ -81,6 +81,8 @@ const runStep = record({
   error: nullable(text),
   /** The latest stack trace of the step, followed by its causes, unless it is withheld. */
   stack_trace: optional(text),
+  /** The innermost of those causes, if it says more than the error. */
+  cause: optional(text),
   /** The attempts that have ended, oldest first. */
   attempts: list(record({ started_at: time, ended_at: time, error: nullable(text) })),
   job: nullable(jobLink),
@@ -119,6 +121,8 @@ export const jobDetail = record({
    * The stack trace of the attempt that ended last, followed by its causes, unless it is withheld.
    */
   stack_trace: optional(text),
+  /** The innermost of those causes, if it says more than the error. */
+  cause: optional(text),
   /** The latest progress reports, oldest first. A report that is not a string is JSON text. */
   progress: list(text),
   /** The jobs that wait or waited for this one. */

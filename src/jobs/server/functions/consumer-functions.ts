@@ -9,6 +9,7 @@ import {
   checkedAttributes,
   checkedStoredError,
   encodeJson,
+  extendsMessages,
   frameOf,
   type JobFailureReport,
   programIn,
@@ -27,7 +28,11 @@ import type { MessageMeters } from '../front/counts/message-meters.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkCount } from '../front/request-checks.ts'
 import type { MessageAttempt } from '../front/stored-message.ts'
-import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
+import {
+  type QueueAccess,
+  type QueueFunctionsDeps,
+  TAKES_CAUSE_TAG,
+} from '../serving/queue-access.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
 
 /** The part of a call's timeout that is reserved for the reply to reach the consumer. */
@@ -137,23 +142,37 @@ function withoutNullToken(message: MessageAttempt): MessageAttempt {
 }
 
 function nackFunction(access: QueueAccess, deps: QueueFunctionsDeps): SystemFunction {
-  return operation('queue_nack', (input, call) => {
-    const { frame, local_only: isLocal, queue_name: name, token, ...others } = input
-    // Earlier releases refuse an argument that they do not know.
-    const kwargs = () => ({ ...others, ...(token && { token }), ...(frame && { frame }) })
-    const answer = access.at(name, isLocal, call, kwargs, (queue) => reject(queue, input, deps))
-    // Only the node that the consumer calls can say what it takes. Other callers need not know.
-    if (isLocal || programIn(input.subscriber_id) === undefined) return answer
-    return andThen(answer, (given) => ({
-      ...((given instanceof RawJson ? given.parse() : given) as { readonly rejected: boolean }),
-      takes_frame: true as const,
-    }))
-  })
+  return operation(
+    'queue_nack',
+    (input, call) => {
+      const { cause, frame, local_only: isLocal, queue_name: name, token, ...others } = input
+      // Earlier releases refuse an argument that they do not know.
+      const kwargs = () => ({
+        ...others,
+        ...(token && { token }),
+        ...(frame && { frame }),
+        ...(cause && { cause }),
+      })
+      const answer = access.at(name, isLocal, call, kwargs, (queue) => reject(queue, input, deps))
+      // Only the node that the consumer calls can say what it takes. Other callers need not know.
+      const { subscriber_id: id } = input
+      if (isLocal || (programIn(id) === undefined && !extendsMessages(id))) return answer
+      return andThen(answer, (given) => ({
+        ...((given instanceof RawJson ? given.parse() : given) as { readonly rejected: boolean }),
+        takes_frame: true as const,
+        takes_cause: true as const,
+      }))
+    },
+    { tags: [TAKES_CAUSE_TAG] },
+  )
 }
 
 function reject(
   queue: Queue,
-  input: Omit<QueueInput<'queue_nack'>, 'frame'> & { readonly frame?: string | null },
+  input: Omit<QueueInput<'queue_nack'>, 'cause' | 'frame'> & {
+    readonly cause?: string | null
+    readonly frame?: string | null
+  },
   { meters }: QueueFunctionsDeps,
   thrown?: unknown,
 ) {
@@ -170,6 +189,7 @@ function reject(
     isPostponed: (thrown as JobFailureReport | null | undefined)?.is_postponed === true,
   }
   if (error !== undefined && detail) meters?.causes.note(queue.name, detail, error)
+  else if (detail) meters?.causes.noteCause(queue.name, detail, input.cause ?? undefined)
   meters?.threwAt(queue.name, message_id, input.frame ?? frameOf(error))
   return andThen(queue.durably.reject(message_id, subscriber_id, rejection), (rejected) => {
     meters?.threwAt(queue.name, message_id, undefined)

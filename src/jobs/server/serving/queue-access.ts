@@ -28,6 +28,9 @@ import type { JoinedQueues } from './joined-queues.ts'
 import { SETTLING, settleAnywhere } from './merging-calls.ts'
 import { ReplacedProcess } from './replaced-process.ts'
 
+/** The tag of `queue_nack` on a node that takes its argument `cause`. */
+export const TAKES_CAUSE_TAG = 'takes-cause'
+
 /** No node has a queue of this name. */
 export class QueueNotFoundError extends MpregError {
   override readonly name = 'QueueNotFoundError'
@@ -266,7 +269,7 @@ export class QueueAccess {
       offered.find(({ node_id }) => node_id === node) ??
       (own && cluster && { ...own, node_id: node, cluster_id: cluster })
     if (fabric === undefined || !entry) throw new QueueFunctionMissingError(queue, node, call.fun)
-    const known = 'frame' in kwargs && !this.#takesFrames(node) ? withoutFrame(kwargs) : kwargs
+    const known = call.fun === 'queue_nack' ? this.#rejectionFor(node, entry.tags, kwargs) : kwargs
     const answer = await fabric.callNode(entry, { kwargs: known }, call)
     const why = routeFailure(answer)
     if (why !== undefined)
@@ -353,6 +356,14 @@ export class QueueAccess {
     )
   }
 
+  /** Leaves out the arguments that the release of the queue's node would refuse. */
+  #rejectionFor(node: string, tags: readonly string[], kwargs: Arguments): Arguments {
+    const { cause, frame, ...others } = kwargs
+    if (frame === undefined && cause === undefined) return kwargs
+    if (!this.#takesFrames(node)) return others
+    return tags.includes(TAKES_CAUSE_TAG) ? kwargs : { ...others, frame: frame ?? null }
+  }
+
   /** The argument `frame` of `queue_nack` came with the release that judges routes. */
   #takesFrames(node: string): boolean {
     const reports = this.joined?.fabric.catalog.functionsNamed(REPORT_FUNCTION) ?? []
@@ -404,10 +415,6 @@ export class QueueAccess {
         : `did you mean '${nearest}'?`
     return new QueueNotFoundError(`Queue ${queueName} does not exist; ${hint}`)
   }
-}
-
-function withoutFrame({ frame: _, ...others }: Arguments): Arguments {
-  return others
 }
 
 /** A longer reply cannot be a routing failure, so it is not parsed. */

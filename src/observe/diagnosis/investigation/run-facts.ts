@@ -22,6 +22,7 @@ export async function runFacts(
   const isCulprit = failed?.state === 'waiting' || job.error?.includes(failed?.error ?? '')
   const culprit = isCulprit ? failed : undefined
   const isWell = job.state === 'completed'
+  const cause = !isWell && (culprit?.cause ?? job.cause)
   return {
     ...stateOf(job),
     ...{ cluster, queue },
@@ -31,6 +32,7 @@ export async function runFacts(
     failed_step: culprit?.name ?? null,
     last_step: job.steps.findLast(({ ended_at }) => ended_at !== null)?.name ?? null,
     stack_trace: isWell ? null : (culprit?.stack_trace ?? job.stack_trace ?? null),
+    ...(cause && { cause }),
     unused_signals: [...new Set(job.signals.flatMap((one) => (one.is_unused ? one.name : [])))],
     in_its_way: others.flatMap((one) => (one ? { ...stateOf(one.job), queue: one.queue } : [])),
   }

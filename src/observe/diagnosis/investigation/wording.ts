@@ -222,7 +222,7 @@ function runText(run: RunFacts): string {
   const outcome = !run.has_ended ? `has been open for ${timeText(ms)}, and ${waits(run)}` : ended
   return sentences(
     `'${id}' ${outcome}.`,
-    error && asSentence(`The error is: ${error}`),
+    error && asSentence(`The error is: ${run.cause ?? error}`),
     state === 'running' && run.last_step && `The last step that has ended is '${run.last_step}'.`,
     run.unused_signals.length > 0 &&
       `It has not used these signals that it received: ${listed(run.unused_signals)}.`,

@@ -75,9 +75,13 @@ function clientFailure(error: unknown): string {
   const { cause, code, message, name } = Object(error)
   if (classOf(error) === 'AbortError' && cause?.name !== 'TimeoutError') return CANCELLED
   const described = failureCode({ cause, code, name: name === 'Error' ? classOf(error) : name })
-  if (described !== 'Error') return described
+  return described === 'Error' ? namelessFailure(message) : described
+}
+
+/** Describes a driver's error that has neither a name nor a code, without quoting its message. */
+export function namelessFailure(message: string): string {
   if (/time(?:d )?out/i.test(message)) return 'timeout'
-  return /connection|writeable/i.test(message) ? 'no connection' : described
+  return /connection|writeable/i.test(message) ? 'no connection' : 'Error'
 }
 
 function classOf(error: unknown): string | undefined {

@@ -6,6 +6,7 @@
 import { describeThrown } from '../../../core/base/index.ts'
 import { measuredError, NAME_CHARACTERS_MAX } from '../../../core/telemetry/index.ts'
 import { errorLine, innermostCause } from '../../../core/wire/index.ts'
+import { namelessFailure } from '../drivers/failures.ts'
 import { failureCode } from '../outgoing-requests.ts'
 
 const CHAIN_MAX = 32
@@ -33,7 +34,11 @@ export function thrownText(thrown: unknown): string {
     if (isResponse || !(isRecord || chain.some(isOfDatabase)))
       return measuredError(errorLine(innermostCause(thrown)), NAME_CHARACTERS_MAX)
     const code = chain.map((one) => one.code).findLast((one) => typeof one === 'string')
-    return failureCode({ name, code })
+    const described = failureCode({ name, code })
+    const { message } = describeThrown(chain.at(-1))
+    // A statement may have the telling words in the name of a column.
+    const isNameless = described === 'Error' && !isRecord && !STATEMENT.test(message)
+    return isNameless ? namelessFailure(message) : described
   } catch {
     // An error whose members cannot be read may be of any kind.
     return failureCode({ name })

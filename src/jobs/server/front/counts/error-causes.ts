@@ -1,6 +1,6 @@
 /**
- * Remembers the innermost causes of each kind of error that jobs and steps have failed with. Dead
- * letters and outcomes keep the outermost message, which may say no more than "Failed query".
+ * Remembers the innermost causes of each kind of error that handlers and steps have failed with.
+ * Dead letters and outcomes keep the outermost message, which may say no more than "Failed query".
  */
 import { copiedText } from '../../../../core/base/index.ts'
 import { errorKind, measuredError, NAME_CHARACTERS_MAX } from '../../../../core/telemetry/index.ts'
@@ -26,9 +26,13 @@ export class ErrorCauses {
   /** @param text The text under which the failure is counted. */
   note(subject: string, text: string, error: StoredError): void {
     const cause = innermostCause(error)
+    this.noteCause(subject, text, cause === error ? undefined : errorLine(cause))
+  }
+
+  /** Like `note`, for a plain message, whose consumer sends only the line of the cause. */
+  noteCause(subject: string, text: string, cause: string | undefined): void {
     const step = FAILED_STEP.exec(text)?.[0] ?? ''
-    const shown =
-      cause === error ? NO_CAUSE : measuredError(step + errorLine(cause), NAME_CHARACTERS_MAX)
+    const shown = cause === undefined ? NO_CAUSE : measuredError(step + cause, NAME_CHARACTERS_MAX)
     // Some counts keep the text as it is, and others without its values.
     const forms = [text, measuredError(text, NAME_CHARACTERS_MAX)]
     for (const key of new Set(forms.map((form) => keyOf(subject, form)))) {
