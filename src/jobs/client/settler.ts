@@ -334,7 +334,6 @@ function hasQueueFailed(error: unknown): boolean {
 }
 
 const UNKNOWN_HINT = /unexpected keyword argument '(?:cause|frame)'/
-const CAUSE_CHARACTERS_MAX = 1_000
 
 interface TakenHints {
   readonly takes_cause?: boolean
@@ -359,7 +358,7 @@ class RejectionHints {
   async reject(kwargs: Readonly<Record<string, unknown>>, thrown: unknown): Promise<unknown> {
     const frame = this.#taken.takes_frame && frameOf(storedError(thrown))
     const shown = this.#taken.takes_cause ? innermostCause(thrown) : thrown
-    const cause = !Object.is(shown, thrown) && errorLine(shown).slice(0, CAUSE_CHARACTERS_MAX)
+    const cause = !Object.is(shown, thrown) && errorLine(shown)
     try {
       const hinted = { ...kwargs, ...(frame && { frame }), ...(cause && { cause }) }
       this.#taken = (await this.#calls.ask('queue_nack', hinted)) as TakenHints

@@ -45,8 +45,10 @@ describe.each(['call', 'run'])('the severity of a %s', (kind) => {
     isBroken = true
     const problems = await problemsAfter(70)
     expect(problems).toMatchObject([{ severity, subject: 'pay.test' }])
-    const share = severity === 'critical' ? 'Most' : 'Some'
-    expect(problems[0]?.impact).toMatch(RegExp(`^${share} ${kind}s of .*'order' (fail|are stuck)`))
+    const share = severity === 'critical' ? 'Most ' : ''
+    expect(problems[0]?.impact).toMatch(
+      RegExp(`^${share}${kind}s of .*'order' are (failing|stuck)`, 'i'),
+    )
   })
 })
 

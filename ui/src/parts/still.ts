@@ -51,11 +51,11 @@ export function useStill(present: readonly Problem[]): readonly Problem[] {
 }
 
 function inPlace(old: Problem): Problem {
-  const { consequences, evidence, id, waits } = old
+  const { consequences, evidence, id, impact, waits } = old
   const latest = problems.value.find((one) => one.id === id)
   if (latest === undefined) return { ...old, until: old.until ?? now.peek() }
-  const { waits: _, ...rest } = latest
-  return { ...rest, consequences, evidence, ...(waits && { waits }) }
+  const { impact: _impact, waits: _waits, ...rest } = latest
+  return { ...rest, consequences, evidence, ...(impact && { impact }), ...(waits && { waits }) }
 }
 
 /**

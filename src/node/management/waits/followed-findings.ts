@@ -13,8 +13,8 @@ interface Inquiry {
   stuck: StuckWork
   /** When its finding was last reported, in monotonic milliseconds. */
   seenMs: number
-  /** The pause after its latest look that has found no cause. */
-  pauseMs: number
+  /** How many of its looks have found no cause. */
+  looks: number
   nextAtMs: number
   chain?: WaitChain
 }
@@ -63,7 +63,7 @@ export class FollowedFindings {
       const key = findingKey(finding)
       if (stuck === undefined || (!known.has(key) && known.size >= INQUIRIES_MAX)) return finding
       hasNewDegradation ||= !known.has(key) && isDegradation(finding)
-      const earlier = known.get(key) ?? { pauseMs: 0, nextAtMs: seenMs }
+      const earlier = known.get(key) ?? { looks: 0, nextAtMs: seenMs }
       const inquiry: Inquiry = Object.assign(earlier, { stuck, seenMs })
       known.set(key, inquiry)
       present.push(inquiry)
@@ -108,10 +108,11 @@ export class FollowedFindings {
     )
     for (const inquiry of inquiries) {
       const chain = chainOf(graph, inquiry.stuck)
-      const isBusy = chain?.end !== 'circle' && (chain?.links.at(-1)?.ms ?? 0) < YOUNG_MS
+      const isYoung = (chain?.links.at(-1)?.ms ?? 0) < YOUNG_MS
+      const isBusy = isYoung && (chain === undefined ? !graph.isPartial : chain.end !== 'circle')
       const { factor, max, min } = isBusy ? BUSY_PAUSE_MS : PAUSE_MS
-      if (!chain?.is_cause) inquiry.pauseMs = Math.min(max, Math.max(min, factor * inquiry.pauseMs))
-      inquiry.nextAtMs = this.#env.clock.monotonic() + (chain?.is_cause ? max : inquiry.pauseMs)
+      const pauseMs = chain?.is_cause ? max : Math.min(max, min * factor ** inquiry.looks++)
+      inquiry.nextAtMs = this.#env.clock.monotonic() + pauseMs
       const isWeaker = chain === undefined || (!chain.is_cause && inquiry.chain?.is_cause)
       if (!isWeaker || graph.at - (inquiry.chain?.at ?? 0) > STALE_SECONDS) inquiry.chain = chain
     }

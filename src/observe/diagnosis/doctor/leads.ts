@@ -33,5 +33,6 @@ export function leadText(finding: Finding, leads: readonly Finding[]): string | 
 }
 
 function holderText({ waits }: Finding): string {
-  return waits?.is_cause ? ` ${waits.summary} ${waits.remedy}` : ''
+  const head = waits?.is_cause && waits.links.length > 1 && waits.links.at(-1)?.who
+  return head ? ` Most of the waiting statements are held up by ${head}.` : ''
 }

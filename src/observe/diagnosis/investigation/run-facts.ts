@@ -22,7 +22,8 @@ export async function runFacts(
   const isCulprit = failed?.state === 'waiting' || job.error?.includes(failed?.error ?? '')
   const culprit = isCulprit ? failed : undefined
   const isWell = job.state === 'completed'
-  const cause = !isWell && (culprit?.cause ?? job.cause)
+  // A job that was cancelled or has expired may still have the cause of an earlier attempt.
+  const cause = (job.state === 'failed' || job.ended_at === null) && (culprit ?? job).cause
   return {
     ...stateOf(job),
     ...{ cluster, queue },

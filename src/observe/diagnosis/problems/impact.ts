@@ -2,7 +2,7 @@
 import { counted } from '../../../core/base/index.ts'
 import type { Finding } from '../../../core/telemetry/index.ts'
 import type { DegradationCode, WorkKind } from '../../../core/wire/index.ts'
-import { operationsOf } from '../detectors/wording.ts'
+import { capitalized, operationsOf } from '../detectors/wording.ts'
 import type { RootCause } from '../doctor/root-causes.ts'
 
 /** The kinds that are nearest to users come first. */
@@ -14,21 +14,28 @@ const NOUNS: readonly (readonly [kind: WorkKind, noun: string])[] = [
 
 /** The worst symptoms come first. */
 const PREDICATES: readonly (readonly [code: DegradationCode, predicate: string])[] = [
-  ['work_failing', 'fail'],
-  ['work_lost', 'fail'],
+  ['work_failing', 'are failing'],
+  ['work_lost', 'are failing'],
   ['work_stuck', 'are stuck'],
+  ['work_stopped', 'are stuck'],
   ['work_slower', 'are slow'],
 ]
 
-/** Returns undefined if the summary is itself about the only work that suffers. */
+/** Returns undefined if the summary is itself about the work that suffers most. */
 export function impactOf({ consequences, finding }: RootCause): string | undefined {
-  const harmed = consequences.filter(({ work }) => work && work.name !== finding.subject)
-  for (const severity of ['critical', 'warning'])
-    for (const [kind, noun] of NOUNS) {
-      const alike = harmed.filter((one) => one.severity === severity && one.work?.kind === kind)
-      const text = impactText(alike, kind, noun)
-      if (text !== undefined) return `${severity === 'critical' ? 'Most' : 'Some'} ${text}`
-    }
+  const { severity, subject, work: own } = finding
+  if (severity === 'info') return undefined
+  const isOutage = severity === 'critical'
+  const harmed = consequences.filter(
+    // Traffic that has stopped is stuck only if the work is still being started, as in an outage.
+    (one) => one.severity === severity && (isOutage || one.code !== 'work_stopped'),
+  )
+  for (const [kind, noun] of NOUNS) {
+    const alike = harmed.filter(({ work }) => work?.kind === kind)
+    const isOwn = (one: Finding) => one.subject === subject && (own?.kind ?? kind) === kind
+    const text = alike.every(isOwn) ? undefined : impactText(alike, kind, noun)
+    if (text !== undefined) return isOutage ? `Most ${text}` : capitalized(text)
+  }
   return undefined
 }
 

@@ -23,6 +23,8 @@ const PACKAGE =
 /** Knex puts the statement in front of the message of any error, also that of a lost connection. */
 const STATEMENT =
   /^\s*(?:(?:select|with|call|create|alter|drop) .* - |insert into |update \S+ set |delete from )/is
+/** Any other message may have the word "timeout" or "connection" in a name or a value. */
+const PLAIN_WORDS = /^[a-z ]{1,100}\.?$/i
 
 export function thrownText(thrown: unknown): string {
   const { name } = describeThrown(thrown)
@@ -36,8 +38,7 @@ export function thrownText(thrown: unknown): string {
     const code = chain.map((one) => one.code).findLast((one) => typeof one === 'string')
     const described = failureCode({ name, code })
     const { message } = describeThrown(chain.at(-1))
-    // A statement may have the telling words in the name of a column.
-    const isNameless = described === 'Error' && !isRecord && !STATEMENT.test(message)
+    const isNameless = described === 'Error' && !isRecord && PLAIN_WORDS.test(message)
     return isNameless ? namelessFailure(message) : described
   } catch {
     // An error whose members cannot be read may be of any kind.

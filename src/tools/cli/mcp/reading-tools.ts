@@ -90,6 +90,8 @@ const work = readingTool({
       .describe('List the work that is unfinished now instead, with what it waits for'),
   },
   async ask(client, { by, kind, last_seconds: last, name, open }) {
+    if (open && (by ?? last) !== undefined)
+      throw new ToolFailure('With open, pass only kind and name.')
     if (open) return { data: await read(client, '/work/open', { kind, name }) }
     const found = await new WorkQuestions(client, {}).answer('/work', { kind, name, by, last })
     const { changes } = await read(client, '/work/changes', {

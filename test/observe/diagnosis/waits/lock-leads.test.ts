@@ -31,6 +31,6 @@ it('follows the lead about a lock through a migration to the head of its queue',
     withChain({ ...lead, minor: true }, chain),
   ])
   expect(roots.map((root) => root.finding.summary)).toEqual([
-    expect.stringMatching(/^order waits\. Since about .* metabase .*pg_terminate_backend\(1\)/),
+    expect.stringMatching(/^order waits\. Since about .* held up by .* metabase \(pid 1\)/),
   ])
 })
