@@ -2,10 +2,11 @@
  * Runs incidents on real processes, and judges the problem that the fabric lists first.
  *
  *     node test/observe/diagnosis/incidents/run.ts [SET|NAME…] [--parallel N] [--warm-up S]
+ *       [--watch S] [--save FOLDER]
  *     node test/observe/diagnosis/incidents/run.ts healthy [--minutes 30]
  *
- * The sets are `known`, which is the default, `public`, `causes`, `applications`, `postmortems` and
- * `unseen`.
+ * The sets are `known`, which is the default, `public`, `causes`, `applications`, `postmortems`,
+ * `unseen` and `shop`.
  *
  * The exit code is 0 if every verdict is "right", or if the healthy run had no problem.
  * CONTRIBUTING.md explains the verdicts.
@@ -13,19 +14,33 @@
 import { parseArgs } from 'node:util'
 import { APPLICATION_INCIDENTS } from './applications/set.ts'
 import { CAUSE_INCIDENTS } from './causes/set.ts'
+import { areRight } from './harness/judge.ts'
 import type { Incident } from './harness/scenario.ts'
 import { describeOutcome, runIncidents } from './harness/trial.ts'
 import { runHealthy } from './healthy-run.ts'
 import { KNOWN_INCIDENTS } from './known/set.ts'
 import { POSTMORTEM_INCIDENTS } from './postmortems/set.ts'
 import { PUBLIC_INCIDENTS } from './public/set.ts'
+import { SHOP_INCIDENTS } from './shop/set.ts'
 import { UNSEEN_INCIDENTS } from './unseen/set.ts'
+
+const SETS = new Map([
+  ['known', KNOWN_INCIDENTS],
+  ['causes', CAUSE_INCIDENTS],
+  ['public', PUBLIC_INCIDENTS],
+  ['postmortems', POSTMORTEM_INCIDENTS],
+  ['applications', APPLICATION_INCIDENTS],
+  ['unseen', UNSEEN_INCIDENTS],
+  ['shop', SHOP_INCIDENTS],
+])
 
 const { positionals, values } = parseArgs({
   allowPositionals: true,
   options: {
     parallel: { type: 'string' },
     'warm-up': { type: 'string' },
+    watch: { type: 'string' },
+    save: { type: 'string' },
     minutes: { type: 'string' },
   },
 })
@@ -43,25 +58,17 @@ function countOf(option: keyof typeof values): number | undefined {
 }
 
 function incidentsNamed(word: string): readonly Incident[] {
-  if (word === 'known') return KNOWN_INCIDENTS
-  if (word === 'public') return PUBLIC_INCIDENTS
-  if (word === 'causes') return CAUSE_INCIDENTS
-  if (word === 'applications') return APPLICATION_INCIDENTS
-  if (word === 'postmortems') return POSTMORTEM_INCIDENTS
-  if (word === 'unseen') return UNSEEN_INCIDENTS
-  const incident = [
-    ...KNOWN_INCIDENTS,
-    ...CAUSE_INCIDENTS,
-    ...PUBLIC_INCIDENTS,
-    ...POSTMORTEM_INCIDENTS,
-    ...APPLICATION_INCIDENTS,
-    ...UNSEEN_INCIDENTS,
-  ].find(({ name }) => name === word)
+  const set = SETS.get(word)
+  if (set !== undefined) return set
+  const incident = [...SETS.values()].flat().find(({ name }) => name === word)
   if (incident !== undefined) return [incident]
-  const names = KNOWN_INCIDENTS.map(({ name }) => name).join(', ')
-  return refuse(
-    `There is no incident ${word}. Use healthy alone, or known, public, causes, applications, postmortems, unseen, ${names}`,
-  )
+  const names = [...SETS.keys(), ...KNOWN_INCIDENTS.map(({ name }) => name)].join(', ')
+  return refuse(`There is no incident ${word}. Use healthy alone, or ${names}`)
+}
+
+function tally(verdicts: readonly string[]): string {
+  const groups = Map.groupBy(verdicts, (verdict) => verdict)
+  return [...groups].map(([verdict, some]) => `${some.length} ${verdict}`).join(', ')
 }
 
 async function reportHealthy(): Promise<boolean> {
@@ -81,16 +88,23 @@ async function reportIncidents(words: readonly string[]): Promise<boolean> {
   const outcomes = await runIncidents([...new Set(words.flatMap(incidentsNamed))], {
     parallel: countOf('parallel'),
     warmUpSeconds: countOf('warm-up'),
+    watchSeconds: countOf('watch'),
+    saveTo: values.save,
     onOutcome: (outcome) => console.log(describeOutcome(outcome)),
   })
-  const byVerdict = Map.groupBy(outcomes, ({ verdict }) => verdict)
-  console.log([...byVerdict].map(([verdict, some]) => `${some.length} ${verdict}`).join(', '))
+  console.log(tally(outcomes.map(({ verdict }) => verdict)))
+  const severities = outcomes.flatMap(({ grades }) => grades?.severity ?? [])
+  if (severities.length > 0) console.log(`severity: ${tally(severities)}`)
+  const steps = outcomes.flatMap(({ grades }) => grades?.advice ?? [])
+  if (steps.length > 0) console.log(`next step: ${tally(steps)}`)
   const followed = outcomes.filter(({ isShown }) => isShown !== undefined)
   if (followed.length > 0)
     console.log(
       `${followed.filter(({ isShown }) => isShown).length} of ${followed.length} commands show the evidence`,
     )
-  return outcomes.every(({ isShown, verdict }) => verdict === 'right' && isShown !== false)
+  return outcomes.every(
+    ({ grades, isShown, verdict }) => verdict === 'right' && areRight(grades) && isShown !== false,
+  )
 }
 
 // A regular exit removes the temporary folders. The children end when their channel closes.

@@ -10,7 +10,9 @@ export type Clue = string | RegExp
  */
 export interface Truth {
   /** The right problem has all of these in its headline. */
-  readonly headline: readonly Clue[]
+  readonly headline?: readonly Clue[]
+  /** It has all of these, the whole cause and its place, in its headline or its chain of waits. */
+  readonly cause?: readonly Clue[]
   /** It also has all of these in its headline, its nodes or its evidence. */
   readonly details?: readonly Clue[]
   /** With two faults at once, a second problem has all of these in its headline. */
@@ -23,6 +25,17 @@ export interface Truth {
   readonly symptoms: readonly Clue[]
   /** A problem that is not right is false if its summary has one of these, even with a symptom. */
   readonly wrongCauses?: readonly Clue[]
+  /** The first problem of a total outage must be critical. */
+  readonly isOutage?: boolean
+  /** The remedy of the first problem has one of the right clues, and none of the wrong ones. */
+  readonly advice?: { readonly right: readonly Clue[]; readonly wrong: readonly Clue[] }
+}
+
+/** The verdicts beside that on the cause. Each is absent unless the incident demands it. */
+export interface Grades {
+  readonly severity?: 'right' | 'too low'
+  /** Vague advice neither names the right step nor points the wrong way. */
+  readonly advice?: 'right' | 'vague' | 'wrong' | 'none'
 }
 
 export type Judgement = 'right' | 'symptom only' | 'false'
@@ -59,10 +72,36 @@ function judge(problem: Problem, truth: Truth): Judgement {
     ...(nodes.length === 1 ? nodes : []),
   ].join('\n')
   const whole = [headline, ...nodes, ...evidence].join('\n')
-  const { details = [], symptoms, wrongCauses = [] } = truth
-  if (truth.headline.every(isIn(headline)) && details.every(isIn(whole))) return 'right'
+  const explanation = [headline, ...chainOf(problem)].join('\n')
+  const { cause = [], details = [], headline: names = [], symptoms, wrongCauses = [] } = truth
+  if (names.every(isIn(headline)) && cause.every(isIn(explanation)) && details.every(isIn(whole)))
+    return 'right'
   if (wrongCauses.some(isIn(summary))) return 'false'
   return symptoms.some(isIn(headline)) ? 'symptom only' : 'false'
+}
+
+export function chainOf({ waits }: Problem): string[] {
+  return waits?.links.map(({ summary }) => summary) ?? []
+}
+
+export function grade(problem: Problem | undefined, truth: Truth | undefined): Grades {
+  return {
+    ...(truth?.isOutage && { severity: problem?.severity === 'critical' ? 'right' : 'too low' }),
+    ...(truth?.advice && { advice: gradeAdvice(problem, truth.advice) }),
+  }
+}
+
+function gradeAdvice(
+  problem: Problem | undefined,
+  { right, wrong }: NonNullable<Truth['advice']>,
+): NonNullable<Grades['advice']> {
+  if (problem === undefined) return 'none'
+  if (wrong.some(isIn(problem.remedy))) return 'wrong'
+  return right.some(isIn(problem.remedy)) ? 'right' : 'vague'
+}
+
+export function areRight(grades: Grades = {}): boolean {
+  return Object.values(grades).every((verdict) => verdict === 'right')
 }
 
 export function isIn(text: string): (clue: Clue) => boolean {

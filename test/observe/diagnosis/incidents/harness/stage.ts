@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createPortAllocator } from '../../../../../src/core/transport/index.ts'
 import type { FabricHealth, Problem } from '../../../../../src/core/wire/index.ts'
 import type { SettingsInput } from '../../../../../src/node/app/index.ts'
+import { startDatabase } from './database.ts'
 import { type Assignment, type ChildMessage, FAULT_BEGINS } from './messages.ts'
 import { Samples } from './samples.ts'
 import type { Change, Deployment, Scenario } from './scenario.ts'
@@ -20,7 +21,6 @@ interface ProblemsAnswer {
 const HOST = '127.0.0.1'
 const SOURCES = new URL('../../../../../scripts/load-sources.mjs', import.meta.url).href
 const CHILD = new URL('./child.ts', import.meta.url).href
-const DATABASE_KEEPER = join(import.meta.dirname, 'database-keeper.ts')
 const COMMANDS = join(import.meta.dirname, '../../../../../bin')
 const COMMAND_LINE = join(import.meta.dirname, '../../../../../src/cli/main.ts')
 const START_MS = 180_000
@@ -193,14 +193,9 @@ export class Stage implements Deployment {
   }
 
   async #startDatabase(): Promise<void> {
-    const keeper = spawn(process.execPath, [DATABASE_KEEPER], {
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-    })
+    const { keeper, ready } = startDatabase()
     this.#database = keeper
-    this.#databaseUrl = await new Promise((resolve, reject) => {
-      keeper.once('message', (url) => resolve(String(url)))
-      keeper.once('exit', () => reject(new Error('PostgreSQL did not start')))
-    })
+    this.#databaseUrl = await ready
   }
 
   async #awaitFabric(): Promise<void> {

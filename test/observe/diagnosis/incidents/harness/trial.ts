@@ -1,7 +1,18 @@
 /** Runs incidents: a healthy warm-up, the fault, and a verdict on the problem that stands first. */
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Problem } from '../../../../../src/core/wire/index.ts'
-import { isIn, type Judgement, judgeFirst } from './judge.ts'
+import {
+  areRight,
+  type Clue,
+  chainOf,
+  type Grades,
+  grade,
+  isIn,
+  type Judgement,
+  judgeFirst,
+} from './judge.ts'
 import type { Effect } from './provocation.ts'
 import type { Period } from './samples.ts'
 import type { Incident } from './scenario.ts'
@@ -18,6 +29,9 @@ export interface Outcome {
   readonly sentence?: string | undefined
   /** Whether the command of the right problem showed the evidence, if the incident checks that. */
   readonly isShown?: boolean | undefined
+  /** The problem that decided the verdict after the fault, as it was last seen. */
+  readonly problem?: Problem | undefined
+  readonly grades?: Grades
   /** What the users saw, and whatever else a reader needs to check the verdict. */
   readonly notes: readonly string[]
 }
@@ -25,6 +39,10 @@ export interface Outcome {
 export interface TrialOptions {
   readonly parallel?: number | undefined
   readonly warmUpSeconds?: number | undefined
+  /** Replaces the time for which each incident's problems are read. */
+  readonly watchSeconds?: number | undefined
+  /** The folder that gets the output of `mpreg doctor` at the end of each incident. */
+  readonly saveTo?: string | undefined
   readonly onOutcome?: (outcome: Outcome) => void
 }
 
@@ -45,13 +63,13 @@ const HEALTHY_FAILURE_SHARE_MAX = 0.02
 
 export async function runIncidents(
   incidents: readonly Incident[],
-  { onOutcome, parallel = 6, warmUpSeconds = 90 }: TrialOptions = {},
+  { onOutcome, parallel = 6, ...options }: TrialOptions = {},
 ): Promise<Outcome[]> {
   const outcomes: Outcome[] = []
   const waiting = incidents.entries()
   async function work(): Promise<void> {
     for (const [index, incident] of waiting) {
-      const outcome = await runIncident(incident, warmUpSeconds)
+      const outcome = await runIncident(incident, options)
       outcomes[index] = outcome
       onOutcome?.(outcome)
     }
@@ -60,52 +78,90 @@ export async function runIncidents(
   return outcomes
 }
 
-export function describeOutcome({ name, notes, seconds, sentence, verdict }: Outcome): string {
+export function describeOutcome(outcome: Outcome): string {
+  const { name, notes, seconds, sentence, verdict } = outcome
   const time = seconds === undefined ? '' : `${Math.round(seconds)} s`
   const line = `${name.padEnd(28)} ${verdict.padEnd(12)} ${time.padStart(5)}  ${sentence ?? ''}`
-  return [line.trimEnd(), ...notes.map((note) => `    ${note}`)].join('\n')
+  const below = [...describeGrades(outcome), ...notes]
+  return [line.trimEnd(), ...below.map((note) => `    ${note}`)].join('\n')
 }
 
-async function runIncident(incident: Incident, warmUpSeconds: number): Promise<Outcome> {
-  const { name } = incident
+function describeGrades({ grades = {}, problem, verdict }: Outcome): string[] {
+  if (Object.keys(grades).length === 0) return []
+  const { advice = 'not judged', severity = 'not judged' } = grades
+  const verdicts = `cause: ${verdict}; severity: ${severity}; next step: ${advice}`
+  if (problem === undefined) return [verdicts]
+  return [
+    verdicts,
+    `| ${problem.severity}: ${problem.summary}`,
+    ...chainOf(problem).map((link, index) => `| ${index + 1}. ${link}`),
+    `| ${problem.remedy}`,
+  ]
+}
+
+async function runIncident(incident: Incident, options: TrialOptions): Promise<Outcome> {
+  const { name, truth } = incident
+  const { saveTo, warmUpSeconds = 90 } = options
+  const watchSeconds = options.watchSeconds ?? incident.watchSeconds ?? WATCH_SECONDS
   const stage = new Stage(incident)
   try {
     await stage.open()
     const { before, sentences } = await warmUp(stage, warmUpSeconds)
-    const { effect, spells } = await watchFault(stage, incident, before)
+    const { effect, spells, wrongAdvice } = await watchFault(stage, incident, before, watchSeconds)
+    if (saveTo !== undefined) await save(stage, saveTo, name)
     const decisive = decisiveSpell(spells)
+    const problem = decisive?.problem
     const notes = [
       `users: ${effect.seen}`,
       ...sentences.map((sentence) => `during the warm-up: ${sentence}`),
       ...spells
         .filter((spell) => spell !== decisive && spell.judgement !== 'silent')
         .map(describeSpell),
+      ...[...wrongAdvice].map(
+        ([text, last]) => `wrong advice until ${Math.round(last)} s: ${text}`,
+      ),
     ]
-    const sentence = decisive?.problem?.summary
+    const sentence = problem?.summary
     const seconds = spells.find((spell) => hasHeld(spell, 'right'))?.fromSeconds
     if (!effect.happened) return { name, verdict: 'not provoked', sentence, notes }
+    const seen = { name, seconds, sentence, problem, grades: grade(problem, truth), notes }
     if (sentences.length > 0) {
       const rest = decisive === undefined ? [] : [describeSpell(decisive)]
-      return { name, verdict: 'false', seconds, sentence: sentences[0], notes: [...notes, ...rest] }
+      return { ...seen, verdict: 'false', sentence: sentences[0], notes: [...notes, ...rest] }
     }
-    const verdict = incident.truth === undefined && !decisive ? 'right' : verdictOf(decisive)
-    const { shown } = incident.truth ?? {}
-    if (verdict !== 'right' || shown === undefined)
-      return { name, verdict, seconds, sentence, notes }
-    const { command, investigate_command: first } = decisive?.problem ?? {}
-    let isShown = false
-    for (const next of [first, command]) {
-      if (next === undefined || isShown) continue
-      const output = await stage.follow(next)
-      isShown = shown.every(isIn(output))
-      notes.push(`${next}: ${isShown ? 'shows the evidence' : `lacks the evidence:\n${output}`}`)
-    }
-    return { name, verdict, seconds, sentence, isShown, notes }
+    const verdict = truth === undefined && !decisive ? 'right' : verdictOf(decisive)
+    if (verdict !== 'right' || truth?.shown === undefined) return { ...seen, verdict }
+    const { isShown, reports } = await followCommands(stage, problem, truth.shown)
+    return { ...seen, verdict, isShown, notes: [...notes, ...reports] }
   } catch (error) {
     return { name, verdict: 'not provoked', notes: [`the script failed: ${String(error)}`] }
   } finally {
     await stage.close()
   }
+}
+
+/** Runs the commands of a problem until one of them shows the evidence. */
+async function followCommands(
+  stage: Stage,
+  problem: Problem | undefined,
+  shown: readonly Clue[],
+): Promise<{ isShown: boolean; reports: string[] }> {
+  const reports: string[] = []
+  let isShown = false
+  for (const next of [problem?.investigate_command, problem?.command]) {
+    if (next === undefined || isShown) continue
+    const output = await stage.follow(next)
+    isShown = shown.every(isIn(output))
+    reports.push(`${next}: ${isShown ? 'shows the evidence' : `lacks the evidence:\n${output}`}`)
+  }
+  return { isShown, reports }
+}
+
+async function save(stage: Stage, folder: string, name: string): Promise<void> {
+  mkdirSync(folder, { recursive: true })
+  const problems = (await stage.problems()) ?? null
+  writeFileSync(join(folder, `${name}.json`), JSON.stringify(problems, null, 2))
+  writeFileSync(join(folder, `${name}.txt`), await stage.follow('mpreg doctor'))
 }
 
 /** Returns the users' healthy baseline, and the sentences of all problems that appeared. */
@@ -132,12 +188,14 @@ async function watchFault(
   stage: Stage,
   incident: Incident,
   before: Period,
-): Promise<{ effect: Effect; spells: Spell[] }> {
+  watchSeconds: number,
+): Promise<{ effect: Effect; spells: Spell[]; wrongAdvice: Map<string, number> }> {
   const startMs = performance.now()
-  const { watchSeconds = WATCH_SECONDS } = incident
   stage.beginFault()
   stage.inBackground(incident.inject?.(stage))
   const spells: Spell[] = []
+  /** Each wrong remedy that has stood first, and the second at which it was last seen. */
+  const wrongAdvice = new Map<string, number>()
   let effect: Effect = { happened: false, seen: 'nothing' }
   for (;;) {
     const problems = await stage.problems()
@@ -151,6 +209,8 @@ async function watchFault(
     }
     spell.untilSeconds = seconds
     spell.problem = judgement === 'silent' ? undefined : problems?.[0]
+    const grades = grade(spell.problem, incident.truth)
+    if (spell.problem && grades.advice === 'wrong') wrongAdvice.set(spell.problem.remedy, seconds)
 
     if (!effect.happened && nowMs - startMs >= LATELY_MS) {
       const after = stage.samples.since(startMs)
@@ -159,8 +219,10 @@ async function watchFault(
     const isFound = spells.some((one) => hasHeld(one, 'right'))
     // A right problem that appears just before the limit still gets the time to hold.
     const mayHold = !isFound && judgement === 'right' && spell.fromSeconds <= watchSeconds
-    if ((isFound && effect.happened) || (seconds >= watchSeconds && !mayHold))
-      return { effect, spells }
+    // The severity and the advice may follow the cause, for as long as that problem stays first.
+    const mayImprove = spell === decisiveSpell(spells) && !areRight(grades)
+    if ((isFound && effect.happened && !mayImprove) || (seconds >= watchSeconds && !mayHold))
+      return { effect, spells, wrongAdvice }
     await sleep(POLL_MS)
   }
 }

@@ -1,6 +1,8 @@
 /** Releases that must be rolled back. */
+import { isNew } from '../causes/replicas.ts'
 import { work } from '../harness/parts.ts'
-import { release } from './shop.ts'
+import { shop } from '../shop/application.ts'
+import { type Release, release } from './shop.ts'
 
 const bad = (name: string, plan: Parameters<typeof release>[3]) =>
   release(name, import.meta.url, true, plan)
@@ -47,3 +49,16 @@ export const handlerFails = bad('handler-fails', {
     },
   },
 })
+
+/**
+ * The release omits the currency, so the payment API answers each charge with 400. The shop stores
+ * 'declined' for the order, and nothing throws.
+ */
+export const chargesDeclined: Release = {
+  name: 'charges-declined',
+  file: import.meta.url,
+  isBad: true,
+  faultBegins: 'before',
+  waitSeconds: 300,
+  ...shop({ omitsCurrency: isNew }),
+}

@@ -54,6 +54,13 @@ export function startRedis({ folder, httpPort }: Role, ...options: string[]): Pr
   ])
 }
 
+export async function redisOf({ httpPort }: Role) {
+  const { createClient } = await import('redis')
+  return createClient({ socket: { host: SERVER_HOST, port: httpPort } })
+    .on('error', () => {})
+    .connect()
+}
+
 /** Starts MariaDB with the database `shop`, and runs `migration` in it. */
 export async function startMysql(
   role: Role,

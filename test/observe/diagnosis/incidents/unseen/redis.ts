@@ -10,18 +10,12 @@ import {
   lazily,
   listen,
   REDIS,
+  redisOf,
   SERVER_HOST,
   SLOW_OR_BLOCKED,
   startRedis,
   visit,
 } from './parts.ts'
-
-async function redisOf({ httpPort }: Role) {
-  const { createClient } = await import('redis')
-  return createClient({ socket: { host: SERVER_HOST, port: httpPort } })
-    .on('error', () => {})
-    .connect()
-}
 
 async function serveSessions(role: Role): Promise<void> {
   const { Hono } = await import('hono')
