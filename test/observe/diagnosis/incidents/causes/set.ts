@@ -21,7 +21,7 @@ import { connectionsTaken, longTransaction, rotatedKey, slowApi } from './outsid
 function showing({ truth, ...incident }: Incident, shown: Clue[], headline: Clue[] = []): Incident {
   return {
     ...incident,
-    truth: truth && { ...truth, shown, headline: [...truth.headline, ...headline] },
+    truth: truth && { ...truth, shown, headline: [...(truth.headline ?? []), ...headline] },
   }
 }
 
