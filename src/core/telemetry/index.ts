@@ -305,6 +305,7 @@ export {
   /** @internal */ CaseSamples,
   type RankedCase,
 } from './work/case-samples.ts'
+export { ANSWERS, addedAnswers, isNegativeAnswer } from './work/answers.ts'
 export { groupRows, mergeCells } from './work/cells.ts'
 export {
   bucketOf,

@@ -18,6 +18,7 @@ import {
 } from '../../core/telemetry/index.ts'
 import { FIRST_BYTE, type WorkLabels } from '../../core/wire/index.ts'
 import { reportDependencies } from './dependency-waits.ts'
+import { noteAnswer } from './note-answer.ts'
 import { type DriverConnection, OpenRequests, type Operation } from './open-requests.ts'
 import {
   CANCELLED,
@@ -38,8 +39,8 @@ const FAILURES_MAX = 1_000
 /** Ends an operation without a row, because it was no request or is recorded elsewhere. */
 export const UNRECORDED = 'unrecorded'
 
-/** Only its first call counts. */
-export type EndOperation = (failure?: string, details?: EndDetails) => void
+/** Only its first call counts. The kind of the answer is ignored after a failure. */
+export type EndOperation = (failure?: string, details?: EndDetails, answer?: string) => void
 
 interface EndDetails {
   /** The server, if it was not known for certain at the start. */
@@ -122,7 +123,7 @@ export class DependencyMeters {
 
   begin(name: string, scope: WorkScope | undefined, waitsFor?: RequestWait): EndRequest {
     const end = this.callerIn(scope).begin(name, 'request', { waitsFor })
-    return (failure, response) => end(failure, { response })
+    return (failure, response) => end(failure, { response }, response?.answer)
   }
 
   failedLater(name: string, caller: string | undefined, failure: string): void {
@@ -167,7 +168,7 @@ export class DependencyMeters {
         ? beginStep(scope, stepName(name, operation), '', begun?.agoMs)
         : undefined
     let hasEnded = false
-    return (outcome, details) => {
+    return (outcome, details, answer) => {
       if (hasEnded) return
       hasEnded = true
       this.#open.remove(open)
@@ -186,6 +187,7 @@ export class DependencyMeters {
       )
       if (outcome === CANCELLED) meter.lost('abandoned')
       this.#record(meter, scope, ms, outcome === CANCELLED ? undefined : outcome)
+      if (outcome === undefined && answer !== undefined) noteAnswer(meter, scope, answer)
     }
   }
 

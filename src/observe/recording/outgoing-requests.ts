@@ -26,6 +26,8 @@ export type EndRequest = (failure?: string, response?: ResponseTimes) => void
 export interface ResponseTimes {
   readonly firstByteMs: number
   readonly endedMs: number
+  /** The status, such as `HTTP 200`. */
+  readonly answer: string | undefined
 }
 
 /** Stands for the failure of a request that the application has given up, for whatever reason. */
@@ -67,6 +69,7 @@ interface RunningRequest {
   socket: Socket | undefined
   response: IncomingMessage | undefined
   body: ResponseBody | undefined
+  answer: string | undefined
 }
 
 /** Other statuses below 500 concern one request, and say nothing about the service. */
@@ -243,6 +246,7 @@ function begin(request: object, host: string, waitsFor?: RequestWait): void {
     socket: undefined,
     response: undefined,
     body: undefined,
+    answer: undefined,
     end: recorder.begin(host, scope, () => {
       if (known.body === undefined) return waitsFor?.()
       return known.body.isStalled ? undefined : RECEIVING
@@ -258,15 +262,17 @@ function answered(
 ): void {
   const known = running.get(request)
   if (known === undefined || status < 200 || !recorders.includes(known.recorder)) return
-  if (status >= 500 || FAILURE_STATUSES.has(status)) return end(request, `HTTP ${status}`)
+  const answer = status === 200 ? 'HTTP 200' : `HTTP ${status}`
+  if (status >= 500 || FAILURE_STATUSES.has(status)) return end(request, answer)
   const { recorder, scope, socket } = known
   const settle = (endedMs: number): void => {
-    known.end?.(undefined, { firstByteMs: body.beganMs, endedMs })
+    known.end?.(undefined, { firstByteMs: body.beganMs, endedMs, answer })
     known.end = undefined
     followed.delete(known)
   }
   const body = new ResponseBody({ ...reading, env: recorder.env, scope, socket, settle })
   known.body = body
+  known.answer = answer
   followed.add(known)
 }
 
@@ -285,12 +291,12 @@ function end(request: object, failure?: string): void {
   if (known === undefined) return
   running.delete(request)
   followed.delete(known)
-  const { body, caller, host, recorder } = known
+  const { answer, body, caller, host, recorder } = known
   if (body === undefined) return known.end?.(failure)
   const endedMs = body.end()
   const firstByteMs = body.hasLasted ? body.beganMs : endedMs
   // The host has answered, and the application does not want the rest.
-  if (failure === CANCELLED) known.end?.(undefined, { firstByteMs, endedMs: firstByteMs })
-  else if (known.end !== undefined) known.end(failure, { firstByteMs, endedMs })
+  if (failure === CANCELLED) known.end?.(undefined, { firstByteMs, endedMs: firstByteMs, answer })
+  else if (known.end !== undefined) known.end(failure, { firstByteMs, endedMs, answer })
   else if (failure !== undefined) recorder.failedLater(host, caller, failure)
 }

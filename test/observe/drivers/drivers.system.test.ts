@@ -208,6 +208,26 @@ describe.skipIf(lacksServers)('drivers', () => {
       expect(JSON.stringify([rows(), rows('acquire'), rows('hold')])).not.toContain('secret')
     })
 
+    it('counts the kinds of its answers, and those that their caller has survived', async () => {
+      const { node, rows } = await start()
+      const database = open()
+      node.register('load', async () => {
+        await database.query('create temporary table kinds (n int primary key)')
+        await database.query('select * from kinds')
+        await database.query('insert into kinds values (1)')
+        await database.query('select * from kinds')
+        await expect(database.query('insert into kinds values (1)')).rejects.toThrow()
+      })
+      await node.call('load')
+      const isMysql = database.url === urls.mysql
+      expect(rows()[0]?.answers).toEqual({
+        done: { count: 2 },
+        rows: { count: 1 },
+        'no row': { count: 1, tolerated: 1 },
+        [isMysql ? 'SQLSTATE 23000 (ER_DUP_ENTRY)' : 'SQLSTATE 23505']: { count: 1, tolerated: 1 },
+      })
+    })
+
     it('shows a wait for the pool as open work until it ends', async () => {
       const env = createVirtualEnv({ seed: 1 })
       const table = observedTable(env)
@@ -460,6 +480,28 @@ describe.skipIf(lacksServers)('drivers', () => {
         })
       await Promise.all(CALLERS.map((caller) => node.call(caller)))
       expect(counts()).toEqual(eachCaller(name === 'node-redis' ? 2 : 4))
+    })
+
+    it('counts the reads that find nothing, and takes no other nil for a miss', async () => {
+      const { rows } = await start()
+      const redis = await open()
+      const send = (method: string, ...args: unknown[]) =>
+        redis[name === 'node-redis' ? method : method.toLowerCase()](...args)
+      await send('set', 'there', '')
+      await send('hSet', 'there-hash', 'field', '1')
+      await send('lPop', 'absent')
+      for (const key of ['there', 'absent']) {
+        await send('get', key)
+        await send('mGet', ['there', key])
+        await send('hGetAll', `${key}-hash`)
+      }
+      await redis.multi().get('absent').exec()
+      await expect(send('evalSha', 'f'.repeat(40), 0)).rejects.toThrow()
+      expect(rows()[0]?.answers).toMatchObject({
+        value: { count: 3 },
+        nil: { count: 3 },
+        NOSCRIPT: { count: 1 },
+      })
     })
 
     it('says whose blocking command another one has waited behind', async () => {

@@ -61,6 +61,10 @@ describe('requests of the process', () => {
       expect(rows('dependency')).toMatchObject([
         { name: host, caller: 'call:quote', release: 'r1', count: 6, failures: 4 },
       ])
+      expect(rows('dependency')[0]?.answers).toEqual({
+        'HTTP 200': { count: 1 },
+        'HTTP 404': { count: 1 },
+      })
       expect(other.rows('dependency')).toEqual([])
       const [call] = rows('call')
       expect(call?.own?.sum_ms).toBeLessThan(call?.total?.sum_ms ?? 0)

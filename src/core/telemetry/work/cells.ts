@@ -6,6 +6,7 @@ import {
   type WorkCell,
   type WorkLabels,
 } from '../../wire/index.ts'
+import { addedAnswers } from './answers.ts'
 import { mergeDurations } from './durations.ts'
 import type { TableKind, TableRow } from './kinds.ts'
 
@@ -26,6 +27,10 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
   ]).filter(([, count]) => count !== 0)
   const failures = sum((cell) => cell.failures)
   const tolerated = sum((cell) => cell.tolerated)
+  const answers = cells.reduce<WorkCell['answers']>(
+    (all, cell) => addedAnswers(all, cell.answers),
+    undefined,
+  )
   const bytes = sum((cell) => cell.bytes)
   const wait = merged((cell) => cell.wait)
   const total = merged((cell) => cell.total)
@@ -38,6 +43,7 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
     ...(failures > 0 && { failures }),
     ...(tolerated > 0 && { tolerated }),
     ...(cells.some((cell) => cell.errors) && { errors: mergeErrors(cells) }),
+    ...(answers && { answers }),
     ...(wait && { wait }),
     ...(total && { total }),
     ...(own && { own }),

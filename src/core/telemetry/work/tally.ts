@@ -1,6 +1,14 @@
 /** The counters of one row of the table of measurements during the current interval. */
 import { copiedText } from '../../base/index.ts'
-import type { ErrorCount, LossReason, WorkCell, WorkLabels, WorkSpan } from '../../wire/index.ts'
+import {
+  type ErrorCount,
+  type LossReason,
+  OTHER_WORK,
+  type WorkCell,
+  type WorkLabels,
+  type WorkSpan,
+} from '../../wire/index.ts'
+import { ANSWERS_MAX, addedAnswers, isNegativeAnswer } from './answers.ts'
 import { ERRORS_MAX } from './cells.ts'
 import { DurationRecorder } from './durations.ts'
 import { measuredError } from './measured-error.ts'
@@ -9,6 +17,13 @@ import { errorFingerprint } from './names.ts'
 const EXAMPLE_CHARACTERS_MAX = 300
 /** More kinds of error are tracked than reported, so that the first ones do not hide later ones. */
 const ERRORS_TRACKED_MAX = 4 * ERRORS_MAX
+const ANSWERS_TRACKED_MAX = 4 * ANSWERS_MAX
+
+interface CountedAnswer {
+  count: number
+  tolerated: number
+  readonly isNegative: boolean
+}
 
 interface CountedError {
   count: number
@@ -34,6 +49,7 @@ export class Tally {
   #own: DurationRecorder | undefined
   #wait: DurationRecorder | undefined
   #errors: Map<string, CountedError> | undefined
+  #answers: Map<string, CountedAnswer> | undefined
   #slowest: WorkCell['slowest']
   #failedId: string | undefined
   #losses: Partial<Record<LossReason, number>> | undefined
@@ -75,6 +91,18 @@ export class Tally {
     this.#tolerated++
   }
 
+  /** Returns the counters of a kind of answer. */
+  answer(kind: string): CountedAnswer {
+    this.#answers ??= new Map()
+    const known = this.#answers.get(kind)
+    if (known !== undefined) return known
+    if (this.#answers.size >= ANSWERS_TRACKED_MAX && kind !== OTHER_WORK)
+      return this.answer(OTHER_WORK)
+    const counted = { count: 0, tolerated: 0, isNegative: isNegativeAnswer(kind) }
+    this.#answers.set(kind, counted)
+    return counted
+  }
+
   get operations(): number {
     return this.#count
   }
@@ -95,7 +123,8 @@ export class Tally {
     const wait = this.#wait?.peek()
     const isEmpty =
       this.#count + this.#failures + this.#tolerated === 0 && this.#losses === undefined
-    if (isEmpty && wait === undefined) return undefined
+    const answers = this.#answers && addedAnswers(undefined, Object.fromEntries(this.#answers))
+    if (isEmpty && wait === undefined && answers === undefined) return undefined
     const total = this.#total.peek()
     const own = this.#own?.peek()
     return {
@@ -103,6 +132,7 @@ export class Tally {
       ...(this.#failures > 0 && { failures: this.#failures }),
       ...(this.#tolerated > 0 && { tolerated: this.#tolerated }),
       ...(this.#errors && { errors: mostFrequent(this.#errors) }),
+      ...(answers && { answers }),
       ...(wait && { wait }),
       ...(total && { total }),
       ...(own && { own }),
@@ -127,6 +157,7 @@ export class Tally {
     this.#failedId = undefined
     this.#own = undefined
     this.#errors = undefined
+    this.#answers = undefined
     this.#losses = undefined
     this.#lastError = undefined
     return cell

@@ -78,6 +78,18 @@ export class WorkMeter {
     this.#current(true).tolerated()
   }
 
+  /** Notes the kind of answer to an operation that is done. Returns whether it is negative. */
+  answered(kind: string): boolean {
+    const counted = this.#current(false).answer(kind)
+    counted.count++
+    return counted.isNegative
+  }
+
+  /** Notes that the caller has succeeded despite a negative answer. */
+  toleratedAnswer(kind: string): void {
+    this.#current(false).answer(kind).tolerated++
+  }
+
   /** Notes the time and the cause of a failure. {@link failed} must follow, and counts it. */
   note(failure: NotedFailure): void {
     this.#rows.note(this.name, this.#current(true), failure)

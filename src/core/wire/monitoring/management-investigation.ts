@@ -36,6 +36,9 @@ const accountedWork = record({ kind: text, name: text, operation: text })
  */
 const MEASURES = ['time', 'failures', 'open', 'running', 'held', 'rate', 'size'] as const
 
+/** A kind of answer, such as `nil`, and its share of the requests that could have got it. */
+const changedAnswer = record({ kind: text, frequency: compared })
+
 const accountTerm = record({
   /**
    * `child` is nested work, and `transit` is the way to it and back. `sequence` is nested work that
@@ -55,6 +58,10 @@ const accountTerm = record({
   count: optional(compared),
   each_ms: optional(compared),
   grew_by: optional(oneOf(['count', 'duration', 'retries', 'unfinished'] as const)),
+  /** Set if the term stands for what a change in this child's answers has added. */
+  answer: optional(changedAnswer),
+  /** The children that the answer has multiplied. Their own terms do not include that time. */
+  led_to: optional(list(accountedWork)),
   label: text,
 })
 export type AccountTerm = ReadOnly<typeof accountTerm>
@@ -161,6 +168,8 @@ export const investigation = record({
   chain: list(account),
   /** What the unfinished work waits for: the chain of the problem, or else that of a new look. */
   waits: optional(waitChain),
+  /** Set for a dependency whose time and failures are as before, but whose answers are not. */
+  answer: optional(changedAnswer),
   /** It divides the rest of the last account, if that rest has most of the added time. */
   rest: nullable(restOfTime),
   /** The code that a profile has named. It needs the permission to read profiles. */

@@ -62,6 +62,8 @@ const workNumbers = record({
   losses: mapOf(count),
   /** The most frequent errors first. */
   errors: list(record({ example: text, count })),
+  /** The answers of a dependency that were no failures, the most frequent kind first. */
+  answers: optional(list(record({ kind: text, count }))),
   /**
    * The average of an amount that is read and not counted, such as the open runs of a workflow. For
    * a resource, it is the average of one process.

@@ -69,6 +69,15 @@ export interface ErrorCount {
   readonly example: string
 }
 
+/** The answers of a dependency by their kind, such as `HTTP 404`, `no row` or `nil`. */
+export type AnswerCounts = Readonly<Record<string, AnswerCount>>
+
+interface AnswerCount {
+  readonly count: number
+  /** For a negative answer, how often the work that had asked has succeeded all the same. */
+  readonly tolerated?: number
+}
+
 /** What happened to one row during an interval. A field that would be zero or empty is absent. */
 export interface WorkCell {
   /** The operations that ended, including those that failed. Losses are not part of it. */
@@ -76,6 +85,8 @@ export interface WorkCell {
   readonly failures?: number
   /** The failures of a dependency after which the work that had asked for it has succeeded. */
   readonly tolerated?: number
+  /** The answers that were no failures, as far as their kind is known. Release 0.6.0 has none. */
+  readonly answers?: AnswerCounts
   /** The most frequent failures, by a fingerprint that leaves out ids and numbers. */
   readonly errors?: Readonly<Record<string, ErrorCount>>
   /** The time before the work began, such as the time that a message spent in its queue. */

@@ -50,11 +50,20 @@ const bucket = (value: unknown) =>
   )
 const durations = optional(record({ sum_ms: amount, buckets: listOf(bucket) }))
 const labels = mapOf(text)
+const ANSWER_CHARACTERS_MAX = 100
+const answerCounts = mapOf(record({ count: amount, tolerated: optional(amount) }))
+/** The kind of an answer is quoted in findings. */
+const answers = optional(
+  (value: unknown) =>
+    answerCounts(value) ??
+    wrongUnless(Object.keys(Object(value)).every((one) => one.length <= ANSWER_CHARACTERS_MAX)),
+)
 const cell = record({
   count: amount,
   failures: optional(amount),
   tolerated: optional(amount),
   errors: optional(mapOf(record({ count: amount, example: text }))),
+  answers,
   wait: durations,
   total: durations,
   own: durations,
@@ -89,7 +98,10 @@ const baselines = mapOf(listOf(amount))
 
 // A child may be of a kind that only a later release knows.
 const line = record({ kind: text, name: text, operation: optional(text), part: optional(text) })
-const sums = record(Object.fromEntries(Object.keys(NOTHING).map((field) => [field, amount])))
+const sums = record({
+  ...Object.fromEntries(Object.keys(NOTHING).map((field) => [field, amount])),
+  answers,
+})
 const sheet = record({ seconds: amount, lines: listOf(record({ line, sums })) })
 const ledger = record<SavedLedger>({
   intervals: amount,

@@ -177,6 +177,22 @@ describe('the work of a fabric', () => {
     expect(edges).toMatchObject([{ from: 'call:checkout', to: 'call:quote', count: 7_200 }])
   })
 
+  it('counts a pooled query once in the graph, and shows the answers of all nodes', async () => {
+    const { env, last, start } = fabric()
+    const nodes = [await start('api-1'), await start('api-2')]
+    for (const { table } of nodes) {
+      const meter = (operation?: string) =>
+        table.meter('dependency', 'db:5432', { caller: 'call:quote', operation })
+      for (const operation of ['acquire', undefined, 'hold']) meter(operation).done(5)
+      meter().answered('no row')
+      meter('acquire').failed('timeout', 5)
+    }
+    await env.advance(22_000)
+    expect((await nodes[0]?.work.graph(last(60), { all: true }))?.edges).toMatchObject([
+      { count: 4, failures: 2, answers: [{ kind: 'no row', count: 2 }] },
+    ])
+  })
+
   it('is read from every node for the check of a release, however many there are', async () => {
     const { env, start } = fabric()
     const nodes = await Promise.all(Array.from({ length: 120 }, (_, at) => start(`api-${at}`)))

@@ -9,12 +9,13 @@ import type {
   NodeRow,
   Problem,
   Subject,
+  WorkCell,
   WorkRow,
   WorkSplit,
   WorkSubject,
   WorkSummary,
 } from '../../../core/wire/index.ts'
-import { FIRST_BYTE } from '../../../core/wire/index.ts'
+import { FIRST_BYTE, isOfPool } from '../../../core/wire/index.ts'
 import type {
   NewerWork,
   TimeRange,
@@ -149,7 +150,7 @@ export class FabricWork implements WorkViews {
     const { rows, seconds, ...coverage } = await this.#totals(query)
     const linked = rows.flatMap((row) => {
       const ends = endsOf(row)
-      return ends === undefined ? [] : [{ ...ends, cell: row.cell }]
+      return ends === undefined ? [] : [{ ...ends, cell: requestsIn(row) }]
     })
     const groups = Map.groupBy(linked, ({ from, to }) => JSON.stringify([from, to]))
     const edges = [...groups.values()].map((group) => {
@@ -318,6 +319,13 @@ export class FabricWork implements WorkViews {
     ]
     return { answers, asked: rows.length + Number(asksItself), answered: answers.length }
   }
+}
+
+/** A pooled query also has rows for its wait and its hold. Only a failed wait has no query. */
+function requestsIn({ cell, kind, labels }: WorkRow): WorkCell {
+  if (!isOfPool(kind, labels.operation)) return cell
+  const { errors, failures = 0, losses } = cell
+  return { count: failures, failures, ...(errors && { errors }), ...(losses && { losses }) }
 }
 
 /** Returns the edge of the call graph that a row belongs to, if it belongs to one. */

@@ -10,6 +10,10 @@ export function numbersOf(cell: WorkCell, seconds: number): WorkNumbers {
   const { bytes = 0, count, errors = {}, failures = 0, level, limit, losses = {}, oldest_ms } = cell
   const readings = cell.readings ?? Math.ceil(seconds / WORK_INTERVAL_SECONDS)
   const average = (sum: number): number => Math.round((10 * sum) / readings) / 10
+  const answers = Object.entries(cell.answers ?? {})
+    .map(([kind, one]) => ({ kind, count: one.count }))
+    .filter((one) => one.count > 0)
+    .sort((a, b) => b.count - a.count)
   return {
     per_second: threeDigits(count / seconds),
     failed_percent: count === 0 ? null : threeDigits((100 * failures) / count),
@@ -24,6 +28,7 @@ export function numbersOf(cell: WorkCell, seconds: number): WorkNumbers {
     ...(bytes > 0 && count > 0 && { mean_bytes: Math.round(bytes / count) }),
     losses,
     errors: Object.values(errors).sort((a, b) => b.count - a.count),
+    ...(answers.length > 0 && { answers }),
     ...(level !== undefined && { level: average(level) }),
     ...(limit !== undefined && { limit: average(limit) }),
     ...(oldest_ms !== undefined && { oldest_ms }),

@@ -36,13 +36,26 @@ const GOOD_UNITS_MIN = 5
  * those units, beyond the ones that it also has in the units that succeed.
  */
 export function accountOfFailures(books: Books, operation: string | undefined): ChildAccount {
-  const goodUnits = (sheet: Sheet) => sheet.own(operation).count - sheet.own(operation).failures
-  return byChildren(books, operation, 'failures', (sheet, line) => {
-    const witness = goodUnits(sheet) < GOOD_UNITS_MIN ? (books.lately ?? books.before) : sheet
-    const harmless = per(toleratedIn(witness, line, operation), goodUnits(witness))
-    const fatal = sheet.sumsOf(line).failures - toleratedIn(sheet, line, operation)
-    return Math.max(0, fatal - harmless * sheet.own(operation).failures)
-  })
+  return byChildren(books, operation, 'failures', (sheet, line) =>
+    fatalIn(books, sheet, operation, (one) => ({
+      count: one.sumsOf(line).failures,
+      tolerated: toleratedIn(one, line, operation),
+    })),
+  )
+}
+
+/** Counts some events in the units that fail, beyond those that as many good units would have. */
+export function fatalIn(
+  books: Books,
+  sheet: Sheet,
+  operation: string | undefined,
+  eventsIn: (sheet: Sheet) => Pick<Sums, 'count' | 'tolerated'>,
+): number {
+  const goodUnits = (one: Sheet) => one.own(operation).count - one.own(operation).failures
+  const witness = goodUnits(sheet) < GOOD_UNITS_MIN ? (books.lately ?? books.before) : sheet
+  const harmless = per(eventsIn(witness).tolerated, goodUnits(witness))
+  const { count, tolerated } = eventsIn(sheet)
+  return Math.max(0, count - tolerated - harmless * sheet.own(operation).failures)
 }
 
 /**

@@ -3,8 +3,9 @@
  * a *child* for the work that has waited for it.
  */
 import { callerLabel, callingWork } from '../../../core/base/index.ts'
-import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import { addedAnswers, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
+  type AnswerCounts,
   isWaitForPool,
   OPEN_WORK,
   OTHER_WORK,
@@ -35,6 +36,7 @@ export interface Sums {
   readonly bytes: number
   /** The time that unfinished work has spent, by Little's law. */
   readonly openMs: number
+  readonly answers?: AnswerCounts
 }
 
 export interface Entry {
@@ -96,6 +98,7 @@ export function endedLineOf({ isChild, kind, name, operation, part }: Line): Lin
 
 /** @param weight The factor for `sums`. */
 export function added(sums: Sums, more: Sums, weight = 1): Sums {
+  const answers = addedAnswers(sums.answers, more.answers, weight)
   return {
     count: weight * sums.count + more.count,
     ms: weight * sums.ms + more.ms,
@@ -104,6 +107,7 @@ export function added(sums: Sums, more: Sums, weight = 1): Sums {
     tolerated: weight * sums.tolerated + more.tolerated,
     bytes: weight * sums.bytes + more.bytes,
     openMs: weight * sums.openMs + more.openMs,
+    ...(answers && { answers }),
   }
 }
 
@@ -149,5 +153,6 @@ function sumsOf({ cell, labels }: WorkRow): Sums {
     tolerated: cell.tolerated ?? 0,
     bytes: cell.bytes ?? 0,
     openMs: labels.operation === OPEN_WORK ? (cell.level ?? 0) * WORK_INTERVAL_SECONDS * 1000 : 0,
+    ...(cell.answers && { answers: cell.answers }),
   }
 }

@@ -1,11 +1,14 @@
 /** States the account of a degradation: where the time has gone, or which child has failed. */
+import { remedyForError } from '../../../core/telemetry/index.ts'
 import { OPEN_WORK, rounded } from '../../../core/wire/index.ts'
+import { answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
 import { accountOfFailures, accountOfRunning } from '../accounts/children.ts'
 import type { Line } from '../accounts/entries.ts'
 import { accountOfLoad, type Holder, rateOf, stagesOf } from '../accounts/load.ts'
 import type { Books } from '../accounts/sheet.ts'
 import { accountOfTime, type Change, growthOf, type TimeTerm } from '../accounts/time.ts'
 import { listed, timeText } from './amounts.ts'
+import { remedyForAnswer, shiftText } from './answer-wording.ts'
 import { type Degradation, effectOf, endedWorkOf } from './degradation.ts'
 import { ACCEPT } from './next-steps.ts'
 import { callerText, isHandler, operationsOf } from './wording.ts'
@@ -38,7 +41,7 @@ export function accountWords(
     const { cause } = timeWords(accountOfTime(books, operation)?.terms ?? [])
     return { cause: cause ?? (holder && holderText(holder, kind === 'lock')), evidence: [] }
   }
-  if (effect === 'slow') return timeWords(accountOfTime(books, operation)?.terms ?? [])
+  if (effect === 'slow') return slownessWords(books, operation)
   if (effect === 'stopped' && !hasLosses && isNeverDue(degradation, books))
     return {
       cause: 'Sends continue, and no waiting message has been seen, so check their delay.',
@@ -55,7 +58,44 @@ export function accountWords(
         ? `${percent(share)} of the added failures come with failed ${childText(line)}`
         : `${percent(share)} of the running time is spent in ${childText(line)}`,
     )
-  return { evidence }
+  return { evidence, ...(isFailing && fatalAnswerWords(degradation, books)) }
+}
+
+function fatalAnswerWords({ error, series }: Degradation, books: Books) {
+  const answer = answerBehindFailures(books, series.operation)
+  return (
+    answer && {
+      cause: `Behind the failures, ${shiftText(answer.line.name, answer)}.`,
+      remedy: remedyForError(error) ?? remedyForAnswer(answer.kind),
+    }
+  )
+}
+
+function slownessWords(books: Books, operation: string | undefined): AccountWords {
+  const terms = accountOfTime(books, operation)?.terms ?? []
+  const answer = answerBehindTime(books, operation)
+  if (answer === undefined) return timeWords(terms)
+  const more = multipliedText(answer.ledTo.map(({ line }) => line))
+  return {
+    cause: `Most of the added time is ${more}, because ${shiftText(answer.line.name, answer)}.`,
+    remedy: `${remedyForAnswer(answer.kind)} ${ACCEPT}`,
+    evidence: termLines(terms),
+  }
+}
+
+/** Names the children that an answer has multiplied. A pool counts as a part of its server. */
+export function multipliedText(lines: readonly Line[]): string {
+  const texts = lines.map((line) =>
+    childText(line.kind === 'dependency' ? { ...line, operation: undefined } : line),
+  )
+  return `in more ${listed([...new Set(texts)])}`
+}
+
+function termLines(terms: readonly TimeTerm[]): string[] {
+  return terms
+    .filter(({ share }) => share >= LISTED_SHARE_MIN)
+    .slice(0, TERMS_LISTED)
+    .map((term) => `${timeText(growthOf(term.ms))} of the added time is ${termText(term)}`)
 }
 
 /** Whether a queue gets as many messages as before, but neither delivers them nor has any due. */
@@ -70,10 +110,7 @@ function isNeverDue({ reason, series }: Degradation, books: Books): boolean {
 function timeWords(terms: readonly TimeTerm[]): AccountWords {
   const [largest] = terms
   if (largest === undefined || largest.share <= 0 || terms.length === 1) return NO_WORDS
-  const evidence = terms
-    .filter(({ share }) => share >= LISTED_SHARE_MIN)
-    .slice(0, TERMS_LISTED)
-    .map((term) => `${timeText(growthOf(term.ms))} of the added time is ${termText(term)}`)
+  const evidence = termLines(terms)
   if (largest.share >= 0.5 && largest.is !== 'rest') {
     const cause = `Most of the added time is ${termText(largest)}.`
     const remedy = largest.is === 'child' && largest.grewBy === 'count' ? REPEATED : undefined

@@ -222,7 +222,9 @@ function remedyOf(
 ): string {
   const { change } = degradation
   const isUndone = change !== undefined && change.kind !== 'start' && harm === 'warning'
-  return [isUndone && UNDO, coinciding && RETRIES, ofAccount ?? adviceFor(degradation).remedy]
+  // Failures that come of an answer are no sign of an overload.
+  const mayBeOverload = coinciding && !(ofAccount && degradation.symptom === 'failures')
+  return [isUndone && UNDO, mayBeOverload && RETRIES, ofAccount ?? adviceFor(degradation).remedy]
     .filter(Boolean)
     .join(' ')
 }

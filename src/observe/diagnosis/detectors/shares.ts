@@ -12,12 +12,14 @@ import {
   workflowOfQueue,
   workflowQueue,
 } from '../../../core/wire/index.ts'
+import { answerBehindTime } from '../accounts/answers.ts'
 import {
   accountOfFailures,
   accountOfRunning,
   accountOfSize,
   type ChildAccount,
 } from '../accounts/children.ts'
+import { lineKey } from '../accounts/entries.ts'
 import {
   accountOfLoad,
   isBehindRetry,
@@ -111,6 +113,9 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
   const isStep = (term: TimeTerm) => term.is === 'child' && term.line.kind === 'step'
   const terms = all.filter((term) => !isOwn || term === retried || isStep(term))
   const rest = isOwn ? 1 : restOf(all)
+  const multiplied = answerBehindTime(books, series.operation)?.ledTo.map(({ line }) =>
+    lineKey(line),
+  )
   const ofTerm = (term: TimeTerm): FindingPart[] => {
     if (term.is === 'wait')
       return [
@@ -124,7 +129,11 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
       return [part('children', faults.failing(term.line), term.share + paused * Math.max(0, rest))]
     }
     // More children are the doing of this work itself.
-    if (term.grewBy === 'count' || term.grewBy === 'retries')
+    if (
+      term.grewBy === 'count' ||
+      term.grewBy === 'retries' ||
+      multiplied?.includes(lineKey(term.line))
+    )
       return [part('children', faults.repeated(deliveryOf(series)), term.share)]
     return [
       part('children', faults.delayed(term.line), term.share),

@@ -17,6 +17,7 @@ import {
   queueOfStep,
   workflowQueue,
 } from '../../../core/wire/index.ts'
+import { answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
 import { rateOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, hasChildren } from '../accounts/time.ts'
@@ -74,7 +75,7 @@ export function statedFaults(
     return { ...links, ...explains, delayMs, parts: delayMs === undefined ? [] : stalls }
   }
   const shares = sharesOf(degradation, context)
-  const hasChild = shareOfChild(shares) >= 0.5
+  const hasChild = shareOfChild(shares) >= 0.5 || failsOnAnswer(degradation)
   const links = [
     asWork(degradation, context),
     toRules(degradation, context, hasChild),
@@ -89,6 +90,11 @@ export function statedFaults(
     cases: casesOf(degradation),
     ...(kind === 'storage' && explains),
   }
+}
+
+function failsOnAnswer({ books, series, symptom }: Degradation): boolean {
+  if (symptom !== 'failures' || books === undefined) return false
+  return answerBehindFailures(books, series.operation) !== undefined
 }
 
 function casesOf(degradation: Degradation): Cases {
@@ -184,7 +190,9 @@ function outputOf(degradation: Degradation): Fault[] {
   })
   const rate = rateOf(books, work.operation)
   const [largest] = symptom === 'time' ? (accountOfTime(books, work.operation)?.terms ?? []) : []
-  const repeats = largest?.is === 'child' && largest.grewBy === 'count'
+  const repeats =
+    largest?.is === 'child' &&
+    (largest.grewBy === 'count' || answerBehindTime(books, work.operation) !== undefined)
   return [
     ...when(repeats, faults.repeated(work)),
     ...when(symptom === 'stopped' || done.now < done.before / 2, faults.output('stopped', work)),

@@ -4,6 +4,7 @@
  * see work that never ran, so a steady mean does not refute them.
  */
 import type { Problem } from '../../../core/wire/index.ts'
+import { namesShiftOf } from '../detectors/answer-wording.ts'
 import { queueOf } from '../detectors/stated-faults.ts'
 import { UNKNOWN_CAUSE } from '../detectors/wording.ts'
 import type { Innocent } from './ruled-out.ts'
@@ -76,6 +77,7 @@ function isAbout({ subjects, work }: Statement, { kind, name }: Named): boolean 
 function involves(statement: Statement, subject: Named): boolean {
   const { summary, work } = statement
   if (isAbout(statement, subject)) return true
+  if (subject.kind === 'dependency') return namesShiftOf(subject.name, summary)
   if (subject.kind === 'database') return summary.includes(subject.name)
   return subject.kind === 'run' && work !== undefined && queueOf(work) === queueOf(subject)
 }

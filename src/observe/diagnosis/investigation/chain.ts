@@ -113,7 +113,7 @@ function nextLead(comparison: Comparison, lead: Lead, link: Link, term: Term): N
   if (term.is === 'wait') return behindWait(comparison, work, term.name ?? '')
   if (term.is === 'holder') return behindHolder(comparison, work, term)
   if (term.is === 'sender') return behindSender(comparison, link, term)
-  if (term.work === undefined || term.grew_by === 'count') return undefined
+  if (term.work === undefined || term.grew_by === 'count' || term.answer) return undefined
   const child = workOf(term.work)
   if (term.grew_by === 'retries') return { work: child, measure: 'failures' }
   if (term.grew_by === 'unfinished') return openLead(comparison, child)

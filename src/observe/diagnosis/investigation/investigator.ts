@@ -9,6 +9,7 @@ import {
   type WorkSubject,
   workflowQueue,
 } from '../../../core/wire/index.ts'
+import { shiftsIn } from '../accounts/answers.ts'
 import { stagesOf } from '../accounts/load.ts'
 import { growthOf } from '../accounts/time.ts'
 import { TIMED_OUT } from '../detectors/degradation.ts'
@@ -307,8 +308,10 @@ function unchanged(facts: Facts, comparison: Comparison, subject: WorkSubject): 
     (time.amount.now >= 2 * time.amount.before && growthOf(time.amount) >= 10) ||
     growthOf(failures.amount) >= 0.05
   const verdict = isDoubtful ? 'unknown' : 'unchanged'
+  const [answer] = shiftsIn(comparison.booksOf(subject), (sheet) => sheet.own(work.operation))
   return {
     ...facts,
+    ...(answer && { answer }),
     verdict: facts.problem === null ? verdict : 'finding',
     chain: failures.amount.now >= 0.01 ? [failures, time] : [time],
     ruled_out: steadyMeasures(comparison, time),

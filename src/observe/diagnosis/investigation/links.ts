@@ -1,11 +1,13 @@
 /** Puts each kind of account into the one shape that the document has for all of them. */
 import { OPEN_WORK, WAIT_FOR_TIMER, type WorkRow } from '../../../core/wire/index.ts'
+import { type AnswerTerm, answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
 import {
   accountOfFailures,
   accountOfRunning,
   accountOfSize,
   type ChildAccount,
 } from '../accounts/children.ts'
+import { lineKey } from '../accounts/entries.ts'
 import { heldIn, holdersIn } from '../accounts/load.ts'
 import { type Books, linesIn, openIn, per } from '../accounts/sheet.ts'
 import { accountOfTime, type Change, changeOf, growthOf } from '../accounts/time.ts'
@@ -23,7 +25,11 @@ export function linkOf(comparison: Comparison, lead: Lead): Link | undefined {
       return timeLink(books, lead)
     case 'failures': {
       const error = newError(comparison, lead)
-      const link = childLink(lead, accountOfFailures(books, work.operation))
+      const link = childLink(
+        lead,
+        accountOfFailures(books, work.operation),
+        answerBehindFailures(books, work.operation),
+      )
       return { ...link, ...(error !== undefined && { error }) }
     }
     case 'size':
@@ -57,24 +63,36 @@ export function linkOf(comparison: Comparison, lead: Lead): Link | undefined {
 
 export function timeLink(books: Books, lead: Lead): Link | undefined {
   const account = accountOfTime(books, lead.work.operation)
-  const parts = account?.terms.map((term): Part => {
+  if (account === undefined) return undefined
+  const answer = answerBehindTime(books, lead.work.operation)
+  const parts = account.terms.map((term): Part => {
     const part = { is: term.is, amount: term.ms }
     if (term.is === 'wait') return { ...part, name: term.reason }
     if (term.is !== 'child') return part
     const { count, eachMs, grewBy, line } = term
-    return { ...part, work: shownWork(line), count, each_ms: eachMs, grew_by: grewBy }
+    const moved = answer?.ledTo.find((one) => lineKey(one.line) === lineKey(line))?.ms ?? 0
+    const amount = { ...term.ms, now: term.ms.now - moved }
+    return { ...part, amount, work: shownWork(line), count, each_ms: eachMs, grew_by: grewBy }
   })
-  return account && parts && linked(lead, account.ms, parts)
+  return linked(lead, account.ms, [...parts, ...answerParts(answer, account.ms)])
 }
 
-function childLink(lead: Lead, { amount, terms }: ChildAccount): Link {
+function answerParts(term: AnswerTerm | undefined, all: Change): Part[] {
+  if (term === undefined) return []
+  const { frequency, kind, ledTo, line, share } = term
+  const amount = { before: 0, now: share * growthOf(all) }
+  const led_to = ledTo.map((one) => shownWork(one.line))
+  return [{ is: 'child', work: shownWork(line), amount, answer: { kind, frequency }, led_to }]
+}
+
+function childLink(lead: Lead, { amount, terms }: ChildAccount, answer?: AnswerTerm): Link {
   // Children can fail or run together, so each gets no more than its bounded share of the growth.
   const parts = terms.map(({ amount: own, line, share }): Part => {
     const before = Math.min(own.before, amount.before)
     const now = lead.measure === 'running' ? share * amount.now : before + share * growthOf(amount)
     return { is: 'child', work: shownWork(line), amount: { before, now } }
   })
-  return linked(lead, amount, withRest(amount, parts))
+  return linked(lead, amount, withRest(amount, [...parts, ...answerParts(answer, amount)]))
 }
 
 function waitsIn(books: Books): Part[] {

@@ -1,5 +1,6 @@
 /** Lists what has not changed enough to matter. */
 import type { RuledOut } from '../../../core/wire/index.ts'
+import { shiftsOfChildren } from '../accounts/answers.ts'
 import { accountOfRunning } from '../accounts/children.ts'
 import type { Line } from '../accounts/entries.ts'
 import { stagesOf } from '../accounts/load.ts'
@@ -22,7 +23,18 @@ export function innocentChildren(comparison: Comparison, chain: readonly Link[])
         (one) => one.name === child?.name && one.operation === child.operation,
       ),
     )
-  const all = chain.flatMap((link) => childrenOf(comparison, link)).filter((one) => !isInChain(one))
+  // A dependency whose answers have changed is a clue, even if they do not account for the effect.
+  const suspects = new Set(
+    chain.flatMap(({ terms, work }) => [
+      ...shiftsOfChildren(comparison.booksOf(workOf(work)), workOf(work).operation).map(
+        ({ line }) => line.name,
+      ),
+      ...terms.flatMap(({ led_to = [] }) => led_to.map(({ name }) => name)),
+    ]),
+  )
+  const all = chain
+    .flatMap((link) => childrenOf(comparison, link))
+    .filter((one) => !isInChain(one) && !suspects.has(one.work?.name ?? ''))
   const distinct = new Map(all.map((one) => [JSON.stringify(one.work), one]))
   return [...distinct.values()].slice(0, CHILDREN_MAX)
 }

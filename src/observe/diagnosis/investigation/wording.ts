@@ -11,8 +11,9 @@ import {
   rounded,
 } from '../../../core/wire/index.ts'
 import { growthOf, type TimeTerm } from '../accounts/time.ts'
-import { holderText, percent, termText } from '../detectors/account-wording.ts'
+import { holderText, multipliedText, percent, termText } from '../detectors/account-wording.ts'
 import { listed, timeText } from '../detectors/amounts.ts'
+import { shiftText } from '../detectors/answer-wording.ts'
 import {
   callerText,
   capitalized,
@@ -66,7 +67,7 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
   const what = operationsOf(workOf({ ...subject, operation: '' }))
   if (verdict === 'unchanged')
     return sentences(
-      `Nothing has become worse about ${what}.`,
+      unchangedText(facts, what),
       first?.measure === 'failures' && sentences(statementOf(first), errorText(first)),
     )
   if (verdict === 'unknown' || first === undefined || last === undefined)
@@ -91,6 +92,11 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
     verdict === 'unexplained' &&
       `No ${last === first ? 'measured' : 'deeper'} cause accounts for half of the effect.`,
   )
+}
+
+function unchangedText({ answer, subject }: Facts, what: string): string {
+  if (answer === undefined || subject === null) return `Nothing has become worse about ${what}.`
+  return `${capitalized(what)} are no slower and fail no more often, but ${shiftText(subject.name, answer, 'the')}.`
 }
 
 export function clearDifference(cases: Facts['cases']): CaseDifference | undefined {
@@ -153,6 +159,16 @@ function causeText(term: Term, link: Link): string {
   const { amount, count, each_ms: eachMs, name = '' } = term
   const share = percent(Math.min(1, term.share))
   const child = term.work === undefined ? '' : operationsOf(workOf(term.work))
+  if (term.answer !== undefined) {
+    const shift = shiftText(term.work?.name ?? '', term.answer)
+    if (link.measure !== 'time')
+      return sentences(
+        errorText(link),
+        `Of the added failures, ${share} come with a changed answer: ${shift}.`,
+      )
+    const more = multipliedText(term.led_to?.map(workOf) ?? [])
+    return `Of the added time, ${timeText(growthOf(amount))} is ${more}, because ${shift}.`
+  }
   switch (link.measure) {
     case 'time':
       return `Of the added time, ${timeText(growthOf(amount))} is ${termText(timeTermOf(term))}.`
@@ -187,7 +203,8 @@ function timeTermOf(term: Term): TimeTerm {
 }
 
 /** Returns a few words for the picture of an account. */
-function labelOf({ is, name = '', work }: Term, link: Link): string {
+function labelOf({ answer, is, name = '', work }: Term, link: Link): string {
+  if (answer !== undefined) return `${answer.kind} from ${work?.name}`
   if (work?.kind === 'step') return `step ${work.name.slice(work.name.indexOf('/') + 1)}`
   if (work !== undefined)
     return work.operation === 'acquire'

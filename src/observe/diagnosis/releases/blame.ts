@@ -20,6 +20,12 @@ import { countOf, isExecuted, type Rollout, type TimedRow } from './rollout.ts'
  */
 export type Blame = 'release' | 'other' | 'undecided'
 
+/** The failures of rare work are counted among this many of its latest operations. */
+export const SAMPLE_OPERATIONS = 50
+/** A larger sample of the other releases would reach back to before a fault that they share. */
+export const CONTROL_OPERATIONS = 20
+/** A suspicion only postpones a good verdict, so half of the evidence for a finding is enough. */
+export const SUSPICION_EVIDENCE = 3
 /** The present state of some work is read from this many of its intervals. */
 const LATEST_INTERVALS = 3
 const WARM_INTERVALS_MIN = 2

@@ -84,6 +84,14 @@ export class Rollout {
     this.#subjects = new Set(inherited.map(callerLabel))
   }
 
+  /** Returns the same rollout with other rows for one series. */
+  withRows(series: Series, replacement: readonly TimedRow[]): Rollout {
+    const replaced = new Set(this.rowsOf(series))
+    const kept = this.history.rows.filter((row) => !replaced.has(row))
+    const rows = [...kept, ...replacement].sort((a, b) => a.at - b.at)
+    return new Rollout(this.release, { ...this.history, rows }, this.#warmUpSeconds)
+  }
+
   isOfEither(release: string | undefined): boolean {
     return release === this.release || release === this.previous
   }

@@ -25,8 +25,18 @@ import { capitalized, operationsOf } from '../detectors/wording.ts'
 import { seriesKey, WorkJudge } from '../detectors/work-judge.ts'
 import type { Period } from '../investigation/sources.ts'
 import { omittedPeriod, withoutEarlierReleases } from './baseline.ts'
-import { Blamer, isControl, isWorse, latestOf, latestOperations } from './blame.ts'
+import {
+  Blamer,
+  CONTROL_OPERATIONS,
+  isControl,
+  isWorse,
+  latestOf,
+  latestOperations,
+  SAMPLE_OPERATIONS,
+  SUSPICION_EVIDENCE,
+} from './blame.ts'
 import { nodeStarts, peakReplicas, problemsOfNodes } from './crashes.ts'
+import { rejectionsIn } from './rejections.ts'
 import { countOf, isExecuted, Rollout, type RolloutHistory } from './rollout.ts'
 
 interface ReleaseFacts {
@@ -50,12 +60,6 @@ const WARM_SECONDS = 2 * WORK_INTERVAL_SECONDS
 /** Silence is suspicious from this many missing operations on, until the detectors have decided. */
 const MISSING_MIN = 5
 const MISSING_MAX = 40
-/** The failures of rare work are counted among this many of its latest operations. */
-const SAMPLE_OPERATIONS = 50
-/** A larger sample of the other releases would reach back to before a fault that they share. */
-const CONTROL_OPERATIONS = 20
-/** A suspicion only postpones a good verdict, so half of the evidence for a finding is enough. */
-const SUSPICION_EVIDENCE = 3
 /** After it has replayed this much history, the node lets its own work go on. */
 const BATCH_SECONDS = 100
 const LISTED_MAX = 20
@@ -81,9 +85,13 @@ export async function judgeRelease(
   const history = withoutEarlierReleases(new Rollout(release, facts.history, warmUpSeconds))
   const rollout = new Rollout(release, history, warmUpSeconds)
   // If the new release is better, the old one is worse than its sibling, which is no fault.
-  const degradations = (await degradationsIn(history, answered === asked)).filter(
-    (one) => !one.isStanding || affectedValues(one, 'release').includes(release),
-  )
+  const replay = async (some: RolloutHistory) =>
+    (await degradationsIn(some, answered === asked)).filter(
+      (one) => !one.isStanding || affectedValues(one, 'release').includes(release),
+    )
+  const degradations = await replay(history)
+  const rejections = Object.groupBy(await rejectionsIn(rollout, replay), ({ blame }) => blame)
+  const { other = [], release: rejected = [], undecided = [] } = rejections
   const blamer = new Blamer(rollout, degradations)
   const found = [...findingsAbout(degradations, NO_NAMES)]
     .map(([finding, degradation]) => ({
@@ -98,11 +106,18 @@ export async function judgeRelease(
   const caused = warnings.filter(
     ({ blame, finding }) => hasControl && blame === 'release' && !finding.minor,
   )
-  const faults = [...processFaults(rollout, facts), ...caused.map(({ finding }) => listed(finding))]
+  const faults = [
+    ...processFaults(rollout, facts),
+    ...caused.map(({ finding }) => listed(finding)),
+    ...rejected.map(({ finding }) => finding),
+  ]
   const open = warnings.find(
     ({ blame, degradation }) => blame === 'undecided' || isUnconfirmed(degradation),
   )
-  const suspected = open?.degradation.series ?? suspectedSeries(rollout, blamer, degradations)
+  const suspected =
+    open?.degradation.series ??
+    undecided[0]?.series ??
+    suspectedSeries(rollout, blamer, degradations)
   const operations = countOf(rollout.own.filter(isExecuted))
   const [fault] = faults
   return {
@@ -118,8 +133,9 @@ export async function judgeRelease(
     faults: faults.slice(0, LISTED_MAX),
     other_findings: found
       .filter((one) => !caused.includes(one) && !one.finding.minor)
-      .slice(0, LISTED_MAX)
-      .map(({ finding }) => listed(finding)),
+      .map(({ finding }) => listed(finding))
+      .concat([...undecided, ...other].map(({ finding }) => finding))
+      .slice(0, LISTED_MAX),
     not_compared: (hasPredecessor(rollout) ? rareSeries(rollout) : [])
       .slice(0, LISTED_MAX)
       .map(({ kind, name }) => ({ kind, name })),

@@ -5,6 +5,7 @@
  * protocol: applications provoke those on purpose, and the server is healthy. Errors that a deploy
  * or an overload causes do count, such as a missing table, a deadlock or a timeout.
  */
+import type { EndOperation } from '../dependency-meters.ts'
 import { CANCELLED, failureCode } from '../outgoing-requests.ts'
 
 /**
@@ -68,6 +69,24 @@ export function redisFailure(error: unknown): string | undefined {
   const { message } = Object(error)
   if (ORDINARY_REDIS.test(message) || classOf(error) === 'WatchError') return undefined
   return REDIS_CODE.exec(message)?.[0] ?? clientFailure(error)
+}
+
+/** Ends a request with its error, which is either a failure or a kind of answer. */
+export function endWithError(
+  end: EndOperation | undefined,
+  error: unknown,
+  failureOf: (error: unknown) => string | undefined,
+): void {
+  const failure = failureOf(error)
+  end?.(failure, undefined, failure === undefined ? ordinaryCode(error) : undefined)
+}
+
+function ordinaryCode(error: unknown): string {
+  const { code, message, sqlState = code } = Object(error)
+  if (!/^[0-9A-Z]{5}$/.test(sqlState))
+    return ORDINARY_REDIS.exec(message)?.[0] ?? failureCode({ code, name: classOf(error) })
+  // MySQL has one SQLSTATE for all constraints.
+  return `SQLSTATE ${sqlState}${/^ER_\w{1,45}$/.test(code) ? ` (${code})` : ''}`
 }
 
 /** Many errors of the drivers themselves have no code, and some have no name either. */

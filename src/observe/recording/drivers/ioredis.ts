@@ -4,8 +4,9 @@
  */
 import { WAIT_FOR_CONNECTION } from '../../../core/wire/index.ts'
 import { type Caller, UNRECORDED } from '../dependency-meters.ts'
+import { redisAnswer } from './answers.ts'
 import { type DriverWatch, namedOnce, serverName } from './driver-watch.ts'
-import { redisFailure } from './failures.ts'
+import { endWithError, redisFailure } from './failures.ts'
 import { isOfApplication, type RedisCommand, RedisCommands } from './redis-commands.ts'
 
 interface Address {
@@ -24,6 +25,7 @@ const CALLER = Symbol('caller')
 const IS_OPEN = Symbol('is open')
 
 interface Command extends RedisCommand {
+  readonly inTransaction?: boolean
   resolve(value: unknown): unknown
   reject(error: unknown): unknown
   [CALLER]?: Caller
@@ -53,12 +55,13 @@ export function wrapIoredis(watch: DriverWatch, prototype: object): void {
     const { reject, resolve } = command
     const resolved = (value: unknown) => {
       command[IS_OPEN] = false
-      end()
+      // Inside MULTI, the reply only says that the command has been queued.
+      end(undefined, undefined, redisAnswer(command.inTransaction ? '' : command.name, value))
       return resolve.call(command, value)
     }
     const rejected = (error: unknown) => {
       command[IS_OPEN] = false
-      end(redisFailure(error))
+      endWithError(end, error, redisFailure)
       return reject.call(command, error)
     }
     command.resolve = resolved

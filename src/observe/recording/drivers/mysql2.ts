@@ -4,9 +4,10 @@
  */
 import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import type { Wrapper } from '../wrap-method.ts'
+import { mysqlAnswer } from './answers.ts'
 import { observedCallback, type Settle } from './callbacks.ts'
 import { type DriverWatch, namedOnce, OPENED, serverName } from './driver-watch.ts'
-import { mysqlFailure } from './failures.ts'
+import { endWithError, mysqlFailure } from './failures.ts'
 
 interface Config {
   readonly host?: string
@@ -48,7 +49,10 @@ export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void
     if (!isCommand && at < 1) return send.apply(connection, args)
     const caller = watch.caller()
     const end = caller.begin(nameOf(connection.config), 'request', { connection })
-    const settle: Settle = (error) => end(error ? mysqlFailure(error) : undefined)
+    const settle: Settle = (error, result) =>
+      error
+        ? endWithError(end, error, mysqlFailure)
+        : end(undefined, undefined, mysqlAnswer(result))
     if (isCommand) command.onResult = observedCallback(command.onResult, caller, settle)
     else args[at] = observedCallback(args[at], caller, settle)
     try {

@@ -1,7 +1,8 @@
 /** Measures node-redis through its diagnostics channels. */
 import type { EndOperation } from '../dependency-meters.ts'
+import { redisAnswer } from './answers.ts'
 import { type DriverWatch, serverName } from './driver-watch.ts'
-import { redisFailure } from './failures.ts'
+import { endWithError, redisFailure } from './failures.ts'
 import { isOfApplication, RedisCommands } from './redis-commands.ts'
 
 const END = Symbol('end')
@@ -14,6 +15,7 @@ interface Request {
   readonly batchMode?: 'MULTI' | 'PIPELINE'
   readonly serverAddress: string
   readonly serverPort?: number
+  readonly result?: unknown
   readonly error?: unknown
   [END]?: EndOperation
 }
@@ -42,7 +44,11 @@ export function watchNodeRedis(watch: DriverWatch): void {
     if (request.batchMode === 'MULTI') begin(request)
   })
   for (const channel of ['tracing:node-redis:command', 'tracing:node-redis:batch']) {
-    watch.listen<Request>(`${channel}:error`, (one) => one[END]?.(redisFailure(one.error)))
-    watch.listen<Request>(`${channel}:asyncStart`, (one) => one[END]?.())
+    watch.listen<Request>(`${channel}:error`, (one) =>
+      endWithError(one[END], one.error, redisFailure),
+    )
+    watch.listen<Request>(`${channel}:asyncStart`, (one) =>
+      one[END]?.(undefined, undefined, redisAnswer(one.command ?? '', one.result)),
+    )
   }
 }

@@ -1,9 +1,10 @@
 /** Measures `pg` and its pool with wrappers, because they publish nothing. */
 import { isOwnConnection, isThenable } from '../../../core/base/index.ts'
 import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import { pgAnswer } from './answers.ts'
 import { observedCallback, observedPromise, type Settle } from './callbacks.ts'
 import { type DriverWatch, namedOnce, OPENED, serverName } from './driver-watch.ts'
-import { postgresFailure } from './failures.ts'
+import { endWithError, postgresFailure } from './failures.ts'
 
 interface Client {
   readonly host?: string
@@ -31,7 +32,10 @@ export function wrapPgClient(watch: DriverWatch, prototype: object): void {
       return query.apply(client, args)
     const caller = watch.caller()
     const end = caller.begin(nameOf(client), 'request', { connection: client })
-    const settle: Settle = (error) => end(error ? postgresFailure(error) : undefined)
+    const settle: Settle = (error, result) =>
+      error
+        ? endWithError(end, error, postgresFailure)
+        : end(undefined, undefined, pgAnswer(result))
     const at = args.findLastIndex((arg) => typeof arg === 'function')
     if (at > 0) args[at] = observedCallback(args[at], caller, settle)
     else if (typeof config.callback === 'function')

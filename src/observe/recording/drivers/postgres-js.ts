@@ -4,8 +4,9 @@
  */
 import { LinkedList, type ListHandle } from '../../../core/base/index.ts'
 import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import { postgresAnswer } from './answers.ts'
 import { type DriverWatch, serverName } from './driver-watch.ts'
-import { postgresFailure } from './failures.ts'
+import { endWithError, postgresFailure } from './failures.ts'
 
 const MEASURED = Symbol('measured')
 const FIELD = Symbol('field')
@@ -32,6 +33,8 @@ interface Operation {
   readonly connection: number | null
   /** When a query was sent, by `performance.now()`. A transaction has no such field. */
   readonly sent?: number | null
+  readonly command?: string | null
+  readonly count?: number | null
   readonly error?: { readonly code?: unknown }
   [MEASURED]?: MeasuredOperation
 }
@@ -132,7 +135,7 @@ class MeasuredOperation {
   }
 
   end(): void {
-    const { connection, error, sent } = this.#operation
+    const { command, connection, count, error, sent } = this.#operation
     if (this.#unobserved.remove(this.#entry) && sent !== null) this.#connected()
     if (this.#endUse === undefined) {
       const failure = MISUSES.has(error?.code) ? UNRECORDED : postgresFailure(error)
@@ -140,7 +143,8 @@ class MeasuredOperation {
     } else if (this.#isTransaction) {
       this.#servers.held.delete(connection)
       this.#endUse()
-    } else this.#endUse(error && postgresFailure(error))
+    } else if (error) endWithError(this.#endUse, error, postgresFailure)
+    else this.#endUse(undefined, undefined, postgresAnswer(command, count))
   }
 
   #connected(): void {

@@ -45,7 +45,7 @@ export class RedisCommands {
     if (mayBlock(command)) return this.#block(connection, caller)
     const end = caller.begin(server.name, 'request', server)
     const blocker = this.#blockers.size === 0 ? undefined : this.#blockers.get(connection)
-    return blocker === undefined ? end : (failure) => end(failure, blocker)
+    return blocker === undefined ? end : (failure, _, answer) => end(failure, blocker, answer)
   }
 
   #block(connection: unknown, { labels: { caller } }: Caller): EndOperation {

@@ -6,9 +6,11 @@ import {
   levelUnit,
   type ManagementAnswer,
   type OperationSeries,
+  rounded,
   sizeText,
   type WorkLine,
   type WorkMeasure,
+  type WorkNumbers,
 } from '../../../core/wire/index.ts'
 import { printable } from '../output/lines.ts'
 import { colors, localTime, tableText } from '../output/table.ts'
@@ -27,6 +29,7 @@ const TITLES: readonly (readonly [WorkMeasure, string])[] = [
 /** The event loop is sampled, so only its delay means anything. */
 const DELAY_TITLES: typeof TITLES = [['p95_ms', 'delay, p95 ms']]
 const EXAMPLES_MAX = 2
+const ANSWERS_SHOWN = 4
 
 export function seriesText(
   { operations, since, until }: ManagementAnswer<'/work/series'>,
@@ -43,9 +46,8 @@ export function seriesText(
   const used = edges
     .filter(({ from, to }) => from === callerLabel({ kind, name }) && !to.startsWith('program:'))
     .sort((a, b) => (b.p95_ms ?? 0) * b.count - (a.p95_ms ?? 0) * a.count)
-    .map((edge) => [edge.to, ...cellsOf(edge)])
-  if (used.length > 0)
-    sections.push([tableText({ head: ['Depends on', ...NUMBERS_HEAD], rows: used })])
+    .map((edge) => [edge.to, edge] as const)
+  if (used.length > 0) sections.push([numbersTable('Depends on', used)])
   return sections.map((lines) => lines.join('\n')).join('\n\n')
 }
 
@@ -91,16 +93,30 @@ function operationLines(
       const usually = range ? `, usually ${range.low} to ${range.high}` : ''
       return `  ${title.padEnd(16)}${bars(all.values[measure])}  latest ${latest}${usually}`
     })
-  const row = ({ label, numbers }: WorkLine) => [label ?? '-', ...cellsOf(numbers)]
+  const row = ({ label, numbers }: WorkLine) => [label ?? '-', numbers] as const
   return [
     ...curves,
     ...sizeLines(all),
-    tableText({
-      head: [`By ${by}`, ...NUMBERS_HEAD],
-      rows: (parts.length > 0 ? parts : [all]).map(row),
-    }),
+    numbersTable(`By ${by}`, (parts.length > 0 ? parts : [all]).map(row)),
     ...all.numbers.errors.map(({ count, example }) => printable(`  ${count} x ${example}`)),
   ]
+}
+
+function numbersTable(title: string, rows: readonly (readonly [string, WorkNumbers])[]): string {
+  const hasAnswers = rows.some(([, { answers }]) => answers !== undefined)
+  return tableText({
+    head: [title, ...NUMBERS_HEAD, ...(hasAnswers ? ['Answers'] : [])],
+    rows: rows.map(([label, numbers]) => [
+      label,
+      ...cellsOf(numbers),
+      ...(hasAnswers ? [answersText(numbers)] : []),
+    ]),
+  })
+}
+
+function answersText({ answers = [], count }: WorkNumbers): string {
+  const shown = answers.slice(0, ANSWERS_SHOWN)
+  return shown.map((one) => `${rounded((100 * one.count) / count)} % ${one.kind}`).join(', ') || '-'
 }
 
 function sizeLines({ values: { mean_bytes: sizes = [] } }: WorkLine): string[] {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { sampled } from '../../../support/sampled.ts'
-import { BAD, HARMLESS, ModelRollout, type Story } from './model-rollout.ts'
+import { BAD, HARMLESS, ModelRollout, NOT_REJECTED, REJECTED, type Story } from './model-rollout.ts'
 
 const SEEDS = sampled(4)
 
@@ -15,11 +15,11 @@ async function mistakes(story: Story, expected: string, rate?: number): Promise<
 }
 
 describe('the check of a generated rollout', () => {
-  it.each(BAD)('calls a release bad: %s', async (story) => {
+  it.each([...BAD, ...REJECTED])('calls a release bad: %s', async (story) => {
     expect(await mistakes(story, 'bad')).toEqual([])
   })
 
-  it.each(HARMLESS)('calls a release good: %s', async (story) => {
+  it.each([...HARMLESS, ...NOT_REJECTED])('calls a release good: %s', async (story) => {
     expect(await mistakes(story, 'good')).toEqual([])
   })
 
@@ -65,6 +65,17 @@ describe('the check of a generated rollout', () => {
   it('calls a release bad for which alone a dependency fails, and never good', async () => {
     expect(await mistakes('wrong use of a dependency', 'bad')).toEqual([])
     const wrong = await mistakes('wrong use of a dependency', 'bad', 0.15)
+    expect(wrong.filter((summary) => !summary.includes('look worse'))).toEqual([])
+  })
+
+  it('says which dependency rejects whose requests, and with which status', async () => {
+    expect((await new ModelRollout(1, '400 for all').check()).summary).toMatch(
+      /is bad. In 'checkout', pay.test now answers HTTP 400 for 100 % of the requests, up from /,
+    )
+  })
+
+  it('calls no release good whose rare requests are all rejected', async () => {
+    const wrong = await mistakes('400 for all', 'bad', 0.3)
     expect(wrong.filter((summary) => !summary.includes('look worse'))).toEqual([])
   })
 

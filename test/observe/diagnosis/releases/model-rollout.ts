@@ -3,12 +3,14 @@
  * service and sends a mail. Replicas 0 to 2 run release r1, and replicas 3 to 5 replace them.
  */
 import { createSeededRandom } from '../../../../src/core/base/index.ts'
+import { groupRows } from '../../../../src/core/telemetry/index.ts'
 import {
   type NodeRow,
   RELEASE_CHECK_DEFAULTS,
   type WorkChange,
   type WorkKind,
   type WorkLabels,
+  type WorkRow,
 } from '../../../../src/core/wire/index.ts'
 import { judgeRelease, type TimedRow } from '../../../../src/observe/diagnosis/index.ts'
 import { Dice, Histogram } from '../dice.ts'
@@ -22,7 +24,20 @@ export const HARMLESS = [
   ...['users leave', 'older failures', 'older outage', 'shared failures', 'shared slowdown'],
   ...['slow other service', 'first release'],
 ] as const
+/** In these stories, `checkout` also asks a provider, and goes on whatever it answers. */
+export const REJECTED = [
+  '400 for all',
+  '400 for some',
+  '404 for all',
+  '400 in a renamed caller',
+] as const
+export const NOT_REJECTED = [
+  ...['steady 400', 'more 404', '404 while cold', 'nil for all'],
+  ...['shared 400', 'older 400', '400 without earlier kinds'],
+] as const
 export type Story =
+  | (typeof REJECTED)[number]
+  | (typeof NOT_REJECTED)[number]
   | (typeof BAD)[number]
   | (typeof HARMLESS)[number]
   | 'no mails of any caller'
@@ -46,6 +61,8 @@ export class ModelRollout {
   readonly #size: number
   readonly #durations: () => number
   readonly #rows: TimedRow[] = []
+  /** The requests to the provider in the present interval. */
+  readonly #asked: WorkRow[] = []
   /** In this time, the old replicas ran the code of r2 under the name `refused`. */
   #refused: readonly [from: number, to: number] | undefined
 
@@ -125,11 +142,41 @@ export class ModelRollout {
       for (let left = this.#dice.poisson(this.#rate * factor); left > 0; left--)
         this.#visit(now, record)
     }
+    for (const row of groupRows(this.#asked.splice(0), ['node', 'release', 'caller']))
+      this.#rows.push({ ...row, at })
     for (const { counts, row, times } of cells.values()) {
       const [count, failures] = counts
       const cell = { count, total: times.take(), ...(failures > 0 && { failures }) }
       this.#rows.push({ ...row, cell })
     }
+  }
+
+  #askProvider(now: number, replica: number, labels: WorkLabels): void {
+    const story = this.#story
+    const isNew = replica >= REPLICAS
+    const shares: Partial<Record<Story, number | boolean>> = {
+      '400 for all': isNew,
+      '400 for some': isNew && 0.25 + 0.5 * this.#size,
+      '404 for all': isNew,
+      '400 in a renamed caller': isNew,
+      'steady 400': 0.6 * this.#size,
+      'more 404': isNew && 0.6,
+      '404 while cold': isNew && now < this.#lifeOf(replica)[0] + 55,
+      'nil for all': isNew,
+      'shared 400': now >= this.#eventAt,
+      'older 400': now >= this.#eventAt,
+      '400 without earlier kinds': 1,
+    }
+    if (shares[story] === undefined) return
+    const status = /\d+/.exec(story)
+    const isNegative = this.#dice.uniform() < Number(shares[story]) + 0.01
+    const kinds = status === null ? ['value', 'nil'] : ['HTTP 200', `HTTP ${status[0]}`]
+    const answers = { [kinds[Number(isNegative)] as string]: { count: 1 } }
+    this.#asked.push({
+      ...{ kind: 'dependency', name: 'pay.test' },
+      labels: isNew && story.includes('renamed') ? { ...labels, caller: 'call:buy' } : labels,
+      cell: { count: 1, ...((isNew || !story.includes('kinds')) && { answers }) },
+    })
   }
 
   #visit(now: number, record: Recorder): void {
@@ -152,6 +199,7 @@ export class ModelRollout {
     const hasCallers = this.#story === 'no mails of any caller'
     const caller = CALLERS[hasCallers ? dice.bits() % CALLERS.length : 0] as string
     const nested = { ...place, caller: `call:${caller}` }
+    this.#askProvider(now, replica, nested)
     const isCold = inNew('warm-up') && now < this.#lifeOf(replica)[0] + 20 + 35 * this.#size
     const factor =
       (inNew('slowdown') || isCold ? 6 + 10 * this.#size : 1) *

@@ -1,0 +1,38 @@
+/** Says how the answers of a dependency have changed, and what to do about that. */
+import { ANSWERS } from '../../../core/telemetry/index.ts'
+import { rounded } from '../../../core/wire/index.ts'
+import type { AnswerShift } from '../accounts/answers.ts'
+
+const REMEDIES: ReadonlyMap<string, string> = new Map([
+  [
+    ANSWERS.nil,
+    'Find out why that cache has lost its entries. Check its memory and evicted_keys with INFO, whether it was restarted or flushed, and whether the keys or their time to live have changed.',
+  ],
+  [
+    ANSWERS.noRow,
+    'If that server is a replica, check its replication lag, and read new rows from the primary. Otherwise check that the rows are committed before this work begins, and that nothing deletes them.',
+  ],
+])
+
+/** @param whose The words that say whose requests these are. */
+export function shiftText(host: string, { frequency, kind }: AnswerShift, whose = 'its'): string {
+  const [before, now] = [frequency.before, frequency.now].map((share) => rounded(100 * share))
+  if (kind === ANSWERS.noRow)
+    return `${now} % of ${whose} queries to ${host} now find no row, up from ${before} %`
+  const requests = kind === ANSWERS.nil ? 'reads' : 'requests'
+  return `${host} now answers ${kind} for ${now} % of ${whose} ${requests}, up from ${before} %`
+}
+
+/** Returns whether a summary contains a {@link shiftText} about this host. */
+export function namesShiftOf(host: string, summary: string): boolean {
+  return summary.includes(` ${host} now `)
+}
+
+export function remedyForAnswer(kind: string): string {
+  if (kind === 'HTTP 404' || kind === 'HTTP 410')
+    return 'Check that the path, and whatever these requests name, still exist at that service.'
+  return (
+    REMEDIES.get(kind) ??
+    `Look up what ${kind} means for that server, and compare these requests with what it accepts.`
+  )
+}

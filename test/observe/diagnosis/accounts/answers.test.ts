@@ -1,0 +1,3 @@
+import { testAnswerStories } from './answer-stories.ts'
+
+testAnswerStories((index) => [index])
