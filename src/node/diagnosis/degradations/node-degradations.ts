@@ -208,12 +208,10 @@ export class NodeDegradations {
     const now = clock.wall()
     const judges = this.#chooseJudges(now)
     const from = { node_name: this.#name, node_id: nodeId, sent_at: now, judges: judges.digest }
-    for (const [owner, contents] of this.#sender.divide(
-      shared,
-      judges,
-      now,
-      childEntries(interval.rows),
-    )) {
+    for (const [owner, contents] of this.#sender.divide(shared, judges, now, [
+      ...childEntries(interval.rows),
+      ...this.#judge.renames(now),
+    ])) {
       const batch = { ...from, ...contents, rows: this.#understoodBy(owner, contents.rows) }
       if (owner === nodeId) this.#receive(batch)
       else

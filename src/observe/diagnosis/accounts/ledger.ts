@@ -88,6 +88,14 @@ export class Ledger {
     return { ...past, now: isEnough ? now : Sheet.sum(sheetsOf(during)) }
   }
 
+  /** Adds up the latest two intervals, or as many more as it takes to have this many units. */
+  latestWith(units: number): Sheet {
+    const sum = Sheet.sum(sheetsOf(this.#latest.slice(-2)))
+    for (const { sheet } of this.#latest.slice(0, -2).reverse())
+      if (sum.own(undefined).count < units) sum.absorb(sheet, 1)
+    return sum
+  }
+
   /** @param isSuspicious Whether a fault may have begun, whose onset must stay visible. */
   save(isSuspicious: boolean): SavedLedger {
     const latest = isSuspicious ? this.#latest : this.#latest.slice(-1)

@@ -26,6 +26,7 @@ import { judgedLevels, NOTHING_OPEN, waitOf } from './levels.ts'
 import type { JudgedRow } from './measures.ts'
 import { arrivalsOf, evenArrivals, type SeriesOfSubject } from './open-work.ts'
 import { losesMostWork } from './outage.ts'
+import { RENAMED, recentRollout, renamedSteps } from './renamed-steps.ts'
 import { type SavedWatch, SeriesWatch } from './series-watch.ts'
 import { evidenceNeeded } from './significance.ts'
 import { isReconnecting, type Series } from './slices.ts'
@@ -128,6 +129,7 @@ export class WorkJudge {
       start,
     } = interval
     if (++this.#intervals % PRUNE_INTERVALS === 0) this.#prune(start)
+    this.#forgetRenamed(interval)
     const { folded, rowsOf } = this.#divide(interval)
     this.#keepBooks(interval)
     const watchedIntervals = Math.max(1, (start - this.#watchedSince) / WORK_INTERVAL_SECONDS)
@@ -169,6 +171,21 @@ export class WorkJudge {
       this.#hasBursts ||= watch.hasBursts
     }
     return this.#withAccounts(found)
+  }
+
+  /** Returns entries for the judges of renamed steps. Call it once in each interval. */
+  renames(now: number): Entry[] {
+    const since = recentRollout(this.#changes, now)
+    if (since === undefined) return []
+    return [...this.#ledgers].flatMap(([subject, ledger]) =>
+      subject.startsWith('run:') ? renamedSteps(ledger, since) : [],
+    )
+  }
+
+  #forgetRenamed({ children = [] }: JudgedInterval): void {
+    for (const { line } of children)
+      if (line.operation === RENAMED)
+        this.forget({ kind: 'step', name: line.name, operation: 'handle' })
   }
 
   #withAccounts(found: readonly Degradation[]): Degradation[] {

@@ -3,6 +3,7 @@
  */
 import { describe, expect, it } from 'vitest'
 import { type Client, connectWith } from '../../../../src/client.ts'
+import type { WorkTable } from '../../../../src/core/telemetry/index.ts'
 import { createFabric } from '../../../../src/tools/sim/index.ts'
 import { runPlanted } from './planted.ts'
 
@@ -132,6 +133,27 @@ it('lists no warning when consumers have worked off a batch', async () => {
     await fabric.advance(10_000)
     expect(warnings().filter(({ code }) => code === 'work_stopped')).toEqual([])
   }
+})
+
+it('reports a step that a release has dropped, but not one that it has renamed', async () => {
+  using app = await application()
+  const { client, fabric, run, warnings } = app
+  const node = fabric.node(1)
+  const steps = { renames: ['save'], drops: ['save'] }
+  const names = ['renames', 'drops'] as const
+  for (const name of names) {
+    const worker = node.workflow(name, async (flow) => {
+      for (const step of steps[name]) await flow.step(step, () => 1)
+    })
+    await fabric.settle(worker.ready)
+  }
+  const start = () => Promise.all(names.map((name) => client.workflows.start(name, null)))
+  await run(80, start)
+  const table = node.debugWork() as WorkTable
+  table.changed({ kind: 'release', summary: 'r2 started', labels: { release: 'r2' } })
+  Object.assign(steps, { renames: ['store'], drops: [] })
+  await run(60, start)
+  expect(warnings()).toMatchObject([{ subject: 'drops/save', consequences: [] }])
 })
 
 it.each([2, 3, 8, 24, 36])('names the fault in a generated application: seed %i', (seed) => {
