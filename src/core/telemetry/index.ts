@@ -300,12 +300,12 @@ export {
 } from './waits/wait-report.ts'
 export { WANTED_MAX, type WaitSource } from './waits/wait-sources.ts'
 export { AdmissionMeters } from './work/admission-meters.ts'
+export { ANSWERS, addedAnswers, isNegativeAnswer } from './work/answers.ts'
 export {
   type CaseSample,
   /** @internal */ CaseSamples,
   type RankedCase,
 } from './work/case-samples.ts'
-export { ANSWERS, addedAnswers, isNegativeAnswer } from './work/answers.ts'
 export { groupRows, mergeCells } from './work/cells.ts'
 export {
   bucketOf,

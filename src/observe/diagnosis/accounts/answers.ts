@@ -77,7 +77,8 @@ export function answerBehindTime(
         // The requests of a new loop must not explain themselves by their own answers.
         .filter(({ line }) => line.name !== shift.line.name)
         .map(({ count, line, ms }) => {
-          const usual = earlier < KNOWN_ANSWERS_MIN ? Infinity : per(count.before, each.before)
+          const usual =
+            earlier < KNOWN_ANSWERS_MIN ? Number.POSITIVE_INFINITY : per(count.before, each.before)
           const explained = added * Math.min(CHILDREN_PER_ANSWER_MAX, usual)
           return { line, ms: growthOf(ms) * Math.min(1, per(explained, growthOf(count))) }
         })

@@ -20,6 +20,7 @@ import {
   CONTROL_OPERATIONS,
   isControl,
   isWorse,
+  latestOf,
   latestOperations,
   SAMPLE_OPERATIONS,
   SUSPICION_EVIDENCE,
@@ -87,10 +88,12 @@ function blameFor(
   const control = rows.filter((row) => isControl(row, rollout.release))
   const last = latestOperations(control, CONTROL_OPERATIONS, 1)
   const past = control.filter(({ at }) => at < rollout.firstAt)
-  const isAlike = !isWorse(FAILURES, latest, last, SUSPICION_EVIDENCE)
+  const isAlike = (some: readonly TimedRow[]) =>
+    !isWorse(FAILURES, latest, some, SUSPICION_EVIDENCE)
   // Stray rejections can date an onset too early, which makes the old replicas look healthier.
-  if (isAlike && isWorse(FAILURES, last, past)) return 'other'
-  if (degradation === undefined) return isAlike ? 'other' : 'undecided'
+  const isShared = (some: readonly TimedRow[]) => isAlike(some) && isWorse(FAILURES, some, past)
+  if (isShared(last) || isShared(latestOf(control, 1))) return 'other'
+  if (degradation === undefined) return isAlike(last) ? 'other' : 'undecided'
   return new Blamer(rollout.withRows(series, rows), [degradation]).blameFor(degradation)
 }
 
@@ -98,7 +101,9 @@ function suspectsOf(rollout: Rollout, series: Series): Suspect[] {
   const { firstAt, release } = rollout
   const isOwn = ({ labels }: TimedRow) => labels.release === release
   const isPast = (row: TimedRow) => row.at < firstAt && !isOwn(row)
-  const all = rollout.rowsOf(series).filter(({ cell }) => cell.answers !== undefined)
+  const all = rollout
+    .rowsOf(series)
+    .filter(({ cell }) => cell.count > 0 && cell.answers !== undefined)
   return [...Map.groupBy(all, ({ labels }) => labels.caller)].flatMap(([caller, ofCaller]) => {
     const { answers } = mergeCells(ofCaller.filter(isOwn).map(({ cell }) => cell))
     const isNew = !ofCaller.some(isPast)

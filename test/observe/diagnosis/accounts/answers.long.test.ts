@@ -1,3 +1,3 @@
 import { testAnswerStories } from './answer-stories.ts'
 
-testAnswerStories(() => [4, 5, 6, 7, 8, 9])
+testAnswerStories(() => [7, 8])

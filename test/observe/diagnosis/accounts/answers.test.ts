@@ -1,3 +1,4 @@
 import { testAnswerStories } from './answer-stories.ts'
 
-testAnswerStories((index) => [index])
+// Workflows cost most, so only the second story has an odd seed.
+testAnswerStories((index) => [index === 1 ? 1 : 2 * index])

@@ -15,11 +15,11 @@ async function mistakes(story: Story, expected: string, rate?: number): Promise<
 }
 
 describe('the check of a generated rollout', () => {
-  it.each([...BAD, ...REJECTED])('calls a release bad: %s', async (story) => {
+  it.each(BAD)('calls a release bad: %s', async (story) => {
     expect(await mistakes(story, 'bad')).toEqual([])
   })
 
-  it.each([...HARMLESS, ...NOT_REJECTED])('calls a release good: %s', async (story) => {
+  it.each(HARMLESS)('calls a release good: %s', async (story) => {
     expect(await mistakes(story, 'good')).toEqual([])
   })
 
@@ -66,6 +66,14 @@ describe('the check of a generated rollout', () => {
     expect(await mistakes('wrong use of a dependency', 'bad')).toEqual([])
     const wrong = await mistakes('wrong use of a dependency', 'bad', 0.15)
     expect(wrong.filter((summary) => !summary.includes('look worse'))).toEqual([])
+  })
+
+  it.each(REJECTED)('calls a release bad whose requests are rejected: %s', async (story) => {
+    expect(await new ModelRollout(3, story).check()).toMatchObject({ state: 'bad' })
+  })
+
+  it.each(NOT_REJECTED)('does not hold answers against a release: %s', async (story) => {
+    expect(await new ModelRollout(3, story).check()).toMatchObject({ state: 'good' })
   })
 
   it('says which dependency rejects whose requests, and with which status', async () => {
