@@ -300,6 +300,7 @@ export {
 } from './waits/wait-report.ts'
 export { WANTED_MAX, type WaitSource } from './waits/wait-sources.ts'
 export { AdmissionMeters } from './work/admission-meters.ts'
+export { ANSWERS, addedAnswers, isNegativeAnswer } from './work/answers.ts'
 export {
   type CaseSample,
   /** @internal */ CaseSamples,

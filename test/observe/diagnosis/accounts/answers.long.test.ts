@@ -1,0 +1,3 @@
+import { testAnswerStories } from './answer-stories.ts'
+
+testAnswerStories(() => [7, 8])
