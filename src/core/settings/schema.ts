@@ -788,7 +788,7 @@ const monitoring = {
   detectDependencies: setting(
     boolean(),
     true,
-    'Measure the requests that the process makes with `fetch`, `node:http`, and database and Redis drivers, by host.',
+    'Measure the requests that the process makes with `fetch`, `node:http`, database and Redis drivers, and other TCP sockets, by host.',
   ),
   detectRoutes: setting(
     boolean(),

@@ -5,6 +5,7 @@
 import { randomInt } from 'node:crypto'
 import { connect } from 'node:net'
 import { decode, streamEncode } from 'dns-packet'
+import { ownSocket } from '../../core/base/index.ts'
 
 export interface SrvRecord {
   readonly name: string
@@ -32,7 +33,8 @@ export function srvOverTcp(
     questions: [{ name, type: 'SRV' }],
   } as const
   return new Promise((resolve, reject) => {
-    const socket = connect({ host, port, signal }, () =>
+    const socket = ownSocket(() => connect({ host, port, signal }))
+    socket.once('connect', () =>
       socket.write(streamEncode({ ...question, questions: [...question.questions] })),
     )
     let received = Buffer.alloc(0)

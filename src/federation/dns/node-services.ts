@@ -10,6 +10,7 @@ import {
   type OptionRules,
   optionProblem,
   optionRules,
+  ownSocket,
   type Timers,
 } from '../../core/base/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
@@ -189,7 +190,7 @@ async function checkHealth(
 
 function connected(port: number, timeoutMs: number): Promise<undefined> {
   return new Promise((resolve, reject) => {
-    const socket = connect({ port, host: 'localhost', timeout: timeoutMs })
+    const socket = ownSocket(() => connect({ port, host: 'localhost', timeout: timeoutMs }))
     socket.once('connect', () => {
       socket.destroy()
       resolve(undefined)

@@ -12,6 +12,7 @@ import {
   type RecordType,
   streamEncode,
 } from 'dns-packet'
+import { ownSocket } from '../../core/base/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import { DnsClientError } from './errors.ts'
 
@@ -122,7 +123,8 @@ function overUdp(question: Buffer, host: string, port: number, timeoutMs: number
 function overTcp(question: Buffer, host: string, port: number, timeoutMs: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     let received = Buffer.alloc(0)
-    const socket = connect({ host, port, timeout: timeoutMs }, () => socket.write(question))
+    const socket = ownSocket(() => connect({ host, port, timeout: timeoutMs }))
+    socket.once('connect', () => socket.write(question))
     socket.on('data', (data) => {
       received = Buffer.concat([received, data])
       if (received.length < 2 || received.length < 2 + received.readUInt16BE(0)) return

@@ -80,6 +80,7 @@ export class DependencyMeters {
   readonly #labels = new Map<string | undefined, WorkLabels>()
   readonly #directHosts = new Set<string>()
   readonly #open = new OpenRequests()
+  readonly #wrappedCounts = new WeakMap<WorkScope, number>()
   #stopWatching: Cancel | undefined
 
   constructor(env: Env, work: WorkTable, release: string | undefined) {
@@ -110,6 +111,7 @@ export class DependencyMeters {
 
   async measure<T>(name: string, work: () => T): Promise<Awaited<T>> {
     const end = this.begin(name, currentScope())
+    const unwrap = this.markWrapped(currentScope())
     try {
       const result = await work()
       end()
@@ -117,7 +119,21 @@ export class DependencyMeters {
     } catch (error) {
       end(failureCode(error))
       throw error
+    } finally {
+      unwrap()
     }
+  }
+
+  /** While the application or a span describes a request of some work, its sockets do not count. */
+  markWrapped(scope: WorkScope | undefined): Cancel {
+    const counts = this.#wrappedCounts
+    const add = (amount: number) => scope && counts.set(scope, (counts.get(scope) ?? 0) + amount)
+    add(1)
+    return () => void add(-1)
+  }
+
+  isWrapped(scope: WorkScope): boolean {
+    return (this.#wrappedCounts.get(scope) ?? 0) > 0
   }
 
   begin(name: string, scope: WorkScope | undefined, waitsFor?: RequestWait): EndRequest {

@@ -5,12 +5,22 @@ import {
   type WaitReport,
   waitIds,
 } from '../../core/telemetry/index.ts'
-import { WAIT_FOR_SOCKET } from '../../core/wire/index.ts'
+import {
+  WAIT_FOR_CONNECTION,
+  WAIT_FOR_GREETING,
+  WAIT_FOR_LOOKUP,
+  WAIT_FOR_SOCKET,
+} from '../../core/wire/index.ts'
 import type { OpenRequest } from './open-requests.ts'
 import { RECEIVING } from './outgoing-requests.ts'
 
 /** This is the limit of Linux. A pooler gives its clients 32 random bits in place of an id. */
 const PID_MAX = 2 ** 22
+const AWAITED: ReadonlyMap<string | undefined, string> = new Map([
+  [WAIT_FOR_LOOKUP, 'the name lookup of'],
+  [WAIT_FOR_CONNECTION, 'a new connection to'],
+  [WAIT_FOR_GREETING, 'the greeting of'],
+])
 
 /** @param databaseServers The names of the nodes' own database, whose sessions they can see. */
 export function reportDependencies(
@@ -68,11 +78,15 @@ function poolWait(name: string, on: string, ms: number): OpenWait {
 }
 
 function serverWait({ name, operation, waitsFor }: OpenRequest, ms: number): OpenWait {
-  if (waitsFor?.() === RECEIVING)
+  const reason = operation === 'acquire' ? WAIT_FOR_CONNECTION : waitsFor?.()
+  if (reason === RECEIVING)
     return { kind: 'stream', name, ms, text: `the end of a stream from ${name}`, is_fault: false }
   return {
     ...{ kind: 'dependency', name, ms },
-    text: operation === 'acquire' ? `a new connection to ${name}` : `an answer from ${name}`,
-    remedy: `Find out why ${name} takes so long, and give the requests to it a timeout.`,
+    text: `${AWAITED.get(reason) ?? 'an answer from'} ${name}`,
+    remedy:
+      reason === WAIT_FOR_LOOKUP
+        ? `Find out why the name servers take so long to resolve ${name}, or whether the thread pool of Node.js is full.`
+        : `Find out why ${name} takes so long, and give the requests to it a timeout.`,
   }
 }

@@ -222,7 +222,7 @@ function looksAborted(error: unknown): boolean {
   return name === 'AbortError' || stack === undefined
 }
 
-function isTimeout(error: unknown): boolean {
+export function isTimeout(error: unknown): boolean {
   return [error, Object(error).cause].some((one) => {
     const { code, message, name } = Object(one)
     return [one, name, code, message].some((text) => typeof text === 'string' && TIMEOUT.test(text))

@@ -40,6 +40,30 @@ export function wrapMethod<This>(prototype: object, name: string, wrapper: Wrapp
   }
 }
 
+/**
+ * Wraps a method of one object, without adding to its keys. An inherited method is looked up at
+ * each call, so that tools which wrap the prototype later still take effect.
+ */
+export function shadowMethod<This extends object>(
+  object: This,
+  name: string,
+  wrapper: Wrapper<This>,
+): Cancel {
+  const own = Object.getOwnPropertyDescriptor(object, name)
+  const holder = own ? { [name]: Reflect.get(object, name) } : Object.getPrototypeOf(object)
+  let isStopped = false
+  function measured(this: This, ...args: unknown[]): unknown {
+    return isStopped ? holder[name].apply(this, args) : wrapper(this, args, holder[name])
+  }
+  Reflect.defineProperty(object, name, { value: measured, configurable: true, writable: true })
+  return () => {
+    isStopped = true
+    if (Reflect.get(object, name) !== measured) return
+    if (own) Reflect.defineProperty(object, name, own)
+    else Reflect.deleteProperty(object, name)
+  }
+}
+
 /** Returns the link of an object's prototype chain that defines a member, or else its last link. */
 export function ownerOf(object: object, name: string): object {
   const parent: object | null = Object.getPrototypeOf(object)

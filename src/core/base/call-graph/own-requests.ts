@@ -33,3 +33,21 @@ export function markOwnConnection(client: object): void {
 export function isOwnConnection(client: object): boolean {
   return OWN_CONNECTION in client
 }
+
+let isOpening = false
+
+/** Creates a socket of MPREG itself, which no node observes. */
+export function ownSocket<Socket extends object>(open: () => Socket): Socket {
+  isOpening = true
+  try {
+    const socket = open()
+    markOwnConnection(socket)
+    return socket
+  } finally {
+    isOpening = false
+  }
+}
+
+export function isOpeningOwnSocket(): boolean {
+  return isOpening
+}

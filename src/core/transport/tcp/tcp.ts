@@ -9,7 +9,7 @@
 
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { connect as connectTls, createServer as createTlsServer, type TLSSocket } from 'node:tls'
-import { type Cancel, hostForUrl } from '../../base/index.ts'
+import { type Cancel, hostForUrl, ownSocket } from '../../base/index.ts'
 import {
   CLOSE_ABNORMAL,
   CLOSE_NORMAL,
@@ -387,10 +387,11 @@ export async function dialTcp(
   signal?.throwIfAborted()
 
   return new Promise((resolve, reject) => {
-    const socket: Socket =
+    const socket: Socket = ownSocket(() =>
       tlsOptions === undefined
         ? connect(socketOptions)
-        : connectTls({ ...socketOptions, ...tlsOptions })
+        : connectTls({ ...socketOptions, ...tlsOptions }),
+    )
     const connected = isSecure ? 'secureConnect' : 'connect'
     const onError = (error: Error): void => attempt.fail(dialError('TCP', shown, error))
     const onClose = (): void =>

@@ -55,6 +55,8 @@ export const WAIT_FOR_POOL = 'a connection of the pool'
 export const WAIT_FOR_DEADLOCKED_POOL = 'a pool whose holders all wait for a second connection'
 export const WAIT_FOR_BUSY_POOL = 'a pool whose connections are all in long queries'
 export const WAIT_FOR_CONNECTION = 'their client to connect'
+export const WAIT_FOR_LOOKUP = 'a name lookup'
+export const WAIT_FOR_GREETING = 'the greeting of the server'
 
 export function isWaitForPool(reason = ''): boolean {
   return [WAIT_FOR_POOL, WAIT_FOR_DEADLOCKED_POOL, WAIT_FOR_BUSY_POOL].includes(reason)

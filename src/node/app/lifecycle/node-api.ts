@@ -310,7 +310,7 @@ export interface Node extends NamedSystems, Presence {
   /**
    * Runs `work`, and records it as a request to the dependency with this name, such as a database.
    * Resolves or rejects as `work` does. Requests with `fetch`, `node:http`, `pg`, Postgres.js,
-   * mysql2, ioredis and node-redis are recorded without this.
+   * mysql2, ioredis and node-redis are recorded without this, and so are waits on other sockets.
    * @example
    * const order = await node.measure('orders-db', () => orders.findOne({ id }))
    */

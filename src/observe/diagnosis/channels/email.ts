@@ -6,6 +6,8 @@
  * idle connection between them.
  */
 import { randomUUID } from 'node:crypto'
+import { Socket } from 'node:net'
+import { ownSocket } from '../../../core/base/index.ts'
 import {
   type AlertBackend,
   type AlertNotification,
@@ -132,6 +134,7 @@ function transportOptions(config: ChannelConfig) {
   return {
     host: String(smtp_server),
     port: typeof smtp_port === 'number' ? smtp_port : PORT,
+    socket: ownSocket(() => new Socket()),
     secure,
     requireTLS: startTls,
     ignoreTLS: !secure && !startTls,

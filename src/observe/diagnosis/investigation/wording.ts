@@ -262,7 +262,7 @@ function gapText({ amount = 0, what }: Gap, { asked, chain }: Facts): string {
     case 'resolution':
       return `The history of that time has steps of ${timeText(1000 * amount)}, which blur a shorter effect.`
     case 'time':
-      return `What it does during ${timeText(amount)} of the added time. Wrap other clients in node.measure to see them, or run mpreg profile.`
+      return `What it does during ${timeText(amount)} of the added time. Wrap native, UDP and HTTP/2 clients in node.measure to see them, or run mpreg profile.`
     case 'process':
       return 'Its processor time and event loop are not known, because it may run outside the main thread of a measured node.'
     case 'remote':

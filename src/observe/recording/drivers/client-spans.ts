@@ -77,9 +77,11 @@ class ClientSpans {
       const isPart = this.#open.has(span.parentSpanContext?.spanId ?? span.parentSpanId)
       if (name === '' || span.ended || isPart || isMeasured() || this.#open.size >= OPEN_MAX) return
       const end: EndOperation = caller.beginReported(name)
-      this.#open.set(span.spanContext().spanId, (ended) =>
-        end(isMeasured() ? UNRECORDED : failureOf(ended)),
-      )
+      const unwrap = caller.node.markWrapped(caller.scope)
+      this.#open.set(span.spanContext().spanId, (ended) => {
+        unwrap()
+        end(isMeasured() ? UNRECORDED : failureOf(ended))
+      })
     })
   }
 

@@ -35,7 +35,7 @@ export function measureDriver(client: object): void {
   const found = [client, pool, connection].flatMap(classesOf)
   if (found.length === 0)
     throw new InvalidOptionError(
-      'measureDriver needs a pool, client or connection of pg, ioredis or mysql2, or the class Redis of ioredis. Postgres.js and node-redis are measured without it. For any other client, use node.measure.',
+      'measureDriver needs a pool, client or connection of pg, ioredis or mysql2, or the class Redis of ioredis. Postgres.js and node-redis are measured without it. Other clients are measured at their sockets, or with node.measure.',
     )
   for (const [prototype, kind] of found) {
     namedPrototypes.set(prototype, kind)

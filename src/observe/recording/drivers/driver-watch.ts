@@ -6,6 +6,8 @@ import type { Caller, DependencyMeters } from '../dependency-meters.ts'
 import { type Wrapper, wrapMethod } from '../wrap-method.ts'
 import { classesOf, type DriverClass } from './driver-classes.ts'
 
+const SERVERS_MAX = 1_000
+
 export type WrapClass = (watch: DriverWatch, prototype: object) => void
 
 export class DriverWatch {
@@ -14,6 +16,8 @@ export class DriverWatch {
   readonly #wrappers: Readonly<Record<DriverClass, WrapClass>>
   readonly #wrapped = new WeakSet<object>()
   readonly #undo: Cancel[] = []
+  readonly #servers = new Set<string>()
+  #onSocketClaimed: ((socket: unknown) => void) | undefined
   #isClosed = false
 
   constructor(wrappers: Readonly<Record<DriverClass, WrapClass>>) {
@@ -23,11 +27,30 @@ export class DriverWatch {
   /**
    * A request belongs to the node whose function or handler makes it, or else to the first node.
    */
-  caller(): Caller {
-    const scope = currentScope()
+  caller(scope = currentScope()): Caller {
     const { nodes } = this
     const node = nodes.length > 1 ? nodes.find(({ env }) => env === scope?.site?.env) : undefined
     return (node ?? (nodes[0] as DependencyMeters)).callerIn(scope)
+  }
+
+  /** Notes that a measured client is about to connect to this server. */
+  noteServer(name: string): void {
+    if (this.#servers.size >= SERVERS_MAX) this.#servers.clear()
+    this.#servers.add(name)
+  }
+
+  /** Whether the requests to this server are measured, so that its sockets would repeat them. */
+  measures(name: string): boolean {
+    return this.#servers.has(name) || this.nodes.some((node) => node.measuresDirectly(name))
+  }
+
+  /** Notes that a socket belongs to a measured client, whose server was not known in advance. */
+  claimSocket(socket: unknown): void {
+    this.#onSocketClaimed?.(socket)
+  }
+
+  onSocketClaimed(listener: (socket: unknown) => void): void {
+    this.#onSocketClaimed = listener
   }
 
   /** Measures the class of this instance, or this class, if it belongs to a driver. */

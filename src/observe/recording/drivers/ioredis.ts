@@ -17,6 +17,7 @@ interface Address {
 interface Redis {
   readonly options: Address & { readonly sentinels?: readonly Address[] | null }
   readonly status: string
+  readonly stream?: unknown
   pipeline(): unknown
 }
 
@@ -43,7 +44,12 @@ export function wrapIoredis(watch: DriverWatch, prototype: object): void {
     }
   })
 
+  watch.wrap<Redis>(prototype, 'connect', (redis, args, connect) => {
+    watch.noteServer(serverName(redis.options.host, redis.options.port, 'redis'))
+    return connect.apply(redis, args)
+  })
   watch.wrap<Redis>(prototype, 'sendCommand', (redis, args, send) => {
+    watch.claimSocket(redis.stream)
     const command = args[0] as Command
     // A command passes here again after it has waited for a connection.
     if (command[IS_OPEN] || !isOfApplication(command.name)) return send.apply(redis, args)

@@ -16,6 +16,7 @@ interface Config {
 
 interface Connection {
   readonly config: Config
+  readonly stream?: unknown
 }
 
 interface Pool {
@@ -62,6 +63,7 @@ export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void
   watch.wrap(prototype, 'execute', measure)
   // The result of `prepare` adds its commands directly. Those of `execute` also have their text.
   watch.wrap<Connection>(prototype, 'addCommand', (connection, args, add) => {
+    watch.claimSocket(connection.stream)
     const command = args[0] as Command | undefined
     const isDirect = command?.statement !== undefined && command.sql === undefined
     return isDirect ? measure(connection, args, add) : add.apply(connection, args)

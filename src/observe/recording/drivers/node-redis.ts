@@ -34,6 +34,9 @@ export function watchNodeRedis(watch: DriverWatch): void {
     )
   }
 
+  watch.listen<Request>('tracing:node-redis:connect:start', ({ serverAddress, serverPort }) =>
+    watch.noteServer(serverName(serverAddress, serverPort, 'redis')),
+  )
   watch.listen<Request>('tracing:node-redis:command:start', (request) => {
     if (isOfApplication(request.command ?? '')) begin(request)
   })

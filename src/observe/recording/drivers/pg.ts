@@ -24,6 +24,10 @@ interface QueryConfig {
 const nameOf = namedOnce(({ host, port }: Client) => serverName(host, port, 'postgres'))
 
 export function wrapPgClient(watch: DriverWatch, prototype: object): void {
+  watch.wrap<Client>(prototype, 'connect', (client, args, connect) => {
+    if (!isOwnConnection(client)) watch.noteServer(nameOf(client))
+    return connect.apply(client, args)
+  })
   watch.wrap<Client>(prototype, 'query', (client, args, query) => {
     const config = args[0] as QueryConfig | null | undefined
     // The application sets the pace of a cursor or a stream, so its time is not the server's.

@@ -47,7 +47,9 @@ export function watchPostgresJs(watch: DriverWatch): void {
   }
 
   watch.onClose(() => clearTimeout(timer))
-  watch.listen<Operation>('tracing:postgres:connect:start', (one) => servers.learn(one))
+  watch.listen<Operation>('tracing:postgres:connect:start', (one) =>
+    watch.noteServer(servers.learn(one)),
+  )
   watch.listen<Operation>('tracing:postgres:connect:error', (one) => servers.failed(one))
   watch.listen<Operation>('tracing:postgres:query:start', (one) => {
     one[MEASURED] = new MeasuredOperation(one, watch.caller(), servers, unobserved)

@@ -1,9 +1,10 @@
 /**
- * Measures the database and Redis drivers of the whole process while any node wants that. Only the
- * host, the port and the code of an error leave this folder.
+ * Measures the database and Redis drivers of the whole process, and its other sockets, while any
+ * node wants that. Only the host, the port and the code of an error are recorded.
  */
 import type { Cancel } from '../../../core/base/index.ts'
 import type { DependencyMeters } from '../dependency-meters.ts'
+import { watchSockets } from '../sockets/watch-sockets.ts'
 import { watchClientSpans } from './client-spans.ts'
 import { namedListeners, namedPrototypes } from './driver-classes.ts'
 import { DriverWatch } from './driver-watch.ts'
@@ -47,5 +48,6 @@ function startWatch(): DriverWatch {
   watchNodeRedis(watch)
   watchPostgresJs(watch)
   watchClientSpans(watch)
+  watchSockets(watch)
   return watch
 }

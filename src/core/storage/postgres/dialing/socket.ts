@@ -5,6 +5,7 @@
  */
 import net, { type Socket } from 'node:net'
 import tls, { type ConnectionOptions } from 'node:tls'
+import { ownSocket } from '../../../base/index.ts'
 import { ConnectError } from '../postgres-error.ts'
 
 export interface Address {
@@ -28,7 +29,7 @@ export async function openSocket(address: Address, signal: AbortSignal): Promise
   const to = isUnixSocket(address)
     ? { path: `${dialled}/.s.PGSQL.${port}` }
     : { host: dialled, port }
-  const socket = watched(net.connect({ ...to, noDelay: true }), signal)
+  const socket = ownSocket(() => watched(net.connect({ ...to, noDelay: true }), signal))
   await next(socket, 'connect')
   return socket
 }
@@ -47,7 +48,7 @@ export async function startTls(
   options: ConnectionOptions,
   signal: AbortSignal,
 ): Promise<Socket> {
-  const secure = watched(tls.connect({ ...options, socket }), signal)
+  const secure = ownSocket(() => watched(tls.connect({ ...options, socket }), signal))
   const isDirect = options.ALPNProtocols !== undefined
   const noDirectTls = (cause?: unknown) =>
     new ConnectError(

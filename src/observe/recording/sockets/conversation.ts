@@ -1,0 +1,226 @@
+/**
+ * Turns the events of one outgoing connection into requests, without knowing its protocol. A
+ * request is the opening of the connection, the wait for a greeting, or the time from a write to
+ * the next bytes of the peer. Only running work can wait, so heartbeats and polls leave no trace.
+ */
+import { type Cancel, currentScope, type WorkScope } from '../../../core/base/index.ts'
+import { OPEN_MS_MIN } from '../../../core/telemetry/index.ts'
+import {
+  WAIT_FOR_CONNECTION,
+  WAIT_FOR_GREETING,
+  WAIT_FOR_LOOKUP,
+} from '../../../core/wire/index.ts'
+import type { DriverWatch } from '../drivers/driver-watch.ts'
+import type { RequestWait } from '../outgoing-requests.ts'
+import type { Expectation, Expectations } from './expectations.ts'
+import { type Awaiting, SocketWait } from './socket-wait.ts'
+
+const CLOSED_BY_PEER = 'Error ECONNRESET'
+const CHECK_INTERVAL_MS = 250
+/** A write outside any work continues the work that was answered at most this long ago. */
+const FOLLOW_UP_MS = 100
+/** If a connection is closed sooner after a write, no answer was wanted. */
+const ABANDONED_MS_MIN = 100
+/** Bytes that follow sooner on others are a part of the same answer. */
+const REST_MS_MIN = 100
+/** Further work that writes before the peer answers is not measured. */
+const WAITS_MAX = 1_000
+
+export interface ConversationDeps {
+  readonly watch: DriverWatch
+  readonly expectations: Expectations
+}
+
+export class Conversation {
+  readonly peer: string
+  readonly #watch: DriverWatch
+  readonly #expectations: Expectations
+  readonly #reader: { readonly isRead: boolean }
+  /** Until the connection is open, all of these wait for that. */
+  readonly #waits = new Map<WorkScope, SocketWait>()
+  readonly #turns = new WeakMap<WorkScope, number>()
+  #phase: 'lookup' | 'connecting' | 'open' = 'open'
+  /** The events of a socket run in the context of this work, whichever work uses it by then. */
+  #opener: WorkScope | undefined
+  #answered: { readonly scope: WorkScope; readonly atMs: number } | undefined
+  /** Who has sent the latest bytes. */
+  #lastSender: 'application' | 'peer' | undefined
+  #stopChecking: Cancel | undefined
+
+  constructor(peer: string, reader: { readonly isRead: boolean }, deps: ConversationDeps) {
+    this.peer = peer
+    this.#reader = reader
+    this.#watch = deps.watch
+    this.#expectations = deps.expectations
+  }
+
+  get isOpen(): boolean {
+    return this.#phase === 'open'
+  }
+
+  /** The application opens the connection, or begins TLS on it. */
+  opening(phase: 'lookup' | 'connecting'): void {
+    const scope = this.#writer() ?? this.#waits.keys().next().value
+    if (this.isOpen) for (const wait of this.#takeAll()) wait.drop()
+    this.#phase = phase
+    this.#opener ??= scope
+    if (scope !== undefined) this.#begin(scope)
+  }
+
+  lookedUp(): void {
+    if (this.#phase === 'lookup') this.#phase = 'connecting'
+  }
+
+  opened(): void {
+    if (this.isOpen) return
+    this.#phase = 'open'
+    for (const wait of this.#takeAll()) {
+      wait.end()
+      if (this.#lastSender === 'peer') this.#noteAnswered(wait)
+      else this.#begin(wait.scope, this.#lastSender === undefined ? 'greeting' : 'answer')
+    }
+  }
+
+  /** @param isReaction Whether a listener of the socket's own data writes. */
+  wrote(isReaction: boolean): void {
+    const scope = this.#writer(isReaction)
+    if (this.#lastSender === undefined && this.isOpen)
+      for (const greeting of this.#takeAll()) this.#needless(greeting)
+    this.#lastSender = 'application'
+    if (scope === undefined) return
+    const earlier = this.isOpen ? this.#waits.get(scope) : undefined
+    if (earlier !== undefined && this.#isRefutedByWrite(earlier)) this.#needless(earlier)
+    this.#begin(scope, 'answer', 1)
+  }
+
+  /** It is unknown whose answer the bytes are, so they end every wait. */
+  received(): void {
+    this.opened()
+    this.#lastSender = 'peer'
+    for (const wait of this.#takeAll()) {
+      const { awaiting, occasion, scope, unansweredWrites } = wait
+      if (awaiting === 'rest' && wait.ms < REST_MS_MIN) wait.drop()
+      else {
+        if (this.#expected(wait) === 'unknown') wait.confirm()
+        this.#expectations.learn(occasion, 'answer')
+        wait.end()
+      }
+      this.#noteAnswered(wait)
+      if (awaiting === 'answer') this.#turns.set(scope, occasion.turn + 1)
+      if (unansweredWrites > 1) this.#begin(scope, 'rest', unansweredWrites - 1)
+    }
+  }
+
+  failed(failure: string): void {
+    // A pool reconnects in the background, while the work waits where no socket shows it.
+    if (!this.isOpen && this.#waits.size === 0 && this.#opener === undefined) {
+      const caller = this.#watch.caller()
+      if (this.#expectations.isReliedOn(this.peer))
+        caller.node.open(caller, this.peer, 'request', undefined)(failure)
+    }
+    for (const wait of this.#takeAll()) {
+      if (this.#isPlausible(wait)) wait.confirm()
+      wait.end(failure)
+    }
+  }
+
+  /** A peer may answer a farewell, or the only message of a connection, by closing. */
+  endedByPeer(): void {
+    for (const wait of this.#takeAll()) {
+      const isFarewell = wait.scope === this.#opener && this.#answered !== undefined
+      if (!this.isOpen || (this.#expected(wait) === 'answer' && !isFarewell))
+        wait.end(CLOSED_BY_PEER)
+      else wait.drop()
+    }
+  }
+
+  endedByApplication(): void {
+    for (const wait of this.#takeAll()) {
+      if (!this.isOpen || this.#expected(wait) === 'answer') wait.abandon(ABANDONED_MS_MIN)
+      else wait.drop()
+    }
+  }
+
+  close(): void {
+    for (const wait of this.#takeAll()) wait.drop()
+    this.#stopChecking?.()
+  }
+
+  /** A client may send the next command from the socket's events, outside its caller's context. */
+  #writer(isReaction = false): WorkScope | undefined {
+    const scope = currentScope()
+    if (scope !== undefined && !(isReaction && scope === this.#opener)) return scope
+    const last = this.#answered
+    const isFollowUp = last?.scope.site && last.scope.now() - last.atMs <= FOLLOW_UP_MS
+    return isFollowUp ? last.scope : scope
+  }
+
+  #noteAnswered({ scope }: SocketWait): void {
+    this.#answered = { scope, atMs: scope.now() }
+  }
+
+  /** Work that goes on writing has not been waiting. */
+  #isRefutedByWrite(wait: SocketWait): boolean {
+    return wait.awaiting === 'rest' || (wait.ms >= OPEN_MS_MIN && this.#expected(wait) !== 'answer')
+  }
+
+  #begin(scope: WorkScope, awaiting: Awaiting = 'answer', writes = 0): void {
+    const known = this.#waits.get(scope)
+    if (known !== undefined) known.unansweredWrites += writes
+    if (known !== undefined || scope.site === undefined || this.#waits.size >= WAITS_MAX) return
+    const caller = this.#watch.caller(scope)
+    const wait = new SocketWait(caller, scope, {
+      peer: this.peer,
+      awaiting,
+      topic: awaiting === 'greeting' ? awaiting : `${awaiting} ${scope.site.label}`,
+      turn: this.#turns.get(scope) ?? 0,
+      waitsFor: this.#waitsFor,
+      onNeedless: this.#needless,
+    })
+    wait.unansweredWrites = writes
+    this.#waits.set(scope, wait)
+    const expected = this.#expected(wait)
+    if (expected === 'answer' || (expected === 'unknown' && !this.isOpen)) wait.confirm()
+    this.#stopChecking ??= caller.node.env.timers.every(CHECK_INTERVAL_MS, () => this.#check())
+  }
+
+  readonly #waitsFor: RequestWait = () => {
+    if (this.isOpen) return this.#lastSender === undefined ? WAIT_FOR_GREETING : undefined
+    return this.#phase === 'lookup' ? WAIT_FOR_LOOKUP : WAIT_FOR_CONNECTION
+  }
+
+  readonly #needless = (wait: SocketWait): void => {
+    this.#waits.delete(wait.scope)
+    this.#expectations.learn(wait.occasion, 'silence')
+    wait.drop()
+  }
+
+  /** A scope does not announce that its work has failed, so this looks for such work too. */
+  #check(): void {
+    for (const [scope, wait] of this.#waits) {
+      if (scope.site === undefined) {
+        this.#waits.delete(scope)
+        wait.abandon(OPEN_MS_MIN)
+      } else if (wait.ms >= OPEN_MS_MIN && this.#isPlausible(wait)) wait.confirm()
+    }
+    if (this.#waits.size > 0) return
+    this.#stopChecking?.()
+    this.#stopChecking = undefined
+  }
+
+  /** Judges a wait of which nothing has been learned, as in a process that starts in an outage. */
+  #isPlausible(wait: SocketWait): boolean {
+    if (this.#expected(wait) !== 'unknown' || !this.#reader.isRead) return false
+    return wait.scope === this.#opener || this.#expectations.isReliedOn(this.peer)
+  }
+
+  #expected({ occasion }: SocketWait): Expectation {
+    return this.#expectations.of(occasion)
+  }
+
+  #takeAll(): SocketWait[] {
+    const waits = [...this.#waits.values()]
+    if (waits.length > 0) this.#waits.clear()
+    return waits
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * Finds the outgoing TCP sockets of the process that nothing else measures. The channel
+ * `net.client.socket` names no peer and misses STARTTLS, so this wraps `connect` instead.
+ */
+import { isIP, Socket } from 'node:net'
+import { TLSSocket } from 'node:tls'
+import { isOpeningOwnSocket, isOwnConnection } from '../../../core/base/index.ts'
+import { NAME_CHARACTERS_MAX } from '../../../core/telemetry/index.ts'
+import { type DriverWatch, serverName } from '../drivers/driver-watch.ts'
+import { Expectations } from './expectations.ts'
+import { asPartOfConnecting, watchNameLookups } from './name-lookups.ts'
+import { ObservedSocket, type ObservedSocketDeps } from './observed-socket.ts'
+
+/** Further sockets are not measured. */
+const SOCKETS_MAX = 10_000
+
+type Fields = Readonly<Record<string, unknown>>
+
+export function watchSockets(watch: DriverWatch): void {
+  const observed = new Map<unknown, ObservedSocket>()
+  const deps = { watch, observed, expectations: new Expectations() }
+
+  watch.wrap<Socket>(Socket.prototype, 'connect', (socket, args, connect) => {
+    observed.get(socket)?.stop()
+    const observer = observeConnect(socket, optionsOf(args), deps)
+    try {
+      const result = asPartOfConnecting(() => connect.apply(socket, args))
+      observer?.observeWrites()
+      return result
+    } catch (error) {
+      observer?.stop()
+      throw error
+    }
+  })
+  if ('_start' in TLSSocket.prototype)
+    watch.wrap<Socket>(TLSSocket.prototype, '_start', (secure, args, start) => {
+      observed.get(Reflect.get(secure, '_parent'))?.upgrade(secure)
+      return start.apply(secure, args)
+    })
+  watch.onSocketClaimed((socket) => observed.get(socket)?.leaveOut())
+  watch.listen<{ connectParams: Fields }>('undici:client:beforeConnect', ({ connectParams }) => {
+    const { hostname, port, protocol } = connectParams
+    watch.noteServer(serverName(hostname, port || (protocol === 'https:' ? 443 : 80), ''))
+  })
+  watch.listen<Fields>('undici:client:connected', ({ socket }) => watch.claimSocket(socket))
+  watch.onClose(() => {
+    for (const observer of observed.values()) observer.stop()
+  })
+  observeExisting(deps)
+  watchNameLookups(watch)
+}
+
+/** `net.connect` passes its arguments as one array, with the options first. */
+function optionsOf([first, host]: unknown[]): Fields {
+  if (Array.isArray(first)) return Object(first[0])
+  if (typeof first === 'object') return Object(first)
+  return { port: first, host: typeof host === 'string' ? host : undefined }
+}
+
+function observeConnect(socket: Socket, options: Fields, deps: ObservedSocketDeps) {
+  // An agent adds the first of these options, and a WebSocket of `ws` has the second.
+  const isOfHttp = '_agentKey' in options || 'createConnection' in options
+  if (isOfHttp || options.path || isOpeningOwnSocket() || isOwnConnection(socket)) return undefined
+  const host = options.host || 'localhost'
+  const dialled = peerName(host, options.port)
+  if (dialled === '' || deps.watch.measures(dialled) || deps.observed.size >= SOCKETS_MAX)
+    return undefined
+  const isAddress = isIP(host as string) !== 0
+  // A client that has looked the address up by itself, as nodemailer does, still passes the name.
+  const peer = (isAddress && peerName(options.servername, options.port)) || dialled
+  const observer = new ObservedSocket(socket, { peer, hasOnread: Boolean(options.onread) }, deps)
+  observer.conversation.opening(isAddress ? 'connecting' : 'lookup')
+  return observer
+}
+
+/** Many applications connect to their database before they start the node. */
+function observeExisting(deps: ObservedSocketDeps): void {
+  const handles: unknown[] = Object(process)._getActiveHandles?.() ?? []
+  for (const socket of handles) {
+    if (!(socket instanceof Socket) || !socket.writable || deps.observed.has(socket)) continue
+    const { _host: host, server } = Object(socket)
+    if (server || isOwnConnection(socket) || hasCarriedHttp(socket)) continue
+    const peer = peerName(host ?? socket.remoteAddress, socket.remotePort)
+    if (peer !== '' && deps.observed.size < SOCKETS_MAX)
+      new ObservedSocket(socket, { peer }, deps).observeWrites()
+  }
+}
+
+/** Both `node:http` and undici leave the key of their parser behind, even on a WebSocket. */
+function hasCarriedHttp(socket: Socket): boolean {
+  const symbols = Object.getOwnPropertySymbols(socket)
+  return 'parser' in socket || symbols.some(({ description }) => description === 'parser')
+}
+
+/** Returns an empty name for a Unix socket, and for arguments that Node.js will refuse. */
+function peerName(host: unknown, port: unknown): string {
+  const isPort = typeof port === 'number' || typeof port === 'string'
+  return serverName(host, isPort && Number(port), '').slice(0, NAME_CHARACTERS_MAX)
+}
