@@ -603,6 +603,13 @@ describe.skipIf(lacksServers)('drivers', () => {
     60_000,
   )
 
+  it.each(Object.entries(REDIS_CLIENTS))('do not count the socket of %s too', async (_, open) => {
+    const { counts, node } = await start()
+    node.register('read', async () => (await open()).get('missing'))
+    await node.call('read')
+    expect(counts()).toEqual({ 'call:read': 1 })
+  })
+
   it('records the client spans of other clients, and none that repeats a request', async () => {
     trace.setGlobalTracerProvider(new TracerProvider())
     onTestFinished(() => trace.disable())

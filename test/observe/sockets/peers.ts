@@ -43,9 +43,9 @@ export function answer(socket: Socket): void {
   })
 }
 
-export function ask(socket: Socket, text = 'secret?'): Promise<unknown> {
+export function ask(socket: Socket, text = 'secret?', event = 'data'): Promise<unknown> {
   socket.write(text)
-  return once(socket, 'data')
+  return once(socket, event)
 }
 
 export async function measuringNode() {

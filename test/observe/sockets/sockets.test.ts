@@ -128,7 +128,7 @@ describe('an outgoing socket', () => {
     const callback = () => socket.emit('answer')
     const socket: Socket = connect({ ...to, onread: { buffer: Buffer.alloc(9), callback } })
     await once(socket, 'connect')
-    const find = () => socket.write('?') && once(socket, 'answer')
+    const find = () => ask(socket, '?', 'answer')
     await run('find', () => meters.measure('documents', find).then(find))
     expect(rows()).toMatchObject([
       { name: 'documents', count: 1 },
@@ -163,7 +163,7 @@ describe('an outgoing socket', () => {
     const pooled = await connected(to)
     await run('lookup', () => once(connect({ ...to, host: 'mail.test', lookup }), 'data'))
     await run('reset', () => ask(connect(to), 'reset'))
-    await run('closed', () => ask(pooled).then(() => pooled.write('quit') && once(pooled, 'end')))
+    await run('closed', () => ask(pooled).then(() => ask(pooled, 'quit', 'end')))
     await run('timeout', () => {
       const socket = connect({ ...to, timeout: 1 }).on('data', ignore)
       return once(
