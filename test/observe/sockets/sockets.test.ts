@@ -3,11 +3,15 @@ import dns from 'node:dns'
 import { once } from 'node:events'
 import { get } from 'node:http'
 import { connect, type LookupFunction, Socket } from 'node:net'
+import { PassThrough } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { connect as connectTls, TLSSocket } from 'node:tls'
 import { createTransport } from 'nodemailer'
+import { Client } from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectClient, createNode } from '../../../src/index.ts'
+import { measureDriver } from '../../../src/observe/recording/drivers/driver-classes.ts'
 import { Expectations } from '../../../src/observe/recording/sockets/expectations.ts'
 import { collectRows } from '../../support/observed-table.ts'
 import { smtpSink } from '../monitoring/smtp-sink.ts'
@@ -220,6 +224,74 @@ describe('no wait and no failure is recorded for', () => {
     expect(rows()).toMatchObject([{ caller: 'call:request', count: 1 }])
   })
 
+  it('a publication that the answer to a heartbeat follows', async () => {
+    const { fabric, rows, run } = await measuringNode()
+    const broker = await connected((await startPeer(answer)).to)
+    void run('publish', () => broker.write('event') && never())
+    await fabric.advance(5_000)
+    await ask(broker)
+    expect(rows()).toEqual([])
+  })
+
+  it('a publication that the answer to other work follows', async () => {
+    const { fabric, rows, run } = await measuringNode()
+    const { sockets, to } = await startPeer(answer)
+    const broker = await connected(to)
+    await run('find', () => ask(broker))
+    const found = run('find', () => ask(broker, 'slow'))
+    await fabric.advance(100)
+    void run('publish', () => broker.write('event') && never())
+    await fabric.advance(100)
+    sockets[0]?.write('answer')
+    await found
+    expect(rows()).toMatchObject([{ caller: 'call:find', count: 2 }])
+  })
+
+  it('a publication within node.measure that a delivery follows', async () => {
+    const { fabric, meters, rows, run } = await measuringNode()
+    const { sockets, to } = await startPeer(answer)
+    const broker = await connected(to)
+    await ask(broker)
+    void run('publish', () => meters.measure('broker', () => broker.write('event')).then(never))
+    await fabric.advance(500)
+    sockets[0]?.write('delivery')
+    await once(broker, 'data')
+    expect(rows()).toMatchObject([{ name: 'broker' }])
+  })
+
+  it('a publication of failed work that a delivery follows', async () => {
+    const { rows, run } = await measuringNode()
+    const { sockets, to } = await startPeer(answer)
+    const broker = await connected(to)
+    await ask(broker)
+    await run('publish', () => broker.write('event') && Promise.reject(new Error('invalid')))
+    sockets[0]?.write('delivery')
+    await once(broker, 'data')
+    expect(rows()).toEqual([])
+  })
+
+  it('work that has asked in two writes, and has passed the socket on', async () => {
+    const { fabric, rows, run } = await measuringNode()
+    const pooled = await connected((await startPeer(answer)).to)
+    await new Promise((stored) =>
+      run('store', () => pooled.write('header') && ask(pooled).then(stored).then(never)),
+    )
+    await fabric.advance(500)
+    await run('find', () => ask(pooled))
+    expect(rows()).toMatchObject([{ caller: 'call:store', count: 1 }, { caller: 'call:find' }])
+  })
+
+  it('an upload whose source closes early', async () => {
+    const { rows, run } = await measuringNode()
+    const socket = await connected((await startPeer(answer)).to)
+    await run('upload', async () => {
+      await ask(socket)
+      socket.write('part')
+      await pipeline(new PassThrough().destroy(), socket)
+    })
+    expect(rows().map(({ failures }) => failures)).toEqual([undefined])
+  })
+
   it('a publication that follows a request', async () => {
     const { run, waitsAfter } = await measuringNode()
     const broker = await connected((await startPeer(answer)).to)
@@ -287,6 +359,8 @@ it.each([true, false])(
   async (isOn) => {
     const methods = () => [Socket.prototype.connect, Object(TLSSocket.prototype)._start, dns.lookup]
     const before = methods()
+    const handles = (): Socket[] => Object(process)._getActiveHandles()
+    const ofEarlierTests = new Set(handles())
     const settings = { host, port: 0, logLevel: 'CRITICAL' } as const
     const other = await createNode({ ...settings, detectDependencies: false })
     onTestFinished(() => other.stop())
@@ -308,8 +382,9 @@ it.each([true, false])(
       await once(get(`http://${web.name}`), 'response')
       await fetch(`http://${web.name}`)
       await ask(connect(raw.to))
-      const handles: Socket[] = Object(process)._getActiveHandles()
-      return handles.filter((one) => Object.hasOwn(one, '_unrefTimer')).map((one) => one.remotePort)
+      return handles()
+        .filter((one) => !ofEarlierTests.has(one) && Object.hasOwn(one, '_unrefTimer'))
+        .map((one) => one.remotePort)
     })
     expect(await node.call('all')).toEqual(isOn ? [raw.to.port] : [])
     expect(rows('dependency')).toMatchObject(
@@ -320,6 +395,15 @@ it.each([true, false])(
     expect(methods()).toEqual(before)
   },
 )
+
+it('does not count the tunnel of a client of pg too', async () => {
+  const { rows, run } = await measuringNode()
+  const tunnel = await connected((await startPeer(answer)).to)
+  const client = new Client({ host: 'database.test', stream: () => tunnel })
+  measureDriver(client)
+  await run('find', () => Promise.race([client.query('SELECT 1'), ask(tunnel)]))
+  expect(rows().filter(({ name }) => name.startsWith(host))).toEqual([])
+})
 
 it('remembers a limited number of peers', () => {
   const expectations = new Expectations()

@@ -6,8 +6,7 @@
  * idle connection between them.
  */
 import { randomUUID } from 'node:crypto'
-import { Socket } from 'node:net'
-import { ownSocket } from '../../../core/base/index.ts'
+import { outsideScopes } from '../../../core/base/index.ts'
 import {
   type AlertBackend,
   type AlertNotification,
@@ -60,9 +59,11 @@ export const emailBackend: AlertBackend = {
       messageId: known.messageId,
     }
     const transport = createTransport(transportOptions(config))
-    const outcome = await transport
-      .sendMail({ ...mail, signal })
-      .then((sent) => settled(known, sent), failure)
+    // An alert is no request of the work that has set it off.
+    const outcome = await outsideScopes(() => transport.sendMail({ ...mail, signal })).then(
+      (sent) => settled(known, sent),
+      failure,
+    )
     transport.close()
     if (outcome.retriable) progress.set(notification, known)
     else progress.delete(notification)
@@ -134,7 +135,6 @@ function transportOptions(config: ChannelConfig) {
   return {
     host: String(smtp_server),
     port: typeof smtp_port === 'number' ? smtp_port : PORT,
-    socket: ownSocket(() => new Socket()),
     secure,
     requireTLS: startTls,
     ignoreTLS: !secure && !startTls,

@@ -9,6 +9,7 @@ interface Client {
   readonly host?: string
   readonly port?: number
   readonly processID?: number | null
+  readonly connection?: { readonly stream?: unknown }
 }
 
 interface Pool {
@@ -29,6 +30,8 @@ export function wrapPgClient(watch: DriverWatch, prototype: object): void {
     return connect.apply(client, args)
   })
   watch.wrap<Client>(prototype, 'query', (client, args, query) => {
+    // The socket of a connector or a tunnel has another address than the client.
+    watch.claimSocket(client.connection?.stream)
     const config = args[0] as QueryConfig | null | undefined
     // The application sets the pace of a cursor or a stream, so its time is not the server's.
     if (!config || config.submit !== undefined || isOwnConnection(client))

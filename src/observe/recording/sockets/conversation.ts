@@ -45,6 +45,7 @@ export class Conversation {
   #answered: { readonly scope: WorkScope; readonly atMs: number } | undefined
   /** Who has sent the latest bytes. */
   #lastSender: 'application' | 'peer' | undefined
+  #lastWriter: WorkScope | undefined
   #stopChecking: Cancel | undefined
 
   constructor(peer: string, reader: { readonly isRead: boolean }, deps: ConversationDeps) {
@@ -86,7 +87,11 @@ export class Conversation {
     const scope = this.#writer(isReaction)
     if (this.#lastSender === undefined && this.isOpen)
       for (const greeting of this.#takeAll()) this.#needless(greeting)
+    // The next write, by any work, shows that the previous answer was complete.
+    const previous = this.#lastWriter && this.#waits.get(this.#lastWriter)
+    if (previous?.awaiting === 'rest') this.#needless(previous)
     this.#lastSender = 'application'
+    this.#lastWriter = scope
     if (scope === undefined) return
     const earlier = this.isOpen ? this.#waits.get(scope) : undefined
     if (earlier !== undefined && this.#isRefutedByWrite(earlier)) this.#needless(earlier)
@@ -97,17 +102,14 @@ export class Conversation {
   received(): void {
     this.opened()
     this.#lastSender = 'peer'
-    for (const wait of this.#takeAll()) {
-      const { awaiting, occasion, scope, unansweredWrites } = wait
-      if (awaiting === 'rest' && wait.ms < REST_MS_MIN) wait.drop()
-      else {
-        if (this.#expected(wait) === 'unknown') wait.confirm()
-        this.#expectations.learn(occasion, 'answer')
-        wait.end()
-      }
-      this.#noteAnswered(wait)
-      if (awaiting === 'answer') this.#turns.set(scope, occasion.turn + 1)
-      if (unansweredWrites > 1) this.#begin(scope, 'rest', unansweredWrites - 1)
+    const waits = this.#takeAll()
+    const isExplained = waits.some((wait) => this.#expected(wait) === 'answer')
+    for (const wait of waits) {
+      // The bytes may answer a later write, such as a heartbeat, or a known request of other work.
+      const isEvidence = !isExplained && this.#isLatest(wait)
+      if (wait.scope.site === undefined) wait.abandon(OPEN_MS_MIN)
+      else if (isEvidence || this.#expected(wait) === 'answer') this.#answer(wait)
+      else wait.drop()
     }
   }
 
@@ -155,13 +157,31 @@ export class Conversation {
     return isFollowUp ? last.scope : scope
   }
 
+  #isLatest({ awaiting, scope }: SocketWait): boolean {
+    return awaiting === 'greeting' || scope === this.#lastWriter
+  }
+
+  #answer(wait: SocketWait): void {
+    const { awaiting, occasion, scope, unansweredWrites } = wait
+    if (awaiting === 'rest' && wait.ms < REST_MS_MIN) wait.drop()
+    else {
+      if (this.#expected(wait) === 'unknown') wait.confirm()
+      this.#expectations.learn(occasion, 'answer')
+      wait.end()
+    }
+    this.#noteAnswered(wait)
+    if (awaiting === 'answer') this.#turns.set(scope, occasion.turn + 1)
+    if (unansweredWrites > 1 && this.#isLatest(wait))
+      this.#begin(scope, 'rest', unansweredWrites - 1)
+  }
+
   #noteAnswered({ scope }: SocketWait): void {
     this.#answered = { scope, atMs: scope.now() }
   }
 
   /** Work that goes on writing has not been waiting. */
   #isRefutedByWrite(wait: SocketWait): boolean {
-    return wait.awaiting === 'rest' || (wait.ms >= OPEN_MS_MIN && this.#expected(wait) !== 'answer')
+    return wait.ms >= OPEN_MS_MIN && this.#expected(wait) !== 'answer'
   }
 
   #begin(scope: WorkScope, awaiting: Awaiting = 'answer', writes = 0): void {
@@ -169,6 +189,8 @@ export class Conversation {
     if (known !== undefined) known.unansweredWrites += writes
     if (known !== undefined || scope.site === undefined || this.#waits.size >= WAITS_MAX) return
     const caller = this.#watch.caller(scope)
+    // Otherwise an unanswered write would become a wait once `node.measure` or its span has ended.
+    if (caller.node.isWrapped(scope)) return
     const wait = new SocketWait(caller, scope, {
       peer: this.peer,
       awaiting,

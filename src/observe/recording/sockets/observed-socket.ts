@@ -111,9 +111,10 @@ export class ObservedSocket {
 
   #closed(error: unknown): void {
     if (this.#stopIfLeftOut()) return
-    // The errors of the system and of TLS have a code. Any other error is the application's own.
+    // The errors of the system and of TLS have a code. Any other error is the application's own,
+    // and so is that of a pipeline whose other stream has closed.
     const { code, name } = Object(error)
-    if (typeof code === 'string' && name !== 'AbortError')
+    if (typeof code === 'string' && name !== 'AbortError' && !code.startsWith('ERR_STREAM_'))
       this.conversation.failed(failureCode(error))
     else if (this.#event === 'timeout' || isTimeout(error)) this.conversation.failed('TimeoutError')
     else this.conversation.endedByApplication()
