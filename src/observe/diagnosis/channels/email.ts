@@ -6,6 +6,7 @@
  * idle connection between them.
  */
 import { randomUUID } from 'node:crypto'
+import { outsideScopes } from '../../../core/base/index.ts'
 import {
   type AlertBackend,
   type AlertNotification,
@@ -58,9 +59,11 @@ export const emailBackend: AlertBackend = {
       messageId: known.messageId,
     }
     const transport = createTransport(transportOptions(config))
-    const outcome = await transport
-      .sendMail({ ...mail, signal })
-      .then((sent) => settled(known, sent), failure)
+    // An alert is no request of the work that has set it off.
+    const outcome = await outsideScopes(() => transport.sendMail({ ...mail, signal })).then(
+      (sent) => settled(known, sent),
+      failure,
+    )
     transport.close()
     if (outcome.retriable) progress.set(notification, known)
     else progress.delete(notification)
