@@ -8,7 +8,8 @@ export function withChain(finding: Finding, waits: WaitChain): Finding {
   const { end, is_cause, is_contended, links, remedy, subject } = waits
   // A function that competes with itself is named in the summary only as the victim.
   const isNamed = summary.includes(subject) && (end === 'edge' || !is_contended)
-  const shown = isNamed && links.length === 1 ? finding : { ...finding, waits }
+  // A single link adds something only if it says what is awaited, such as a greeting.
+  const shown = isNamed && links.length === 1 && end !== 'edge' ? finding : { ...finding, waits }
   // It is unknown whose statements contend for a lock, so their chain explains no other finding.
   if (!is_cause || profile !== undefined || finding.work?.operation === 'contention') return shown
   const linked = { ...shown, ...linksOf(finding, waits) }
