@@ -49,6 +49,7 @@ export type {
   PostgresRemoved,
   PostgresReplaced,
   PostgresSchedule,
+  PostgresDeliveryCount,
   PostgresService,
 } from './postgres/queue-store-types.ts'
 export type { PostgresQueueStore } from './postgres/queues.ts'

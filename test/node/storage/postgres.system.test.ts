@@ -422,16 +422,41 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(woken).not.toContain(`ada ${queue}`)
     })
 
+    it.each([
+      ['its extended delivery', false],
+      ['its second delivery, if only the first was extended', true],
+    ])('tells any node the time of a message since %s', async (_, isRedelivered) => {
+      const [ada, bob] = [open('Ada'), open('Bob')]
+      const queue = await define(ada)
+      await ada.shared.add(queue, { ...sent, id: '1', body: '1', pulledSeconds: 7_200 })
+      await bodies(ada, queue, 'w')
+      const client = new Pool({ connectionString: server.url })
+      await client.query("UPDATE mpreg.message SET due = due - interval '1 h' WHERE queue = $1", [
+        queue,
+      ])
+      await client.end()
+      const claim = { id: '1', consumer: 'w', attempt: 1 }
+      for (const node of [ada, bob]) await node.shared.extend(queue, claim, undefined)
+      if (isRedelivered) {
+        await ada.shared.release(queue, claim)
+        await bodies(ada, queue, 'w')
+      }
+      const removed = await bob.shared.remove(queue, claim)
+      expect(Math.floor(Number(removed?.ms) / 3_600_000)).toBe(isRedelivered ? 0 : 1)
+    })
+
     it('records which node served which consumer', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
       await ada.shared.add(queue, { ...sent, id: '1', body: '1' })
       await bodies(bob, queue, 'w')
-      await ada.shared.recordDeliveries([{ queue, consumer: 'v', taken: 2 }])
+      await ada.shared.recordDeliveries([{ queue, consumer: 'v', taken: 2, isBrief: true }])
       await ada.shared.recordDeliveries([{ queue, consumer: 'v', taken: 3 }])
-      expect(await bob.shared.recordDeliveries([{ queue, consumer: 'w', taken: 1 }])).toEqual([
-        { queue, node: 'Ada', consumer: 'v', taken: 5, inFlight: 0 },
-        { queue, node: 'Bob', consumer: 'w', taken: 1, inFlight: 1 },
+      expect(
+        await bob.shared.recordDeliveries([{ queue, consumer: 'w', taken: 1, isBrief: true }]),
+      ).toEqual([
+        { queue, node: 'Ada', consumer: 'v', taken: 5, inFlight: 0, isBrief: false },
+        { queue, node: 'Bob', consumer: 'w', taken: 1, inFlight: 1, isBrief: true },
       ])
     })
 

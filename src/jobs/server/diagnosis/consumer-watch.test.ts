@@ -78,13 +78,16 @@ describe('the watch over a queue', () => {
     ['consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/mailer/4711@host-3', 90, 60],
     ['consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/worker/4711@host-3', 1, 60],
     ['consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/cron/4711@host-3', 61, 25 * 3_600],
+    ['consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/brief/4711@host-3', 1, 25 * 3_600],
     ['', 90, 60],
     ['nightly-script', 90, 25 * 3_600],
   ])(
     "gives a shared queue whose consumer '%s' of another node was listed for %i minutes %i s",
     async (consumer, minutes, seconds) => {
       const { env, queue, send, watch } = setUp()
-      const services = [{ consumer, node: 'b', taken: 1, inFlight: 0 }]
+      const services = [
+        { consumer, node: 'b', taken: 1, inFlight: 0, isBrief: consumer.includes('brief') },
+      ]
       Object.defineProperties(queue, {
         shared: { value: { services: () => services } },
         hasPast: { value: true },

@@ -279,10 +279,11 @@ export class ConsumerWatch {
 
 /**
  * Returns the subscribers, whose id is empty, and the loops of `consume` that any node of a shared
- * queue has lately served. Both go on waiting for messages.
+ * queue has lately served. Both go on waiting for messages, unless they have left again at once.
  */
 function waitingConsumers({ shared }: Queue): string[] {
   return (shared?.services() ?? [])
+    .filter(({ isBrief }) => !isBrief)
     .map(({ consumer }) => consumer)
     .filter((id) => id === '' || extendsMessages(id))
 }

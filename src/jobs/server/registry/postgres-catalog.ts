@@ -414,8 +414,8 @@ export class PostgresCatalog implements QueueCatalog {
   async #reportDeliveries(): Promise<void> {
     const counted = this.#delivered
     this.#delivered = new Map()
-    const deliveries = [...counted].flatMap(([queue, counts]) =>
-      [...counts].map(([consumer, taken]) => ({ queue, consumer, taken })),
+    const deliveries = [...this.#queues.values()].flatMap(({ engine, number }) =>
+      engine.deliveryCounts(counted.get(number)),
     )
     try {
       const services = Map.groupBy(

@@ -6,6 +6,7 @@ import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { JOB_RELAY_PREFIX } from '../../wire/index.ts'
 import type { Cursors } from './cursors.ts'
+import { DELIVERED_AT } from './functions/fragments.ts'
 import { type Bounds, readyIn, spansOf, TIMED } from './statements/spans.ts'
 
 /** The rows of one queue that wait for the same thing. */
@@ -80,7 +81,7 @@ const groupOpenRows = statement<Bounds & { queues: readonly number[] }, OpenRows
         CASE
           WHEN consumers IS NOT NULL THEN coalesce(
             (SELECT started FROM mpreg.job WHERE queue = m.queue AND name = m.name),
-            mpreg.delivered_at(due, consumers, pulled_for, pushed_for))
+            ${DELIVERED_AT})
           WHEN attempt > 0 THEN ${DUE_SINCE}
           ELSE sent END,
         CASE

@@ -291,6 +291,8 @@ export interface PostgresDeliveryCount {
   /** The consumer's id, or an empty string for the subscribers of the node. */
   readonly consumer: string
   readonly taken: number
+  /** Whether the consumer has so far been present for only a few seconds. */
+  readonly isBrief?: boolean
 }
 
 export interface PostgresService extends PostgresDeliveryCount {

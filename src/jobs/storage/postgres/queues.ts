@@ -211,6 +211,7 @@ export class PostgresQueueTables {
         queues: delivered.map(({ queue }) => queue),
         consumers: delivered.map(({ consumer }) => consumer),
         counts: delivered.map(({ taken }) => taken),
+        areBrief: delivered.map(({ isBrief }) => isBrief === true),
       })
     }
     return queues.listConsumers(this.#query, this.#scope)

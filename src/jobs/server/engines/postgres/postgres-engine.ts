@@ -10,6 +10,7 @@ import type {
   PostgresQueueState,
   PostgresQueueStore,
   PostgresReplaced,
+  PostgresDeliveryCount,
   PostgresService,
 } from '../../../storage/index.ts'
 import type {
@@ -30,6 +31,7 @@ import type { MessageCounts, QueueEngine } from '../../front/queue-engine.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 import type { ReceiveRequest } from '../../front/receivers.ts'
 import type { HeldMessages } from '../../front/stored-message.ts'
+import { ConsumerStays } from './consumer-stays.ts'
 import { type DeliveryListener, PostgresDeliveries } from './postgres-deliveries.ts'
 import { PostgresFairShare } from './postgres-fair-share.ts'
 import { PostgresIntake } from './postgres-intake.ts'
@@ -69,6 +71,7 @@ export class PostgresEngine implements QueueEngine {
   readonly #letters: PostgresLetters
   readonly #openRows: PostgresOpenRows
   readonly #deliveries: PostgresDeliveries
+  readonly #stays = new ConsumerStays()
   /** Set only while the queue serves its keys in turn. */
   #fairShare: PostgresFairShare | undefined
   /** The text of the queue's first configuration, once the database reports a later one. */
@@ -315,6 +318,19 @@ export class PostgresEngine implements QueueEngine {
   /** Records which consumers, on any node, have recently received messages. */
   noteServices(services: readonly PostgresService[]): void {
     this.#services = services
+  }
+
+  /** @param delivered The messages that each consumer has got since the last call. */
+  deliveryCounts(delivered: ReadonlyMap<string, number> = new Map()): PostgresDeliveryCount[] {
+    const { number: queue, state } = this.#rows
+    const present = [
+      ...state.receivers.list().map(({ request }) => request.subscriberId),
+      ...(state.subscriptions.size > 0 ? [''] : []),
+      ...this.#services.flatMap(({ consumer, inFlight }) => (inFlight > 0 ? consumer : [])),
+    ]
+    return this.#stays
+      .report(delivered, present, state.env.clock.monotonic())
+      .map((count) => ({ queue, ...count }))
   }
 
   /** Called when this node has removed a message because a newer one has the same `replace_key`. */

@@ -46,8 +46,7 @@ export class PostgresSettlements implements Settlements {
       number,
       acknowledge: (...args) => this.acknowledge(...args),
       complete: (claim) => this.#complete(claim),
-      suspended: (claim, ms) =>
-        this.#acknowledged(claim, { hasKey: true, ms }, this.taken?.heldMs(claim)),
+      suspended: (claim, ms) => this.#acknowledged(claim, { hasKey: true, ms }),
       changed: () => wakeUps.wakeAllNodes(),
       wakes: store.wakes,
       recent: recentJobs,
@@ -127,24 +126,17 @@ export class PostgresSettlements implements Settlements {
 
   #complete(claim: PostgresClaim): Promise<boolean> {
     const { number, state, store } = this.#rows
-    const heldMs = this.taken?.heldMs(claim)
     return retried(state, async () => {
       const removed = await store.remove(number, claim)
       if (removed === undefined) return false
-      this.#acknowledged(claim, removed, heldMs)
+      this.#acknowledged(claim, removed)
       this.jobs.completed(claim, removed)
       this.#rows.slots.look()
       return true
     })
   }
 
-  #acknowledged(
-    claim: PostgresClaim,
-    { hasKey, ms: storedMs }: { hasKey: boolean; ms: number },
-    heldMs = 0,
-  ): void {
-    // The database derives the time from the deadline, so it counts only from the latest renewal.
-    const ms = Math.max(storedMs, heldMs)
+  #acknowledged(claim: PostgresClaim, { hasKey, ms }: { hasKey: boolean; ms: number }): void {
     const { counts, state, wakeUps } = this.#rows
     counts.add('inFlight', -1)
     this.#onLeftFlight?.()

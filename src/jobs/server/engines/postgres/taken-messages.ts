@@ -3,14 +3,11 @@
  * a message, so this node remembers that for the messages that it delivered itself.
  */
 import { type Clock, copiedText } from '../../../../core/base/index.ts'
-import type { PostgresClaim } from '../../../storage/index.ts'
 import type { ReceivedQueueMessage } from '../../../wire/index.ts'
 import type { MessageMeters, MeteredMessage } from '../../front/counts/message-meters.ts'
 
 interface Taken extends MeteredMessage {
   readonly takenMs?: number
-  readonly attempt?: number
-  readonly token?: string | undefined
 }
 
 /**
@@ -34,20 +31,11 @@ export class TakenMessages {
   }
 
   delivered(message: ReceivedQueueMessage, consumer: string | undefined): void {
-    const { attempt, message_id: id, options, token } = message
+    const { message_id: id, options } = message
     if (this.#taken.size >= TAKEN_MAX) this.#taken.delete(this.#taken.keys().next().value as string)
     const takenMs = this.#clock.monotonic()
-    this.#taken.set(id, { id, consumer, key: options.fair_key, takenMs, attempt, token })
-    this.#meters.delivered(this.#queue, message, attempt, consumer, takenMs)
-  }
-
-  /** Returns the time since this node made the claimed delivery, or 0 if another node made it. */
-  heldMs({ attempt, id, token }: PostgresClaim): number {
-    const taken = this.#taken.get(id)
-    if (taken?.takenMs === undefined) return 0
-    const isSame =
-      token && taken.token ? token === taken.token : (attempt ?? taken.attempt) === taken.attempt
-    return isSame ? this.#clock.monotonic() - taken.takenMs : 0
+    this.#taken.set(id, { id, consumer, key: options.fair_key, takenMs })
+    this.#meters.delivered(this.#queue, message, message.attempt, consumer, takenMs)
   }
 
   handled(id: string, consumer: string | undefined, ms: number): void {

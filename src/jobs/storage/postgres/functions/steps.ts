@@ -3,7 +3,7 @@
  * job, as the triggers do. Signalling also locks the job, so either these functions see a signal,
  * or the signal sees what they have done.
  */
-import { ENVELOPE, isClaimed, OWN_DELIVERIES_MAX } from './fragments.ts'
+import { DELIVERED_AT, ENVELOPE, isClaimed, OWN_DELIVERIES_MAX } from './fragments.ts'
 
 const CLAIMED = `mpreg.message m
   WHERE m.queue = of_queue AND m.name = job_id AND ${isClaimed('consumer', 'claimed', 'of_token')}`
@@ -34,7 +34,7 @@ BEGIN
       envelope = jsonb_build_object(${ENVELOPE})
         || CASE WHEN wait IS NULL THEN '{}' ELSE jsonb_build_object('wait', wait) END,
       attempt_log = mpreg.with_attempt(attempt_log, m.attempt, m.consumers, coalesce(started, delivered), NULL)
-  FROM (SELECT found_message.*) m, mpreg.delivered_at(m.due, m.consumers, m.pulled_for, m.pushed_for) delivered
+  FROM (SELECT found_message.*) m, LATERAL (SELECT ${DELIVERED_AT} AS delivered) delivery
   WHERE j.queue = of_queue AND j.name = job_id AND signals <= seen
   RETURNING 1000 * date_part('epoch', now() - delivered), j.slot_stage = 'begun' AND j.slot_depth > 0
   INTO ms, is_borrower;

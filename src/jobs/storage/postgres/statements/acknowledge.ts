@@ -5,8 +5,8 @@
 
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
+import { DELIVERED_AT } from '../functions/fragments.ts'
 import { batchOf } from './batches.ts'
-import { TIMEOUT_SECONDS } from './deliveries.ts'
 
 /** The columns of the acknowledgements. See batches.ts. */
 export interface ClaimColumns {
@@ -50,7 +50,7 @@ const CLAIMS = {
 
 const REMOVED = `(
       SELECT json_agg(json_build_array(place, key IS NOT NULL,
-        (1e6::float8 * (date_part('epoch', now() - due) + timeout))::bigint, attempt))
+        (1e6::float8 * date_part('epoch', now() - delivered))::bigint, attempt))
       FROM removed)`
 
 export const SETTLING = {
@@ -65,7 +65,7 @@ export const SETTLING = {
         WHEN c.consumer IS NULL THEN m.consumers = '{}' AND m.owner = @owner::text
         ELSE c.consumer = ANY (m.consumers)
       END
-    RETURNING c.place, m.key, m.attempt, m.due, ${TIMEOUT_SECONDS} AS timeout),
+    RETURNING c.place, m.key, m.attempt, ${DELIVERED_AT} AS delivered),
   settled AS (SELECT json_build_array(${REMOVED})::text AS body)`,
 
   /** This also stores the results of the messages' jobs, so that each row changes once. */
@@ -76,15 +76,15 @@ export const SETTLING = {
     WHERE ${lookedUp('m.queue', 'c.queue')} AND m.name = c.name AND coalesce(m.due > now(), false)
       AND c.consumer = ANY (m.consumers) AND (c.attempt IS NULL OR m.attempt = c.attempt)
       AND (c.token IS NULL OR m.token = c.token)
-    RETURNING c.place, c.result, m.queue, m.name, m.attempt, m.consumers, m.due, m.pulled_for,
-      m.pushed_for, m.pulled_for AS timeout, m.key,
+    RETURNING c.place, c.result, m.queue, m.name, m.attempt, m.consumers, m.key,
+      ${DELIVERED_AT} AS delivered,
       m.deliveries_max > 0 AND starts_with(m.body, '[ ') AS is_open_job),
   completed AS (
     -- Every such message has a job, so this always updates. Unlike a join, it is sure to find each
     -- job by its primary key, whatever the statistics say.
     INSERT INTO mpreg.job AS j (queue, name, state, ended, attempts, result, attempt_log)
     SELECT queue, name, 'completed', now(), attempt, result, mpreg.with_attempt('[]', attempt,
-      consumers, mpreg.delivered_at(due, consumers, pulled_for, pushed_for), NULL)
+      consumers, delivered, NULL)
     FROM removed WHERE is_open_job
     ON CONFLICT (queue, name) DO UPDATE
     SET state = 'completed', ended = now(), attempts = excluded.attempts, result = excluded.result,

@@ -4,6 +4,7 @@ import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { JOB_PROGRESS_KEPT } from '../../../wire/index.ts'
 import { JOB_PARTS, JOB_POSTPONED_SECONDS } from '../../job-table.ts'
+import { DELIVERED_AT, TIMEOUT_SECONDS } from '../functions/fragments.ts'
 import { REPLACED_GRACE } from '../key-schema.ts'
 import type {
   PostgresClaim,
@@ -42,9 +43,6 @@ const CLAIMED = `m.queue = @queue AND m.name = @id
       WHEN @consumer::text IS NULL THEN m.consumers = '{}' AND m.owner = @owner::text
       ELSE @consumer = ANY (m.consumers)
     END`
-
-export const TIMEOUT_SECONDS =
-  "CASE WHEN m.consumers = '{}' THEN m.pushed_for ELSE m.pulled_for END"
 
 /** Exponential back-off. Half of it is jitter, so that messages that failed together spread out. */
 const BACKOFF_SECONDS = `CASE
@@ -99,11 +97,12 @@ export const releaseMessage = statement<Claimed, LeftFlight>(`
     AND m.deliveries_max > 0
   RETURNING m.queue, m.replace_key AS "replaceKey"`)
 
+const EXTENDED_DUE = `greatest(m.due, now() + coalesce(@seconds::float8, ${TIMEOUT_SECONDS}) * interval '1 s')`
+
 export const extendDeadline = statement<Claimed & { seconds: number | undefined }>(`
   UPDATE mpreg.message m
-  SET due = greatest(
-    m.due,
-    now() + coalesce(@seconds::float8, ${TIMEOUT_SECONDS}) * interval '1 s')
+  SET due = ${EXTENDED_DUE},
+      extended = tstzrange(${DELIVERED_AT}, ${EXTENDED_DUE})
   WHERE ${CLAIMED}
   RETURNING m.id`)
 

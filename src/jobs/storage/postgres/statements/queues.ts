@@ -170,24 +170,27 @@ export const countDeliveries = statement<{
   queues: number[]
   consumers: string[]
   counts: number[]
+  areBrief: boolean[]
 }>(`
-  INSERT INTO mpreg.served AS s (queue, node, consumer, since, taken)
+  INSERT INTO mpreg.served AS s (queue, node, consumer, since, taken, is_brief)
   SELECT number, @node, consumer,
-    to_timestamp(floor(extract(epoch FROM now()) / ${PERIOD_SECONDS}) * ${PERIOD_SECONDS}), taken
-  FROM unnest(@queues::integer[], @consumers::text[], @counts::bigint[])
-    AS d (queue, consumer, taken)
+    to_timestamp(floor(extract(epoch FROM now()) / ${PERIOD_SECONDS}) * ${PERIOD_SECONDS}), taken, is_brief
+  FROM unnest(@queues::integer[], @consumers::text[], @counts::bigint[], @areBrief::boolean[])
+    AS d (queue, consumer, taken, is_brief)
   JOIN mpreg.queue ON number = d.queue
-  ON CONFLICT (queue, node, consumer, since) DO UPDATE SET taken = s.taken + excluded.taken`)
+  ON CONFLICT (queue, node, consumer, since) DO UPDATE
+  SET taken = s.taken + excluded.taken, is_brief = s.is_brief AND excluded.is_brief`)
 
 export const listConsumers = statement<Bounds & { cluster: string }, PostgresService>(`
-  SELECT queue, node, consumer, sum(taken)::bigint AS taken, sum(held)::bigint AS "inFlight"
+  SELECT queue, node, consumer, sum(taken)::bigint AS taken, sum(held)::bigint AS "inFlight",
+    bool_and(is_brief) IS TRUE AS "isBrief"
   FROM (
-    SELECT s.queue, node, consumer, taken, 0 AS held
+    SELECT s.queue, node, consumer, taken, 0 AS held, is_brief
     FROM mpreg.served s
     JOIN mpreg.queue ON number = s.queue
     WHERE cluster = @cluster
     UNION ALL
-    SELECT m.queue, coalesce(node, ''), coalesce(consumers[1], ''), 0, 1
+    SELECT m.queue, coalesce(node, ''), coalesce(consumers[1], ''), 0, 1, NULL
     FROM mpreg.queue
     CROSS JOIN LATERAL (
       SELECT queue, owner, consumers FROM mpreg.message

@@ -28,6 +28,7 @@ import { pausedSchedules } from './112-paused-schedules.ts'
 import { runDeadlines } from './113-run-deadlines.ts'
 import { partialStateIndex } from './114-partial-state-index.ts'
 import { slotAncestors } from './117-slot-ancestors.ts'
+import { deliveryTimes } from './119-delivery-times.ts'
 import type { Migration } from './migration.ts'
 
 /**
@@ -78,5 +79,7 @@ export const MIGRATIONS: readonly Migration[] = [
   partialStateIndex,
   { number: 115, name: 'functions', locks: {}, sql: '' },
   slotAncestors,
+  { number: 118, name: 'functions', locks: {}, sql: '' },
+  deliveryTimes,
   functions,
 ]
